@@ -13,23 +13,25 @@ import (
 	"holdfast/resp/internal/guess"
 )
 
-// accounts has the ACL users as a server knows them, and checks their passwords. It is safe for concurrent use.
+// accounts is a server's view of the ACL users. It checks their passwords and keeps the ACL log. It is safe for
+// concurrent use.
 type accounts struct {
 	env   *environment
 	store Store
 	role  guestRole
 
-	defaultUser   *fsm.User                 // used until the cluster has a user "default"
-	enforcedUsers atomic.Pointer[fsm.Users] // those that enforceACL has last checked the connections against
-	ticketHolders sync.Map                  // of the names of users that may have tickets: see revokeDeleted
+	defaultUser   *fsm.User                 // the user "default" that Config defines; used until the cluster stores one
+	enforcedUsers atomic.Pointer[fsm.Users] // the users that enforceACL last checked the connections against
+	ticketHolders sync.Map                  // set of the names of users whose agents may hold login tickets: see revokeDeleted
 	guesses       guess.Throttle
 	aclLog        aclLog
 
-	// After a start, without a leader, or while it is left behind, the server may have missed a new password or a deleted user.
-	// A login at such a time is provisional.
-	current    atomic.Bool  // the Store has the present users
-	known      atomic.Bool  // the users have come from a leader at least once since the start
-	leaderless atomic.Int64 // Unix nanoseconds since when there is no leader; 0 if there is one
+	// These fields track whether the server's users are up to date. After a start, without a leader, or while the node
+	// is lagging, the server may have missed a new password or a deleted user. A login at such a time is provisional:
+	// see login.provisional.
+	current    atomic.Bool  // the Store's users are known to be up to date
+	known      atomic.Bool  // a leader has confirmed the users at least once since the server started
+	leaderless atomic.Int64 // when the server lost its leader, in Unix nanoseconds; 0 while it has one
 	asking     singleflight.Group
 }
 
@@ -51,7 +53,7 @@ func (a *accounts) user(name string) *fsm.User {
 		return user
 	case name == "default":
 		return a.defaultUser
-	case name == a.role.firstName(): // an agent that no node has let in yet
+	case name == a.role.firstName(): // the user of an agent that no node has accepted yet
 		return fsm.NewUser(name)
 	}
 	return nil
@@ -61,26 +63,27 @@ func (a *accounts) isProtectedFrom(client net.Addr) bool {
 	return !isLocal(client) && a.role.isOpen() && a.env.settings.Load().protectedMode
 }
 
-// HasCommand is part of fsm.CommandNames, which checks the names in ACL rules.
+// HasCommand reports whether a command with a full name such as "config|get" exists. It implements fsm.CommandNames,
+// which validates the names in ACL rules.
 func (t *table) HasCommand(name string) bool { return t.byFullName([]byte(name)) != nil }
 
-// HasCategory is part of fsm.CommandNames.
+// HasCategory reports whether an ACL category, named without "@", exists. It implements fsm.CommandNames.
 func (t *table) HasCategory(name string) bool { return slices.Contains(aclCategories, name) }
 
-// aclCategories are the categories of Redis, in its order.
+// aclCategories are the ACL categories of Redis, in the order in which Redis lists them.
 var aclCategories = []string{"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap",
 	"hyperloglog", "geo", "stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection",
 	"transaction", "scripting"}
 
-// checkACL checks whether the user may run a command line. It adds a denial to the ACL log.
+// checkACL returns an error unless the connection's user may run a command line. It records a denial in the ACL log.
 func (c *conn) checkACL(row *row, args [][]byte) error {
 	if row.checkedByNode && c.multi == nil {
-		return nil // the node checks it, and this agent may not know the present rights
+		return nil // the agent's node checks the command, and the agent's copy of the permissions may be stale
 	}
 	if row.Flags&fsm.Admin == 0 && c.login.user.Check(&row.Command, args) == nil {
 		return nil
 	}
-	nodeAnswers := c.learnRights() // neither a denial nor an administrator's command may rest on old rights
+	nodeAnswers := c.learnRights() // neither a denial nor an administrative command may rest on stale permissions
 	err := c.login.check(row, args, aclContext(c.multi != nil))
 	if err != nil && nodeAnswers && !expectsDenial(row, args) {
 		ReportDenial(c.ctx, c.login.upstream(), args, c.multi != nil)
@@ -95,7 +98,8 @@ func aclContext(inMulti bool) string {
 	return "toplevel"
 }
 
-// learnRights reports whether it has brought the rights of the connection's user up to date, which only an agent does.
+// learnRights fetches the current permissions of the connection's user from a node, and reports whether it succeeded.
+// At a node it does nothing and returns false.
 func (c *conn) learnRights() bool {
 	if learned := c.server.role.learnRights(c, forStep); !learned {
 		return false
@@ -112,7 +116,7 @@ func (s *Server) enforceACL() {
 		return
 	}
 	s.accounts.noteUsers(users)
-	go s.revokeDeleted(s.background) // in case the node that ran the command has died
+	go s.revokeDeleted(s.background) // in case the node that deleted a user died before it revoked the user's tickets
 	for _, c := range s.clients.all() {
 		user := s.accounts.user(c.profile.currentInfo().user)
 		mayStay := user != nil
@@ -125,8 +129,9 @@ func (s *Server) enforceACL() {
 	}
 }
 
-// enforce reports whether a connection may stay with its subscriptions. An agent of protocol 2 loses only those that its user is
-// not allowed.
+// enforce checks a connection's subscriptions against its user's permissions, and reports whether the connection may
+// stay open. The connection of an agent that speaks agent protocol 2 always stays, and loses only the forbidden
+// subscriptions.
 func (h *hub) enforce(sock *socket, user *fsm.User) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

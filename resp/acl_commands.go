@@ -60,7 +60,7 @@ func aclList(c *conn, _ [][]byte) (fsm.Reply, error) {
 	return c.server.listUsers((*fsm.User).String), nil
 }
 
-// listUsers answers with one line for each user.
+// listUsers returns an array reply with the result of line for each ACL user.
 func (s *Server) listUsers(line func(*fsm.User) string) fsm.Reply {
 	var lines []string
 	for _, user := range s.accounts.users() {
@@ -143,9 +143,9 @@ func describeSelector(m *mapBuilder, s *fsm.Selector) {
 	m.key("channels").BulkString(s.ChannelList())
 }
 
-// aclSetUser checks the rules against this node's state of the user. The keyspace then
-// applies them to the user's current state. So if two clients change a user at the same time,
-// both changes have an effect.
+// aclSetUser is the translator of ACL SETUSER. It validates the rules against this node's copy of the user, but the
+// request carries only the rules, which the keyspace applies to the user's state at that point of the log. If two
+// clients change a user concurrently, both changes therefore take effect.
 func aclSetUser(s *Server, args [][]byte) (fsm.Request, error) {
 	name := string(args[2])
 	if name == "" || strings.ContainsAny(name, " \t\r\n\v\f\x00") {
@@ -173,7 +173,7 @@ func (s *Server) setUserCommand(name string, words []string) ([][]byte, error) {
 		return nil, fsm.ErrRule(bad, err)
 	}
 	call := [][]byte{[]byte("ACL"), []byte("SETUSER"), []byte(name)}
-	if user == s.accounts.defaultUser { // make it one of the cluster's users, with the rules that it has here
+	if user == s.accounts.defaultUser { // the cluster stores no "default" user yet, so start from the rules that it has at this node
 		for _, rule := range strings.Fields(user.String())[2:] {
 			call = append(call, []byte(rule))
 		}

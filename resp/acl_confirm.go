@@ -10,7 +10,8 @@ import (
 	"holdfast/fsm"
 )
 
-// checkLeader has to be called ten times a second.
+// checkLeader records whether the server has a leader, marks the users as possibly stale without one or while the node
+// lags, and starts to fetch them when needed. It must be called ten times a second.
 func (a *accounts) checkLeader(now time.Time, cluster *Status) {
 	hasLeader := cluster.LeaderID != ""
 	if hasLeader {
@@ -22,16 +23,16 @@ func (a *accounts) checkLeader(now time.Time, cluster *Status) {
 		a.current.Store(false)
 	}
 	if cluster.LeftBehind || hasLeader && !a.current.Load() {
-		a.askUsers() // until this node has caught up, it does not learn of changes by itself
+		a.askUsers() // a node that has not caught up does not learn of changed users from its own log
 	}
 }
 
-// learnTimeout is shorter than the default of Config.AuthTimeout. So a client that sends a wrong
-// password to a node without a leader still gets an answer.
+// learnTimeout limits the wait for the leader's copy of the users. It is shorter than the default of
+// Config.AuthTimeout, so that a client that sends a wrong password to a node without a leader still gets an answer.
 const learnTimeout = 5 * time.Second
 
-// learnTimeout returns what is left of that time since the leader was lost, because the commands of a
-// pipeline must not wait one after the other.
+// learnTimeout returns how long to wait for the leader's copy of the users. Without a leader, the constant learnTimeout
+// counts from when the leader was lost, so that the commands of a pipeline do not each wait for the full time.
 func (a *accounts) learnTimeout() time.Duration {
 	if since := a.leaderless.Load(); since != 0 {
 		return learnTimeout - time.Since(time.Unix(0, since))
@@ -39,7 +40,7 @@ func (a *accounts) learnTimeout() time.Duration {
 	return learnTimeout
 }
 
-// askUsers asks the leader for the users, unless a question is on its way already.
+// fetchUsers asks the leader for the current users, or joins such a query that is already in flight.
 func (a *accounts) askUsers() <-chan singleflight.Result {
 	return a.asking.DoChan("", func() (any, error) {
 		ctx, cancel := context.WithTimeout(a.env.background, a.learnTimeout())
@@ -53,9 +54,9 @@ func (a *accounts) askUsers() <-chan singleflight.Result {
 	})
 }
 
-// learnUsers waits until this node knows the present users.
+// learnUsers waits until this server knows the current ACL users.
 func (a *accounts) learnUsers(ctx context.Context) error {
-	for range 2 { // the first answer may belong to a question from before this call, the second cannot
+	for range 2 { // a shared query may have begun before this call, but the one after it cannot have
 		if a.current.Load() {
 			return nil
 		}
@@ -71,19 +72,20 @@ func (a *accounts) learnUsers(ctx context.Context) error {
 	return nil
 }
 
-// staleReadsAfter is how long a node has to be without a leader after its start before it takes the
-// users in its files for the present ones.
+// staleReadsAfter is how long a node that has just started must be without a leader before it checks READONLY reads
+// against the users that it has restored from its own disk.
 const staleReadsAfter = 10 * time.Second
 
-// mayReadStale reports whether the users that this node knows are good enough to check a read under
-// READONLY. They are if there is no leader. After a start the node first waits for one, because passwords
-// may have changed after the last snapshot.
+// mayReadStale reports whether a read under READONLY may be checked against the users that this node knows, without
+// confirming them. That is allowed only while there is no leader. After a start the node first waits staleReadsAfter
+// for one, because passwords may have changed since its last snapshot.
 func (a *accounts) mayReadStale() bool {
 	since := a.leaderless.Load()
 	return since != 0 && (a.known.Load() || time.Since(time.Unix(0, since)) > staleReadsAfter)
 }
 
-// confirmLogin repeats a provisional login at a node. If it is not valid any more, the connection is as before AUTH.
+// confirmLogin rechecks a provisional login at a node. If the login has become invalid, the connection returns to its
+// state before AUTH. stale means that the next command is a read under READONLY.
 func (c *conn) confirmLogin(stale bool) error {
 	valid, err := c.login.recheck(c.server.node, stale)
 	if err != nil || valid {
@@ -92,7 +94,8 @@ func (c *conn) confirmLogin(stale bool) error {
 	return c.restart()
 }
 
-// isHarmless reports whether a command shows and changes no more than the state of this server, so that a provisional login will do.
+// isHarmless reports whether a command is unprivileged and concerns only this server's own state, so that it may run
+// under a provisional login (one that was checked against possibly stale users).
 func (r *row) isHarmless() bool {
 	needsNoLeader := r.run != nil && r.Flags&fsm.Stale != 0
 	isPrivileged := r.Flags&(fsm.Admin|fsm.PubSub) != 0

@@ -16,8 +16,8 @@ import (
 
 var errNoACLFile = fsm.NewError("ERR", "This Redis instance is not configured to use an ACL file. You may want to specify users via the ACL SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis configuration file set) in order to store users in the Redis configuration.")
 
-// aclSave writes a copy of the users. Nothing depends on the file, because the cluster keeps
-// and replicates the users anyway.
+// aclSave handles ACL SAVE by writing all users to Config.ACLFile. Nothing depends on the file, because the cluster
+// stores and replicates the users anyway.
 func aclSave(c *conn, _ [][]byte) (fsm.Reply, error) {
 	path := c.server.cfg.ACLFile
 	if path == "" {
@@ -34,7 +34,8 @@ func aclSave(c *conn, _ [][]byte) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
-// aclLoad replaces the users of the whole cluster by those in this node's file.
+// aclLoad is the translator of ACL LOAD. Its request replaces the users of the whole cluster by those in this node's
+// ACL file.
 func aclLoad(s *Server, _ [][]byte) (fsm.Request, error) {
 	path := s.cfg.ACLFile
 	if path == "" {
@@ -82,8 +83,9 @@ func readACLFile(path string, commands fsm.CommandNames) (*fsm.Users, error) {
 
 var quotedRule = regexp.MustCompile(`^["'“„‘]`)
 
-// savedUser returns the user for which ACL SAVE has written a line, or nil. Such a line is read by its structure, because its names and
-// patterns may contain characters that would end a word or a selector.
+// savedUser parses a line that is exactly as ACL SAVE writes it, and returns nil for any other line. Such a line is
+// parsed by its structure and not split into words, because its names and patterns may contain characters that would
+// end a word or a selector.
 func savedUser(line string, commands fsm.CommandNames) *fsm.User {
 	user, err := fsm.ParseUser(line)
 	if err != nil || user.String() != line {
@@ -111,7 +113,7 @@ func parseACLLine(line plain.Line, commands fsm.CommandNames) (*fsm.User, error)
 			return nil, errors.New("a comment needs a line of its own")
 		case i > 1 && quotedRule.MatchString(word):
 			return nil, errors.New("an ACL file has no quotes around a rule: remove them")
-		case !is: // ACL SAVE writes hashes, so it may write any bytes in names and patterns
+		case !is: // check only clear-text passwords: ACL SAVE writes none, but may write any bytes in names and patterns
 		case i == 1:
 			return nil, errors.New("the username is missing")
 		case strings.IndexAny(password, `"'“„‘`) == 0 && strings.ContainsAny(password[1:], `"'“”‘’`):

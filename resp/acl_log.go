@@ -9,16 +9,15 @@ import (
 	"holdfast/fsm"
 )
 
-// aclLog has the denials of this node: failed logins, and commands, keys and channels that
-// users were not allowed. The newest comes first. Equal denials within a minute share one
-// entry.
+// aclLog holds this server's denials for ACL LOG: failed logins, and commands, keys and channels that users were not
+// allowed. Entries are ordered newest first, and equal denials within a minute share one entry.
 type aclLog struct {
 	mu      sync.Mutex
 	max     func() int
 	entries []aclEntry
 	lastID  int64
-	denied  map[string]int64 // number by reason; includes entries that are gone
-	refused []refusedLine    // the newest first
+	denied  map[string]int64 // number of denials by reason, including those whose entries were dropped
+	refused []refusedLine    // denials by user and command, for Server.Refusals; newest first
 }
 
 type aclEntry struct {
@@ -32,7 +31,7 @@ type aclEntry struct {
 
 const aclLogMerge = time.Minute
 
-// aclLogBytes is how much of the name of a key, a channel or a user an entry keeps.
+// aclLogBytes is how many bytes of a key, channel or user name an entry of the ACL log keeps.
 const aclLogBytes = 1024
 
 func (l *aclLog) add(reason, context, object, username, client string) {

@@ -11,8 +11,8 @@ import (
 	"holdfast/resp/internal/guess"
 )
 
-// login returns the user with this name and password. After several wrong passwords it takes
-// longer: see package guess.
+// login returns the user with this name and password, or errWrongPass. After several wrong passwords it delays its
+// answer: see package loginthrottle.
 func (a *accounts) login(ctx context.Context, client net.Addr, name, pass string) (*fsm.User, error) {
 	user := a.user(name)
 	if user != nil && user.Enabled && user.NoPass {
@@ -30,7 +30,7 @@ func (a *accounts) login(ctx context.Context, client net.Addr, name, pass string
 			return errWrongPass
 		}
 		user = a.user(name)
-		if hasPassword(user, pass) && user.Enabled { // it may be a new password
+		if hasPassword(user, pass) && user.Enabled { // the password may have changed since the server last learned the users
 			return nil
 		}
 		return errWrongPass
@@ -41,8 +41,8 @@ func (a *accounts) login(ctx context.Context, client net.Addr, name, pass string
 	return user, nil
 }
 
-// loginThrough has the nodes check a password at an agent. They do not throttle a password that they know from this agent, so the
-// agent does, or it would confirm guesses at full speed.
+// loginThrough has a node check a password for a client of an agent. Nodes do not throttle a password that they already
+// know from this agent, so the agent throttles too, or it would confirm guesses at full speed.
 func (a *accounts) loginThrough(ctx context.Context, upstream Upstream, client net.Addr, name, pass string) (store Upstream, err error) {
 	err = a.throttled(ctx, client, name, pass, func() (err error) {
 		store, err = upstream.Login(ctx, name, pass)
@@ -59,7 +59,9 @@ func (a *accounts) throttled(ctx context.Context, client net.Addr, name, pass st
 		switch {
 		case err == nil:
 			return guess.Right
-		case errcode.Has(err, "WRONGPASS"), errors.Is(context.Cause(ctx), errGone): // a guesser does not wait for the node's delay
+		case errcode.Has(err, "WRONGPASS"), errors.Is(context.Cause(ctx), errGone):
+			// a guesser may disconnect instead of waiting for the node's delayed answer, so a disconnect counts as a
+			// wrong password.
 			return guess.Wrong
 		}
 		return guess.Undecided
@@ -67,8 +69,8 @@ func (a *accounts) throttled(ctx context.Context, client net.Addr, name, pass st
 	return err
 }
 
-// hasPassword compares hashes, so the time it takes does not depend on the password or its length.
-// Nor does it tell whether there is such a user: user may be nil.
+// hasPassword reports whether pass is one of a user's passwords; user may be nil. It compares hashes in constant time,
+// and hashes even for a nil user, so its timing reveals neither the password nor whether the user exists.
 func hasPassword(user *fsm.User, pass string) bool {
 	hash := fsm.PasswordHash(pass)
 	return user != nil && hasPasswordHash(user, hash)
@@ -81,9 +83,8 @@ func hasPasswordHash(user *fsm.User, hash string) (right bool) {
 	return right
 }
 
-// Authorize checks whether a client may run a command. It is for clients of other protocols, such
-// as HTTP. Without name and password they are the default user. The codes of its errors are
-// NOAUTH, WRONGPASS, NOPERM, and DENIED for protected mode.
+// Authorize checks whether a client of another protocol, such as HTTP, may run a command. A client without name and
+// password is the default user. The error codes are NOAUTH, WRONGPASS, NOPERM, and DENIED for protected mode.
 func (s *Server) Authorize(ctx context.Context, client net.Addr, name, pass, command string) error {
 	user := s.accounts.user(s.role.firstName())
 	switch {
@@ -96,7 +97,7 @@ func (s *Server) Authorize(ctx context.Context, client net.Addr, name, pass, com
 		if err != nil {
 			return err
 		}
-		if user.NoPass && s.accounts.isProtectedFrom(client) { // any password passes for such a user
+		if user.NoPass && s.accounts.isProtectedFrom(client) { // a user without a password accepts any, so protected mode still applies
 			return errProtected
 		}
 	case !s.role.isOpen():
@@ -110,8 +111,8 @@ func (s *Server) Authorize(ctx context.Context, client net.Addr, name, pass, com
 	return nil
 }
 
-// AcceptFormerPassword accepts a second password wherever Config.RequirePass counts, so that an upgrade locks nobody out. It must be
-// called before Serve.
+// AcceptFormerPassword makes the server accept a second password wherever it accepts Config.RequirePass, so that an
+// upgrade locks nobody out. It must be called before Serve.
 func (s *Server) AcceptFormerPassword(password string) {
 	s.accounts.defaultUser.Passwords = append(s.accounts.defaultUser.Passwords, fsm.PasswordHash(password))
 }

@@ -10,27 +10,28 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// Refusal is a command that a node has denied to a user, and would still deny. It has no arguments, because a key may be a session id.
+// Refusal is a command that a node has denied to a user, and would still deny. It omits the arguments, because a key
+// may be a session id.
 type Refusal struct {
 	User, Command string
-	Reason        string          // "command", "key" or "channel"
+	Reason        string          // what the user lacks permission for: "command", "key" or "channel"
 	Admin         bool            // the command is administrative
-	Ages          []time.Duration // of the last few denials, the newest first
+	Ages          []time.Duration // how long ago the last few denials happened, newest first
 }
 
-// refusedLine has the denials of one command to one user. The entries of ACL LOG cannot stand in for it, because they do not name
-// the command of a denied key, and failed logins displace them.
+// refusedLine records the denials of one command to one user, for Server.Refusals. The entries of ACL LOG cannot serve
+// that purpose, because they do not name the command of a denied key, and failed logins displace them.
 type refusedLine struct {
 	user  string
 	row   *row
-	args  [][]byte    // of the last denial, so that they can be checked against later rights
-	times []time.Time // the newest first
+	args  [][]byte    // arguments of the last denied call, kept to recheck it against later permissions
+	times []time.Time // when the last denials happened, newest first
 }
 
 const (
 	maxRefusedLines = 128
 	maxRefusedArgs  = 32
-	maxRefusedTimes = 3 // as many as a finding needs
+	maxRefusedTimes = 3 // denial times kept for each user and command: as many as a health finding needs
 )
 
 // addRefused remembers a denied command line for Refusals.
@@ -51,22 +52,23 @@ func (l *aclLog) addRefused(user string, r *row, args [][]byte) {
 	l.refused = slices.Insert(l.refused[:kept], 0, line)
 }
 
-// expectsDenial reports whether libraries or our tools send a command line unasked, and carry on without its answer.
+// expectsDenial reports whether a command line is one that client libraries or Holdfast's tools send on their own, and
+// can do without. Its denial does no harm, so it is left out of Server.Refusals.
 func expectsDenial(r *row, args [][]byte) bool {
 	last := beginning(args[len(args)-1], aclLogBytes)
 	switch r.full {
 	case "client|id", "client|maint_notifications", "client|no-touch", "client|setinfo", "client|setname", "cluster|nodes",
 		"cluster|slots", "command", "command|docs", "info", "policy|list", "policy|test", "sentinel|masters", "session|restore":
 		return true
-	case "config|get": // it depends on the parameter, because Spring Session does not start without its answer
+	case "config|get": // only for some parameters, because Spring Session does not start if its CONFIG GET is denied
 		ofStackExchange := []string{"databases", "replica-read-only", "slave-read-only", "timeout"}
 		ofImport := []string{"maxmemory-policy", "proto-max-bulk-len"}
 		return slices.Contains(ofStackExchange, last) || slices.Contains(ofImport, last)
 	}
-	return strings.Contains(last, "__Booksleeve_") // the key and the channel of StackExchange.Redis
+	return strings.Contains(last, "__Booksleeve_") // the key and the channel that StackExchange.Redis uses internally
 }
 
-// clipArgs returns a copy of bounded size.
+// clipArgs returns a copy of at most maxRefusedArgs arguments, each cut to aclLogBytes.
 func clipArgs(args [][]byte) (clipped [][]byte) {
 	for _, arg := range args[:min(len(args), maxRefusedArgs)] {
 		clipped = append(clipped, slices.Clone(arg[:min(len(arg), aclLogBytes)]))
@@ -74,7 +76,8 @@ func clipArgs(args [][]byte) (clipped [][]byte) {
 	return clipped
 }
 
-// Refusals returns what a node has denied since ACL LOG RESET, without what has been granted since.
+// Refusals returns the commands that a node has denied since ACL LOG RESET, except those that their users have been
+// allowed since.
 func (s *Server) Refusals() (refusals []Refusal) {
 	s.accounts.aclLog.mu.Lock()
 	lines := slices.Clone(s.accounts.aclLog.refused)
@@ -97,8 +100,8 @@ func (s *Server) Refusals() (refusals []Refusal) {
 	return refusals
 }
 
-// ReportDenial tells an agent's node of a command line that the agent has denied by itself. The line follows a report without
-// clients, which is all that a node of release 0.3.0 reads: see agentReport.
+// ReportDenial tells an agent's node of a command line that the agent has denied by itself. The line is appended to an
+// empty client report (see agentReport), because a node of release 0.3.0 reads only that part of the message.
 func ReportDenial(ctx context.Context, upstream Upstream, args [][]byte, inMulti bool) {
 	e := encodeReport("", 0, 0, "")
 	e.Bool(inMulti)
@@ -108,7 +111,8 @@ func ReportDenial(ctx context.Context, upstream Upstream, args [][]byte, inMulti
 	callAgentCommand(ctx, upstream, "REPORT", e.Buf)
 }
 
-// noteDenial logs the line of ReportDenial if this node would deny it too. It never runs the line.
+// noteDenial decodes the command line that an agent has sent with ReportDenial, and records it in the ACL log if this
+// node would deny it too. It never runs the command.
 func (a *agentLink) noteDenial(message *wire.Decoder) error {
 	where := aclContext(message.Bool())
 	var args [][]byte

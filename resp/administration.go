@@ -5,28 +5,33 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// A command such as ACL SETUSER changes the cluster in two steps. First a node checks it and turns it into one request, which runs once
-// because it has an id: the node's own, or that of the agent that has sent the command among its writes. Then the command may wait
-// until all nodes have followed the change, which is safe to repeat.
+// An administrative command such as ACL SETUSER changes the cluster in two steps. First a node validates it and
+// translates it into one request. That request runs exactly once because it has an id: the node's own, or that of the
+// agent that has sent the command among its writes. Then the command may wait until all nodes have applied the change,
+// which is safe to repeat.
 
-// translator checks a command line at a node, and returns the request that carries it out. That has no calls if there is nothing to do.
+// translator validates an administrative command line at a node, and returns the request that carries it out. The
+// request has no calls if there is nothing to do.
 type translator func(s *Server, args [][]byte) (fsm.Request, error)
 
-// administrationRole takes the two steps.
+// administrationRole is how a node or an agent runs an administrative command such as ACL SETUSER: change replicates
+// it, and settle waits for it to take effect everywhere.
 type administrationRole interface {
-	// change returns the reply to the request of a row's translator, or nil if nothing had to be written.
+	// change has a command translated by its row's translator, replicates the request, and returns the reply. The reply
+	// is nil if nothing had to be written.
 	change(c *conn, r *row, args [][]byte) (fsm.Reply, error)
 
-	// settle returns when every node that can be reached has the present users and settings.
+	// settle returns when every reachable node has the current users and settings.
 	settle(c *conn) error
 }
 
 func requestOf(args [][]byte) fsm.Request { return fsm.Request{Calls: []fsm.Call{{Args: args}}} }
 
-// asSent is the translator of a command that the keyspace checks.
+// asSent is the translator of a command that is replicated unchanged, because the keyspace validates it.
 func asSent(_ *Server, args [][]byte) (fsm.Request, error) { return requestOf(args), nil }
 
-// changeCluster is the handler of a command that needs only the first step.
+// changeCluster is the handler of an administrative command that is replicated, but need not wait until all nodes have
+// applied it.
 func changeCluster(c *conn, args [][]byte) (fsm.Reply, error) {
 	r, err := c.server.table.lookup(args)
 	if err != nil {
@@ -35,7 +40,8 @@ func changeCluster(c *conn, args [][]byte) (fsm.Reply, error) {
 	return c.server.role.change(c, r, args)
 }
 
-// changeEverywhere is the handler of a command that changes users or settings.
+// changeEverywhere is the handler of a command that changes users or settings. It answers once every reachable node has
+// applied the change.
 func changeEverywhere(c *conn, args [][]byte) (fsm.Reply, error) {
 	reply, err := changeCluster(c, args)
 	switch {
@@ -43,7 +49,7 @@ func changeEverywhere(c *conn, args [][]byte) (fsm.Reply, error) {
 		return reply, err
 	case reply == nil:
 		return fsm.OK, nil
-	case reply[0] == '*': // the transaction of configSet, whose commands cannot fail by themselves
+	case reply[0] == '*': // an array is the reply to configSet's transaction, whose commands cannot fail individually
 		reply = fsm.OK
 	}
 	if c.server.role.settle(c) != nil {
@@ -52,7 +58,8 @@ func changeEverywhere(c *conn, args [][]byte) (fsm.Reply, error) {
 	return reply, nil
 }
 
-// requestFor translates a command of the connection's user at a node.
+// requestFor translates an administrative command at a node. The request names the connection's user if the keyspace
+// has to check that user's permissions.
 func (c *conn) requestFor(r *row, args [][]byte) (fsm.Request, error) {
 	request, err := r.toRequest(c.server, args)
 	if c.login.needsACLInKeyspace(r) {
@@ -78,7 +85,8 @@ func (r *nodeRole) settle(c *conn) error {
 	return r.server.revokeDeleted(c.ctx)
 }
 
-// change does not use Store.Write, which during a migration may lead to the source.
+// change sends the command to the agent's node under a request id. It does not use Store.Write, which during a
+// migration may lead to the source Redis.
 func (*agentRole) change(c *conn, _ *row, args [][]byte) (fsm.Reply, error) {
 	use := c.server.grants.BeginAny()
 	defer use.End()

@@ -11,46 +11,78 @@ import (
 	"holdfast/resp/internal/fair"
 )
 
-// admission bounds the work that an agent has on its way to the nodes. The queues behind it are first come, first served, so they
-// have to stay short. A connection that waits for its turn parses no further input, which leaves a flood in its senders' sockets.
+// admission is an agent's backpressure: it bounds the work that the agent has in flight to the nodes, and shares that
+// bound fairly among the connections. A node has no admission.
 //
-// Costs are in bytes, and stand for both memory and the time of the nodes.
+// The agent's outbox and the nodes' queues are first come, first served. If a few connections could fill them with a
+// flood, every other command would wait behind it, and the agent would run out of memory. The queues therefore have to
+// stay short, and a flood has to wait in its senders' sockets.
+//
+// Before a connection sends a command batch or a transaction, it estimates the cost, and takes a permit for that cost
+// from a budget (conn.takePermit). Costs are in bytes, and stand for both memory and the nodes' time: the input, the
+// expected replies, commandCost for each command, and a surcharge for slow writes such as scripts. An exhausted budget
+// admits its waiters by fair queueing. Meanwhile the connection parses no further input, so TCP slows its client down.
+//
+//  1. A batch ends at its connection's share, which shrinks as more connections are busy (throttle.share). Otherwise
+//     one round of the fair queue would last as long as a full pipeline of every flooder.
+//  2. Interactive connections, which mostly send a little at a time, and bulk connections have separate budgets
+//     (throttle.noteRead). Otherwise an application's shared connection would get a single share among any number of
+//     flooders.
+//  3. Writes, reads and READONLY reads have separate budgets. Otherwise writes that are stuck in an outage would block
+//     reads that can still be answered.
+//  4. A permit is released when the Store has answered, before the replies are written. Otherwise clients that do not
+//     read would hold the whole budget. Their unread replies shrink all shares instead (conn.holdReplies), which bounds
+//     the memory.
+//  5. The wait for a permit counts against the commands' commit timeout. If it runs out, they get CLUSTERDOWN and are
+//     never sent. Otherwise the waiters of an outage would time out one after the other.
+//  6. The surcharge for slow writes rises while the cluster defers them (throttle.noteSends). Otherwise short scripts
+//     that run long would fill the queues, although they look cheap.
+//  7. Only a few large commands and transactions are read at a time (largeInput). They are in memory before they can
+//     ask for a permit, so the permits alone would not bound them.
+//
+// TestFloodSparesOthers, TestFloodInOutage and TestIdleFloodersHoldNoPermit guard this. See
+// docs/internals/replication.md#admission.
 type admission struct {
-	interactive, bulk class        // see throttle.noteRead
-	large             fair.Budget  // see intake
-	unread            atomic.Int64 // bytes of replies that are being written: see conn.holdReplies
+	interactive, bulk class        // the budgets of the two classes of connections: see throttle.noteRead
+	large             fair.Budget  // memory for large commands and transactions that are being read: see largeInput
+	unread            atomic.Int64 // bytes of replies that are being written to clients: see conn.holdReplies
 	backlogs          *backlog.Pool
 }
 
-// class has the budgets for one kind of connection. Each path has its own, because reads go on while writes are stuck, and stale
-// reads while there is no leader.
+// class has the admission budgets for one class of connections, interactive or bulk. Writes, reads and stale (READONLY)
+// reads have a budget each, because reads can be served while writes are stuck, and stale reads while there is no
+// leader.
 type class struct {
 	writes, reads, staleReads fair.Budget
-	turns                     atomic.Int64 // that are held or waited for
-	slowCost                  atomic.Int64 // what a slow write costs in addition: see throttle.noteSends
-	firstReply                int          // the size that a new connection's replies are expected to have
+	turns                     atomic.Int64 // number of permits that are held or waited for
+	slowCost                  atomic.Int64 // current surcharge for each slow write, in bytes: see throttle.noteSends
+	firstReply                int          // expected bytes per reply, until a connection has had its first reply
 }
 
 const (
-	writeBudget = 4 << 20 // a few messages to a node; with less, deep pipelines lose throughput
+	writeBudget = 4 << 20 // bytes: a few messages to a node; with less, deep pipelines lose throughput
 	readBudget  = 4 << 20
 	largeBudget = 32 << 20
 
-	commandCost   = 256 // beside its input and its reply
+	commandCost   = 256 // fixed admission cost of a command, in bytes, on top of its input and its reply
 	leastSlowCost = 2 << 10
 
-	// The busy connections of a class divide allShares among their batches, which is enough to keep the budgets full.
+	// totalShare is the cost, in bytes, that the busy connections of a class divide among their command batches. It is
+	// enough to keep the budgets full.
 	allShares  = 2 * readBudget
 	leastShare = 16 << 10
 
-	// unreadPerShare is how many bytes of unread replies count as one busy connection. The replies of all clients that do not read
-	// then grow only with the square root of their number.
+	// unreadPerShare is how many bytes of unread replies count as one busy connection when shares are computed. The
+	// unread replies of all clients then grow only with the square root of the number of clients that do not read.
 	unreadPerShare = 128 << 10
 
-	// backlogPerShare is the same for all backlogs. It keeps batches small while a flood has taken most of the agent's memory.
+	// backlogPerShare is how many bytes of all clients' backlogs (see readAhead) count as one busy connection when
+	// shares are computed. It keeps command batches small while a flood has taken most of the agent's memory.
 	backlogPerShare = 2 << 20
 
-	smallRead      = firstBuffer / 2 // a shorter read earns one credit, which pays for this much of a backlog
+	// smallRead is the length in bytes below which a socket read earns one credit. One credit pays for the same length
+	// of bulk input: see throttle.noteRead.
+	smallRead      = firstBuffer / 2
 	maxCredit      = 2048
 	creditHalfLife = 4 * time.Second
 )
@@ -68,19 +100,22 @@ func newAdmission(backlogs *backlog.Pool) *admission {
 	return a
 }
 
-// throttle is a connection's side of admission. At a node it holds nothing back. Only the connection's goroutine uses it.
+// throttle is a connection's side of admission: it classifies the connection, and estimates the cost of its commands.
+// At a node it never delays anything. Only the connection's goroutine uses it.
 type throttle struct {
-	all   *admission // nil at a node
+	all   *admission // the agent's budgets; nil at a node
 	pause *pause
 
-	credit    int       // 0 for a bulk connection
+	credit    int       // earned by small reads: see noteRead; the connection is interactive if positive, and bulk if 0
 	faded     time.Time // when credit was last halved
-	replySize int       // expected for each command; 0 before the first reply
+	replySize int       // expected bytes of each command's reply; 0 before the first reply
 }
 
-// noteRead classifies the connection by a read of n bytes. It earns credit by sending a little at a time, and spends it with a
-// backlog. So a connection that an application shares among its requests does not compete with flooders, however many they are, and
-// can catch up after a failover. Credit fades, or the connections of a pool would save up for a long flood.
+// noteRead classifies the connection after a socket read of n bytes; backlog means that the read filled the input
+// buffer. A connection earns credit by sending a little at a time, spends it on such full reads, and is interactive
+// while it has any. A connection that an application shares among its requests therefore does not compete with
+// flooders, however many they are, and can catch up after a failover. Credit decays, or the connections of a pool would
+// save up for a long flood.
 func (t *throttle) noteRead(n int, backlog bool) {
 	switch {
 	case t.all == nil:
@@ -95,8 +130,12 @@ func (t *throttle) noteRead(n int, backlog bool) {
 	}
 }
 
-// noteSends adjusts the cost of slow writes while a group with some runs, so that about one entry's work is on its way. Their
-// size does not tell that work, but the cluster defers what exceeds an entry, and then the group is sent again.
+// noteSends adapts the surcharge for slow writes, so that about one log entry's work is in flight. A command's size
+// does not reveal its work, but the cluster defers what exceeds an entry, and the outbox then resends the group.
+// Resends therefore raise the surcharge, and a group that is sent only once lowers it.
+//
+// first is the group's first request, and slow the number of its slow writes. The caller must call done when the Store
+// has returned.
 func (t *throttle) noteSends(first *fsm.Request, slow int) (done func()) {
 	if t.all == nil || slow == 0 {
 		return func() {}
@@ -127,7 +166,8 @@ func (t *throttle) class() *class {
 	return &t.all.bulk
 }
 
-// cost returns that of so many commands, of which some are slow writes, with so many bytes of input.
+// cost estimates the admission cost, in bytes, of a number of commands that took bytes of input, and of which slow are
+// slow writes. It is 0 at a node.
 func (t *throttle) cost(commands, slow, bytes int) int {
 	if t.all == nil {
 		return 0
@@ -137,40 +177,44 @@ func (t *throttle) cost(commands, slow, bytes int) int {
 	return bytes + commands*(commandCost+reply) + slow*int(class.slowCost.Load())
 }
 
-// share returns the cost at which a batch of the connection is complete.
+// share returns the admission cost at which the connection has to end a command batch. It shrinks as more connections
+// are busy, and is unlimited at a node.
 func (t *throttle) share() int {
 	least := leastShare * min(1+t.credit, 32)
 	switch {
 	case t.all == nil:
 		return math.MaxInt / 2
-	case t.pause.on.Load(): // paused connections are not among the turns
+	case t.pause.on.Load(): // connections that wait for CLIENT PAUSE to end have no permits, so they would not count as busy
 		return least
 	}
 	busy := t.class().turns.Load() + t.all.unread.Load()/unreadPerShare + int64(t.all.backlogs.Used()/backlogPerShare)
 	return max(least, allShares/int(1+busy))
 }
 
-// exceeds reports whether so many commands are more than the connection's share.
+// exceeds reports whether commands cost more than the connection's share. The parameters are those of throttle.cost.
 func (t *throttle) exceeds(commands, slow, bytes int) bool {
 	cost := t.cost(commands, slow, bytes)
 	return cost > leastShare && cost > t.share()
 }
 
-// fitting returns how many commands of a batch may run together. A batch is cut only if it is far above the share, as when its
-// replies have turned out to be long, because the remainder costs a round trip.
+// maxCommands returns how many commands of a batch may be sent together. A batch is split only if it costs more than
+// twice the connection's share, as when its replies have turned out to be long, because the remainder takes another
+// round trip.
 func (t *throttle) fitting(b *batch) int {
 	each := t.cost(len(b.rows), b.slow, b.bytes) / len(b.rows)
 	return max(1, 2*t.share()/max(each, 1))
 }
 
-// turn is a claim on a budget. It has to end before its replies are written, since the client may not read them.
+// permit is the part of an admission budget that a command batch or transaction holds while it is in flight. It must be
+// released before the replies are written, since the client may not read them.
 type turn struct {
-	class  *class // nil at a node
+	class  *class // the class whose budget was charged; nil at a node, where a permit holds nothing
 	budget *fair.Budget
 	cost   int
 }
 
-// tryTurn takes a turn if that needs no waiting.
+// tryPermit takes a permit from the budget for writes, reads or stale reads, if that needs no waiting. Otherwise the
+// result only names the budget and the cost to wait for, and must not be released.
 func (t *throttle) tryTurn(cost int, write, stale bool) (_ turn, taken bool) {
 	if t.all == nil {
 		return turn{}, true
@@ -182,7 +226,7 @@ func (t *throttle) tryTurn(cost int, write, stale bool) (_ turn, taken bool) {
 	} else if stale {
 		budget = &class.staleReads
 	}
-	cost = min(cost, budget.Limit/4) // one large request leaves room for others
+	cost = min(cost, budget.Limit/4) // cap the cost, so that one large request leaves room for others
 	taken = budget.TryTake(cost)
 	if taken {
 		class.turns.Add(1)
@@ -197,14 +241,15 @@ func (t turn) end() {
 	}
 }
 
-// takeTurn waits for a turn, which counts against the time of the commands. After an error they must not run.
+// takePermit waits for an admission permit for commands that throttle.cost's parameters describe. The wait counts
+// against their commit timeout. After an error they must not run.
 func (c *conn) takeTurn(commands, slow, bytes int, write bool) (turn, error) {
 	cost := c.throttle.cost(commands, slow, bytes)
 	t, taken := c.throttle.tryTurn(cost, write, c.readOnly)
 	if taken {
 		return t, nil
 	}
-	if err := c.out.flush(); err != nil { // the wait may be long
+	if err := c.out.flush(); err != nil { // send the earlier replies first, because the wait may be long
 		return turn{}, err
 	}
 	t.class.turns.Add(1)
@@ -212,7 +257,9 @@ func (c *conn) takeTurn(commands, slow, bytes int, write bool) (turn, error) {
 		t.class.turns.Add(-1)
 		return turn{}, errLate
 	}
-	if now := c.throttle.cost(commands, slow, bytes); now > 2*cost && t.cost == cost { // slow writes have become much dearer
+	if now := c.throttle.cost(commands, slow, bytes); now > 2*cost && t.cost == cost {
+		// the cost has more than doubled during the wait, as when slow writes were deferred, so queue again at the new
+		// cost.
 		t.end()
 		return c.takeTurn(commands, slow, bytes, write)
 	}

@@ -6,25 +6,27 @@ import (
 )
 
 const (
-	unknownLength = 1 << 20     // is expected of a transaction, and of a command with many arguments
-	intakeLapse   = time.Second // see intake.lapse
+	unknownLength = 1 << 20     // bytes assumed for large input of unknown size: a transaction, or a command with many arguments
+	intakeLapse   = time.Second // how long a slow client keeps its part of admission.large: see largeInput.expire
 )
 
-// intake lets an agent read only a few large commands and transactions at a time, since each is in memory before it can ask for its
-// turn. One that has been let in grows without waiting, or several halves could wait for each other.
+// largeInput is a connection's claim on admission.large, the budget that lets an agent read only a few large commands
+// and transactions at a time. They need their own limit, since each is in memory before it can ask for a permit. Input
+// that has been admitted grows without waiting, or several half-read commands could wait for each other forever.
 type intake struct {
-	all   *admission // nil at a node
+	all   *admission // the agent's budgets; nil at a node
 	pause *pause
 	waits *waits
 
-	// Only the connection's goroutine sets timer, so it reads that without the lock.
+	// mu guards timer and held. Only the connection's goroutine sets timer, so that goroutine may read it without the
+	// lock.
 	mu    sync.Mutex
-	timer *time.Timer // calls lapse; nil unless something has been let in
-	held  int         // of admission.large; 0 after a lapse
+	timer *time.Timer // calls expire; nil unless large input has been admitted
+	held  int         // bytes taken from admission.large; 0 once expire has released them
 }
 
-// grow accounts for a command or transaction that is expected to take so many bytes. The first call before each end waits for room,
-// or until the client has gone.
+// grow accounts for a large command or transaction whose expected size is bytes. The first call, and the first after
+// each call of end, waits until the budget has room or the client has disconnected.
 func (in *intake) grow(bytes int) {
 	first := in.timer == nil
 	if in.all == nil || first && !in.enter(bytes) {
@@ -44,8 +46,9 @@ func (in *intake) enter(bytes int) bool {
 	return in.all.large.TryTake(bytes) || in.waits.take(&in.all.large, bytes, forEver)
 }
 
-// lapse makes room for others if the client is the one who takes long: it sends or reads slowly, or is blocked. Its memory then counts
-// only against Config.InflightBytes.
+// expire releases the claim on admission.large if the delay is the client's own: it sends or reads slowly, or is
+// blocked. Its memory then counts only against Config.InflightBytes. While the connection waits for the nodes or for
+// CLIENT PAUSE to end, expire restarts the timer instead.
 func (in *intake) lapse() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -56,6 +59,7 @@ func (in *intake) lapse() {
 	in.hold(0)
 }
 
+// end releases the claim on admission.large, if any, once the large command or transaction is finished.
 func (in *intake) end() {
 	if in.timer == nil {
 		return

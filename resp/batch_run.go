@@ -14,16 +14,18 @@ import (
 	"holdfast/internal/routes"
 )
 
-// All connections share the memory for replies, so that an idle one has none.
+// replyMemories pools the memory for replies among all connections, so that an idle connection holds none.
 var replyMemories = sync.Pool{New: func() any { return new(fsm.ReplyMemory) }}
 
-// runBatch returns when all commands so far are answered, in their order.
+// runBatch starts the current command batch, and returns when it and all in-flight batches have been answered, in
+// order.
 func (c *conn) runBatch() {
 	c.startBatch()
 	c.finishFlights()
 }
 
-// runInParts runs and answers the rest of a batch. Each part waits for the one before it.
+// runInParts runs and answers the unanswered commands of a batch synchronously. CLIENT PAUSE, admission and long
+// replies may split them into parts, each of which waits for the one before it.
 func (c *conn) runInParts(b *batch) {
 	endTracking := c.track(b.rows, b.calls)
 	defer endTracking()
@@ -34,7 +36,7 @@ func (c *conn) runInParts(b *batch) {
 		b.calls[i].Memory = memory
 	}
 	group := b.requests()
-	for b.replied < len(b.rows) && !c.isClosing() { // nobody would see replies after that
+	for b.replied < len(b.rows) && !c.isClosing() { // once the connection is closing, nobody would see further replies
 		part, ok := c.waitForPause(b.rows[b.replied:], group[b.replied:])
 		if !ok {
 			c.closeAfterReply()
@@ -53,7 +55,7 @@ func (c *conn) runInParts(b *batch) {
 	}
 }
 
-// callInTurn is callStore, once it is the connection's turn.
+// callWithPermit is callStore within an admission permit and the commands' commit timeout.
 func (c *conn) callInTurn(b *batch, part []fsm.Request) ([]fsm.Reply, error) {
 	turn, err := c.takeTurn(len(part), min(b.slow, len(part)), b.bytes*len(part)/len(b.rows), hasWrite(part))
 	if err != nil {
@@ -70,9 +72,9 @@ func (c *conn) callInTurn(b *batch, part []fsm.Request) ([]fsm.Reply, error) {
 	return c.callStore(c.waits.begin(kind), b, part)
 }
 
-// waitForPause returns the first requests that may run now: all, unless CLIENT PAUSE is in effect. Then
-// reads and writes do not run together, because a pause can be for writes only. ok is false if the
-// connection is closed meanwhile.
+// waitForPause waits until CLIENT PAUSE lets the first request of group run, and returns the prefix of group that may
+// run now. Without a pause that is the whole group. During one, reads and writes do not run together, because the pause
+// may be for writes only. ok is false if the connection is closed meanwhile.
 func (c *conn) waitForPause(rows []*row, group []fsm.Request) (part []fsm.Request, ok bool) {
 	if !c.server.pause.on.Load() {
 		return group, true
@@ -82,15 +84,15 @@ func (c *conn) waitForPause(rows []*row, group []fsm.Request) (part []fsm.Reques
 	for n < len(group) && c.server.pause.countsAsWrite(rows[n], group[n].Calls[0].Args) == write {
 		n++
 	}
-	if c.out.flush() != nil { // the wait may be long
+	if c.out.flush() != nil { // send the earlier replies first, because the wait may be long
 		return nil, false
 	}
 	ok = c.server.pause.wait(c.ctx, write)
 	return group[:n], ok && !c.isReset()
 }
 
-// answerBatch answers as many of the next commands as there are replies. If there is an error, it is
-// the answer to n commands.
+// answerBatch sends replies to the next unanswered commands of a batch, and updates the statistics. If err is not nil,
+// it answers the next n commands with that error instead. took is the time that the commands took together.
 func (c *conn) answerBatch(b *batch, n int, replies []fsm.Reply, err error, took time.Duration) {
 	if err == nil && len(replies) == 0 {
 		err = errNoReply
@@ -106,7 +108,7 @@ func (c *conn) answerBatch(b *batch, n int, replies []fsm.Reply, err error, took
 	}
 	first := b.replied
 	rows, calls := b.rows[first:first+len(replies)], b.calls[first:first+len(replies)]
-	took /= time.Duration(len(replies)) // the time of each single command is not known
+	took /= time.Duration(len(replies)) // the time of a single command is not known, so each gets an equal share
 	for i := 0; i < len(replies); {
 		row := rows[i]
 		var ran, rejected, failed int64
@@ -137,10 +139,12 @@ func (c *conn) answerBatch(b *batch, n int, replies []fsm.Reply, err error, took
 	c.observe(rows, calls, took)
 }
 
-// holdReplies accounts for an agent's replies while they are written, which lasts for as long as the client does not read. They count
-// as its backlog, together with their commands, and make the next batches of all clients smaller.
+// holdReplies accounts for an agent's replies until release, which the caller calls once they are written. That takes
+// as long as the client does not read. Meanwhile the replies and their commands count as the client's backlog, and make
+// the next command batches of all clients smaller.
 func (c *conn) holdReplies(b *batch, replies []fsm.Reply) (release func()) {
-	unread := min(replyBytes(replies), readBudget) // a single longer reply must not use up the room for the commands behind it
+	// capped, so that a single huge reply does not use up the room for the commands behind it
+	unread := min(replyBytes(replies), readBudget)
 	held := int(unread) + len(b.rows)*commandCost
 	c.env.admission.unread.Add(unread)
 	c.account.Charge(held)
@@ -150,37 +154,37 @@ func (c *conn) holdReplies(b *batch, replies []fsm.Reply) (release func()) {
 	}
 }
 
-// detach copies replies out of a node's message, which also has those of other clients. A client that does not read would keep all of
-// that in memory.
+// copyReplies copies replies out of the node's message that they arrived in, which also has other clients' replies.
+// Without the copy, a client that does not read would keep that whole message in memory.
 func detach(replies []fsm.Reply) []fsm.Reply {
 	own := slices.Clone(replies)
 	for i, reply := range own {
-		if len(reply) < readBudget/2 { // a longer one is much of its message
+		if len(reply) < readBudget/2 { // a longer reply makes up much of its message, so a copy would save little
 			own[i] = bytes.Clone(reply)
 		}
 	}
 	return own
 }
 
-// isRefused reports whether the command did not run because memory was full.
+// isRefused reports whether a reply says that the command did not run because maxmemory was reached.
 func (r *row) isRefused(reply fsm.Reply) bool {
 	return r.Flags&fsm.DenyOOM != 0 && bytes.HasPrefix(reply, []byte("-OOM "))
 }
 
-// answerEarly sends the replies to other commands that came before the next one of the batch.
+// answerEarly sends the early replies whose commands preceded the batch's next unanswered command in the pipeline.
 func (c *conn) answerEarly(b *batch) {
 	for len(b.early) > 0 && b.early[0].after == b.replied {
 		c.out.send(b.early[0].reply)
-		b.early[0] = earlyReply{} // reset does not see it any more
+		b.early[0] = earlyReply{} // free the reply here, because batch.reset cannot reach it after the reslicing
 		b.early = b.early[1:]
 	}
 }
 
 var errNoReply = errors.New("internal error: a command got no reply")
 
-// callStore runs the first requests of the rest of the batch, at least one. Replies stay in memory until
-// they are written, and a thousand GETs of a megabyte each would take a gigabyte. So there are fewer
-// replies if they are long.
+// callStore passes group, the next unanswered requests of a batch, to the Store. Unless it fails, it returns the
+// replies to a prefix of group, at least one. It returns fewer if they are long, because replies stay in memory until
+// they are written, and a thousand GETs of a megabyte each would take a gigabyte.
 func (c *conn) callStore(ctx context.Context, b *batch, group []fsm.Request) ([]fsm.Reply, error) {
 	calls := b.calls[b.replied:][:len(group)]
 	if b.publishes() {
@@ -208,7 +212,8 @@ func callsOf(group []fsm.Request) []fsm.Call {
 	return calls
 }
 
-// readOrWrite passes a group to the Store. calls has the command of each request.
+// readOrWrite passes a group to the Store: as a write if any request writes, and otherwise as a read. calls has the
+// command of each request.
 func (c *conn) readOrWrite(ctx context.Context, group []fsm.Request, calls []fsm.Call) ([]fsm.Reply, error) {
 	if !hasWrite(group) {
 		return c.read(ctx, calls, c.server.cfg.GroupBytes)
@@ -220,7 +225,8 @@ func (c *conn) readOrWrite(ctx context.Context, group []fsm.Request, calls []fsm
 	return replies, err
 }
 
-// writeGroup is Store.Write. Nothing runs behind a write that has failed at the end of the input.
+// writeGroup calls Store.Write for the connection. If the write fails because the client has closed its sending side,
+// the connection is closed after the reply, so that no later command runs behind the failed write.
 func (c *conn) writeGroup(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
 	c.subs.claim(group)
 	replies, err := c.login.store.Write(ctx, group, c.server.cfg.GroupBytes)
@@ -230,7 +236,7 @@ func (c *conn) writeGroup(ctx context.Context, group []fsm.Request) ([]fsm.Reply
 	return replies, err
 }
 
-// read is Store.Read, or Store.ReadLocal after READONLY.
+// read calls Store.Read, or Store.ReadLocal if the client has sent READONLY.
 func (c *conn) read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
 	if c.readOnly {
 		return c.login.store.ReadLocal(ctx, calls, limit)
@@ -238,9 +244,9 @@ func (c *conn) read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Rep
 	return c.login.store.Read(ctx, calls, limit)
 }
 
-// readRefused answers a group of which nothing has run, for example because the disks are full. The writes
-// get the refusal, but reads may still be possible. They do not wait long, because the writes may have
-// waited for a leader already.
+// readRefused answers a group that the Store has refused as a whole, for example because the disks are full. The writes
+// get the refusal, but the reads are tried on their own. They get only a second, because the group may already have
+// waited for a leader.
 func (c *conn) readRefused(ctx context.Context, group []fsm.Request, refusal fsm.Reply) (replies []fsm.Reply) {
 	var calls []fsm.Call
 	for _, r := range group {
@@ -262,7 +268,7 @@ func (c *conn) readRefused(ctx context.Context, group []fsm.Request, refusal fsm
 		reply := refusal
 		if r.Read {
 			if len(read) == 0 {
-				break // the other replies were too long
+				break // the read stopped early because its replies were too long
 			}
 			reply, read = read[0], read[1:]
 		}
@@ -271,7 +277,7 @@ func (c *conn) readRefused(ctx context.Context, group []fsm.Request, refusal fsm
 	return replies
 }
 
-// writeRequest writes a single request, without a batch.
+// writeRequest writes a single request outside any command batch, and returns its reply.
 func (c *conn) writeRequest(request fsm.Request) (fsm.Reply, error) {
 	use := c.server.grants.Begin(request)
 	replies, err := c.writeGroup(c.waits.begin(forWrite), []fsm.Request{request})

@@ -9,20 +9,22 @@ import (
 	"holdfast/fsm"
 )
 
-// blocked is a connection that waits for an element, as with BLPOP, or for entries of a stream.
+// blocked is the state of a client that is blocked in a command such as BLPOP or XREAD. Other goroutines call end to
+// unblock the client.
 type blocked struct {
 	end   context.CancelCauseFunc
-	ended chan struct{} // closed when the client does not wait any more, and takes no element with it
+	ended chan struct{} // closed once the client has stopped waiting, so that it can take no further element
 }
 
 var (
 	errUnblocked = fsm.NewError("UNBLOCKED", "client unblocked via CLIENT UNBLOCK")
 	errLate      = fsm.NewError("CLUSTERDOWN", "the nodes did not answer within --commit-timeout; the command did not run")
 	errTimeIsUp  = errors.New("resp: CLIENT UNBLOCK TIMEOUT")
-	errGone      = fmt.Errorf("resp: client disconnected: %w", io.EOF) // outbox.Awaiting looks for that
+	// wraps io.EOF, by which outbox.Awaiting recognizes that the client may have gone
+	errGone = fmt.Errorf("resp: client disconnected: %w", io.EOF)
 )
 
-// wait runs a command that may have to wait. Others of the same client wait meanwhile.
+// wait runs and answers a blocking command such as BLPOP. The client's later commands wait meanwhile.
 func (c *conn) wait(r *row, args [][]byte) {
 	c.profile.lastRow.Store(r)
 	calls := []fsm.Call{{DB: c.db, Args: args}}
@@ -38,7 +40,7 @@ func (c *conn) wait(r *row, args [][]byte) {
 	}
 	defer c.in.unblock()
 	c.updateInfo()
-	if c.waits.isLate() { // at an agent, behind a command that has timed out
+	if c.waits.isLate() { // at an agent, the command has used up its commit timeout behind one that timed out
 		c.reject(r, errLate)
 		return
 	}
@@ -47,7 +49,7 @@ func (c *conn) wait(r *row, args [][]byte) {
 	b := &blocked{end, make(chan struct{})}
 	defer close(b.ended)
 	c.profile.blocked.Store(b)
-	if c.ctx.Err() != nil { // killed, perhaps by somebody who did not see that it waits: see killClients
+	if c.ctx.Err() != nil { // the connection was killed, perhaps before killClients could see that it is blocked
 		c.closeAfterReply()
 		return
 	}
@@ -55,7 +57,7 @@ func (c *conn) wait(r *row, args [][]byte) {
 	reply, held, err := c.await(ctx, r, calls[0])
 	defer c.server.inflight.Release(held)
 	stop()
-	c.waits.restart() // the commands behind it had to wait anyway
+	c.waits.restart() // later commands get a full commit timeout, since they had to wait for the blocking command anyway
 	c.profile.blocked.Store(nil)
 	switch {
 	case errors.Is(err, errTimeIsUp):
@@ -67,7 +69,7 @@ func (c *conn) wait(r *row, args [][]byte) {
 		reply = errorReply(err)
 	}
 	c.awaitInvalidations(fsm.Request{Calls: calls})
-	r.stats.count(reply, 0) // the time until then is not that of the command
+	r.stats.count(reply, 0) // time spent blocked does not count as the command's latency
 	c.server.stats.commands.Add(1)
 	c.answer(reply)
 	if held > 0 {
@@ -76,11 +78,12 @@ func (c *conn) wait(r *row, args [][]byte) {
 	c.observe([]*row{r}, calls, 0)
 }
 
-// await returns when the command has something to return, or ctx ends. held is what the reply has taken from Server.inflight.
+// await blocks until a blocking command has a reply, or ctx ends. held is how many bytes of Server.commandMemory the
+// reply holds, which the caller must release.
 func (c *conn) await(ctx context.Context, r *row, call fsm.Call) (reply fsm.Reply, held int64, err error) {
 	if !r.Writes(call.Args) {
 		reply, held, err = c.awaitEntries(ctx, r, call.Args)
-		if err != nil && ctx.Err() != nil { // what it did may have failed because of that, with another error
+		if err != nil && ctx.Err() != nil { // a step that was cancelled may have failed with another error, so report the cause
 			err = context.Cause(ctx)
 		}
 		return reply, held, err
@@ -93,8 +96,8 @@ func (c *conn) await(ctx context.Context, r *row, call fsm.Call) (reply fsm.Repl
 	return reply, 0, err
 }
 
-// awaitElement is Store.Await, except that it returns when the server is closed. After ctx has ended, the Store still has to learn
-// whether the command took an element, and without a leader that can outlast the time for a stop.
+// awaitElement calls Store.Await, but returns at once when the server is closed. After ctx has ended, the Store still
+// has to learn whether the command took an element, and without a leader that can take longer than a shutdown may.
 func (c *conn) awaitElement(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
 	type result struct {
 		reply fsm.Reply

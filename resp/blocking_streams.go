@@ -10,20 +10,21 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// entryWaiters are the clients of this process that wait for entries of streams with XREAD. They only read, so the keyspace
-// does not know them, and an XADD costs the nodes the same however many there are. This process hears which keys change, as
-// for CLIENT TRACKING, and then its clients read again.
+// streamWaiters has the clients of this process that are blocked in XREAD. They only read, so the keyspace does not
+// know them, and an XADD costs the nodes the same however many there are. Instead this process is notified of changed
+// keys, as for CLIENT TRACKING, and wakes the clients of those keys, which then read again.
 type entryWaiters struct {
 	mu    sync.Mutex
-	byKey map[string]map[chan struct{}]struct{} // each client has a channel, which gets an element when it may read
-	turns chan struct{}                         // has an element for each client that reads after it has waited
+	byKey map[string]map[chan struct{}]struct{} // by stream key, the wakeup channels of the clients that wait for it
+	turns chan struct{}                         // semaphore: has an element for each woken client that is reading
 }
 
-// readersAtOnce is how many clients that have waited may read at the same time. Otherwise ten thousand of them would need
-// memory for ten thousand replies at once, and other clients would get no processor.
+// maxConcurrentReaders is how many clients that were woken in XREAD may read at the same time. Without a limit, ten
+// thousand of them would need memory for ten thousand replies at once, and would starve other clients of processor
+// time.
 const readersAtOnce = 128
 
-// add makes a client hear of the next change of any of the keys.
+// add registers a client's wakeup channel for the next change of any of the keys.
 func (e *entryWaiters) add(client chan struct{}, keys []string) {
 	e.each(keys, func(key string) {
 		if e.byKey[key] == nil {
@@ -42,8 +43,8 @@ func (e *entryWaiters) remove(client chan struct{}, keys []string) {
 	})
 }
 
-// each calls do with each key under the lock. If there are very many, it lets others have the lock now and then: the node
-// needs it for each of its entries.
+// each calls do with each key while it holds mu. It releases mu after every thousand keys, because the node needs the
+// lock for each log entry that it applies.
 func (e *entryWaiters) each(keys []string, do func(key string)) {
 	for some := range slices.Chunk(keys, 1000) {
 		e.mu.Lock()
@@ -58,7 +59,8 @@ func (e *entryWaiters) each(keys []string, do func(key string)) {
 	}
 }
 
-// changed wakes the clients that wait for one of the keys; all means every key. The node applies its entries meanwhile.
+// changed wakes the clients that wait for one of the keys; all means every key. It wakes them in a new goroutine, so
+// that the node can keep applying log entries.
 func (e *entryWaiters) changed(keys []string, all bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -93,7 +95,8 @@ func (e *entryWaiters) changed(keys []string, all bool) {
 	}()
 }
 
-// awaitEntries runs an XREAD with BLOCK. held is what the reply has taken from Server.inflight.
+// awaitStreamEntries runs an XREAD with BLOCK. held is how many bytes of Server.commandMemory the reply holds, which
+// the caller must release.
 func (c *conn) awaitEntries(ctx context.Context, r *row, args [][]byte) (reply fsm.Reply, held int64, err error) {
 	var keys, subscribed []string
 	r.KeysIn(args, func(key []byte, _ fsm.KeyRange) { keys = append(keys, string(key)) })
@@ -123,19 +126,19 @@ func (c *conn) awaitEntries(ctx context.Context, r *row, args [][]byte) (reply f
 		} else {
 			reply, err = c.readOne(graceful, call)
 		}
-		if err != nil || reply[0] != '*' { // entries are in a map
+		if err != nil || reply[0] != '*' { // XAWAIT answers with an array only if there is nothing to return; stream entries come in a map
 			return reply, held, err
 		}
-		c.subs.replied() // invalidations must not wait for as long as the client does
+		c.subs.replied() // release the held invalidations, which must not wait for as long as the client is blocked
 		c.server.inflight.Release(held)
 		held = 0
-		call.Args = bulks(reply) // the command that asks for what comes from now on
-		if atAgent && !waited {  // not before the first read, because there may be entries already
+		call.Args = bulks(reply) // the array is the command line that asks for the entries added from now on
+		if atAgent && !waited {  // subscribe only after the first read, which may already have found entries
 			if err := subscribeAll(ctx, upstream, toChanges, keys); err != nil {
 				return nil, 0, err
 			}
 			subscribed = keys
-			continue // there may be entries since then
+			continue // read again, because entries may have been added before the subscription took effect
 		}
 		c.server.waiting.Add(1)
 		select {
@@ -152,7 +155,7 @@ func (c *conn) awaitEntries(ctx context.Context, r *row, args [][]byte) (reply f
 	}
 }
 
-const maxTimer = fsm.Millis(1 << 40) // more does not fit into a time.Duration
+const maxTimer = fsm.Millis(1 << 40) // caps the timeout of XREAD, so that it fits into a time.Duration
 
 func (c *conn) readOne(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
 	replies, err := c.read(ctx, []fsm.Call{call}, c.server.cfg.GroupBytes)
@@ -162,7 +165,8 @@ func (c *conn) readOne(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
 	return replies[0], nil
 }
 
-// readInTurn is for clients that were woken together. A long reply counts as memory for large commands.
+// readWithSlot repeats the read of a client that was woken in XREAD, with at most maxConcurrentReaders such reads at a
+// time. A long reply takes held bytes from Server.commandMemory, which the caller must release.
 func (c *conn) readInTurn(ctx context.Context, call fsm.Call) (reply fsm.Reply, held int64, err error) {
 	turns := c.server.entryWaiters.turns
 	select {
@@ -182,7 +186,7 @@ func (c *conn) readInTurn(ctx context.Context, call fsm.Call) (reply fsm.Reply, 
 	return reply, held, nil
 }
 
-// bulks returns the elements of an array of strings.
+// bulks returns the elements of a reply that is an array of bulk strings.
 func bulks(reply fsm.Reply) (list [][]byte) {
 	rest, n := nextHeader(reply)
 	for range n {

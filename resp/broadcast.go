@@ -8,20 +8,21 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// The questions between nodes, with their fields and answers. The format is question u8 | fields, and a
-// field is length uvarint | bytes. Nodes of an earlier version do not answer a new question.
+// These are the kinds of question that a node broadcasts to all nodes, each with its fields -> the answer. A message is
+// kind u8 | fields, and a field is length uvarint | bytes. Nodes of an earlier version do not answer a kind that they
+// do not know.
 const (
-	askPublish      byte = iota + 1 // channel, payload -> number of receivers
-	askPublishShard                 // the same for shard channels
-	askChannels                     // kind of subscription, pattern -> names
-	askCounts                       // kind of subscription, names -> number of subscribers for each
-	askPolicy                       // kind of policy -> something if the node follows such policies
-	askPlacement                    // term, nodes -> id, whether the node takes clients: see placement.go
-	askClients                      // -> named clients: see client_remote.go
-	askAgents                       // nothing, or "all" -> agents: see migrationAgents and migrationClients
+	askPublish      byte = iota + 1 // PUBLISH: channel, payload -> number of receivers
+	askPublishShard                 // SPUBLISH: shard channel, payload -> number of receivers
+	askChannels                     // kind of subscription, pattern -> the matching names that have subscribers
+	askCounts                       // kind of subscription, names -> number of subscribers of each name
+	askPolicy                       // kind of policy -> a non-empty answer if the node supports that kind
+	askPlacement                    // term, list of nodes -> the node's id, whether it accepts clients: see placement
+	askClients                      // no fields -> the node's and its agents' named clients: see Server.answerClients
+	askAgents                       // no fields, or "all" -> the node's agents: see migrationAgents and migrationClients
 )
 
-// encodeQuestion returns a message for Node.Broadcast.
+// encodeQuestion encodes a question of a kind such as askPublish, as a message for Node.Broadcast.
 func encodeQuestion(kind byte, fields ...[]byte) []byte {
 	size := 1
 	for _, f := range fields {
@@ -34,10 +35,10 @@ func encodeQuestion(kind byte, fields ...[]byte) []byte {
 	return e.Buf
 }
 
-// decodeFields returns nil if m is malformed.
+// decodeFields splits m into length-prefixed fields. It returns nil if m is malformed.
 func decodeFields(m []byte) (fields [][]byte) {
 	d := wire.Decoder{Buf: m}
-	fields = make([][]byte, 0, 2) // as many as a message of PUBLISH has
+	fields = make([][]byte, 0, 2) // room for the two fields of askPublish
 	for d.Left() > 0 && d.Err == nil {
 		fields = append(fields, d.Bytes())
 	}
@@ -47,8 +48,8 @@ func decodeFields(m []byte) (fields [][]byte) {
 	return fields
 }
 
-// Receive answers a message that a node, perhaps this one, has sent with Node.Broadcast. It
-// waits for no client, but patterns can make it slow: see maxMatching.
+// Receive answers a message that a node, perhaps this one, has sent with Node.Broadcast. It never waits for a client,
+// but matching a channel against many patterns can make it slow: see maxMatching.
 func (s *Server) Receive(m []byte, at status.Position) (answer []byte) {
 	if len(m) == 0 {
 		return nil
@@ -66,7 +67,7 @@ func (s *Server) Receive(m []byte, at status.Position) (answer []byte) {
 	case question == askAgents:
 		return answerAgents(s, len(fields) > 0)
 	case len(fields) == 0 || len(fields[0]) != 1 || fields[0][0] > byte(toShard):
-		return nil // the first field of the other questions is a kind of subscription
+		return nil // the first field of askChannels and askCounts must be a kind of subscription
 	case question == askChannels && len(fields) == 2:
 		return s.hub.answerChannels(subscriptionKind(fields[0][0]), fields[1])
 	case question == askCounts:

@@ -8,11 +8,12 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// Changed takes the names of the keys that the entry at an index has changed; all means every key. It passes them on to agents,
-// the way back of a migration, clients that wait in XREAD, and clients that track keys.
+// Changed notifies the server of the keys that the log entry at index has changed; all means every key. The server
+// passes them on to its agents, to a migration back to Redis, to clients that are blocked in XREAD, and to clients that
+// track keys.
 func (s *Server) Changed(index uint64, keys []string, all bool) { s.ChangedBy(index, keys, nil, all) }
 
-// ChangedBy is Changed with the request that has changed each key, which NOLOOP needs.
+// ChangedBy is Changed with the id of the request that changed each key, which CLIENT TRACKING NOLOOP needs.
 func (s *Server) ChangedBy(index uint64, keys []string, authors fsm.Authors, all bool) {
 	s.tellAgents(keys, authors, all)
 	s.changedKeys.add(keys, all)
@@ -21,7 +22,8 @@ func (s *Server) ChangedBy(index uint64, keys []string, authors fsm.Authors, all
 	}
 }
 
-// tellClients is the part of Changed that an agent has too. It reports whether a client tracks keys.
+// notifyClients passes changed keys to the clients that track keys or are blocked in XREAD, at a node or an agent. It
+// reports whether any client tracks keys.
 func (s *Server) tellClients(index uint64, keys []string, authors fsm.Authors, all bool) (tracks bool) {
 	tracks = s.tracking.on.Load()
 	switch {
@@ -30,14 +32,14 @@ func (s *Server) tellClients(index uint64, keys []string, authors fsm.Authors, a
 	case tracks:
 		s.tracking.changed(index, keys, authors)
 	}
-	s.entryWaiters.changed(keys, all) // last, so that this change does not invalidate what they read
+	s.entryWaiters.changed(keys, all) // wake the XREAD clients last, so that this change does not invalidate what they then read
 	return tracks
 }
 
-// stopChanges makes the node forget the names of changed keys if nobody wants to hear them any more. Somebody who begins to
-// track keys, or to wait for entries, is noted first, and then calls TrackChanges.
+// stopChanges tells the node to stop collecting the names of changed keys if nobody needs them any more. It cannot miss
+// a new consumer, such as a tracking client, because each one registers first and calls TrackChanges(true) afterwards.
 func (s *Server) stopChanges() {
-	s.tracking.mu.Lock() // before the hub's lock, as for tracker.send
+	s.tracking.mu.Lock() // lock order: tracking.mu before hub.mu, as in tracker.send
 	defer s.tracking.mu.Unlock()
 	s.hub.mu.RLock()
 	defer s.hub.mu.RUnlock()
@@ -50,7 +52,8 @@ func (s *Server) stopChanges() {
 	}
 }
 
-// tellAgents tells the agents at this node what has changed: all keys, or those for whose entries their clients wait.
+// notifyAgents sends changed keys to this node's agents. An agent gets all of them if it has subscribed to all changes,
+// and single keys that it has subscribed to for clients that are blocked in XREAD.
 func (s *Server) tellAgents(keys []string, authors fsm.Authors, all bool) {
 	s.hub.mu.RLock()
 	defer s.hub.mu.RUnlock()
@@ -85,8 +88,9 @@ func (s *Server) tellAgents(keys []string, authors fsm.Authors, all bool) {
 	}
 }
 
-// changedUpstream takes what tellAgents has sent. Without a message, everything may have changed: the agent comes from
-// another node. The authors travel in a field that agents of 0.2.0 ignore, and the agent puts them in front:
+// changedUpstream handles, at an agent, a message that its node has sent with notifyAgents. An empty message means that
+// any key may have changed, because the agent has come from another node. The authors (the ids of the requests that
+// made the changes) travel in a field that agents of 0.2.0 ignore, and the agent puts them in front of the message:
 //
 //	[hasAuthors u8 | count | { incarnation | seq }] | all u8 | { key }
 func (s *Server) changedUpstream(message []byte) {
@@ -100,7 +104,7 @@ func (s *Server) changedUpstream(message []byte) {
 	s.tellClients(math.MaxUint64, keys, authors, all || d.Err != nil)
 }
 
-const hasAuthors = 2 // differs from both values of all
+const hasAuthors = 2 // first byte of a change message with authors; one without begins with the boolean "all", 0 or 1
 
 func encodeAuthors(authors fsm.Authors) []byte {
 	if len(authors) == 0 {

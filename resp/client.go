@@ -11,12 +11,12 @@ import (
 	"holdfast/fsm"
 )
 
-// profile is what other goroutines may know of a connection, for CLIENT LIST, CLIENT KILL and INFO. Only the connection's own
-// goroutine changes it, so that one may read info without the lock.
+// profile is the part of a connection's state that other goroutines may read, for CLIENT LIST, CLIENT KILL and INFO.
+// Only the connection's own goroutine changes it, so that goroutine may read info without the lock.
 type profile struct {
 	sock       *socket
 	lastActive atomic.Int64            // when input last arrived, in Unix milliseconds
-	lastRow    atomic.Pointer[row]     // nil before the first command
+	lastRow    atomic.Pointer[row]     // table row of the latest command; nil before the first
 	blocked    atomic.Pointer[blocked] // nil unless the client waits in a command such as BLPOP
 
 	mu   sync.Mutex
@@ -29,7 +29,8 @@ func (p *profile) update(change func(*clientInfo)) {
 	change(&p.info)
 }
 
-// reset makes the profile that of a new connection, but keeps the user and the library.
+// reset returns the profile to the state of a new connection, but keeps the user and the client library's name and
+// version.
 func (p *profile) reset() {
 	p.update(func(info *clientInfo) {
 		*info = clientInfo{version: 2, queued: -1, user: info.user, libName: info.libName, libVersion: info.libVersion}
@@ -44,18 +45,18 @@ type clientInfo struct {
 	version                   int
 	noEvict, noTouch          bool
 	readOnly, monitoring      bool
-	agent                     bool          // the connection is an agent's
-	distance                  time.Duration // that an agent has reported: see agentPing
+	agent                     bool          // the client is an agent
+	distance                  time.Duration // round-trip time to this node that the agent has reported: see agentPing
 	store                     Store
 	tracking                  *trackingOptions
-	queued                    int    // commands since MULTI; -1 outside a transaction
-	watched                   int    // keys
-	listening                 [3]int // subscriptions, by kind
-	buffered, free            int    // bytes of the input buffer
-	outCap                    int    // bytes of the output buffer
+	queued                    int    // number of commands queued since MULTI; -1 outside a transaction
+	watched                   int    // number of keys under WATCH
+	listening                 [3]int // number of subscriptions, indexed by subscriptionKind
+	buffered, free            int    // bytes of the input buffer that hold unparsed input, and the remaining bytes
+	outCap                    int    // capacity of the output buffer, in bytes
 }
 
-// updateInfo copies to the profile what the last commands have changed.
+// updateInfo copies the connection's current state into its profile, where other goroutines can read it.
 func (c *conn) updateInfo() {
 	c.profile.update(func(info *clientInfo) {
 		info.db = c.db
@@ -93,14 +94,14 @@ func (p *profile) describe(now time.Time) string {
 // clientLine is what CLIENT LIST shows of a client.
 type clientLine struct {
 	clientInfo
-	id, age, idle        int64 // age and idle in seconds
+	id, age, idle        int64 // age and idle are in seconds
 	addr, laddr, command string
 	fd                   int
-	backlog              int // bytes: see readAhead
+	backlog              int // bytes of queued replies and held input: see readAhead
 	blocked, unix        bool
 }
 
-// String has the fields of Redis 7.4. Those that mean nothing here are 0.
+// String formats the line with the fields of Redis 7.4. Fields that have no meaning in Holdfast are 0.
 func (l clientLine) String() string {
 	redirect := int64(-1)
 	if l.tracking != nil {
@@ -147,7 +148,7 @@ func (i clientInfo) kind() string {
 	return "normal"
 }
 
-// currentInfo can be called from any goroutine.
+// currentInfo returns a copy of the client's info. It is safe to call from any goroutine.
 func (p *profile) currentInfo() clientInfo {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -165,12 +166,13 @@ func parseClientType(arg []byte) (string, error) {
 	return "", fsm.NewError("ERR", fmt.Sprintf("Unknown client type '%s'", arg))
 }
 
-// maxClientName is the length of the longest name of a client or a library. The slow log and the ACL log keep copies.
+// maxClientName limits the name of a client or its library, in bytes, because the slow log and the ACL log keep copies.
 const maxClientName = 1024
 
 var errLongName = fsm.NewError("ERR", fmt.Sprintf("client and library names are limited to %d bytes", maxClientName))
 
-// checkClientName returns invalid if a name has characters that would break CLIENT LIST.
+// checkClientName returns errLongName if a name is too long, and the error invalid if it has characters that would
+// break CLIENT LIST.
 func checkClientName(name []byte, invalid error) error {
 	if len(name) > maxClientName {
 		return errLongName
@@ -186,7 +188,7 @@ func checkClientName(name []byte, invalid error) error {
 func (c *conn) setName(name []byte) {
 	c.profile.update(func(info *clientInfo) {
 		info.name = string(name)
-		info.store = c.login.store // an agent reports the name as this user
+		info.store = c.login.store // an agent reports the name to its node as this store's user: see namedClients
 	})
 	c.server.nameChanged()
 }

@@ -138,7 +138,7 @@ func clientReply(c *conn, args [][]byte) (fsm.Reply, error) {
 	return nil, fsm.ErrSyntax
 }
 
-// clientUnblock ends the waiting of another client of this node.
+// clientUnblock handles CLIENT UNBLOCK, which unblocks another client of this server.
 func clientUnblock(c *conn, args [][]byte) (fsm.Reply, error) {
 	switch {
 	case len(args) > 4:
@@ -172,7 +172,7 @@ func clientInfoCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 func clientList(c *conn, args [][]byte) (fsm.Reply, error) {
 	c.updateInfo()
 	wanted := func(*conn) bool { return true }
-	var remote func(line string) bool // nil for ID, which is local
+	var remote func(line string) bool // selects among the clients of other nodes and agents; nil for the filter ID, since ids are local
 	switch {
 	case len(args) == 2:
 		remote = func(string) bool { return true }

@@ -11,7 +11,7 @@ import (
 )
 
 func clientKill(c *conn, args [][]byte) (fsm.Reply, error) {
-	if len(args) == 3 { // the old form, of Redis 2.4: an address
+	if len(args) == 3 { // the old syntax of Redis 2.4: CLIENT KILL ip:port
 		for _, other := range c.server.clients.open() {
 			if other.address() == string(args[2]) {
 				c.killClients(other)
@@ -28,7 +28,8 @@ func clientKill(c *conn, args [][]byte) (fsm.Reply, error) {
 	if !filter.isWholeUser() {
 		return fsm.Int(int64(killed)), nil
 	}
-	// Agents would come back with their tickets, and some have until those are gone.
+	// The user's agents would log in again with their tickets, so revoke those. Then kill again, because some agents
+	// may have reconnected meanwhile.
 	if err := c.server.role.RevokeTickets(c.ctx, "", filter.user); err != nil {
 		return nil, errUnfinished
 	}
@@ -47,8 +48,9 @@ func (c *conn) killMatching(filter killFilter) int {
 	return len(killed)
 }
 
-// killClients closes other connections at once, and c itself after its reply. It returns when the keyspace knows that
-// the clients do not wait any more. Otherwise the next element of a list could go to one of them.
+// killClients closes the given connections at once, except c itself, which is closed after its reply. It returns when
+// the keyspace knows that the blocked ones have stopped waiting, or the next element of a list could go to a killed
+// client.
 func (c *conn) killClients(others ...*conn) {
 	for _, other := range others {
 		if other == c {
@@ -68,11 +70,12 @@ func (c *conn) killClients(others ...*conn) {
 	}
 }
 
-// killFilter selects connections. Conditions that are not given are empty.
+// killFilter has the conditions by which CLIENT KILL selects connections. A condition that was not given has its zero
+// value.
 type killFilter struct {
 	id          int64
-	maxAge      time.Duration // at least so old
-	addr, laddr *string       // "" is a condition too, which no client meets
+	maxAge      time.Duration // MAXAGE: selects the connections that are at least this old
+	addr, laddr *string       // ADDR and LADDR; nil if not given, because "" is a condition too, which no client meets
 	kind, user  string
 	skipMe      bool
 }

@@ -13,16 +13,16 @@ import (
 
 // pause is the state of CLIENT PAUSE. Commands wait until the pause ends.
 type pause struct {
-	scriptWrites func(args [][]byte) bool // see Node.ScriptWrites
+	scriptWrites func(args [][]byte) bool // reports whether a script call may write: see Node.ScriptWrites
 
-	on     atomic.Bool // whether there is a pause; every command checks this first
+	on     atomic.Bool // a pause is in effect; every command checks this before it takes mu
 	mu     sync.Mutex
 	active chan struct{} // closed when the pause ends; nil if there is none
 	until  time.Time
-	all    bool // whether reads wait, too
+	all    bool // the pause holds back all commands, and not only writes
 	timer  *time.Timer
 
-	waiting atomic.Int64 // clients that wait for the end
+	waiting atomic.Int64 // number of clients that wait for the pause to end
 }
 
 // start begins a pause. If there is one already, start can only extend it: to a later end,
@@ -46,7 +46,7 @@ func (p *pause) start(d time.Duration, all bool) {
 	}
 }
 
-// expire ends the pause that active belongs to, unless its end has been moved.
+// expire ends the pause whose channel is active, unless that pause has already ended or been extended.
 func (p *pause) expire(active chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -71,7 +71,7 @@ func (p *pause) end() {
 	p.active = nil
 }
 
-// wait waits until a command may run. It returns false if ctx ends first.
+// wait blocks until the pause lets a write or a read run. It returns false if ctx ends first.
 func (p *pause) wait(ctx context.Context, write bool) bool {
 	for p.on.Load() {
 		p.mu.Lock()
@@ -110,7 +110,7 @@ func (p *pause) countsAsWrite(r *row, args [][]byte) bool {
 	return true
 }
 
-// waitForAll waits until commands may run together. It returns false if ctx ends first.
+// waitForAll blocks until the pause lets all of the given commands run. It returns false if ctx ends first.
 func (p *pause) waitForAll(ctx context.Context, rows []*row, calls []fsm.Call) bool {
 	if !p.on.Load() {
 		return true
@@ -122,7 +122,8 @@ func (p *pause) waitForAll(ctx context.Context, rows []*row, calls []fsm.Call) b
 	return p.wait(ctx, write)
 }
 
-// waitForPauseOf is pause.waitForAll for one command. EXEC stands for the commands that it will run.
+// waitForPauseOf blocks until CLIENT PAUSE lets a command run, and returns false if the connection ends first. For
+// EXEC, the queued commands decide.
 func (c *conn) waitForPauseOf(r *row, args [][]byte) bool {
 	if r.full == "exec" && c.multi != nil && !c.multi.aborted {
 		return c.server.pause.waitForAll(c.ctx, c.multi.rows, c.multi.calls)
@@ -130,7 +131,8 @@ func (c *conn) waitForPauseOf(r *row, args [][]byte) bool {
 	return c.server.pause.waitForAll(c.ctx, []*row{r}, []fsm.Call{{Args: args}})
 }
 
-// clientPause makes the commands of this node's clients wait. Other nodes are not affected.
+// clientPause handles CLIENT PAUSE, which holds back the commands of this server's clients. Other nodes are not
+// affected.
 func clientPause(c *conn, args [][]byte) (fsm.Reply, error) {
 	all := true
 	if len(args) > 4 {

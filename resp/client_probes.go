@@ -8,13 +8,14 @@ import (
 	"holdfast/fsm"
 )
 
-// refuseProbe returns the error of a standalone Redis to a tool that would mistake our answer for that of a Redis Cluster or
-// a Sentinel. Operators need CLUSTER INFO and CLUSTER NODES, and Sentinel clients need SENTINEL MASTERS, so only the tools
-// below get the error. Each names itself before it probes. An agent has to decide, because its node never sees the name.
+// refuseProbe returns the error of a standalone Redis if a command is a probe by which a known tool would mistake this
+// server for a Redis Cluster or a Sentinel. Operators need CLUSTER INFO and CLUSTER NODES, and Sentinel clients need
+// SENTINEL MASTERS, so only the tools below get the error. Each sets its client or library name before it probes. An
+// agent makes this check itself, because its node never sees the name.
 //
-//   - StackExchange.Redis takes any answer to CLUSTER NODES for a cluster, and finds no slots.
-//   - RedisInsight takes any answer to SENTINEL MASTERS for a Sentinel, and cluster_state:ok for a cluster. It then needs
-//     CLUSTER SLOTS. A database that it has saved as one of Sentinel connects without these probes.
+//   - StackExchange.Redis takes any answer to CLUSTER NODES for a cluster, and then finds no slots.
+//   - RedisInsight takes any answer to SENTINEL MASTERS for a Sentinel, and cluster_state:ok for a cluster, for which
+//     it then needs CLUSTER SLOTS. A database that it has saved as a Sentinel database connects without these probes.
 func (c *conn) refuseProbe(r *row, args [][]byte) error {
 	asksCluster := (r.full == "cluster|nodes" || r.full == "cluster|info") && !c.emulates()
 	asksSentinel := r.full == "sentinel|masters" && c.port == clientPort
@@ -32,14 +33,17 @@ func (c *conn) refuseProbe(r *row, args [][]byte) error {
 	return nil
 }
 
-// seesRoles reports whether ROLE, INFO and HELLO show the connection the roles of a shard. GLIDE is the exception: its standalone
-// client refuses a node that is no master, and its Cluster client takes the roles from CLUSTER SLOTS.
+// seesRoles reports whether ROLE, INFO and HELLO show the connection the primary and replica roles of the emulated
+// Redis Cluster shard. The GLIDE library never sees them: its standalone client refuses a node that is not a master,
+// and its Cluster client takes the roles from CLUSTER SLOTS.
 func (c *conn) seesRoles() bool {
 	return c.emulates() && !strings.HasPrefix(c.profile.currentInfo().libName, "Glide")
 }
 
-// warnOfReordering is called for ROLE, with which StackExchange.Redis checks the master that a sentinel has named. The library does not
-// name itself at the Sentinel port. An agent lists no members, and so never warns.
+// warnOfReordering logs a warning if the client seems to be StackExchange.Redis in Sentinel mode, which reorders
+// commands after a node restarts. It is called for ROLE, with which that library checks the master that a sentinel has
+// named, because the library does not identify itself at the Sentinel port. An agent lists no members, and so never
+// warns.
 func (c *conn) warnOfReordering(now *Status) {
 	hasSentinelPort := func(m status.Member) bool { return !m.Self && m.Ports.Sentinel != status.Listeners{} }
 	isStackExchange := strings.HasPrefix(c.profile.currentInfo().libName, "SE.Redis")

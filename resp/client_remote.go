@@ -15,24 +15,24 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// CLIENT LIST includes the named clients of other nodes and of agents, because queue libraries find their workers there.
-// Each agent reports its own to its node, and a listing asks all nodes by broadcast. Earlier releases neither report nor
-// answer, so their clients are missing, like those of a node that is down or slow.
+// CLIENT LIST includes the named clients of other nodes and of agents, because queue libraries find their workers
+// there. Each agent reports its named clients to its node, and CLIENT LIST asks all nodes by broadcast. Earlier
+// releases neither report nor answer, so their clients are missing, like those of a node that is down or slow.
 const (
-	maxListBytes   = 1 << 20 // of the lines of one node or agent; later clients are left out
-	maxReportBytes = 8 << 20 // of the reports at one node, shared by users as in userQuota
+	maxListBytes   = 1 << 20 // limits the CLIENT LIST lines of one node or agent; further clients are left out
+	maxReportBytes = 8 << 20 // limits all agents' client reports at one node; ACL users share it through a userQuota
 
-	reportInterval = time.Second            // between an agent's reports while no name changes
-	reportPause    = 100 * time.Millisecond // at least, between two reports
-	reportLifetime = 5 * time.Second        // after which a node drops the report of an agent that is gone
-	listTimeout    = time.Second            // for an agent's wait for a node
+	reportInterval = time.Second            // time between an agent's client reports while no name changes
+	reportPause    = 100 * time.Millisecond // minimum time between two client reports of an agent
+	reportLifetime = 5 * time.Second        // a node drops a client report of this age, assuming that the agent is gone
+	listTimeout    = time.Second            // how long an agent waits for its node in callAgentCommand
 )
 
 // clientReport has the named clients of one node or agent.
 type clientReport struct {
 	source string // the node's id, or the hash of the agent's secret
-	number uint64 // rises with each report: after a failover, two nodes have one of the same agent
-	lines  string // see remoteLines
+	number uint64 // increases with each report; picks the newer when two nodes have one of the same agent after a failover
+	lines  string // the clients' lines for CLIENT LIST, as remoteLines has rewritten them
 
 	user     string
 	received time.Time
@@ -47,7 +47,8 @@ type clientReports struct {
 	taken    userQuota
 }
 
-// put replaces an agent's report. It returns false if the user has no room for it.
+// put replaces an agent's report. It returns false, and keeps no report of that agent, if the quota of the agent's user
+// is exhausted.
 func (all *clientReports) put(r clientReport) bool {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -85,8 +86,9 @@ func (all *clientReports) list() []clientReport {
 	return slices.Collect(maps.Values(all.bySource))
 }
 
-// namedClients returns the lines of the named clients, without the connections of agents. At an agent, via is the
-// Upstream of one of them that the nodes let in, or nil.
+// namedClients returns the CLIENT LIST lines of this server's named clients, without the connections of agents. At an
+// agent, via is the Upstream of one such client whose user the nodes accept, through which the lines can be reported;
+// otherwise it is nil.
 func (s *Server) namedClients() (lines string, via Upstream) {
 	var b strings.Builder
 	now := time.Now()
@@ -107,9 +109,10 @@ func (s *Server) namedClients() (lines string, via Upstream) {
 	return b.String(), via
 }
 
-// remoteLines turns lines of CLIENT LIST into those that another process shows. What CLIENT KILL, UNBLOCK and TRACKING select
-// by would mean a different client there, so it is blanked, and the owner's id for the client is appended. Any user can pose
-// as an agent, so no field of the input is trusted to occur only once.
+// remoteLines rewrites lines of CLIENT LIST for display by another process. The ids, ports and descriptors by which
+// CLIENT KILL, UNBLOCK and TRACKING select a client would mean a different client there, so they are blanked, and the
+// owning process and its id for the client are appended. Any user can pose as an agent, so no field of the input is
+// trusted to occur only once.
 func remoteLines(lines, owner string) string {
 	var b strings.Builder
 	for line := range strings.Lines(lines) {
@@ -122,7 +125,7 @@ func remoteLines(lines, owner string) string {
 			case name == "addr", name == "laddr":
 				host, _, _ := net.SplitHostPort(value)
 				if net.ParseIP(host) == nil {
-					host = "?" // the path of a Unix socket may be a local client's address too
+					host = "?" // hide the path of a Unix socket, which could equal a local client's address
 				}
 				shown = append(shown, name+"="+net.JoinHostPort(host, "0"))
 			case name == "fd", name == "redir":
@@ -140,7 +143,8 @@ func remoteLines(lines, owner string) string {
 	return b.String()
 }
 
-// answerClients answers askClients with { source | number | lines }.
+// answerClients answers the question askClients with the client reports of this node and its agents, each encoded as
+// source | number | lines.
 func (s *Server) answerClients() []byte {
 	own, _ := s.namedClients()
 	self := s.placement.self
@@ -153,7 +157,8 @@ func (s *Server) answerClients() []byte {
 	return e.Buf
 }
 
-// gatherClients returns the lines of all sources but one.
+// gatherClients asks all nodes for the named clients of themselves and their agents, and returns their CLIENT LIST
+// lines. It leaves out the report whose source is except.
 func (s *Server) gatherClients(ctx context.Context, except string) string {
 	newest := map[string]clientReport{}
 	for _, answer := range s.node.Broadcast(ctx, encodeQuestion(askClients)) {
@@ -171,8 +176,8 @@ func (s *Server) gatherClients(ctx context.Context, except string) string {
 	return b.String()
 }
 
-// callAgentCommand returns a node's answer to a subcommand of AGENT, or "". It travels inside AGENT CALL, so that a node
-// which lacks it does not count an error.
+// callAgentCommand sends a subcommand of AGENT to an agent's node, and returns the text of the answer, or "" after a
+// failure. The command travels inside AGENT CALL, so that a node that does not know it counts no error.
 func callAgentCommand(ctx context.Context, upstream Upstream, name string, message []byte) string {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
@@ -183,7 +188,7 @@ func callAgentCommand(ctx context.Context, upstream Upstream, name string, messa
 	return replyText(reply)
 }
 
-// nameChanged makes an agent report soon.
+// nameChanged signals that the named clients have changed, so that an agent sends its next client report soon.
 func (s *Server) nameChanged() {
 	select {
 	case s.renamed <- struct{}{}:
@@ -191,10 +196,11 @@ func (s *Server) nameChanged() {
 	}
 }
 
-// reportClients keeps an agent's node informed until the agent stops. An agent without named clients sends nothing.
+// reportClients keeps sending an agent's named clients to its node until the agent stops. An agent without named
+// clients sends nothing.
 func (r *agentRole) reportClients() {
 	s := r.server
-	var via Upstream // of the last report that had clients
+	var via Upstream // the Upstream of the last report that had clients, which also carries the final, empty report
 	var due <-chan time.Time
 	for number := uint64(1); ; number++ {
 		select {
@@ -232,11 +238,11 @@ func encodeReport(secret string, number uint64, port int, lines string) (e wire.
 
 var errTooManyReports = fsm.NewError("ERR", "this user's agents have too many named clients")
 
-// agentReport takes an agent's named clients. The message is
+// agentReport handles AGENT REPORT, which stores an agent's named clients at its node. The message is
 //
 //	secret | number | the agent's port | lines of CLIENT LIST
 //
-// ReportDenial sends the number 0, and appends: is in a transaction | { argument }.
+// ReportDenial uses the same message with the number 0, and appends: is in a transaction | { argument }.
 func agentReport(c *conn, message *wire.Decoder) ([]byte, error) {
 	r := clientReport{source: agentName(message.Bytes()), number: message.Uint(), user: c.login.user.Name, received: time.Now()}
 	port, lines := message.Uint(), message.Bytes()
@@ -254,7 +260,8 @@ func agentReport(c *conn, message *wire.Decoder) ([]byte, error) {
 	return nil, nil
 }
 
-// agentClients answers with the named clients of all nodes and other agents. The message is the agent's secret.
+// agentClients handles AGENT CLIENTS. It answers with the named clients of all nodes and of all other agents. The
+// message is the asking agent's secret.
 func agentClients(c *conn, message *wire.Decoder) ([]byte, error) {
 	asker := agentName(message.Bytes())
 	if message.Err != nil {
@@ -267,7 +274,7 @@ func agentClients(c *conn, message *wire.Decoder) ([]byte, error) {
 	return []byte(c.server.gatherClients(c.ctx, asker)), nil
 }
 
-// remoteKind is clientInfo.kind for a line of remoteLines.
+// remoteKind returns the client type, "pubsub" or "normal", of a CLIENT LIST line from another process.
 func remoteKind(line string) string {
 	_, flags, _ := strings.Cut(line, " flags=")
 	flags, _, _ = strings.Cut(flags, " ")

@@ -50,10 +50,11 @@ var clusterCommands = []localCommand{{
 // errNoCluster is the answer of every Redis server that is not part of a Redis Cluster.
 var errNoCluster = fsm.NewError("ERR", "This instance has cluster support disabled")
 
-// errOneShard takes its place in a shard, for slotCommands.
+// errOneShard is the answer to the slotCommands while Redis Cluster is emulated. Without the emulation they get
+// errNoCluster.
 var errOneShard = fsm.NewError("ERR", "This subcommand is not supported: Redis Cluster is only emulated, with one shard that owns all slots")
 
-// slotCommands are the subcommands of CLUSTER that manage slots or look into them.
+// slotCommands are the subcommands of CLUSTER that manage or inspect hash slots. Holdfast does not support them.
 var slotCommands = func() map[string]bool {
 	names := map[string]bool{}
 	for _, name := range strings.Fields(`addslots addslotsrange bumpepoch count-failure-reports countkeysinslot delslots
@@ -63,7 +64,7 @@ var slotCommands = func() map[string]bool {
 	return names
 }()
 
-// nodeHash turns an id into the form of Redis: 40 hexadecimal digits.
+// nodeHash turns a node's or cluster's id into the form that Redis uses for ids: 40 hexadecimal digits.
 func nodeHash(id string) string {
 	sum := sha1.Sum([]byte(id))
 	return hex.EncodeToString(sum[:])
@@ -73,9 +74,8 @@ func clusterMyID(c *conn, args [][]byte) (fsm.Reply, error) {
 	return fsm.BulkString(nodeHash(c.server.role.selfID(c.socket))), nil
 }
 
-// clusterFailover answers when this node is the leader. The options FORCE and TAKEOVER are
-// refused. In Redis they promote a replica without its master's or a majority's consent; here
-// that would lose writes.
+// clusterFailover handles CLUSTER FAILOVER, and answers once this node is the leader. It refuses the options FORCE and
+// TAKEOVER. In Redis they promote a replica without its master's or a majority's consent, which here would lose writes.
 func clusterFailover(c *conn, args [][]byte) (fsm.Reply, error) {
 	if len(args) > 3 {
 		return nil, fsm.ErrSyntax
@@ -93,8 +93,8 @@ func clusterFailover(c *conn, args [][]byte) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
-// clusterForget accepts the id that CLUSTER NODES shows, or the node's own name. One command
-// is enough for the whole cluster. In a Redis Cluster, every node needs one.
+// clusterForget handles CLUSTER FORGET. It accepts the id that CLUSTER NODES shows, or the node's own name. One command
+// removes the node from the whole cluster, whereas in a Redis Cluster every node needs one.
 func clusterForget(c *conn, args [][]byte) (fsm.Reply, error) {
 	for _, m := range c.server.store.Status().Members {
 		if id := string(args[2]); id == m.ID || id == nodeHash(m.ID) {
@@ -107,8 +107,8 @@ func clusterForget(c *conn, args [][]byte) (fsm.Reply, error) {
 	return nil, fsm.NewError("ERR", "Unknown node "+string(args[2]))
 }
 
-// clusterMeet changes nothing. Redis connects two nodes from outside. Here the new node has to ask, because only it knows
-// whether it may give up what is on its disk.
+// clusterMeet handles CLUSTER MEET, and only explains how to join. In Redis a client connects two nodes. In Holdfast
+// the new node has to ask to join, because only it knows whether it may give up the data on its disk.
 func clusterMeet(*conn, [][]byte) (fsm.Reply, error) {
 	return nil, fsm.NewError("ERR", "a node joins the cluster by itself: start it with --join and the bus address of any member")
 }
@@ -143,12 +143,13 @@ func unshardedInfo(status *Status, add adder) {
 	add("cluster_my_epoch", status.Term)
 }
 
-// clusterNodes lists the members in the line format of Redis:
+// clusterNodes handles CLUSTER NODES. It lists the members in the line format of Redis:
 //
 //	<id> <ip:port@bus-port,hostname> <flags> <master> <ping-sent> <pong-received> <epoch> <link-state>
 //
-// Outside a shard, every member is a master without slots. The hostname is the id that operators gave it. Two
-// flags tell of trouble:
+// Unless Redis Cluster is emulated, every member is a master without slots, and its hostname is the id that operators
+// gave it. Two flags indicate trouble:
+//
 //   - "fail?": this node cannot reach the member. Other nodes may reach it.
 //   - "fail": the member's keyspace differs from that of a majority.
 func clusterNodes(c *conn, args [][]byte) (fsm.Reply, error) {
@@ -159,7 +160,7 @@ func clusterNodes(c *conn, args [][]byte) (fsm.Reply, error) {
 	var b strings.Builder
 	for _, m := range status.Members {
 		address := c.dataAddress(m)
-		if c.agent.opened { // how an agent has connected says nothing about its client
+		if c.agent.opened { // an agent relays the answer, and its own connection says nothing about its client's
 			address = m.Client
 		}
 		host, port, err := net.SplitHostPort(address)

@@ -10,23 +10,26 @@ import (
 	"holdfast/internal/hashslot"
 )
 
-// With Config.EmulateCluster, a server describes itself as a Redis Cluster of one shard that owns all slots. That only tells clients
-// where to connect: any node serves any key, so a client whose map is out of date needs no MOVED.
+// With Config.EmulateCluster, a server describes itself as a Redis Cluster of one shard that owns all slots. The
+// description only tells clients where to connect: any node serves any key, so a client whose slot map is out of date
+// needs no MOVED.
 
-// shard is what a client is told about the cluster. Every reply about slots or roles derives from it.
+// shard is the single emulated Redis Cluster shard, as one client is told of it. Every reply about slots or roles
+// derives from it.
 type shard struct {
-	primary  place  // empty at a node that is cut off, so that its clients ask another one
-	replicas places // the other members that this node reaches
-	absent   places // the rest
+	primary  place  // the node that owns all slots; empty at a node that is cut off, so that its clients ask another node
+	replicas places // the members other than the primary that this node can reach
+	absent   places // the members that this node cannot reach; all members if it is cut off
 	self     string
 	epoch    uint64
 	cutOff   bool
 }
 
-// emulates reports whether this connection is told of a shard. An agent never is, since it tells its clients by its own mode.
+// emulates reports whether the server presents itself to this connection as a Redis Cluster. It never does so to an
+// agent, since the agent's own setting decides what its clients see.
 func (c *conn) emulates() bool { return c.server.cfg.EmulateCluster && !c.agent.opened }
 
-// mode returns what INFO and HELLO call the server.
+// mode returns the server mode that INFO and HELLO show to this connection.
 func (c *conn) mode() string {
 	switch {
 	case c.port == sentinelPort:
@@ -37,7 +40,7 @@ func (c *conn) mode() string {
 	return "standalone"
 }
 
-// serving returns the primary, if there is one, and then the replicas.
+// serving returns the primary followed by the replicas, or nil if there is no primary.
 func (sh shard) serving() places {
 	if sh.primary.id == "" {
 		return nil
@@ -45,7 +48,7 @@ func (sh shard) serving() places {
 	return append(places{sh.primary}, sh.replicas...)
 }
 
-// role returns Redis's word for what a node is.
+// role returns the role of the node with this id in Redis's words: "master" or "slave".
 func (sh shard) role(id string) string {
 	if id == sh.primary.id {
 		return "master"
@@ -53,8 +56,9 @@ func (sh shard) role(id string) string {
 	return "slave"
 }
 
-// sharded returns the handler of a subcommand that makes sense only with slots. Cluster clients begin with one of them, and without
-// the emulation its error keeps them out of Cluster mode; see also refuseProbe.
+// sharded returns the handler of a CLUSTER subcommand that makes sense only with slots, and so fails unless Redis
+// Cluster is emulated. Cluster clients begin with such a subcommand, and its error keeps them out of Cluster mode; see
+// also refuseProbe.
 func sharded(run func(c *conn, sh shard, args [][]byte) (fsm.Reply, error)) handler {
 	return func(c *conn, args [][]byte) (fsm.Reply, error) {
 		if !c.emulates() {
@@ -145,7 +149,8 @@ func clusterMyShardID(c *conn, _ shard, _ [][]byte) (fsm.Reply, error) {
 	return fsm.BulkString(nodeHash(c.server.role.Membership().ClusterID)), nil
 }
 
-// shardNodes is CLUSTER NODES. Unlike in Redis it fails without a primary: Lettuce asks all nodes, and may adopt a list without slots.
+// shardNodes handles CLUSTER NODES while Redis Cluster is emulated. Unlike in Redis, the command fails without a
+// primary, because Lettuce asks all nodes and may adopt a list without slots.
 func shardNodes(_ *conn, sh shard, _ [][]byte) (fsm.Reply, error) {
 	lines := sh.lines(slices.Concat(sh.serving(), sh.absent))
 	return verbatim(strings.Join(lines, "\n") + "\n"), nil
@@ -172,7 +177,7 @@ func (sh shard) lines(nodes places) (lines []string) {
 	return lines
 }
 
-// info adds the lines of CLUSTER INFO that Redis has.
+// info adds the shard's lines of CLUSTER INFO, with the field names of Redis.
 func (sh shard) info(add adder) {
 	state, size := "ok", min(len(sh.serving()), 1)
 	if sh.cutOff || size == 0 {

@@ -10,7 +10,7 @@ import (
 	"holdfast/fsm"
 )
 
-// Config has the limits for clients. Some fields name a Redis parameter in parentheses.
+// Config configures a Server, mainly the limits for its clients. Some fields name a Redis parameter in parentheses.
 // CONFIG GET shows such a field, and a value from CONFIG SET takes precedence over it.
 type Config struct {
 	// RequirePass is the password of the user "default" (requirepass). At most 512 bytes.
@@ -21,28 +21,28 @@ type Config struct {
 	// (protected-mode). Default true.
 	ProtectedMode bool
 
-	// CertificateUsers logs a client with a verified certificate in as the user with the name in
-	// it, the common name (tls-auth-clients-user). The client needs no password. Default false.
+	// CertificateUsers logs a client with a verified certificate in as the user that the certificate's common name
+	// names (tls-auth-clients-user). The client needs no password. Default false.
 	CertificateUsers bool
 
 	// ACLFile is the file of ACL LOAD and ACL SAVE (aclfile). Optional: the cluster keeps its
 	// users without a file.
 	ACLFile string
 
-	// MaxClients is the number of clients at a time (maxclients). Further ones get an error and
-	// are closed. Connections that have not authenticated do not count. Default 10000; 1 to 1000000.
+	// MaxClients is the maximum number of simultaneous clients (maxclients). Further clients get an error and are
+	// disconnected. Connections that have not authenticated do not count. Default 10000; 1 to 1000000.
 	MaxClients int
 
 	// MaxConnections is how many file descriptors the clients may take, authenticated or not. It
 	// caps MaxClients and CONFIG SET maxclients: see ClientCeiling. Default 0: no limit.
 	MaxConnections int
 
-	// AuthTimeout is the time after which a connection is closed that has not authenticated,
-	// although it has to. Default 10 s; 100 ms to 1 h.
+	// AuthTimeout is how long a connection that needs to authenticate may take to do so before it is closed. Default 10
+	// s; 100 ms to 1 h.
 	AuthTimeout time.Duration
 
-	// CommitTimeout is how long a command waits for the nodes at an agent, from its arrival. It has no effect at a node.
-	// Default, also for 0: 10 s.
+	// CommitTimeout is how long a command at an agent may wait for the nodes, counted from its arrival. It has no
+	// effect at a node. Default, also for 0: 10 s.
 	CommitTimeout time.Duration
 
 	// IdleTimeout is the time after which a silent connection is closed (timeout). Whole
@@ -66,9 +66,8 @@ type Config struct {
 	// bulk string. Default 64 KiB; 1 KiB to 1 MiB.
 	MaxInlineBytes int
 
-	// QueryBufferBytes is the longest command, with all its arguments
-	// (client-query-buffer-limit). At least MaxBulkBytes. Default 48 MiB. Redis has 1 GB; the
-	// reason is the same as for MaxBulkBytes.
+	// QueryBufferBytes is the longest command, with all its arguments (client-query-buffer-limit). At least
+	// MaxBulkBytes. Default 48 MiB. Redis has 1 GB, but here a command must fit into one entry of the replicated log.
 	QueryBufferBytes int64
 
 	// InflightBytes is the memory that all connections together may use for commands longer
@@ -76,8 +75,8 @@ type Config struct {
 	// it is closed after StallTimeout. At least QueryBufferBytes. Default 512 MiB.
 	InflightBytes int64
 
-	// StallTimeout closes a connection that waits so long for such memory, or that holds some
-	// of it while less than 1 MiB of its command arrives. Default 30 s; 100 ms to 1 h.
+	// StallTimeout is how long a connection may wait for memory of InflightBytes, or hold such memory while less than 1
+	// MiB of its command arrives, before it is closed. Default 30 s; 100 ms to 1 h.
 	StallTimeout time.Duration
 
 	// OutputTimeout is the time after which a connection is closed whose client has unread replies,
@@ -89,11 +88,12 @@ type Config struct {
 	// Default, also for 0: 112 MiB.
 	BacklogBytes int64
 
-	// These three limit the messages that wait for a subscriber (client-output-buffer-limit
-	// pubsub). Its connection is closed
+	// PubSubHardBytes, PubSubSoftBytes and PubSubSoftTime limit the messages that are queued for a subscriber
+	// (client-output-buffer-limit pubsub). Its connection is closed
+	//
 	//   - at once when they exceed PubSubHardBytes. Default 32 MiB; 64 KiB to 4 GiB.
-	//   - when they have exceeded PubSubSoftBytes for PubSubSoftTime. Defaults 8 MiB and 60
-	//     s; 64 KiB to PubSubHardBytes, and 1 s to 1 h.
+	//   - when they have exceeded PubSubSoftBytes for PubSubSoftTime. Defaults 8 MiB and 60 s; 64 KiB to
+	//     PubSubHardBytes, and 1 s to 1 h.
 	PubSubHardBytes int64
 	PubSubSoftBytes int64
 	PubSubSoftTime  time.Duration
@@ -104,36 +104,39 @@ type Config struct {
 	GroupCommands int
 	GroupBytes    int
 
-	// Port, Bind and Dir are the node's TCP port, addresses and data directory. CONFIG GET
-	// and INFO show them. They have no other effect here.
+	// Port, Bind and Dir are the node's TCP port, addresses and data directory, for CONFIG GET and INFO to show. The
+	// Server neither listens on them nor opens the directory.
 	Port int
 	Bind string
 	Dir  string
 
-	// HTTP is the address at which the node listens for HTTP, and ConsoleURL the one under which that is reached, if an operator
-	// has given it. INFO shows them, so that a tool needs only the client address. Default "".
+	// HTTP is the address at which the node listens for HTTP, and ConsoleURL the URL at which users reach that
+	// listener, if an operator has given one. INFO shows them, so that a tool needs only the client address. Default
+	// "".
 	HTTP       string
 	ConsoleURL string
 
-	// Announce is the address that clients dial, if an operator has given it. Only then are clients sent to
-	// other nodes when this one stops. An agent names it to Sentinel and Cluster clients. Default "".
+	// Announce is the address that clients dial, if an operator has given one. Only with it does a stopping node
+	// redirect its clients to other nodes. An agent names this address to Sentinel and Cluster clients. Default "".
 	Announce string
 
 	// EmulateCluster makes the server describe itself as a Redis Cluster of one shard (cluster-enabled). Default false.
 	EmulateCluster bool
 
-	// Migrating says that an agent takes part in a migration. It then supplies the scripts that either side lacks from its own memory,
-	// so a connection that has used scripts must not outlive it: see Server.Detach. Default false.
+	// Migrating says that an agent takes part in a migration from Redis. The agent then supplies, from its own memory,
+	// the scripts that Redis or the cluster lacks, so a connection that has used scripts must not outlive the process:
+	// see Server.Detach. Default false.
 	Migrating bool
 
-	// SentinelNames are names, separated by commas, that a node adds to those of the cluster's master at its start
-	// (sentinel-names). Default "".
+	// SentinelNames are comma-separated master names for Sentinel clients. At its start, a node adds them to the names
+	// that the cluster has stored (sentinel-names). Default "".
 	SentinelNames string
 
-	// Databases is the number to which a node raises the cluster's databases at its start (databases). 0 to 256. Default 0.
+	// Databases is the number of databases that the node needs (databases). At its start, it raises the cluster's
+	// setting to this number if that is lower. 0 to 256. Default 0.
 	Databases int
 
-	// TLS is how the listeners use TLS. CONFIG GET shows it. It has no other effect here.
+	// TLS describes how the listeners use TLS, for CONFIG GET and INFO to show. The Server does not set up TLS itself.
 	TLS TLSConfig
 
 	// Build is the version of the node. INFO shows it as holdfast_version. Default "dev".
@@ -143,9 +146,9 @@ type Config struct {
 // TLSConfig has the Redis parameters tls-port, tls-cert-file, tls-key-file, tls-ca-cert-file and
 // tls-auth-clients.
 type TLSConfig struct {
-	Port                      int // 0 without TLS
+	Port                      int // the TLS port; 0 without TLS
 	CertFile, KeyFile, CAFile string
-	AuthClients               string // "yes", "optional" or "no"
+	AuthClients               string // whether clients need a certificate: "yes", "optional" or "no"
 }
 
 // DefaultConfig returns a complete and valid Config.
@@ -232,8 +235,8 @@ func (c *Config) Validate() error {
 // listener returns the host:port that the server is bound to.
 func (c *Config) listener() string { return net.JoinHostPort(c.Bind, strconv.Itoa(c.Port)) }
 
-// ClientCeiling returns the highest maxclients that MaxConnections allows. The rest is kept for connections that have yet
-// to authenticate.
+// ClientCeiling returns the highest maxclients that MaxConnections allows. The remaining connections are reserved for
+// clients that have yet to authenticate.
 func (c *Config) ClientCeiling() int {
 	if c.MaxConnections == 0 {
 		return math.MaxInt

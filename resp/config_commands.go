@@ -60,7 +60,8 @@ func configResetStat(c *conn, args [][]byte) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
-// configSet checks all pairs. Its changes are one request, so they take effect together on every node and survive restarts.
+// configSet is the translator of CONFIG SET. It validates all pairs, and returns one request, so the changes take
+// effect together on every node and survive restarts.
 func configSet(s *Server, args [][]byte) (request fsm.Request, err error) {
 	if len(args)%2 != 0 {
 		return request, fsm.ErrSyntax
@@ -70,22 +71,22 @@ func configSet(s *Server, args [][]byte) (request fsm.Request, err error) {
 	if err != nil {
 		return request, err
 	}
-	if rules != nil { // the password belongs to the default user
+	if rules != nil { // requirepass is stored as the password of the default user
 		setUser, err := s.setUserCommand("default", rules)
 		if err != nil {
 			return request, err
 		}
 		request = requestOf(setUser)
 	}
-	if len(call) > 2 { // otherwise all other parameters are fixed, and have these values
+	if len(call) > 2 { // the call has no pairs if only requirepass and fixed parameters were given
 		request.Calls = append(request.Calls, fsm.Call{Args: call})
 	}
 	request.Multi = len(request.Calls) > 1
 	return request, nil
 }
 
-// parseConfigSet returns the command for the keyspace, and the ACL rules that set
-// requirepass, or nil.
+// parseConfigSet validates the name-value pairs of CONFIG SET. It returns the command line with which the keyspace
+// stores them, and the ACL rules that set requirepass, or nil if that is not among them.
 func (s *Server) parseConfigSet(pairs [][]byte) (call [][]byte, rules []string, err error) {
 	call = [][]byte{[]byte("CONFIG"), []byte("SET")}
 	seen := make(map[string]bool)
@@ -111,7 +112,7 @@ func (s *Server) parseConfigSet(pairs [][]byte) (call [][]byte, rules []string, 
 			call = append(call, []byte(p.name), []byte(value))
 		}
 	}
-	if rules != nil && seen[fsm.DatabasesSetting] { // the keyspace may refuse it after the password has changed
+	if rules != nil && seen[fsm.DatabasesSetting] { // the keyspace could refuse "databases" after it has changed the password
 		return nil, nil, errConfigSet(fsm.DatabasesSetting, "set it and requirepass in separate commands")
 	}
 	return call, rules, nil

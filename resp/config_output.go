@@ -8,15 +8,15 @@ import (
 	"holdfast/fsm"
 )
 
-// outputLimit says when a client is cut off that reads too slowly: at once when more than hard bytes wait for it, or
-// when more than soft bytes have waited for so many seconds. 0 means never.
+// outputLimit says when a client that reads too slowly is disconnected: at once when more than hard bytes are queued
+// for it, or when more than soft bytes have been queued for longer than seconds. A limit of 0 bytes is off.
 type outputLimit struct{ hard, soft, seconds int64 }
 
 // clientOutput has the output limits of each class of clients, in the order of clientClasses.
 type clientOutput [3]outputLimit
 
-// clientClasses are the classes in client-output-buffer-limit. Only the limits of "pubsub" have an effect: the replies of
-// others count against Config.BacklogBytes, and there are no replicas.
+// clientClasses are the classes in client-output-buffer-limit. Only the limits of "pubsub" have an effect: the replies
+// of normal clients count against Config.BacklogBytes, and there are no replicas.
 var clientClasses = []string{"normal", "slave", "pubsub"}
 
 const pubsubClass = 2
@@ -34,7 +34,8 @@ func (o clientOutput) String() string {
 	return strings.Join(words, " ")
 }
 
-// with returns the limits after a change of some classes: "pubsub 32mb 8mb 60".
+// with returns the limits after applying a value of client-output-buffer-limit, such as "pubsub 32mb 8mb 60". Classes
+// that the value does not name keep their limits.
 func (o clientOutput) with(change string) (clientOutput, error) {
 	words := strings.Fields(change)
 	if len(words)%4 != 0 {

@@ -16,21 +16,22 @@ import (
 type parameterKind uint8
 
 const (
-	replicated parameterKind = iota // changes it on every node, permanently
-	agreed                          // the same, but only if every node knows it: the keys depend on it
-	unused                          // keeps the value, which has no effect here
-	fixed                           // accepts only the value that it has: this server works so
-	immutable                       // always fails, as in Redis: it is a flag of the process
-	protected                       // always fails, as in Redis: it is about files of the node
+	replicated parameterKind = iota // CONFIG SET changes the value on every node, permanently
+	agreed                          // like replicated, but only if every node knows the parameter, because the keyspace depends on it
+	unused                          // CONFIG SET stores the value, but it has no effect in Holdfast
+	fixed                           // CONFIG SET accepts only the current value, because the server cannot work otherwise
+	immutable                       // CONFIG SET always fails, as in Redis, because the value is fixed when the process starts
+	protected                       // CONFIG SET always fails, as in Redis, because the parameter names files of the node
 )
 
-// parameter is one parameter of CONFIG GET and SET. docs/reference/commands.md#parameters is made from these.
+// parameter is one parameter of CONFIG GET and SET. docs/reference/commands.md#parameters is generated from the list of
+// parameters.
 type parameter struct {
 	name  string
 	kind  parameterKind
 	value func(*Server) string
-	parse func(string) (string, error) // checks a value, and returns it in its normal form
-	note  string                       // why an unused parameter has no effect, or a fixed one no other value
+	parse func(string) (string, error) // validates a value, and returns it in its normal form
+	note  string                       // why an unused parameter has no effect, or why a fixed one has no other value
 }
 
 // parameters has all parameters of redis.conf, up to Redis 7.4.
@@ -62,7 +63,7 @@ var parameters = sortedParameters(unusedParameters, limitParameters(), []paramet
 	encodingParameter("list-max-listpack-size", integer(math.MinInt32, math.MaxInt32)),
 	{"loglevel", fixed, constant("notice"), oneOf("debug", "verbose", "notice", "warning"), isFlag},
 	{"maxclients", replicated, func(s *Server) string { return fmt.Sprint(s.settings.Load().maxClients) }, integer(1, math.MaxUint32), ""},
-	agreedParameter(fsm.MaxMemorySetting, "0", memory(0, math.MaxInt64)), // 0: as much as the nodes have
+	agreedParameter(fsm.MaxMemorySetting, "0", memory(0, math.MaxInt64)), // 0 means as much memory as the nodes have
 	{"maxmemory-clients", fixed, constant("0"), memoryOrPercent, "each connection has limits of its own: see --help"},
 	agreedParameter("maxmemory-eviction-tenacity", "10", integer(0, 100)),
 	agreedParameter(fsm.MaxMemoryPolicySetting, "noeviction", oneOf("volatile-lru", "volatile-lfu", "volatile-random",
@@ -112,7 +113,7 @@ var parameters = sortedParameters(unusedParameters, limitParameters(), []paramet
 	encodingParameter("zset-max-listpack-value", memory(0, math.MaxInt64)),
 })
 
-// Reasons that several parameters share.
+// These are the texts of parameter.note that several parameters share.
 const (
 	inLog  = "every write is fsynced on a majority before it is acknowledged"
 	isFlag = "it is set by a command-line flag"
@@ -123,7 +124,8 @@ const (
 	outputLimits       = "client-output-buffer-limit"
 )
 
-// oldNames are names that Redis had before. It still knows them, and CONFIG GET shows them, too.
+// oldNames maps the former names of Redis parameters to their current names. Redis still accepts the former names, and
+// CONFIG GET shows them too.
 var oldNames = map[string]string{
 	"cluster-slave-no-failover":     "cluster-replica-no-failover",
 	"cluster-slave-validity-factor": "cluster-replica-validity-factor",
@@ -146,7 +148,7 @@ var oldNames = map[string]string{
 	"zset-max-ziplist-value":        "zset-max-listpack-value",
 }
 
-// parameterNames are all names, sorted.
+// parameterNames are the names of all parameters, including the former names, sorted.
 var parameterNames = func() []string {
 	names := slices.Collect(maps.Keys(oldNames))
 	for _, p := range parameters {
@@ -162,18 +164,18 @@ func sortedParameters(lists ...[]parameter) []parameter {
 	return all
 }
 
-// agreedParameter returns a parameter that only the keyspace uses.
+// agreedParameter returns a parameter of the kind agreed, which only the keyspace uses. otherwise is its default value.
 func agreedParameter(name, otherwise string, parse func(string) (string, error)) parameter {
 	return parameter{name, agreed, stored(name, otherwise), parse, ""}
 }
 
-// encodingParameter returns a limit of encodings.
+// encodingParameter returns a parameter, such as hash-max-listpack-entries, that limits a compact encoding of Redis.
 func encodingParameter(name string, parse func(string) (string, error)) parameter {
 	standard, _ := fsm.EncodingSetting(name)
 	return agreedParameter(name, standard, parse)
 }
 
-// limitParameters returns the limits of one request, which Redis does not have.
+// limitParameters returns the parameters that limit a single request. Redis does not have them.
 func limitParameters() (all []parameter) {
 	for _, l := range fsm.LimitSettings() {
 		parse := integer
@@ -191,7 +193,8 @@ func isLimit(name string) bool {
 	return slices.ContainsFunc(fsm.LimitSettings(), func(l fsm.LimitSetting) bool { return l.Name == name })
 }
 
-// stored returns the value of the last CONFIG SET.
+// stored returns a function that reads the value that CONFIG SET has stored for a parameter, or otherwise if there is
+// none.
 func stored(name, otherwise string) func(*Server) string {
 	return func(s *Server) string {
 		if v, ok := s.store.Setting(name); ok {
@@ -250,7 +253,8 @@ func (p *parameter) check(s *Server, value string) (string, error) {
 	return value, nil
 }
 
-// isKnownSoon is isKnown for a node that may not have heard of all others yet, because they have just started.
+// isKnownSoon waits up to a second until every node is known to support the parameter, and reports whether that
+// happened. It waits because this node may not yet have heard from nodes that have just started.
 func (p *parameter) isKnownSoon(s *Server) bool {
 	for deadline := time.Now().Add(time.Second); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 		if p.isKnown(s.store.Status()) {
@@ -274,7 +278,7 @@ func (p *parameter) isKnown(status Status) bool {
 	return status.LimitsMemory
 }
 
-// errUnknown says why isKnown is false.
+// errUnknown returns the error of CONFIG SET for a parameter that some node does not support yet.
 func (p *parameter) errUnknown(status Status) error {
 	if p.name == fsm.DatabasesSetting {
 		return fmt.Errorf("more than %d databases need cluster version %d, and the cluster runs version %d: see INFO raft",
@@ -283,10 +287,10 @@ func (p *parameter) errUnknown(status Status) error {
 	return errors.New("a node of an earlier version does not know this parameter. Upgrade all nodes first")
 }
 
-// mostAllowed limits what a parameter can cost. Redis has no such limits.
+// mostAllowed has the highest values of parameters that cost memory or time. Redis has no such limits.
 var mostAllowed = map[string]int64{"acllog-max-len": 1 << 16, "maxclients": 1e6, "maxmemory-samples": 64, "slowlog-max-len": 1 << 17}
 
-// maxParameterBytes is the length of the longest value. Every node keeps the values in memory.
+// maxParameterBytes limits the length of a parameter's value, because every node keeps the values in memory.
 const maxParameterBytes = 1024
 
 // requirePass returns the password of the default user. A password from CONFIG SET is stored

@@ -18,28 +18,28 @@ type settings struct {
 	keepAlive   time.Duration
 	maxBulk     int64
 
-	// An agent takes these from its node.
+	// These limits come from Config at a node. An agent adopts those of its node.
 	queryBuffer  int64
 	maxArguments int
 	maxInline    int
-	pubsubBytes  int64 // bounds the hard limit in output
+	pubsubBytes  int64 // upper bound, in bytes, on the pubsub hard limit of client-output-buffer-limit
 
 	databases     int64
-	sentinelNames string // separated by commas
+	sentinelNames string // master names for Sentinel clients, separated by commas
 
 	protectedMode bool
 	migration     status.Migration
 
-	touched, touchedLocally string // see fsm.Prefixes
+	touched, touchedLocally string // the key prefixes with a touch policy, and with a local one, encoded as fsm.Prefixes
 
-	slowerThan       int64 // microseconds, for the slow log; negative: the log is off
+	slowerThan       int64 // threshold of the slow log, in microseconds; negative if the log is off
 	slowLogMax       int64
-	latencyThreshold int64 // milliseconds, for latency events; 0: none are kept
-	latencyTracking  bool  // whether there is a histogram for each command
+	latencyThreshold int64 // threshold of latency events, in milliseconds; 0 if none are recorded
+	latencyTracking  bool  // whether INFO and LATENCY HISTOGRAM show each command's histogram
 	percentiles      []string
 
 	output      clientOutput
-	trackedKeys int64 // how many keys the node remembers for CLIENT TRACKING; 0: as many as fit
+	trackedKeys int64 // how many keys the server tracks at most for CLIENT TRACKING; 0 means as many as fit
 }
 
 // loadSettings reads the settings from the Store into s.settings. It runs every 100 ms, and

@@ -13,22 +13,24 @@ import (
 	"holdfast/fsm"
 )
 
-// Config.SentinelNames and Config.Databases are settings of the cluster that a node brings along. They only ever add to what the
-// cluster has, so a node without them takes nothing away. A node replaces only the value that it has read, because another that
-// starts at the same moment may have added to it since. Below cluster version 4 the log has no such write, and a node can overwrite
-// another's names until that one starts again. IgnoredSettings says so meanwhile.
+// Config.SentinelNames and Config.Databases are the start parameters: cluster-wide settings that a node stores when it
+// starts. They only ever add to what the cluster has, so a node without them takes nothing away. A node writes them
+// with a compare-and-set, because another node that starts at the same moment may have added to the value since it was
+// read. Below cluster version 4 the log has no compare-and-set, so a node can overwrite another's names until that node
+// starts again. IgnoredSettings reports the missing names meanwhile.
 
-// startParameters is how far a node has come with storing them.
+// startParameters tracks a node's progress in storing Config.SentinelNames and Config.Databases in the cluster.
 type startParameters struct {
 	stored atomic.Bool
-	err    atomic.Pointer[error] // why the cluster refuses them
-	known  chan struct{}         // closed when one of these two is set
+	err    atomic.Pointer[error] // why the attempts to store the parameters keep failing, or nil
+	known  chan struct{}         // closed once stored or err is set
 }
 
-// startRetry is the pause between two attempts to store them.
+// startRetry is the pause between two attempts to store Config.SentinelNames and Config.Databases in the cluster.
 const startRetry = 100 * time.Millisecond
 
-// startPatience is how many of them fail before the node warns. A new cluster needs a moment to agree on its version.
+// startWarnAfter is how many attempts to store the start parameters may fail before the node warns. A new cluster needs
+// a moment to agree on its version.
 const startPatience = 5
 
 // storeStartParameters runs until the cluster has the parameters that this node was started with, or the server stops.
@@ -63,8 +65,9 @@ func (s *Server) storeStartParameters() {
 	}
 }
 
-// awaitDatabase waits while a database is about to exist because this node was started with it. A client whose SELECT is refused
-// may go on to write into database 0.
+// awaitDatabase waits, for a limited time, while this node is still raising the cluster's number of databases to
+// Config.Databases, if that includes db. Refusing SELECT meanwhile would be harmful, because the client might then
+// write into database 0.
 func (c *conn) awaitDatabase(db uint8) {
 	if int(db) >= c.server.cfg.Databases {
 		return
@@ -76,8 +79,8 @@ func (c *conn) awaitDatabase(db uint8) {
 	}
 }
 
-// IgnoredSettings has a sentence for each parameter that this node was started with and that does not hold: the cluster refuses it,
-// or has another value from CONFIG SET or from another node.
+// IgnoredSettings returns a sentence for each parameter that this node was started with and that is not in effect,
+// because the cluster refuses it, or has another value from CONFIG SET or from another node.
 func (s *Server) IgnoredSettings() (ignored []string) {
 	if err := s.start.err.Load(); err != nil {
 		return []string{fmt.Sprintf("--sentinel-names or --databases is not in effect: %v", *err)}
@@ -93,7 +96,7 @@ func (s *Server) IgnoredSettings() (ignored []string) {
 	const differs = "--databases %d is not in effect: the cluster has %d, and %s"
 	databases, _ := s.store.Setting(fsm.DatabasesSetting)
 	switch own, stored := s.cfg.Databases, databaseCount(databases); {
-	case own <= fsm.Databases: // the default asks for nothing
+	case own <= fsm.Databases: // a node with the default number of databases asks the cluster for nothing
 	case own > stored:
 		ignored = append(ignored, fmt.Sprintf(differs, own, stored, "the node's next start raises that"))
 	case own < stored:
@@ -102,7 +105,8 @@ func (s *Server) IgnoredSettings() (ignored []string) {
 	return ignored
 }
 
-// raiseParameter stores one that is missing. It is done only when it has found none, because another node may have come first.
+// raiseParameter stores one start parameter that the cluster lacks. done is true only if none was missing, so the
+// caller checks again after each write, which may have lost a race with another node.
 func (s *Server) raiseParameter() (done bool, err error) {
 	if s.node.Ready() != nil {
 		return false, nil
@@ -136,8 +140,8 @@ func (s *Server) raiseParameter() (done bool, err error) {
 	return false, nil
 }
 
-// missingParameter returns a parameter that the cluster has less of than this node was started with, its stored value, and the
-// value that it needs.
+// missingParameter returns a start parameter whose stored value falls short of this node's Config, with the stored
+// value and the value that it needs. name is "" if there is none.
 func (s *Server) missingParameter() (name, old, value string) {
 	if names, _ := s.store.Setting(SentinelNames); len(s.missingNames(names)) > 0 {
 		return SentinelNames, names, strings.Join(splitNames(names, s.cfg.SentinelNames), ",")
@@ -148,7 +152,7 @@ func (s *Server) missingParameter() (name, old, value string) {
 	return "", "", ""
 }
 
-// missingNames returns those of Config.SentinelNames that a value of SentinelNames lacks.
+// missingNames returns the names in Config.SentinelNames that a value of the parameter sentinel-names lacks.
 func (s *Server) missingNames(value string) []string {
 	stored := splitNames(value)
 	return slices.DeleteFunc(splitNames(s.cfg.SentinelNames), func(name string) bool { return slices.Contains(stored, name) })

@@ -2,9 +2,9 @@ package resp
 
 import "math"
 
-// unusedParameters are parameters of Redis that have no meaning here. Tools and configurations set them, so CONFIG SET
-// accepts what Redis accepts, and CONFIG GET shows it. Where another value would promise something that this server
-// does not do, the parameter is fixed. What Redis refuses to change is immutable.
+// unusedParameters are parameters of Redis that have no meaning in Holdfast. Tools and configurations set them, so
+// CONFIG SET accepts what Redis accepts, and CONFIG GET shows it. A parameter is fixed where another value would
+// suggest a guarantee that this server does not give, and immutable where Redis refuses to change it.
 var unusedParameters = unusedRows([]unusedGroup{
 	{unused, "Go's garbage collector manages the memory", []unusedRow{
 		{"active-defrag-cycle-max", "25", integer(1, 99)},
@@ -166,7 +166,7 @@ var unusedParameters = unusedRows([]unusedGroup{
 	}},
 })
 
-// unusedGroup has parameters that are alike: what CONFIG SET does with them, and the reason.
+// unusedGroup has unused parameters that share their kind and the note that explains it.
 type unusedGroup struct {
 	kind parameterKind
 	note string
@@ -174,7 +174,7 @@ type unusedGroup struct {
 }
 
 type unusedRow struct {
-	name, standard string // with the value that Redis begins with
+	name, standard string // standard is the default value in Redis
 	parse          func(string) (string, error)
 }
 

@@ -11,7 +11,7 @@ import (
 	"holdfast/fsm"
 )
 
-// mustInt parses a value that has been checked.
+// mustInt parses a parameter value that has already been validated as an integer, and panics if it is none.
 func mustInt(value string) int64 {
 	n, err := strconv.ParseInt(value, 10, 64)
 	if err != nil {
@@ -85,7 +85,7 @@ func inRange(n, from, to int64) (string, error) {
 	return fmt.Sprint(n), nil
 }
 
-// memory parses a size: see memorySize.
+// memory returns a parser for a size in bytes between from and to, with the units of memorySize.
 func memory(from, to int64) func(string) (string, error) {
 	return func(v string) (string, error) {
 		n, ok := memorySize(v)
@@ -109,7 +109,7 @@ func memorySize(v string) (size int64, ok bool) {
 
 var memoryUnits = map[string]int64{"": 1, "b": 1, "k": 1e3, "kb": 1 << 10, "m": 1e6, "mb": 1 << 20, "g": 1e9, "gb": 1 << 30}
 
-// memoryOrPercent parses a size, or a part of maxmemory.
+// memoryOrPercent parses a size, or a percentage of maxmemory such as "10%".
 func memoryOrPercent(v string) (string, error) {
 	if percent, ok := strings.CutSuffix(v, "%"); ok {
 		n, ok := fsm.ParseInt([]byte(percent))
@@ -144,7 +144,8 @@ func percentiles(v string) (string, error) {
 	return strings.Join(list, " "), nil
 }
 
-// numbers parses so many integers in a range, separated by spaces.
+// numbers returns a parser for count space-separated integers between from and to. outside is the error text for any
+// other element.
 func numbers(count int, from, to int64, outside string) func(string) (string, error) {
 	return func(v string) (string, error) {
 		list := strings.Fields(v)

@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	anytimeFlags = fsm.Loading | fsm.Stale | fsm.Fast                       // answered in every state of the node
-	noAuthFlags  = anytimeFlags | fsm.NoScript | fsm.NoAuth | fsm.AllowBusy // and before AUTH
+	// flags of a command that is answered in every state of the node
+	anytimeFlags = fsm.Loading | fsm.Stale | fsm.Fast
+	noAuthFlags  = anytimeFlags | fsm.NoScript | fsm.NoAuth | fsm.AllowBusy // flags of a command that is also answered before AUTH
 )
 
 var connectionCommands = []localCommand{
@@ -73,8 +74,9 @@ func quitCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
-// readOnlyCommand has no effect in a shard, unless it is explicit. Cluster clients send it whether or not they read from replicas,
-// and the node's role does not tell which, because a client is never redirected from a former primary.
+// readOnlyCommand handles READONLY. While Redis Cluster is emulated, only READONLY STALE has an effect. Cluster clients
+// send the plain command whether or not they read from replicas, and the node's role does not reveal which they intend,
+// because a client is never redirected from a former primary.
 func readOnlyCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	explicit := len(args) == 2 && strings.EqualFold(string(args[1]), "STALE")
 	if len(args) > 1 && !explicit {
@@ -115,8 +117,8 @@ func authCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	return nil, fsm.ErrSyntax
 }
 
-// helloCommand checks all options before it changes anything. There is one exception, as in
-// Redis: a correct password authenticates the client even if a later option is wrong.
+// helloCommand handles HELLO. It validates all options before it changes anything, with one exception, as in Redis: a
+// correct password authenticates the client even if a later option is wrong.
 func helloCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	version := c.out.version
 	if len(args) > 1 {
@@ -158,7 +160,8 @@ func helloCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	return c.server.hello(c), nil
 }
 
-// hello returns the reply of HELLO. Its role is master even at a node that is cut off, which may serve the connection soon.
+// hello returns the reply of HELLO. Unlike ROLE, it does not call a node a replica for being without a leader, because
+// the node may be able to serve the connection soon.
 func (s *Server) hello(c *conn) fsm.Reply {
 	role := "master"
 	if c.seesRoles() {

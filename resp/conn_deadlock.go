@@ -7,17 +7,18 @@ import (
 	"holdfast/resp/internal/backlog"
 )
 
-// deadlockDetector tells a deadlocked client from a slow reader, once the client has more to send than its backlog can hold. A
-// deadlocked client is stuck in a write, so it reads nothing. The server sees a read only as its socket accepting more replies.
+// deadlockDetector distinguishes a deadlocked client from a slow reader, once the client has more to send than its
+// backlog (see readAhead) can hold. A deadlocked client is stuck in a write, so it reads nothing. The server sees a
+// read only as its socket accepting more replies.
 type deadlockDetector struct {
-	since   time.Time     // when the client first had to wait for room
-	waited  time.Duration // the sum of its waits as they were planned, which a busy processor does not inflate
+	since   time.Time     // when the client first had to wait for room in its backlog
+	waited  time.Duration // sum of the requested pauses; unlike elapsed time, a busy processor does not inflate it
 	settled time.Time     // when waited reached kernelSettleTime
 }
 
 const (
-	// deadlockTimeout is how long a client may wait for room without reading. The largest backlogs get up to an eighth less, so that
-	// they are closed first, and the others can use their memory.
+	// deadlockTimeout is how long a client may wait for room in its backlog without reading. The largest backlogs get
+	// up to an eighth less, so that their connections are closed first, and the other clients can use their memory.
 	deadlockTimeout = 4 * time.Second
 
 	// kernelSettleTime is how long the buffers of a full socket may still grow, which looks as if the client were reading.
@@ -26,7 +27,7 @@ const (
 
 var errDeadlocked = errors.New("resp: the client's backlog is full")
 
-// waitsFor records that the client has to wait for room for this long.
+// waitsFor records that the client is about to wait for pause because its backlog has no room.
 func (d *deadlockDetector) waitsFor(pause time.Duration) {
 	if d.since.IsZero() {
 		d.since = time.Now()
@@ -37,8 +38,9 @@ func (d *deadlockDetector) waitsFor(pause time.Duration) {
 	}
 }
 
-// isCertain reports whether a client that holds this fraction of the pool is deadlocked. lastRead is when its socket last accepted
-// replies. A client that has read while it could not send has a separate reader, so it is never deadlocked.
+// isCertain reports whether the client is deadlocked. share is the fraction of the backlog pool that it holds, and
+// lastRead is when its socket last accepted replies. A client that has read while it could not send has a separate
+// reader, so it is never deadlocked.
 func (d *deadlockDetector) isCertain(lastRead time.Time, share float64) bool {
 	if !d.settled.IsZero() && lastRead.After(d.settled) {
 		return false
@@ -47,7 +49,8 @@ func (d *deadlockDetector) isCertain(lastRead time.Time, share float64) bool {
 	return min(time.Since(d.since), time.Since(lastRead)) > timeout
 }
 
-// closeDeadlocked closes the connection, unless the closing of another one has just made room for it.
+// closeDeadlocked closes the connection of a deadlocked client, and reports whether it did. It does not if closing
+// another connection has just made room in the backlog pool.
 func (a *readAhead) closeDeadlocked() bool {
 	account := &a.sock.account
 	limit, held, total := account.Limit(), account.Held(), a.env.backlogs.Used()

@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	firstBuffer   = 4 << 10  // the first size of an input buffer: most commands are short
-	freeBuffer    = 64 << 10 // what a buffer has beyond this counts against Config.InflightBytes
-	leastProgress = 1 << 20  // so much of a long command has to arrive within Config.StallTimeout
+	firstBuffer   = 4 << 10  // initial size of an input buffer, in bytes; most commands are short
+	freeBuffer    = 64 << 10 // bytes of buffers that a connection gets for free; more count against Config.InflightBytes
+	leastProgress = 1 << 20  // bytes of a long command that must arrive within each Config.StallTimeout
 )
 
-// input reads and parses a client's commands, and accounts for the memory that they take. It never writes: a proto.Error is for
-// its caller to send. One goroutine uses it at a time.
+// input reads and parses a client's commands, and accounts for the memory that they take. It never writes to the
+// client, so the caller has to send any proto.Error that it returns. One goroutine uses it at a time.
 type input struct {
 	env      *environment
 	sock     *socket
-	waits    *waits // all reads go through it, because it may have read ahead
+	waits    *waits // all socket reads go through waits.read, which first returns the input that was read ahead
 	ahead    *readAhead
 	throttle *throttle
 	intake   *intake
@@ -32,23 +32,23 @@ type input struct {
 	buf    []byte
 	r, w   int      // buf[r:w] has been read and not parsed yet
 	full   bool     // the last read filled buf, so there is probably more to read
-	args   [][]byte // holds the arguments that next has returned since forgetArgs
+	args   [][]byte // the arguments that next has returned since the last forgetArgs
 
-	reserved  int64     // bytes taken from env.inflight; 0 while buf and the parser fit into freeBuffer
-	stallBy   time.Time // the deadline for the next leastProgress bytes of a long command; zero if none is set
-	stallFrom int       // w when stallBy was set
+	reserved  int64     // bytes taken from env.commandMemory; 0 while buf and the parser fit into freeBuffer
+	stallBy   time.Time // deadline for the next minProgress bytes of a long command; zero if none is set
+	stallFrom int       // the value of w when stallBy was set
 
-	kept    int64  // bytes taken from env.kept; 0 unless the client is blocked
-	keptFor string // the user whom kept is charged to
+	kept    int64  // bytes taken from env.heldQuota; 0 unless the client is blocked
+	keptFor string // the user to whom blockedBytes are charged
 }
 
-// fill waits for input and reads some of it, which invalidates all arguments. The client may be silent for as long as silence, or for
-// ever if that is 0.
+// fill waits for input and reads some of it into buf, which invalidates all arguments that next has returned. silence
+// is the idle timeout; 0 means none.
 func (in *input) fill(authenticated bool, silence time.Duration) error {
 	if in.r > 0 {
 		copy(in.buf, in.buf[in.r:in.w])
 		in.r, in.w = 0, in.w-in.r
-		in.stallBy = time.Time{} // a command was complete
+		in.stallBy = time.Time{} // a command was completed, so the next one gets a new stall deadline
 	}
 	if err := in.makeRoom(authenticated); err != nil {
 		return err
@@ -58,7 +58,7 @@ func (in *input) fill(authenticated bool, silence time.Duration) error {
 	}
 	room := in.buf[in.w:]
 	if in.env.admission != nil {
-		room = room[:min(len(room), freeBuffer)] // see rest
+		room = room[:min(len(room), freeBuffer)] // an agent reads little beyond a large command, so that shrink can free the buffer
 	}
 	n, err := in.sock.readUntilWoken(in.waits.read, room)
 	if err == errWoken {
@@ -75,7 +75,8 @@ func (in *input) fill(authenticated bool, silence time.Duration) error {
 	return err
 }
 
-// deadline returns when to give up on the next read; zero for never. A client that holds memory for a long command has to make progress.
+// deadline returns the deadline of the next socket read, or zero for none. It follows from the idle timeout silence,
+// unless the client holds memory for a long command, which has to make progress within Config.StallTimeout.
 func (in *input) deadline(silence time.Duration) time.Time {
 	if in.reserved > 0 {
 		if in.stallBy.IsZero() || in.w-in.stallFrom >= leastProgress {
@@ -90,7 +91,8 @@ func (in *input) deadline(silence time.Duration) time.Time {
 	return time.Time{}
 }
 
-// followLimits gives the parser the present limits. One argument of an agent has the commands of several clients.
+// followLimits gives the parser the current limits. On an agent's connection an argument may be as long as a whole
+// command, because it carries the commands of several clients.
 func (in *input) followLimits(fromAgent bool) {
 	set := in.env.settings.Load()
 	in.parser.MaxBulk, in.parser.MaxArgs, in.parser.MaxInline = set.maxBulk, set.maxArguments, set.maxInline
@@ -99,8 +101,8 @@ func (in *input) followLimits(fromAgent bool) {
 	}
 }
 
-// next parses a command, which is valid until forgetArgs or fill. size is its length in the input, or 0 if no complete one has
-// arrived. An empty line has a size, but no arguments.
+// next parses the next buffered command. Its arguments are valid until forgetArgs or fill. size is the command's length
+// in the input, or 0 if no complete command has arrived. An empty line has a size, but no arguments.
 func (in *input) next(authenticated bool) (args [][]byte, size int, err error) {
 	in.parser.Unauthenticated = !authenticated
 	first := len(in.args)
@@ -114,23 +116,25 @@ func (in *input) next(authenticated bool) (args [][]byte, size int, err error) {
 	return slices.Clip(all[first:]), size, nil
 }
 
-// forgetArgs lets next reuse the memory of the arguments, which would also keep an earlier buffer alive.
+// forgetArgs invalidates the arguments that next has returned, so that their slice can be reused. It clears them,
+// because they would keep an earlier input buffer alive.
 func (in *input) forgetArgs() {
 	clear(in.args)
 	in.args = in.args[:0]
 }
 
-// rest is forgetArgs for a connection that may now be idle, and should hold little memory. At an agent, a buffer serves only one
-// large command, so that the next one has to pass the intake.
+// shrink calls forgetArgs and frees spare memory, for a connection that may now become idle. At an agent it also
+// replaces a buffer that has grown for a large command, so that the next large command has to be admitted by largeInput
+// too.
 func (in *input) rest() {
 	in.forgetArgs()
 	if cap(in.args) > 4096 {
 		in.args = nil
 	}
 	switch {
-	case in.r == 0: // no command was complete
+	case in.r == 0: // no command was completed, so the buffer is still needed
 	case len(in.buf) <= freeBuffer:
-		in.release() // of the parser
+		in.release() // with a small buffer, only the parser's memory can have been reserved
 	case in.env.admission != nil && in.buffered() < freeBuffer:
 		small := make([]byte, max(firstBuffer, 1<<bits.Len(uint(in.buffered()))))
 		in.w = copy(small, in.buf[in.r:in.w])
@@ -143,7 +147,7 @@ func (in *input) rest() {
 // buffered returns how many bytes have been read and not parsed.
 func (in *input) buffered() int { return in.w - in.r }
 
-// unread returns a copy of all that has been taken from the socket and not parsed.
+// unread returns a copy of all input that has been taken from the socket and not parsed, including what was read ahead.
 func (in *input) unread() []byte {
 	return slices.Concat(in.buf[in.r:in.w], in.ahead.input.Bytes())
 }
@@ -184,7 +188,7 @@ func (in *input) makeRoom(authenticated bool) error {
 // expected returns how much memory the large command that is arriving will probably take.
 func (in *input) expected() int {
 	if argument := in.parser.Announced(); argument >= freeBuffer/2 {
-		return 2 * argument // the buffer grows by doubling
+		return 2 * argument // the buffer grows by doubling, so it may reach twice the argument's length
 	}
 	return unknownLength
 }
@@ -203,11 +207,11 @@ func (in *input) reserve(n int64) error {
 		return err
 	}
 	in.reserved += more
-	in.stallBy = time.Time{} // the client was not to blame for the wait
+	in.stallBy = time.Time{} // restart the stall deadline, because the wait for memory was not the client's fault
 	return nil
 }
 
-// release gives back what reserve has taken.
+// release returns the memory that reserve has taken.
 func (in *input) release() {
 	if in.reserved > 0 {
 		in.env.inflight.Release(in.reserved)
@@ -220,11 +224,11 @@ const (
 	maxLinger   = 5 * time.Second
 )
 
-// linger lets the client read the last reply before the connection is closed. If a socket is
-// closed while it has unread input, the kernel sends a reset, which can reach the client
-// before the reply. So linger closes only the sending side, and discards input until the client
-// has received everything and pauses for lingerPause, or for limit in all. That lets it finish the pipeline or the
-// oversized command whose replies it has yet to read. A client that has not authenticated may send only 1 MiB.
+// linger lets the client read the last reply before the connection is closed. If a socket is closed while it has unread
+// input, the kernel sends a reset, which can reach the client before the reply. linger therefore closes only the
+// sending side, and discards input until the client has received everything and has been silent for lingerPause, or
+// until limit has passed. That lets the client finish sending a pipeline or an oversized command whose replies it has
+// yet to read. A client that has not authenticated may send only 1 MiB.
 func (in *input) linger(authenticated bool, limit time.Duration) {
 	in.sock.lingering.Store(true)
 	if secure, ok := in.sock.nc.(interface{ CloseWrite() error }); ok && in.sock.nc != in.sock.raw {
@@ -234,7 +238,8 @@ func (in *input) linger(authenticated bool, limit time.Duration) {
 	if !ok {
 		return
 	}
-	if in.sock.sender.Drained() == nil && half.CloseWrite() != nil { // a closing alert of TLS may still be queued
+	if in.sock.sender.Drained() == nil && half.CloseWrite() != nil {
+		// half-close only if nothing is queued, such as the closing alert of TLS
 		return
 	}
 	end := time.Now().Add(limit)

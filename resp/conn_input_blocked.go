@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// block charges a user for a command of so many bytes while its client is blocked, until unblock. It returns false if the user has
-// no room for it.
+// block charges a user's quota for the bytes that a blocking command holds, until unblock. It returns false if the
+// quota has no room for them.
 func (in *input) block(user string, bytes int64) bool {
 	bytes = max(bytes, in.reserved)
 	if !in.env.kept.take(user, bytes, in.env.cfg.InflightBytes/2) {
@@ -22,11 +22,12 @@ func (in *input) unblock() {
 	in.kept = 0
 }
 
-// watchForEnd calls end when a blocked client has to stop waiting. The cause is io.EOF if the client has closed only its sending side,
-// errGone if it cannot read either, and errStopping if the server stops. What the client sends meanwhile is held. The caller has to
-// stop the watch before it uses the connection again.
+// watchForEnd calls end when a blocked client has to stop waiting. The cause is io.EOF if the client has closed only
+// its sending side, errGone if it cannot read either, and errStopping if the server stops. Input that arrives meanwhile
+// is kept by readAhead. The caller must call stop before it uses the connection again.
 func (in *input) watchForEnd(end context.CancelCauseFunc) (stop func()) {
-	in.ahead.deadlock = deadlockDetector{} // having read earlier replies does not let a client send without end now
+	// reset, because having read earlier replies does not entitle a blocked client to send without end
+	in.ahead.deadlock = deadlockDetector{}
 	stopReading := in.ahead.start(never, func(err error) {
 		if isEndOfInput(err) && !in.sock.isBroken() {
 			end(io.EOF)

@@ -8,7 +8,8 @@ import (
 	"holdfast/fsm"
 )
 
-// login says who a client is, and what it may do. Only the connection's goroutine uses it.
+// login is a connection's authentication state: who the client is, and what it may do. Only the connection's goroutine
+// uses it.
 type login struct {
 	env      *environment
 	accounts *accounts
@@ -16,34 +17,35 @@ type login struct {
 	sock     *socket
 	profile  *profile
 
-	user          *fsm.User  // never nil; the profile has its name
-	users         *fsm.Users // user is at least as new as these
-	rights        rights     // of user, once they were needed
-	authenticated bool       // commands that need AUTH may run; the roster counts the connection as a client
-	provisional   bool       // the login was not checked with the present users, so role.confirm has to repeat it
+	user          *fsm.User  // the connection's ACL user, never nil; the profile has a copy of its name
+	users         *fsm.Users // the set of all users at the last refresh; user is at least as new
+	rights        rights     // cached digest of user's permissions, for grants
+	authenticated bool       // commands that need AUTH may run, and the connection counts against maxclients
+	provisional   bool       // the login was checked against possibly stale users, so role.confirm has to recheck it
 
-	certificate *x509.Certificate // nil unless the client has a verified one
-	password    string            // the hash of the password that it has logged in with at a node; "" for another kind of login
-	ticket      ticket            // zero unless it has logged in with one
+	certificate *x509.Certificate // the client's TLS certificate; nil unless it has a verified one
+	password    string            // at a node, the hash of the password that the client logged in with; "" for other logins
+	ticket      ticket            // the ticket that an agent logged in with; zero for other logins
 
 	store     Store      // the keyspace as this client sees it; at an agent, the Upstream of user
-	upstreams []Upstream // at an agent: the results of Upstream.Login that have yet to be left
+	upstreams []Upstream // at an agent, the results of Upstream.Login on which Leave has yet to be called
 }
 
-// begin sets a new connection up, before the roster has it. One that needs a handshake is not authenticated until restart.
+// begin initializes the login of a new connection, before the connRegistry has it. A connection that needs a TLS
+// handshake stays unauthenticated until restart is called after the handshake.
 func (l *login) begin(needsHandshake bool) {
 	l.users = l.accounts.store.Users()
 	needsNoAuth := l.useFirstUser()
 	l.authenticated = needsNoAuth && !needsHandshake
 }
 
-// restart makes the login what it was before AUTH.
+// restart returns the login to its state before AUTH.
 func (l *login) restart() error {
 	needsNoAuth := l.useFirstUser()
 	return l.setAuthenticated(needsNoAuth)
 }
 
-// useFirstUser changes to the user that the connection has before AUTH.
+// useInitialUser switches to the user that the connection has before AUTH, and reports whether that user needs no AUTH.
 func (l *login) useFirstUser() (needsNoAuth bool) {
 	l.provisional = !l.accounts.current.Load()
 	l.password, l.ticket = "", ticket{}
@@ -63,11 +65,12 @@ func (l *login) isProtected() bool {
 	return l.certificate == nil && l.accounts.isProtectedFrom(l.sock.nc.RemoteAddr())
 }
 
-// byPassword logs in at a node.
+// byPassword authenticates the connection with a user name and a password, at a node.
 func (l *login) byPassword(name, pass string) error {
 	current := l.accounts.current.Load()
 	user, hash := l.accounts.user(name), fsm.PasswordHash(pass)
-	// To repeat the password of this connection is no guess. An agent does so for each login of its clients.
+	// Repeating the password that this connection has logged in with is not a guess, so it bypasses the login throttle.
+	// An agent does so for each login of its clients.
 	sameLogin := l.authenticated && l.password == hash && name == l.user.Name
 	repeats := sameLogin && user != nil && user.Enabled && hasPasswordHash(user, hash)
 	if !repeats {
@@ -87,9 +90,10 @@ func (l *login) byPassword(name, pass string) error {
 	return nil
 }
 
-// byTicket logs an agent in at a node.
+// byTicket authenticates an agent's connection at a node with a ticket, the token that lets the agent reconnect after
+// its user's password has changed.
 func (l *login) byTicket(tickets AgentStore, name string, t ticket) error {
-	current := l.accounts.current.Load() // before the user, who is then at least as new
+	current := l.accounts.current.Load() // load the flag before the user, so that the user is at least as new as the flag says
 	user := l.accounts.user(name)
 	switch {
 	case t.admits(user, tickets):
@@ -107,7 +111,8 @@ func (l *login) byTicket(tickets AgentStore, name string, t ticket) error {
 	return nil
 }
 
-// byUpstream logs in at an agent, whose nodes have accepted the password. The login takes care of leaving the Upstream.
+// byUpstream authenticates a client at an agent, after a node has accepted the password. The login takes over the duty
+// to call upstream.Leave.
 func (l *login) byUpstream(upstream Upstream, name string) error {
 	if slices.Contains(l.upstreams, upstream) {
 		upstream.Leave()
@@ -122,7 +127,8 @@ func (l *login) byUpstream(upstream Upstream, name string) error {
 	return nil
 }
 
-// recheck repeats a provisional login at a node. With stale, the next command may see old data, so old users may do.
+// recheck validates a provisional login at a node against the current users. stale means that the next command may see
+// stale data anyway, so without a leader stale users may suffice: see accounts.mayReadStale.
 func (l *login) recheck(tickets AgentStore, stale bool) (valid bool, err error) {
 	if !stale || !l.accounts.mayReadStale() {
 		if err := l.accounts.learnUsers(l.sock.ctx); err != nil {
@@ -159,7 +165,8 @@ func (l *login) setUser(user *fsm.User) {
 	l.profile.update(func(info *clientInfo) { info.user = user.Name })
 }
 
-// setAuthenticated ends the connection and returns an error if there are too many clients already.
+// setAuthenticated records that the client has logged in or out. If a login would exceed maxclients, it returns an
+// error and has the connection closed after the reply.
 func (l *login) setAuthenticated(yes bool) error {
 	if yes == l.authenticated {
 		return nil
@@ -180,7 +187,8 @@ func (l *login) check(row *row, args [][]byte, context string) error {
 	}
 	l.profile.lastRow.Store(row)
 	l.logDenial(denial, context)
-	isConsole := l.sock.nc.LocalAddr().Network() == "pipe" // it tries every key, and shows those that its user may read
+	// the web console tries every key and shows those that its user may read, so its denials are expected.
+	isConsole := l.sock.nc.LocalAddr().Network() == "pipe"
 	if !isConsole {
 		l.accounts.aclLog.addRefused(l.user.Name, row, args)
 	}
@@ -198,8 +206,9 @@ func (l *login) needsACLInKeyspace(row *row) bool {
 	return row.hasOtherKeys() && !l.user.Unrestricted()
 }
 
-// stagingUser returns the name under which the keyspace counts the connection's staged parts. It is "" for a default user that
-// only the nodes' settings define, because the keyspace allows nothing to a user that it does not know.
+// stagingUser returns the user name to which the keyspace charges the parts of the connection's large transaction (see
+// fsm.Stage). It is "" for a default user that only the nodes' Config defines, because the keyspace allows nothing to a
+// user that it does not know.
 func (l *login) stagingUser() string {
 	if l.user == l.accounts.defaultUser {
 		return ""
@@ -207,7 +216,8 @@ func (l *login) stagingUser() string {
 	return l.user.Name
 }
 
-// useStore changes the keyspace, and leaves those of earlier users that are no longer needed.
+// useStore switches the connection to another Store. It calls Leave on the Upstreams of earlier logins, except those
+// for which needed returns true.
 func (l *login) useStore(store Store, needed func(Upstream) bool) {
 	l.store = store
 	l.upstreams = slices.DeleteFunc(l.upstreams, func(earlier Upstream) bool {
@@ -219,17 +229,18 @@ func (l *login) useStore(store Store, needed func(Upstream) bool) {
 	})
 }
 
-// upstream returns the store of a connection to an agent.
+// upstream returns the connection's Store as an Upstream. It may be called only at an agent.
 func (l *login) upstream() Upstream { return l.store.(Upstream) }
 
-// isRefusedUpstream reports whether the nodes no longer let in the user that the connection has logged in as. The client has
-// to connect again, and may have a new password for it. Otherwise it would get errors as long as the connection lasts.
+// isRefusedUpstream reports, at an agent, whether the nodes have stopped accepting the credentials that the client sent
+// with AUTH. The connection must then be closed, so that the client reconnects, perhaps with a new password, instead of
+// getting errors for as long as the connection lasts.
 func (l *login) isRefusedUpstream() bool {
 	hasSentAuth := len(l.upstreams) > 0 && l.store != l.accounts.store
 	return hasSentAuth && !l.upstream().LoggedIn()
 }
 
-// leave says that the connection ends.
+// leave releases the Upstreams of all logins when the connection ends.
 func (l *login) leave() {
 	for _, store := range l.upstreams {
 		store.Leave()

@@ -4,8 +4,8 @@ import (
 	"holdfast/fsm"
 )
 
-// open does what comes before the first command: the handshake of TLS, the login by certificate,
-// protected mode, and at the Sentinel port the check for a master.
+// open prepares a connection for its first command: the TLS handshake, the login by certificate, the check of protected
+// mode, and at the Sentinel port the wait for a master.
 func (c *conn) open() error {
 	secure, ok := c.nc.(tlsConn)
 	if ok {
@@ -17,7 +17,7 @@ func (c *conn) open() error {
 	}
 	unknown := c.login.isProtected() && !c.server.accounts.current.Load()
 	if unknown {
-		c.server.accounts.learnUsers(c.ctx) // there may be a password that this node has missed
+		c.server.accounts.learnUsers(c.ctx) // before refusing the client, check whether this node has missed a new password
 	}
 	var err error
 	if ok || unknown {
@@ -39,23 +39,23 @@ func (c *conn) open() error {
 	return nil
 }
 
-// restart makes the connection what it was before AUTH.
+// restart returns the connection's login and Store to their state before AUTH.
 func (c *conn) restart() error {
 	c.useStore(c.server.store)
 	return c.login.restart()
 }
 
-// useStore makes the connection go on as another user of an agent.
+// useStore switches a connection at an agent to the Store of another user.
 func (c *conn) useStore(store Store) {
 	if store != c.login.store {
-		c.watch.lose(c.login.store) // it belongs to the earlier user's requests
+		c.watch.lose(c.login.store) // a WATCH belongs to the earlier user's Store, so the next EXEC has to abort
 	}
 	c.login.useStore(store, c.subs.need)
 }
 
 var errProtectedAgent = fsm.NewError("DENIED", "this agent serves only clients on its own machine, because they need no password: start it with --protected-mode no to serve others")
 
-// errProtected is Redis's error, with the settings of this program.
+// errProtected is Redis's error for protected mode, reworded to name Holdfast's settings.
 var errProtected = fsm.NewError("DENIED", "Redis is running in protected mode because protected mode is enabled and no password is set for the default user. "+
 	"In this mode connections are only accepted from the loopback interface. "+
 	"If you want to connect from external computers to Redis you may adopt one of the following solutions: "+

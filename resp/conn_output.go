@@ -11,23 +11,24 @@ import (
 	"holdfast/resp/internal/proto"
 )
 
-const outputChunk = 64 << 10 // replies are written as soon as there are this many bytes
+const outputChunk = 64 << 10 // bytes of collected replies at which they are flushed to the client
 
-// output collects replies in the client's version of the protocol, and writes them. It shares no state with input, and one goroutine
-// uses it at a time.
+// output collects replies in the client's RESP version, and writes them. It shares no state with input, and one
+// goroutine uses it at a time.
 //
-// It also decides who writes to the socket: the queue once there is one, else the pulse while that is on, else flush.
+// It also ensures that the socket has one writer at a time: the pushQueue's goroutine once there is a queue, else an
+// agent's keepalive while that runs, else flush.
 type output struct {
 	env     *environment
 	sock    *socket
 	profile *profile
 	ahead   *readAhead
 
-	buf     []byte // replies that are neither written nor queued
-	version int    // of the protocol: 2 or 3; the queue has the same
+	buf     []byte // replies that have been neither written nor queued yet
+	version int    // the client's RESP version, 2 or 3; setVersion keeps the queue's copy equal
 	mode    replyMode
-	queue   *pushQueue // nil before startQueue, and the same ever after
-	pulse   *pulse     // nil unless an agent has asked for one
+	queue   *pushQueue // takes all output once the connection can get push messages; nil before startQueue, then constant
+	pulse   *pulse     // sends keepalives while a request runs; nil unless an agent has asked for them
 }
 
 // send appends a reply to buf, unless CLIENT REPLY has turned replies off.
@@ -42,7 +43,7 @@ func (o *output) send(reply fsm.Reply) {
 		if err := o.flush(); err != nil {
 			return
 		}
-		if reply[0] == '$' && o.queue == nil { // a copy would double the memory that a slow reader holds
+		if reply[0] == '$' && o.queue == nil { // write a long bulk string directly: a copy would double the memory that a slow reader holds
 			o.buf = reply
 			o.flush()
 			o.buf = nil
@@ -80,7 +81,7 @@ func (o *output) flush() error {
 	return nil
 }
 
-// write passes replies on, and waits while the client is too far behind with reading them.
+// write passes encoded replies to the queue or the socket, and blocks while the client is too far behind in reading.
 func (o *output) write(replies []byte) error {
 	if o.queue != nil {
 		if o.queue.isLong() {
@@ -126,17 +127,18 @@ func (o *output) setVersion(version int) {
 	}
 }
 
-// startPulse sends signs of life until the next flush, if they were asked for.
+// startKeepalive sends keepalives to an agent until the next flush, if the agent has asked for them.
 func (o *output) startPulse() {
 	if o.queue == nil {
 		o.pulse.start()
 	}
 }
 
-// startQueue hands the writing over to a goroutine, which runs until close. It is called at most once.
+// startQueue creates the connection's pushQueue, whose goroutine does all writing until close. It may be called only
+// once.
 func (o *output) startQueue() *pushQueue {
 	o.pulse.stop()
-	o.drainReplies() // from now on, that waits only for the queue
+	o.drainReplies() // drain the socket's sender first, because with a queue drainReplies waits only for the queue
 	o.queue = &pushQueue{env: o.env, sock: o.sock, version: o.version}
 	o.queue.changed = sync.NewCond(&o.queue.mu)
 	o.env.wg.Go(o.queue.run)
@@ -149,15 +151,16 @@ func (o *output) close() {
 	}
 }
 
-// endHold ends a hold of the queue. The last one sends the replies so far and what has waited for them in one piece,
-// so that a client that has read the reply to its write has the invalidation too.
+// endHold ends one pushQueue.hold. Ending the last hold queues the collected replies and the held messages behind them
+// in one piece, so that a client that has read the reply to its write has the invalidation too.
 func (o *output) endHold() {
 	if last := o.queueHeld(); last {
 		o.flush()
 	}
 }
 
-// queueHeld is the part of endHold that does not wait. It reports whether the hold was the last.
+// queueHeld ends one pushQueue.hold like endHold, but never waits for the client. It reports whether that was the last
+// hold.
 func (o *output) queueHeld() bool {
 	last := o.queue.endHold(o.buf)
 	if last {
@@ -175,7 +178,7 @@ const (
 	replySkip // the next command gets no reply
 )
 
-// wanted reports whether to answer the command that has just run. It ends replySkip.
+// wanted reports whether the command that has just run gets a reply. It resets replySkip to replyOn.
 func (m *replyMode) wanted() bool {
 	if *m == replySkip {
 		*m = replyOn

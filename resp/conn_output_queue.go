@@ -9,9 +9,10 @@ import (
 	"holdfast/resp/internal/proto"
 )
 
-// pushQueue is the output of a connection that can get messages at any time. Both messages and replies go through it, and a
-// separate goroutine writes them, so nobody who sends a message has to wait for a slow client. The connection of a client that reads
-// too slowly is closed at the limits of Config, as in Redis (client-output-buffer-limit pubsub). It is safe for concurrent use.
+// pushQueue is the output of a connection that can get push messages at any time. Both messages and replies go through
+// it, and a separate goroutine writes them, so no publisher has to wait for a slow client. A client that reads too
+// slowly is disconnected at the limits of Config, as in Redis (client-output-buffer-limit pubsub). It is safe for
+// concurrent use.
 type pushQueue struct {
 	env  *environment
 	sock *socket
@@ -19,27 +20,28 @@ type pushQueue struct {
 	mu            sync.Mutex
 	changed       *sync.Cond
 	version       int
-	pending       []byte    // what run has not taken yet; nil once closed is set
+	pending       []byte    // encoded output that run has not taken yet; nil once closed is set
 	writing       int       // number of bytes that run is writing
-	written       int64     // number of bytes that it has written
-	lastReplyEnd  int64     // what written will be once the last reply is written
-	slowUntil     time.Time // until then, awaitWritten does not wait
-	overSoftSince time.Time // when the queue exceeded the soft limit; zero if it does not
+	written       int64     // total number of bytes that run has written
+	lastReplyEnd  int64     // the value that written will have once the last queued reply is written
+	slowUntil     time.Time // the client counts as a slow reader until this time, so awaitWritten does not wait for it
+	overSoftSince time.Time // since when the queue has been above the soft limit; zero while it is not
 	closed        bool
 
-	// shared is set for an agent of protocol 2, whose subscriptions each have the output limit to themselves. It is set once, under
-	// both mu and hub.mu.
+	// shared is set for the connection of an agent that speaks agent protocol 2, where the output limit applies to each
+	// subscription separately. It is set once, under both mu and hub.mu.
 	shared *sharedQueue
 
-	holds    int    // calls of hold without an endHold
-	holdsAll bool   // not only invalidations wait, but all messages; false without holds
-	held     []byte // what waits for the last endHold; empty without holds
+	holds    int    // number of calls of hold that endHold has not ended yet
+	holdsAll bool   // a hold delays all messages, and not only invalidations; false without holds
+	held     []byte // encoded messages that wait for the last endHold; empty without holds
 }
 
-// push queues a message. If too much is waiting already, it closes the connection.
+// push queues a message. If the queue then exceeds its limits, push closes the connection.
 func (q *pushQueue) push(m fsm.Reply) { q.add(m, false) }
 
-// add is push. With afterReplies, the message does not come before the replies to commands that run now.
+// add queues a message like push. With afterReplies, any active hold keeps the message behind the replies to the
+// commands that are running.
 func (q *pushQueue) add(m fsm.Reply, afterReplies bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -69,7 +71,7 @@ func (q *pushQueue) add(m fsm.Reply, afterReplies bool) {
 	q.changed.Broadcast()
 }
 
-// longQueue is the length in bytes above which the connection's own replies wait.
+// longQueue is the length of a pushQueue, in bytes, above which the connection waits before it adds more replies.
 const longQueue = 4 * outputChunk
 
 func (q *pushQueue) isLong() bool {
@@ -78,7 +80,7 @@ func (q *pushQueue) isLong() bool {
 	return len(q.pending) > longQueue
 }
 
-// awaitShort waits until the queue is not long, or the connection is closed.
+// awaitShort waits until at most longQueue bytes are pending, or the connection is closed.
 func (q *pushQueue) awaitShort() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -94,7 +96,7 @@ func (q *pushQueue) send(replies []byte) {
 	q.addReplies(replies)
 }
 
-// addReplies is send with mu held.
+// addReplies queues replies to the connection's own commands. The caller holds mu.
 func (q *pushQueue) addReplies(replies []byte) {
 	if q.closed || len(replies) == 0 {
 		return
@@ -104,7 +106,7 @@ func (q *pushQueue) addReplies(replies []byte) {
 	q.changed.Broadcast()
 }
 
-// run writes the queue until the connection ends.
+// run writes the queued output to the socket until the connection ends.
 func (q *pushQueue) run() {
 	var out []byte
 	for {
@@ -135,7 +137,8 @@ func (q *pushQueue) run() {
 	}
 }
 
-// hold makes the messages that must follow replies wait until endHold, and with all every message.
+// hold delays messages until endHold, so that they follow the replies to the commands that are about to run. It delays
+// every message if all is set, and otherwise only those that are added with afterReplies. Holds nest.
 func (q *pushQueue) hold(all bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -143,7 +146,8 @@ func (q *pushQueue) hold(all bool) {
 	q.holdsAll = q.holdsAll || all
 }
 
-// endHold reports whether it has ended the last hold. Only then does it queue the replies, and behind them what was held.
+// endHold ends one hold, and reports whether it was the last. Only then does it queue replies, followed by the held
+// messages.
 func (q *pushQueue) endHold(replies []byte) (last bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -160,7 +164,7 @@ func (q *pushQueue) endHold(replies []byte) (last bool) {
 	return true
 }
 
-// hasRoom reports whether a message of this length leaves the queue well below its hard limit.
+// hasRoom reports whether the queue stays within three quarters of its hard limit if bytes more are added.
 func (q *pushQueue) hasRoom(bytes int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -181,7 +185,8 @@ func (q *pushQueue) drain() {
 	}
 }
 
-// drainReplies is drain without the messages behind the last reply.
+// drainReplies waits until the last queued reply is written, or the connection is closed. It does not wait for later
+// messages.
 func (q *pushQueue) drainReplies() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -190,14 +195,16 @@ func (q *pushQueue) drainReplies() {
 	}
 }
 
-// isIdle reports whether nothing waits to be written, or would be waited for.
+// isIdle reports whether awaitWritten would return at once, because the queue is empty or closed, or its client counts
+// as a slow reader.
 func (q *pushQueue) isIdle() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.closed || len(q.pending)+q.writing == 0 || time.Now().Before(q.slowUntil)
 }
 
-// awaitWritten waits until what is in the queue now has been written. A subscriber that misses the deadline is slow.
+// awaitWritten waits until the output that is queued at the time of the call has been written, or until deadline. A
+// client that misses the deadline counts as a slow reader, and is not waited for during slowReaderPenalty.
 func (q *pushQueue) awaitWritten(deadline time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

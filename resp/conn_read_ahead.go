@@ -26,40 +26,43 @@ import (
 type readAhead struct {
 	env           *environment
 	sock          *socket
-	authenticated *bool // only a client that has logged in gets a backlog
+	authenticated *bool // points to login.authenticated; only a client that has logged in gets more than backlog.Guaranteed
 
 	input    backlog.Queue
-	arrivals []arrival // divide input by the time at which it came
+	arrivals []arrival // the arrival times of input, as consecutive runs of its bytes
 
-	running  bool             // between start and its stop
+	running  bool             // the goroutine of start is reading; false again once its stop has been called
 	consumed int              // bytes that read has returned since the last call of sent
 	excess   int              // by how many bytes the queued replies are longer than their commands
-	deadlock deadlockDetector // is reset when input arrives at an empty backlog
+	deadlock deadlockDetector // reset when a read finds neither held input nor queued replies
 }
 
-// arrival is a run of input that came at about the same time.
+// arrival is a run of held input that arrived at about the same time.
 type arrival struct {
 	bytes int
-	at    time.Time // at the earliest; zero if the time does not count against the commit timeout
+	at    time.Time // earliest possible arrival time; zero if the input's wait does not count against the commit timeout
 }
 
 const (
-	// backlogRate, in bytes per millisecond, is how fast the allowance of a client grows while it reads nothing.
+	// backlogRate, in bytes per millisecond, is how fast the limit on a client's held input grows while the client
+	// reads nothing.
 	backlogRate = 256 << 10
 
-	// inputPerExcess is how many bytes of held input allow one byte of excess. Without that, a few long replies at the start of a
-	// pipeline would make the connection hold all the writes behind them.
+	// inputPerExcess is how many bytes of held input allow the queued replies to exceed their commands by one byte.
+	// Without that allowance, a few long replies at the start of a pipeline would make the connection hold all the
+	// writes behind them.
 	inputPerExcess = 32
 
 	// stalledBuffers, in bytes, is the size of a busy connection's input and output buffers.
 	stalledBuffers = freeBuffer + 2*outputChunk
 
-	maxRoomPoll = 50 * time.Millisecond // the longest pause between two checks for room
-	minReadSize = 512                   // bytes; most clients that wait send nothing
-	maxReadSize = 16 << 10              // bytes
+	maxRoomPoll = 50 * time.Millisecond // the longest pause between two checks for room in the backlog
+	minReadSize = 512                   // initial read buffer of readAhead.run, in bytes; most clients that wait send nothing
+	maxReadSize = 16 << 10              // size in bytes up to which that read buffer of readAhead.run doubles
 )
 
-// read reads from the client, beginning with the input that is held. arrived is the time that hold was given for it, or zero.
+// read returns held input if there is any, and otherwise reads from the socket. arrived is the time that hold was given
+// for the input, or zero.
 func (a *readAhead) read(buf []byte) (n int, arrived time.Time, err error) {
 	if a.input.Len() == 0 {
 		n, err = a.sock.read(buf)
@@ -81,7 +84,8 @@ func (a *readAhead) read(buf []byte) (n int, arrived time.Time, err error) {
 	return n, arrived, nil
 }
 
-// hold keeps a copy of input for read. Input whose time is within precision of the previous input's shares that time.
+// hold keeps a copy of input for a later read, with the time at which it arrived. If that time is within precision of
+// the previous input's, both share the earlier record.
 func (a *readAhead) hold(input []byte, at time.Time, precision time.Duration) {
 	last := len(a.arrivals) - 1
 	if last < 0 || at.Sub(a.arrivals[last].at).Abs() > precision {
@@ -92,15 +96,16 @@ func (a *readAhead) hold(input []byte, at time.Time, precision time.Duration) {
 	a.input.Append(input)
 }
 
-// drop frees the input that is held, which will not run. Stopped timers keep a closed connection reachable for a while, and others
-// take its room at once.
+// drop frees the held input of a connection that ends. It does not leave that to the garbage collector, because stopped
+// timers keep a closed connection reachable for a while, whereas other connections take its room in the pool at once.
 func (a *readAhead) drop() {
 	a.input.Clear()
 	a.arrivals = nil
 }
 
-// receive waits for input, or for the read deadline to be set. It returns no error in the second case, because a deadline for silent
-// clients does not apply to a wait. The caller has to check whether the wait is over before it calls again.
+// receive reads from the socket during a wait. If the read deadline expires, it clears the deadline and returns no
+// error, because the idle timeout does not apply to a wait. socket.interruptRead uses such a deadline too, so the
+// caller has to check whether the wait is over before it calls again.
 func (a *readAhead) receive(buf []byte) (int, error) {
 	n, err := a.sock.read(buf)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -110,8 +115,8 @@ func (a *readAhead) receive(buf []byte) (int, error) {
 	return n, err
 }
 
-// sent has to be called after each write of replies, with their length. If the client is behind with its reading, sent reads ahead
-// until the connection may produce more replies.
+// sent must be called after each write of replies, with their length in bytes. If the client is behind in reading, sent
+// blocks and reads ahead until the connection may produce more replies.
 func (a *readAhead) sent(bytes int) {
 	consumed := a.consumed
 	a.consumed = 0
@@ -124,7 +129,7 @@ func (a *readAhead) sent(bytes int) {
 	if a.mayQueueReplies() {
 		return
 	}
-	if a.env.admission != nil { // an agent has too little memory to leave out the buffers that stay full meanwhile
+	if a.env.admission != nil { // an agent has little memory, so it also charges the buffers that stay full during the wait
 		a.sock.account.Charge(stalledBuffers)
 		defer a.sock.account.Charge(-stalledBuffers)
 	}
@@ -149,9 +154,9 @@ func (a *readAhead) hasRoom() bool {
 	return a.sock.account.HasRoom() && (*a.authenticated || a.sock.account.Held() < backlog.Guaranteed)
 }
 
-// during reads ahead while wait runs, which waits for the client to read.
+// during calls wait, a function that blocks until the client has read some output, and reads ahead meanwhile.
 func (a *readAhead) during(wait func()) {
-	if !a.running { // a blocked client is being read already
+	if !a.running { // for a blocked client, watchForEnd is already reading ahead
 		stop := a.start(never, func(error) {})
 		defer stop()
 	}
@@ -211,7 +216,8 @@ func (a *readAhead) run(over <-chan struct{}, enough func() bool) error {
 	return nil
 }
 
-// stalledSince returns when the client last read, if replies are queued. Otherwise it is blocked, and the result is when that began.
+// stalledSince returns since when the connection has made no progress. If replies are queued, that is when the client
+// last read. Otherwise the client is blocked, and the result is begun, the start of the wait.
 func (a *readAhead) stalledSince(begun time.Time) time.Time {
 	if a.sock.sender.Drained() == nil {
 		return begun
@@ -219,8 +225,8 @@ func (a *readAhead) stalledSince(begun time.Time) time.Time {
 	return a.sock.sender.Progress()
 }
 
-// pause waits a moment for room, or until over is closed. It returns an error if the connection is broken, or if it has closed a
-// client that is deadlocked.
+// pause sleeps briefly while the backlog may not grow, or until over is closed. It returns an error if the connection
+// is broken, or if it has found the client deadlocked and closed the connection.
 func (a *readAhead) pause(over <-chan struct{}, stalled time.Time) error {
 	if a.sock.isBroken() {
 		return errGone

@@ -8,7 +8,7 @@ import (
 )
 
 func selectCommand(c *conn, args [][]byte) (fsm.Reply, error) {
-	if !c.executing { // otherwise the answer must be the one that the transaction was routed by
+	if !c.executing { // in EXEC, keep the number of databases by which the transaction's commands were assigned to theirs
 		if err := c.learnDatabases(askedDatabase(args[1])); err != nil {
 			return nil, err
 		}
@@ -21,7 +21,7 @@ func selectCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
-// selectArg parses the number of one of so many databases.
+// selectArg parses the argument of SELECT, given the number of databases.
 func selectArg(arg []byte, databases int64) (uint8, error) {
 	db, ok := fsm.ParseInt(arg)
 	switch {
@@ -35,14 +35,16 @@ func selectArg(arg []byte, databases int64) (uint8, error) {
 	return uint8(db), nil
 }
 
-// askedDatabase returns the database that an argument of SELECT names, or 0 if no cluster has it.
+// askedDatabase returns the database that an argument of SELECT names, or 0 if the argument is invalid in every
+// cluster.
 func askedDatabase(arg []byte) uint8 {
 	db, _ := selectArg(arg, fsm.MaxDatabases)
 	return db
 }
 
-// learnDatabases updates c.databases, for some databases in ascending order. An agent hears of a raised setting only after a
-// while, and so does a node that is behind. So the keyspace is asked before a database is refused.
+// learnDatabases updates c.databases so that it is accurate for the wanted databases, which must be in ascending order.
+// An agent or a lagging node learns of a raised setting only after a while, so the keyspace is asked about any database
+// that would be refused.
 func (c *conn) learnDatabases(wanted ...uint8) error {
 	c.databases = c.server.settings.Load().databases
 	for _, db := range wanted {
@@ -51,7 +53,7 @@ func (c *conn) learnDatabases(wanted ...uint8) error {
 		}
 		c.awaitDatabase(db)
 		reply, err := c.server.role.trySelect(c, [][]byte{[]byte("SELECT"), strconv.AppendUint(nil, uint64(db), 10)})
-		if err != nil || reply.IsError() { // a node of an earlier release refuses an agent's question
+		if err != nil || reply.IsError() { // an error reply may also mean that a node of an earlier release refuses the agent's SELECT
 			return err
 		}
 		c.databases = int64(db) + 1

@@ -16,30 +16,31 @@ import (
 	"holdfast/resp/internal/backlog"
 )
 
-// socket is the network connection of a client, and the lowest part of a conn. Whoever has to name a client or to end its
-// connection holds its socket. It is safe for concurrent use, with one reader and one writer at a time.
+// socket is the network connection of a client, and the lowest part of a conn. Code that has to identify a client or to
+// close its connection holds the socket instead of the conn. It is safe for concurrent use, with one reader and one
+// writer at a time.
 type socket struct {
 	env    *environment
 	nc     net.Conn
-	raw    net.Conn // the connection below TLS; nc without TLS
-	id     int64    // unique in this server
+	raw    net.Conn // the connection below TLS; the same as nc without TLS
+	id     int64    // the client id, unique within this server
 	fd     int      // the file descriptor, for CLIENT LIST; -1 if there is none
 	port   portKind
 	since  time.Time
-	ctx    context.Context // ends with the connection
+	ctx    context.Context // cancelled when the connection ends
 	cancel context.CancelFunc
 
-	readBy time.Time // the deadline that the reader has last set on nc
+	readBy time.Time // the read deadline that setReadDeadline has last set on nc
 	alarm  alarm
 
-	account backlog.Account // for the replies in sender, and the input in readAhead
+	account backlog.Account // is charged for the replies queued in sender, and for the input held by readAhead
 	sender  backlog.Sender
-	writer  io.Writer // sender, or nc if sender is below TLS
+	writer  io.Writer // where replies are written: sender, or nc if sender sits below TLS
 
-	// Each of these stays set once it is set.
+	// The flags closing, lingering and killed are never cleared.
 	closing   atomic.Bool // no further command runs, and the connection ends once the replies so far are written
-	lingering atomic.Bool // the last reply is written
-	killed    atomic.Bool // raw is closed
+	lingering atomic.Bool // the last reply has been written, and the connection only discards input: see input.linger
+	killed    atomic.Bool // kill has closed the raw connection
 }
 
 func newSocket(ctx context.Context, env *environment, nc net.Conn, port portKind, id int64) *socket {
@@ -61,8 +62,9 @@ func newSocket(ctx context.Context, env *environment, nc net.Conn, port portKind
 	return s
 }
 
-// redirectable is a connection below TLS that can send its writes to w instead, and returns the connection that they were meant for.
-// TLS cannot write without blocking, so above it every reply would have to be passed to another goroutine.
+// redirectable is a connection below TLS whose writes can be diverted. RedirectWrites sends them to w, and returns the
+// connection that they were meant for. That lets a backlog.Sender sit below TLS, which cannot write without blocking:
+// with the Sender above TLS, every reply would have to be passed to another goroutine.
 type redirectable interface {
 	RedirectWrites(w io.Writer) net.Conn
 }
@@ -97,13 +99,13 @@ func (s *socket) keepAlive(period time.Duration) {
 	}
 }
 
-// handshake returns the client's certificate if it has a verified one.
+// handshake performs the TLS handshake before deadline, and returns the client's certificate if it has a verified one.
 func (s *socket) handshake(secure tlsConn, deadline time.Time) (*x509.Certificate, error) {
 	if err := s.setReadDeadline(deadline); err != nil {
 		return nil, err
 	}
 	if err := secure.Handshake(); err != nil {
-		if !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) { // a port scan, or this node has closed it
+		if !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) { // do not log port scans, or connections that this server has closed
 			s.env.limitedLog.Info("TLS handshake", "client", s.nc.RemoteAddr().String(), "error", err)
 		}
 		return nil, err
@@ -128,7 +130,7 @@ func (s *socket) isClosing() bool { return s.closing.Load() }
 func (s *socket) kill() {
 	s.killed.Store(true)
 	s.cancel()
-	s.raw.Close() // nc.Close could wait for the client, to tell it that the session of TLS ends
+	s.raw.Close() // close raw, because nc.Close could block while it sends the closing alert of TLS
 }
 
 // abort is kill for a connection whose replies cannot be delivered. Commands that have arrived but not begun are not run.
@@ -140,8 +142,9 @@ func (s *socket) abort() {
 // isEndOfInput reports whether a read has failed because the client has closed its sending side, perhaps within a record of TLS.
 func isEndOfInput(err error) bool { return err == io.EOF || err == io.ErrUnexpectedEOF }
 
-// isBroken reports whether replies can no longer reach the client, as after a reset. A read would tell only behind all input, so
-// this tries an empty write. Over TCP, a client that has closed its socket looks like one that still reads, until it gets a reply.
+// isBroken reports whether replies can no longer reach the client, as after a reset. It tries an empty write, because a
+// read would reveal the error only after all pending input. Over TCP, a client that has closed its socket looks like
+// one that still reads, until it is sent a reply.
 func (s *socket) isBroken() (broken bool) {
 	switch nc := s.raw.(type) {
 	case interface{ Broken() bool }:
@@ -159,28 +162,30 @@ func (s *socket) isBroken() (broken bool) {
 	return broken
 }
 
-// isReset is isBroken without Unix sockets, which also break when a client sends its command and closes in an orderly way.
+// isReset reports whether a TCP connection is broken. It is always false for a Unix socket, which also breaks when a
+// client sends its command and closes in an orderly way.
 func (s *socket) isReset() bool { return !isUnix(s.nc) && s.isBroken() }
 
 var errStopping = errors.New("resp: server is stopping")
 
 // setReadDeadline limits how long the next read waits for the client. The zero time sets no limit.
 func (s *socket) setReadDeadline(deadline time.Time) error {
-	if s.readBy != deadline { // usually there is no deadline
+	if s.readBy != deadline { // skip the call if nothing changes; usually there is no deadline
 		if err := s.nc.SetReadDeadline(deadline); err != nil {
 			return err
 		}
 		s.readBy = deadline
 	}
-	// Shutdown sets stopping before it sets its own deadline. So this check has to come
-	// after the deadline above, which would replace that of Shutdown.
+	// Shutdown sets stopping and then its own read deadline, which this function may have just replaced. Checking
+	// stopping only afterwards ensures that the shutdown is not missed.
 	if s.env.stopping.Load() {
 		return errStopping
 	}
 	return nil
 }
 
-// interruptRead takes the reading over from another goroutine, which signals done when it has stopped.
+// interruptRead takes reading back from another goroutine: it interrupts that goroutine's read, waits for its signal on
+// done, and clears the read deadline.
 func (s *socket) interruptRead(done <-chan struct{}) {
 	s.nc.SetReadDeadline(time.Unix(1, 0))
 	<-done
@@ -188,7 +193,7 @@ func (s *socket) interruptRead(done <-chan struct{}) {
 	s.readBy = time.Time{}
 }
 
-// read reads from the client.
+// read reads from the client. Any input restarts the output timeout: see backlog.Sender.ClientSent.
 func (s *socket) read(buf []byte) (int, error) {
 	n, err := s.nc.Read(buf)
 	if n > 0 {
@@ -197,7 +202,8 @@ func (s *socket) read(buf []byte) (int, error) {
 	return n, err
 }
 
-// send writes at most outputChunk bytes without waiting: what the client does not take is queued. After an error the connection is closed.
+// send writes a chunk of at most outputChunk bytes without blocking, and queues what the socket does not accept. After
+// an error the connection is closed.
 func (s *socket) send(chunk []byte) error {
 	n, err := s.writer.Write(chunk)
 	s.env.stats.output.Add(int64(n))
@@ -208,7 +214,7 @@ func (s *socket) send(chunk []byte) error {
 	return err
 }
 
-// write returns when the kernel has taken all of out. After an error the connection is closed.
+// write blocks until the kernel has accepted all of out. After an error the connection is closed.
 func (s *socket) write(out []byte) error {
 	for chunk := range slices.Chunk(out, outputChunk) {
 		if err := s.send(chunk); err != nil {
@@ -224,7 +230,7 @@ func (s *socket) write(out []byte) error {
 // queueEnded is called when the sender has written all that was queued, or has failed.
 func (s *socket) queueEnded(err error) {
 	if err == nil {
-		s.wake() // the idle timeout begins now
+		s.wake() // the client has caught up, so the connection has to start its idle timeout
 		return
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) && !s.killed.Load() {
@@ -249,11 +255,12 @@ func (s *socket) localAddress() string {
 	return s.nc.LocalAddr().String()
 }
 
-// clientHost is what places.find needs to know of a client: its IP address, which is the same on every node.
+// clientHost returns the client's IP address, or "" if it has none. places.find uses it to assign the client to a node,
+// because it is the same at every node.
 func (s *socket) clientHost() string {
 	ip := ipOf(s.nc.RemoteAddr())
 	if !ip.IsValid() {
-		return "" // a Unix socket
+		return "" // the client of a Unix socket has no IP address
 	}
 	return ip.String()
 }

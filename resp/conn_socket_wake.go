@@ -8,16 +8,17 @@ import (
 	"time"
 )
 
-// alarm lets other goroutines end a connection's wait for input, so that its own goroutine can write.
+// waker lets other goroutines interrupt a connection's wait for input, so that the connection's own goroutine can do
+// something else, such as writing replies.
 type alarm struct {
 	mu      sync.Mutex
-	reading bool // readUntilWoken waits
-	rung    bool // and has not returned since
+	reading bool // readUntilWoken is waiting for input
+	rung    bool // wake has been called, and readUntilWoken has not noticed it yet
 }
 
 var errWoken = errors.New("resp: the wait for input was ended")
 
-// wake makes the present readUntilWoken return, or else the next one. It does not block.
+// wake makes the current call of readUntilWoken return, or else the next one. It does not block.
 func (s *socket) wake() {
 	a := &s.alarm
 	a.mu.Lock()
@@ -44,7 +45,8 @@ func (s *socket) readUntilWoken(read func([]byte) (int, error), buf []byte) (int
 	return n, err
 }
 
-// set begins or ends a read, and reports whether the alarm has rung since the last call. Then no read begins.
+// set records that a read begins or ends, and reports whether wake was called since the last call of set. If so, the
+// caller must not begin a read.
 func (a *alarm) set(reading bool) (rung bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -65,7 +67,8 @@ func (s *socket) hasInput() bool {
 // hasEnded reports whether the client is known to have closed the connection behind the input that was read.
 func (s *socket) hasEnded() bool { return s.peek() == 0 || s.isBroken() }
 
-// peek returns 1 if there is input, 0 at its end, and otherwise -1.
+// peek checks the socket without consuming input. It returns 1 if input is waiting, 0 if the client has closed its
+// sending side, and otherwise -1.
 func (s *socket) peek() int {
 	nc, ok := s.raw.(syscall.Conn)
 	if !ok {
@@ -78,7 +81,7 @@ func (s *socket) peek() int {
 	n := -1
 	raw.Control(func(fd uintptr) {
 		var first [1]byte
-		n, _, _ = syscall.Recvfrom(int(fd), first[:], syscall.MSG_PEEK) // Go's sockets do not block
+		n, _, _ = syscall.Recvfrom(int(fd), first[:], syscall.MSG_PEEK) // returns at once, because Go's sockets are non-blocking
 	})
 	return n
 }

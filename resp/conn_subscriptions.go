@@ -1,7 +1,7 @@
 package resp
 
-// subscriptions has what a connection gets without asking each time: messages of channels, the feed of MONITOR, and the
-// invalidations of CLIENT TRACKING. Only the connection's goroutine uses it.
+// subscriptions is a connection's state for push messages: those of pub/sub, the feed of MONITOR, and the invalidations
+// of CLIENT TRACKING. Only the connection's goroutine uses it.
 type subscriptions struct {
 	hub      *hub
 	monitors *monitors
@@ -9,7 +9,7 @@ type subscriptions struct {
 	out      *output
 
 	sub        *subscriber // nil until conn.subscriber is called, which precedes all subscribing, monitoring and tracking
-	monitoring bool        // sub is among the monitors
+	monitoring bool        // the client has sent MONITOR, so sub is registered in monitors
 	tracker    *tracker    // nil unless CLIENT TRACKING is on
 	afterReply func()      // releases the invalidations that wait for the reply to EXEC or a blocking XREAD; otherwise nil
 }
@@ -19,11 +19,12 @@ func (s *subscriptions) isSubscribed() bool {
 	return s.sub != nil && s.sub.count(toChannel)+s.sub.count(toShard) > 0
 }
 
-// getsMessages reports whether the connection is subscribed or monitors, so that its output has no end.
+// getsMessages reports whether the connection is subscribed or has sent MONITOR, so that more output may come at any
+// time.
 func (s *subscriptions) getsMessages() bool { return s.isSubscribed() || s.monitoring }
 
-// holdMessages keeps a subscriber's messages back until release, which first sends the replies so far. So a message that
-// the connection's own commands cause in RESP3 overtakes no reply to them, nor to those before them.
+// holdMessages delays a subscriber's messages until release, which first sends the replies collected so far. In RESP3,
+// a message that the connection's own commands cause therefore overtakes neither their replies nor earlier ones.
 func (s *subscriptions) holdMessages() (release func()) {
 	if !s.isSubscribed() {
 		return func() {}
@@ -32,7 +33,8 @@ func (s *subscriptions) holdMessages() (release func()) {
 	return s.out.endHold
 }
 
-// followLogin makes a subscriber without subscriptions one of the connection's present user.
+// followLogin switches the subscriber to store, that of the connection's current user, unless it still has
+// subscriptions.
 func (s *subscriptions) followLogin(store Store) {
 	if s.sub.store != store && !s.isSubscribed() {
 		s.hub.mu.Lock()
@@ -41,7 +43,7 @@ func (s *subscriptions) followLogin(store Store) {
 	}
 }
 
-// need reports whether messages or invalidations come with the rights of an agent's user.
+// need reports, at an agent, whether the connection still gets messages or invalidations through a user's Upstream.
 func (s *subscriptions) need(user Upstream) bool {
 	listens := s.isSubscribed() && s.sub.store == user
 	tracks := s.tracker != nil && s.tracker.upstream == user
@@ -60,10 +62,10 @@ func (s *subscriptions) setTracking(options *trackingOptions) {
 		s.tracker = &tracker{all: s.tracking, out: s.out, sub: s.sub}
 	}
 	s.tracking.set(s.tracker, options)
-	s.unsubscribeFromChanges(old) // only now, so that the agent misses no change
+	s.unsubscribeFromChanges(old) // drop the old subscription only after the new one is in effect, so that an agent misses no change
 }
 
-// trackingOptions returns nil if the connection tracks no keys.
+// trackingOptions returns the connection's options of CLIENT TRACKING, or nil if tracking is off.
 func (s *subscriptions) trackingOptions() *trackingOptions {
 	if s.tracker == nil {
 		return nil
@@ -86,7 +88,8 @@ func (s *subscriptions) unsubscribeFromChanges(options *trackingOptions) {
 	}
 }
 
-// replied follows the reply to each command that is in no batch.
+// replied releases the invalidations that were held for a command's reply. It must be called after the reply to each
+// command that is not in a batch.
 func (s *subscriptions) replied() {
 	if s.afterReply != nil {
 		s.afterReply()

@@ -11,58 +11,63 @@ import (
 	"holdfast/resp/internal/fair"
 )
 
-// waits bounds how long a client of an agent waits for the nodes. A command has Config.CommitTimeout from its arrival, however
-// many steps it takes and however many commands before it time out. Its wait also ends when the connection breaks. The end of
-// the input only drops a write that has not been sent, because the client may have left, or may still read.
+// waits bounds how long a client of an agent waits for the nodes. A command has Config.CommitTimeout from its arrival,
+// however many steps it takes and however many commands before it time out. Its wait also ends when the connection
+// breaks. If the client only closes its sending side, a write that has not been sent is dropped, but other waits
+// continue, because the client may have left or may still be reading.
 //
-// Almost all waits are short, and cost only a timer. One that lasts watches the connection, and keeps what arrives with its time.
+// Almost all waits are short, and cost only a timer. A wait that outlasts the grace period starts watching the
+// connection, and holds the input that arrives, with its arrival time.
 type waits struct {
 	env     *environment
 	sock    *socket
 	profile *profile
 	ahead   *readAhead
-	bounded bool // the Store has deadlines of its own, so only waits without one are watched
+	bounded bool // at a node, the Store enforces deadlines itself, so only waits of the kind forEver are handled here
 
-	ctx    context.Context // of the next wait; it is replaced only after it has ended
+	ctx    context.Context // context of the current and later waits; it is replaced only after it has been cancelled
 	cancel context.CancelCauseFunc
-	timer  *time.Timer // starts watch; nil before the first wait
+	timer  *time.Timer // runs waits.watch after the grace period; nil before the first wait
 
 	kind     waitKind
 	begun    time.Time
-	deadline time.Time     // zero without one
-	spent    time.Duration // what the next command has used of its time
-	timed    atomic.Bool   // a wait with a deadline is going on
-	followed bool          // the input's buffer has more behind the present command
+	deadline time.Time     // when the current wait times out; zero if it has no deadline
+	spent    time.Duration // how much of its commit timeout the next command has already used
+	timed    atomic.Bool   // a wait with a deadline is in progress
+	followed bool          // the input buffer has more bytes behind the current command
 
-	over    chan struct{} // gets an element when watch has to return
-	watched chan struct{} // gets an element when watch returns
-	expiry  *time.Timer   // ends the wait at its deadline; nil unless watch has started it
+	over    chan struct{} // end sends on it to stop the goroutine of watch
+	watched chan struct{} // watch sends on it when it returns
+	expiry  *time.Timer   // cancels the wait at its deadline; nil unless watch has started the timer
 }
 
-// These limit the input that waits keep. The rest stays with the kernel, and counts as arriving later.
+// maxAhead and allAhead limit, in bytes, the input that is read ahead during waits for the nodes; maxAhead applies to
+// one connection. Further input stays in the kernel, and counts as arriving later.
 const (
 	maxAhead = 256 << 10
-	allAhead = 16 << 20 // of all connections, after which each keeps only backlog.Guaranteed
+	allAhead = 16 << 20 // once all backlogs together reach this size, a wait holds only backlog.Guaranteed bytes
 )
 
-// probeInterval is how often a wait that reads no further checks whether the connection has broken.
+// probeInterval is how often a wait that has stopped reading ahead checks whether the connection has broken.
 const probeInterval = 250 * time.Millisecond
 
-// waitKind says how a wait counts.
+// waitKind says how a wait for the nodes counts against a command's commit timeout, and what ends it.
 type waitKind int
 
 const (
-	forReply waitKind = iota // the command has its reply afterwards
-	forWrite                 // likewise, and the end of the input ends the context with io.EOF, at which the outbox keeps only what it has sent
-	forStep                  // the command goes on with the time that is left
-	forEver                  // the command has no deadline
+	forReply waitKind = iota // the command's last wait: it has its reply afterwards
+	// like forReply, but the end of the input cancels the wait with io.EOF, at which the outbox drops unsent requests
+	forWrite
+	forStep // an intermediate wait: the command continues with the time that is left
+	forEver // a wait without a deadline, as in WAIT
 )
 
-// grace is how long a wait lasts before the connection is watched. Until then, which covers a failover, a client that sends
-// a command and leaves is served as by Redis.
+// grace returns how long a wait lasts before the connection is watched. It covers a failover, so that even then a
+// client that sends a command and disconnects has the command run, as in Redis.
 func (w *waits) grace() time.Duration { return min(time.Second, w.env.cfg.CommitTimeout/10) }
 
-// begin returns the context for a call of the Store, which end has to follow.
+// begin starts a wait, and returns the context for the call of the Store. The caller must call end with the same kind
+// afterwards.
 func (w *waits) begin(kind waitKind) context.Context {
 	if w.bounded && kind != forEver {
 		return w.sock.ctx
@@ -92,6 +97,8 @@ func (w *waits) begin(kind waitKind) context.Context {
 	return w.ctx
 }
 
+// end finishes the wait that begin has started: it stops the watching of the connection, and accounts for the time
+// spent.
 func (w *waits) end(kind waitKind) {
 	if w.bounded && kind != forEver {
 		return
@@ -103,7 +110,8 @@ func (w *waits) end(kind waitKind) {
 		case <-w.over:
 		default:
 		}
-		if w.expiry != nil && !w.expiry.Stop() { // it must not end the next wait
+		if w.expiry != nil && !w.expiry.Stop() {
+			// the expiry timer has fired and must not cancel the next wait, so make begin use a new context
 			w.cancel(context.DeadlineExceeded)
 		}
 		w.expiry = nil
@@ -115,11 +123,12 @@ func (w *waits) end(kind waitKind) {
 	w.spent += time.Since(w.begun)
 	answeredInTime := kind != forStep && !w.isLate()
 	if kind == forEver || answeredInTime {
-		w.restart() // the nodes answer, so those behind it have not waited in vain
+		w.restart() // the nodes are answering, so the next command gets its whole commit timeout
 	}
 }
 
-// take waits for a budget. It returns false, and has taken nothing, if the time is up or the client has gone.
+// take waits until it has taken cost from an admission budget. It returns false, and has taken nothing, if the commit
+// timeout expires or the client has disconnected.
 func (w *waits) take(budget *fair.Budget, cost int, kind waitKind) bool {
 	w.env.limitedLog.Info("throttling clients: they send more than the cluster takes", "client", w.sock.nc.RemoteAddr())
 	taken := budget.Take(w.begin(kind), cost)
@@ -134,13 +143,14 @@ func (w *waits) take(budget *fair.Budget, cost int, kind waitKind) bool {
 	return taken
 }
 
-// isLate reports whether the next command has spent all its time behind others.
+// isLate reports whether the next command has used up its whole commit timeout while it waited behind others.
 func (w *waits) isLate() bool { return w.spent >= w.env.cfg.CommitTimeout }
 
-// restart gives the next command its whole time.
+// restart gives the next command its whole commit timeout.
 func (w *waits) restart() { w.spent = 0 }
 
-// watch ends the wait at its deadline, or when the client leaves.
+// watch runs in its own goroutine once a wait has outlasted the grace period. It reads ahead, and cancels the wait at
+// its deadline or when the client disconnects.
 func (w *waits) watch() {
 	defer func() { w.watched <- struct{}{} }()
 	if cancel := w.cancel; !w.deadline.IsZero() {
@@ -162,8 +172,9 @@ func (w *waits) watch() {
 	w.cancel(errGone)
 }
 
-// endsWithInput reports whether the client counts as gone at the end of its input. As in Redis, that is so for a wait that may never
-// end. It is also so for a login that no command follows, or clients that retry in an outage would pile up connections to the nodes.
+// endsWithInput reports whether a client that closes its sending side during the current wait counts as disconnected.
+// As in Redis, it does during a wait that may never end. It also does during a login that no command follows, or
+// clients that retry in an outage would pile up connections to the nodes.
 func (w *waits) endsWithInput() bool {
 	switch w.profile.lastName() {
 	case "wait", "waitaof":
@@ -174,12 +185,12 @@ func (w *waits) endsWithInput() bool {
 	return false
 }
 
-// readAhead keeps input until the wait is over, there is no room, or a read fails.
+// readAhead reads and holds the client's input until the wait is over, there is no room, or a read fails.
 func (w *waits) readAhead() error {
 	buf := make([]byte, firstBuffer)
 	for len(w.over) == 0 && w.hasRoom() {
 		n, err := w.ahead.receive(buf)
-		if n > 0 { // it may have been there since the wait began
+		if n > 0 { // backdate the input, which may have arrived at any time during the grace period
 			w.ahead.hold(buf[:n], time.Now().Add(-w.grace()), w.grace())
 		}
 		if err != nil {
@@ -194,7 +205,8 @@ func (w *waits) hasRoom() bool {
 	return held < backlog.Guaranteed || held < maxAhead && w.env.backlogs.Used() < allAhead
 }
 
-// read reads from the client. Input that has waited behind a command that timed out has used up as much of its own time.
+// read reads from the client, beginning with held input, and updates spent. Input that was held behind a command that
+// timed out has used up its commit timeout since its arrival, whereas other input gets the whole timeout.
 func (w *waits) read(buf []byte) (int, error) {
 	n, arrived, err := w.ahead.read(buf)
 	if arrived.IsZero() {

@@ -9,7 +9,7 @@ import (
 	"holdfast/fsm"
 )
 
-// As in Redis, DEBUG is a single row. Its subcommands have no rows of their own.
+// debugCommands has DEBUG, which is a single row as in Redis: its subcommands have no rows of their own.
 var debugCommands = []localCommand{{
 	Command: fsm.Command{Name: "DEBUG", Arity: -2, Flags: adminFlags | fsm.Loading | fsm.Stale, Group: "server", Since: "1.0.0",
 		Summary: "Commands for debugging.", Syntax: "<DIGEST | SLEEP seconds | HELP>", Cost: "Depends on subcommand."},
@@ -40,7 +40,7 @@ func debugCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	return nil, fsm.ErrSubcommandSyntax("DEBUG", args[1])
 }
 
-// sleep blocks only this connection. In Redis, DEBUG SLEEP stops the whole server. Here that
+// sleep runs DEBUG SLEEP, and blocks only this connection. In Redis the command stops the whole server, which here
 // would only make another node the leader.
 func (c *conn) sleep(arg []byte) (fsm.Reply, error) {
 	seconds, err := strconv.ParseFloat(string(arg), 64)

@@ -18,13 +18,13 @@ func (c *conn) dispatch(args [][]byte, size int) {
 		err = errOneShard
 	}
 	if err != nil {
-		row = nil // an unknown subcommand counts for no command
+		row = nil // an unknown subcommand is not counted in any command's statistics
 	} else if !row.Accepts(len(args)) {
 		err = fsm.ErrArity(row.full)
 	}
 	if !c.login.refresh() {
 		c.runBatch()
-		c.closeAfterReply() // the user has been deleted
+		c.closeAfterReply() // the connection's user has been deleted
 		return
 	}
 	if err == nil && c.login.provisional && c.login.authenticated {
@@ -42,8 +42,8 @@ func (c *conn) dispatch(args [][]byte, size int) {
 	}
 	switch {
 	case row == nil && isHTTP(args[0]):
-		// Somebody may have made a browser send a request to this port. The lines that
-		// follow could contain commands.
+		// An attacker may have made a browser send an HTTP request to this port. Close the connection, because the
+		// following lines could contain commands.
 		c.runBatch()
 		c.server.limitedLog.Warn("possible attack: an HTTP request", "client", c.nc.RemoteAddr().String())
 		c.closeAfterReply()
@@ -76,7 +76,7 @@ func (c *conn) dispatch(args [][]byte, size int) {
 	}
 }
 
-// runScript adds a command about scripts to the batch, unless its script cannot be compiled.
+// runScript adds a scripting command to the batch, or answers it with an error if its script does not compile.
 func (c *conn) runScript(r *row, args [][]byte, size int) {
 	inLog := c.showScript(r, args)
 	err := c.login.store.CheckScript(args)
@@ -86,16 +86,19 @@ func (c *conn) runScript(r *row, args [][]byte, size int) {
 	}
 	c.runBatchUnlessEarly(r, size)
 	reply := errorReply(err)
-	r.stats.count(reply, 0) // for Redis, the command has run
+	r.stats.count(reply, 0) // as in Redis, a compile error counts as a failed call, and not as a rejected one
 	c.server.stats.commands.Add(1)
 	c.answer(reply)
 	c.observe([]*row{r}, []fsm.Call{{DB: c.db, Args: args}}, 0)
 }
 
-// runBatchUnlessEarly runs the batch before another command, which took size bytes of input. There is no
-// need to if that command is answered with an error, or has nothing to do with those in the
-// batch. Then only its reply has to wait: see answer. row is nil if there is no such command. A
-// subscriber's reply must not overtake the messages that the batch causes: see holdMessages.
+// runBatchUnlessEarly runs the pending batch before a command that does not join it and that took size bytes of input.
+// row is nil if the command is unknown.
+//
+// The batch may keep growing instead if the command is only answered with an error, or is independent of the batch (see
+// localCommand.early). Then only the command's reply has to wait: see conn.answer. That shortcut is not taken while
+// anybody monitors, or for a subscriber, whose reply must not overtake the messages that the batch causes: see
+// holdMessages.
 func (c *conn) runBatchUnlessEarly(row *row, size int) {
 	early := row == nil || row.run == nil || row.publishes || row.early
 	if b := &c.batch; !early || b.isFull(&c.server.cfg, size) || c.server.activity.monitors.any.Load() || c.subs.isSubscribed() {
@@ -105,8 +108,8 @@ func (c *conn) runBatchUnlessEarly(row *row, size int) {
 	}
 }
 
-// reject answers a command with an error instead of running it. row is nil if there is no
-// such command.
+// reject answers a command with an error instead of running it, and makes an open transaction abort. row is nil if the
+// command is unknown.
 func (c *conn) reject(row *row, err error) {
 	if row != nil {
 		row.stats.rejected.Add(1)
@@ -117,7 +120,8 @@ func (c *conn) reject(row *row, err error) {
 	c.answer(errorReply(err))
 }
 
-// isHTTP recognizes the same lines of an HTTP request as Redis does.
+// isHTTP reports whether a command name is really the start of a line of an HTTP request. It recognizes the same lines
+// as Redis does.
 func isHTTP(name []byte) bool {
 	return strings.EqualFold(string(name), "post") || strings.EqualFold(string(name), "host:")
 }
@@ -137,7 +141,7 @@ func (c *conn) runLocal(r *row, args [][]byte) {
 	}
 	reply, took := c.call(r, args)
 	c.server.stats.commands.Add(1)
-	if len(reply) > 0 { // some commands have none, such as CLIENT REPLY OFF
+	if len(reply) > 0 { // some commands have no reply, such as CLIENT REPLY OFF
 		c.answer(reply)
 	}
 	c.subs.replied()
@@ -154,7 +158,7 @@ func (c *conn) call(r *row, args [][]byte) (reply fsm.Reply, took time.Duration)
 	if err != nil {
 		reply = errorReply(err)
 	}
-	if c.executing { // runLocal and send see only EXEC and its array
+	if c.executing { // count a command inside EXEC here, because runLocal and output.send see only EXEC and its array
 		c.server.stats.commands.Add(1)
 		if reply.IsError() {
 			c.server.stats.countError(reply, 1)

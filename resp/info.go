@@ -19,17 +19,17 @@ import (
 // section is a section of INFO.
 type section struct {
 	name  string
-	extra bool // shown only for "all", "everything" and its own name
-	node  bool // about the data or the cluster: an agent shows that of its node
+	extra bool // not a default section: shown only for "all", "everything" or its own name
+	node  bool // describes the data or the cluster, so an agent shows its node's section
 	lines func(c *conn, status *Status, add adder)
 }
 
-// ofServer is for a section that is the same for all connections.
+// ofServer adapts a function that writes a section of INFO without regard to the connection, for use as section.lines.
 func ofServer(lines func(*Server, *Status, adder)) func(*conn, *Status, adder) {
 	return func(c *conn, status *Status, add adder) { lines(c.server, status, add) }
 }
 
-// adder adds a line "name:value".
+// adder adds a line "name:value" to the text of INFO or CLUSTER INFO.
 type adder func(name string, value any)
 
 var infoSections = []section{
@@ -73,7 +73,7 @@ func askedSections(sections []section, args [][]byte) []section {
 	})
 }
 
-// ownSections returns the texts of sections without asking another server.
+// ownSections returns the texts of sections of INFO as this server sees them, without asking another server.
 func (c *conn) ownSections(sections []section) (texts []string) {
 	status := c.server.store.Status()
 	for _, section := range sections {
@@ -135,7 +135,8 @@ func infoServer(c *conn, status *Status, add adder) {
 	add("io_threads_active", 0)
 }
 
-// tcpPort returns the port of what the connection takes the server for.
+// tcpPort returns the port that INFO shows to the connection: the Sentinel port if it has connected there, and
+// otherwise the data port.
 func (c *conn) tcpPort() int {
 	if local, ok := c.nc.LocalAddr().(*net.TCPAddr); ok && c.port == sentinelPort {
 		return local.Port
@@ -194,7 +195,7 @@ func infoPersistence(s *Server, status *Status, add adder) {
 	add("rdb_last_bgsave_time_sec", last)
 	add("rdb_current_bgsave_time_sec", current)
 	add("rdb_saves", status.Saves)
-	add("aof_enabled", 1) // the replicated log, which is always fsynced
+	add("aof_enabled", 1) // stands for the Raft log, which is always fsynced
 	add("aof_rewrite_in_progress", 0)
 	add("aof_rewrite_scheduled", 0)
 	add("aof_last_rewrite_time_sec", -1)
@@ -202,7 +203,7 @@ func infoPersistence(s *Server, status *Status, add adder) {
 	add("aof_last_bgrewrite_status", "ok")
 	add("aof_rewrites", 0)
 	add("aof_rewrites_consecutive_failures", 0)
-	add("aof_last_write_status", "ok") // raft_disk says whether the log can be written
+	add("aof_last_write_status", "ok") // always "ok"; the field raft_disk says whether the Raft log can be written
 	add("aof_last_cow_size", 0)
 	add("module_fork_in_progress", 0)
 	add("module_fork_last_cow_size", 0)
@@ -227,7 +228,7 @@ func infoStats(s *Server, status *Status, add adder) {
 	add("sync_partial_err", 0)
 	counts := s.stats.since(status.Counts)
 	add("expired_keys", counts.Expired)
-	add("expired_subkeys", counts.ExpiredFields) // the name of Redis 7.4
+	add("expired_subkeys", counts.ExpiredFields) // Redis 7.4 has this name for expired hash fields
 	add("expired_time_cap_reached_count", counts.ReapsCut)
 	add("evicted_keys", s.stats.evictedSince(status.Memory))
 	add("evicted_clients", 0)
@@ -245,7 +246,7 @@ func infoStats(s *Server, status *Status, add adder) {
 		"active_defrag_hits", "active_defrag_misses", "active_defrag_key_hits", "active_defrag_key_misses",
 		"total_active_defrag_time", "current_active_defrag_time",
 	} {
-		add(name, 0) // these features do not exist here
+		add(name, 0) // Holdfast does not have these features of Redis
 	}
 	_, keys, items, prefixes := s.tracking.counts()
 	add("tracking_total_keys", keys)
@@ -257,7 +258,7 @@ func infoStats(s *Server, status *Status, add adder) {
 	add("total_writes_processed", s.stats.writes.Load())
 	add("io_threaded_reads_processed", 0)
 	add("io_threaded_writes_processed", 0)
-	denied := s.accounts.aclLog.counts() // the names of Redis 7.2
+	denied := s.accounts.aclLog.counts() // the following fields have the names of Redis 7.2
 	add("acl_access_denied_auth", denied["auth"])
 	add("acl_access_denied_cmd", denied["command"])
 	add("acl_access_denied_key", denied["key"])

@@ -7,11 +7,12 @@ import (
 	"holdfast/fsm"
 )
 
-// dataStats are the fields of the section Stats that describe the keys. The others describe an agent's own clients.
+// dataStats are the fields of INFO's section Stats that describe the keys, so an agent takes them from its node. The
+// other fields describe the agent's own clients.
 var dataStats = []string{"expired_keys", "expired_subkeys", "expired_time_cap_reached_count", "evicted_keys", "keyspace_hits", "keyspace_misses"}
 
-// nodeSections asks an agent's node for what it contributes to some sections of INFO, and returns the lines by section. The
-// result is empty if no node answers: the agent's own part is better than an error.
+// nodeSections asks an agent's node for its part of some sections of INFO, and returns the lines by section name. The
+// result is empty if no node answers, because showing only the agent's own part is better than an error.
 func (c *conn) nodeSections(sections []section) map[string]string {
 	args := [][]byte{[]byte("INFO")}
 	for _, section := range sections {
@@ -38,7 +39,8 @@ func (c *conn) nodeSections(sections []section) map[string]string {
 	return theirs
 }
 
-// agentSection returns the lines of a section at an agent. ok is false if the section is its node's, which has not answered.
+// agentSection returns the lines of a section of INFO at an agent; theirs is the result of nodeSections. ok is false if
+// the section comes entirely from the node, and the node has not answered.
 func (c *conn) agentSection(section section, status *Status, theirs map[string]string) (lines string, ok bool) {
 	lines, ok = theirs[section.name]
 	switch {
@@ -53,7 +55,7 @@ func (c *conn) agentSection(section section, status *Status, theirs map[string]s
 	return c.sectionLines(section, status), true
 }
 
-// pickStats returns the lines that are among dataStats, or the others.
+// pickStats returns the lines of INFO whose fields are in dataStats if data is true, and otherwise the remaining lines.
 func pickStats(lines string, data bool) string {
 	var b strings.Builder
 	for line := range strings.Lines(lines) {

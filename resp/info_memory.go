@@ -9,13 +9,13 @@ import (
 // memoryUse is the memory of this process in bytes. Unlike in Redis, used includes garbage
 // that the collector has not found yet.
 type memoryUse struct {
-	used      uint64 // by objects on the heap
-	active    uint64 // used, and the free space between the objects
-	resident  uint64 // obtained from the system by the Go runtime
+	used      uint64 // bytes of the objects on the heap
+	active    uint64 // used, plus the free space between the objects
+	resident  uint64 // memory that the Go runtime has obtained from the system and not returned
 	rss       uint64 // resident set size, as the system reports it
 	peak      uint64 // highest value of used
-	startup   uint64 // value of used before there were keys and clients, without what the collector has found since
-	dataset   uint64 // the keys and their values: see fsm.Memory
+	startup   uint64 // value of used before there were keys and clients, capped at the current value
+	dataset   uint64 // size of the keys and their values: see fsm.Memory
 	clients   uint64 // buffers of the connections
 	scripts   uint64 // source code of the scripts
 	functions uint64 // the function libraries

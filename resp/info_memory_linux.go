@@ -7,8 +7,7 @@ import (
 	"syscall"
 )
 
-// residentBytes returns the resident memory of this process, or 0 if the system does not
-// tell.
+// residentBytes returns the resident set size of this process, or 0 if it is unknown.
 func residentBytes() uint64 {
 	data, err := os.ReadFile("/proc/self/statm")
 	fields := strings.Fields(string(data))
@@ -19,7 +18,7 @@ func residentBytes() uint64 {
 	return pages * uint64(os.Getpagesize())
 }
 
-// TotalMemory returns the memory of the machine, or 0 if the system does not tell.
+// TotalMemory returns the machine's memory in bytes, or 0 if it is unknown.
 func TotalMemory() uint64 {
 	var info syscall.Sysinfo_t
 	if syscall.Sysinfo(&info) != nil {

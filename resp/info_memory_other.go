@@ -12,11 +12,11 @@ import (
 // like Linux's /proc/self/statm.
 func residentBytes() uint64 { return 0 }
 
-// TotalMemory returns the memory of the machine, or 0 if the system does not tell.
+// TotalMemory returns the machine's memory in bytes, or 0 if it is unknown.
 func TotalMemory() uint64 {
 	name := "hw.physmem"
 	if runtime.GOOS == "darwin" {
-		name = "hw.memsize" // hw.physmem has only 32 bits there
+		name = "hw.memsize" // hw.physmem has only 32 bits on macOS
 	}
 	bytes, err := unix.SysctlUint64(name)
 	if err != nil {

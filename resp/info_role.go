@@ -18,16 +18,18 @@ func (s *Server) isCutOff(status *Status) bool {
 	return status.LeaderID == "" && (!s.accounts.known.Load() || since != 0 && time.Since(time.Unix(0, since)) > masterGrace)
 }
 
-// replication is what ROLE and INFO tell a client. The section Raft of INFO has the real role.
+// replication is the Redis replication role that ROLE and INFO show to a client. The real Raft role is in INFO's
+// section Raft.
 type replication struct {
 	isReplica bool
-	master    place  // of a replica; empty if it has lost it
-	replicas  places // of a master
+	master    place  // a replica's master; empty if the replica has lost it
+	replicas  places // a master's replicas
 }
 
-// replication shows every node as a master without replicas, because every node accepts writes, and a client that is told
-// "replica" may refuse to write to it. A node that is cut off looks like a replica that has lost its master: it serves only stale
-// reads, and fails a load balancer's check for role:master. In a shard, the roles are those that CLUSTER NODES shows.
+// replication returns the role to show to the connection. Every node appears as a master without replicas, because
+// every node accepts writes, and a client that is told "replica" may refuse to write to it. A node that is cut off (see
+// isCutOff) appears as a replica that has lost its master: it serves only stale reads, and fails a load balancer's
+// check for role:master. While Redis Cluster is emulated, the roles are those that CLUSTER NODES shows.
 func (c *conn) replication(status *Status) replication {
 	if !c.seesRoles() {
 		return replication{isReplica: c.server.isCutOff(status)}
@@ -48,7 +50,7 @@ func (r replication) masterAddress() (host string, port int64) {
 	return host, portNumber(text)
 }
 
-// roleCommand gives the index of the last applied log entry as the offset.
+// roleCommand handles ROLE. It shows the index of the last applied log entry as the replication offset.
 func roleCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	status := c.server.store.Status()
 	c.warnOfReordering(&status)

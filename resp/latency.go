@@ -16,19 +16,20 @@ import (
 // kinds of events, and each kind keeps a limited number of samples.
 type latencyEvents struct {
 	mu     sync.Mutex
-	events map[string]*latencyEvent // by name
+	events map[string]*latencyEvent // keyed by the event's name
 }
 
 const latencySamples = 160
 
-// latencyEvent has one kind of event. It keeps one sample for each second: the longest time.
+// latencyEvent is the history of one kind of latency event. It keeps one sample for each second, with the longest
+// duration in that second.
 type latencyEvent struct {
-	samples []latencySample // the newest is the last
-	longest time.Duration   // of all samples, including those that are gone
+	samples []latencySample // oldest first; at most latencySamples
+	longest time.Duration   // the longest duration ever, including samples that were dropped
 }
 
 type latencySample struct {
-	second int64 // Unix time
+	second int64 // when the event happened, in Unix seconds
 	took   time.Duration
 }
 
@@ -41,7 +42,7 @@ func commandEvent(r *row) string {
 	return "command"
 }
 
-// Took records how long something other than a command took, if that exceeds the threshold.
+// Took records how long something other than a command took, for LATENCY, if that reaches latency-monitor-threshold.
 func (s *Server) Took(event string, took time.Duration) {
 	if least := s.settings.Load().latencyThreshold; least > 0 && took.Milliseconds() >= least {
 		s.activity.latency.add(event, took, time.Now())
@@ -69,7 +70,7 @@ func (l *latencyEvents) add(event string, took time.Duration, now time.Time) {
 	e.samples = append(e.samples, latencySample{now.Unix(), took})
 }
 
-// names returns the names of the events in order. The caller holds the lock.
+// names returns the names of the events, sorted. The caller holds mu.
 func (l *latencyEvents) names() []string { return slices.Sorted(maps.Keys(l.events)) }
 
 const (

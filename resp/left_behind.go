@@ -6,8 +6,10 @@ import (
 	"holdfast/cluster/status"
 )
 
-// checkLeftBehind disconnects the clients that take silence to mean that nothing has changed, while this node does not learn of
-// changes. A caching client then drops its copies, and an agent checks its node at once.
+// checkLeftBehind handles a lagging node, which does not learn of changes (Status.LeftBehind); is and was give that
+// state now and at the previous call. While the node lags, it disconnects the clients that take silence to mean that
+// nothing has changed: tracking, subscribed and blocked ones. A caching client then drops its copies, and an agent
+// checks its node at once.
 func (s *Server) checkLeftBehind(is, was bool) {
 	switch {
 	case is && !was:
@@ -26,8 +28,8 @@ func (s *Server) checkLeftBehind(is, was bool) {
 	}
 }
 
-// awaitsNews reports whether a connection has subscriptions. A Sentinel client does not count, because it is about to be sent to
-// another node on that connection.
+// hasSubscriptions reports whether a connection waits for published messages. A Sentinel client does not count, because
+// it is about to be sent to another node on that connection.
 func (h *hub) awaitsNews(sock *socket) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -39,7 +41,8 @@ func (h *hub) awaitsNews(sock *socket) bool {
 	return s.agent || !followsSentinel && slices.ContainsFunc(s.names[:], func(names map[string]struct{}) bool { return len(names) > 0 })
 }
 
-// followsLeader reports whether a node can serve an agent. To hear a leader's heartbeats is not enough for that.
+// followsLeader reports whether a node has a reachable leader and is not lagging, so that it can serve an agent.
+// Receiving a leader's heartbeats is not enough for that.
 func followsLeader(node *Status) bool {
 	isUnreachable := func(m status.Member) bool { return m.ID == node.LeaderID && !m.Reachable }
 	return node.LeaderID != "" && !node.LeftBehind && !slices.ContainsFunc(node.Members, isUnreachable)

@@ -9,45 +9,46 @@ import (
 	"holdfast/fsm"
 )
 
-// Clients send CLIENT MAINT_NOTIFICATIONS to hear of planned work. When a node stops, it tells them
+// Clients send CLIENT MAINT_NOTIFICATIONS to be notified of planned maintenance. When a node stops, it sends them
 //
 //	>4 MOVING seq seconds host:port
 //
-// They connect to that address, wait for the replies that they still expect, and close the old connection.
-// Their commands wait meanwhile, and none fails. The command comes from Redis Enterprise. Its messages are
-// not documented, so what is here follows the source of the client libraries.
+// They connect to that address, wait for the replies that they still expect, and close the old connection. Their
+// commands wait meanwhile, and none fails. The command comes from Redis Enterprise. Its messages are not documented, so
+// this implementation follows the source of the client libraries.
 const (
-	// moveTime is how long a node that stops waits for these clients.
+	// moveTime is how long a stopping node waits at most for clients to move after MOVING.
 	moveTime = 5 * time.Second
 
-	// silentTime is for clients that have been told and do nothing: pools do not look at idle connections. One that
-	// moves at once needs less.
+	// silentTime is how long a stopping node waits for a client that stays idle after MOVING, because connection pools
+	// do not look at idle connections. A client that moves at once needs less time.
 	silentTime = time.Second
 
-	// settleTime is how long the node stays after the last client has moved. A pool that finds its connections busy with
-	// the move dials the old address again, and these new connections can be told only after their handshake.
+	// settleTime is how long a stopping node stays after the last client has moved. A pool that finds its connections
+	// busy with the move dials the old address again, and those new connections can be sent MOVING only after their
+	// handshake.
 	settleTime = 250 * time.Millisecond
 
-	// returnSeconds is for clients that go back to the old address after some time: the node should be
-	// there again.
+	// returnSeconds is the time in a MOVING message with an address. Some clients return to the old address after that
+	// time, by when the node should be running again.
 	returnSeconds = 30
 
-	// reconnectSeconds is for clients that get no address. They connect again, to the address that they
-	// know, after half of this time. It must be over before moveTime is.
+	// reconnectSeconds is the time in a MOVING message without an address. Clients reconnect to the address that they
+	// know after half of this time, which must be less than moveTime.
 	reconnectSeconds = 6
 )
 
-// maintenance is what a client has asked for.
+// maintenance is a connection's state of CLIENT MAINT_NOTIFICATIONS. state is one of the constants from moveOff on.
 type maintenance struct {
 	state    atomic.Int32
-	endpoint string // the kind of address that MOVING should have
+	endpoint string // MOVING-ENDPOINT-TYPE: the kind of address that the client wants in MOVING
 }
 
 const (
-	untold  int32 = iota // it did not ask, or there is nothing to tell it
-	waiting              // it wants to be told
-	told                 // it has got MOVING
-	returns              // it has got MOVING without an address: it is silent at first
+	untold  int32 = iota // the client has not asked for MOVING, or cannot be sent one
+	waiting              // the client wants MOVING when the node stops
+	told                 // the client has been sent MOVING
+	returns              // the client has been sent MOVING without an address, and is silent until it reconnects
 )
 
 var (
@@ -92,10 +93,10 @@ func parseMaintNotifications(args [][]byte) (state int32, endpoint string, err e
 	return 0, "", fsm.ErrSyntax
 }
 
-// awaitMoves tells clients to move, and waits until they have.
+// awaitMoves has MOVING sent to the clients that want it, and waits until they have moved, for moveTime at most.
 func (s *Server) awaitMoves(ctx context.Context) {
 	begun := time.Now()
-	s.moving.Store(begun.Unix()) // redis-py ignores a number that it has seen
+	s.moving.Store(begun.Unix()) // the time serves as sequence number, because redis-py ignores a number that it has seen
 	ctx, cancel := context.WithTimeout(ctx, moveTime)
 	defer cancel()
 	var lastMoving time.Time
@@ -105,7 +106,7 @@ func (s *Server) awaitMoves(ctx context.Context) {
 			state := c.maintenance.state.Load()
 			moving = moving || state == returns || state != untold && c.profile.mayMove(begun)
 			if state == waiting {
-				c.wake() // the connection's own goroutine writes: see tellMove
+				c.wake() // only the connection's own goroutine may write the message: see notifyMove
 			}
 		}
 		if moving {
@@ -116,13 +117,15 @@ func (s *Server) awaitMoves(ctx context.Context) {
 	}
 }
 
-// mayMove reports whether the client is probably about to go. begun is when the node began to tell clients.
+// mayMove reports whether the client may still be about to move to another node. begun is when the node began to send
+// MOVING.
 func (p *profile) mayMove(begun time.Time) bool {
 	active := time.UnixMilli(p.lastActive.Load())
 	return p.blocked.Load() == nil && (time.Since(begun) < silentTime || time.Since(active) < silentTime)
 }
 
-// tellMove tells the client to move if this node stops. Between commands that belong together, it waits.
+// notifyMove sends MOVING if this node is stopping and the client wants it. It holds the message back during MULTI or
+// WATCH, whose commands must stay on one connection.
 func (c *conn) tellMove() {
 	if c.server.moving.Load() == 0 || c.maintenance.state.Load() != waiting || c.multi != nil || c.watch.id != 0 {
 		return
@@ -144,7 +147,8 @@ func (c *conn) dialedPort() (port string) {
 	return port
 }
 
-// moveMessage returns what to tell the client, or nil, and its next state.
+// moveMessage returns the maintenance notification for the client, or nil if it gets none, and the next value of
+// maintenance.state.
 func (c *conn) moveMessage() (message fsm.Reply, next int32) {
 	s := c.server
 	to := s.role.openPlaces(c.socket).without(s.placement.self).find(c.clientHost())
@@ -153,7 +157,7 @@ func (c *conn) moveMessage() (message fsm.Reply, next int32) {
 	switch {
 	case c.subs.sub != nil || c.out.version != 3: // clients do not move their subscriptions
 		return nil, untold
-	case c.maintenance.endpoint == "none": // node-redis ends its process if another client gets no address
+	case c.maintenance.endpoint == "none": // omit the address only on request: node-redis exits if it gets none without having asked
 		b.Push(4)
 		b.BulkString("MOVING")
 		b.Int(s.moving.Load())
@@ -161,11 +165,12 @@ func (c *conn) moveMessage() (message fsm.Reply, next int32) {
 		b.Nil()
 		return b.Reply(), returns
 	case s.cfg.Announce == "" || to.id == "" || strings.Contains(host, ":"):
-		// The address may be one that the client cannot reach. node-redis would try for ever. Nor can it
-		// read an IPv6 address.
+		// Send nothing. Without Config.Announce the address may be one that the client cannot reach, and node-redis
+		// would retry forever. Nor can node-redis parse an IPv6 address.
 		return nil, untold
 	case port != c.dialedPort() && strings.HasPrefix(c.profile.currentInfo().libName, "redis-py"):
-		// redis-py changes only the host, and would come back here. So it is only asked to be patient.
+		// redis-py changes only the host and keeps the port, so it would come back to this node. It gets FAILING_OVER
+		// instead, which only asks it to tolerate delays.
 		b.Push(4)
 		b.BulkString("FAILING_OVER")
 		b.Int(s.moving.Load())

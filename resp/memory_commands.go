@@ -9,7 +9,7 @@ import (
 	"holdfast/fsm"
 )
 
-// memoryCommands has the subcommands about the process. The keyspace answers MEMORY USAGE.
+// memoryCommands has the subcommands of MEMORY that describe the process. The keyspace answers MEMORY USAGE.
 var memoryCommands = []localCommand{{
 	Command: fsm.Command{Name: "MEMORY", Arity: -2, Group: "server", Since: "4.0.0",
 		Summary: "Inspects memory use.", Cost: "Depends on subcommand."},
@@ -61,8 +61,7 @@ func memoryStats(c *conn, _ [][]byte) (fsm.Reply, error) {
 	return stats.reply(), nil
 }
 
-// memoryDoctor checks what Redis checks, as far as this makes sense for a heap with a garbage
-// collector.
+// memoryDoctor handles MEMORY DOCTOR. It makes the checks of Redis that make sense for a garbage-collected heap.
 func memoryDoctor(c *conn, _ [][]byte) (fsm.Reply, error) {
 	status := c.server.store.Status()
 	m := c.server.memory(&status)

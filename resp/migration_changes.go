@@ -9,18 +9,19 @@ import (
 	"holdfast/fsm"
 )
 
-// changedKeys collects the names of changed keys for the way back, as the marks at the source do for the way in. It serves the
-// connection that has asked last.
+// changedKeys collects the names of changed keys for a migration back to Redis, which polls them with MIGRATION
+// CHANGES. In a migration from Redis, the markers that agents write at the source serve the same purpose. It serves
+// only the connection that has polled last.
 type changedKeys struct {
 	mu     sync.Mutex
-	reader *socket         // nil if nobody asks
-	names  map[string]bool // nil if every key may have changed
+	reader *socket         // the connection that has polled last; nil if there is none
+	names  map[string]bool // keys changed since the last poll; nil if any key may have changed, or nobody polls
 	bytes  int
 }
 
 const (
 	maxChangedBytes = 32 << 20
-	changedOverhead = 64 // of each name
+	changedOverhead = 64 // bytes that each name counts against maxChangedBytes, beyond its length
 )
 
 func (k *changedKeys) add(keys []string, all bool) {
@@ -40,7 +41,8 @@ func (k *changedKeys) add(keys []string, all bool) {
 	}
 }
 
-// take returns the names since the connection's last call, or nil, and begins anew.
+// take returns the names of the keys that have changed since this connection's last call, and starts a new set. It
+// returns nil if any key may have changed, as on a connection's first call.
 func (k *changedKeys) take(c *socket) map[string]bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -61,8 +63,9 @@ func (k *changedKeys) leave(c *socket) {
 	}
 }
 
-// migrationChanges covers every write that was acknowledged before the call. Changed hears of an entry before the next one is applied,
-// so the call writes one more, and waits for it with a read.
+// migrationChanges handles MIGRATION CHANGES. Its reply covers every write that was acknowledged before the call.
+// Server.Changed is only guaranteed to have seen a log entry once the next one is applied, so the handler first writes
+// an entry that changes nothing, and waits for it with a read.
 func migrationChanges(c *conn, _ [][]byte) (fsm.Reply, error) {
 	nothing := fsm.Request{Calls: []fsm.Call{{Args: [][]byte{[]byte("SETMIGRATION"), []byte("nobody nothing"), nil}}}}
 	reply, err := c.writeRequest(nothing)

@@ -8,23 +8,25 @@ import (
 	"holdfast/fsm"
 )
 
-// noteSource takes the message of AGENT OPEN, in which an agent that takes part in a migration names its source, followed by
-// "#" and a name for its process.
+// noteSource records the message of AGENT OPEN. In it, an agent that takes part in a migration names the Redis that it
+// migrates from, followed by "#" and a name for its own process.
 func noteSource(c *conn, message []byte) {
 	source := string(message)
-	breaksLine := func(r rune) bool { return r <= ' ' || r > '~' } // of answerAgents
+	breaksLine := func(r rune) bool { return r <= ' ' || r > '~' } // would break the lines of answerAgents
 	if source != "" && len(source) <= maxMigrationBytes && !strings.ContainsFunc(source, breaksLine) {
 		c.agent.migratesFrom.Store(&source)
 	}
 }
 
-// migrationAgents answers with a line for the agents of each host: their source or "-", the host, and their name if they have one.
+// migrationAgents handles MIGRATION AGENTS. It answers with a line for the agents of each host: the source that they
+// migrate from or "-", the host, and their client name if they have one.
 func migrationAgents(c *conn, _ [][]byte) (fsm.Reply, error) {
 	return c.gatherLines(encodeQuestion(askAgents)), nil
 }
 
-// migrationClients is migrationAgents with the names of the processes behind the sources. It adds a line with "direct", the address
-// and the command for each client that last used keys without an agent. Tools are left out, which ask for CLIENT NO-TOUCH.
+// migrationClients handles MIGRATION CLIENTS. It answers like migrationAgents, but each source is followed by the name
+// of the agent's process. It adds a line with "direct", the address and the command for each client whose last command
+// used keys without an agent. Holdfast's tools, which send CLIENT NO-TOUCH, are left out.
 func migrationClients(c *conn, _ [][]byte) (fsm.Reply, error) {
 	return c.gatherLines(encodeQuestion(askAgents, []byte("all"))), nil
 }

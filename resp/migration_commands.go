@@ -77,8 +77,9 @@ func setMigration(c *conn, condition string, record status.Migration) (fsm.Reply
 	return c.writeRequest(requestOf(args))
 }
 
-// agentMigration answers with the record of the migration. If the message is the owner of a hold, it first
-// gives the hold up. Any user may, because that is always safe.
+// agentMigration handles AGENT MIGRATION, and answers with the migration's record. If the record is in a hold, the
+// phase in which agents hold back commands for a switch, and the message names the record's owner, it first abandons
+// that hold. Any user may do so, because it is always safe.
 func agentMigration(c *conn, message *wire.Decoder) ([]byte, error) {
 	reply, err := migrationGet(c, nil)
 	now, _ := status.ParseMigration(replyText(reply))
@@ -93,7 +94,9 @@ func migrationFence(c *conn, args [][]byte) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
-// ownedStore adds the ownership check to each write, so that a late copy cannot overwrite a newer value.
+// ownedStore is the Store of a connection after MIGRATION FENCE. It makes each write conditional on owner still owning
+// the migration, so that a delayed copy of a key cannot overwrite a newer value. After a write has failed, and so may
+// still run, it refuses all further writes.
 type ownedStore struct {
 	Store
 	owner  []byte
@@ -124,14 +127,16 @@ func migrationOf(store Store) status.Migration {
 	return record
 }
 
-// checkSide refuses the command of an agent that takes no part in a migration, or in one that is over. In the other phases the
-// keyspace decides, because only it knows whether a resent request has run.
+// checkSide refuses an agent's command if the agent and the cluster disagree about a migration: the source is the
+// authoritative side but the agent takes no part, or the agent takes part in a migration that is over. In the other
+// phases the keyspace decides, because only it knows whether a resent request has already run.
 func (a *agentLink) checkSide(row *row) error {
 	known := a.env.settings.Load().migration
 	switch {
 	case a.migratesFrom.Load() == nil && known.Truth() == status.Source:
 		return errTakesNoPart
-	case a.migratesFrom.Load() == nil || known.Truth() != "" || row.run != nil || row.RunsOnCopy(): // WATCH and UNAWAIT have local rows
+	case a.migratesFrom.Load() == nil || known.Truth() != "" || row.run != nil || row.RunsOnCopy():
+		// row.run is also set for WATCH and UNAWAIT, which have rows in this package.
 		return nil
 	case migrationOf(a.login.store).Truth() != "":
 		return nil
@@ -139,8 +144,8 @@ func (a *agentLink) checkSide(row *row) error {
 	return fsm.ErrStale
 }
 
-// refuseIfStale replaces what was just read for an agent of a migration if the source may have newer values. The record is at least as
-// new as the keys were.
+// refuseIfStale replaces the replies that were just read for a migrating agent by fsm.ErrStale, if the source Redis may
+// have newer values. It reads the migration's record after the keys, so the record is at least as new as they were.
 func (a *agentLink) refuseIfStale(calls []fsm.Call, replies []fsm.Reply) {
 	if a.migratesFrom.Load() == nil || migrationOf(a.login.store).Serves() {
 		return

@@ -20,28 +20,28 @@ var monitorCommands = []localCommand{
 // monitors has the connections that have sent MONITOR. Each has a queue like a subscriber,
 // with the same limits.
 type monitors struct {
-	any     atomic.Bool // whether there are members; every command checks this first
+	any     atomic.Bool // members is not empty; every command checks this before it takes mu
 	mu      sync.Mutex
 	members map[*subscriber]struct{}
 }
 
 var errMonitor = fsm.NewError("ERR", "Replica can't interact with the keyspace") // Redis treats monitors as replicas
 
-// monitorCommand puts its reply into the queue, so that it comes before the first command
-// that is shown. As in Redis, a second MONITOR has no reply.
+// monitorCommand handles MONITOR. Its reply goes through the subscriber's queue, so that it comes before the first
+// command that is shown. As in Redis, a second MONITOR has no reply.
 func monitorCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	if c.subs.monitoring {
 		return nil, nil
 	}
 	c.subscriber()
 	if err := c.out.flush(); err != nil {
-		return nil, nil // the connection is closing
+		return nil, nil // the flush has failed, so the connection is closing
 	}
 	c.subs.startMonitoring()
 	return nil, nil
 }
 
-// add confirms MONITOR, and shows the later commands.
+// add registers a monitor, and queues the reply to its MONITOR command.
 func (m *monitors) add(s *subscriber) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -50,7 +50,7 @@ func (m *monitors) add(s *subscriber) {
 	}
 	m.members[s] = struct{}{}
 	m.any.Store(true)
-	s.push(fsm.OK) // last, so that no command which follows the reply finds any unset
+	s.push(fsm.OK) // reply last, so that every command which follows the reply finds m.any set
 }
 
 func (m *monitors) remove(s *subscriber) {
@@ -60,14 +60,15 @@ func (m *monitors) remove(s *subscriber) {
 	m.any.Store(len(m.members) > 0)
 }
 
-// showScript shows a script to the monitors before it runs, because what it calls is shown while it runs. If it returns
-// true, the script has to go through the log, even if it only reads: then it runs on this node, too.
+// showScript shows a script to the monitors before it runs, because the commands that it calls are shown while it runs.
+// If it returns true, the script has to go through the log even if it only reads, so that it also runs on this node,
+// where the monitors are.
 func (c *conn) showScript(row *row, args [][]byte) bool {
 	s := c.server
 	if row.Flags&fsm.SkipMonitor == 0 || !s.activity.monitors.any.Load() {
 		return false
 	}
-	c.runBatch() // what comes before it is shown before it
+	c.runBatch() // so that the commands before the script are shown before it
 	s.activity.monitors.feed(c.address(), c.db, s.table.redacted(row, args))
 	return true
 }

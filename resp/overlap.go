@@ -8,11 +8,11 @@ import (
 	"holdfast/internal/errcode"
 )
 
-// A client that shares one connection among its requests would wait for half a batch before each command. So on a long way, quick
-// batches leave without waiting for each other. That is only an attempt: whatever comes back without having run takes the ordinary
-// way, one part at a time. See docs/internals/replication.md#chains.
+// This file decides whether a command batch overlaps the connection's earlier ones, answers the in-flight batches, and
+// falls back to running them one at a time. The comment on inflightQueue explains the design.
 
-// startBatch empties the batch. Its commands are answered at once, or else are on their way.
+// startBatch takes the commands out of the connection's batch, and either sends them as an in-flight batch, or runs and
+// answers them before it returns.
 func (c *conn) startBatch() {
 	b := &c.batch
 	if b.empty() {
@@ -37,14 +37,16 @@ func (c *conn) startBatch() {
 	}
 }
 
-// launch sends a batch as a flight if that is right and pays. It waits for the flights that are in the way.
+// trySendOverlapped sends a command batch without waiting for its replies, if that is allowed and likely to be faster,
+// and reports whether it did. It may first wait for earlier in-flight batches, if the new one does not fit behind them.
 func (c *conn) launch(store overlapper, b *batch) bool {
 	h := &c.habits
 	h.noteBatch(b, fsm.Prefixes(c.server.settings.Load().touched))
 	if !h.isShared() || h.prefersTouches() || !b.mayChain() {
 		return false
 	}
-	// A write would have to wait for reads outside the log.
+	// Send even a batch of reads through the log if a write is likely to follow, because that write would have to wait
+	// for all reads that are in flight outside the log.
 	writeWouldWait := h.expectsWrite() && (c.flights.chain != nil || h.isBusy())
 	logged := hasWrite(b.group) || writeWouldWait
 	for !c.flights.admits(b, logged) || c.throttle.exceeds(c.flights.commands, 0, c.flights.bytes) {
@@ -66,22 +68,25 @@ func (c *conn) launch(store overlapper, b *batch) bool {
 	return sent
 }
 
-// mayOverlap reports whether nothing has to happen between one batch and the next. A flight has the whole commit timeout, so a batch
-// that has used up part of that cannot be one.
+// mayOverlap reports whether the connection's state allows in-flight batches. It does not if something has to happen
+// between one batch and the next, as with push messages or CLIENT PAUSE, or under READONLY. An in-flight batch gets the
+// whole commit timeout, so a batch that has already used part of its timeout cannot become one either.
 func (c *conn) mayOverlap() bool {
 	getsPushes := c.subs.sub != nil || c.subs.tracker != nil
 	return !getsPushes && !c.readOnly && !c.server.pause.on.Load() && !c.isClosing() && c.waits.spent == 0
 }
 
-// finishFlights returns when all flights are answered.
+// drainInflight waits for all in-flight batches, and sends their replies.
 func (c *conn) finishFlights() {
 	for !c.flights.empty() {
 		c.awaitFlight()
-		c.out.flush() // what comes next may take long
+		c.out.flush() // send the replies now, because the next wait may be long
 	}
 }
 
-// awaitFlight answers at least the first flight. The wait counts against the time of the commands that have to wait for it.
+// awaitOldestInflight waits for the oldest in-flight batch, and answers it and any completed batches behind it. The
+// wait counts against the commit timeout of the commands that have yet to be sent. If the client disconnects meanwhile,
+// all in-flight batches are dropped.
 func (c *conn) awaitFlight() {
 	f := c.flights.list[0]
 	if !f.hasLanded() {
@@ -92,19 +97,20 @@ func (c *conn) awaitFlight() {
 		case <-ctx.Done():
 		}
 		if context.Cause(ctx) == context.DeadlineExceeded {
-			<-f.landed // its own time is over too
+			<-f.landed // the batch is older than the waiting commands, so its own timeout has expired too
 		}
 		c.waits.end(forStep)
 	}
-	if !f.hasLanded() { // the client has gone
+	if !f.hasLanded() { // the wait was cancelled because the client has disconnected
 		c.closeAfterReply()
-		c.kill() // a later reply would pass for that of a flight
+		c.kill() // if the client still read, it would take a later reply for that of a dropped batch
 		c.flights.drop()
 	}
 	c.answerLanded()
 }
 
-// answerLanded answers the first flights, as far as they have landed.
+// answerCompleted answers the in-flight batches in order, up to the first that has not completed. If one of them has
+// run only in part, it falls back to running the rest synchronously.
 func (c *conn) answerLanded() {
 	landed := c.flights.landed()
 	if landed > 0 && c.server.tracking.on.Load() {
@@ -126,20 +132,23 @@ func (c *conn) answerLanded() {
 	}
 }
 
+// answerInflight sends the replies of a completed in-flight batch, or its error for each of its commands. A batch
+// without writes changes nothing, so UNCERTAIN becomes CLUSTERDOWN for it.
 func (c *conn) answerFlight(f *flight) {
 	err := f.err
 	if errcode.Has(err, "UNCERTAIN") && !hasWrite(f.group) {
 		err = errLate
 	}
 	if err == nil {
-		c.waits.restart() // the nodes answer
+		c.waits.restart() // the nodes are answering, so the next command gets its whole commit timeout
 	}
 	if err != nil || len(f.replies) > 0 {
 		c.answerBatch(&f.batch, len(f.rows), f.replies, err, time.Since(f.begun))
 	}
 }
 
-// turnBack runs the rest of a flight and all behind it in the ordinary way.
+// fallBack synchronously runs the unanswered commands of f, an in-flight batch that has run only in part, and those of
+// all in-flight batches behind it.
 func (c *conn) turnBack(f *flight) {
 	c.habits.noteTurnedBack()
 	for _, later := range c.flights.drop() {

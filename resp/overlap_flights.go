@@ -13,42 +13,77 @@ import (
 	"holdfast/resp/internal/grant"
 )
 
-// flights has the batches of a connection that are on their way while it reads further commands. Either all are in one chain, or all
-// are reads outside the log: a read that is lost could not be repeated once a later write has run.
+// inflightQueue holds a connection's in-flight batches: the command batches that it has sent to the Store while it
+// keeps reading commands.
 //
-// Only the connection's goroutine uses it, and a flight that lands wakes that. Together, flights are no larger than one batch may be.
+// Normally a connection waits for each batch before it sends the next. If an application shares one connection among
+// its requests, a command then first waits for half a round trip on average, behind other requests' commands. When the
+// nodes are distant, such a connection therefore sends each batch of quick commands at once (conn.trySendOverlapped);
+// traffic decides when that pays.
+//
+// The batches travel in one of two ways. In a chain, every command enters the log, reads included, and each request
+// names its predecessor. The state machine defers a request unless its predecessor has run or never can
+// (fsm/machine_chain.go), and once a request is deferred or refused, the outbox withdraws its successors
+// (outbox.Chain). A connection that only reads sends ordinary reads instead, which write no log but may overtake each
+// other.
+//
+//  1. Replies leave in the client's order. Batches are answered from the head of the queue, and the reply to any other
+//     command waits for the queue to drain (conn.answer). Otherwise the client would match replies to the wrong
+//     commands.
+//  2. The queue has either one chain or only reads outside the log (accepts). Otherwise a read that was lost or delayed
+//     would be repeated after a later write has run, and would see that write.
+//  3. A read outside the log returns the index of the state that it has seen. If that is lower than its predecessor's,
+//     or the predecessor's is unknown, its replies are discarded (take). Otherwise the client would see time run
+//     backwards.
+//  4. Overlapping is only an attempt. If a batch completes with fewer replies than commands, the remaining commands and
+//     all later batches have had no effect, and never will. conn.fallBack runs them again, one part at a time. Without
+//     that guarantee from the chain, a write would be applied twice. An error, such as UNCERTAIN after a timeout, is
+//     different: it is the final answer to the whole batch, which is not repeated.
+//  5. The queue is bounded: by maxInflightBatches, by the size that one batch may have, and at an agent by admission.
+//     Reads also drop their replies while too many bytes are held. Otherwise one client could take unlimited goroutines
+//     and memory.
+//  6. If the client seems to be gone, the batches are dropped and the socket is closed at once. Otherwise a client that
+//     still reads would take a later reply for a dropped one.
+//
+// Only the connection's goroutine uses the queue; a batch that completes wakes that goroutine.
+//
+// TestOverlapChangesNoReply, TestWriteWaitsForUnloggedRead and TestReadThatOvertakesIsRepeated guard this. See
+// docs/internals/replication.md#chains.
 type flights struct {
 	env  *environment
 	sock *socket
 
-	list     []*flight   // in the client's order
-	commands int         // in list, with those of early replies
-	bytes    int         // of their input
-	chain    sendChained // nil unless list has flights of a chain
-	seen     uint64      // the least index that the next read in list must have seen
+	list     []*flight   // the in-flight batches, in the client's order
+	commands int         // number of commands in list, including those with early replies
+	bytes    int         // total input size of the batches in list
+	chain    sendChained // appends to the chain of the batches in list; nil if list is empty or has reads outside the log
+	seen     uint64      // the lowest log index that the next read in list may have seen: its predecessor's
 
-	// These are nil without reads.
-	held     *atomic.Int64   // bytes of the replies that reads in list hold
-	reads    context.Context // ends when they are dropped, so that other clients do not wait behind them
+	// These fields are nil unless list has reads outside the log.
+	held     *atomic.Int64   // bytes of the replies that completed reads in list hold
+	reads    context.Context // cancelled when the reads are dropped, so that other clients do not queue behind them
 	endReads context.CancelFunc
 }
 
-// maxFlights bounds the goroutines and messages of one connection. Commands that have to wait for room share the next flight.
+// maxInflightBatches bounds the goroutines and messages of one connection. Commands that have to wait for room share
+// the next batch.
 const maxFlights = 64
 
-// maxSlowFlights is for reads of whole collections outside the log, whose size nobody checks. At an agent, each takes a connection.
+// maxSlowInflightBatches replaces maxInflightBatches for reads of whole collections outside the log, whose size nobody
+// checks. At an agent, each such batch takes a connection to the node.
 const maxSlowFlights = 8
 
-// flight is a batch on its way. It shares no memory with the connection's input.
+// inflightBatch is a command batch that has been sent to the Store, and not yet answered to the client. It shares no
+// memory with the connection's input buffer.
 type flight struct {
 	batch
 	begun time.Time
 	use   grant.Use
 	route routes.Route
 
-	landed  chan struct{} // closed when the rest is set
-	replies []fsm.Reply   // to the first commands; the others have not run, nor have those of later flights
-	index   uint64        // that reads outside the log have seen; 0 if unknown
+	landed  chan struct{} // closed when the batch completes, after replies, index and err are set
+	replies []fsm.Reply   // replies to a prefix of the commands; the rest, and all later batches, have had no effect
+	index   uint64        // log index of the state that reads outside the log have seen; 0 if unknown
 	err     error
 }
 
@@ -63,7 +98,8 @@ func (f *flight) hasLanded() bool {
 
 func (fs *flights) empty() bool { return len(fs.list) == 0 }
 
-// admits reports whether a batch can be sent behind the present flights, through the log or not.
+// accepts reports whether a command batch can be sent behind the current in-flight batches. logged says whether it
+// would go through the log, which must be the same for all of them.
 func (fs *flights) admits(b *batch, logged bool) bool {
 	cfg := &fs.env.cfg
 	most := maxFlights
@@ -74,11 +110,13 @@ func (fs *flights) admits(b *batch, logged bool) bool {
 	return fs.empty() || hasRoom && logged == (fs.chain != nil)
 }
 
-// send sends a copy of a batch that is admitted, and ends its turn when it lands. It returns false if the store does not take it.
+// send sends a copy of a command batch that the queue accepts: in the chain if logged is set, and otherwise as a read.
+// The permit is released when the batch completes, and use is ended when it leaves the queue. If the Store does not
+// take the batch, send returns false, and the caller still owns both.
 func (fs *flights) send(store overlapper, b *batch, logged bool, use grant.Use, turn turn) bool {
 	f := &flight{batch: b.clone(), begun: time.Now(), use: use, landed: make(chan struct{})}
 	land := func(replies []fsm.Reply, err error) {
-		if fs.env.admission != nil { // they may have to wait for a client that does not read
+		if fs.env.admission != nil { // at an agent, copy the replies, which may have to wait for a client that does not read
 			replies = detach(replies)
 		}
 		f.replies, f.err = replies, err
@@ -106,7 +144,8 @@ func (fs *flights) send(store overlapper, b *batch, logged bool, use grant.Use, 
 	return true
 }
 
-// read runs a flight outside the log. It drops its replies if other flights hold many bytes already, and is then repeated.
+// read runs an in-flight batch of reads outside the log, in a new goroutine. If the replies of other batches already
+// hold more than Config.GroupBytes, it discards its own replies, so that conn.fallBack repeats the reads.
 func (fs *flights) read(store overlapper, f *flight, land func([]fsm.Reply, error)) {
 	if fs.held == nil {
 		fs.held = new(atomic.Int64)
@@ -131,7 +170,7 @@ func replyBytes(replies []fsm.Reply) (bytes int64) {
 	return bytes
 }
 
-// landed returns how many of the first flights have landed.
+// countCompleted returns how many consecutive batches at the head of the queue have completed.
 func (fs *flights) landed() (count int) {
 	for count < len(fs.list) && fs.list[count].hasLanded() {
 		count++
@@ -139,7 +178,8 @@ func (fs *flights) landed() (count int) {
 	return count
 }
 
-// take removes the first flight, which has landed. A read that has overtaken the one before it loses its replies.
+// take removes and returns the oldest in-flight batch, which must have completed. If it is a read that has seen an
+// earlier state than its predecessor, its replies are discarded, so that it is repeated.
 func (fs *flights) take() *flight {
 	f := fs.list[0]
 	fs.list = slices.Delete(fs.list, 0, 1)
@@ -151,7 +191,7 @@ func (fs *flights) take() *flight {
 		if f.index < fs.seen {
 			f.replies = nil
 		}
-		fs.seen = cmp.Or(f.index, math.MaxUint64) // nothing is known to follow an unknown state
+		fs.seen = cmp.Or(f.index, math.MaxUint64) // if the index is unknown, no later read can be shown to be newer
 	}
 	if fs.empty() {
 		fs.drop()
@@ -159,7 +199,7 @@ func (fs *flights) take() *flight {
 	return f
 }
 
-// drop removes all flights, and returns them. Their outcomes are ignored.
+// drop removes and returns all in-flight batches, and cancels the reads among them. Their outcomes are ignored.
 func (fs *flights) drop() []*flight {
 	dropped := fs.list
 	for _, f := range dropped {

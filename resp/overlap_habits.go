@@ -9,33 +9,35 @@ import (
 	"holdfast/internal/overlap"
 )
 
-// habits has what a client has lately done, which decides whether its batches overlap. A connection of a pool waits for each reply,
-// so it never looks shared, and keeps the touches and reads that need no log.
+// traffic has statistics of a connection's recent command batches, which decide whether its batches overlap: see
+// inflightQueue. A connection of a pool waits for each reply, so it never looks shared, and its touches and reads keep
+// avoiding the log.
 type habits struct {
-	plan overlap.Plan // of the latest batch's way; zero if the Store does not tell
+	plan overlap.Plan // the Store's overlap plan as of the latest batch; zero if the Store has none
 
-	// Each has a bit for each of the last batches, the lowest for the latest.
-	overlaps uint32 // it has overlapped another, or had to wait for that
-	touches  uint64 // it had a command that a touch policy may keep out of the log
-	writes   uint64 // it had a write, other than such a command that only sets a TTL
+	// These are histories with one bit for each recent batch; the lowest bit is the latest batch.
+	overlaps uint32 // the batch overlapped another batch, or further input had to wait for it
+	touches  uint64 // the batch had a command that a touch policy may keep out of the log
+	writes   uint64 // the batch had a write, not counting possible touches that only set a TTL
 
-	lastWrite time.Time // of the latest batch in writes
+	lastWrite time.Time // time of the latest batch whose bit in writes is set
 
-	// These are rates in a second, as moving averages up to lastBatch.
+	// commandRate and loggedWriteRate are rates per second, as exponential moving averages up to lastBatch.
 	commands  float64
-	saves     float64 // writes that no touch policy would keep out of the log
+	saves     float64 // counts the writes that no touch policy would keep out of the log
 	lastBatch time.Time
-	extends   bool // the client touches by commands such as EXPIRE, so it stores a value only if that has changed
+	extends   bool // the client touches with commands such as EXPIRE, so it presumably stores only changed values
 
-	// Where flights keep turning back, as with long values, each attempt would only waste a round trip.
-	landed int // flights since one has turned back
-	pause  int // batches that were not to overlap after that
-	paused int // how many of them are left
+	// These fields implement an exponential backoff. Where in-flight batches keep falling back, as with long values,
+	// each attempt to overlap would only waste a round trip.
+	landed int // number of in-flight batches that have run fully since the last fallback
+	pause  int // for how many batches the last fallback has suspended overlapping
+	paused int // how many of those suspended batches remain
 }
 
 const (
-	soundFlights = 64  // after so many, turning back is an exception
-	longestPause = 256 // batches
+	soundFlights = 64  // after this many successful in-flight batches, the next fallback starts the backoff anew
+	longestPause = 256 // the longest suspension of overlapping, in batches
 )
 
 func (h *habits) noteOverlap(overlapped bool) {
@@ -45,7 +47,7 @@ func (h *habits) noteOverlap(overlapped bool) {
 	}
 }
 
-// noteBatch takes the prefixes that have a touch policy.
+// noteBatch adds a command batch to the statistics. touched has the key prefixes with a touch policy.
 func (h *habits) noteBatch(b *batch, touched fsm.Prefixes) {
 	h.paused = max(h.paused-1, 0)
 	h.ageRates()
@@ -75,7 +77,7 @@ func (h *habits) noteBatch(b *batch, touched fsm.Prefixes) {
 	}
 }
 
-// rateMemory is the time constant of the rates.
+// rateTimeConstant is the time constant of the moving averages in traffic.
 const rateMemory = 200 * time.Millisecond
 
 func (h *habits) ageRates() {
@@ -86,6 +88,8 @@ func (h *habits) ageRates() {
 	h.lastBatch = now
 }
 
+// noteFallback suspends overlapping after an in-flight batch had to be rerun, for about twice as many batches as the
+// last time.
 func (h *habits) noteTurnedBack() {
 	if h.landed >= soundFlights {
 		h.pause = 0
@@ -95,17 +99,20 @@ func (h *habits) noteTurnedBack() {
 	h.paused = h.pause
 }
 
-// isShared reports whether the client sends commands without waiting for earlier replies.
+// isShared reports whether the client has recently sent commands without waiting for earlier replies, and overlapping
+// is not suspended after a fallback.
 func (h *habits) isShared() bool { return h.overlaps != 0 && h.paused == 0 }
 
-// isBusy reports whether so many batches overlap that waiting for each other would cost more than a way through the log.
+// isBusy reports whether at least half of the last 32 batches have overlapped. Waiting for each other would then cost
+// them more than going through the log.
 func (h *habits) isBusy() bool { return bits.OnesCount32(h.overlaps) >= 16 }
 
-// prefersTouches reports whether the client is better off with its touch policy, which a chain bypasses.
+// prefersTouches reports whether the client is better off without overlapping, because a touch policy keeps its touches
+// out of the log, whereas in a chain each would be an ordinary write.
 func (h *habits) prefersTouches() bool {
 	chainIsFaster := h.plan.LogIsFaster(h.commands, h.saves) && h.isBusy() && h.expectsWrite()
 	return h.touches != 0 && !chainIsFaster
 }
 
-// expectsWrite reports whether a write is likely to follow.
+// expectsWrite reports whether a write is likely to follow, because a recent batch within the last second had one.
 func (h *habits) expectsWrite() bool { return h.writes != 0 && time.Since(h.lastWrite) < time.Second }

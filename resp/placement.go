@@ -14,45 +14,47 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// Clients that ask where to connect are spread over the nodes: see SENTINEL. All nodes have to give a
-// client the same answer. So the leader decides which nodes take clients, and tells the list to all
-// nodes several times a second. Their answers tell it which nodes are there:
+// Placement spreads the clients that ask where to connect, as with SENTINEL, over the nodes. All nodes have to give a
+// client the same answer, so the leader keeps the list of the nodes that accept clients, and broadcasts it several
+// times a second. The answers tell the leader which nodes are alive:
 //
 //	question askPlacement: term | nodes: { id | address }
-//	answer:                id | whether the node takes clients
+//	answer:                id | whether the node accepts clients
 //
-// A node that stops sends the question with term 0, which changes no list, so that the leader asks without delay.
+// A stopping node broadcasts the question with term 0, which changes no list, but makes the leader ask again without
+// delay.
 const (
 	placementInterval = 100 * time.Millisecond
-	calmIntervals     = 3 // between two questions while every member answers and is on the list
+	calmIntervals     = 3 // placementIntervals between two broadcasts while every member answers and is on the list
 
-	// The leader takes a node off the list
-	//   - when the node says so, because it stops,
-	//   - when there is no connection to it at so many questions in a row: its process has ended,
-	//   - when it has not answered for a while, as if it were paused.
+	// The leader takes a node off the placement list
+	//
+	//   - when the node says that it accepts no clients, because it is stopping,
+	//   - when there is no connection to it for maxBroken broadcasts in a row, as when its process has ended,
+	//   - when it has not answered for maxSilence, as when it is paused.
 	maxBroken  = 2
 	maxSilence = time.Second
 
-	// A node has to answer for this long before it is on the list again, unless no other is there. So a node
-	// that crashes at each start moves no clients.
+	// rejoinDelay is how long a node has to answer before it returns to the placement list, unless the list is empty. A
+	// node that crashes at each start therefore moves no clients.
 	returnTime = time.Second
 
-	// After so many intervals without a word from a leader, a node names only the other nodes: this one
-	// may be cut off from them.
+	// maxIntervalsWithoutList is after how many placementIntervals without a list from a leader a node takes itself off
+	// its own list, because it may be cut off from the other nodes.
 	maxUnled = 30
 )
 
-// place is a node that takes clients.
+// place is a node that accepts clients, with the address at which it does.
 type place struct{ id, address string }
 
-// places has the nodes that take clients, by id.
+// places is a list of nodes that accept clients. The leader's list is sorted by id.
 type places []place
 
-// find returns the node that a client belongs to (rendezvous hashing). If a node leaves the list, only its
-// own clients get another one. The result is empty if there are no nodes.
+// find returns the node to which the client with this IP address is assigned, by rendezvous hashing. If a node leaves
+// the list, only its own clients are reassigned. The result is empty if there are no nodes.
 func (p places) find(client string) (found place) {
 	if client == "::1" {
-		client = "127.0.0.1" // a client that has dialed localhost dials the other nodes at this address
+		client = "127.0.0.1" // a client that has dialed localhost dials the other nodes at this address, so both must hash alike
 	}
 	var most [sha256.Size]byte
 	for _, candidate := range p {
@@ -64,8 +66,8 @@ func (p places) find(client string) (found place) {
 	return found
 }
 
-// primary returns the node that all clients of a shard belong to: the leader, which saves them a hop. Without one that takes clients,
-// any node will do as long as all name the same.
+// primary returns the primary of the emulated Redis Cluster shard, to which all clients are sent. It is the leader,
+// which saves them a hop. If the leader is not in the list, any node will do as long as all nodes name the same one.
 func (p places) primary(leader string) place {
 	if i := slices.IndexFunc(p, func(one place) bool { return one.id == leader }); i >= 0 {
 		return p[i]
@@ -81,18 +83,18 @@ func (p places) without(id string) places {
 	return slices.DeleteFunc(slices.Clone(p), func(one place) bool { return one.id == id })
 }
 
-// placement is what a node knows of the list.
+// placement is a node's copy of the leader's list of the nodes that accept clients.
 type placement struct {
 	self string // this node's id
 
 	mu     sync.Mutex
 	places places
-	term   uint64 // of the leader that has sent it
-	leader string // in a shard, the one that this node knew of then; the list can arrive first
-	unled  int    // intervals since then
-	open   bool   // this node takes clients
+	term   uint64 // term of the leader that has sent the list
+	leader string // with Redis Cluster emulated, the leader known when the list came, which may precede news of a new one
+	unled  int    // placementIntervals since the last list arrived
+	open   bool   // this node is ready to accept clients
 
-	urgent atomic.Bool // a node has said that it stops
+	urgent atomic.Bool // a node has announced that it is stopping, so the leader broadcasts at its next interval
 }
 
 func (p *placement) current() places {
@@ -119,14 +121,15 @@ func (p *placement) setOpen(open bool) {
 	p.mu.Unlock()
 }
 
-// attendance is what the leader knows of a node.
+// liveness is the leader's record of how a node has answered the placement broadcasts.
 type attendance struct {
-	answered time.Time // last
-	since    time.Time // it has answered every question since then; zero if it does not answer
-	broken   int       // questions in a row without a connection to it
+	answered time.Time // when the node last answered
+	since    time.Time // the node has answered every broadcast since this time; zero if it missed the last
+	broken   int       // number of consecutive broadcasts without a connection to the node
 }
 
-// place takes part in the placement of clients until the server stops.
+// runPlacement maintains the list of the nodes that accept clients, until the server stops. At the leader it broadcasts
+// the list, and at other nodes it notices when no list arrives.
 func (s *Server) place() {
 	var leading uint64 // the term for which seen is valid
 	var seen map[string]*attendance
@@ -157,20 +160,22 @@ func (s *Server) place() {
 			leading, seen = now.Term, map[string]*attendance{}
 		}
 		next := s.placement.current()
-		for changed := true; changed; { // tell all nodes of a change at once
+		for changed := true; changed; { // broadcast a changed list at once, without waiting for the next interval
 			next, changed = s.askPlaces(now, next, seen)
 		}
 	}
 }
 
-// allAttend reports whether every member is connected, is on the list and has answered the last question.
+// allResponsive reports whether every member is connected, is on the placement list and has answered the last
+// broadcast.
 func allAttend(members []status.Member, list places, seen map[string]*attendance) bool {
 	return len(members) == len(list) && !slices.ContainsFunc(members, func(m status.Member) bool {
 		return !m.Reachable || !slices.Contains(list, place{m.ID, m.Client}) || seen[m.ID] == nil || seen[m.ID].since.IsZero()
 	})
 }
 
-// announceLeaving makes the leader ask at its next interval.
+// announceLeaving tells all nodes that this one is stopping, so that the leader updates the placement list at its next
+// interval.
 func (s *Server) announceLeaving() {
 	var e wire.Encoder
 	e.Uint(0)
@@ -178,7 +183,8 @@ func (s *Server) announceLeaving() {
 	s.node.Broadcast(s.background, encodeQuestion(askPlacement, e.Buf))
 }
 
-// unled counts an interval in which this node did not lead.
+// countIntervalWithoutList counts a placementInterval in which this node did not lead. After maxIntervalsWithoutList of
+// them without a list from a leader, it takes this node off its own list.
 func (s *Server) unled(self string) {
 	p := &s.placement
 	p.mu.Lock()
@@ -190,7 +196,8 @@ func (s *Server) unled(self string) {
 	}
 }
 
-// askPlaces tells all nodes the list, and returns the next one. seen is changed.
+// askPlaces broadcasts the placement list, records the nodes' answers in seen, and returns the list that follows from
+// them.
 func (s *Server) askPlaces(now Status, places places, seen map[string]*attendance) (next places, changed bool) {
 	var e wire.Encoder
 	e.Uint(now.Term)
@@ -198,7 +205,7 @@ func (s *Server) askPlaces(now Status, places places, seen map[string]*attendanc
 		e.String(one.id)
 		e.String(one.address)
 	}
-	open := map[string]bool{} // by the id of each node that has answered
+	open := map[string]bool{} // whether a node accepts clients, by the id of each node that has answered
 	for _, answer := range s.node.Broadcast(s.background, encodeQuestion(askPlacement, e.Buf)) {
 		d := wire.Decoder{Buf: answer}
 		if id, takes := d.String(), d.Bool(); d.Err == nil {
@@ -209,7 +216,7 @@ func (s *Server) askPlaces(now Status, places places, seen map[string]*attendanc
 	for _, m := range now.Members {
 		a := seen[m.ID]
 		if a == nil {
-			a = &attendance{answered: at, since: at.Add(-returnTime)} // a new leader has no doubts
+			a = &attendance{answered: at, since: at.Add(-returnTime)} // a new leader assumes that the node has been answering
 			seen[m.ID] = a
 		}
 		takes, answered := open[m.ID]
@@ -240,7 +247,8 @@ func (a *attendance) note(m status.Member, answered bool, at time.Time) {
 	a.since = time.Time{}
 }
 
-// receivePlaces answers the leader's question.
+// receivePlaces handles the question askPlacement: it adopts the leader's list, and answers whether this node accepts
+// clients.
 func (s *Server) receivePlaces(question []byte) []byte {
 	d := wire.Decoder{Buf: question}
 	term := d.Uint()
@@ -259,15 +267,16 @@ func (s *Server) receivePlaces(question []byte) []byte {
 	return e.Buf
 }
 
-// usePlaces replaces the list, unless a later leader has sent the present one.
+// usePlaces adopts a placement list, unless the current one is from a later term. It notifies the Sentinel clients
+// whose node has changed.
 func (s *Server) usePlaces(term uint64, list places) {
 	leader := ""
-	if s.cfg.EmulateCluster { // a new leader is a new primary
+	if s.cfg.EmulateCluster { // in the emulated shard, a new leader changes the primary even if the list is the same
 		leader = s.role.Membership().LeaderID
 	}
 	p := &s.placement
 	p.mu.Lock()
-	defer p.mu.Unlock() // held until all messages are queued, so that they are in order
+	defer p.mu.Unlock() // held until notifySwitches has queued its messages, so that they keep their order
 	if term < p.term {
 		return
 	}
@@ -280,8 +289,8 @@ func (s *Server) usePlaces(term uint64, list places) {
 	}
 }
 
-// openPlaces returns the nodes that take clients, without those to which the connection has just broken. The
-// leader takes them off the list soon, but clients ask at once. A node that is cut off leaves itself out, since it
+// openPlaces returns the nodes that accept clients, without those to which the connection has just broken. The leader
+// will soon take those off the list, but clients ask at once. A node that is cut off also leaves itself out, since it
 // does not call itself a master.
 func (s *Server) openPlaces() places {
 	now := s.role.Membership()
@@ -297,7 +306,8 @@ func (s *Server) withoutLost(open places, now *Status) places {
 	return open
 }
 
-// choose returns the place that a client belongs to. In a shard that is the primary, since Sentinel clients check its role.
+// choose returns the node that a client should use. While Redis Cluster is emulated, that is the primary, since
+// Sentinel clients check its role.
 func (s *Server) choose(open places, client *socket) place {
 	if s.cfg.EmulateCluster {
 		return open.primary(s.role.Membership().LeaderID)

@@ -9,8 +9,8 @@ import (
 	"holdfast/resp/internal/reach"
 )
 
-// at returns the places with the addresses that a client needs, and without those that have none for it. A node that has not
-// told this one its ports keeps the address that it has in the list.
+// at returns the places with the addresses that addressOf chooses for one client, and without the nodes that have no
+// address for that client. A node whose ports are not known here keeps the address that it has in the list.
 func (p places) at(members []status.Member, addressOf func(status.Member) string) (reached places) {
 	for _, one := range p {
 		var member status.Member
@@ -25,7 +25,7 @@ func (p places) at(members []status.Member, addressOf func(status.Member) string
 	return reached
 }
 
-// dataAddress returns where this client reaches a member's keys, or "".
+// dataAddress returns the address at which this client reaches a member's data port, or "" if there is none.
 func (s *socket) dataAddress(m status.Member) string {
 	address := m.Client
 	switch {
@@ -35,7 +35,7 @@ func (s *socket) dataAddress(m status.Member) string {
 		address = m.ClientTLS
 	}
 	if !m.Self && address == s.env.cfg.listener() {
-		return "" // the same loopback address on another host, which leads here
+		return "" // another host has the same loopback address, which would lead the client to this node
 	}
 	return address
 }
@@ -52,7 +52,7 @@ func (s *socket) route() reach.Client {
 	return reach.Client{TLS: s.isSecure(), From: ipOf(s.nc.RemoteAddr()), To: ipOf(s.nc.LocalAddr())}
 }
 
-// ipOf returns the zero address for a Unix socket.
+// ipOf returns the IP address of a network address, or the zero address for a Unix socket.
 func ipOf(address net.Addr) netip.Addr {
 	parsed, _ := netip.ParseAddrPort(address.String())
 	return parsed.Addr().Unmap().WithZone("")

@@ -10,8 +10,8 @@ import (
 	"holdfast/fsm/session/preset"
 )
 
-// policyCommands has the subcommands of POLICY and SESSION that a node checks or expands before they enter the log. The others
-// are in package fsm.
+// policyCommands has the subcommands of POLICY and SESSION that a node checks or expands before they enter the log. The
+// other subcommands are in package fsm.
 var policyCommands = []localCommand{{
 	Command: fsm.Command{Name: "POLICY"},
 	subs: []localCommand{
@@ -36,7 +36,8 @@ func keyspaceCommand(container, name string) fsm.Command {
 	return *command
 }
 
-// policySet checks units before the log, so that it does so at every cluster version, and older entries keep their meaning.
+// policySet is the translator of POLICY SET. It validates the units of durations at the node and not in the state
+// machine, so that the check applies at every cluster version, and older log entries keep their meaning.
 func policySet(_ *Server, args [][]byte) (fsm.Request, error) {
 	for i := 3; i+1 < len(args); i += 2 {
 		kind := strings.ToUpper(string(args[i]))
@@ -48,7 +49,8 @@ func policySet(_ *Server, args [][]byte) (fsm.Request, error) {
 	return requestOf(args), nil
 }
 
-// policyPreset expands a preset to one POLICY SET, so that the log does not depend on the table of presets.
+// policyPreset is the translator of POLICY PRESET. It expands the preset to one POLICY SET, so that the log does not
+// depend on the table of presets.
 func policyPreset(s *Server, args [][]byte) (fsm.Request, error) {
 	p, ok := preset.Lookup(string(args[2]))
 	if !ok {
@@ -78,7 +80,7 @@ func policyPreset(s *Server, args [][]byte) (fsm.Request, error) {
 	return policySet(s, line)
 }
 
-// presetOptions are those of POLICY PRESET.
+// presetOptions are the options of POLICY PRESET.
 type presetOptions struct {
 	prefix, path string
 	guest        *string
@@ -107,7 +109,7 @@ func parsePresetOptions(p preset.Preset, args [][]byte) (presetOptions, error) {
 // expand returns the POLICY SET that a preset stands for.
 func (o presetOptions) expand(p preset.Preset, version fsm.Version) ([]string, error) {
 	policiesOf := p.MarkedPolicies
-	if version == fsm.VersionSessionMarks-1 { // still earlier ones refuse every preset
+	if version == fsm.VersionSessionMarks-1 { // this version lacks the policy MARK, and earlier versions refuse every preset
 		policiesOf = p.Policies
 	}
 	policies, err := policiesOf(o.path)
@@ -125,7 +127,7 @@ func (o presetOptions) expand(p preset.Preset, version fsm.Version) ([]string, e
 	}
 	if version >= fsm.VersionLastingTrials {
 		if o.path != "" {
-			words = append(words, "user", "") // so that PATH also replaces a USER that was set by hand
+			words = append(words, "user", "") // clear USER, so that PATH also replaces one that was set by hand
 		}
 		words = append(words, fsm.PresetOption, p.Name)
 	}

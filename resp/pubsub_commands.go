@@ -76,8 +76,8 @@ func errWhileSubscribed(command string) error {
 	return fsm.NewError("ERR", fmt.Sprintf("Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context", command))
 }
 
-// subscribeCommand puts its replies into the subscriber's queue. So they come before the
-// first message.
+// subscribeCommand returns the handler of SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE. The handler puts its confirmations into
+// the subscriber's queue, so that they come before the first message.
 func subscribeCommand(kind subscriptionKind) handler {
 	return func(c *conn, args [][]byte) (fsm.Reply, error) {
 		s := c.subscriber()
@@ -85,7 +85,7 @@ func subscribeCommand(kind subscriptionKind) handler {
 			return nil, errTooManySubscriptions
 		}
 		if err := c.out.flush(); err != nil {
-			return nil, nil // the connection is closing
+			return nil, nil // the flush has failed, so the connection is closing
 		}
 		c.subs.followLogin(c.login.store)
 		added, err := c.server.hub.reserveAll(s, kind, args[1:])
@@ -127,7 +127,7 @@ func unsubscribeCommand(kind subscriptionKind) handler {
 	}
 }
 
-// publishCommand answers PUBLISH and SPUBLISH in a transaction. Otherwise they are part of a batch.
+// publishCommand handles PUBLISH and SPUBLISH inside a transaction. Outside one, they run as part of a command batch.
 func publishCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	replies, err := c.publish(c.waits.begin(forReply), []fsm.Call{{Args: args}})
 	c.waits.end(forReply)
@@ -138,15 +138,15 @@ func publishCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 }
 
 const (
-	maxTogether    = 64                    // messages of a pipeline in one broadcast
-	quickBroadcast = 20 * time.Millisecond // far less than a node waits for the answers of the others
+	maxTogether    = 64                    // the most messages of a pipeline that share one broadcast
+	quickBroadcast = 20 * time.Millisecond // a faster broadcast lets conn.publishWindow grow; far below the timeout of a broadcast
 )
 
-// publish runs the first PUBLISH and SPUBLISH commands of a pipeline, at least one, and returns their replies.
+// publish runs a prefix of a pipeline's PUBLISH and SPUBLISH commands, at least one, and returns their replies.
 //
-// A message can take long, if a node has many subscribers or patterns. That node must answer in time, or its receivers
-// are not counted, and the client runs ahead of it. So a client begins with one message at a time. The number doubles
-// while broadcasts are quick.
+// Delivering a message can take long at a node with many subscribers or patterns. If that node does not answer in time,
+// its receivers are not counted, and the client runs ahead of it. A connection therefore begins with one message in
+// each broadcast, and doubles that number while broadcasts are quick.
 func (c *conn) publish(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, error) {
 	calls = calls[:min(len(calls), c.together)]
 	start := time.Now()
@@ -159,7 +159,7 @@ func (c *conn) publish(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, erro
 	return replies, err
 }
 
-// receivers adds up the answers of the nodes to a message.
+// receivers returns the total number of receivers in the nodes' answers to a published message.
 func receivers(answers [][]byte) (sum int64) {
 	for _, answer := range answers {
 		n, _ := binary.Uvarint(answer)

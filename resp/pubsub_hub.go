@@ -8,22 +8,22 @@ import (
 	"holdfast/fsm"
 )
 
-// hub has the subscriptions of all clients of this node.
+// hub has the subscriptions of all clients of this node or agent, and delivers messages to them.
 type hub struct {
-	trackChanges func(on bool) // see Node.TrackChanges
+	trackChanges func(on bool) // turns the notifications of changed keys on or off: see Node.TrackChanges
 
 	mu       sync.RWMutex
 	byConn   map[*socket]*subscriber
 	channels subscribers
 	patterns subscribers
-	shards   subscribers // of SSUBSCRIBE: their names are separate from those of channels
+	shards   subscribers // channels of SSUBSCRIBE, whose names are separate from those of ordinary channels
 	changes  subscribers
 	recent   recent
-	taken    userQuota // by subscriptions
+	taken    userQuota // memory that each user's subscriptions take
 }
 
-// subscribers has the subscribers of each channel or pattern, and for how many clients each of them stands:
-// for one, unless it is an agent.
+// subscribers maps each channel or pattern to its subscribers, and each subscriber to the number of clients that it
+// stands for: 1, unless it is an agent.
 type subscribers map[string]map[*subscriber]int
 
 func newHub(trackChanges func(on bool)) *hub {
@@ -45,7 +45,7 @@ const (
 	toChannel subscriptionKind = iota
 	toPattern
 	toShard
-	toChanges // of a key, or of all keys if the name is "": agents need them for XREAD and CLIENT TRACKING
+	toChanges // the changes of one key, or of all keys if the name is ""; agents use it for XREAD and CLIENT TRACKING
 )
 
 func (h *hub) byName(kind subscriptionKind) subscribers {
@@ -61,8 +61,8 @@ func (k subscriptionKind) verb(unsubscribe bool) string {
 	return prefix + "subscribe"
 }
 
-// add adds a subscription and confirms it. The lock makes sure that the confirmation comes
-// before the first message.
+// add adds a subscription and queues its confirmation. It does both under the hub's lock, so that the confirmation
+// comes before the first message.
 func (h *hub) add(s *subscriber, kind subscriptionKind, name string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -70,10 +70,11 @@ func (h *hub) add(s *subscriber, kind subscriptionKind, name string) {
 	s.push(confirmation(kind.verb(false), fsm.BulkString(name), s.count(kind)))
 }
 
-// subscriptionSize is what a subscription takes beside the name.
+// subscriptionSize is the memory that a subscription takes in addition to its name, in bytes.
 const subscriptionSize = 250
 
-// reserve takes memory for a subscription, unless it exists already. removeLocked gives the memory back.
+// reserve charges the user's quota for a subscription, unless the subscriber has it already. removeLocked refunds the
+// memory.
 func (h *hub) reserve(s *subscriber, kind subscriptionKind, name string) error {
 	if _, there := s.names[kind][name]; there {
 		return nil
@@ -84,7 +85,8 @@ func (h *hub) reserve(s *subscriber, kind subscriptionKind, name string) error {
 	return nil
 }
 
-// reserveAll is reserve for all names or none. It returns those that are new.
+// reserveAll charges the user's quota for all the subscriptions or for none. It returns the names that the subscriber
+// does not have yet.
 func (h *hub) reserveAll(s *subscriber, kind subscriptionKind, names [][]byte) (added []string, err error) {
 	seen := map[string]bool{}
 	for _, arg := range names {
@@ -159,7 +161,7 @@ func (h *hub) removeAll(s *subscriber) {
 	}
 }
 
-// subscriberOf returns nil unless the connection is a client's, and has a subscription.
+// subscriberOf returns a connection's subscriber, or nil if the connection has no subscription or is an agent's.
 func (h *hub) subscriberOf(sock *socket) *subscriber {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -186,22 +188,25 @@ func confirmation(verb string, name fsm.Reply, count int) fsm.Reply {
 	return b.Reply()
 }
 
-// maxMatching limits how long a name is compared with patterns. Nobody else can publish meanwhile, and for events the node
-// applies no entries. Usual names need a few steps for each pattern. A name of 100,000 bytes could need billions.
+// maxMatching limits the steps spent on matching a channel against all patterns. Nobody else can publish meanwhile, and
+// for keyspace events the node applies no log entries. Usual names need a few steps for each pattern, but a name of
+// 100,000 bytes could need billions.
 const maxMatching = 50_000_000
 
-// usualMatching is how many steps a message has for each pattern, also if those before it have used up maxMatching.
+// usualMatching is how many matching steps a message gets for each pattern, even if earlier messages of the same log
+// entry have used up maxMatching.
 const usualMatching = 256
 
-// publish sends a message to the subscribers on this node. It returns how many clients get it, and never waits
-// for one of them.
+// publish sends a message to the subscribers on this node. It returns how many clients get it, and never waits for a
+// client.
 func (h *hub) publish(m recentMessage) (receivers int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.publishLocked(m, new(maxMatching))
 }
 
-// publishLocked is publish for messages that share maxMatching. The caller holds mu.
+// publishLocked is publish for one of several messages that share a budget of matching steps, which it reduces. The
+// caller holds mu.
 func (h *hub) publishLocked(m recentMessage, steps *int) (receivers int) {
 	isNew := h.recent.add(m)
 	m.repeated = !isNew
@@ -219,7 +224,7 @@ func (h *hub) publishLocked(m recentMessage, steps *int) (receivers int) {
 	return receivers
 }
 
-// sendTo sends a message to those who have subscribed to a name.
+// sendTo sends a message to the subscribers of one channel or pattern, and returns how many clients they stand for.
 func (m *recentMessage) sendTo(members map[*subscriber]int, kind subscriptionKind, name string) (receivers int) {
 	var reply fsm.Reply
 	for s, clients := range members {
@@ -228,7 +233,7 @@ func (m *recentMessage) sendTo(members map[*subscriber]int, kind subscriptionKin
 			continue
 		}
 		if s.isClosed() {
-			continue // it may have very many patterns, and each has its own copy of the message
+			continue // skip a closed queue: its client may have very many patterns, each of which costs a copy of the message
 		}
 		if reply == nil && !m.shed {
 			reply = m.reply(kind, name)
@@ -242,7 +247,7 @@ func (m *recentMessage) sendTo(members map[*subscriber]int, kind subscriptionKin
 	return receivers
 }
 
-// reply returns what a client gets that has subscribed to a name.
+// reply returns the push message for a client that has subscribed to the channel or pattern name.
 func (m *recentMessage) reply(kind subscriptionKind, name string) fsm.Reply {
 	switch kind {
 	case toPattern:
@@ -264,11 +269,10 @@ func message(kind, name string, parts ...[]byte) fsm.Reply {
 	return b.Reply()
 }
 
-// Events sends keyspace events, and messages that scripts have published, to the subscribers
-// on this node. Other nodes apply the same log and do the same, so nothing is sent to them.
-// It waits for no client.
+// Events sends a log entry's keyspace events, and the messages that its scripts have published, to the subscribers on
+// this node. Other nodes apply the same log and do the same, so nothing is sent to them. It never waits for a client.
 func (s *Server) Events(index uint64, events []fsm.Event) {
-	s.hub.mu.Lock() // once for all events: each Lock may wait for a slow message of a client
+	s.hub.mu.Lock() // lock once for all events, because each Lock may have to wait for a client's slow PUBLISH
 	defer s.hub.mu.Unlock()
 	sent, steps := 0, maxMatching
 	publish := func(shard bool, channel string, payload []byte) {

@@ -7,27 +7,28 @@ import (
 	"holdfast/cluster/status"
 )
 
-// recent has the last messages of this node. When a node dies, its agents go on here, and first get what they
-// have missed. The hub's lock guards it.
+// replayBuffer has the latest pub/sub messages that this node has seen. When another node dies, its agents fail over to
+// this one, and first get the messages that they have missed. It also recognizes a message that arrives twice. The
+// hub's lock guards it.
 type recent struct {
 	started time.Time
 	sources map[string]*messageSource
-	retired map[string]uint64 // the last numbers of sources that have left sources
-	list    []recentMessage   // the oldest first
+	retired map[string]uint64 // number of the last message of each source that forgetSources has removed
+	list    []recentMessage   // the retained messages, oldest first
 	bytes   int
-	large   int       // messages in list that shedLarge can shorten
-	changes uint64    // of the sources, so far
-	swept   time.Time // when the old sources were last forgotten
+	large   int       // number of messages in list whose payload shedLarge can drop
+	changes uint64    // counts the updates of sources, so that positionsSince can find the changed ones
+	swept   time.Time // when forgetSources last looked for old sources
 }
 
-// messageSource is what this node knows of the messages of a node, an agent or the log.
+// messageSource is what this node knows of the numbered messages from one source: a node, an agent or the log.
 type messageSource struct {
 	last    uint64 // the number of the last message
-	dropped uint64 // the list does not have messages up to this number any more
+	dropped uint64 // the messages up to this number have been dropped from replayBuffer.list
 	heard   time.Time
-	changed uint64 // recent.changes when last was set
+	changed uint64 // the value of replayBuffer.changes when last was set
 
-	droppedHeard time.Time // when the message with the number dropped came
+	droppedHeard time.Time // when the message whose number is in dropped had arrived
 }
 
 type recentMessage struct {
@@ -36,34 +37,36 @@ type recentMessage struct {
 	shard   bool
 	channel string
 	payload []byte
-	shed    bool // the payload was not kept
+	shed    bool // shedLarge has dropped the payload
 
-	repeated bool // its subscribers have had it, and are only counted
+	repeated bool // the message is a duplicate, so its subscribers are only counted and not sent it again
 }
 
 const (
-	// An agent needs a second or two to go on at another node.
+	// recentTime is how long messages are retained for replay. An agent needs a second or two to fail over to another
+	// node.
 	recentTime  = 10 * time.Second
 	recentBytes = 8 << 20
 
-	// A source is known for longer than its messages. Otherwise an agent could take an old message for one
-	// that it has missed.
+	// sourceTime is how long a source is remembered after its last message. It exceeds recentTime, or an agent could
+	// take an old message for one that it has missed.
 	sourceTime = time.Minute
 
-	// logSource stands for messages that every node finds in the log: keyspace events, and what scripts
+	// logSource is the source name of the messages that every node finds in the log: keyspace events, and what scripts
 	// publish.
 	logSource = "log"
 )
 
-// maxRetired bounds recent.retired, which keeps a node that was frozen for longer than sourceTime from repeating a message.
+// maxRetired bounds replayBuffer.retired, the map that keeps a node that was frozen for longer than sourceTime from
+// causing a duplicate message.
 const maxRetired = 16 << 10
 
 func newRecent() recent {
 	return recent{started: time.Now(), sources: map[string]*messageSource{}, retired: map[string]uint64{}}
 }
 
-// add keeps a message. It returns false if this node has had it before: an agent sends a message again if its
-// node has died.
+// add retains a message. It returns false if this node has seen the message before, which happens because an agent
+// resends a message after its node has died.
 func (r *recent) add(m recentMessage) bool {
 	if m.at.Source == "" {
 		return true
@@ -106,8 +109,9 @@ func (r *recent) add(m recentMessage) bool {
 	return true
 }
 
-// shedLarge makes room at the expense of long messages, the oldest first. So one of them costs only its own subscribers their
-// way back after a failover.
+// shedLarge brings the buffer within recentBytes by dropping the payloads of long messages, oldest first. A long
+// message thus prevents only its own subscribers from resuming after a failover, instead of displacing everybody's
+// messages.
 func (r *recent) shedLarge() {
 	for i := 0; r.bytes > recentBytes && r.large > 0; i++ {
 		if m := &r.list[i]; m.isLarge() {
@@ -141,8 +145,8 @@ func (r *recent) forgetSources(now time.Time) {
 	}
 }
 
-// Skipped notes that this node does not know the messages of the log up to an index. Its agents go on at another
-// node, which may have them.
+// Skipped records that this node has missed the messages of the log entries up to index. It disconnects its agents'
+// subscriptions, so that they fail over to another node, which may have those messages.
 func (s *Server) Skipped(index uint64) {
 	h := s.hub
 	h.mu.Lock()
@@ -157,10 +161,11 @@ func (s *Server) Skipped(index uint64) {
 	}
 }
 
-// missed returns the messages that somebody has not received who was cut off some time ago and knows what came
-// before. complete is false if this node does not have all of them.
+// missed returns the retained messages that an agent has not received. known has the number of the last message that
+// the agent has from each source, and away is how long it was disconnected. complete is false if this node may not have
+// all missed messages.
 func (r *recent) missed(known map[string]uint64, away time.Duration) (missed []recentMessage, complete bool) {
-	if time.Since(r.started) < away+time.Second { // this node may have started after a message was sent
+	if time.Since(r.started) < away+time.Second { // this node may have started after a missed message was sent
 		return nil, false
 	}
 	for name, s := range r.sources {

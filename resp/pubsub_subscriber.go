@@ -4,7 +4,7 @@ import (
 	"holdfast/fsm"
 )
 
-// maxSubscriptions is the limit of each kind for one client.
+// maxSubscriptions limits one client's subscriptions of each kind.
 const maxSubscriptions = 1 << 20
 
 var errTooManySubscriptions = fsm.NewError("ERR", "too many subscriptions")
@@ -13,19 +13,20 @@ var errTooManySubscriptions = fsm.NewError("ERR", "too many subscriptions")
 type subscriber struct {
 	*pushQueue
 	profile *profile
-	store   Store  // the connection's at the first subscription: an agent subscribes with the rights of its user
-	user    string // whose memory its subscriptions take
-	agent   bool   // it stands for the clients of an agent, and gets the positions of messages
-	told    uint64 // see positionsSince; guarded by hub.mu
+	store   Store  // the connection's Store at its first subscription; an agent subscribes as that Store's user
+	user    string // the user whose quota the subscriptions are charged to
+	agent   bool   // the connection is an agent's, so it stands for many clients, and gets each message's position
+	told    uint64 // replayBuffer.changes as of the positions last sent to the agent: see positionsSince; guarded by hub.mu
 
-	// names has the subscriptions by kind. Only the connection's own goroutine changes them,
-	// and it holds hub.mu while it does. So it can read them without the lock; others cannot.
+	// names has the subscriptions, indexed by subscriptionKind. Only the connection's own goroutine changes them, under
+	// hub.mu, so that goroutine may read them without the lock. Other goroutines need hub.mu.
 	names [4]map[string]struct{}
 
-	node place // that the client belongs to, as far as it knows; guarded by placement.mu: see tellSwitches
+	node place // the node that a Sentinel client takes for its master; guarded by placement.mu: see notifySwitches
 }
 
-// subscriber returns the connection's subscriber. From the first call on, all output goes through its queue.
+// subscriber returns the connection's subscriber, which it creates on the first call. From then on, all output goes
+// through the subscriber's queue.
 func (c *conn) subscriber() *subscriber {
 	if c.subs.sub != nil {
 		return c.subs.sub
@@ -39,11 +40,12 @@ func (c *conn) subscriber() *subscriber {
 	return s
 }
 
-// hearsPublishers is false at the Sentinel port, where the only messages are those of tellSwitch.
+// hearsPublishers reports whether the subscriber gets published messages. At the Sentinel port it gets only those of
+// notifySwitch.
 func (s *subscriber) hearsPublishers() bool { return s.sock.port == clientPort }
 
-// count returns the number in a confirmation: channels and patterns together, or shard
-// channels.
+// count returns the number of subscriptions that a confirmation of this kind shows: channels and patterns together, or
+// shard channels.
 func (s *subscriber) count(kind subscriptionKind) int {
 	if kind == toShard {
 		return len(s.names[toShard])

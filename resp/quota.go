@@ -7,16 +7,18 @@ import (
 	"holdfast/fsm/quota"
 )
 
-// userQuota tracks, per ACL user, memory that clients can hold indefinitely. Server.kept has blocked commands and queued
-// transactions, with half of the memory for large commands as its pool; the hub's has subscriptions, with four times that.
+// userQuota tracks, per ACL user, memory that clients can hold indefinitely. For example, Server.heldQuota has blocked
+// commands and queued transactions, with half of Config.InflightBytes as its pool, and hub.taken has subscriptions,
+// with twice Config.InflightBytes.
 type userQuota struct {
 	mu sync.Mutex
 	quota.Table[string]
 }
 
-const awaitedKeySize = 400 // what a key takes beside its name
+const awaitedKeySize = 400 // bytes that each key of a blocking command takes in addition to its name
 
-// take reports whether a user may take so many bytes of most. Then give has to be called later.
+// take charges bytes to a user from a pool of most bytes, and reports whether they fit. A user may hold no more than
+// remains free. After success, the caller must call give later.
 func (k *userQuota) take(user string, bytes, most int64) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -27,7 +29,7 @@ func (k *userQuota) take(user string, bytes, most int64) bool {
 	return true
 }
 
-// takeUpTo is take where a user may have most, and all together pool.
+// takeUpTo is like take, but with fixed limits: most bytes for one user, and pool bytes for all users together.
 func (k *userQuota) takeUpTo(user string, bytes, most, pool int64) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -44,7 +46,7 @@ func (k *userQuota) give(user string, bytes int64) {
 	k.Add(user, -bytes)
 }
 
-// waitingBytes returns about how much memory a command takes while its client waits.
+// waitingBytes estimates how much memory a blocking command takes while its client waits.
 func waitingBytes(r *row, args [][]byte) (bytes int64) {
 	for _, arg := range args {
 		bytes += int64(len(arg))

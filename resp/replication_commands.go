@@ -12,9 +12,9 @@ import (
 	"holdfast/fsm"
 )
 
-// A Redis master sends a replica an RDB file, and after it every write. This server sends
-// only the file, and then closes the connection. The file is for redis-cli --rdb, holdfast
-// backup and tools that copy keys. The nodes replicate in another way.
+// replicationCommands are the commands with which a Redis replica gets an RDB file from its master, followed by every
+// write. Holdfast sends only the file, and then closes the connection. The file is for redis-cli --rdb, holdfast backup
+// and tools that copy keys; the nodes themselves replicate with Raft.
 var replicationCommands = []localCommand{
 	{Command: fsm.Command{Name: "PSYNC", Arity: -3, Flags: adminFlags | fsm.NoMulti, Group: "server", Since: "2.8.0",
 		Summary: "Sends the log position, then all keys as an RDB file.", Syntax: "replicationid offset",
@@ -27,8 +27,7 @@ var replicationCommands = []localCommand{
 		Summary: "Sends all keys as an RDB file.", Cost: "O(N) where N is the total number of keys in all databases"}, run: syncCommand, retry: atAgent},
 }
 
-// maxDumps limits the number of files sent at a time. Each of them keeps the memory of the
-// old state of the keyspace.
+// maxDumps limits how many RDB files are sent at a time, because each keeps an old state of the keyspace in memory.
 const maxDumps = 4
 
 var (
@@ -41,9 +40,9 @@ var (
 // replconf has the options that a client has set with REPLCONF.
 type replconf struct {
 	replica bool // listening-port or ip-address: the client is a Redis replica
-	rdbOnly bool // rdb-only 1: it wants the file without later writes
-	eofMark bool // capa eof: the file can end with a mark instead of having a length
-	full    bool // full-backup 1: see fsm.Snapshot.WriteBackup. The file always ends with a mark
+	rdbOnly bool // rdb-only 1: the client wants the file without later writes
+	eofMark bool // capa eof: the file may end with an EOF marker instead of beginning with its length
+	full    bool // full-backup 1: see fsm.Snapshot.WriteBackup; such a file always ends with an EOF marker
 }
 
 func replconfCommand(c *conn, args [][]byte) (fsm.Reply, error) {
@@ -77,7 +76,7 @@ func syncCommand(c *conn, _ [][]byte) (fsm.Reply, error) { return nil, c.sendKey
 
 func psyncCommand(c *conn, _ [][]byte) (fsm.Reply, error) { return nil, c.sendKeys(true) }
 
-// sendKeys answers SYNC and PSYNC. It returns an error only if it has sent nothing.
+// sendKeys answers SYNC, or PSYNC if position is set. It returns an error only if it has sent nothing.
 func (c *conn) sendKeys(position bool) error {
 	switch {
 	case c.replconf.replica && !c.replconf.rdbOnly:
@@ -88,7 +87,7 @@ func (c *conn) sendKeys(position bool) error {
 	return c.server.role.dump(c, position)
 }
 
-// dump sends a snapshot of this node.
+// dump sends a snapshot of this node's keyspace as an RDB file, and has the connection closed afterwards.
 func (r *nodeRole) dump(c *conn, position bool) error {
 	if err := c.checkFullBackup(); err != nil {
 		return err
@@ -104,7 +103,7 @@ func (r *nodeRole) dump(c *conn, position bool) error {
 	}
 	defer snapshot.Release()
 	if err := c.out.flush(); err != nil {
-		return nil // the connection is closing
+		return nil // the flush has failed, so the connection is closing
 	}
 	c.closeAfterReply()
 	begun := time.Now()
@@ -119,7 +118,8 @@ func (r *nodeRole) dump(c *conn, position bool) error {
 	return nil
 }
 
-// checkFullBackup requires, for a full backup, the rights to the commands that show its users and settings.
+// checkFullBackup returns an error if the client asks for a full backup but may not run ACL LIST and CONFIG GET,
+// because such a backup has the users and settings.
 func (c *conn) checkFullBackup() error {
 	if !c.replconf.full {
 		return nil
@@ -144,7 +144,7 @@ func (*agentRole) dump(c *conn, position bool) error {
 	}
 	defer dump.Close()
 	if err := c.out.flush(); err != nil {
-		return nil // the connection is closing
+		return nil // the flush has failed, so the connection is closing
 	}
 	c.closeAfterReply()
 	if _, err := io.Copy(dumpWriter{c.socket}, dump); err != nil {
@@ -153,10 +153,10 @@ func (*agentRole) dump(c *conn, position bool) error {
 	return nil
 }
 
-// sendDump sends the file after its length, or between two equal marks:
+// sendDump sends a snapshot as an RDB file, either after its length or between two equal EOF markers:
 //
 //	[+FULLRESYNC id position] | $length | file
-//	[+FULLRESYNC id position] | $EOF:mark | file | mark
+//	[+FULLRESYNC id position] | $EOF:marker | file | marker
 func (c *conn) sendDump(snapshot *fsm.Snapshot, position bool) (int64, error) {
 	var header, mark []byte
 	if position {
@@ -166,11 +166,11 @@ func (c *conn) sendDump(snapshot *fsm.Snapshot, position bool) (int64, error) {
 		mark = []byte(randomHex(20))
 		header = fmt.Appendf(header, "$EOF:%s\r\n", mark)
 	} else {
-		length, err := snapshot.WriteKeys(io.Discard) // the second time below, the length is the same
+		length, err := snapshot.WriteKeys(io.Discard) // a first pass only measures the length; the second writes as many bytes
 		if err != nil {
 			return 0, err
 		}
-		header = fmt.Appendf(header, "$%d\r\n", length) // no bulk string, since no line end follows the file
+		header = fmt.Appendf(header, "$%d\r\n", length) // not quite a bulk string, since no line end follows the file
 	}
 	if err := c.write(header); err != nil {
 		return 0, err

@@ -29,7 +29,8 @@ func replyError(reply fsm.Reply) error {
 	return fsm.NewError(code, text)
 }
 
-// errUnfinished is for a step that fails after one with an effect, when no error may say that the command did not run.
+// errUnfinished is the error for a command that fails after an earlier step has taken effect. Its code is UNCERTAIN,
+// because CLUSTERDOWN would say that the command did not run.
 var errUnfinished = fsm.NewError("UNCERTAIN", "the leader was lost after the command had begun to take effect; run it again")
 
 // bulkStrings returns an array of strings.
@@ -128,7 +129,7 @@ type mapBuilder struct {
 	n      int
 }
 
-// key adds a key. The caller has to write one value to the returned builder.
+// key adds a key to the map. The caller has to write one value to the returned builder.
 func (m *mapBuilder) key(name string) *fsm.Builder {
 	m.n++
 	m.fields.BulkString(name)

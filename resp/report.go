@@ -17,12 +17,12 @@ type Dump struct {
 type AgentHost struct {
 	Host, User  string
 	Connections int
-	Distance    time.Duration // the longest round trip that an agent of the host has reported; 0 if none has
+	Distance    time.Duration // the longest round trip to this node that an agent of the host has reported; 0 if none has
 }
 
 // Report returns the hosts of a node's agents, and the last dump since the node started or nil.
 func Report(s *Server) (agents []AgentHost, last *Dump) {
-	distances := map[string]time.Duration{} // by host, because an agent reports on the connection of one user only
+	distances := map[string]time.Duration{} // keyed by host alone, because an agent reports its distance on only one user's connection
 	for _, c := range s.clients.all() {
 		info := c.profile.currentInfo()
 		if !info.agent {

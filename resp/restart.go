@@ -15,34 +15,54 @@ import (
 // Detached is a client's connection that an agent has stopped serving between two commands, so that its successor can take over.
 type Detached struct {
 	Conn  net.Conn
-	State []byte // for Attach, perhaps of another release
+	State []byte // the connection's encoded state, for Server.Attach, which may run in another release
 }
 
 const (
-	// A connection is slow if so many polls find it busy with something else than the nodes. Unlike a timeout, a count does not blame
-	// a client for the time in which this process did not run.
+	// slowPolls is how many polls, pollInterval apart, must find a connection busy with something other than waiting
+	// for the nodes before it counts as slow. Unlike a timeout, a count does not blame a client for time in which this
+	// process did not run.
 	slowPolls    = 50
 	pollInterval = 4 * time.Millisecond
 
-	// maxDetachedBytes limits the unfinished commands and transactions of all connections together, since copying them prolongs the
-	// pause. Each connection has freeBuffer bytes besides.
+	// maxDetachedBytes limits the unfinished commands and transactions that all connections together pass to an agent's
+	// successor, since copying them prolongs the pause of the restart. Each connection may pass freeBuffer bytes in
+	// addition.
 	maxDetachedBytes = 16 << 20
 )
 
-// detacher collects the connections of a server that is restarting. It is safe for concurrent use.
+// detacher collects the connections that a restarting agent passes to its successor, so that their clients notice only
+// a pause. It is safe for concurrent use.
+//
+// Server.Detach raises a barrier, at which each connection stops between two commands. It then shuts the server down,
+// and each connection at the barrier saves its connState instead of closing its socket. The successor resumes it with
+// Server.Attach.
+//
+//  1. A connection is detached only when all commands that it has begun are answered, and the replies are written
+//     (passBarrier). Its unparsed input and queued transaction travel in the state. Otherwise a reply or a command
+//     would be lost.
+//  2. A connection is closed instead if the state cannot represent it, as with TLS, its own login or subscriptions
+//     (isDetachable). Otherwise its client would rely on something that is gone.
+//  3. If a connection is slow to reach the barrier, the barrier is lifted until that connection has stopped, and is
+//     then raised again. Otherwise one client in WAIT would stall all the others.
+//  4. The successor logs a connection in anew, and closes it if the address or the user has changed (connState.check).
+//     Otherwise the connection could have permissions that a new one lacks.
+//
+// TestAgentRestartsLikeNoRestart in test/e2e, TestAgentRestartBesideSlowClient in test/sim and
+// TestRestartCoversConnection guard this.
 type detacher struct {
 	on      atomic.Bool
-	barrier atomic.Pointer[barrier] // nil unless connections have to wait
-	bytes   atomic.Int64            // taken of maxDetachedBytes
+	barrier atomic.Pointer[barrier] // the barrier at which connections have to stop; nil if there is none
+	bytes   atomic.Int64            // how much of maxDetachedBytes is taken
 
 	mu       sync.Mutex
 	detached []Detached
 }
 
-// barrier is an attempt to have all connections between two commands at the same time.
+// barrier is one attempt of a restarting agent to stop all connections between two commands at the same time.
 type barrier struct {
 	since  time.Time
-	lifted chan struct{} // closed when the attempt has failed
+	lifted chan struct{} // closed when the attempt is abandoned because a client is slow, so that the others resume
 }
 
 // Detach is Shutdown for an agent that may have a successor: it returns the ordinary connections instead of closing them. First it
@@ -56,7 +76,8 @@ func (s *Server) Detach(timeout time.Duration) ([]Detached, error) {
 	done := make(chan error)
 	go func() { done <- s.Shutdown(ctx) }()
 	<-s.draining.Done()
-	for _, c := range findSlow(s.clients.all(), nil, time.Now().Add(timeout)) { // all others are waiting for the successor
+	for _, c := range findSlow(s.clients.all(), nil, time.Now().Add(timeout)) {
+		// all other clients are now waiting for the successor, so close the slow ones.
 		s.limitedLog.Warn("closing a client that delays the stop", "client", c.address(), "command", c.profile.lastName())
 		c.kill()
 	}
@@ -64,7 +85,8 @@ func (s *Server) Detach(timeout time.Duration) ([]Detached, error) {
 	return s.detacher.detached, err
 }
 
-// awaitSlowClients returns with a barrier in place.
+// awaitSlowClients raises a barrier. If some connections are slow to reach it, it lifts the barrier, lets the others
+// run until the slow ones have stopped or deadline has passed, and raises a new barrier.
 func (s *Server) awaitSlowClients(deadline time.Time) {
 	b := s.raiseBarrier()
 	slow := findSlow(s.clients.all(), b, deadline)
@@ -90,9 +112,10 @@ func (s *Server) raiseBarrier() *barrier {
 	return b
 }
 
-// findSlow waits until each connection has ended, has reached the barrier if there is one, or has turned out to be slow. Blocked
-// clients need not reach the barrier, since Shutdown ends their waits. To wait for the nodes is not slow, because the other clients
-// would have to wait too.
+// findSlow waits until each connection has ended, has reached the barrier b if there is one, or has turned out to be
+// slow, and returns the slow ones. It gives up at deadline. Blocked clients need not reach the barrier, since Shutdown
+// ends their waits. Waiting for the nodes does not count as slow, because the other clients would have to wait for them
+// too.
 func findSlow(conns []*conn, b *barrier, deadline time.Time) []*conn {
 	polls := map[*conn]int{}
 	for {
@@ -113,7 +136,7 @@ func findSlow(conns []*conn, b *barrier, deadline time.Time) []*conn {
 			return slow
 		}
 		time.Sleep(pollInterval)
-		runtime.Gosched() // a timer overtakes the connections that only wait for a processor
+		runtime.Gosched() // yield, because this goroutine's timer can overtake connections that only wait for a processor
 	}
 }
 
@@ -122,14 +145,16 @@ func (c *conn) isOnlyBlocked() bool {
 	return c.profile.blocked.Load() != nil && c.sender.Drained() == nil
 }
 
-// isDueAtBarrier reports whether a pipeline has to be interrupted. One whose rest would be lost gets some time to finish.
+// isDueAtBarrier reports whether a pipeline has to be interrupted for a restart barrier. A connection that cannot be
+// detached would lose the rest of its pipeline, so it gets some time to finish.
 func (c *conn) isDueAtBarrier() bool {
 	b := c.server.detacher.barrier.Load()
 	return b != nil && (c.isDetachable() || time.Since(b.since) > slowPolls*pollInterval)
 }
 
-// passBarrier answers what the connection has begun, and waits at the barrier if there is one. It returns errStopping if no further
-// command may run. A connection that will be closed does not wait, because the command that its client sent meanwhile would fail.
+// passBarrier does nothing unless the agent is restarting. Then it answers the commands that the connection has begun,
+// and waits at the barrier if there is one. It returns errStopping if no further command may run. A connection that
+// cannot be detached does not wait, because it will be closed, and a command that its client sent meanwhile would fail.
 func (c *conn) passBarrier() error {
 	b := c.server.detacher.barrier.Load()
 	if b == nil && !c.missedBarrier.Load() {
@@ -156,15 +181,16 @@ func (c *conn) passBarrier() error {
 	return nil
 }
 
-// awaitSent waits until the kernel has sent all replies, or the connection is closed. A connection that the restart closes has no time
-// to linger for that later.
+// awaitSent waits until the kernel has sent all replies, or the connection is broken. A connection that a restart
+// closes does this before the barrier, because it has no time to linger afterwards.
 func (c *conn) awaitSent() {
 	for backlog.HasUnsent(c.raw) && !c.isBroken() {
 		time.Sleep(pollInterval)
 	}
 }
 
-// detach keeps the connection for Detach if it can, and reports whether it has. All its commands must have been answered.
+// detach adds the connection to the result of Server.Detach if it can be passed on, and reports whether it did. All its
+// commands must have been answered.
 func (c *conn) detach() bool {
 	d := &c.server.detacher
 	if !d.on.Load() || !c.isDetachable() {
@@ -182,8 +208,9 @@ func (c *conn) detach() bool {
 	return true
 }
 
-// Attach serves a connection that an earlier agent has detached, or closes it and says why. It has to be called before Serve, with
-// the listeners that Serve and ServeSentinel will get. The connection logs in like a new one, so it has no rights that a new one lacks.
+// Attach serves a connection that an earlier agent has detached, or closes it and returns the reason. It has to be
+// called before Serve, with the listeners that Serve and ServeSentinel will get. The connection logs in like a new one,
+// so it has no permissions that a new one lacks.
 func (s *Server) Attach(d Detached, clients, sentinel []net.Listener) error {
 	state, err := decodeState(d.State)
 	if state.Sentinel {

@@ -9,10 +9,11 @@ import (
 	"time"
 )
 
-// connState is what a connection keeps through a restart of its agent. Other releases read it as JSON, and close the connection at a
-// field that they do not know. So a field keeps its name and meaning, and a new one needs omitzero.
+// connState is what a connection keeps through a restart of its agent. Other releases read it as JSON, and close the
+// connection if it has a field that they do not know. A field therefore keeps its name and meaning, and a new one needs
+// omitzero.
 type connState struct {
-	// The successor must have the same settings.
+	// The successor takes the connection only if these settings are the same there: see connState.check.
 	Listener       string
 	Sentinel       bool `json:",omitzero"`
 	User           string
@@ -29,16 +30,17 @@ type connState struct {
 	NoTouch    bool      `json:",omitzero"`
 	ReadOnly   bool      `json:",omitzero"`
 	ReplyMode  replyMode `json:",omitzero"`
-	Scripts    bool      `json:",omitzero"` // see conn.usesScripts
+	Scripts    bool      `json:",omitzero"` // the client has sent a scripting command: see conn.usesScripts
 
-	Watching bool       `json:",omitzero"` // the watch ends with the agent, so the next EXEC aborts
+	Watching bool       `json:",omitzero"` // the client has sent WATCH, which ends with the agent, so its next EXEC aborts
 	Multi    bool       `json:",omitzero"`
 	Aborted  bool       `json:",omitzero"`
 	Queued   [][][]byte `json:",omitzero"`
-	Input    []byte     `json:",omitzero"` // read from the socket, and not run
+	Input    []byte     `json:",omitzero"` // input that was read from the socket, but not yet run
 }
 
-// isDetachable reports whether connState has all that the client relies on. It has no password, and no messages.
+// isDetachable reports whether connState can hold all that the client relies on, so that the connection can be passed
+// to the agent's successor. connState has no TLS session, no password and no push messages.
 func (c *conn) isDetachable() bool {
 	isPlain := c.nc == c.raw
 	sharesLogin := c.login.authenticated && len(c.login.upstreams) == 0
@@ -47,7 +49,7 @@ func (c *conn) isDetachable() bool {
 	return isPlain && sharesLogin && !getsPushes && !losesScripts && c.replconf == replconf{}
 }
 
-// unfinishedBytes returns about how large Queued and Input would be.
+// unfinishedBytes estimates the size of the connection's connState.Queued and connState.Input.
 func (c *conn) unfinishedBytes() int64 {
 	size := int64(c.in.buffered() + c.ahead.input.Len())
 	if c.multi != nil {
@@ -76,7 +78,8 @@ func (c *conn) saveState() *connState {
 	return state
 }
 
-// restoreState runs before the connection's first command. It queues a transaction's commands again, under the present rights and limits.
+// restoreState applies the state that a restarted agent has passed on, before the connection's first command. It queues
+// an open transaction's commands again, under the current permissions and limits.
 func (c *conn) restoreState(state *connState) {
 	c.out.setVersion(state.Protocol)
 	c.db = state.DB
@@ -89,7 +92,7 @@ func (c *conn) restoreState(state *connState) {
 		info.noEvict, info.noTouch = state.NoEvict, state.NoTouch
 	})
 	if len(state.Input) > 0 {
-		c.ahead.hold(state.Input, time.Now(), 0) // first, because a wait for a node reads ahead
+		c.ahead.hold(state.Input, time.Now(), 0) // restore the input first, because a wait for a node below would read newer input ahead
 	}
 	if state.Multi {
 		c.multi = &transaction{env: c.env, user: state.User, aborted: state.Aborted}
@@ -102,7 +105,7 @@ func (c *conn) restoreState(state *connState) {
 	c.updateInfo()
 }
 
-// check returns why an agent with these settings cannot take the connection.
+// check returns an error if an agent with these settings cannot take over the connection.
 func (s *connState) check(cfg *Config, user string, listeners []net.Listener) error {
 	switch {
 	case !slices.ContainsFunc(listeners, func(l net.Listener) bool { return l.Addr().String() == s.Listener }):
@@ -125,11 +128,11 @@ func (s *connState) port() portKind {
 }
 
 func (s *connState) encode() []byte {
-	text, _ := json.Marshal(s) // none of its types can fail
+	text, _ := json.Marshal(s) // no field of connState can fail to marshal
 	return text
 }
 
-// decodeState never returns nil.
+// decodeState decodes a connState, and fails at an unknown field. The state is not nil even after an error.
 func decodeState(text []byte) (*connState, error) {
 	state := new(connState)
 	decoder := json.NewDecoder(bytes.NewReader(text))

@@ -1,7 +1,8 @@
 package resp
 
-// role is what differs between the server of a node and that of an agent. New and NewAgent choose one, together with a command table:
-// newAgentTable replaces the handlers that differ as a whole. Each file role_*.go has one side of a role, for both kinds of server.
+// role is what differs between the server of a node and that of an agent. New and NewAgent choose a role together with
+// a command table: newAgentTable replaces the handlers that differ entirely. Each file role_*.go has one aspect of the
+// role, for both kinds of server.
 type role interface {
 	loginRole
 	keyspaceRole
@@ -20,9 +21,9 @@ type nodeRole struct {
 
 // agentRole serves clients through the nodes.
 type agentRole struct {
-	upstream     Upstream // of the agent's own user; a connection has that of its user in its login
+	upstream     Upstream // the Upstream of the agent's own user; a connection has its user's in login.store
 	server       *Server
-	reportSecret string // identifies the reports of this agent's clients
+	reportSecret string // random secret that identifies this agent in its client reports: see agentReport
 }
 
 func (r *nodeRole) start() {

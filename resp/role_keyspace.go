@@ -11,27 +11,29 @@ import (
 
 // keyspaceRole is what commands need of the keyspace beyond a Store.
 type keyspaceRole interface {
-	// boundsWaits reports whether calls of the Store have deadlines of their own.
+	// boundsWaits reports whether the Store enforces deadlines on its calls itself, as at a node. Otherwise the type
+	// waits does.
 	boundsWaits() bool
 
-	// partBytes returns the size of the parts of a large transaction.
+	// partBytes returns the size of the parts in which a large transaction is replicated: see writeStaged.
 	partBytes() int
 
-	// trySelect returns what the present keyspace answers to a SELECT.
+	// trySelect returns the reply of the up-to-date keyspace to a SELECT, which shows whether the database exists.
 	trySelect(c *conn, args [][]byte) (fsm.Reply, error)
 
-	// publish sends the first of some messages to all nodes, at least one, as the user of a Store. They are not written to the log.
-	// As in Redis, a message reaches only clients that are subscribed when it is sent.
+	// publish broadcasts a prefix of some PUBLISH and SPUBLISH commands to all nodes, at least one, and returns their
+	// replies. An agent sends them as the user of the Store as. Messages are not written to the log. As in Redis, a
+	// message reaches only clients that are subscribed when it is sent.
 	publish(ctx context.Context, as Store, calls []fsm.Call) ([]fsm.Reply, error)
 
-	// awaitChanges returns nil when the server has heard of the changes of every write that it has a reply to. At an agent, they
-	// come from upstream.
+	// awaitChanges returns nil once the server has been notified of the changed keys of every write that it has a reply
+	// to. At an agent, the notifications come through upstream.
 	awaitChanges(ctx context.Context, upstream Upstream) error
 
 	// dump answers SYNC, or PSYNC if position is set: see replication_commands.go.
 	dump(c *conn, position bool) error
 
-	// These are methods of Node.
+	// These are the methods of Node with the same names. An agent has substitutes for them.
 	CheckBlocking() error
 	ScriptWrites(args [][]byte) bool
 	TrackChanges(on bool)
@@ -75,7 +77,7 @@ func (r *nodeRole) awaitChanges(ctx context.Context, _ Upstream) error {
 
 func (*agentRole) boundsWaits() bool { return false }
 
-// partBytes lets a part fit into a message to the node.
+// partBytes limits the parts of a large transaction so that each fits into a message to the node.
 func (r *agentRole) partBytes() int { return min(partBytes, int(r.server.settings.Load().queryBuffer)) }
 
 func (r *agentRole) trySelect(c *conn, args [][]byte) (fsm.Reply, error) {
@@ -86,23 +88,25 @@ func (*agentRole) publish(ctx context.Context, as Store, calls []fsm.Call) ([]fs
 	return as.(Upstream).Publish(ctx, calls)
 }
 
-// awaitChanges repeats the agent's subscription, which its node confirms behind the changes: see agentListen.
+// awaitChanges repeats the agent's subscription to changed keys, because the node confirms it only after it has sent
+// the pending changes: see agentListen.
 func (*agentRole) awaitChanges(ctx context.Context, upstream Upstream) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*changesPatience)
 	defer cancel()
 	return upstream.Subscribe(ctx, uint64(toChanges), "", 0)
 }
 
-// CheckBlocking leaves the check to the node.
+// CheckBlocking returns nil, because an agent leaves the check to its node.
 func (*agentRole) CheckBlocking() error { return nil }
 
-// ScriptWrites assumes so, because an agent does not know the flags of scripts.
+// ScriptWrites assumes that every script writes, because an agent does not know the flags of scripts.
 func (*agentRole) ScriptWrites([][]byte) bool { return true }
 
-// TrackChanges does nothing, because an agent subscribes to the changes with the rights of each user.
+// TrackChanges does nothing, because an agent instead subscribes to changed keys separately for each user, with that
+// user's permissions.
 func (*agentRole) TrackChanges(bool) {}
 
-// Committed returns 0, because an agent knows no indexes.
+// Committed returns 0, because an agent knows no log indexes.
 func (*agentRole) Committed(context.Context) uint64 { return 0 }
 
 func (*agentRole) Save(context.Context) error { return errors.New("an agent has no keys to save") }

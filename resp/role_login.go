@@ -9,20 +9,20 @@ import (
 	"holdfast/resp/internal/guess"
 )
 
-// guestRole says what a client is that has not sent AUTH.
+// guestRole says who a client is before it has sent AUTH.
 type guestRole interface {
-	// firstName returns the name of its user.
+	// initialUserName returns the name of the user that a connection has before AUTH.
 	firstName() string
 
-	// isOpen reports whether it needs no password.
+	// isOpen reports whether a client may use the initial user without a password.
 	isOpen() bool
 }
 
-// loginRole lets clients in. A node knows the passwords, and an agent asks the nodes.
+// loginRole authenticates clients. A node knows the passwords, and an agent asks the nodes.
 type loginRole interface {
 	guestRole
 
-	// protectedError tells a client why protected mode keeps it out.
+	// protectedError returns the error for a client that protected mode refuses.
 	protectedError() error
 
 	// authenticate logs a connection in. With needsPassword, a user without a password is an error.
@@ -31,13 +31,16 @@ type loginRole interface {
 	// checkPassword returns the user with this name and password, for a client of another protocol.
 	checkPassword(ctx context.Context, client net.Addr, name, password string) (*fsm.User, error)
 
-	// confirm repeats a provisional login with the present users, if the next command needs that.
+	// confirm rechecks a provisional login against the current users, unless the next command is harmless without that:
+	// see login.provisional.
 	confirm(c *conn, next *row) error
 
-	// learnRights asks for the present rights of a connection's user, and reports whether they have come. A node has no need to.
+	// learnRights fetches the current permissions of a connection's user from a node, and reports whether it succeeded.
+	// A node has no need to, and returns false.
 	learnRights(c *conn, kind waitKind) bool
 
-	// These are methods of Node. No client of an agent has a ticket.
+	// These are the methods of Node with the same names. At an agent they do nothing, because its clients have no
+	// tickets.
 	RevokeTickets(ctx context.Context, name, user string) error
 	RevokeAppliedTickets(ctx context.Context, name, user string) error
 }
@@ -85,7 +88,7 @@ func (r *agentRole) authenticate(c *conn, name, password string, needsPassword b
 	if err != nil {
 		return err
 	}
-	if needsPassword && accounts.user(name).NoPass { // the agent may have heard of the user only now
+	if needsPassword && accounts.user(name).NoPass { // check only after the login, through which the agent may first learn of the user
 		store.Leave()
 		return errNoPassword
 	}
@@ -96,7 +99,8 @@ func (r *agentRole) authenticate(c *conn, name, password string, needsPassword b
 	return nil
 }
 
-// checkPassword fails with CLUSTERDOWN if no node answers soon.
+// checkPassword has a node check the password of a client of another protocol. It fails with CLUSTERDOWN if no node
+// answers soon.
 func (r *agentRole) checkPassword(ctx context.Context, client net.Addr, name, password string) (*fsm.User, error) {
 	ctx, cancel := context.WithTimeout(ctx, guess.LongestDelay+time.Second)
 	defer cancel()
@@ -111,9 +115,10 @@ func (r *agentRole) checkPassword(ctx context.Context, client net.Addr, name, pa
 	return nil, errWrongPass
 }
 
-// confirm waits until a node has said what the agent's own user may do.
+// confirm waits until a node has sent the permissions of the agent's own user, unless the next command is harmless
+// without them.
 func (r *agentRole) confirm(c *conn, next *row) error {
-	needsNames := next.full == "sentinel|masters" // they come from a node, with the users
+	needsNames := next.full == "sentinel|masters" // the master names arrive from a node together with the users
 	if next.isHarmless() && !needsNames {
 		return nil
 	}
@@ -127,7 +132,8 @@ func (r *agentRole) confirm(c *conn, next *row) error {
 	return err
 }
 
-// learnRights is needed because an agent hears of changes only every few seconds.
+// learnRights fetches the user's current permissions, because otherwise an agent learns of changes only every few
+// seconds.
 func (*agentRole) learnRights(c *conn, kind waitKind) bool {
 	err := c.login.upstream().LearnRights(c.waits.begin(kind))
 	c.waits.end(kind)

@@ -8,29 +8,31 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// topologyRole is what a server tells its clients about itself and the other servers. A node names the nodes. An agent names only
-// itself, since it is what hides failovers.
+// topologyRole is what a server tells its clients about itself and the other servers. A node names all nodes. An agent
+// names only itself, because its purpose is to hide failovers from its clients.
 type topologyRole interface {
-	// Membership returns what the server knows of the nodes, without waiting for commands that run.
+	// Membership returns what the server knows of the nodes, without waiting for running commands.
 	Membership() Status
 
-	// openPlaces returns where a client may connect, and selfID the id that this server has there.
+	// openPlaces returns the servers to which a client may connect, and selfID the id that this server has in that
+	// list.
 	openPlaces(client *socket) places
 	selfID(client *socket) string
 
 	// shard returns the emulated shard of Redis Cluster.
 	shard(client *socket) shard
 
-	// announceLeaving tells the other nodes that this server takes no more clients.
+	// announceLeaving tells the other nodes that this server accepts no more clients.
 	announceLeaving()
 
-	// remoteClients returns the lines of CLIENT LIST for the named clients elsewhere, as far as they can be had.
+	// remoteClients returns the lines of CLIENT LIST for the named clients of other nodes and agents, as far as those
+	// answer in time.
 	remoteClients(c *conn) string
 
 	// infoSections returns the texts of some sections of INFO.
 	infoSections(c *conn, sections []section) []string
 
-	// These add the lines of INFO server and CLUSTER INFO that only one kind of server has.
+	// addServerInfo and addClusterInfo add the lines of INFO server and CLUSTER INFO that only one kind of server has.
 	addServerInfo(status *Status, add adder)
 	addClusterInfo(status *Status, add adder)
 }
@@ -55,7 +57,7 @@ func (r *nodeRole) shard(client *socket) shard {
 			sh.replicas = append(sh.replicas, node)
 		}
 	}
-	if !sh.cutOff { // the leader's list is empty until it has sent one
+	if !sh.cutOff { // the placement list is empty until a leader has sent one, so fall back to the reachable members
 		sh.primary = cmp.Or(r.openPlaces(client).primary(now.LeaderID), sh.replicas.primary(now.LeaderID))
 	}
 	sh.replicas = sh.replicas.without(sh.primary.id)
@@ -79,8 +81,8 @@ func (*nodeRole) addClusterInfo(status *Status, add adder) {
 
 func (r *agentRole) Membership() Status { return r.upstream.Status() }
 
-// place returns an agent as its client reaches it, or nothing if it cannot. The id comes from the address, so a restart does not
-// change it.
+// place returns the agent with the address at which a client reaches it, or the zero place if there is none. The id
+// derives from the address, so a restart does not change it.
 func (r *agentRole) place(client *socket) place {
 	cfg := &r.server.cfg
 	address := client.nc.LocalAddr().String()
@@ -101,7 +103,8 @@ func (r *agentRole) openPlaces(client *socket) places { return places{r.place(cl
 
 func (r *agentRole) selfID(client *socket) string { return r.place(client).id }
 
-// shard has a primary even while the agent is cut off: its clients have nowhere else to go, and their commands wait for a node.
+// shard returns a shard that consists of the agent alone. The agent is its primary even while it is cut off, because
+// its clients have nowhere else to go, and their commands wait for a node.
 func (r *agentRole) shard(client *socket) shard {
 	now, self := r.Membership(), r.place(client)
 	return shard{self: self.id, primary: self, epoch: r.server.placement.currentTerm(), cutOff: r.server.isCutOff(&now)}
@@ -127,7 +130,7 @@ func (r *agentRole) infoSections(c *conn, sections []section) (texts []string) {
 }
 
 func (*agentRole) addServerInfo(status *Status, add adder) {
-	add("agent_node", status.NodeID) // empty while no node answers
+	add("agent_node", status.NodeID) // the id of the agent's node; empty while no node answers
 	add("agent_node_distance_usec", status.Distance.Microseconds())
 	add("agent_moves", status.AgentMoves)
 }

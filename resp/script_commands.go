@@ -6,7 +6,7 @@ import (
 	"holdfast/fsm"
 )
 
-// scriptCommands are the commands about scripts that the keyspace has nothing to do with.
+// scriptCommands are the scripting commands that do not involve the keyspace.
 var scriptCommands = []localCommand{{
 	Command: fsm.Command{Name: "SCRIPT", Arity: -2, Group: "scripting", Since: "2.6.0",
 		Summary: "Manages the script cache.", Cost: "Depends on subcommand."},

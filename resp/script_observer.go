@@ -9,14 +9,15 @@ import (
 	"holdfast/fsm"
 )
 
-// scriptObserver shows what a script calls to monitors and the slow log, and counts it. It runs while the keyspace
-// applies an entry, so it must be quick: it takes the time only of commands that may take long.
+// scriptObserver shows the commands that a script calls to monitors and the slow log, and counts them in the
+// statistics. It runs while the keyspace applies a log entry, so it must be quick: it measures the duration only of
+// commands that may be slow.
 type scriptObserver struct {
 	s       *Server
-	row     *row // of the command that runs; nil if there is no such command
+	row     *row // table row of the command that the script is calling; nil if that command is unknown
 	args    [][]byte
 	began   time.Time
-	failure fsm.Reply // of the last command that has failed
+	failure fsm.Reply // error reply of the script's last command that failed
 }
 
 // WatchScript returns a watcher for a script that a client of this node has sent.
@@ -57,7 +58,8 @@ func (w *scriptObserver) Called(db int, args [][]byte, ran bool, reply fsm.Reply
 	w.s.activity.observe(fromScript, []*row{w.row}, []fsm.Call{{DB: uint8(db), Args: args}}, took)
 }
 
-// Denied adds an entry to ACL LOG. The keyspace does not know which connection has sent the script.
+// Denied adds a script's denied command to ACL LOG. The entry names no client, because the keyspace does not know which
+// connection has sent the script.
 func (w *scriptObserver) Denied(user string, denial *fsm.Denial) {
 	defer w.contain()
 	nobody := clientLine{addr: fromScript.address, laddr: fromScript.address, fd: -1, command: "NULL"}
@@ -68,8 +70,9 @@ func (w *scriptObserver) Denied(user string, denial *fsm.Denial) {
 	}
 }
 
-// Ended takes back one error if the script answers with that of a command: the answer counts like any other. Errors inside
-// an answer count here, because nobody else looks there.
+// Ended corrects the error statistics for a script's reply. If that reply is the error of a command that the script
+// called, the error would be counted a second time when it is sent, so Ended subtracts one. It also counts errors that
+// are nested in the reply, because nothing else looks for those.
 func (w *scriptObserver) Ended(reply fsm.Reply) {
 	defer w.contain()
 	if len(w.failure) > 0 && reply.IsError() && bytes.HasPrefix(reply, bytes.TrimSuffix(w.failure, []byte("\r\n"))) {
@@ -92,7 +95,8 @@ func (w *scriptObserver) Ended(reply fsm.Reply) {
 	}
 }
 
-// contain keeps a panic from the keyspace, which would undo the script at this node alone.
+// recoverPanic logs a panic of the observer, and keeps it from reaching the keyspace, which would roll the script back
+// at this node alone.
 func (w *scriptObserver) contain() {
 	if problem := recover(); problem != nil {
 		w.s.log.Error("observing a script panicked; please report this bug", "panic", problem, "stack", string(debug.Stack()))

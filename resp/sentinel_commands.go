@@ -8,10 +8,10 @@ import (
 	"holdfast/fsm"
 )
 
-// Redis Sentinel tells clients which node is the master, and when another one is. Every node here answers
-// like a Sentinel, so clients in Sentinel mode can have all nodes as their sentinels. But every node takes
-// writes. So the "master" of a client is the node that it belongs to: see placement.go. A new leader
-// changes nothing for clients, unless the nodes emulate a shard.
+// sentinelCommands emulate Redis Sentinel, which tells clients which node is the master, and when that changes. Every
+// Holdfast node answers like a Sentinel, so clients in Sentinel mode can have all nodes as their sentinels. Because
+// every node accepts writes, a client's "master" is simply the node to which it is assigned: see placement.go. A new
+// leader changes nothing for clients, unless the nodes emulate Redis Cluster.
 var sentinelCommands = []localCommand{{
 	Command: fsm.Command{Name: "SENTINEL", Arity: -2, Group: "sentinel", Since: "2.8.4",
 		Summary: "Tells clients which node to use, as Redis Sentinel does.", Cost: "Depends on subcommand."},
@@ -50,13 +50,14 @@ var (
 type sentinelView struct {
 	master    place
 	replicas  places
-	sentinels places // without this server
+	sentinels places // the other servers that answer as sentinels, without this one
 }
 
-// hasMaster is false while this node knows of none that serves.
+// hasMaster reports whether this server knows a node that it can name as the client's master.
 func (v sentinelView) hasMaster() bool { return v.master.id != "" }
 
-// sentinelView has replicas only in a shard. Otherwise every node calls itself a master, and clients check a replica's role.
+// sentinelView returns what to tell this Sentinel client. The view has replicas only while Redis Cluster is emulated,
+// because otherwise every node calls itself a master, and clients check a replica's role.
 func (c *conn) sentinelView() sentinelView {
 	s := c.server
 	open := s.role.openPlaces(c.socket)
@@ -68,7 +69,8 @@ func (c *conn) sentinelView() sentinelView {
 	return view
 }
 
-// askFor returns the view, which is the same for every name. The name is remembered for messages about switches.
+// askFor returns the sentinelView, which is the same for every master name. It remembers the name, so that
+// +switch-master is also sent under it.
 func (c *conn) askFor(name []byte) sentinelView {
 	c.server.askedNames.remember(string(name))
 	return c.sentinelView()
@@ -143,8 +145,8 @@ func describeAll(nodes places, flag string, more ...string) fsm.Reply {
 	return b.Reply()
 }
 
-// describe returns the fields that clients read of what a Sentinel tells about a node. more has further
-// names and values.
+// describe returns a Sentinel's description of a node, with the fields that clients read. more has further pairs of
+// field name and value.
 func (p place) describe(name, flag string, more ...string) fsm.Reply {
 	host, port := p.split()
 	var m mapBuilder
@@ -155,7 +157,7 @@ func (p place) describe(name, flag string, more ...string) fsm.Reply {
 	return m.reply()
 }
 
-// String returns the address as messages of Sentinel have it.
+// String returns the address in the form of Sentinel's messages: "host port".
 func (p place) String() string {
 	host, port := p.split()
 	return host + " " + port

@@ -11,7 +11,8 @@ import (
 // SentinelNames is the parameter with the names under which Sentinel clients find the master, separated by commas.
 const SentinelNames = "sentinel-names"
 
-// defaultMaster is the name of the master in the settings that come with Redis Sentinel. It is always known.
+// defaultMaster is the master name in Redis Sentinel's sample configuration. Every server lists it, in addition to the
+// configured names.
 const defaultMaster = "mymaster"
 
 const (
@@ -32,14 +33,15 @@ func ParseSentinelNames(value string) (string, error) {
 
 func isOddInName(r rune) bool { return !unicode.IsPrint(r) || strings.ContainsRune(`"'`, r) }
 
-// splitNames returns the names of some lists, sorted and each once.
+// splitNames returns the names in some comma- or space-separated lists, sorted and without duplicates.
 func splitNames(lists ...string) []string {
 	names := strings.Fields(strings.ReplaceAll(strings.Join(lists, " "), ",", " "))
 	slices.Sort(names)
 	return slices.Compact(names)
 }
 
-// sentinelNames returns the value of SentinelNames. A node's own count before the cluster has stored them.
+// sentinelNames returns the effective value of the parameter sentinel-names. It includes Config.SentinelNames even
+// before the cluster has stored those.
 func (s *Server) sentinelNames() string {
 	names, _ := s.store.Setting(SentinelNames)
 	if s.cfg.SentinelNames == "" || s.start.stored.Load() {
@@ -48,8 +50,8 @@ func (s *Server) sentinelNames() string {
 	return strings.Join(splitNames(names, s.cfg.SentinelNames), ",")
 }
 
-// masterNames returns the names that SENTINEL MASTERS lists and that messages about a switch are sent for. redis-py finds a master
-// only in that list, and some clients ignore messages with another name.
+// masterNames returns the master names that SENTINEL MASTERS lists and that +switch-master is sent for. redis-py finds
+// a master only in that list, and some clients ignore messages with another name than theirs.
 func (s *Server) masterNames() []string {
 	names := []string{defaultMaster}
 	for _, name := range slices.Concat(splitNames(s.settings.Load().sentinelNames), s.askedNames.list()) {
@@ -60,7 +62,8 @@ func (s *Server) masterNames() []string {
 	return names
 }
 
-// askedNames has the names under which clients have asked this server for their master. Most libraries work with these alone.
+// askedNames has the master names that Sentinel clients have asked this server for. Remembering them lets most
+// libraries work without the parameter sentinel-names.
 type askedNames struct {
 	mu    sync.Mutex
 	names []string

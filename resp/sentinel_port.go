@@ -11,7 +11,7 @@ import (
 	"holdfast/fsm"
 )
 
-// portKind says what a listener is to its clients.
+// portKind says whether a listener is an ordinary client port or a pure Sentinel port.
 type portKind uint8
 
 const (
@@ -19,15 +19,18 @@ const (
 	sentinelPort
 )
 
-// ServeSentinel is Serve for a port that is a Sentinel and nothing else. Some clients accept only such a sentinel, and only a master
-// that is none, so one port cannot be both to them. Its connections share the users and limits of the others.
+// ServeSentinel is Serve for a port that acts only as a Sentinel. Some clients accept only a sentinel that is nothing
+// else, and only a master that is no sentinel, so one port cannot be both to them. Connections to this port share the
+// users and limits of the other connections.
 func (s *Server) ServeSentinel(l net.Listener) error { return s.serve(l, sentinelPort) }
 
-// masterTimeout is how long a node that has just found its leader may take to learn which nodes take clients.
+// masterTimeout is how long a new connection to the Sentinel port waits for a node that has just found its leader to
+// learn which nodes accept clients.
 const masterTimeout = time.Second
 
-// awaitMaster fails, and so ends a new connection without a reply, if there is no master to name. Only a sentinel that seems to be
-// down sends every library to the next one: Predis takes the reply nil for final, and redis-rb an error.
+// awaitMaster waits briefly until there is a master to name to a new connection at the Sentinel port. Otherwise it
+// fails, which closes the connection without a reply. Only a sentinel that seems to be down sends every library to the
+// next one: Predis takes the reply nil as final, and redis-rb an error.
 func (c *conn) awaitMaster() error {
 	for begun := time.Now(); !c.sentinelView().hasMaster(); time.Sleep(10 * time.Millisecond) {
 		now := c.server.role.Membership()
@@ -40,7 +43,7 @@ func (c *conn) awaitMaster() error {
 	return nil
 }
 
-// commands returns the table of the connection's port.
+// commands returns the command table for the port that the client has connected to.
 func (c *conn) commands() *table {
 	if c.port == sentinelPort {
 		return c.server.sentinelTable
@@ -62,7 +65,7 @@ func (t *table) forSentinel() *table {
 	return &table{rows: rows, list: byName(rows)}
 }
 
-// only returns a container with some of its subcommands.
+// only returns a copy of a container command, such as CLIENT, that has only the named subcommands.
 func (r *row) only(names ...string) *row {
 	part := &row{Command: r.Command, full: r.full, subs: maps.Clone(r.subs)}
 	maps.DeleteFunc(part.subs, func(name string, _ *row) bool { return !slices.Contains(names, name) })

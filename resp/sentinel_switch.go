@@ -9,7 +9,8 @@ import (
 	"holdfast/fsm"
 )
 
-// tellSwitches tells the subscribers on this node that belong to another node now than they did before.
+// notifySwitches sends +switch-master to this server's subscribers whose assigned node changes under a new placement
+// list. The caller holds placement.mu.
 func (s *Server) tellSwitches(nodes places) {
 	members := s.role.Membership().Members
 	s.hub.mu.RLock()
@@ -23,8 +24,8 @@ func (s *Server) tellSwitches(nodes places) {
 	}
 }
 
-// ioredisDelay is how long ioredis has to find out by itself. If the message comes while it connects again
-// because its node has died, ioredis gives up for good. Once it is connected, it listens anew.
+// ioredisDelay delays +switch-master for ioredis, so that it first notices a dead node by itself. If the message
+// arrives while ioredis is reconnecting, it gives up for good. Once it is connected, it subscribes again.
 const ioredisDelay = time.Second
 
 func (s *Server) tellSwitchLater(sub *subscriber) {
@@ -36,8 +37,9 @@ func (s *Server) tellSwitchLater(sub *subscriber) {
 	s.tellSwitch(sub, s.placement.places, members)
 }
 
-// tellMissedSwitch follows a subscription. Jedis asks for its master, subscribes, and never asks again, so it has to hear of a
-// switch between the two.
+// notifyMissedSwitch is called after a subscription, and sends +switch-master if the client's node has changed since it
+// asked for its master. Jedis asks, subscribes, and never asks again, so it would otherwise miss a switch between the
+// two steps.
 func (c *conn) tellMissedSwitch() {
 	if c.named.id == "" {
 		return
@@ -53,8 +55,8 @@ func (c *conn) tellMissedSwitch() {
 	s.tellSwitch(c.subs.sub, s.withoutLost(s.placement.places, &now), now.Members)
 }
 
-// tellSwitch needs the locks of placement and hub. After +switch-master, Sentinel sends +slave for the old
-// master. node-redis waits for that one.
+// notifySwitch sends +switch-master to a subscriber if its assigned node among nodes has changed. Like Sentinel, it
+// then sends +slave for the old master, which node-redis waits for. The caller holds placement.mu and hub.mu.
 func (s *Server) tellSwitch(sub *subscriber, nodes places, members []status.Member) {
 	nodes = nodes.at(members, sub.sock.dataAddress)
 	from, to := sub.node, s.choose(nodes, sub.sock)
@@ -68,7 +70,8 @@ func (s *Server) tellSwitch(sub *subscriber, nodes places, members []status.Memb
 	}
 }
 
-// deliver sends a message only to this subscriber, as far as it listens to the channel. hub.mu is held.
+// deliver sends a message to this subscriber alone, if it has subscribed to the channel or a matching pattern. The
+// caller holds hub.mu.
 func (s *subscriber) deliver(channel, text string) {
 	if _, listens := s.names[toChannel][channel]; listens {
 		s.push(message("message", channel, []byte(text)))

@@ -28,7 +28,7 @@ type Server struct {
 	role  role
 	node  Node // nil at an agent, whose table has no handler that uses it
 
-	sentinelTable *table // see ServeSentinel
+	sentinelTable *table // the command table of the Sentinel port: see ServeSentinel
 
 	clients  *roster
 	accounts accounts
@@ -45,52 +45,54 @@ type Server struct {
 	placement  placement
 	askedNames askedNames
 	start      startParameters
-	reports    clientReports // at a node
-	renamed    chan struct{} // see nameChanged
+	reports    clientReports // at a node, the named clients that its agents have reported
+	renamed    chan struct{} // wakes an agent's reportClients when the named clients change
 
-	runID       string // 40 hexadecimal digits, new at each start
+	runID       string // run_id of INFO: 40 hexadecimal digits, new at each start
 	started     time.Time
-	startupHeap uint64       // bytes in use before there were keys or clients
-	waiting     atomic.Int64 // clients that are blocked, or in WAIT
+	startupHeap uint64       // heap bytes in use before there were keys or clients
+	waiting     atomic.Int64 // number of clients that are blocked, or in WAIT
 	saving      atomic.Bool  // a client's SAVE or BGSAVE is running
-	dumps       atomic.Int32 // RDB files that are being sent
+	dumps       atomic.Int32 // number of RDB files that are being sent
 	lastDump    atomic.Pointer[Dump]
-	lastWatchID atomic.Uint64 // of the numbers for watches, blocked clients and staged transactions
+	lastWatchID atomic.Uint64 // the last number given to a watch, a blocked client or a staged transaction
 
 	detacher         detacher
-	leaving          atomic.Bool   // see leave
-	moving           atomic.Int64  // number of the event in MOVING; 0 while no client has to move
+	leaving          atomic.Bool   // Shutdown has begun, and clients are being sent to other nodes: see leave
+	moving           atomic.Int64  // sequence number for MOVING messages; 0 while no client has to move
 	shutdownAsked    chan struct{} // closed when a client sends SHUTDOWN
 	shutdownOnce     sync.Once
 	startDraining    context.CancelFunc
 	cancelBackground context.CancelFunc
 
-	mu        sync.Mutex // also held to set stopping, after which no listener is added, and no connection but for Detach
+	// mu guards listeners and lastID. It is also held to set stopping, after which no listener is added, and a
+	// connection only during Detach.
+	mu        sync.Mutex
 	listeners []net.Listener
 	lastID    int64
 }
 
-// environment is what every part of a server or a connection may use: limits, pools of memory, counters, logs, and the server's
-// lifetime. It leads to no connection and to no keyspace.
+// environment is what every part of a server or a connection may use: limits, pools of memory, counters, logs, and the
+// server's lifetime. It has no reference to a connection or to the keyspace.
 type environment struct {
 	cfg      Config
 	settings atomic.Pointer[settings] // never nil; loadSettings replaces it as a whole
 	table    *table
 
-	inflight    *semaphore.Weighted // bytes of Config.InflightBytes
-	kept        userQuota           // of blocked commands and queued transactions
-	largeQueued userQuota           // of transactions that exceed one log entry
-	admission   *admission          // nil at a node
-	backlogs    backlog.Pool        // of Config.BacklogBytes
+	inflight    *semaphore.Weighted // memory for large commands: Config.InflightBytes
+	kept        userQuota           // memory of blocked commands and queued transactions, by user
+	largeQueued userQuota           // memory of queued transactions that exceed one log entry, by user
+	admission   *admission          // an agent's backpressure; nil at a node
+	backlogs    backlog.Pool        // memory for queued replies and held input: Config.BacklogBytes
 
 	stats      stats
 	log        *slog.Logger
-	limitedLog *slog.Logger // for what clients can cause without a password: see package lograte
+	limitedLog *slog.Logger // rate-limited, for events that clients can cause without a password: see package lograte
 
 	stopping   atomic.Bool
-	draining   context.Context // ends when stopping is set
+	draining   context.Context // cancelled when stopping is set
 	wg         sync.WaitGroup  // the goroutines that Close waits for
-	background context.Context // for work that outlives its connection; Close ends it
+	background context.Context // context for work that outlives its connection; Close cancels it
 }
 
 // New returns the server of a node. cfg must be valid.
@@ -101,7 +103,7 @@ func New(cfg Config, node Node, log *slog.Logger) *Server {
 	return s
 }
 
-// newServer returns a server that has yet to assume a role.
+// newServer returns a server that is not usable until setRole is called.
 func newServer(cfg Config, store Store, table *table, log *slog.Logger) *Server {
 	cfg.CommitTimeout = cmp.Or(cfg.CommitTimeout, DefaultConfig().CommitTimeout)
 	cfg.BacklogBytes = cmp.Or(cfg.BacklogBytes, DefaultConfig().BacklogBytes)
@@ -129,7 +131,7 @@ func newServer(cfg Config, store Store, table *table, log *slog.Logger) *Server 
 	return s
 }
 
-// assume wires the parts of the server for a role, and starts its periodic work.
+// setRole wires the parts of the server for a role, and starts its periodic work.
 func (s *Server) assume(r role) {
 	env := &s.environment
 	s.role = r
@@ -157,7 +159,7 @@ func randomHex(n int) string {
 	return hex.EncodeToString(b)
 }
 
-// tick does ten times a second what would cost too much for each command.
+// tick does the periodic work that would cost too much for each command, ten times a second until the server stops.
 func (s *Server) tick() {
 	leftBehind := false
 	idleTimeout := s.cfg.IdleTimeout
@@ -169,7 +171,7 @@ func (s *Server) tick() {
 			set := s.loadSettings()
 			if set.idleTimeout != idleTimeout {
 				idleTimeout = set.idleTimeout
-				s.clients.wakeAll() // a client that is idle already has yet to get its deadline
+				s.clients.wakeAll() // wake the idle connections, so that they adopt the new timeout
 			}
 			cluster := s.role.Membership()
 			s.accounts.checkLeader(now, &cluster)
@@ -178,7 +180,7 @@ func (s *Server) tick() {
 			s.enforceACL()
 			s.reports.expire(now)
 			s.stats.sample(now)
-			if ticks%10 == 0 { // reading the runtime's metrics is a noticeable part of an idle node's work
+			if ticks%10 == 0 { // only once a second, because reading the runtime's metrics is much of an idle node's work
 				used, _, _ := heap()
 				s.stats.peak(used)
 			}
@@ -203,7 +205,7 @@ func (s *Server) serve(l net.Listener, port portKind) error {
 		s.role.start()
 	}
 	s.listeners = append(s.listeners, l)
-	s.wg.Add(1) // Detach must not miss a connection that has just been accepted
+	s.wg.Add(1) // count the accept loop, so that Detach cannot miss a connection that has just been accepted
 	defer s.wg.Done()
 	s.mu.Unlock()
 	address := l.Addr().String()
@@ -218,8 +220,8 @@ func (s *Server) serve(l net.Listener, port portKind) error {
 		case errors.Is(err, net.ErrClosed):
 			return err
 		default:
-			// Most likely the process has no file descriptors left. Clients that leave
-			// give some back, so try again: a node that stopped accepting would be lost.
+			// Most likely the process has no file descriptors left. Clients that leave free some, so retry: a node that
+			// stopped accepting connections would be useless.
 			wait = min(max(2*wait, 5*time.Millisecond), time.Second)
 			s.log.Warn("accept", "address", address, "error", err, "retry", wait)
 			select {
@@ -231,7 +233,8 @@ func (s *Server) serve(l net.Listener, port portKind) error {
 	}
 }
 
-// accept starts to serve a connection, or closes it if there are too many. state is nil for a new connection.
+// accept starts to serve a connection, or closes it if there are too many. state is nil for a new connection, and
+// otherwise what a restarted agent has passed on.
 func (s *Server) accept(nc net.Conn, port portKind, listener string, state *connState) error {
 	set := s.loadSettings()
 	s.stats.connections.Add(1)
@@ -249,7 +252,7 @@ func (s *Server) accept(nc net.Conn, port portKind, listener string, state *conn
 	if err := s.clients.add(c); err != nil {
 		s.mu.Unlock()
 		nc.SetWriteDeadline(time.Now().Add(100 * time.Millisecond))
-		nc.Write(errorReply(err)) // an error is no loss: the connection ends anyway
+		nc.Write(errorReply(err)) // ignore a failed write, since the connection is closed anyway
 		nc.Close()
 		return err
 	}
@@ -277,9 +280,9 @@ func (s *Server) removeConn(c *conn) {
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.leave(ctx)
 	s.stopAccepting()
-	s.clients.closeUnauthenticated() // one that guesses passwords may be waiting for its answer
+	s.clients.closeUnauthenticated() // a client that guesses passwords may be waiting for a delayed answer
 	for _, c := range s.clients.all() {
-		c.nc.SetReadDeadline(time.Now().Add(lastCommandWait)) // ends its wait for the client
+		c.nc.SetReadDeadline(time.Now().Add(lastCommandWait)) // ends the connection's wait for input
 	}
 	done := make(chan struct{})
 	go func() {
@@ -295,8 +298,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 }
 
-// Close closes every connection at once and returns when all have ended. Clients do not
-// learn what became of their running commands.
+// Close closes every connection at once and returns when all have ended. Clients do not learn the outcome of their
+// running commands.
 func (s *Server) Close() error {
 	s.stopAccepting()
 	s.cancelBackground()
@@ -307,8 +310,9 @@ func (s *Server) Close() error {
 	return nil
 }
 
-// lastCommandWait is for clients that send commands all the time. They rarely have one on its way just after
-// a reply. A command that crosses the end of its connection fails.
+// lastCommandWait is how long Shutdown waits for a connection's next command, so that it can close the connection right
+// after a reply. A busy client rarely has a command in flight at that moment, whereas at any other moment a command
+// could cross the close, and would fail.
 const lastCommandWait = 50 * time.Millisecond
 
 func (s *Server) stopAccepting() {

@@ -63,7 +63,8 @@ func waitCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	return fsm.Int(int64(others)), err
 }
 
-// waitAOFCommand is like WAIT, because a node has a write only when it is on disk.
+// waitAOFCommand handles WAITAOF. It waits for the same as WAIT, because a node counts as having a write only when that
+// is on its disk.
 func waitAOFCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	local, ok := fsm.ParseInt(args[1])
 	replicas, replicasOK := fsm.ParseInt(args[2])
@@ -85,13 +86,15 @@ func waitAOFCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	return b.Reply(), err
 }
 
-// waitForDisks waits until the writes are on so many disks, or for a number of milliseconds; 0 means no limit.
+// waitForDisks waits until the acknowledged writes are on this node's disk if here is 1, and on the disks of as many
+// other nodes as others says. milliseconds is the client's timeout argument, where 0 means no limit. It returns the
+// numbers reached.
 func (c *conn) waitForDisks(here, others int64, milliseconds []byte) (onOwn, onOthers int, err error) {
 	timeout, err := parseTimeout(milliseconds)
 	if err != nil {
 		return 0, 0, err
 	}
-	if c.executing { // a transaction does not wait
+	if c.executing { // inside a transaction, WAIT does not block
 		here, others = 0, 0
 	}
 	ctx := c.waits.begin(forEver)
@@ -130,7 +133,8 @@ func saveCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
-// bgsaveCommand begins a snapshot. Shutdown waits for the end of the snapshot.
+// bgsaveCommand handles BGSAVE by starting a snapshot in the background. Shutdown waits until that snapshot is
+// finished.
 func bgsaveCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	if len(args) > 2 || len(args) == 2 && !strings.EqualFold(string(args[1]), "schedule") {
 		return nil, fsm.ErrSyntax

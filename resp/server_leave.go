@@ -8,7 +8,8 @@ import (
 	"holdfast/cluster/status"
 )
 
-// leave makes clients use the other nodes. Meanwhile this node answers as before.
+// leave redirects the clients of a stopping node to the other nodes, and waits a limited time for them to move. The
+// node keeps serving meanwhile.
 func (s *Server) leave(ctx context.Context) {
 	s.leaving.Store(true)
 	if s.awaitSuccessor(ctx) {
@@ -19,11 +20,12 @@ func (s *Server) leave(ctx context.Context) {
 // Leaving reports whether this node is about to stop. New clients should go elsewhere.
 func (s *Server) Leaving() bool { return s.leaving.Load() }
 
-// successorTimeout is how long a node that stops waits until other nodes have taken over its clients. Without
-// a leader, they do not.
+// successorTimeout is how long a stopping node waits for the leader to take it off the placement list, so that clients
+// are sent to other nodes. Without a leader that never happens.
 const successorTimeout = 500 * time.Millisecond
 
-// awaitSuccessor reports whether clients are sent to other nodes now.
+// awaitSuccessor announces that this node is stopping, and waits until the placement list has only other nodes. It
+// reports whether that happened in time.
 func (s *Server) awaitSuccessor(ctx context.Context) bool {
 	if s.hasPeers() {
 		s.role.announceLeaving()

@@ -9,23 +9,25 @@ import (
 	"holdfast/fsm"
 )
 
-// roster has the connections of a server, and keeps their number within the limits. It is safe for concurrent use.
+// connRegistry has the connections of a server, and keeps their number within the limits. It is safe for concurrent
+// use.
 //
-// A connection that has not authenticated does not take the place of a client: Config.MaxClients does not count it. It is closed after
-// Config.AuthTimeout, whatever it does, and earlier if there are more than maxUnauthenticated or a new connection needs its descriptor.
+// A connection that has not authenticated does not count against Config.MaxClients. It is closed after
+// Config.AuthTimeout, whatever it does, and earlier if there are more than maxUnauthenticated of them or a new
+// connection needs its file descriptor.
 type roster struct {
 	env *environment
 
 	mu              sync.Mutex
-	conns           map[int64]*conn          // by id
-	unauthenticated map[*socket]pendingLogin // of those conns that have not authenticated
-	byAge           list.List                // the keys of unauthenticated, the oldest first
+	conns           map[int64]*conn          // all connections, by client id
+	unauthenticated map[*socket]pendingLogin // the connections that have not authenticated
+	byAge           list.List                // the sockets in unauthenticated, oldest first
 }
 
 // pendingLogin is the state of a connection that has not authenticated.
 type pendingLogin struct {
-	place *list.Element // in byAge
-	timer *time.Timer   // closes the connection
+	place *list.Element // the connection's element in connRegistry.byAge
+	timer *time.Timer   // closes the connection after Config.AuthTimeout
 }
 
 const maxUnauthenticated = 1000
@@ -36,7 +38,7 @@ func newRoster(env *environment) *roster {
 	return &roster{env: env, conns: map[int64]*conn{}, unauthenticated: map[*socket]pendingLogin{}}
 }
 
-// add takes a new connection, or returns errMaxClients.
+// add registers a new connection, or returns errMaxClients.
 func (r *roster) add(c *conn) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -45,7 +47,7 @@ func (r *roster) add(c *conn) error {
 		return errMaxClients
 	}
 	if most := r.env.cfg.MaxConnections; most > 0 && len(r.conns) >= most {
-		r.closeOldestUnauthenticated() // there is one, because maxclients is lower
+		r.closeOldestUnauthenticated() // an unauthenticated connection exists, because maxclients is below MaxConnections
 	}
 	r.conns[c.id] = c
 	if !c.login.authenticated {
@@ -94,7 +96,7 @@ func (r *roster) open() []*conn {
 	return slices.DeleteFunc(r.all(), func(c *conn) bool { return c.lingering.Load() })
 }
 
-// wakeAll ends each connection's wait for input.
+// wakeAll interrupts each connection's wait for input.
 func (r *roster) wakeAll() {
 	for _, c := range r.all() {
 		c.wake()
@@ -109,7 +111,8 @@ func (r *roster) closeUnauthenticated() {
 	}
 }
 
-// isNearlyFull keeps the last tenth of maxclients for clients that have no other node, and for the agents that are here.
+// isNearlyFull reports whether nine tenths of maxclients are in use. The node then turns away agents that merely want a
+// nearer node, and keeps the rest for clients that have no other node, and for the agents that it already serves.
 func (r *roster) isNearlyFull() bool {
 	most := r.env.settings.Load().maxClients
 	r.mu.Lock()
@@ -117,7 +120,8 @@ func (r *roster) isNearlyFull() bool {
 	return len(r.conns)-len(r.unauthenticated) >= most-most/10
 }
 
-// isFull reports whether there are as many clients as there may be. It needs r.mu, like the methods below.
+// isFull reports whether the number of authenticated connections has reached maxclients. The caller holds r.mu, as for
+// the methods below.
 func (r *roster) isFull() bool {
 	return len(r.conns)-len(r.unauthenticated) >= r.env.settings.Load().maxClients
 }

@@ -9,8 +9,9 @@ import (
 	"holdfast/fsm"
 )
 
-// sessionRevokeAll ends the sessions in short steps, so that other clients are served between them. It walks the index
-// until a whole walk ends none, because a RENAME may move a session behind the cursor.
+// sessionRevokeAll handles SESSION REVOKEALL. It revokes the sessions in short steps, so that other clients are served
+// between them. It scans the session index repeatedly until a whole scan revokes none, because a RENAME may move a
+// session behind the cursor.
 func sessionRevokeAll(c *conn, args [][]byte) (fsm.Reply, error) {
 	const start, end = "0000000000000000", "-"
 	var total, inWalk int64
@@ -40,9 +41,9 @@ func sessionRevokeAll(c *conn, args [][]byte) (fsm.Reply, error) {
 
 // revokedStep is the keyspace's answer to one step of SESSION REVOKEALL.
 type revokedStep struct {
-	ended  int64  // sessions
-	before int64  // the time up to which logins count
-	next   string // the cursor
+	ended  int64  // number of sessions that the step has revoked
+	before int64  // only sessions with a login up to this time are revoked
+	next   string // cursor for the next step; "-" at the end of the scan
 }
 
 func (c *conn) revokeStep(command [][]byte, cursor string, options [][]byte) (step revokedStep, err error) {
@@ -58,7 +59,8 @@ func (c *conn) revokeStep(command [][]byte, cursor string, options [][]byte) (st
 	return step, err
 }
 
-// withBefore fixes the time of the first step for all others: whoever logs in later stays logged in.
+// withBefore returns the options with BEFORE set to before. Giving all steps the time of the first ensures that a user
+// who logs in later stays logged in.
 func withBefore(options [][]byte, before int64) [][]byte {
 	fixed := [][]byte{[]byte("BEFORE"), fmt.Append(nil, before)}
 	for i := 0; i < len(options); i += 2 {

@@ -23,7 +23,7 @@ func parseShutdown(args [][]byte) (o shutdownOptions, err error) {
 			o.save = true
 		case "nosave":
 			o.noSave = true
-		case "now": // see shutdownCommand
+		case "now": // accepted, but has no effect: see shutdownCommand
 		case "force":
 			o.force = true
 		case "abort":
@@ -43,15 +43,14 @@ var (
 	errShutdown   = fsm.NewError("ERR", "Errors trying to SHUTDOWN. Check logs.")
 )
 
-// shutdownCommand closes the connection without a reply. It takes a snapshot only with the
-// option SAVE, because the log has every write. NOW has no effect: in Redis it skips the wait
-// for replicas.
+// shutdownCommand handles SHUTDOWN, and closes the connection without a reply. It takes a snapshot only with the option
+// SAVE, because the log has every write. NOW has no effect: in Redis it skips the wait for replicas.
 func shutdownCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	o, err := parseShutdown(args)
 	switch {
 	case err != nil:
 		return nil, err
-	case o.abort: // once a shutdown has begun, no client can send this
+	case o.abort: // there is never anything to abort: once a shutdown has begun, no client can send ABORT
 		return nil, errNoShutdown
 	}
 	if o.save {
@@ -68,6 +67,5 @@ func shutdownCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	return nil, nil
 }
 
-// ShutdownAsked returns a channel that is closed when a client sends SHUTDOWN. The caller has
-// to end the node.
+// ShutdownAsked returns a channel that is closed when a client sends SHUTDOWN. The caller then has to stop the node.
 func (s *Server) ShutdownAsked() <-chan struct{} { return s.shutdownAsked }

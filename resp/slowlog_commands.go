@@ -28,7 +28,7 @@ var slowLogCommands = []localCommand{{
 // command is the time that its client has waited, including replication.
 type slowLog struct {
 	mu      sync.Mutex
-	entries list.List // of *slowEntry
+	entries list.List // the elements are *slowEntry, newest first
 	lastID  int64
 }
 
@@ -36,17 +36,17 @@ type slowEntry struct {
 	id            int64
 	at            time.Time
 	took          time.Duration
-	args          []string // shortened
+	args          []string // the command line, within the limits slowLogArguments and slowLogBytes
 	address, name string
 }
 
-// The limits of Redis for the arguments in an entry: their number, and the bytes of each.
+// These are Redis's limits for the arguments in an entry of the slow log: their number, and the bytes of each.
 const (
 	slowLogArguments = 32
 	slowLogBytes     = 128
 )
 
-// shortened returns a copy of the arguments within these limits.
+// shortened returns a copy of a command line within the limits slowLogArguments and slowLogBytes.
 func shortened(args [][]byte) []string {
 	kept := make([]string, 0, min(len(args), slowLogArguments))
 	for i, arg := range args {
@@ -58,7 +58,8 @@ func shortened(args [][]byte) []string {
 	return kept
 }
 
-// beginning returns a text, or its first bytes and how many more there are. So a log does not keep a long text.
+// truncated returns text if it has at most `most` bytes, and otherwise its first bytes and how many more there are. It
+// keeps long texts out of the slow log and the ACL log.
 func beginning[T string | []byte](text T, most int) string {
 	if len(text) <= most {
 		return string(text)

@@ -14,13 +14,14 @@ import (
 // stats has the counters of INFO, since the start of the node or the last CONFIG RESETSTAT.
 type stats struct {
 	connections, rejected, commands, input, output, panics, inputLimit, outputLimit atomic.Int64
-	reads, writes                                                                   atomic.Int64 // calls on sockets
-	localTouches                                                                    atomic.Int64
+	// numbers of reads and writes on client sockets
+	reads, writes atomic.Int64
+	localTouches  atomic.Int64
 
-	routes routes.Counter // only for the metrics, so it is never reset
+	routes routes.Counter // commands by route; used only for the metrics, so it is never reset
 
 	mu       sync.Mutex
-	errors   map[string]int64 // by error code
+	errors   map[string]int64 // number of error replies, by error code
 	rates    rates
 	peakHeap uint64
 	atReset  fsm.Counts // the Store's counts at the last CONFIG RESETSTAT
@@ -31,28 +32,31 @@ type stats struct {
 // rates has the rates of the last 1.6 seconds, as Redis measures them.
 type rates struct {
 	at                      time.Time
-	commands, input, output int64 // counters at that time
+	commands, input, output int64 // the values of the counters at the time at
 	samples                 [16]rate
 	next                    int
 }
 
-// rate has numbers per second.
+// rate has the commands, input bytes and output bytes per second.
 type rate struct{ commands, input, output int64 }
 
-// Traffic says how much clients use a Server. The fields are those of INFO, and CONFIG RESETSTAT
-// sets all but the first to 0.
+// Traffic says how much clients use a Server. The fields are those of INFO, and CONFIG RESETSTAT sets all but
+// ConnectedClients to 0.
 type Traffic struct {
 	ConnectedClients, ConnectionsReceived, RejectedConnections, CommandsProcessed int64
 }
 
+// Traffic returns the current counts of clients, connections and commands.
 func (s *Server) Traffic() Traffic {
 	return Traffic{int64(len(s.clients.all())), s.stats.connections.Load(), s.stats.rejected.Load(), s.stats.commands.Load()}
 }
 
-// LocalTouches returns how many touches were answered from the read before them. CONFIG RESETSTAT sets it to 0.
+// LocalTouches returns how many touches (commands that only extend a TTL) this server has answered from the grant of an
+// earlier read, without asking the cluster. CONFIG RESETSTAT sets it to 0.
 func (s *Server) LocalTouches() int64 { return s.stats.localTouches.Load() }
 
-// Routes returns how many commands for the keyspace have taken each route of a connection.
+// Routes returns how many keyspace commands have taken each of a connection's routes, such as a chain or a local touch.
+// See docs/internals/architecture.md#routes.
 func (s *Server) Routes() routes.Totals {
 	return s.stats.routes.Totals(routes.Batch, routes.LocalTouch)
 }
@@ -65,7 +69,7 @@ func (s *stats) countLocalTouches(count int) {
 // Build returns Config.Build.
 func (s *Server) Build() string { return s.cfg.Build }
 
-// sample samples the counters. It has to be called ten times a second.
+// sample records the rates since its last call. It must be called ten times a second.
 func (s *stats) sample(now time.Time) {
 	commands, input, output := s.commands.Load(), s.input.Load(), s.output.Load()
 	s.mu.Lock()
@@ -82,7 +86,7 @@ func (s *stats) sample(now time.Time) {
 	r.at, r.commands, r.input, r.output = now, commands, input, output
 }
 
-// rate returns the mean of the samples.
+// rate returns the mean rates of the last 1.6 seconds.
 func (s *stats) rate() (mean rate) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,7 +99,7 @@ func (s *stats) rate() (mean rate) {
 	return rate{mean.commands / n, mean.input / n, mean.output / n}
 }
 
-// countError adds a number of errors like a reply to those with the same code.
+// countError adds n to the count of errors that have the same code as reply.
 func (s *stats) countError(reply fsm.Reply, n int64) {
 	code := reply[1:]
 	if end := bytes.IndexAny(code, " \r\n"); end >= 0 {
@@ -106,7 +110,7 @@ func (s *stats) countError(reply fsm.Reply, n int64) {
 	if s.errors == nil {
 		s.errors = make(map[string]int64)
 	}
-	// This server has a few dozen codes. Scripts can make up more: limit the memory for them.
+	// This server has a few dozen error codes, but scripts can make up more, so limit how many are counted.
 	if _, known := s.errors[string(code)]; known || len(s.errors) < 128 {
 		s.errors[string(code)] += n
 	}
@@ -118,7 +122,7 @@ func (s *stats) errorCounts() map[string]int64 {
 	return maps.Clone(s.errors)
 }
 
-// peak returns the largest value that any call has had.
+// peak records the current heap size, and returns the largest size since the start or the last CONFIG RESETSTAT.
 func (s *stats) peak(heap uint64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -126,7 +130,7 @@ func (s *stats) peak(heap uint64) uint64 {
 	return s.peakHeap
 }
 
-// since returns the Store's counts since the last CONFIG RESETSTAT.
+// since returns the Store's counts minus their values at the last CONFIG RESETSTAT.
 func (s *stats) since(counts fsm.Counts) fsm.Counts {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -145,7 +149,7 @@ func (s *stats) evictedSince(memory fsm.Memory) uint64 {
 	return memory.Evicted - s.evictedAtReset
 }
 
-// reset does the part of CONFIG RESETSTAT that belongs to the whole node.
+// reset resets the server-wide counters for CONFIG RESETSTAT. The counters of each command are reset separately.
 func (s *stats) reset(status Status) {
 	for _, counter := range []*atomic.Int64{
 		&s.reads, &s.writes, &s.connections, &s.rejected, &s.commands, &s.input, &s.output,
@@ -162,10 +166,10 @@ func (s *stats) reset(status Status) {
 // rowStats has the statistics of one command.
 type rowStats struct {
 	calls, nanos, rejected, failed atomic.Int64
-	histogram                      atomic.Pointer[histogram] // nil before the first call
+	histogram                      atomic.Pointer[histogram] // latencies of the calls; nil before the first call
 }
 
-// count adds one call with its reply.
+// count records one call, as failed if its reply is an error.
 func (s *rowStats) count(reply fsm.Reply, took time.Duration) {
 	failed := int64(0)
 	if reply.IsError() {
@@ -174,7 +178,7 @@ func (s *rowStats) count(reply fsm.Reply, took time.Duration) {
 	s.add(1, failed, took)
 }
 
-// add adds calls that took the same time each.
+// add records a number of calls, of which failed have failed, and each of which lasted took.
 func (s *rowStats) add(calls, failed int64, took time.Duration) {
 	s.calls.Add(calls)
 	s.nanos.Add(calls * int64(took))
@@ -182,7 +186,7 @@ func (s *rowStats) add(calls, failed int64, took time.Duration) {
 		s.failed.Add(failed)
 	}
 	h := s.histogram.Load()
-	for h == nil { // again, if reset comes in between
+	for h == nil { // retry, because a concurrent reset may clear the new histogram
 		s.histogram.CompareAndSwap(nil, new(histogram))
 		h = s.histogram.Load()
 	}

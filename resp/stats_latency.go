@@ -10,15 +10,15 @@ import (
 
 // CommandLatency is how long clients have waited for their commands, since the start or the last CONFIG RESETSTAT.
 type CommandLatency struct {
-	Read, Write, Other status.Histogram // by the command's flags; scripts are among the others
-	Errors             int64            // commands that failed or were rejected
+	Read, Write, Other status.Histogram // latencies by the command's flags; scripts count as Other
+	Errors             int64            // number of commands that failed or were rejected
 }
 
 // All returns the latency of all commands.
 func (l CommandLatency) All() status.Histogram { return l.Read.Plus(l.Write).Plus(l.Other) }
 
-// CommandLatency sums up the histograms of INFO latencystats, so it costs commands nothing. It leaves out AGENT, whose
-// contents count by themselves.
+// CommandLatency sums up the histograms of INFO latencystats, so it adds no cost to commands. It leaves out AGENT,
+// because the commands inside an agent's messages are counted individually.
 func (s *Server) CommandLatency() (l CommandLatency) {
 	s.table.all(func(r *row) {
 		if strings.HasPrefix(r.full, "agent|") {

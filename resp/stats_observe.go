@@ -8,15 +8,14 @@ import (
 	"holdfast/fsm"
 )
 
-// caller is who has sent a command, as SLOWLOG and MONITOR show it.
+// caller identifies who has sent a command. SLOWLOG shows address and name, and MONITOR shows shown.
 type caller struct{ address, name, shown string }
 
 // fromScript is the caller of a command that a script calls.
 var fromScript = caller{address: "?:0", shown: "lua"}
 
-// observe passes on commands that have run to the latency events, the slow log and the
-// monitors. Each of the commands took the same time. The counters in INFO are updated
-// elsewhere: see rowStats.
+// observe reports commands that have run, each of which lasted took, to the latency events, the slow log and the
+// monitors. The counters of INFO are updated elsewhere: see rowStats.
 func (c *conn) observe(rows []*row, calls []fsm.Call, took time.Duration) {
 	if c.subs.monitoring {
 		c.out.flush() // a monitor gets the reply to its own command first
@@ -24,7 +23,8 @@ func (c *conn) observe(rows []*row, calls []fsm.Call, took time.Duration) {
 	c.server.activity.observeClient(&c.profile, rows, calls, took)
 }
 
-// activity has the three views that operators have of the commands that run. It is safe for concurrent use.
+// activity has the three views that operators have of running commands: SLOWLOG, LATENCY and MONITOR. It is safe for
+// concurrent use.
 type activity struct {
 	env      *environment
 	slowLog  slowLog
@@ -43,7 +43,7 @@ func (p *profile) caller() caller {
 	return caller{address, p.currentInfo().name, address}
 }
 
-// watches reports whether anybody wants to know about a command that took so long.
+// watches reports whether the slow log, the latency events or a monitor would record a command that lasted took.
 func (a *activity) watches(took time.Duration) bool {
 	set := a.env.settings.Load()
 	return set.latencyThreshold > 0 && took.Milliseconds() >= set.latencyThreshold ||
@@ -73,7 +73,8 @@ func (a *activity) observe(from caller, rows []*row, calls []fsm.Call, took time
 	}
 }
 
-// isUnawait recognises the write with which an agent ends a wait or keeps its registration. No client has sent it.
+// isUnawait reports whether a call is UNAWAIT, the internal write with which an agent ends a client's wait or renews
+// its registration. No client has sent it, so operators are not shown it.
 func isUnawait(call fsm.Call) bool { return len(call.Args) == 2 && fsm.Waits(call.Args) }
 
 // secretParameters are the parameters of CONFIG SET whose values must not be shown.
@@ -89,7 +90,7 @@ func (t *table) redacted(row *row, args [][]byte) [][]byte {
 		secret = func(i int) bool { return i > 0 }
 	case "acl|setuser":
 		secret = func(i int) bool { return i > 1 }
-	case "acl|dryrun": // the rest is a command line, too
+	case "acl|dryrun": // the arguments after the user name are a command line, which may have passwords too
 		if inner, err := t.lookup(args[3:]); err == nil {
 			return append(slices.Clone(args[:3]), t.redacted(inner, args[3:])...)
 		}

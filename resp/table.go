@@ -14,13 +14,14 @@ import (
 // handler.
 type localCommand struct {
 	fsm.Command
-	run       handler    // nil if there are only subcommands
-	retry     retry      // every row with a handler states it
-	toRequest translator // nil unless retry is withID
-	// early means that the command may run before those ahead of it in a pipeline: it neither sees nor
+	run       handler    // the handler; nil if the command has only subcommands
+	retry     retry      // whether an agent may resend the command; required for every row with a handler
+	toRequest translator // turns the command into a request for the log; nil unless retry is withID
+	// early means that the command may run before the commands ahead of it in a pipeline, because it neither sees nor
 	// changes what they do.
 	early bool
-	// publishes means that the command sends a message. Consecutive ones of a pipeline share a batch.
+	// publishes means that the command publishes a message. Consecutive such commands of a pipeline share a command
+	// batch.
 	publishes bool
 	subs      []localCommand // subcommands, such as GET of CONFIG
 }
@@ -29,44 +30,43 @@ type localCommand struct {
 // during the call: copy what is kept.
 type handler func(c *conn, args [][]byte) (fsm.Reply, error)
 
-// retry says how a command of this package gets through the failure of an agent's node without running twice. The commands of the
-// keyspace need none: their writes have request ids, and their reads are repeated.
+// retry says how a command of this package survives the failure of an agent's node without running twice. Keyspace
+// commands do not need it: their writes have request ids, and their reads can be repeated.
 type retry uint8
 
 const (
-	atAgent    retry = iota + 1 // the agent runs the handler, whose writes and messages have ids
-	repeatable                  // a node runs it, and it changes nothing
-	withID                      // a node turns it into a request under the agent's id: see administration.go
-	sentOnce                    // a node runs it, and its effect lies outside the keyspace, which alone remembers ids
+	atAgent    retry = iota + 1 // the agent runs the handler itself, and any writes and messages that it sends have ids
+	repeatable                  // a node runs the command, and it may be resent because it changes nothing
+	withID                      // a node turns the command into a request under the agent's id: see administration.go
+	sentOnce                    // a node runs the command; it is never resent, because no id deduplicates an effect outside the keyspace
 )
 
-// row is a row of the joined table: a command of this package or of the keyspace.
+// row is one command in the command table, which joins the commands of this package and those of the keyspace.
 type row struct {
 	fsm.Command
 	full      string          // the full name in lower case: "config|get"
-	run       handler         // nil if the keyspace runs the command
-	retry     retry           // see localCommand
-	toRequest translator      // see localCommand
-	early     bool            // see localCommand
-	publishes bool            // see localCommand
+	run       handler         // the handler; nil if the keyspace runs the command
+	retry     retry           // whether an agent may resend the command: see localCommand.retry
+	toRequest translator      // turns an administrative command into a request: see localCommand.toRequest
+	early     bool            // may run ahead of earlier pipelined commands: see localCommand.early
+	publishes bool            // publishes a message: see localCommand.publishes
 	subs      map[string]*row // subcommands by upper case name; nil if there are none
-	list      []*row          // subs, sorted by name
+	list      []*row          // the subcommands, sorted by name
 	stats     rowStats
 
-	checkedByNode bool // in the table of an agent: the node checks the user's rights to the command
+	checkedByNode bool // in an agent's table: the node checks the user's permission for the command, so the agent need not
 }
 
 // table has all commands that clients can send.
 type table struct {
-	rows map[string]*row // by upper case name
-	list []*row          // sorted by name
+	rows map[string]*row // the commands by upper case name
+	list []*row          // the commands, sorted by name
 
-	grant   *row   // of the internal command that agents send behind reads: see checkGrant
-	touches []*row // of the writes that can be touches
+	grant   *row   // row of the internal command GRANT, which agents send behind reads: see checkGrant
+	touches []*row // rows of the write commands that can be touches, which only extend a TTL
 }
 
-// newTable joins the rows of the keyspace, as far as they are for clients, with the rows of
-// this package.
+// newTable joins the keyspace's commands that clients may send with the commands of this package.
 func newTable() *table {
 	t := &table{rows: make(map[string]*row)}
 	for _, command := range fsm.Commands() {
@@ -84,7 +84,7 @@ func newTable() *table {
 	} {
 		for _, l := range group {
 			r := localRow(l)
-			if data := t.rows[r.Name]; data != nil { // this package and fsm each have subcommands of it, as of MEMORY
+			if data := t.rows[r.Name]; data != nil { // both this package and fsm have subcommands of this command, as with MEMORY
 				delete(r.subs, "HELP")
 				maps.Copy(data.subs, r.subs)
 				data.addHelp()
@@ -123,7 +123,7 @@ func localRow(l localCommand) *row {
 	return r
 }
 
-// addHelp sorts the subcommands, after adding HELP if it is missing.
+// addHelp adds the subcommand HELP if it is missing, and rebuilds the sorted list of subcommands.
 func (r *row) addHelp() {
 	if r.subs["HELP"] == nil {
 		r.subs["HELP"] = localRow(localCommand{
@@ -135,7 +135,7 @@ func (r *row) addHelp() {
 	}
 	r.list = byName(r.subs)
 	if help := r.subs["HELP"]; help.run != nil && slices.ContainsFunc(r.list, (*row).isRanByNode) {
-		help.retry = repeatable // the node knows which subcommands it has
+		help.retry = repeatable // an agent asks its node, which knows best which subcommands it has
 	}
 }
 
@@ -154,7 +154,7 @@ func (t *table) lookup(args [][]byte) (*row, error) {
 	case r == nil:
 		return nil, fsm.ErrUnknownCommand(args)
 	case r.subs == nil || len(args) == 1:
-		return r, nil // without a subcommand the arity is wrong, except for COMMAND
+		return r, nil // a missing subcommand fails the caller's arity check, except for COMMAND
 	}
 	sub := find(r.subs, args[1])
 	if sub == nil && r.full == "cluster" && slotCommands[strings.ToLower(string(args[1]))] {
@@ -177,12 +177,13 @@ func (t *table) byFullName(name []byte) *row {
 	return r
 }
 
-// maxNamed is more than there are commands. It bounds a reply that describes a command again for each time that it is named.
+// maxNamed limits how many commands a client may name, as in COMMAND INFO. It exceeds the number of commands, and
+// bounds a reply that describes a command again each time it is named.
 const maxNamed = 1024
 
 var errTooManyNamed = fsm.NewError("ERR", fmt.Sprintf("at most %d commands can be named", maxNamed))
 
-// named is byFullName for the names that a client has sent.
+// named looks up the full command names that a client has sent. The row of an unknown name is nil.
 func (t *table) named(names [][]byte) ([]*row, error) {
 	if len(names) > maxNamed {
 		return nil, errTooManyNamed
@@ -208,7 +209,7 @@ func find(rows map[string]*row, name []byte) *row {
 	return rows[string(upper[:len(name)])]
 }
 
-// all visits every row, and each command before its subcommands.
+// all calls visit for every row, and for each command before its subcommands.
 func (t *table) all(visit func(*row)) {
 	for _, r := range t.list {
 		visit(r)

@@ -131,7 +131,7 @@ func (r *row) flagNames() []string {
 	return names
 }
 
-// commandList leaves out subcommands unless there is a filter, as Redis does.
+// commandList handles COMMAND LIST. Like Redis, it leaves out subcommands unless there is a filter.
 func commandList(c *conn, args [][]byte) (fsm.Reply, error) {
 	wanted := func(r *row) bool { return r.Container == "" }
 	if len(args) > 2 {
@@ -152,7 +152,7 @@ func commandList(c *conn, args [][]byte) (fsm.Reply, error) {
 	return bulkStrings(names), nil
 }
 
-// commandFilter returns nil if there is no filter of that name.
+// commandFilter returns the predicate for a FILTERBY option of COMMAND LIST, or nil if there is no filter of that name.
 func commandFilter(name, value string) func(*row) bool {
 	switch name {
 	case "module":
@@ -167,7 +167,7 @@ func commandFilter(name, value string) func(*row) bool {
 	return nil
 }
 
-// matches matches a glob-style pattern and ignores case.
+// matches reports whether name matches a glob-style pattern, ignoring case.
 func matches(pattern, name string) bool {
 	return fsm.Match([]byte(strings.ToLower(pattern)), []byte(strings.ToLower(name)))
 }

@@ -68,7 +68,7 @@ func (a *argument) docs(keys *keyCounter) fsm.Reply {
 	if kind == "key" {
 		spec = keys.next()
 		if spec < 0 {
-			kind = "string" // the name says key, but the command has no keys
+			kind = "string" // the argument's name suggests a key, but the command has no keys
 		}
 	}
 	var m mapBuilder

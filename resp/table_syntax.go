@@ -11,8 +11,8 @@ type argument struct {
 	name, kind    string // kind is the "type" of COMMAND DOCS: "key", "integer", "oneof", ...
 	token         string // the word before the value, or the whole argument: "EX", "NX"
 	optional      bool
-	multiple      bool // can be repeated
-	multipleToken bool // can be repeated together with its token
+	multiple      bool // the argument can be repeated
+	multipleToken bool // the argument is repeated together with its token
 	args          []argument
 }
 
@@ -39,7 +39,7 @@ func (p *syntaxParser) sequence() (args []argument) {
 		case "...":
 			p.words = p.words[1:]
 		case "[":
-			if len(p.words) > 2 && p.words[1] == "..." && len(args) > 0 { // [...]
+			if len(p.words) > 2 && p.words[1] == "..." && len(args) > 0 { // "[...]" repeats the previous argument
 				args[len(args)-1].multiple = true
 				p.words = p.words[3:]
 				continue
@@ -79,7 +79,8 @@ func (p *syntaxParser) repetition() int {
 	return 0
 }
 
-// repeat marks the last arguments as repeatable. words are their names, or their token.
+// repeat marks the last arguments of args as repeatable. words are the contents of the "[... ...]" that repeats them:
+// their names, or their token.
 func repeat(args []argument, words []string) []argument {
 	if len(args) == 0 {
 		return args

@@ -9,9 +9,12 @@ import (
 	"holdfast/fsm"
 )
 
-// answerLocalTouches answers the touches at the beginning of the rest of the batch from the reads before them, and reports
-// whether there were any. On a long way, the replies leave without waiting for the commands behind them. On a short one that is slower,
-// because the client's next commands then arrive in two parts, and each takes a round trip.
+// answerLocalTouches answers the leading requests of group, the next part of a batch, that are touches covered by
+// cached grants (see package grant). It reports whether there were any.
+//
+// If the nodes are distant, it flushes these replies without waiting for the commands behind them. With nearby nodes
+// that would be slower, because the client's next commands would then arrive in two parts, each of which takes a round
+// trip.
 func (c *conn) answerLocalTouches(b *batch, group []fsm.Request) bool {
 	if !c.server.grants.On() {
 		return false
@@ -29,14 +32,14 @@ func (c *conn) answerLocalTouches(b *batch, group []fsm.Request) bool {
 	return true
 }
 
-// grantee is a connection as grant.Client.
+// grantee adapts a conn to the interface grant.Client.
 type grantee conn
 
 func (c *grantee) User() *fsm.User  { return c.login.user }
 func (c *grantee) Rights() []byte   { return c.login.rights.of(c.login.user) }
 func (c *grantee) ReadsStale() bool { return c.readOnly }
 
-// rights keeps the digest of a user's permissions, which changes seldom and is needed for every read.
+// rights caches the digest of a user's permissions, which seldom changes but is sent with every GRANT.
 type rights struct {
 	user   *fsm.User
 	digest [sha256.Size]byte
@@ -45,7 +48,7 @@ type rights struct {
 func (r *rights) of(user *fsm.User) []byte {
 	if r.user != user {
 		public := *user
-		public.Passwords = nil // an agent does not know them
+		public.Passwords = nil // leave out the passwords, which an agent does not know, so that its digest equals the node's
 		r.user, r.digest = user, sha256.Sum256([]byte(public.String()))
 	}
 	return r.digest[:16]
@@ -53,9 +56,9 @@ func (r *rights) of(user *fsm.User) []byte {
 
 var errNoGrant = fsm.NewError("NOPERM", "this user gets no grants")
 
-// checkGrant checks an agent's command line GRANT. The agent checks a local touch against the permissions that it knows, and hears
-// of changes only every few seconds. So it gets grants only while it knows the present ones, and only for keys that its user may
-// touch, since a grant shows the deadline.
+// checkGrant returns an error unless an agent may run a GRANT command line. The agent checks a local touch against its
+// own copy of the permissions, which it updates only every few seconds. It therefore gets grants only while its digest
+// of them is current, and only for keys that its user may touch, since a grant reveals the key's deadline.
 func (a *agentLink) checkGrant(args [][]byte) error {
 	t := a.env.table
 	if !t.grant.Accepts(len(args)) || !bytes.Equal(args[1], a.login.rights.of(a.login.user)) {

@@ -11,63 +11,90 @@ import (
 	"holdfast/fsm"
 )
 
-// tracking tells clients that have copies of keys when a key has changed (CLIENT TRACKING). Every node applies every
-// change, so it can tell its own clients, whoever has changed the key.
+// tracking implements client-side caching (CLIENT TRACKING): it remembers which clients may have a copy of which keys,
+// and sends them an invalidation when such a key changes.
+//
+// Redis runs reads, writes and invalidations in one thread, so their order is obvious. Here a read may be answered by
+// the leader, while the changes arrive separately, and earlier or later: a node learns them as it applies the log,
+// whoever has made them, and an agent subscribes to them at its node (see Server.ChangedBy). A connection therefore
+// brackets each run of commands with conn.track, and these rules restore the order that clients expect:
+//
+//  1. A key is registered before its read runs, and again when the reply is queued (end). Otherwise a change during the
+//     read would be missed, or would use up the registration although the client then caches a newer value.
+//  2. An invalidation of a key that running commands use is held until their replies are queued (isUsing). Otherwise
+//     the client would drop its copy first, and then cache the outdated reply forever. Other invalidations do not wait,
+//     because the application may be using those copies meanwhile.
+//  3. At a node, each copy has the index of a log entry that its read has certainly seen, and changes up to that index
+//     do not invalidate it. Otherwise a node that is catching up would invalidate new copies with old changes: see
+//     invalidate.
+//  4. If a client of this server may have a copy that a write changes, the write's reply waits for the invalidations
+//     (conn.awaitInvalidations). Otherwise an application could get that reply, and then read the old value from its
+//     own cache. The wait is bounded: if the changes do not arrive in time, all copies are invalidated, and a client
+//     that does not read is not waited for.
+//  5. A change counts as a connection's own only by its request id, never by its key (ownRequests). Otherwise NOLOOP
+//     would hide another client's concurrent write.
+//  6. The server never forgets a copy silently. It invalidates copies when its table is full (makeRoom), and all of
+//     them when an agent may have missed changes. A lagging node disconnects its tracking clients. Otherwise a client
+//     would take silence to mean that its copy is current.
+//
+// TestTracking, TestReadBehindChange and TestWriteAwaitsChanges guard this.
 type tracking struct {
-	hub *hub        // knows whether the target of a REDIRECT is subscribed
-	on  atomic.Bool // somebody is tracking
+	hub *hub        // used to find out whether the target of a REDIRECT is subscribed
+	on  atomic.Bool // at least one client is tracking; readable without mu
 
 	mu      sync.Mutex
 	clients map[*tracker]struct{}
-	byKey   map[string]map[*tracker]struct{} // who may have a copy, without those in the mode BCAST
-	told    map[*subscriber]struct{}         // see unsent
-	items   int                              // copies in byKey
-	size    int                              // of these, in bytes
+	byKey   map[string]map[*tracker]struct{} // by key, the clients that may have a copy; without those in the mode BCAST
+	told    map[*subscriber]struct{}         // queues that were given invalidations and may not have written them yet: see unsent
+	items   int                              // number of copies in byKey, that is, pairs of key and client
+	size    int                              // estimated memory of the copies in byKey, in bytes
 	maxSize int
 }
 
-// tracker is a connection that tracks keys. Only that connection changes it, except for keys, and it holds the lock of tracking then.
+// tracker is the state of one connection that tracks keys. Only that connection's goroutine changes it, under
+// tracking.mu, except that invalidations also remove entries from keys and reading.
 type tracker struct {
 	all *tracking
-	out *output     // used only by the connection's goroutine
-	sub *subscriber // of the connection itself
+	out *output     // the connection's output; used only by the connection's goroutine
+	sub *subscriber // the tracking connection's own subscriber, even with REDIRECT
 	*trackingOptions
 
-	keys map[string]uint64 // it may have copies of these, which are at least as new as the entry with this index
+	keys map[string]uint64 // the keys that the client may have copies of, each with a log index that its copy has seen
 
-	reading  map[string]bool   // the tracked keys of the commands that run now
-	readAt   uint64            // their replies are at least as new as the entry with this index
-	using    map[string]keyUse // all keys that they name
-	usingAny bool              // they may use keys that they do not name, and with BCAST those are tracked too
+	reading  map[string]bool   // the tracked keys that the running commands read
+	readAt   uint64            // a log index that the replies of the running commands have seen
+	using    map[string]keyUse // all keys that the running commands name, with what they do to each
+	usingAny bool              // with BCAST, the running commands may also use tracked keys that they do not name
 	own      ownRequests
-	hidesAny bool // NOLOOP also hides their changes of keys that they do not name
-	scripted bool // one of them is a script; used by the connection only
-	claims   bool // own gets their ids; used by the connection only
+	hidesAny bool // NOLOOP also hides the running commands' changes of keys that they do not name
+	scripted bool // a running command is a script; used only by the connection's goroutine
+	claims   bool // own has to record the running commands' request ids; used only by the connection's goroutine
 
-	caching bool // from CLIENT CACHING until endCaching; used by the connection only
+	caching bool // CLIENT CACHING is in effect, until endCaching; used only by the connection's goroutine
 }
 
-// trackingOptions are those of one CLIENT TRACKING ON. The next one replaces them as a whole, so CLIENT LIST needs no lock for them.
+// trackingOptions are the options of one CLIENT TRACKING ON. The next such command replaces them as a whole, so CLIENT
+// LIST can read them without a lock.
 type trackingOptions struct {
-	target   *inbox      // who is told: the connection itself, unless REDIRECT names another one
-	redirect int64       // 0 without REDIRECT
-	broken   atomic.Bool // an invalidation has found the target gone
+	target   *inbox      // receives the invalidations: the connection itself, unless REDIRECT names another
+	redirect int64       // the client id given with REDIRECT; 0 without REDIRECT
+	broken   atomic.Bool // an invalidation has found that the target of REDIRECT is gone
 	bcast    bool
 	prefixes []string
 	optIn    bool
 	optOut   bool
 	noLoop   bool
-	upstream Upstream // at an agent: where the changes come from
+	upstream Upstream // at an agent, the Upstream through which changed keys are reported; nil at a node
 }
 
 const (
-	maxTrackedSize = 200 << 20 // what a node remembers of its clients' copies. Beyond it, clients have to drop some
-	copySize       = 200       // of one, without the key's name
-	maxPrefixes    = 1000      // of one client: each is compared with every key that changes
-	maxPrefixBytes = 64 << 10  // of all of them
+	maxTrackedSize = 200 << 20 // limits tracking.size, in bytes; beyond it, copies are invalidated to make room
+	copySize       = 200       // estimated bytes for remembering one copy, without the key's name
+	maxPrefixes    = 1000      // limits one client's BCAST prefixes, because each is compared with every changed key
+	maxPrefixBytes = 64 << 10  // limits the total length of one client's BCAST prefixes
 )
 
-// set adds a tracker, or changes its options. It stays responsible for the copies that its client has already.
+// set registers a tracker, or changes its options. The copies that its client already has stay tracked.
 func (t *tracking) set(x *tracker, options *trackingOptions) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -88,7 +115,7 @@ func (t *tracking) remove(x *tracker) {
 	for key := range x.keys {
 		t.forget(x, key)
 	}
-	x.reading = nil // of the transaction that turns tracking off
+	x.reading = nil // a transaction may turn tracking off, and then end must not track its reads again
 	delete(t.clients, x)
 	maps.DeleteFunc(t.told, func(sub *subscriber, _ struct{}) bool { return sub.sock == x.target.sock || sub.isClosed() })
 	t.on.Store(len(t.clients) > 0)
@@ -104,7 +131,8 @@ func (t *tracking) forget(x *tracker, key string) {
 	t.size -= copySize + len(key)
 }
 
-// reads notes that a client gets the values of keys, which are at least as new as an entry.
+// reads registers the keys that a client's running commands read. Their values will have seen at least the log entry at
+// index.
 func (t *tracking) reads(x *tracker, keys map[string]bool, index uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -117,12 +145,12 @@ func (t *tracking) reads(x *tracker, keys map[string]bool, index uint64) {
 	t.remember(x)
 }
 
-// remember tracks the keys that a client is reading. The caller holds mu.
+// remember registers the client for each key in x.reading. The caller holds mu.
 func (t *tracking) remember(x *tracker) {
 	most := x.sub.env.settings.Load().trackedKeys
 	for key := range x.reading {
 		if index, already := x.keys[key]; already {
-			x.keys[key] = min(index, x.readAt) // after READONLY, the later copy may be the older one
+			x.keys[key] = min(index, x.readAt) // keep the lower index: after READONLY, the later copy may be the older one
 			continue
 		}
 		t.makeRoom(key, most)
@@ -139,7 +167,8 @@ func (t *tracking) remember(x *tracker) {
 	}
 }
 
-// makeRoom invalidates any keys until another copy of one fits. most limits the number of keys, unless it is 0. The caller holds mu.
+// makeRoom invalidates arbitrary keys until another copy of key fits into the table. most limits the number of tracked
+// keys, unless it is 0. The caller holds mu.
 func (t *tracking) makeRoom(key string, most int64) {
 	for victim := range t.byKey {
 		bytesFit := t.size+copySize+len(key) <= t.maxSize
@@ -151,17 +180,19 @@ func (t *tracking) makeRoom(key string, most int64) {
 	}
 }
 
-// begin notes the keys of the commands that run now.
+// begin records which keys the commands that a connection is about to run use.
 func (t *tracking) begin(x *tracker, using map[string]keyUse, usingAny, hidesAny bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	x.using, x.usingAny, x.hidesAny = using, usingAny, hidesAny
 }
 
-// end sends their replies. No change may come between queueing these and forgetting the commands: it would overtake the replies.
+// end queues the replies of a connection's running commands, followed by the invalidations that were held for them, and
+// forgets the commands. It does both under mu, because an invalidation between the two steps could overtake the
+// replies.
 func (t *tracking) end(x *tracker) {
 	t.mu.Lock()
-	t.remember(x) // a change that has ended the tracking of a key may have come before its read
+	t.remember(x) // register again: a change that has unregistered a key may have preceded its read
 	x.reading, x.using = nil, nil
 	x.own.reset()
 	x.claims = false
@@ -172,9 +203,12 @@ func (t *tracking) end(x *tracker) {
 	}
 }
 
-// tell tells the clients that may have a copy of a key from before an entry. After that they have none. A node that
-// has just started applies old entries, while it gets new values from the leader. These must not seem old: node-redis
-// 6.3 misses a message that comes with the first reply on a new connection, and would keep its copy for ever.
+// invalidate sends an invalidation to the clients whose copy of key may be older than the log entry at index, and
+// forgets those copies. author is the request that has changed the key. The caller holds mu.
+//
+// Newer copies are spared, because a node that has just started applies old entries while it gets new values from the
+// leader. A needless invalidation would do harm there: node-redis 6.3 misses one that comes with the first reply on a
+// new connection, and would keep its copy forever.
 func (t *tracking) tell(key string, index uint64, author fsm.RequestID) {
 	for x := range t.byKey[key] {
 		if x.keys[key] >= index {
@@ -184,9 +218,9 @@ func (t *tracking) tell(key string, index uint64, author fsm.RequestID) {
 		if x.reading[key] && x.own.has(author) {
 			switch use := x.using[key]; {
 			case hidden || use&readBeforeWrite == 0:
-				continue // the client keeps what it reads, and another client's change may follow
+				continue // the client keeps what it reads despite its own write, so the key stays tracked
 			case use&readAfterWrite == 0:
-				delete(x.reading, key) // so that end does not track it again
+				delete(x.reading, key) // all reads preceded the client's own write, so end must not track the key again
 			}
 		}
 		t.forget(x, key)
@@ -196,7 +230,8 @@ func (t *tracking) tell(key string, index uint64, author fsm.RequestID) {
 	}
 }
 
-// changed tells the clients about the keys that the entry at an index has changed.
+// changed sends the invalidations for the keys that the log entry at index has changed. authors has the request that
+// changed each key.
 func (t *tracking) changed(index uint64, keys []string, authors fsm.Authors) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -222,15 +257,17 @@ func (t *tracking) invalidateAll() {
 	}
 }
 
-// sendAll tells a client to drop all its copies.
+// sendAll tells one client to drop all its copies.
 func (x *tracker) sendAll() {
 	if len(x.reading) > 0 {
-		x.send(slices.Sorted(maps.Keys(x.reading))...) // node-redis 6.3 keeps a value that comes with the message for all keys
+		// name the keys being read, because node-redis 6.3 keeps a value that arrives together with the invalidation of
+		// all keys.
+		x.send(slices.Sorted(maps.Keys(x.reading))...)
 	}
 	x.send()
 }
 
-// broadcast tells a client in the mode BCAST of changed keys, in one message for each of its prefixes.
+// broadcast sends changed keys to a client in the mode BCAST, in one invalidation for each of its prefixes.
 func (x *tracker) broadcast(keys []string, authors fsm.Authors) {
 	for _, prefix := range x.prefixes {
 		var changed []string
@@ -246,7 +283,7 @@ func (x *tracker) broadcast(keys []string, authors fsm.Authors) {
 	}
 }
 
-// counts returns what INFO shows.
+// counts returns the numbers that INFO shows: tracking clients, tracked keys, copies, and BCAST prefixes.
 func (t *tracking) counts() (clients, keys, items, prefixes int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -256,8 +293,9 @@ func (t *tracking) counts() (clients, keys, items, prefixes int) {
 	return len(t.clients), len(t.byKey), t.items, prefixes
 }
 
-// isUsing reports whether the commands that run now may read or write one of the keys, or any if there are none. An invalidation
-// then has to follow their replies. Others do not wait, since the application may use its copy meanwhile.
+// isUsing reports whether the connection's running commands may read or write one of the keys; no keys stands for all
+// keys. An invalidation of those keys then has to follow the commands' replies. Other invalidations do not wait, since
+// the application may use its copy meanwhile.
 func (x *tracker) isUsing(keys []string) bool {
 	return len(keys) == 0 || x.usingAny || slices.ContainsFunc(keys, func(key string) bool { return x.using[key] != 0 })
 }

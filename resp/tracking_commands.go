@@ -95,7 +95,7 @@ func (c *conn) startTracking(options *trackingOptions) error {
 	if err := c.subscribeToChanges(options); err != nil {
 		return err
 	}
-	c.subscriber() // so that messages can come at any time
+	c.subscriber() // start the push queue, so that invalidations can be sent at any time
 	if options.redirect != 0 {
 		options.target.want()
 	}
@@ -104,7 +104,8 @@ func (c *conn) startTracking(options *trackingOptions) error {
 	return nil
 }
 
-// checkModes compares the options with each other, and with those in effect, which may be nil.
+// checkModes returns an error if the options of CLIENT TRACKING contradict each other, or old, the options in effect,
+// which may be nil.
 func (o *trackingOptions) checkModes(old *trackingOptions) error {
 	switch {
 	case len(o.prefixes) > 0 && !o.bcast:
@@ -121,14 +122,16 @@ func (o *trackingOptions) checkModes(old *trackingOptions) error {
 	return nil
 }
 
-// joinPrefixes adds the prefixes in effect to the new ones. BCAST without a prefix asks for all keys.
+// joinPrefixes validates the new BCAST prefixes, and adds those of old, the options in effect. BCAST without a prefix
+// asks for all keys.
 func (o *trackingOptions) joinPrefixes(old *trackingOptions) error {
 	var existing []string
 	if old != nil {
 		existing = old.prefixes
 	}
 	all := slices.Concat(existing, o.prefixes)
-	if len(all) > maxPrefixes || len(strings.Join(all, "")) > maxPrefixBytes { // first, since each is compared with each below
+	if len(all) > maxPrefixes || len(strings.Join(all, "")) > maxPrefixBytes {
+		// check the limits first, because the check for overlaps below takes quadratic time.
 		return errTrackingPrefixes
 	}
 	for i, prefix := range o.prefixes {
@@ -157,7 +160,8 @@ func checkOverlap(prefix string, others []string, which string) error {
 	return nil
 }
 
-// subscribeToChanges makes an agent hear of all changes from its node, until unsubscribeFromChanges.
+// subscribeToChanges subscribes an agent to all changed keys at its node, until unsubscribeFromChanges. At a node it
+// does nothing.
 func (c *conn) subscribeToChanges(options *trackingOptions) error {
 	if options.upstream == nil {
 		return nil
@@ -200,7 +204,7 @@ func clientGetRedir(c *conn, args [][]byte) (fsm.Reply, error) {
 	return fsm.Int(c.subs.tracker.redirect), nil
 }
 
-// brokenRedirect reports whether the connection that should be told has gone.
+// brokenRedirect reports whether the connection that REDIRECT names is gone.
 func (o *trackingOptions) brokenRedirect() bool {
 	return o.broken.Load() || o.redirect != 0 && o.target.sock.killed.Load()
 }

@@ -7,14 +7,16 @@ import (
 	"holdfast/fsm"
 )
 
-// ownRequests are those that a tracking connection has sent for the commands that run now. The name of a key does not tell whose
-// change it is, because another client may write the same key meanwhile.
+// ownRequests has the ids of the requests that a tracking connection has sent for its running commands. They identify
+// the connection's own changes, which the name of a key cannot, because another client may write the same key
+// meanwhile.
 type ownRequests struct {
-	mu  sync.Mutex // not that of tracking, for which a Store must not wait
+	mu  sync.Mutex // separate from tracking.mu, because the Store calls add and must not wait for that lock
 	ids map[fsm.RequestID]bool
 }
 
-// add notes for consecutive requests whether each counts as the connection's own.
+// add records consecutive request ids, beginning with id. own says for each whether its changes count as the
+// connection's own.
 func (o *ownRequests) add(id fsm.RequestID, own []bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -39,15 +41,16 @@ func (o *ownRequests) reset() {
 	o.ids = nil
 }
 
-// claim has the Store report the ids of requests, if tracking needs them.
+// recordOwnRequests makes the Store report the ids that it gives to a group's requests, if the connection's tracker has
+// to recognize its own changes.
 func (s *subscriptions) claim(group []fsm.Request) {
 	x := s.tracker
 	if x == nil || !x.claims {
 		return
 	}
 	own := make([]bool, len(group))
-	for i, request := range group { // the Store may begin a group at any of them
-		own[i] = !x.bcast || !x.scripted || !mayRunScript(request) // for BCAST in Redis 7.0, a script is another client
+	for i, request := range group { // set OnSend on each request, because the Store may begin a group at any of them
+		own[i] = !x.bcast || !x.scripted || !mayRunScript(request) // with BCAST, Redis 7.0 treats a script as another client
 		group[i].OnSend = func(first fsm.RequestID, count int) { x.own.add(first, own[i:i+count]) }
 	}
 }
@@ -59,7 +62,9 @@ func mayRunScript(request fsm.Request) bool {
 	})
 }
 
-// hides reports whether NOLOOP hides a change. Only a script is expected to change keys that it does not name.
+// hides reports whether NOLOOP suppresses the invalidation of key, because the request author that changed it is the
+// connection's own. The key must be one that the running commands name, unless they include a script, since only a
+// script is expected to change other keys.
 func (x *tracker) hides(key string, author fsm.RequestID) bool {
 	return x.noLoop && (x.using[key] != 0 || x.hidesAny) && x.own.has(author)
 }

@@ -6,17 +6,19 @@ import (
 	"holdfast/fsm"
 )
 
-// keyUse says what the commands that run now do with a key. Any write among them counts, since it may change keys that it does not name.
+// keyUse is a set of flags that says what a connection's running commands do with a key. Any write among the commands
+// counts for the order of reads and writes, since it may change keys that it does not name.
 type keyUse uint8
 
 const (
 	namedKey        keyUse = 1 << iota
-	readBeforeWrite        // the client may have a copy from before one of the writes
-	readAfterWrite         // it may get a copy from after one
+	readBeforeWrite        // the client may have a copy from before one of the running writes
+	readAfterWrite         // the client may get a copy from after one of the running writes
 )
 
-// track notes what a part of a pipeline reads and changes. It has to come before the commands run, and what it returns after
-// their replies are on their way: until then the client must not hear of changes, or it would keep an old copy.
+// track registers what some commands read and change, if the connection tracks keys. It must be called before the
+// commands run, and done after their replies have been passed to the output. Invalidations of their keys are held until
+// then, or the client would cache an outdated reply.
 func (c *conn) track(rows []*row, calls []fsm.Call) (done func()) {
 	x := c.subs.tracker
 	if x == nil {
@@ -33,14 +35,15 @@ func (c *conn) track(rows []*row, calls []fsm.Call) (done func()) {
 	return func() { c.server.tracking.end(x) }
 }
 
-// begin holds back the invalidations of the keys that commands use, until tracking.end. It returns the keys that the client may keep.
+// begin starts to hold the invalidations of the keys that some commands use, until tracking.end. It returns the keys
+// whose values the client may cache from the replies.
 func (x *tracker) begin(rows []*row, calls []fsm.Call) (read map[string]bool) {
 	x.sub.hold(false)
 	firstWrite, lastWrite := writeSpan(rows, calls)
 	read = map[string]bool{}
 	using, usingAny := map[string]keyUse{}, false
 	for i, row := range rows {
-		if row.full == "client|caching" { // in a transaction, its handler runs only after the reads
+		if row.full == "client|caching" { // apply CLIENT CACHING now, because in a transaction its handler runs only after the reads
 			x.caching = x.caching || x.checkCaching(calls[i].Args[2]) == nil
 		}
 		if row.run != nil {
@@ -71,7 +74,8 @@ func (x *tracker) begin(rows []*row, calls []fsm.Call) (read map[string]bool) {
 	return read
 }
 
-// writeSpan returns the positions of the first and the last command that may write. A transaction runs those of this package at its end.
+// writeSpan returns the positions of the first and the last command that may write. A command of this package counts as
+// a last write behind all others, because a transaction runs such commands at its end.
 func writeSpan(rows []*row, calls []fsm.Call) (first, last int) {
 	first, last = len(rows), -1
 	for i, row := range rows {
@@ -85,8 +89,9 @@ func writeSpan(rows []*row, calls []fsm.Call) (first, last int) {
 	return first, last
 }
 
-// isCacheable reports whether a client may keep the reply to a command. PFCOUNT reads although it may write. Redis 7.0 tracks
-// all declared keys of a script that reads anything, and only the node that runs a script sees whether it does.
+// isCacheable reports whether a client may cache the reply to a command. That includes PFCOUNT, which reads although it
+// may write, and all scripts: Redis 7.0 tracks all declared keys of a script that reads anything, and only the node
+// that runs a script sees whether it does.
 func (r *row) isCacheable() bool { return r.Flags&fsm.ReadOnly != 0 || r.isScripting() }
 
 func (r *row) isScripting() bool { return r.Group == "scripting" }
@@ -101,8 +106,9 @@ func (x *tracker) tracksReads() bool {
 	return !x.bcast
 }
 
-// endCaching follows each command of a connection that tracks keys. As in Redis, CLIENT CACHING holds for the next command other
-// than CLIENT, or for the next transaction. That command therefore shares no batch with those behind it.
+// endCaching must be called after each command of a connection that tracks keys, and ends the effect of CLIENT CACHING
+// when it is due. As in Redis, that holds for the next command other than CLIENT, or for the next transaction. Such a
+// command therefore shares no batch with later ones.
 func (c *conn) endCaching(row *row) {
 	if !c.subs.tracker.caching || c.multi != nil || row != nil && row.Container == "CLIENT" {
 		return
@@ -111,8 +117,9 @@ func (c *conn) endCaching(row *row) {
 	c.subs.tracker.caching = false
 }
 
-// invalidateTransaction is for a transaction that has turned tracking on, or changed its options. Its reads have run before that, and a
-// change may have come in between, so the client is told behind the reply to keep none of their values.
+// invalidateTransaction invalidates all of a client's copies behind the reply to a transaction that has turned tracking
+// on, or changed its options. The transaction's reads ran before the new options took effect, and a change in between
+// would have been missed.
 func (c *conn) invalidateTransaction(t *transaction) {
 	endEarlier := c.subs.afterReply
 	end := c.track(t.rows, t.calls)

@@ -8,7 +8,7 @@ import (
 
 const invalidateChannel = "__redis__:invalidate"
 
-// send tells a client to drop its copies of keys, or of all keys if there are none.
+// send sends a client an invalidation of keys, or of all keys if none are given. The caller holds tracking.mu.
 func (x *tracker) send(keys ...string) {
 	if x.redirect != 0 && x.target.isGone() {
 		x.sendBroken()
@@ -34,7 +34,8 @@ func (x *tracker) sendBroken() {
 	}
 }
 
-// receiver returns the queue for a client's invalidations, or nil. RESP2 has messages only for a connection that is subscribed.
+// receiver returns the subscriber whose queue takes a client's invalidations, or nil if there is none. In RESP2, only a
+// connection that is subscribed can get messages.
 func (x *tracker) receiver() *subscriber {
 	sub := x.target.sub
 	if x.redirect == 0 {
@@ -67,27 +68,28 @@ func invalidation(protocol int, keys []string) fsm.Reply {
 	return m.Reply()
 }
 
-// inbox is a connection as the target of a REDIRECT. With RESP3 it gets invalidations without having subscribed, so it may have no
-// queue yet, and only its own goroutine can start one.
+// redirectTarget is a connection's state as the target of CLIENT TRACKING REDIRECT. With RESP3 it gets invalidations
+// without having subscribed, so it may have no pushQueue yet, and only its own goroutine can start one.
 type inbox struct {
 	sock   *socket
-	wanted atomic.Bool // a REDIRECT has named it
+	wanted atomic.Bool // a REDIRECT has named this connection
 
-	// These change under the lock of tracking.
-	sub    *subscriber // nil until openInbox
-	missed bool        // an invalidation has found no queue
+	// sub and missed are changed under tracking.mu.
+	sub    *subscriber // takes the invalidations; nil until openRedirectTarget has run
+	missed bool        // an invalidation was dropped because the connection had no queue for it
 }
 
 func (b *inbox) isGone() bool { return b.sock.isClosing() || b.sock.ctx.Err() != nil }
 
-// want makes the connection call openInbox.
+// want marks the connection as the target of a REDIRECT, and wakes it, so that it calls openRedirectTarget.
 func (b *inbox) want() {
 	if already := b.wanted.Swap(true); !already {
 		b.sock.wake()
 	}
 }
 
-// openInbox starts the queue if the inbox is wanted. One invalidation of all keys stands for those that came too early.
+// openRedirectTarget starts the pushQueue of a RESP3 connection once a REDIRECT has named it. If invalidations were
+// dropped before that, it sends one for all keys in their place.
 func (c *conn) openInbox() {
 	b := &c.inbox
 	if !b.wanted.Load() || b.sub != nil || c.out.version != 3 || c.agent.opened {

@@ -8,21 +8,24 @@ import (
 	"holdfast/fsm"
 )
 
-// Redis invalidates copies while it runs a write, so an application that has the reply no longer has the old value, on any of its
-// connections. Here the reply can come from the leader before this server hears of the change. So the reply to a write waits for its
-// invalidations, but only if a client of this server may have a copy that it changes.
+// Redis invalidates cached copies while it runs a write, so an application that has the write's reply cannot read the
+// old value from its cache, on any of its connections. In Holdfast the reply can come from the leader before this
+// server learns of the change. The reply to a write therefore waits for its invalidations, within these limits, but
+// only if a client of this server may have a copy that the write changes.
 const (
-	// changesPatience is how long a reply waits at a node to hear of its changes. After that all copies are invalidated. An agent
-	// waits twice as long, since it waits for its node.
+	// changesTimeout is how long a write's reply waits at a node until the node has learned which keys changed. After
+	// that, all cached copies are invalidated instead. An agent waits twice as long, since it waits for its node.
 	changesPatience = 100 * time.Millisecond
 
-	// readerPatience is how long a reply waits until other connections have been sent their invalidations. One that takes longer is
-	// not waited for during readerPenalty, so that a client that does not read cannot slow down the others.
+	// invalidationWriteTimeout is how long a write's reply waits until the invalidations have been written to other
+	// connections. A connection that takes longer is not waited for during slowReaderPenalty, so that a client that
+	// does not read cannot slow down the others.
 	readerPatience = 50 * time.Millisecond
 	readerPenalty  = 10 * time.Second
 )
 
-// awaitInvalidations has to follow requests that may have written, and come before their replies.
+// awaitInvalidations waits, for a limited time, until this server's tracking clients have been sent the invalidations
+// that requests cause. It must be called after requests that may have written, and before their replies are sent.
 func (c *conn) awaitInvalidations(requests ...fsm.Request) {
 	s := c.server
 	if !s.tracking.on.Load() {
@@ -34,7 +37,7 @@ func (c *conn) awaitInvalidations(requests ...fsm.Request) {
 	}
 	upstream, found := s.tracking.findCopy(keys, unknown)
 	if x := c.subs.tracker; x != nil && x.claims {
-		defer x.own.reset() // a write that is applied later, after UNCERTAIN, may follow any read
+		defer x.own.reset() // forget the ids, because a write that is applied late, after UNCERTAIN, may follow any read
 		if x.noLoop {
 			upstream, found = x.upstream, true
 		}
@@ -50,10 +53,10 @@ func (c *conn) awaitInvalidations(requests ...fsm.Request) {
 	}
 }
 
-// writtenKeys returns the keys that requests name for writing. unknown means that they may change others too.
+// writtenKeys returns the keys that the writes among requests name. unknown means that they may change other keys too.
 func (s *Server) writtenKeys(requests []fsm.Request) (keys []string, unknown bool) {
 	for _, request := range requests {
-		unknown = unknown || request.Stage.Number != 0 // its commands came with earlier requests
+		unknown = unknown || request.Stage.Number != 0 // a staged transaction's commands came with earlier requests
 		for _, call := range request.Calls {
 			r, err := s.table.lookup(call.Args)
 			if request.Read || err != nil || !r.Writes(call.Args) {
@@ -70,8 +73,8 @@ func (s *Server) writtenKeys(requests []fsm.Request) (keys []string, unknown boo
 // hasOtherKeys reports whether a command may use keys that it does not name: a script, or SORT with BY or GET.
 func (r *row) hasOtherKeys() bool { return r.isScripting() || r.Keys.Derived }
 
-// findCopy reports whether a client may have a copy of one of the keys, or with anyKey of any. At an agent, upstream is where that
-// client's changes come from.
+// findCopy reports whether any tracking client may have a copy of one of the keys, or of any key at all if anyKey is
+// set. At an agent, upstream is the one through which that client's changes are reported.
 func (t *tracking) findCopy(keys []string, anyKey bool) (upstream Upstream, found bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -92,7 +95,7 @@ func (x *tracker) hasPrefixOf(key string) bool {
 	return slices.ContainsFunc(x.prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 }
 
-// unsent returns the queues, other than one, in which invalidations may still wait to be written.
+// unsent returns the queues, other than except, in which invalidations may still wait to be written.
 func (t *tracking) unsent(except *subscriber) (queues []*subscriber) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -11,18 +11,19 @@ import (
 type transaction struct {
 	env      *environment
 	rows     []*row
-	calls    []fsm.Call // one for each row; EXEC sets the database
-	bytes    int64      // in memory
-	encoded  int64      // in the log, at most
-	slow     int        // how many of the commands are slow writes
+	calls    []fsm.Call // the arguments of each row; EXEC sets the database
+	bytes    int64      // size of the queued commands in memory
+	encoded  int64      // upper bound on their size in a log entry, in bytes
+	slow     int        // how many of the commands are slow writes: see row.isSlowWrite
 	user     string
-	reserved int64  // bytes taken from env.inflight, and from env.kept for the user
-	large    int64  // bytes taken from env.largeQueued instead
-	most     *int64 // the bound of env.largeQueued, once it was needed
+	reserved int64  // bytes taken from env.commandMemory, and from the user's part of env.heldQuota
+	large    int64  // bytes taken from env.largeQueued instead; positive once the transaction has to be staged
+	most     *int64 // the user's limit in env.largeQueued, in bytes; nil until reserveLarge first needs it
 	aborted  bool   // a command could not be queued, so EXEC will fail
 }
 
-// add keeps a copy of a command until EXEC. It calls maxStaged once if the transaction outgrows a log entry.
+// add keeps a copy of a command until EXEC. If the transaction outgrows a log entry, add calls maxStaged, once, for the
+// size up to which the cluster can replicate it in parts.
 func (t *transaction) add(row *row, args [][]byte, maxStaged func() int64) error {
 	size, encoded := int64(fsm.QueuedBytes(args)), int64(8)
 	for _, arg := range args {
@@ -45,7 +46,8 @@ func (t *transaction) add(row *row, args [][]byte, maxStaged func() int64) error
 	return nil
 }
 
-// reserve accounts for a transaction that grows to so many bytes in memory, and in the log.
+// reserve accounts for a transaction that grows to bytes in memory, and to encoded bytes in the log. It returns an
+// error if that exceeds the limits.
 func (t *transaction) reserve(bytes, encoded int64, maxStaged func() int64) error {
 	limit := t.env.settings.Load().queryBuffer
 	if encoded > limit || bytes > 4*limit {
@@ -59,7 +61,8 @@ func (t *transaction) reserve(bytes, encoded int64, maxStaged func() int64) erro
 	return t.reserveLarge(bytes, errManyQueued, maxStaged)
 }
 
-// reserveQueued accounts for queued commands like input.reserve, but does not wait for memory.
+// reserveQueued takes the memory for queued commands of a total size of bytes, and reports whether it was available.
+// Unlike input.reserve it does not wait.
 func (t *transaction) reserveQueued(bytes int64) bool {
 	more := bytes - freeBuffer - t.reserved
 	if more <= 0 {
@@ -92,8 +95,8 @@ func (t *transaction) release() {
 	}
 }
 
-// dropForbidden replaces the commands that the user has been forbidden since MULTI. In their place
-// there are rows that answer with the error of Redis, and do nothing else.
+// dropForbidden replaces the queued commands for which the user has lost permission since MULTI. The rows that take
+// their place only answer with Redis's error for that case.
 func (t *transaction) dropForbidden(l *login) {
 	for i, queued := range t.rows {
 		denial := l.user.Check(&queued.Command, t.calls[i].Args)
@@ -128,8 +131,8 @@ func (t *transaction) selected() (dbs []uint8) {
 	return dbs
 }
 
-// keyspaceCalls returns the commands for the keyspace, and whether any of them writes. Each
-// has the database that the last SELECT before it has chosen among so many, or else db.
+// keyspaceCalls returns the queued keyspace commands, and whether any of them writes. Each gets the database of the
+// last valid SELECT before it, or else db. databases is the number of databases that exist.
 func (t *transaction) keyspaceCalls(db uint8, databases int64, noTouch bool) (calls []fsm.Call, write bool) {
 	for i, row := range t.rows {
 		switch {

@@ -51,7 +51,7 @@ func multiCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
-// queue answers a command between MULTI and EXEC.
+// queue adds a command between MULTI and EXEC to the transaction, and answers it with QUEUED or an error.
 func (c *conn) queue(row *row, args [][]byte) {
 	c.profile.lastRow.Store(row)
 	var err error
@@ -75,7 +75,8 @@ func (c *conn) queue(row *row, args [][]byte) {
 	}
 }
 
-// endTransaction ends the state after MULTI. It returns the queued commands, or nil if there was no MULTI.
+// endTransaction takes the connection out of MULTI, and releases the transaction's reserved memory. It returns the
+// transaction, or nil if there was none.
 func (c *conn) endTransaction() *transaction {
 	t := c.multi
 	c.multi = nil
@@ -93,7 +94,8 @@ func discardCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
-// watchCommand makes the keyspace watch keys for this client. EXEC is checked there, too.
+// watchCommand handles WATCH. The keyspace itself watches the keys for this client, and checks them when it runs the
+// transaction.
 func watchCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	if c.multi != nil {
 		return nil, errWatchMulti
@@ -103,7 +105,7 @@ func watchCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	}
 	call := append([][]byte{[]byte("WATCH"), strconv.AppendUint(nil, c.watch.id, 10)}, args[1:]...)
 	reply, err := c.writeRequest(fsm.Request{Calls: []fsm.Call{{DB: c.db, Args: call}}})
-	if err != nil || reply.IsError() { // there may be too many keys: they must not take memory here
+	if err != nil || reply.IsError() { // the keyspace may have refused too many keys, which must not take memory here either
 		return reply, err
 	}
 	c.watch.add(c.db, args[1:])

@@ -9,8 +9,8 @@ import (
 	"holdfast/fsm"
 )
 
-// execCommand sends all commands for the keyspace as one request. The commands of this
-// package run after that. The replies are in the order of the commands.
+// execCommand handles EXEC. It sends all queued keyspace commands as one request, and runs the queued commands of this
+// package afterwards. The replies are in the order of the commands.
 func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	defer c.intake.end()
 	t := c.endTransaction()
@@ -30,7 +30,7 @@ func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 		return nil, err
 	}
 	calls, write := t.keyspaceCalls(c.db, c.databases, c.profile.info.noTouch)
-	watch := c.watch.take() // the request ends the watch
+	watch := c.watch.take() // the transaction's request also ends the watch in the keyspace
 	options := c.subs.trackingOptions()
 	c.subs.afterReply = c.track(t.rows, t.calls)
 	start := time.Now()
@@ -49,7 +49,7 @@ func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	c.throttle.noteReplies(reply)
 	switch {
 	case err != nil, bytes.HasPrefix(reply, []byte("-EXECABORT")):
-		c.watch.forget(c.login.store, watch) // the request may not have reached the keyspace
+		c.watch.forget(c.login.store, watch) // end the watch separately, because the request may not have reached the keyspace
 		return reply, err
 	case reply.IsError() || string(reply) == string(fsm.NilArray):
 		return reply, nil
@@ -65,12 +65,14 @@ func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	return reply, nil
 }
 
-// callTransaction runs the commands for the keyspace, and returns an array of their replies.
+// callTransaction runs the request with a transaction's keyspace commands, and returns the reply to EXEC for them.
+// write says whether any of them needs the log.
 func (c *conn) callTransaction(t *transaction, request fsm.Request, write bool) (fsm.Reply, error) {
 	write = write || request.Watch != 0
 	switch {
 	case t.large > 0:
-		// The commands stay in memory for as long as the parts take.
+		// endTransaction has released the quota, but the commands stay in memory until all parts are replicated, so
+		// charge them again.
 		c.server.largeQueued.takeUpTo(t.user, t.large, math.MaxInt64, math.MaxInt64)
 		defer c.server.largeQueued.give(t.user, t.large)
 		return c.writeStaged(t, request)
@@ -93,7 +95,7 @@ func (c *conn) callTransaction(t *transaction, request fsm.Request, write bool) 
 	use.End()
 	c.waits.end(forReply)
 	if err == nil && len(replies) < len(request.Calls) {
-		err = errNoReply // to an agent, from a node of an older version
+		err = errNoReply // a node of an older version may send an agent too few replies
 	}
 	if err != nil {
 		return nil, err
@@ -111,8 +113,7 @@ func (c *conn) callTransaction(t *transaction, request fsm.Request, write bool) 
 	return b.Reply(), nil
 }
 
-// countTransaction adds the commands for the keyspace to the statistics. Each counts with an
-// equal share of the time.
+// countTransaction adds a transaction's keyspace commands to the statistics, each with an equal share of the time.
 func (c *conn) countTransaction(t *transaction, calls []fsm.Call, replies fsm.Reply, took time.Duration) {
 	if len(calls) == 0 {
 		return
@@ -136,9 +137,9 @@ func (c *conn) countTransaction(t *transaction, calls []fsm.Call, replies fsm.Re
 	c.observe(rows, calls, took)
 }
 
-// runLocalQueued runs the queued commands of this package, and puts their replies and those
-// of the keyspace into the order of the commands. All replies are in memory at once, and that to COMMAND DOCS is
-// thousands of times as long as the command, so their sum is limited.
+// runLocalQueued runs the queued commands of this package, and merges their replies with the keyspace's replies, in the
+// order of the commands. All replies are in memory at once, and that to COMMAND DOCS is thousands of times as long as
+// the command, so their total size is limited.
 func (c *conn) runLocalQueued(t *transaction, replies fsm.Reply) fsm.Reply {
 	c.executing = true
 	defer func() { c.executing = false }()
@@ -153,7 +154,7 @@ func (c *conn) runLocalQueued(t *transaction, replies fsm.Reply) fsm.Reply {
 			b.Append(one)
 			continue
 		}
-		if room < 0 && row.full != "select" { // the keyspace has followed SELECT already
+		if room < 0 && row.full != "select" { // SELECT must run despite the limit, because the keyspace commands have already followed it
 			b.Append(errorReply(errLongReplies))
 			continue
 		}

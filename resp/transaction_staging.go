@@ -8,14 +8,15 @@ import (
 	"holdfast/fsm"
 )
 
-// partBytes is the size of the parts of a large transaction. Other clients' writes are replicated between them.
+// partBytes is the size of the parts in which a transaction that exceeds one log entry is staged. Other clients' writes
+// are replicated between the parts.
 const partBytes = 2 << 20
 
 var errPartLost = fsm.NewError("CLUSTERDOWN", "its commands could not be replicated in time")
 
-// reserveLarge accounts for a transaction that has outgrown the limits of this server, which are those of one log entry. Such
-// transactions have the same share here as the cluster can stage for them.
-// If it can stage none, the error is exceeded.
+// reserveLarge accounts for a transaction of bytes that has outgrown this server's ordinary limits, which are those of
+// one log entry, and so has to be staged in parts. Such transactions may take as much memory here as the cluster can
+// stage for them. If the cluster can stage nothing, reserveLarge returns the error exceeded.
 func (t *transaction) reserveLarge(bytes int64, exceeded error, maxStaged func() int64) error {
 	if t.most == nil {
 		t.most = new(maxStaged())
@@ -34,9 +35,9 @@ func (t *transaction) reserveLarge(bytes int64, exceeded error, maxStaged func()
 	return nil
 }
 
-// maxStaged returns how many bytes of a transaction the cluster can stage.
+// maxStaged returns the size, in bytes, of the largest transaction that the cluster can stage in parts.
 func (c *conn) maxStaged() int64 {
-	c.server.role.learnRights(c, forReply) // if no node answers, the last bound holds
+	c.server.role.learnRights(c, forReply) // updates an agent's MaxStaged; if no node answers, the last known value holds
 	return c.login.store.Status().MaxStaged
 }
 
@@ -58,13 +59,13 @@ func (c *conn) writeStaged(t *transaction, request fsm.Request) (reply fsm.Reply
 			reply = errorReply(err)
 		}
 		if bytes.HasPrefix(reply, []byte("-UNCERTAIN")) {
-			reply = errorReply(errPartLost) // whatever became of it, no command has run
+			reply = errorReply(errPartLost) // whatever the outcome of this part, no command of the transaction has run
 		}
 		if reply.IsError() {
 			return fsm.Aborted(reply), nil
 		}
 	}
-	if !c.server.pause.waitForAll(c.ctx, t.rows, t.calls) { // one may have begun meanwhile
+	if !c.server.pause.waitForAll(c.ctx, t.rows, t.calls) { // a CLIENT PAUSE may have begun while the parts were replicated
 		return nil, errNoReply
 	}
 	step.Calls, step.Watch = nil, request.Watch
@@ -83,7 +84,7 @@ func partLength(calls []fsm.Call, most int) int {
 	return len(calls)
 }
 
-// discardStaged frees the parts of a transaction in the background. If that fails, they expire.
+// discardStaged frees a transaction's staged parts in the background. If that fails, they expire.
 func (c *conn) discardStaged(number uint64) {
 	discard := fsm.Request{Multi: true, Stage: fsm.Stage{Number: number}}
 	store := c.login.store

@@ -7,12 +7,12 @@ import (
 	"holdfast/fsm"
 )
 
-// watch is a connection's side of WATCH. The keyspace watches the keys, under a number that EXEC names.
+// watch is a connection's side of WATCH. The keyspace watches the keys under a number, which the request of EXEC names.
 type watch struct {
 	env  *environment
-	id   uint64                  // that number; 0 if the keyspace watches nothing
-	keys map[watchedKey]struct{} // empty if id is 0
-	lost bool                    // a watch has ended without the client's asking, so the next EXEC has to abort
+	id   uint64                  // the number under which the keyspace watches the keys; 0 if it watches none
+	keys map[watchedKey]struct{} // the watched keys; empty if id is 0
+	lost bool                    // a watch has ended although the client did not ask for that, so the next EXEC has to abort
 }
 
 // watchedKey is a key that a client watches. CLIENT LIST and INFO count them.
@@ -30,20 +30,21 @@ func (w *watch) add(db uint8, keys [][]byte) {
 	}
 }
 
-// take returns the number, or 0, and leaves it to the caller to end the watch in the keyspace.
+// take resets the watch and returns its number, or 0 if there was none. The caller has to end the watch in the
+// keyspace.
 func (w *watch) take() uint64 {
 	number := w.id
 	*w = watch{env: w.env}
 	return number
 }
 
-// end is UNWATCH, in the Store that has had the WATCH.
+// end does what UNWATCH does. store must be the Store to which the WATCH was sent.
 func (w *watch) end(store Store) {
 	number := w.take()
 	w.forget(store, number)
 }
 
-// lose is end for a client that still counts on its watch.
+// lose ends the watch although the client still counts on it, so the client's next EXEC will abort.
 func (w *watch) lose(store Store) {
 	if w.id != 0 {
 		w.end(store)
@@ -51,12 +52,12 @@ func (w *watch) lose(store Store) {
 	}
 }
 
-// forget ends a watch in the keyspace. This happens in the background, because the next WATCH uses another number and so cannot be
-// affected.
+// forget ends the watch with this number in the keyspace. It does so in the background, which is safe because the next
+// WATCH uses another number.
 func (w *watch) forget(store Store, number uint64) {
 	env := w.env
 	upstream, atAgent := store.(Upstream)
-	if number == 0 || atAgent && env.stopping.Load() { // an agent's watches end with its registration
+	if number == 0 || atAgent && env.stopping.Load() { // a stopping agent's watches end with its registration
 		return
 	}
 	env.wg.Go(func() {
@@ -65,7 +66,7 @@ func (w *watch) forget(store Store, number uint64) {
 			_, err := store.Write(env.background, []fsm.Request{{Calls: []fsm.Call{{Args: call}}}}, env.cfg.GroupBytes)
 			isLockedOut := atAgent && !upstream.LoggedIn()
 			if err == nil || env.stopping.Load() || isLockedOut {
-				return // otherwise the watches are dropped together with the incarnation
+				return // if the write has failed, the watch is dropped together with this process's incarnation
 			}
 			select {
 			case <-time.After(time.Second):

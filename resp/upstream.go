@@ -17,25 +17,30 @@ func NewAgent(cfg Config, upstream Upstream, log *slog.Logger) *Server {
 	return s
 }
 
-// isRanByNode reports whether a command is about a node or the cluster, so that an agent has a node run it. All others of this
-// package are about the connection or this process; INFO is about both.
+// isRunByNode reports whether a command of this package is about a node or the cluster, so that an agent has a node run
+// it. The other commands of this package are about the connection or this process; INFO is about both.
 func (r *row) isRanByNode() bool { return r.retry > atAgent }
 
-// changesState reports whether such a command must not run twice.
+// changesState reports whether a command that a node runs for an agent has an effect, and so must not run twice.
 func (r *row) changesState() bool { return r.retry == withID || r.retry == sentOnce }
 
-// takeLong lists those of them that may rightly take longer than Config.CommitTimeout.
+// longRunning lists the commands that a node runs for an agent and that may legitimately take longer than
+// Config.CommitTimeout.
 var takeLong = map[string]bool{"wait": true, "waitaof": true, "save": true, "debug": true, "cluster|failover": true,
 	"cluster|forget": true, "session|revokeall": true}
 
-// aboutShard lists those that an agent with a shard answers, because that shard is the agent alone.
+// aboutShard lists the subcommands of CLUSTER that an agent answers itself while it emulates Redis Cluster, because its
+// shard consists of the agent alone.
 var aboutShard = map[string]bool{"cluster|info": true, "cluster|myid": true, "cluster|myshardid": true, "cluster|nodes": true,
 	"cluster|replicas": true, "cluster|shards": true, "cluster|slaves": true, "cluster|slots": true}
 
-// refusedByAgent has the commands whose subcommands need a connection to a node.
+// refusedByAgent has the commands that need a direct connection to a node, each with the error that an agent answers to
+// its subcommands.
 var refusedByAgent = map[string]error{"AGENT": errNotNode, "MIGRATION": errMigrationAtAgent}
 
-// newAgentTable keeps SENTINEL at the agent, or its clients would be sent past it. Nodes still run that for older agents.
+// newAgentTable returns the command table of an agent, in which commands about the node or the cluster are forwarded to
+// a node. The agent answers SENTINEL itself, or its clients would be sent past it to the nodes. Nodes still answer
+// SENTINEL for older agents.
 func newAgentTable(emulates bool) *table {
 	t := newTable()
 	t.all(func(r *row) {
@@ -58,7 +63,8 @@ func newAgentTable(emulates bool) *table {
 	return t
 }
 
-// configGetAtAgent returns the node's parameters, but the agent's own cluster-enabled.
+// configGetAtAgent handles CONFIG GET at an agent. It returns the node's parameters, but the agent's own value of
+// cluster-enabled.
 func configGetAtAgent(c *conn, args [][]byte) (fsm.Reply, error) {
 	reply, err := c.server.table.byFullName([]byte("config|get")).callNode(c, args)
 	if err != nil {
@@ -75,14 +81,14 @@ func configGetAtAgent(c *conn, args [][]byte) (fsm.Reply, error) {
 	return reply, nil
 }
 
-// thenLoadSettings returns a handler that applies the new settings at this agent before it answers.
+// thenLoadSettings wraps the handler of CONFIG SET, so that an agent applies the new settings before it answers.
 func thenLoadSettings(run handler) handler {
 	return func(c *conn, args [][]byte) (fsm.Reply, error) {
 		reply, err := run(c, args)
 		if err != nil {
 			return nil, err
 		}
-		if learned := c.learnRights(); learned { // the answer has the settings too
+		if learned := c.learnRights(); learned { // the node sends the current settings along with the permissions
 			c.server.loadSettings()
 		}
 		return reply, nil
@@ -98,7 +104,8 @@ func resetStatAtAgent(c *conn, args [][]byte) (fsm.Reply, error) {
 	return configResetStat(c, args)
 }
 
-// orCallNode returns a handler that leaves the whole command to a node while the cluster cannot take it under a request id.
+// orCallNode wraps the handler of an administrative command at an agent. While the cluster version is too low to run
+// the command under the agent's request id, the wrapper forwards the whole command to a node instead.
 func (r *row) orCallNode(run handler) handler {
 	return func(c *conn, args [][]byte) (fsm.Reply, error) {
 		if c.login.store.Status().Version < fsm.VersionAgentRequests {
@@ -108,7 +115,8 @@ func (r *row) orCallNode(run handler) handler {
 	}
 }
 
-// callNode is the handler of a row that a node runs. The command has no id, so it is resent only if it changes nothing.
+// callNode is an agent's handler for a command that a node runs. The command has no request id, so it is resent only if
+// it changes nothing.
 func (r *row) callNode(c *conn, args [][]byte) (fsm.Reply, error) {
 	if r.Flags&fsm.Write != 0 || r.Container == "ACL" || r.Name == "DEBUG" {
 		use := c.server.grants.BeginAny()
@@ -132,7 +140,8 @@ func (c *conn) callUpstream(call fsm.Call) (fsm.Reply, error) {
 
 type protocolKey struct{}
 
-// Protocol returns the version of RESP that the client speaks on whose behalf an Upstream is called.
+// Protocol returns the RESP version of the client on whose behalf an Upstream is called with ctx. It returns 2 if ctx
+// belongs to no client.
 func Protocol(ctx context.Context) int {
 	if version, ok := ctx.Value(protocolKey{}).(*int); ok {
 		return *version
@@ -140,5 +149,6 @@ func Protocol(ctx context.Context) int {
 	return 2
 }
 
-// ErrTimeIsUp is what an Upstream that waits in XAWAIT itself returns when the command's time is over.
+// ErrTimeIsUp is the error that an Upstream returns when the timeout of a blocking XREAD expires, if the Upstream does
+// the waiting for the internal command XAWAIT itself.
 var ErrTimeIsUp = errTimeIsUp

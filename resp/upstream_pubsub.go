@@ -8,8 +8,9 @@ import (
 	"holdfast/fsm"
 )
 
-// subscribeUpstream tells the nodes about new subscriptions, all or none. So a client gets every message that is sent after its
-// subscription is confirmed.
+// subscribeUpstream registers new subscriptions of an agent's client with the nodes, all or none. It waits for their
+// confirmation, so that the client gets every message that is published after its own confirmation. At a node it does
+// nothing.
 func (c *conn) subscribeUpstream(s *subscriber, kind subscriptionKind, names []string) error {
 	upstream, ok := s.store.(Upstream)
 	if !ok || !s.hearsPublishers() || len(names) == 0 {
@@ -19,8 +20,8 @@ func (c *conn) subscribeUpstream(s *subscriber, kind subscriptionKind, names []s
 	return subscribeAll(c.waits.begin(forReply), upstream, kind, names)
 }
 
-// subscribeAll subscribes to many names at a time, so that they share round trips. The first goes alone and opens the
-// connections. After an error none is left.
+// subscribeAll subscribes to many names concurrently, so that they share round trips. The first name goes alone,
+// because it opens the connections. After an error, none of the subscriptions remains.
 func subscribeAll(ctx context.Context, upstream Upstream, kind subscriptionKind, names []string) error {
 	const atOnce = 512
 	err := upstream.Subscribe(ctx, uint64(kind), names[0], 1)
@@ -41,8 +42,8 @@ func subscribeAll(ctx context.Context, upstream Upstream, kind subscriptionKind,
 	return err
 }
 
-// Deliver passes on a message of a node to those clients of an agent that have subscribed to a name with the rights of
-// a user.
+// Deliver passes a message from a node to the agent's clients that have subscribed to a channel or pattern as the user
+// of the Upstream to. It also takes the notifications of changed keys.
 func (s *Server) Deliver(to Upstream, kind uint64, name string, message fsm.Reply) {
 	if subscriptionKind(kind) == toChanges {
 		if name != "" {
@@ -61,7 +62,7 @@ func (s *Server) Deliver(to Upstream, kind uint64, name string, message fsm.Repl
 	}
 }
 
-// CutOff ends the connections of a user that have subscriptions, because messages were lost.
+// CutOff disconnects a user's subscribed clients at an agent, because messages for them were lost.
 func (s *Server) CutOff(user Upstream) {
 	s.hub.mu.RLock()
 	defer s.hub.mu.RUnlock()
@@ -73,7 +74,7 @@ func (s *Server) CutOff(user Upstream) {
 	}
 }
 
-// CutOffFrom is CutOff for the clients of one subscription.
+// CutOffFrom is like CutOff, but only for the clients that depend on one subscription.
 func (s *Server) CutOffFrom(user Upstream, kind uint64, name string) {
 	switch {
 	case subscriptionKind(kind) != toChanges:
@@ -81,12 +82,12 @@ func (s *Server) CutOffFrom(user Upstream, kind uint64, name string) {
 		defer s.hub.mu.RUnlock()
 		for sub := range s.hub.byName(subscriptionKind(kind))[name] {
 			if sub.store == Store(user) {
-				sub.close() // no later message may hide the gap
+				sub.close() // close the queue at once, so that no later message hides the gap
 				go sub.sock.kill()
 			}
 		}
 	case name != "":
-		s.entryWaiters.changed([]string{name}, false) // their next read says what is wrong
+		s.entryWaiters.changed([]string{name}, false) // wake the XREAD clients, whose next read reports what is wrong
 	default:
 		s.tracking.mu.Lock()
 		defer s.tracking.mu.Unlock()

@@ -8,18 +8,18 @@ import (
 	"unicode/utf8"
 )
 
-// NewReader returns the text of r as UTF-8 with LF line ends and no BOM, in constant memory. It delivers everything before
-// a fault, and then an *Error.
+// NewReader returns a reader that decodes the text of r to UTF-8 with LF line ends and no BOM, in constant memory. At
+// an encoding error, it delivers the text before that error, and then an *Error.
 func NewReader(r io.Reader) io.Reader { return newReader(r) }
 
 type reader struct {
 	in       *bufio.Reader
-	order    binary.ByteOrder // of UTF-16; nil for UTF-8
-	keepRaw  bool             // pass on bytes that are not UTF-8
-	line     int              // 0 until the encoding is known
+	order    binary.ByteOrder // byte order if the input is UTF-16; nil for UTF-8
+	keepRaw  bool             // pass on bytes that are not valid UTF-8, instead of failing
+	line     int              // number of the current line; 0 until the encoding is known
 	previous rune
 	buffer   []byte
-	unread   []byte // the end of buffer
+	unread   []byte // the part of buffer that Read has not returned yet
 	err      error
 }
 
@@ -43,7 +43,7 @@ const (
 	invalid = -1
 )
 
-// fill decodes the input that is at hand into r.buffer.
+// fill decodes the input that is available into r.buffer.
 func (r *reader) fill() error {
 	r.buffer = r.buffer[:0]
 	_, end := r.in.Peek(utf8.UTFMax)
@@ -52,7 +52,8 @@ func (r *reader) fill() error {
 		r.line, r.order = 1, utf16Order(in)
 	}
 	rest := in
-	for len(rest) >= utf8.UTFMax || len(rest) > 0 && end == io.EOF { // never half a character, except at the end
+	for len(rest) >= utf8.UTFMax || len(rest) > 0 && end == io.EOF {
+		// a character may be incomplete in the last bytes, so keep them for the next call unless the input has ended.
 		if n := r.plain(rest); n > 0 {
 			r.buffer = append(r.buffer, rest[:n]...)
 			r.previous = rune(rest[n-1])
@@ -103,7 +104,8 @@ func (r *reader) decode(in []byte) (c rune, size int) {
 
 func (r *reader) emit(c rune, raw byte) error {
 	switch {
-	case c == bom && (r.previous == '\n' || r.previous == '\r'): // also where files were concatenated
+	case c == bom && (r.previous == '\n' || r.previous == '\r'):
+		// drop a BOM at the start of any line, since files may have been concatenated
 		return nil
 	case c == '\n' && r.previous == '\r':
 	case c == '\n' || c == '\r':

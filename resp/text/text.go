@@ -12,9 +12,9 @@ import (
 	"unicode/utf8"
 )
 
-// Error is a fault of the encoding.
+// Error is an encoding error in a line of text.
 type Error struct {
-	Line  int // from 1
+	Line  int // line number, counted from 1
 	Cause string
 }
 
@@ -47,11 +47,12 @@ func ReadFile(path string) ([]byte, error) {
 
 // Line is a line that is not blank, without the white space around it.
 type Line struct {
-	Number int // from 1
+	Number int // line number, counted from 1
 	Text   string
 }
 
-// Lines decodes data into its lines. Unlike Decode it keeps bytes that are not UTF-8, which do no harm in a comment: see Check.
+// Lines decodes data and returns its lines that are not blank. Unlike Decode it keeps bytes that are not UTF-8, because
+// they do no harm in a comment; Line.Check rejects them in other lines.
 func Lines(data []byte) ([]Line, error) {
 	r := newReader(bytes.NewReader(data))
 	r.keepRaw = true

@@ -22,7 +22,7 @@ type Pool struct {
 	Limit int // in bytes
 
 	mu   sync.Mutex
-	used atomic.Int64 // is changed under mu
+	used atomic.Int64 // bytes that all accounts hold; changed under mu, but read without it
 }
 
 // Used returns how many bytes all connections hold.
@@ -33,9 +33,9 @@ func (p *Pool) Used() int { return int(p.used.Load()) }
 type Account struct {
 	Pool *Pool
 
-	// Pool.mu guards these.
-	held   int // bytes
-	queued int // the part of held that is in queues
+	// Pool.mu guards held, queued and closed.
+	held   int // bytes that are charged to the account
+	queued int // the part of held that is in Queues
 	closed bool
 }
 
@@ -49,7 +49,8 @@ func (a *Account) Held() int {
 // Share returns the fraction of the pool that the connection holds.
 func (a *Account) Share() float64 { return float64(a.Held()) / float64(a.Pool.Limit) }
 
-// Limit returns how many bytes all connections may hold together before this one has no room.
+// Limit returns the use of the whole pool, in bytes, at which this connection has no more room. It is lower for a
+// connection that has queued Small bytes or more.
 func (a *Account) Limit() int {
 	a.Pool.mu.Lock()
 	defer a.Pool.mu.Unlock()
@@ -63,7 +64,7 @@ func (a *Account) limit() int {
 	return a.Pool.Limit - a.Pool.Limit/7
 }
 
-// HasRoom reports whether the connection may queue more than it has.
+// HasRoom reports whether the connection may queue more bytes.
 func (a *Account) HasRoom() bool {
 	a.Pool.mu.Lock()
 	defer a.Pool.mu.Unlock()

@@ -15,25 +15,26 @@ import (
 // is free, which can be a megabyte, so without retries a slow reader would look like one that reads nothing.
 const retryInterval = 250 * time.Millisecond
 
-// Sender writes to a connection without blocking. It queues what the socket does not accept, and a goroutine writes that while there is
-// some. The caller bounds the queue by waiting for Drained. Only one Write may run at a time; the other methods are safe for
-// concurrent use.
+// Sender writes to a connection without blocking. It queues what the socket does not accept, and a goroutine writes the
+// queue until it is empty. The caller bounds the queue by waiting for Drained. Only one Write may run at a time; the
+// other methods are safe for concurrent use.
 type Sender struct {
 	Conn    net.Conn
 	Queue   Queue
-	Timeout time.Duration // how long the client may neither read a chunk of the queue nor send anything
+	Timeout time.Duration // writing fails if, for this long, the client neither reads a chunk of Queue nor sends anything
 
 	// Uninterruptible says that a write to Conn cannot be resumed after a timeout, as with TLS. Every write is then queued.
 	Uninterruptible bool
 
-	// Done is called by the goroutine when it has written the whole queue, or with the error that ended it.
+	// Done is called by the writing goroutine when it ends: with nil once the whole queue is written, or with the error
+	// of the write that failed.
 	Done func(error)
 
-	clientSent atomic.Bool // see ClientSent
+	clientSent atomic.Bool // ClientSent has been called since writeChunk last checked
 
-	mu       sync.Mutex    // also guards Queue
-	drained  chan struct{} // nil while the queue is empty
-	progress time.Time     // when the queue began, or the socket last accepted some of it
+	mu       sync.Mutex    // guards the fields below it, and Queue
+	drained  chan struct{} // closed when the queue has been written or has failed; nil while the queue is empty
+	progress time.Time     // when the queue became non-empty, or the socket last accepted some of it
 	err      error
 }
 
@@ -81,14 +82,16 @@ func (s *Sender) Flush() error {
 	return s.err
 }
 
-// Progress returns when the socket last accepted queued bytes, or else when it became full. It is zero if it has never been full.
+// Progress returns when the socket last accepted queued bytes, or when queueing began if it has accepted none since. It
+// is zero if nothing was ever queued.
 func (s *Sender) Progress() time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.progress
 }
 
-// ClientSent restarts the timeout. A client that is still writing a long pipeline has had no chance to read yet.
+// ClientSent records that the client has sent input, which restarts Timeout. A client that is still writing a long
+// pipeline has had no chance to read yet.
 func (s *Sender) ClientSent() { s.clientSent.Store(true) }
 
 // run writes the queue until it is empty.
@@ -103,7 +106,8 @@ func (s *Sender) run() (err error) {
 	}
 }
 
-// next takes the result of the last write, and returns the chunk that follows. If there is none, it marks the queue as drained.
+// next records last, the result of the previous write, and returns the next chunk to write. If the queue is empty or a
+// write has failed, it marks the queue as drained, and returns nil with any error.
 func (s *Sender) next(last error) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,13 +118,13 @@ func (s *Sender) next(last error) ([]byte, error) {
 		return s.Queue.Front(), nil
 	}
 	s.Queue.Clear()
-	s.Conn.SetWriteDeadline(time.Time{}) // for socket.TryWrite
+	s.Conn.SetWriteDeadline(time.Time{}) // clear the deadline, so that it does not affect the next socket.TryWrite
 	close(s.drained)
 	s.drained = nil
 	return nil, s.err
 }
 
-// writeChunk writes the front of the queue, and removes it.
+// writeChunk writes chunk, which is the front of the queue, and removes what it has written from the queue.
 func (s *Sender) writeChunk(chunk []byte) error {
 	attempt := min(retryInterval, s.Timeout)
 	if s.Uninterruptible {

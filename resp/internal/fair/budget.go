@@ -1,4 +1,4 @@
-// Package fair has a budget whose waiters are served by fair queueing.
+// Package fairqueue provides Budget, a weighted semaphore whose waiters are served by fair queueing.
 package fair
 
 import (
@@ -8,29 +8,30 @@ import (
 	"sync"
 )
 
-// Budget admits work while less than Limit is in use, so work of any cost can run, and the last may exceed the limit. It is safe for
-// concurrent use.
+// Budget is a weighted semaphore that admits work while less than Limit is in use. Work of any cost can therefore run,
+// and the work admitted last may exceed the limit. It is safe for concurrent use.
 //
-// Waiters take turns in rounds. One whose cost is a fraction of the mean waits for only that fraction of a round. None waits for
-// more than about one round, because a high cost may stand for many requests that share a connection.
+// Waiters are served in rounds, in the order of their virtual finish times. A waiter whose cost is a fraction of the
+// mean waits for only that fraction of a round. A cost above the mean counts as the mean, so that nobody waits for more
+// than about one round, because a high cost may stand for many requests that share a connection.
 type Budget struct {
 	Limit int
 
 	mu      sync.Mutex
 	used    int
-	waiting []*waiter // by due. Invariant: it is empty while used < Limit.
-	wanted  int       // the costs in waiting
+	waiting []*waiter // sorted by waiter.due. Invariant: it is empty while used < Limit.
+	wanted  int       // sum of the waiters' costs
 	clock   float64   // virtual time: the service that a waiter would have had if all were served at once
 }
 
 type waiter struct {
 	cost     int
-	charge   float64 // the part of cost that counts for the order
-	due      float64 // by Budget.clock
+	charge   float64 // cost, capped at the waiters' mean cost; determines the place in the queue
+	due      float64 // virtual finish time, on Budget.clock
 	admitted chan struct{}
 }
 
-// TryTake takes cost if that needs no waiting.
+// TryTake takes cost from the budget if that needs no waiting, and reports whether it did.
 func (b *Budget) TryTake(cost int) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -58,7 +59,7 @@ func (b *Budget) Take(ctx context.Context, cost int) bool {
 	return at < 0
 }
 
-// Give returns what was taken. A negative cost takes more, without waiting.
+// Give returns cost to the budget, and admits the waiters that then fit. A negative cost takes more, without waiting.
 func (b *Budget) Give(cost int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -1,10 +1,37 @@
-// Package grant answers touches from the reads before them, for keys with the policy TOUCH 5%,local. A read of such a key brings
-// a fsm.Grant, which the agent or node remembers for MaxAge. Any other command for the key ends it, so a touch always refers
-// to the last thing that a client of this server has seen or done. See docs/internals/replication.md#touches.
+// Package grant lets an agent or a node answer a touch without asking the cluster. A touch is a command that only
+// extends a key's TTL: an EXPIRE, or a SET of an unchanged value with a new TTL.
 //
-//	memory.go     what is remembered, and the answer to a touch
-//	use.go        commands on their way, which end grants
-//	pipeline.go   a client's pipeline: its local touches are taken out, and its reads ask for grants
+// A web framework reads a session and then touches it, for every page view. Under a touch policy, deadlines have some
+// slack, so most touches change nothing, but each would still cost a round trip to find that out. For keys under a
+// local policy (TOUCH 5%,local), the server therefore appends the internal command GRANT to a read. GRANT returns a
+// fsm.Grant: the leader's time and the key's deadline. The server keeps it in a Cache, and answers a later touch by
+// itself if the deadline is late enough. Such a local touch writes nothing, and takes effect as of the read. The price
+// is that it can miss what another host has done since.
+//
+//  1. A grant lasts for MaxAge, counted on the monotonic clock from before its read was sent. That bounds how late a
+//     touch notices another host's change. The touch's TTL counts from the grant's time plus that age, which is never
+//     behind the leader's clock. Otherwise a key could expire earlier than its client has asked.
+//  2. Every other command for a key invalidates its grant, and a read that overlaps such a command yields none (see
+//     Use). A command that may use keys that it does not name invalidates all grants. Otherwise a touch could report
+//     success for a session that a client of this very server has already deleted.
+//  3. If two reads of a key overlap, a grant survives only if they agree, because either may have seen the later state.
+//     Likewise, a touch is not local behind a read of its key in the same pipeline. Otherwise it could contradict what
+//     that read has shown.
+//  4. A grant serves only the user who has read the key, with unchanged permissions, and only if that user may run the
+//     touch. Otherwise a local SET would tell a user who may not read whether a guess equals the value, or a revoked
+//     permission would keep working. For an agent, whose copy of the permissions can be stale, the node checks a digest
+//     of them with each GRANT.
+//  5. A read under READONLY yields no grant, because it may have seen an old state.
+//
+// Losing a grant is always safe, because the touch then goes to the cluster. The Cache is therefore a fixed table in
+// which keys with the same hash evict each other.
+//
+// TestCache here, and TestLocalTouches and TestWhichTouchesAreLocal in test/sim, guard this. See
+// docs/internals/replication.md#touches.
+//
+//	cache.go      the cached grants, and the answer to a touch
+//	use.go        in-flight commands, which invalidate grants
+//	pipeline.go   rewrites a client's pipeline: takes out its local touches, and adds a GRANT behind its reads
 package grant
 
 import (
@@ -22,64 +49,73 @@ const (
 	// MaxAge is how long a grant lasts, from before its read was sent. It bounds how late a touch notices what other hosts have done.
 	MaxAge = time.Second
 
-	slotCount     = 1 << 15  // a key takes the place of another one with the same slot
+	slotCount     = 1 << 15  // size of the hash table; a key evicts the grant of another key with the same slot
 	maxKeyBytes   = 256      // longer keys get no grant
-	maxValueBytes = 64 << 10 // longer values are not compared, since most reads would pay for the digest in vain
+	maxValueBytes = 64 << 10 // longer values get no digest, which most reads would compute in vain, so a SET of one is never local
 )
 
 // Client is the connection that commands come from.
 type Client interface {
-	// User returns whose permissions apply. Another pointer is another user, so a change of permissions ends the grants.
+	// User returns the ACL user whose permissions apply. Users are compared by pointer, so a change of permissions
+	// invalidates the user's grants.
 	User() *fsm.User
 
-	// Rights returns the first argument of GRANT.
+	// Rights returns the digest of the user's permissions, which is the first argument of GRANT.
 	Rights() []byte
 
-	// ReadsStale reports whether reads may come from an old copy. They grant nothing.
+	// ReadsStale reports whether the connection's reads may come from a stale copy, as after READONLY. Such reads yield
+	// no grants.
 	ReadsStale() bool
 }
 
-// Memory has the grants of one agent or node. It is safe for concurrent use. The zero Memory follows no policy, and then its
-// methods only load a pointer.
+// Cache holds the grants of one agent or node. It is safe for concurrent use. The zero Cache has no local touch policy,
+// and without one its methods cost only an atomic load.
 type Memory struct{ table atomic.Pointer[table] }
 
-// table has the grants under one set of policies. Its ticks order the beginnings and ends of uses.
+// table has the grants under one set of local touch policies. tick is a logical clock that advances whenever a Use
+// begins or ends.
 type table struct {
 	prefixes fsm.Prefixes
 
 	mu    sync.Mutex
 	tick  uint64
-	all   changes // by commands that may concern any key
+	all   changes // tracks the commands that may concern any key, and so invalidate all grants
 	slots [slotCount]slot
 }
 
-// changes says whether a grant that comes back from the cluster may be older than what a client has seen or done.
+// changes tracks the commands that invalidate the grants of a slot or of the whole table. It shows whether a grant that
+// arrives from the cluster may be older than what a client of this server has seen or done.
 type changes struct {
-	running int    // commands that end grants and have no reply yet
-	last    uint64 // the tick at which the last such command began or ended, or a read ended
+	running int    // number of invalidating commands that are in flight
+	last    uint64 // the tick at which an invalidating command last began or ended, or a read for a grant ended
 }
 
+// since reports whether an invalidating command is in flight, or anything that last records has happened after tick.
 func (c *changes) since(tick uint64) bool { return c.running > 0 || c.last > tick }
 
-// slot is for the keys with one hash, in all databases: MOVE and COPY name a key of another one.
+// slot holds at most one grant for the keys with one hash. The hash ignores the database, because MOVE and COPY change
+// a key of another database.
 type slot struct {
 	changes
-	asked uint64 // the tick of the last pipeline that has asked for a grant; 0 if a later command ends it
+	asked uint64 // tick of the last pipeline that requested a grant; 0 if a later command invalidated the slot
 	held  held
 }
 
-// held is a grant, and what it is for. The zero value is none.
+// cachedGrant is a grant with the key, the user and the read that it belongs to. The zero value means no grant.
 type held struct {
-	key   string
-	db    uint8
-	user  *fsm.User // nobody else gets an answer, which would tell a user who may not read whether a guess is the value
+	key string
+	db  uint8
+	// user has read the key. Nobody else gets a local answer, which could tell a user who may not read whether a guess
+	// equals the value.
+	user  *fsm.User
 	grant fsm.Grant
-	value [sha256.Size]byte // zero unless the read has returned it
+	value [sha256.Size]byte // digest of the value; zero unless the read was a GET of a value that is not too long
 	sent  time.Time
-	tick  uint64 // at which the read began
+	tick  uint64 // the table's tick at which the read began
 }
 
-// Follow sets the keys whose reads ask for grants. A change forgets all grants.
+// SetPrefixes sets the key prefixes that have a local touch policy, and whose reads therefore request grants. A change
+// discards all grants.
 func (m *Memory) Follow(prefixes fsm.Prefixes) {
 	switch t := m.table.Load(); {
 	case prefixes == "":
@@ -92,7 +128,8 @@ func (m *Memory) Follow(prefixes fsm.Prefixes) {
 // On reports whether there is a local touch policy.
 func (m *Memory) On() bool { return m.table.Load() != nil }
 
-// Answer returns the replies to the local touches that a pipeline begins with.
+// Answer returns the replies to the longest prefix of group that consists of touches that cached grants cover. The
+// result is nil if the first request is no such touch.
 func (m *Memory) Answer(c Client, group []fsm.Request) (replies []fsm.Reply) {
 	t := m.table.Load()
 	if t == nil || group[0].Read {
@@ -114,12 +151,12 @@ func (m *Memory) Answer(c Client, group []fsm.Request) (replies []fsm.Reply) {
 	return replies
 }
 
-// slotOf has no random seed, so that runs can be repeated. A key that is chosen to collide only sends another
-// key's touch to the cluster.
+// slotOf returns the slot of a key. The hash has no random seed, so that simulation runs are repeatable. That is safe,
+// because a key that is chosen to collide only sends another key's touch to the cluster.
 func (t *table) slotOf(key []byte) *slot { return &t.slots[xxhash.Sum64(key)%slotCount] }
 
-// answer returns the reply to a request that is a local touch, or nil. changesValue means that it saves another value than was
-// read. The caller holds mu.
+// answer returns the reply to a request if it is a touch that a cached grant covers, or else nil. changesValue means
+// that the request stores another value than was read, so it certainly needs the log. The caller holds mu.
 func (t *table) answer(user *fsm.User, r *fsm.Request, now time.Time) (reply fsm.Reply, changesValue bool) {
 	call := r.Calls[0]
 	if r.Read || len(call.Args) < 3 || !t.prefixes.Match(call.Args[1]) {
@@ -144,7 +181,7 @@ func (t *table) answer(user *fsm.User, r *fsm.Request, now time.Time) (reply fsm
 	if touch.Saves && h.value != digest(touch.Value) {
 		return nil, true
 	}
-	// Both the age and the leader's clock are cut to whole milliseconds.
+	// Add 1 ms, because both the age and the leader's clock are truncated to whole milliseconds.
 	if !h.grant.Covers(touch, fsm.Millis(age.Milliseconds())+1) {
 		return nil, false
 	}
@@ -153,7 +190,7 @@ func (t *table) answer(user *fsm.User, r *fsm.Request, now time.Time) (reply fsm
 
 var noValue [sha256.Size]byte
 
-// digest returns noValue for a value that is too long.
+// digest returns the SHA-256 of a value, or noValue if the value is longer than maxValueBytes.
 func digest(value []byte) [sha256.Size]byte {
 	if len(value) > maxValueBytes {
 		return noValue

@@ -6,34 +6,38 @@ import (
 	"holdfast/fsm"
 )
 
-// pipeline is how the requests of a client differ from those that are sent.
+// pipeline maps a client's requests to the requests that are sent in their place, which lack the local touches and have
+// GRANT commands added.
 type pipeline struct {
 	steps []step
 	sent  []fsm.Request
 	asks  []ask
-	open  int // the first of asks that no GRANT is sent for yet
+	open  int // index of the first candidate for which no GRANT has been added to sent yet
 }
 
-// step is a request of the client.
+// step says where the reply to one of the client's requests comes from.
 type step struct {
-	local fsm.Reply // if it is a local touch
-	sent  int       // otherwise its place among the requests that are sent
+	local fsm.Reply // the reply if the request is a local touch; otherwise nil
+	sent  int       // index of the request in pipeline.sent, unless it is a local touch
 }
 
-// ask is a command that may bring a grant.
+// candidate is a command of a pipeline that may yield a grant for its key.
 type ask struct {
 	slot          *slot
 	key           []byte
-	sent, grantAt int  // the places of the command and of its GRANT among the requests that are sent
-	isGet         bool // its reply is the value
-	ended         bool // by a later command of the pipeline
-	granted       bool // held is complete
+	sent, grantAt int  // indexes of the command and of its GRANT in pipeline.sent
+	isGet         bool // the command is a GET, so its reply is the key's value
+	ended         bool // a later command of the same pipeline invalidates the grant
+	granted       bool // the replies have yielded a grant, so cachedGrant is filled in
 	held          held
 }
 
-// BeginPipeline is Begin for a client's commands, with one in each request. It returns the requests to send in their place. Those
-// lack the local touches, and have a GRANT behind the commands that may bring one. The first request stays, so that any reply
-// is progress: Answer comes first.
+// BeginPipeline begins a Use for a client's pipeline, which has one command in each request. It returns the requests to
+// send in place of group: they lack the local touches, and have a GRANT behind the commands that may yield one. The
+// caller must end the Use with EndPipeline.
+//
+// The first request is always sent, so that any reply from the Store answers at least one of the client's commands. The
+// caller should therefore answer leading touches with Answer first.
 func (m *Memory) BeginPipeline(c Client, group []fsm.Request) (Use, []fsm.Request) {
 	u := m.lock()
 	t := u.table
@@ -46,7 +50,8 @@ func (m *Memory) BeginPipeline(c Client, group []fsm.Request) (Use, []fsm.Reques
 	for i, r := range group {
 		var reply fsm.Reply
 		reply, r.NeedsLog = t.answer(c.User(), &r, now)
-		if reply != nil && i > 0 && t.slotOf(r.Calls[0].Args[1]).asked != u.tick { // a read ahead of it may show something newer
+		if reply != nil && i > 0 && t.slotOf(r.Calls[0].Args[1]).asked != u.tick {
+			// a touch is not local behind a read of its key in this pipeline, which may show a newer state.
 			p.steps[i].local = reply
 		} else {
 			p.steps[i].sent = u.send(c, r, now)
@@ -59,11 +64,11 @@ func (m *Memory) BeginPipeline(c Client, group []fsm.Request) (Use, []fsm.Reques
 	return u, p.sent
 }
 
-// Rewrites reports whether BeginPipeline has returned other requests than it got.
+// Rewrites reports whether BeginPipeline may have returned other requests than it was given.
 func (u Use) Rewrites() bool { return u.table != nil }
 
-// send adds a request to those that are sent, and returns its place. Reads share a GRANT until a write comes, because the Store
-// may stop there.
+// send appends one of the client's requests to pipeline.sent, and returns its index there. Consecutive reads of one
+// database share a GRANT. That is added before the next write, because the Store may stop at the write.
 func (u Use) send(c Client, r fsm.Request, now time.Time) (place int) {
 	p, call := &u.pipeline, r.Calls[0]
 	if p.open < len(p.asks) && (!r.Read || call.DB != p.asks[p.open].held.db) {
@@ -91,9 +96,10 @@ func (u Use) send(c Client, r fsm.Request, now time.Time) (place int) {
 	return place
 }
 
-// asks reports whether a command may bring a grant. These are the reads of session stores. Each counts as a use of the key, as
-// the touch would. Spring Session writes the time of access between its read and its touch, so a write of fields ends the
-// grant of the read, and brings one for the state that it leaves.
+// isCandidate reports whether a command may yield a grant, and whether it is a GET. The candidates are the reads that
+// session stores use, each of which counts as an access to the key, as the touch would. HSET and HMSET are candidates
+// too, because Spring Session writes the time of access between its read and its touch: that write invalidates the
+// read's grant, and yields one for the state that it leaves.
 func (t *table) asks(c Client, call fsm.Call) (asks, isGet bool) {
 	if len(call.Args) < 2 || !t.prefixes.Match(call.Args[1]) || len(call.Args[1]) > maxKeyBytes || call.NoTouch || c.ReadsStale() {
 		return false, false
@@ -109,7 +115,7 @@ func (t *table) asks(c Client, call fsm.Call) (asks, isGet bool) {
 	return false, false
 }
 
-// sendGrant adds a GRANT for the open asks, if there are any.
+// sendGrant appends one GRANT for all candidates that have none yet, if there are any.
 func (p *pipeline) sendGrant(c Client) {
 	open := p.asks[p.open:]
 	if len(open) == 0 {
@@ -124,8 +130,9 @@ func (p *pipeline) sendGrant(c Client) {
 	p.open = len(p.asks)
 }
 
-// EndPipeline ends a use from BeginPipeline. It takes the replies to the first requests that were sent, and returns those to the
-// first requests of the client, with the number of local touches among them.
+// EndPipeline ends a Use from BeginPipeline. replies are the Store's replies to a prefix of the requests that were
+// sent. It returns the replies to the corresponding prefix of the client's requests, and how many of those were local
+// touches.
 func (u Use) EndPipeline(replies []fsm.Reply) (merged []fsm.Reply, local int) {
 	u.end(replies)
 	if u.table == nil {
@@ -146,10 +153,10 @@ func (u Use) EndPipeline(replies []fsm.Reply) (merged []fsm.Reply, local int) {
 	return merged, local
 }
 
-// learn completes the asks that have got a grant. It needs no lock.
+// learn fills in the grants of the candidates from the replies to pipeline.sent. It needs no lock.
 func (p *pipeline) learn(replies []fsm.Reply) {
 	var memory [32]fsm.Grant
-	var grants []fsm.Grant // of the present GRANT, for this ask and those behind it
+	var grants []fsm.Grant // what remains of the current GRANT's reply, beginning with the grant of candidate i
 	for i := range p.asks {
 		a := &p.asks[i]
 		if a.grantAt >= len(replies) {
@@ -175,8 +182,10 @@ func (p *pipeline) learn(replies []fsm.Reply) {
 	}
 }
 
-// remember replaces what the slots hold by what the pipeline has learned. Of two reads that overlap, either may have seen the later
-// state, so a grant survives them only if they agree. The caller holds mu.
+// remember stores the pipeline's new grants in their slots, and clears the slots of candidates that have yielded none.
+// If another command for a slot has overlapped the pipeline, the new grant is not stored. Of two overlapping reads
+// either may have seen the later state, so the slot then keeps its grant only if the new one agrees with it. The caller
+// holds mu.
 func (u Use) remember() {
 	for _, a := range u.pipeline.asks {
 		was := &a.slot.held

@@ -2,22 +2,23 @@ package grant
 
 import "holdfast/fsm"
 
-// Use stands for commands that are on their way to the keyspace. It has to end before they are answered, whatever the outcome.
-// The grants for their keys are gone from its beginning, and no read that overlaps it brings a new one.
+// Use represents commands that are in flight to the keyspace. It invalidates the grants of their keys when it begins,
+// and no read that overlaps it yields a new grant for them. It must be ended before the commands are answered, whatever
+// their outcome.
 type Use struct {
 	memory  *Memory
-	table   *table // nil if there was no policy at the beginning
-	*marked        // nil without a table
+	table   *table // the Cache's table when the Use began; nil if there was no local touch policy
+	*marked        // nil if table is nil
 }
 
-// marked is what a Use has done to a table.
+// useState is what a Use has recorded in its table, and has to undo or complete when it ends.
 type marked struct {
 	tick     uint64
-	running  []*changes // each has counted the use
+	running  []*changes // the trackers whose count of in-flight commands this Use has raised
 	pipeline pipeline
 }
 
-// Begin begins the use of requests that bring no grants and are no local touches.
+// Begin begins a Use for requests that are sent unchanged, so that they neither yield grants nor are answered locally.
 func (m *Memory) Begin(requests ...fsm.Request) Use {
 	u := m.lock()
 	if u.table == nil {
@@ -30,7 +31,7 @@ func (m *Memory) Begin(requests ...fsm.Request) Use {
 	return u
 }
 
-// BeginAny begins the use of a command that may change any key.
+// BeginAny begins a Use for a command that may change any key. It invalidates all grants.
 func (m *Memory) BeginAny() Use {
 	u := m.lock()
 	if u.table == nil {
@@ -41,7 +42,7 @@ func (m *Memory) BeginAny() Use {
 	return u
 }
 
-// lock returns a new Use. If that has a table, the caller has to unlock it.
+// lock returns a new Use. If the Use has a table, that table's mu is locked, and the caller must unlock it.
 func (m *Memory) lock() Use {
 	t := m.table.Load()
 	if t == nil {
@@ -52,21 +53,22 @@ func (m *Memory) lock() Use {
 	return Use{m, t, &marked{tick: t.tick}}
 }
 
-// endGrants ends the grants for the keys that a request may change or show.
+// invalidateGrants invalidates the grants of the keys that a request may change or show.
 func (u Use) endGrants(r *fsm.Request) {
-	if r.Stage.Number != 0 { // its commands came with earlier requests
+	if r.Stage.Number != 0 { // a staged transaction's commands came with earlier requests, so its keys are unknown
 		u.mark(&u.table.all)
 	}
 	for _, call := range r.Calls {
 		args := call.Args
-		if fsm.Waits(args) { // AWAIT number command, or UNAWAIT number
+		if fsm.Waits(args) { // strip the prefix of "AWAIT number command" or "UNAWAIT number"
 			args = args[2:]
 		}
 		if len(args) == 0 {
 			continue
 		}
 		cmd, err := fsm.Lookup(args)
-		if err != nil || !cmd.Accepts(len(args)) || cmd.Group == "transactions" { // an error, WATCH or UNWATCH
+		if err != nil || !cmd.Accepts(len(args)) || cmd.Group == "transactions" {
+			// an invalid command, WATCH or UNWATCH neither changes nor shows a key.
 			continue
 		}
 		named := false
@@ -93,12 +95,13 @@ func (u Use) mark(c *changes) {
 	u.running = append(u.running, c)
 }
 
-// End ends a use from Begin or BeginAny.
+// End ends a Use from Begin or BeginAny.
 func (u Use) End() { u.end(nil) }
 
-// end takes the replies to what a pipeline has sent.
+// end ends the Use. For a pipeline, it caches the grants in replies, the replies to the requests that were sent.
 func (u Use) end(replies []fsm.Reply) {
-	if u.memory.table.Load() != u.table { // the policies have changed meanwhile, and the new table has not seen the beginning
+	if u.memory.table.Load() != u.table {
+		// the policies have changed, and the new table does not know this Use, so invalidate all its grants.
 		u.memory.BeginAny().End()
 	}
 	t := u.table

@@ -1,4 +1,4 @@
-// Package guess slows down clients that guess passwords.
+// Package loginthrottle slows down clients that guess passwords.
 package guess
 
 import (
@@ -16,45 +16,47 @@ import (
 
 // Throttle delays the checking of passwords. Its zero value is ready, and it is safe for concurrent use.
 //
-//   - The answer to a wrong password comes later each time. Both the recent wrong passwords from the
-//     client's address count, and those for the same user from anywhere.
-//   - Some clients do not wait for the answer, and guess on other connections meanwhile. So the
-//     delays of all answers to an address are added up, as if it waited for one after the other.
-//     When it is too far ahead, its next passwords are not checked before their time.
-//   - The same wrong password again is answered late too, but is no guess and does not add up: it is an application with an
-//     outdated setting.
+//   - The answer to a wrong password is delayed exponentially. Both the recent wrong passwords from the client's
+//     address count, and those for the same user from anywhere.
+//   - Some clients do not wait for the answer, and guess on other connections meanwhile. The delays of all answers to
+//     an address are therefore added up, as if it waited for one after the other. The time by which that sum reaches
+//     into the future is the address's lead. While the lead is too long, its next passwords wait before they are
+//     checked.
+//   - A repeated wrong password is answered late too, but adds nothing to the lead, because it is not a guess: it comes
+//     from an application with an outdated setting.
 //
-// A right password is answered at once, unless it comes from such an address. Where somebody has
-// logged in before, guessing must not lock out the neighbors: it takes many more guesses until they
-// have to wait, the wait is short, and it only concerns the user whose password is being guessed.
+// A right password is answered at once, unless its address has too long a lead. An address from which somebody has
+// logged in before is known to be good, and a guesser there must not lock out the other clients: its lead may be much
+// longer, the wait is short, and it applies only to the user whose password is being guessed.
 type Throttle struct {
 	mu            sync.Mutex
 	seed          maphash.Seed
-	recent, older map[string]*guesser // by address and by user; older is dropped when recent is full
+	recent, older map[string]*guesser // two generations, keyed by address or by user; older is dropped when recent is full
 }
 
+// history records the recent wrong passwords from one address, or for one user.
 type guesser struct {
-	wrong     float64   // recent wrong passwords
-	at        time.Time // when wrong was right
-	busy      time.Time // when the last answer would be due, if the address waited for each
-	guessed   float64   // of a user: those of them that were new
-	known     []uint64  // of a user: hashes of the last ones
-	neighbors bool      // somebody has logged in from this address, or it is this machine
+	wrong     float64   // number of recent wrong passwords; it decays by one in each decayInterval
+	at        time.Time // when the decay of wrong and guessed was last applied
+	busy      time.Time // for an address: when its last answer would be due if it had waited for each
+	guessed   float64   // for a user: the part of wrong that were new passwords, and not repetitions
+	known     []uint64  // for a user: hashes of the latest wrong passwords, to recognize repetitions
+	neighbors bool      // for an address: somebody has logged in from there, or it is this machine
 }
 
 const (
-	maxGuessers  = 10000            // in each map
-	maxKnown     = 16               // wrong passwords that are remembered for a user
-	maxWrong     = 13               // so many make the longest delay
+	maxGuessers  = 10000            // limits each of the maps Throttle.recent and Throttle.older
+	maxKnown     = 16               // how many wrong passwords are remembered for a user
+	maxWrong     = 13               // the count of wrong passwords at which the delay reaches LongestDelay
 	wrongForgets = 10 * time.Second // one wrong password is forgotten after this time
-	LongestDelay = 5 * time.Second  // of the answer to one wrong password
-	mayBeAhead   = 2 * LongestDelay // how far an address can be ahead without a wait
-	aheadMost    = time.Minute      // beyond that: so long it has to be quiet at most
+	LongestDelay = 5 * time.Second  // the longest delay of the answer to one wrong password
+	mayBeAhead   = 2 * LongestDelay // the lead (see Throttle) that an address may have before its logins wait
+	aheadMost    = time.Minute      // the lead exceeds its limit by at most this, which bounds a lockout
 
-	// The same where somebody has logged in before.
+	// knownGoodMaxLead replaces maxLead for an address from which somebody has logged in before.
 	neighborsMayBeAhead = 100 * LongestDelay
-	fewGuesses          = 10          // new wrong passwords of a user that make nobody wait
-	neighborsWait       = time.Second // the longest wait for one login
+	fewGuesses          = 10          // with fewer recent guesses for a user, its logins from a known good address never wait
+	neighborsWait       = time.Second // the longest wait for one login from a known good address
 )
 
 // Verdict is the result of checking a password.
@@ -66,8 +68,8 @@ const (
 	Wrong
 )
 
-// Check runs try, which checks a password from an address for a user, when it is time for that. It
-// returns when the client may have the verdict. If ctx ends first, try may not have run.
+// Check throttles a login from an address for a user. It waits until the password may be checked, runs try to check it,
+// and after a wrong password also sleeps for the delay. If ctx ends first, try may not have run.
 func (g *Throttle) Check(ctx context.Context, address, user, password string, try func() Verdict) {
 	for waited := time.Duration(0); ; {
 		wait := g.before(address, user, waited, time.Now())
@@ -89,8 +91,8 @@ func (g *Throttle) Check(ctx context.Context, address, user, password string, tr
 	}
 }
 
-// before returns how long an address that has waited so far has to wait on before its next password
-// is checked. The caller has to ask again after that time.
+// before returns how much longer a login has to wait before its password is checked, given how long it has waited so
+// far. Unless the result is 0, the caller has to ask again after that time.
 func (g *Throttle) before(address, user string, waited time.Duration, now time.Time) time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -144,7 +146,8 @@ func (g *Throttle) findUser(name string, now time.Time) *guesser {
 	return g.find("user "+name[:min(len(name), 64)], now)
 }
 
-// find needs g.mu.
+// find returns the history of an address or a user, with the decay up to now applied. It creates a missing one. The
+// caller holds g.mu.
 func (g *Throttle) find(key string, now time.Time) *guesser {
 	if g.recent == nil {
 		g.seed = maphash.MakeSeed()
@@ -170,8 +173,8 @@ func (g *Throttle) find(key string, now time.Time) *guesser {
 // localAddress stands for all clients of this machine.
 const localAddress = "local"
 
-// Address returns the part of an address that one client can hardly change. With IPv6 that
-// is the network.
+// Address returns the key by which a client is throttled: the part of its address that it can hardly change. For IPv6
+// that is the /64 network.
 func Address(addr net.Addr) string {
 	tcp, ok := addr.(*net.TCPAddr)
 	if !ok || tcp.IP.IsLoopback() {

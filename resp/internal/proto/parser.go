@@ -19,32 +19,33 @@ import (
 //     pieces is parsed only once.
 //   - It checks every length against a limit before it allocates anything.
 type Parser struct {
-	MaxBulk         int64 // bytes of one argument
-	MaxArgs         int   // arguments of one command
-	MaxInline       int   // bytes of an inline command or a header
-	Unauthenticated bool  // before AUTH, commands have to be short
+	MaxBulk         int64 // maximum length of one argument, in bytes
+	MaxArgs         int   // maximum number of arguments of one command
+	MaxInline       int   // maximum length of an inline command or a header, in bytes
+	Unauthenticated bool  // the client has not authenticated, so the much lower limits before AUTH apply
 
-	pos   int    // position in the command
-	left  int    // arguments that are still missing; 0 before the header of the array
-	bulk  int    // length of the next argument; -1 before its header
-	spans []span // positions of the arguments in the command
+	pos   int    // how many bytes of the current command have been parsed
+	left  int    // number of arguments that are still missing; 0 before the header of the array
+	bulk  int    // length of the next argument; -1 until its header is parsed
+	spans []span // positions of the parsed arguments within the command
 }
 
 type span struct{ from, to int }
 
-// Error is an error after which the connection is closed, because it is not known
-// where the next command begins.
+// Error is a protocol error. The connection has to be closed after it, because it is not known where the next command
+// begins.
 type Error string
 
 func (e Error) Code() string  { return "ERR" }
 func (e Error) Error() string { return "Protocol error: " + string(e) }
 
-// The limits of Redis before authentication. They leave room for HELLO with AUTH and SETNAME.
+// These are the limits of Redis on the number and length of arguments before authentication. They leave room for HELLO
+// with AUTH and SETNAME.
 const (
 	maxUnauthenticatedArgs = 10
 	maxUnauthenticatedBulk = 16384
 
-	// Of the whole command. Redis has no such limit.
+	// MaxUnauthenticatedBytes limits the length of a whole command before authentication. Redis has no such limit.
 	MaxUnauthenticatedBytes = 2 * maxUnauthenticatedBulk
 )
 
@@ -150,13 +151,14 @@ func (p *Parser) inline(buf []byte, args [][]byte) (int, [][]byte, error) {
 	return end + 1, args, nil
 }
 
-// Buffered returns the bytes of memory that the command takes besides buf.
-func (p *Parser) Buffered() int { return cap(p.spans) * 40 } // 16 bytes for a span, later 24 for a slice
+// Buffered returns how many bytes of memory the current command takes in addition to the input buffer.
+func (p *Parser) Buffered() int { return cap(p.spans) * 40 } // for each argument: 16 bytes for its span, and later 24 for its slice
 
-// Announced returns the length of the argument that is arriving, or at most 0 if its header has not.
+// Announced returns the length that the header of the argument being received has announced. It is 0 or less if that
+// header has not arrived.
 func (p *Parser) Announced() int { return p.bulk }
 
-// printable replaces line ends, because an error reply is a single line.
+// printable returns c, or a space if c is a line break, because an error reply is a single line.
 func printable(c byte) rune {
 	if c == '\r' || c == '\n' {
 		return ' '

@@ -20,7 +20,7 @@ func AppendReply(out []byte, reply []byte, version int) (_ []byte, ok bool) {
 		return out, false
 	}
 	switch reply[0] {
-	case '+', '-', ':': // the same in both versions; most replies are of this kind
+	case '+', '-', ':': // status, error and integer replies are the same in both versions, and the most common
 		return append(out, reply...), true
 	case '$':
 		if version == 2 || len(reply) > 1 && reply[1] != '-' {
@@ -42,7 +42,8 @@ type transcoder struct {
 	version int
 }
 
-// element moves one reply, with everything in it, from in to out.
+// element transcodes one reply, with everything nested in it, from t.in to t.out. It returns false if the reply is
+// malformed.
 func (t *transcoder) element(depth int) bool {
 	end := bytes.IndexByte(t.in, '\n')
 	if end < 2 || t.in[end-1] != '\r' || depth > maxDepth {
@@ -75,7 +76,7 @@ func (t *transcoder) element(depth int) bool {
 	case ok && n == -1 && (kind == '$' || kind == '*'):
 		t.null(kind)
 		return true
-	case !ok || n < 0 || n > int64(len(t.in)): // every element takes more than one byte
+	case !ok || n < 0 || n > int64(len(t.in)): // a count above the remaining length is malformed, since every element takes bytes
 		return false
 	case kind == '$' || kind == '=':
 		return t.bulk(kind, int(n), whole)
@@ -114,7 +115,7 @@ func (t *transcoder) bulk(kind byte, n int, header []byte) bool {
 		return false
 	}
 	if kind == '=' && t.version == 2 {
-		t.out = redcon.AppendBulk(t.out, t.in[4:n]) // without the format in front, "txt:"
+		t.out = redcon.AppendBulk(t.out, t.in[4:n]) // drop the format prefix of a verbatim string, such as "txt:"
 	} else {
 		t.out = append(append(t.out, header...), t.in[:n+2]...)
 	}

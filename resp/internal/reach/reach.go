@@ -1,4 +1,5 @@
-// Package reach works out at which address a client can connect to a server in the way that it has connected to this one.
+// Package advertise chooses the address at which another server is advertised to a client, so that the client can
+// connect there in the same way as it has connected to this server.
 package reach
 
 import (
@@ -8,13 +9,13 @@ import (
 	"holdfast/cluster/status"
 )
 
-// Client is how a client has connected.
+// Client describes how a client has connected to this server.
 type Client struct {
 	TLS      bool
-	From, To netip.Addr // the ends of its connection; zero for a Unix socket
+	From, To netip.Addr // the client's and the server's IP address; zero for a Unix socket
 }
 
-// Data returns the host:port at which the client reaches a server's keys, or "" if there is none.
+// Data returns the host:port at which the client reaches a server's data port, or "" if there is none.
 func (c Client) Data(server status.Ports) string {
 	listener := c.pick(server.Data)
 	if listener != "" && isTranslated(server) {
@@ -47,7 +48,7 @@ func (c Client) address(server status.Ports, listener string) string {
 	case server.Announce != "" && isWildcard(host), isAnnounced(server, host):
 		host, _ = split(server.Announce)
 	case isWildcard(host) && isLoopback(server.Host) && c.To.IsValid() && !c.To.IsLoopback():
-		host = c.To.String() // the server is on this host, which the client knows by that address
+		host = c.To.String() // the server runs on this host, so use the address that the client has dialed
 	case isWildcard(host):
 		host = server.Host
 	case isLoopback(host) && c.isRemote():
@@ -58,14 +59,16 @@ func (c Client) address(server status.Ports, listener string) string {
 
 func (c Client) isRemote() bool { return c.From != c.To && !c.From.IsLoopback() }
 
-// isAnnounced reports whether the announced address leads to a host that the server is bound to.
+// isAnnounced reports whether the server has a data listener on host with the port that it announces, so that the
+// announced address leads to that host.
 func isAnnounced(server status.Ports, host string) bool {
 	_, port := split(server.Announce)
 	listener := net.JoinHostPort(host, port)
 	return listener == server.Data.Plain || listener == server.Data.TLS
 }
 
-// isTranslated reports whether a server announces a port that it does not listen at. What NAT makes of its other ports is unknown.
+// isTranslated reports whether a server announces a port on which it does not listen, as behind NAT. How its other
+// ports are translated is then unknown.
 func isTranslated(server status.Ports) bool {
 	_, announced := split(server.Announce)
 	_, plain := split(server.Data.Plain)

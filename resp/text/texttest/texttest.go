@@ -1,4 +1,4 @@
-// Package texttest saves a text in every way that package text reads.
+// Package texttest encodes a text in every form that package text reads, for tests.
 package texttest
 
 import (
@@ -7,7 +7,8 @@ import (
 	"unicode/utf16"
 )
 
-// Forms returns a text with LF line ends in each combination of encoding, BOM and line end, by name.
+// Forms takes a text with LF line ends, and returns it in each combination of encoding, BOM and line end, keyed by the
+// name of the combination.
 func Forms(text string) map[string][]byte {
 	forms := map[string][]byte{}
 	for endName, end := range map[string]string{"LF": "\n", "CRLF": "\r\n", "CR": "\r"} {
