@@ -1,5 +1,5 @@
-// Package checkup tries the cluster out, and gathers the facts that package health judges. It also says whether this
-// node is ready.
+// Package healthcheck tests the cluster with a write, and gathers the facts that package health turns into findings. It
+// also decides whether this node is ready.
 package checkup
 
 import (
@@ -32,16 +32,16 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// Checker examines the cluster when it is asked to. It has no goroutine of its own.
+// Checker runs health and readiness checks on demand. It has no background goroutine.
 type Checker struct {
 	Deps
 
 	testWrites testWrites
-	wasReady   atomic.Bool                          // Ready has succeeded once; never returns to false
-	describe   atomic.Pointer[func(*health.Report)] // nil until Describe
+	wasReady   atomic.Bool                          // Ready has succeeded at least once; never reset
+	describe   atomic.Pointer[func(*health.Report)] // adds the process's own facts to health reports; nil until Describe is called
 }
 
-// Deps is what a Checker is given.
+// Deps lists the dependencies of a Checker.
 type Deps struct {
 	*base.Env
 	Dir       *datadir.Dir
@@ -63,24 +63,25 @@ type Deps struct {
 	Outbox    *outbox.Outbox
 	Status    func() status.Status
 
-	// Settings, which cluster.Config describes.
+	// SegmentBytes and the following fields are the settings of the same names in cluster.Config.
 	SegmentBytes    int
 	MaxClockSkew    time.Duration
 	DigestInterval  time.Duration
 	BootstrapExpect int
 }
 
-// Index is the read index: see package readindex.
+// Index obtains a read index from the leader: see package readindex.
 type Index interface {
 	Current(ctx context.Context) (readindex.Point, error)
 }
 
-// Writer replicates this node's own commands.
+// Writer replicates a command that this node itself issues, and returns its reply.
 type Writer interface {
 	WriteCommand(ctx context.Context, call fsm.Call) (fsm.Reply, error)
 }
 
-// Formation says what a node without a cluster or a leader waits for, and where it finds another cluster.
+// Bootstrap explains what a node without a cluster or a leader is waiting for, and where it has found another cluster.
+// bootstrap.Coordinator implements it.
 type Formation interface {
 	String() string
 	WhyNoMajority() string
@@ -96,15 +97,15 @@ func New(deps Deps) *Checker {
 }
 
 const (
-	testWriteTimeout = 2 * time.Second         // several elections at the default timeout
-	healthTimeout    = 2400 * time.Millisecond // of the whole check; the console's page waits for three seconds
-	overdueTimeout   = 200 * time.Millisecond  // a member that is known to hang must not hold up every check
+	testWriteTimeout = 2 * time.Second         // long enough for several elections at the default election timeout
+	healthTimeout    = 2400 * time.Millisecond // bounds the whole health check; the console's page waits three seconds for it
+	overdueTimeout   = 200 * time.Millisecond  // short wait for a member that is known to hang, which must not delay every check
 	examineInterval  = 20 * time.Millisecond
 )
 
-// Health tries the cluster out, and returns the facts for package health: it commits a write as a client of this node would,
-// waits until each member has stored it, and collects the members' reports. It takes at most 2.4 s or eight round trips, unless
-// a script holds the keyspace. Nothing is written while nobody asks.
+// Health tests the cluster, and returns the facts for package health. It commits a write as a client of this node
+// would, waits until each member has stored it, and collects the members' reports. It takes at most 2.4 s or eight
+// round trips, whichever is longer, unless a script holds the keyspace. Test writes happen only during calls of Health.
 func (c *Checker) Health(ctx context.Context) *health.Facts {
 	ctx, cancel := context.WithTimeout(ctx, max(healthTimeout, 8*c.Distance.RoundTrip()))
 	defer cancel()
@@ -132,7 +133,8 @@ func (c *Checker) Health(ctx context.Context) *health.Facts {
 	return f
 }
 
-// examineMembers asks all other members at once, and returns the reports of those that have sent one.
+// examineMembers examines all connected members concurrently, and returns their health reports by node id. written is
+// the milestone that each must reach.
 func (c *Checker) examineMembers(ctx context.Context, written standing.Milestone) map[string]health.Report {
 	var mu sync.Mutex
 	var asking sync.WaitGroup
@@ -149,7 +151,9 @@ func (c *Checker) examineMembers(ctx context.Context, written standing.Milestone
 	return reports
 }
 
-// examine renews the standing of a member, and returns its report. An earlier release has none.
+// examine fetches a member's health report, and waits until the member has stored the milestone written, which updates
+// its peer status. The report is the zero value if the member does not answer, or runs an earlier release that has
+// none.
 func (c *Checker) examine(ctx context.Context, l *bus.Link, written standing.Milestone) (report health.Report) {
 	patience := c.Scaled(healthTimeout)
 	if standing.Of(l).Overdue(c.Env) {
@@ -158,7 +162,7 @@ func (c *Checker) examine(ctx context.Context, l *bus.Link, written standing.Mil
 	own, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for _, answer := range bus.CallAll(own, []*bus.Link{l}, rpc.HealthReport, c.askForReport()) {
-		json.Unmarshal(answer, &report) // what cannot be read stays unknown
+		json.Unmarshal(answer, &report) // errors are ignored: fields that cannot be decoded stay unknown
 	}
 	reached := retryUntil(own, func() bool {
 		for _, answer := range bus.CallAll(own, []*bus.Link{l}, rpc.LogState, nil) {
@@ -166,13 +170,13 @@ func (c *Checker) examine(ctx context.Context, l *bus.Link, written standing.Mil
 		}
 		return false
 	})
-	if !reached && !errors.Is(own.Err(), context.Canceled) { // a caller that has left proves nothing
+	if !reached && !errors.Is(own.Err(), context.Canceled) { // a check that the caller has cancelled proves nothing about the member
 		standing.Of(l).Missed(written)
 	}
 	return report
 }
 
-// awaitOwnLog reports whether this node has reached a milestone in time.
+// awaitOwnLog waits until this node's own log has reached a milestone, and reports whether it did so before ctx ended.
 func (c *Checker) awaitOwnLog(ctx context.Context, m standing.Milestone) bool {
 	return retryUntil(ctx, func() bool {
 		state, err := c.Standings.Own()
@@ -180,7 +184,8 @@ func (c *Checker) awaitOwnLog(ctx context.Context, m standing.Milestone) bool {
 	})
 }
 
-// retryUntil reports whether done has returned true before ctx ended. It calls done at least once.
+// retryUntil polls done until it returns true or ctx ends, and reports which happened first: true for done. It calls
+// done at least once.
 func retryUntil(ctx context.Context, done func() bool) bool {
 	for !done() {
 		if !ctxtime.Sleep(ctx, examineInterval) {

@@ -17,7 +17,7 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// KnownFacts returns what this node knows about the members of s without asking them.
+// KnownFacts returns what this node already knows about the members in s, without sending any request.
 func (c *Checker) KnownFacts(s *status.Status) *health.Facts {
 	f := &health.Facts{Now: time.Now(), Self: s.NodeID, Leader: s.LeaderID, Disputed: s.Disputed}
 	for _, shown := range s.Members {
@@ -35,7 +35,7 @@ func (c *Checker) KnownFacts(s *status.Status) *health.Facts {
 	return f
 }
 
-// describeRefused adds what the last dial has shown of a member without a link.
+// describeRefused adds to m what err, the error of the last dial, shows about a member that has no link.
 func describeRefused(m *health.Member, err error) {
 	m.Joining = errors.Is(err, gate.ErrNoMember)
 	m.Rejoins = errors.Is(err, gate.ErrRejoins)
@@ -53,7 +53,8 @@ func (c *Checker) describeSelf(m *health.Member, leader string) {
 	}
 }
 
-// describeKeyspace adds the facts that come from this node's copy of the state.
+// describeKeyspace adds the facts that come from this node's copy of the keyspace: memory, sessions, the log's clock
+// and the cluster version.
 func (c *Checker) describeKeyspace(f *health.Facts, s *status.Status) {
 	f.LogAhead = s.LogAhead
 	f.Hints = c.Machine.AuditTouches()
@@ -91,11 +92,12 @@ func describePolicy(s *health.Sessions, audit fsm.PolicyAudit) {
 	}
 }
 
-// Describe sets the function that adds to this node's health report what only the program around it knows. It is called for
-// each report, from any goroutine.
+// Describe sets a function that adds to this node's health report the facts that only the rest of the process knows.
+// The function is called for each report, from any goroutine.
 func (c *Checker) Describe(add func(*health.Report)) { c.describe.Store(&add) }
 
-// healthReport returns what only this node knows. It does not wait for the keyspace, which a script can hold.
+// healthReport returns the health facts that only this node knows about itself. It does not wait for the keyspace,
+// which a script can hold.
 func (c *Checker) healthReport() health.Report {
 	free, size := c.Dir.Space()
 	diskErr := c.Dir.Health.Unfit()
@@ -103,7 +105,7 @@ func (c *Checker) healthReport() health.Report {
 		Uptime: time.Since(c.Started), Stopping: c.Stopping(), Quarantined: c.Replica.Quarantined(), Forked: errorText(c.Forks.Forked()),
 		DiskError: errorText(diskErr), DiskFault: diskFault(diskErr), DiskFree: free, DiskSize: size,
 		NoRoom: size > 0 && free < uint64(c.SegmentBytes),
-		Settings: map[string]string{ // those that decide what the cluster does while this node leads
+		Settings: map[string]string{ // the flags that decide how the cluster behaves while this node leads
 			"election-timeout": c.ElectionTimeout.String(),
 			"max-clock-skew":   c.MaxClockSkew.String(),
 			"digest-interval":  c.DigestInterval.String(),
@@ -141,7 +143,8 @@ func diskFault(err error) health.DiskFault {
 	return health.DiskFailing
 }
 
-// askForReport returns the request for a report, which names the members that this node has no fresh answer from.
+// askForReport returns the payload of a request for a health report. It lists the members from which this node has no
+// recent answer, so that the asked node can say whether it reaches them.
 func (c *Checker) askForReport() []byte {
 	var e wire.Encoder
 	for _, id := range c.Group.MemberIDs() {
@@ -168,7 +171,8 @@ func (c *Checker) handleHealthReport(fields *wire.Decoder) bus.RespondFunc {
 	}
 }
 
-// answersNow does not wait for a member that has been late for a while.
+// answersNow reports whether the member behind a link answers an RPC promptly. It returns false without asking if the
+// member's periodic reply is already overdue.
 func (c *Checker) answersNow(l *bus.Link) bool {
 	if l.IsLate(c.ElectionTimeout / 2) {
 		return false

@@ -12,29 +12,30 @@ import (
 	"holdfast/fsm"
 )
 
-// testWrites remembers the outcomes of testWrite.
+// testWrites remembers the outcomes of the health check's recent test writes.
 type testWrites struct {
 	mu        sync.Mutex
-	committed time.Time  // when the last one that was committed began
-	refused   time.Time  // when the last one got OOM
-	memory    fsm.Memory // at that time
-	oom       bool       // the last one got OOM
+	committed time.Time  // when the last committed test write began
+	refused   time.Time  // when the last test write that was refused with OOM began
+	memory    fsm.Memory // the keyspace's memory figures at the last OOM refusal
+	oom       bool       // the most recent test write was refused with OOM
 }
 
 const (
-	testWriteLasts = 250 * time.Millisecond // so that many callers do not add many entries
+	testWriteLasts = 250 * time.Millisecond // how long a committed test write is reused, so that many callers do not add many entries
 	refusalLasts   = time.Minute
 )
 
 var errNoAnswer = fmt.Errorf("it was not committed within %v", testWriteTimeout)
 
-// testWrite commits fsm.Probe.
+// testWrite commits fsm.Probe, a write that changes nothing, and returns an error if it is not committed in time. It
+// writes nothing if another test write has just succeeded.
 func (c *Checker) testWrite(ctx context.Context) error {
 	others, need := c.Group.OtherVoters()
 	leader, _ := c.Leader.Current()
 	cutOff := len(c.Peers.Links(others)) < need && c.Peers.Link(leader) == nil
 	if c.Group.Raft() == nil || cutOff {
-		return outbox.ErrNoLeader // without waiting for it
+		return outbox.ErrNoLeader // fail at once: without a leader or a majority in reach, waiting is pointless
 	}
 	if c.testWrites.recent() {
 		return nil
@@ -50,7 +51,7 @@ func (c *Checker) testWrite(ctx context.Context) error {
 		return errNoAnswer
 	case err != nil:
 		return err
-	case *probe.Fate == fsm.FateReplaced: // a probe that has run gets an error too, so other errors show nothing
+	case *probe.Fate == fsm.FateReplaced: // it did not run; other error replies are no failure, since fsm.Probe always gets one
 		return base.ReplyError(reply)
 	}
 	c.testWrites.record(began, bytes.HasPrefix(reply, []byte("-OOM ")), c.Machine.Memory())
@@ -72,8 +73,8 @@ func (w *testWrites) record(began time.Time, oom bool, m fsm.Memory) {
 	}
 }
 
-// refuses reports whether writes fail with OOM. At the limit each key that expires lets one write through, so a refusal counts
-// for a while, unless something has made room since.
+// refuses reports whether writes currently fail with OOM, given the present memory figures. At the limit, each key that
+// expires lets one write through, so a refusal keeps counting for refusalTTL unless something has made room since.
 func (w *testWrites) refuses(now fsm.Memory) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

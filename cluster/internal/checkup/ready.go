@@ -10,14 +10,15 @@ import (
 	"holdfast/cluster/outbox"
 )
 
-// Ready returns nil when this node serves clients and is a voter. Whether one may be stopped, Health knows.
-// Otherwise the error says what this node is waiting for.
+// Ready returns nil if this node serves clients and is a voter, and otherwise an error that says what the node is
+// waiting for. It does not say whether a node may be stopped safely; Health has the facts for that.
 func (c *Checker) Ready() error {
 	err := c.checkReady()
 	if err == nil {
 		return nil
 	}
-	// Another node may only be catching up with a cluster that has formed long ago.
+	// Only the leader or a restarted member reports a disagreement. A newly admitted node may just be catching up with
+	// a cluster that formed long ago.
 	if errors.Is(err, errForming) && (c.Leader.IsSelf() || c.Dir.Returned()) {
 		err = cmp.Or(c.Formation.Disagreement(), err)
 	}
@@ -59,7 +60,9 @@ func (c *Checker) checkReady() error {
 	if err != nil {
 		return err
 	}
-	if c.wasReady.Load() && !c.Standings.LeftBehind() { // after a partition the leader answers before this node has all entries
+	// A node that has been ready before may trail the read index by a few entries, unless it is left behind: after a
+	// partition, the leader answers before this node has all entries.
+	if c.wasReady.Load() && !c.Standings.LeftBehind() {
 		point.Index -= min(point.Index, consensus.CaughtUp)
 	}
 	if err := c.Replica.Wait(ctx, point.Index, 0); err != nil {
@@ -68,7 +71,7 @@ func (c *Checker) checkReady() error {
 	if !c.Replica.Formed() {
 		return errForming
 	}
-	// Ask this last. If this node has lost its data, the snapshot that it gets may still list it as
+	// Check the voter status last. If this node has lost its data, the snapshot that it receives may still list it as
 	// the voter that it was.
 	if !c.Group.IsVoter() {
 		return errors.New("catching up: this node is not a voter yet")

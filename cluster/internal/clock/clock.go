@@ -1,4 +1,28 @@
-// Package clock gives log entries and reads their time, which follows the median of the voters' clocks. See
+// Package clock provides the cluster's time, with which the leader stamps log entries and reads.
+//
+// Deadlines are absolute, and keys expire by the log's clock, the latest timestamp in the log. A single leader whose
+// clock is an hour ahead would therefore expire every session at once, on all nodes. So no node's clock is trusted
+// alone. Every node asks all others for the time twice a second, and computes the median of the voters' clocks. The
+// cluster's time is the leader's own clock, clamped to that median plus or minus half of MaxClockSkew. These rules
+// apply:
+//
+//  1. There is no time until the clocks of a majority of the voters are known, and the leader proposes nothing before.
+//     Otherwise the first entries of a leader with a wrong clock would go unchecked.
+//  2. Each leader stays within half of MaxClockSkew of the median. While most clocks are right, no deadline is
+//     therefore off by more than MaxClockSkew plus the measurement error, even across a change of leader.
+//  3. Readings are stored relative to this process's monotonic time. Otherwise a step of its own wall clock would shift
+//     the remembered readings along with it, and go unnoticed.
+//  4. Of an even number of clocks the earlier middle one counts, because a late expiry does less harm than an early
+//     one, unless the slowest clock is far behind the log.
+//  5. If most clocks were ahead and are then corrected, the log's clock would stand still, and nothing would expire.
+//     After a second the leader therefore sets it back with a log entry (clockCorrector). That entry takes effect only
+//     once all expired keys are deleted, so none comes back.
+//  6. Now never takes the log's clock into account. Otherwise a leader that has not yet applied a correction would undo
+//     it.
+//
+// A leader whose clock is skewed also hands over (package leadership). A single node trusts its own clock.
+//
+// TestClockIsLimited, TestWrongClock and TestClocksThatWereAhead guard these rules. See
 // docs/internals/keyspace.md#time-and-clocks.
 package clock
 
@@ -15,16 +39,16 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// Clock measures the clocks of the other nodes, and tells the cluster's time.
+// Clock measures the clocks of the other nodes, and provides the cluster's time. The package comment has the rules.
 type Clock struct {
 	Deps
 
 	*clocks
 
-	whenKnown, eachRound []func() // do not change once the bus runs
+	whenKnown, eachRound []func() // callbacks of OnKnown and AfterRound; not modified once the bus runs
 }
 
-// Deps is what a Clock is given.
+// Deps lists the dependencies of a Clock.
 type Deps struct {
 	*base.Env
 	Bus      *bus.Bus
@@ -34,7 +58,8 @@ type Deps struct {
 	Distance *route.Distance
 	Machine  *fsm.Machine
 
-	// Settings, which cluster.Config describes.
+	// Own returns this node's wall clock in Unix milliseconds. It is cluster.Config.Clock, and MaxClockSkew is the
+	// setting of the same name.
 	Own          func() int64
 	MaxClockSkew time.Duration
 }
@@ -47,26 +72,29 @@ func New(deps Deps) *Clock {
 	return c
 }
 
-// OnKnown has f called when the time becomes known. It must precede the start of the bus, and f must not block.
+// OnKnown registers f to be called when the cluster's time first becomes known. It must be called before the bus
+// starts, and f must not block.
 func (c *Clock) OnKnown(f func()) { c.whenKnown = append(c.whenKnown, f) }
 
-// AfterRound has f called after each regular comparison, always by the same goroutine. It must precede Start.
+// AfterRound registers f to be called after each periodic comparison of the clocks, always by the same goroutine. It
+// must be called before Start.
 func (c *Clock) AfterRound(f func()) { c.eachRound = append(c.eachRound, f) }
 
-// Start begins the regular comparisons.
+// Start begins to compare the nodes' clocks every Interval.
 func (c *Clock) Start() { go c.watchClocks() }
 
-// Skew returns how far a node's clock is from the median, and whether that is too far. ok is false if it is not known.
+// Skew returns how far a node's clock is ahead of the voters' median (negative if behind). off reports whether the
+// difference certainly exceeds half of MaxClockSkew. ok is false if the node's clock or the median is not known.
 func (c *Clock) Skew(id string) (by time.Duration, off, ok bool) { return c.skew(id, c.NodeID) }
 
-// IsRight reports whether a node's clock is known, and is not off.
+// IsRight reports whether a node's clock is known, and is not skewed according to Skew.
 func (c *Clock) IsRight(id string) bool {
 	_, off, ok := c.Skew(id)
 	return ok && !off
 }
 
-// watchClocks runs as long as this node does. It measures the clocks, warns of those that are off,
-// and calls those of AfterRound.
+// watchClocks runs until the node closes. In each Interval it samples the other nodes' clocks, logs those that are
+// skewed, and calls the callbacks of AfterRound.
 func (c *Clock) watchClocks() {
 	for {
 		for _, l := range c.Peers.AllLinks() {
@@ -78,7 +106,7 @@ func (c *Clock) watchClocks() {
 			act()
 		}
 		select {
-		case <-tick.Next(Interval / 5): // after the round trips, which the work would lengthen
+		case <-tick.Next(Interval / 5): // update the distance once the answers are in; doing it at once would lengthen their round trips
 			c.Distance.Update()
 		case <-c.Ctx.Done():
 		}
@@ -90,7 +118,8 @@ func (c *Clock) watchClocks() {
 	}
 }
 
-// askClock asks the node at the other end of a link for its clock.
+// askClock asks the node at the other end of a link for its clock, without waiting. The answer updates the median, and
+// also serves as a sample of the link's round-trip time.
 func (c *Clock) askClock(l *bus.Link) {
 	id := l.Peer.NodeID
 	if !c.ask(id) {

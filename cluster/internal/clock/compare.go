@@ -12,38 +12,37 @@ import (
 	"holdfast/fsm"
 )
 
-// clocks compares the clocks of the nodes. Every node asks all others for the time again and again.
-// It stores the answers relative to its own monotonic time, which nobody can set. So it notices at
-// once when a clock is moved, even its own.
+// comparer keeps the samples of the other nodes' clocks, and the median of the voters' clocks. It stores all readings
+// relative to this process's monotonic time, which nobody can set, so it notices at once when a wall clock is stepped,
+// even its own.
 //
-// A leader uses its own clock as the cluster's time, but limits it: the time differs from the
-// median of the voters' clocks by at most half of Config.MaxClockSkew. So no deadline is early by
-// more than MaxClockSkew, even if the leader changes: the time of one leader may have been half of
-// it behind, and that of the next one half of it ahead.
+// A leader uses its own clock as the cluster's time, but clamps it to the median plus or minus half of
+// Config.MaxClockSkew. No deadline is therefore early by more than MaxClockSkew, even if the leader changes: one
+// leader's time may have been half of that behind, and the next one's half of it ahead.
 type clocks struct {
 	own          func() int64
 	maxSkew      int64         // Config.MaxClockSkew, in milliseconds
-	maxRoundTrip time.Duration // an answer that took longer says nothing: see answer
+	maxRoundTrip time.Duration // an answer with a longer round trip is discarded: see answer
 	start        time.Time
 
-	// medianAt is median.at, or unknown until the clocks of a majority of the voters have been
-	// known at the same time. If fewer are known later, it keeps its value.
+	// medianAt is a copy of median.at that can be read without mu. It is the constant unknown until the clocks of a
+	// majority of the voters have been known at the same time. If fewer are known later, it keeps its value.
 	medianAt atomic.Int64
 
-	comparing sync.Mutex // keeps a timestamp from before a correction out of a comparison after it
+	comparing sync.Mutex // serialises comparisons, so that none uses a log timestamp from before a clock correction after it
 
 	mu      sync.Mutex
-	latest  int64      // the last timestamp in the log, converted like a clock
-	setBack fsm.Millis // Machine.ClockSetBack when latest was set
-	current bool       // the last comparison knew the clocks of a majority
+	latest  int64      // the log's latest timestamp, converted to the start of this process like an estimate
+	setBack fsm.Millis // the value of Machine.ClockSetBack when latest was last reset
+	current bool       // the last comparison knew the clocks of a majority of the voters
 	median  clock
 	others  map[string]*peerClock
-	warned  map[string]time.Duration // when this node last warned of another node's clock, or its own
+	warned  map[string]time.Duration // monotonic time of the last warning about each node's clock, by node id
 }
 
 // peerClock is what this node knows of another node's clock.
 type peerClock struct {
-	asking    bool // an RPC has no answer yet
+	asking    bool // a request for the node's clock is in flight
 	roundTrip time.Duration
 	samples   samples
 }
@@ -51,8 +50,8 @@ type peerClock struct {
 const (
 	unknown = math.MinInt64
 
-	Interval     = bus.RoundTripInterval // between two RPCs to a node
-	warnInterval = time.Minute           // between two warnings of the same clock
+	Interval     = bus.RoundTripInterval // time between two requests for a node's clock
+	warnInterval = time.Minute           // minimum time between two warnings about the same node's clock
 
 )
 
@@ -65,23 +64,24 @@ func newClocks(own func() int64, maxSkew, maxRoundTrip time.Duration) *clocks {
 	return c
 }
 
-// elapsed is the monotonic time since the start.
+// elapsed returns the monotonic time since the comparer was created.
 func (c *clocks) elapsed() time.Duration { return time.Since(c.start) }
 
-// ownClock returns this node's own clock. now is what elapsed returns.
+// ownClock returns the estimate of this node's own clock, which has no uncertainty. now is the current result of
+// elapsed.
 func (c *clocks) ownClock(now time.Duration) clock {
 	at := c.own() - now.Milliseconds()
 	return clock{at, at, at}
 }
 
-// Known reports whether now returns the time. Before that, no log entry may get a timestamp.
+// Known reports whether Now returns the cluster's time. Until then, no log entry may be stamped.
 func (c *clocks) Known() bool { return c.medianAt.Load() != unknown }
 
-// Now returns the cluster's time: this node's own clock, limited by the voters' clocks. It is 0
-// before these are known.
+// Now returns the cluster's time: this node's own clock, clamped to half of MaxClockSkew around the voters' median. It
+// returns 0 until that median is known.
 //
-// The machine uses its own clock where that is later. Taking the later one here would let a node that has not applied a
-// correction of that clock undo it.
+// The result may be behind the log's clock, in which case the state machine keeps using the log's. Returning the later
+// of the two would let a node that has not yet applied a correction of the log's clock undo it.
 func (c *clocks) Now() fsm.Millis {
 	median := c.medianAt.Load()
 	if median == unknown {
@@ -91,8 +91,8 @@ func (c *clocks) Now() fsm.Millis {
 	return fsm.Millis(min(max(c.own(), median-c.maxSkew/2), median+c.maxSkew/2))
 }
 
-// ask records that an RPC to a node begins. It returns false if an earlier one has no answer
-// yet.
+// ask records that a request for a node's clock is about to be sent. It returns false if an earlier request is still in
+// flight, and no other should be sent.
 func (c *clocks) ask(id string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -108,16 +108,16 @@ func (c *clocks) ask(id string) bool {
 	return true
 }
 
-// answer records the answer to an RPC. If it took longer than an election timeout, it was
-// delayed on its way and says nothing about the clock: in a network that is always so slow, no node
-// could stay leader.
+// answer records the outcome of a request for a node's clock. asked is the monotonic time of the request, and reading
+// the node's clock in Unix milliseconds. An answer that took longer than an election timeout was delayed in transit,
+// and is not used as a sample: in a network that is always so slow, no node could stay leader.
 func (c *clocks) answer(id string, asked time.Duration, reading int64, err error) {
 	answered := c.elapsed()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.others[id]
 	if p == nil {
-		return // the node is no longer a member
+		return // the node has left the cluster since the request
 	}
 	p.asking = false
 	if err != nil {
@@ -129,7 +129,7 @@ func (c *clocks) answer(id string, asked time.Duration, reading int64, err error
 	}
 }
 
-// RoundTrip is how long the last RPC to a node and its answer took.
+// RoundTrip returns the round-trip time of the last answered request for a node's clock, or 0 if there was none.
 func (c *clocks) RoundTrip(id string) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -139,7 +139,8 @@ func (c *clocks) RoundTrip(id string) time.Duration {
 	return 0
 }
 
-// compare computes the median of the voters' clocks, and reports whether it is the first one.
+// compare recomputes the median of the voters' clocks if those of a majority are known, and forgets nodes that are not
+// in servers. latest is the log's clock. first reports whether the median has just become known for the first time.
 func (c *clocks) compare(self string, servers []raft.Server, latest fsm.Millis) (first bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -174,7 +175,8 @@ func (c *clocks) compare(self string, servers []raft.Server, latest fsm.Millis) 
 	return first
 }
 
-// corrected forgets the timestamps from before a correction of the log's clock. setBack is the sum of all corrections.
+// corrected forgets the log's latest timestamp if the log's clock has been set back since the last call. setBack is the
+// sum of all such corrections.
 func (c *clocks) corrected(setBack fsm.Millis) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -183,8 +185,8 @@ func (c *clocks) corrected(setBack fsm.Millis) {
 	}
 }
 
-// LogAhead returns how far the log's clock is ahead of the voters' median. It returns 0 unless that is certainly more
-// than maxSkew.
+// LogAhead returns how far log, the log's clock, is ahead of the voters' median. It returns 0 unless that is certainly
+// more than MaxClockSkew, and the clocks of a majority are currently known.
 func (c *clocks) LogAhead(log fsm.Millis) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -194,7 +196,8 @@ func (c *clocks) LogAhead(log fsm.Millis) time.Duration {
 	return 0
 }
 
-// clockOf returns a node's clock, false if it is not known. It is called with mu held.
+// clockOf returns the estimate of a node's clock, or false if there is no recent sample. self is this node's id. The
+// caller holds mu.
 func (c *clocks) clockOf(id, self string, now time.Duration) (clock, bool) {
 	if id == self {
 		return c.ownClock(now), true
@@ -206,8 +209,8 @@ func (c *clocks) clockOf(id, self string, now time.Duration) (clock, bool) {
 	return clock{}, false
 }
 
-// skew returns how far a node's clock is from the median. off reports whether that is certainly
-// more than half of maxSkew. ok is false if the clock or the median is not known.
+// skew returns how far a node's clock is ahead of the median (negative if behind). off reports whether the difference
+// certainly exceeds half of maxSkew. ok is false if the clock or the median is not known.
 func (c *clocks) skew(id, self string) (by time.Duration, off, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -219,7 +222,8 @@ func (c *clocks) skew(id, self string) (by time.Duration, off, ok bool) {
 	return time.Duration(at.at-c.median.at) * time.Millisecond, max(certain, -certain) > c.maxSkew/2, true
 }
 
-// shouldLog reports whether to log that a clock is off, or that it is right again.
+// shouldLog reports whether to log the state of a node's clock: a skewed clock (off) at most once per warnInterval, and
+// a correct clock once after a warning.
 func (c *clocks) shouldLog(id string, off bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

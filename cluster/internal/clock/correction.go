@@ -6,17 +6,21 @@ import (
 	"holdfast/fsm"
 )
 
-// correctionDelay is how long the voters' clocks must stay behind the log's before the leader sets that back.
+// correctionDelay is how long the voters' clocks must stay behind the log's clock before the leader sets the log's
+// clock back.
 const correctionDelay = 2 * Interval
 
-// clockCorrector sets the clock of the log back after the voters' clocks were ahead and have been corrected. Until
-// then that clock stands still, and nothing expires. See docs/internals/keyspace.md#time-and-clocks.
+// clockCorrector sets the log's clock back after the voters' clocks were ahead and have been corrected. Without that,
+// the log's clock would stand still until real time caught up, and nothing would expire. See
+// docs/internals/keyspace.md#time-and-clocks.
 type clockCorrector struct {
-	propose func(encode func(at fsm.Millis) []byte) error // returns when the entry is applied
-	since   time.Time                                     // when the clocks were first found behind the log; zero while they are not
+	propose func(encode func(at fsm.Millis) []byte) error // commits an entry, and returns once it is applied
+	// since is when the voters' clocks were first found behind the log's clock; zero while they are not.
+	since time.Time
 }
 
-// CorrectLogWith lets a leader set the clock of the log back, with entries that propose commits. It must precede Start.
+// CorrectLogWith enables corrections of the log's clock: when this node leads and that clock is too far ahead, it
+// commits correction entries through propose. It must be called before Start.
 func (c *Clock) CorrectLogWith(propose func(encode func(at fsm.Millis) []byte) error) {
 	corrector := &clockCorrector{propose: propose}
 	c.AfterRound(func() { c.correctClock(corrector) })
@@ -40,7 +44,8 @@ func (c *Clock) correctClock(corrector *clockCorrector) {
 		}
 		return
 	}
-	// Each attempt reaps a batch of expired keys, and the last one moves the clock.
+	// Each correction entry deletes a limited number of expired keys, and only the one that leaves none sets the clock
+	// back.
 	for end := time.Now().Add(Interval); time.Now().Before(end) && c.LogAhead(c.Machine.Clock()) > 0; {
 		err := corrector.propose(func(at fsm.Millis) []byte { return fsm.AppendClockCorrection(nil, at) })
 		if err != nil {

@@ -6,42 +6,44 @@ import (
 	"time"
 )
 
-// clock is an estimate of what a node's clock shows, in milliseconds since 1970: most likely at,
-// and certainly between low and high. All three are converted to the moment when this process
-// started, by its monotonic time. So clocks that were read at different times can be compared.
+// estimate is what a node's clock shows, in Unix milliseconds: most likely at, and certainly between low and high. All
+// three are converted, by this process's monotonic time, to the moment when the process started, so that clocks which
+// were read at different times can be compared.
 type clock struct{ low, at, high int64 }
 
-// ahead returns by how much a clock is certainly ahead of another one. The result is negative if it
-// is behind, and 0 if the estimates overlap.
+// ahead returns by how many milliseconds c is certainly ahead of another clock. The result is negative if c is
+// certainly behind, and 0 if the two ranges overlap.
 func (c clock) ahead(of clock) int64 { return max(c.low-of.high, 0) + min(c.high-of.low, 0) }
 
 // sample is one reading of another node's clock.
 type sample struct {
-	asked     time.Duration // when the RPC was sent: monotonic time since the start
+	asked     time.Duration // when the request was sent, as monotonic time since this process started
 	roundTrip time.Duration
-	at        int64 // see clock
+	at        int64 // the reading in Unix milliseconds, converted to the moment when this process started
 }
 
-// newSample assumes that the other clock was read halfway through the round trip.
+// newSample returns the sample for a clock reading, in Unix milliseconds, that was requested and received at the given
+// monotonic times. It assumes that the clock was read halfway through the round trip.
 func newSample(asked, answered time.Duration, reading int64) sample {
 	return sample{asked, answered - asked, reading - (asked + (answered-asked)/2).Milliseconds()}
 }
 
-// clock returns the estimate. Its error is at most half of the round trip, and a millisecond by
-// rounding.
+// estimate returns the range in which the sampled clock lies. Its error is at most half of the round trip, plus a
+// millisecond of rounding.
 func (s sample) clock() clock {
 	within := (s.roundTrip / 2).Milliseconds() + 1
 	return clock{s.at - within, s.at, s.at + within}
 }
 
-// sampleLife is how long a sample is used. If a clock is moved before that, the next sample shows
-// it.
+// sampleTTL is how long a sample of a node's clock is used. If the clock is stepped sooner, the next sample reveals
+// that and replaces the older ones.
 const sampleLife = 5 * time.Second
 
-// samples are those of one node, from old to new.
+// samples are the recent readings of one node's clock, oldest first.
 type samples []sample
 
-// add adds a sample. It removes old ones, and all from before the clock was moved.
+// add appends a sample and drops the expired ones. If the new sample contradicts the best earlier one, the clock was
+// stepped, and all earlier samples are dropped.
 func (s samples) add(latest sample) samples {
 	if best, ok := s.best(latest.asked); ok && latest.clock().ahead(best.clock()) != 0 {
 		s = nil
@@ -50,7 +52,7 @@ func (s samples) add(latest sample) samples {
 	return append(s, latest)
 }
 
-// best returns the sample with the shortest round trip, false if there is no recent one.
+// best returns the unexpired sample with the shortest round trip, which is the most precise, or false if there is none.
 func (s samples) best(now time.Duration) (best sample, ok bool) {
 	for _, one := range s {
 		recent := now-one.asked <= sampleLife
@@ -62,10 +64,10 @@ func (s samples) best(now time.Duration) (best sample, ok bool) {
 	return best, ok
 }
 
-// median returns the clock in the middle, which is right if most clocks are. For an even number of
-// clocks it returns the earlier of the two in the middle: a key should rather expire late than
-// early. But a clock that is behind latest, the last timestamp in the log, by more than maxSkew
-// must be wrong. So for an even number, the slowest clock is left out in that case.
+// median returns the median of the clocks, which is right if most clocks are. For an even number of clocks it returns
+// the earlier of the two in the middle, because a key should rather expire late than early. But a clock that is more
+// than maxSkew behind latest, the log's last timestamp, must be wrong; if the slowest of an even number is that far
+// behind, it is left out.
 func median(clocks []clock, latest, maxSkew int64) clock {
 	middle := func(of func(clock) int64) int64 {
 		slices.SortFunc(clocks, func(a, b clock) int { return cmp.Compare(of(a), of(b)) })

@@ -10,9 +10,9 @@ import (
 	"holdfast/fsm"
 )
 
-// checkStored returns an error if the latest snapshot, or an entry after it, holds something that this program does not
-// know. It only reads, and must be called before raft starts: raft would write its term, and try an older snapshot.
-// Damage is not its concern.
+// checkStored returns an error if the latest snapshot, or an entry after it, holds something that this release does not
+// support. It only reads, and must be called before Raft starts, because Raft would write its term and fall back to an
+// older snapshot. It does not report damaged files.
 func checkStored(disk *storage.Storage) error {
 	from, _ := disk.Log.FirstIndex()
 	if all, _ := disk.Snapshots.List(); len(all) > 0 {

@@ -13,33 +13,34 @@ import (
 	"holdfast/fsm"
 )
 
-// Dir is a locked data directory.
+// Dir is a node's data directory, locked against other processes, with its identity and its open storage.
 type Dir struct {
-	// These do not change once Load has returned.
-	ID         string              // of a node that is no member: the one that it will be admitted with
-	Superseded *storage.Superseded // not nil: the node has to be admitted again
-	AtStart    Position            // zero for a node that was no member
+	// ID, Superseded and AtStart do not change once Load has returned.
+	ID         string              // identity of the directory; a node that is not yet a member will be admitted with it
+	Superseded *storage.Superseded // non-nil if the files must not vote again, so that the node has to be readmitted
+	AtStart    Position            // the log's position when the node started; zero if the node was not a member
 
-	Storage *storage.Storage // is set before raft starts; other goroutines use it only once they have seen raft run
+	Storage *storage.Storage // set before Raft starts; other goroutines may use it only after they have seen Raft running
 	Health  storage.Health
 
 	config   storage.Config
 	log      *slog.Logger
 	lock     io.Closer
-	identity storage.Identity       // as it was found
+	identity storage.Identity       // the identity file's content when the directory was locked
 	cluster  atomic.Pointer[string] // the cluster's id; nil until this node is a member
-	admitted atomic.Uint64          // see AdmittedAt; it does not change once raft runs
+	admitted atomic.Uint64          // the value of AdmittedAt; it does not change once Raft runs
 	version  atomic.Uint64          // the highest cluster version that the directory records
 }
 
-// Position says how far a log has come.
+// Position says how far a node's log has come: its term, last index, history and last committed entry.
 type Position struct {
 	Term, LastIndex uint64
 	History         epoch.History
 	Committed       epoch.Position
 }
 
-// Lock locks a directory and reads its identity. NodeID is the id that it must have, or "" for any.
+// Lock locks a data directory and reads its identity. nodeID is the node id that the directory must have, or "" to
+// accept any.
 func Lock(config storage.Config, nodeID string) (*Dir, error) {
 	lock, err := config.FS.Lock(config.Dir)
 	if err != nil {
@@ -55,7 +56,8 @@ func Lock(config storage.Config, nodeID string) (*Dir, error) {
 	return d, nil
 }
 
-// Load opens the files of a member. A node that is none, or whose files are superseded, gets new ones at its admission.
+// Load opens the storage of a node that is a member. It opens nothing for a node that is not a member, or whose files
+// are superseded: such a node gets new files from Create when it is admitted.
 func (d *Dir) Load() (err error) {
 	if !d.Returned() {
 		return nil
@@ -90,7 +92,8 @@ func (d *Dir) Load() (err error) {
 	return err
 }
 
-// Create creates the files of a node that has just become a member of a cluster.
+// Create creates the storage of a node that has just become a member of a cluster. It first moves any superseded files
+// aside.
 func (d *Dir) Create(clusterID string) (err error) {
 	d.cluster.Store(&clusterID)
 	if old := d.Superseded; old != nil {
@@ -103,7 +106,7 @@ func (d *Dir) Create(clusterID string) (err error) {
 		}
 		d.log.Warn("superseded files set aside; "+advice, "dir", filepath.Join(d.config.Dir, old.Aside))
 	}
-	// Files of an earlier try, which ended in a crash, have never been part of a cluster.
+	// Remove the files of an earlier admission that ended in a crash; they have never been part of a cluster.
 	if err := d.config.FS.RemoveAll(filepath.Join(d.config.Dir, storage.RaftDir)); err != nil {
 		return err
 	}
@@ -118,7 +121,8 @@ func (d *Dir) Create(clusterID string) (err error) {
 	return err
 }
 
-// RecordMembership makes the admission of a node durable. Until then a crash leaves it a new node.
+// RecordMembership writes the cluster's id into the directory's identity, which makes the node's admission durable.
+// After a crash before that, the node starts as a new node again.
 func (d *Dir) RecordMembership() error {
 	if d.Returned() && d.Superseded == nil {
 		return nil
@@ -134,7 +138,7 @@ func (d *Dir) RecordMembership() error {
 // NodeID returns the id of the node that the directory belongs to.
 func (d *Dir) NodeID() string { return d.identity.NodeID }
 
-// ClusterID returns "" until the node is a member.
+// ClusterID returns the id of the node's cluster, or "" until the node is a member.
 func (d *Dir) ClusterID() string {
 	if id := d.cluster.Load(); id != nil {
 		return *id
@@ -142,20 +146,20 @@ func (d *Dir) ClusterID() string {
 	return ""
 }
 
-// Returned reports whether the node was a member before it started.
+// Returned reports whether the directory already belonged to a cluster when this process started.
 func (d *Dir) Returned() bool { return d.identity.ClusterID != "" }
 
-// AdmittedAt returns the leader's last index before this node's admission.
+// AdmittedAt returns the leader's last log index before this node's admission, or 0 if that is unknown.
 func (d *Dir) AdmittedAt() uint64 { return d.admitted.Load() }
 
-// NoteAdmission sets AdmittedAt. It comes before Create.
+// NoteAdmission sets the log index that AdmittedAt returns. It must be called before Create, which stores the index.
 func (d *Dir) NoteAdmission(index uint64) { d.admitted.Store(index) }
 
 // RecordedVersion returns the cluster version that the directory records, or 0.
 func (d *Dir) RecordedVersion() fsm.Version { return fsm.Version(d.version.Load()) }
 
-// RecordVersion writes a version to the directory, so that programs that cannot run it refuse the directory. It
-// must succeed before anything is applied under that version.
+// RecordVersion writes a cluster version to the directory, so that releases that do not support the version refuse to
+// open it. It must succeed before any entry of that version is applied.
 func (d *Dir) RecordVersion(v fsm.Version) error {
 	if v < fsm.VersionRecorded || v <= d.RecordedVersion() {
 		return nil
@@ -167,15 +171,16 @@ func (d *Dir) RecordVersion(v fsm.Version) error {
 	return nil
 }
 
-// MarkSuperseded makes the node rejoin at its next start.
+// MarkSuperseded records that the directory's files must not vote again, so that the node asks to be readmitted at its
+// next start.
 func (d *Dir) MarkSuperseded(mark storage.Superseded) error { return mark.Save(d.config) }
 
-// RemoveSuperseded removes the files that Create has set aside.
+// RemoveSuperseded deletes the superseded files that Create has moved aside.
 func (d *Dir) RemoveSuperseded() error {
 	return d.config.FS.RemoveAll(filepath.Join(d.config.Dir, d.Superseded.Aside))
 }
 
-// Space returns the free and the total bytes of the file system, or zeros if it does not tell.
+// Space returns the free and the total bytes of the directory's file system, or zeros if they are unknown.
 func (d *Dir) Space() (free, size uint64) {
 	fs, tells := d.config.FS.(interface {
 		Space(string) (free, size uint64)

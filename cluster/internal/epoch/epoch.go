@@ -1,9 +1,10 @@
-// Package epoch tells whether two Raft logs share a history.
+// Package history tells whether two Raft logs share a history, or have forked.
 //
 // Raft identifies an entry by its index and term, because a term has one leader. That stops being true when a majority
-// returns to old copies of its disks: it holds the same terms again, and commits other entries under the same numbers.
-// Each leader begins its term with a no-op entry that has the time in nanoseconds, so the list of these entries tells the
-// histories apart, also after the log has been compacted. Kafka's leader epochs and Couchbase's failover log do the same.
+// restarts from old copies of its disks: it goes through the same terms again, and commits different entries under the
+// same numbers. Each leader begins its term with a no-op entry that carries a timestamp in nanoseconds, so the list of
+// these entries (the epochs) tells the histories apart, even after the log has been compacted. Kafka's leader epochs
+// and Couchbase's failover log work alike. Package forkguard describes how a node uses the histories.
 package epoch
 
 import (
@@ -13,35 +14,38 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// Epoch is the run of entries that one leader has written. The zero value stands for an unknown one.
+// Epoch identifies the run of log entries that one leader has written in one term. The zero value stands for an unknown
+// epoch.
 type Epoch struct {
 	Term  uint64
-	First uint64 // the index of the leader's no-op
-	Stamp int64  // the time of that entry in Unix nanoseconds; 0 until it has been written
+	First uint64 // log index of the no-op entry with which the leader began its term
+	Stamp int64  // timestamp of the leader's no-op entry in Unix nanoseconds; 0 until the entry is written
 }
 
-// Position identifies an entry, and with it all that precede it.
+// Position identifies a log entry by its index and epoch, and thereby also all entries that precede it.
 type Position struct {
 	Index uint64
-	Epoch Epoch // may have only a Term, if the log has lost the epoch's first entry
+	Epoch Epoch // the entry's epoch; only its Term may be known if the log has lost the epoch's first entry
 }
 
-// History describes a log, including what snapshots have replaced. It knows nothing about the entries before its first
-// epoch, and where it knows nothing it finds no conflict. Its methods never change Epochs, so copies may share them.
+// History describes a log by its epochs, including the part that snapshots have replaced. It knows nothing about the
+// entries before its first epoch, and reports no conflict there. Its methods never modify the slice Epochs, so copies
+// of a History may share it.
 type History struct {
-	Epochs []Epoch // oldest first, without gaps, at most Max
-	Last   uint64  // the index of the last entry
+	Epochs []Epoch // the latest epochs, at most MaxEpochs, oldest first and without gaps
+	Last   uint64  // index of the log's last entry
 }
 
-// Max is how many epochs a History remembers.
+// MaxEpochs is how many epochs a History remembers; it drops the oldest beyond that.
 const Max = 1024
 
-// upTo returns the epochs that begin at an index or before it.
+// upTo returns the epochs that begin at or before a log index.
 func (h History) upTo(index uint64) []Epoch {
 	return h.Epochs[:sort.Search(len(h.Epochs), func(i int) bool { return h.Epochs[i].First > index })]
 }
 
-// At returns the position of an entry. Beyond Last, it assumes that the last epoch goes on.
+// At returns the position of the entry at a log index. For an index beyond Last, it assumes that the last epoch
+// continues.
 func (h History) At(index uint64) Position {
 	p := Position{Index: index}
 	if before := h.upTo(index); len(before) > 0 {
@@ -50,7 +54,8 @@ func (h History) At(index uint64) Position {
 	return p
 }
 
-// Contradicts reports whether the log has another entry at a position, or will have if its last epoch goes on.
+// Contradicts reports whether the log has a different entry at the index of p, or will have one if its last epoch
+// continues that far. It compares only what both sides know, so an unknown epoch contradicts nothing.
 func (h History) Contradicts(p Position) bool {
 	mine := h.At(p.Index).Epoch
 	switch {
@@ -64,11 +69,12 @@ func (h History) Contradicts(p Position) bool {
 	return mine != p.Epoch
 }
 
-// Lacks reports whether the log is known not to contain a position.
+// Lacks reports whether the log is known not to contain the entry at p: it is too short, or has a different entry
+// there.
 func (h History) Lacks(p Position) bool { return p.Index > h.Last || h.Contradicts(p) }
 
-// Rival returns an epoch for whose term the other history has a different one. Raft would mistake the entries of one for
-// those of the other.
+// ConflictingEpoch returns an epoch of h for whose term the other history has a different epoch. Raft compares only
+// indexes and terms, so it would take the entries of the two epochs for the same.
 func (h History) Rival(other History) (Epoch, bool) {
 	theirs := other.Epochs
 	for _, e := range h.Epochs {
@@ -82,18 +88,20 @@ func (h History) Rival(other History) (Epoch, bool) {
 	return Epoch{}, false
 }
 
-// Current returns the last epoch.
+// Current returns the last epoch, or the zero value if none is known.
 func (h History) Current() Epoch { return h.At(^uint64(0)).Epoch }
 
-// Begin returns the history with a further epoch.
+// Begin returns the history extended by a new epoch, with that epoch's first entry as the last one of the log.
 func (h History) Begin(e Epoch) History {
 	return History{newest(slices.Concat(h.Epochs, []Epoch{e})), e.First}
 }
 
-// EndAt returns the history of the log if it ends at an index, within the epoch that it has there.
+// EndAt returns the history of the same log if it ended at the index last. Epochs that begin later are dropped; if last
+// is beyond the end, the last epoch is extended.
 func (h History) EndAt(last uint64) History { return History{h.upTo(last), last} }
 
-// Inherit returns the history with the epochs that are older than its own, from a log that has the same entries up to an index.
+// Inherit returns h with the epochs prepended that are older than its own. They are taken from the history from, whose
+// log must have the same entries up to the index shared.
 func (h History) Inherit(from History, shared uint64) History {
 	if len(h.Epochs) > 0 {
 		shared = min(shared, h.Epochs[0].First-1)
@@ -106,7 +114,7 @@ func (h History) Inherit(from History, shared uint64) History {
 
 func newest(epochs []Epoch) []Epoch { return epochs[max(0, len(epochs)-Max):] }
 
-// Encode appends a history:
+// Encode appends the history to e:
 //
 //	last uvarint | epochs uvarint | { term uvarint | first uvarint | stamp uvarint }
 func (h History) Encode(e *wire.Encoder) {
@@ -133,7 +141,7 @@ func Decode(d *wire.Decoder) History {
 	return h
 }
 
-// Encode appends a position.
+// Encode appends the position to e: its index, and the term, first index and timestamp of its epoch.
 func (p Position) Encode(e *wire.Encoder) {
 	e.Uint(p.Index)
 	p.Epoch.encode(e)

@@ -13,22 +13,23 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// History shares a node's timeline with the other nodes. It sends each event when it happens, and all of them over each
-// new link, so the timeline lasts while any node runs. It waits for no answer.
+// SharedTimeline shares a node's timeline of elections and membership changes with the other nodes. It sends each event
+// when it happens, and all events over each new link, so the timeline survives as long as any node runs. It waits for
+// no answers.
 type History struct {
 	Deps
 
 	*timeline.Timeline
 }
 
-// Deps is what a History is given.
+// Deps lists the dependencies of a SharedTimeline.
 type Deps struct {
 	*base.Env
 	Bus   *bus.Bus
 	Peers *bus.Peers
 }
 
-// New returns a History, and registers its messages with the bus.
+// New returns a SharedTimeline, and registers its messages with the bus.
 func New(deps Deps) *History {
 	h := &History{Deps: deps, Timeline: timeline.New(deps.NodeID, 4*deps.ElectionTimeout)}
 	h.Peers.OnLinkUp(h.greet)
@@ -37,7 +38,7 @@ func New(deps Deps) *History {
 	return h
 }
 
-// Record adds events to the timelines of all nodes.
+// Record adds events to this node's timeline, and sends them to all connected nodes.
 func (h *History) Record(events ...status.Event) {
 	if len(events) > 0 {
 		h.Merge(events)
@@ -45,8 +46,9 @@ func (h *History) Record(events ...status.Event) {
 	}
 }
 
-// HandingOver announces that this leader is about to transfer leadership. It may have exited before the election ends.
-// The news also takes any side links, ahead of what is sent there next.
+// HandingOver tells all nodes that this leader is about to give up leadership, and why, because it may have exited
+// before the election ends. since is how long it has been unable to commit writes. The announcement is also sent on the
+// side links in sides, so that it precedes the next message there.
 func (h *History) HandingOver(why string, since time.Duration, sides ...*bus.Link) {
 	var e wire.Encoder
 	e.String(h.NodeID)
@@ -90,7 +92,7 @@ func (*History) tell(l *bus.Link, kind byte, payload []byte) {
 	}
 }
 
-// encodeEvents encodes
+// encodeEvents returns the payload of rpc.Events:
 //
 //	count | { Unix nanoseconds | kind | node | term | index | previous | cause | detail | nanoseconds waited }
 func encodeEvents(events []status.Event) []byte {

@@ -10,21 +10,25 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// A majority that has returned to old copies of its directories can elect a leader that lacks committed entries. Raft
-// would follow that leader, and overwrite the last copy of them. So a leader sends the history of its log with each request
-// until the follower has accepted one in that term, and the follower compares it with its own: see package epoch.
+// historyPrefix begins a log history in the field Leader of a Raft request. No address begins like it.
 //
-// The history travels in the requests' field Leader, which raft reads only if the header names no sender. So it
-// costs an election no round trip, and earlier releases ignore it. No address begins like it.
+// A majority that has restarted from old copies of its directories can elect a leader that lacks committed entries.
+// Raft would follow that leader, and overwrite the last copy of those entries. A leader therefore sends the history of
+// its log with each request until the follower has accepted it in that term, and the follower compares it with its own:
+// see Guard.
+//
+// Raft reads the field Leader only if the request's header names no sender. Carrying the history there costs an
+// election no round trip, and earlier releases ignore it.
 const offerPrefix = "\x00"
 
-// OfferField returns the field in which a request for entries carries the history.
+// HistoryField returns the field in which an AppendEntries request carries the leader's log history.
 func OfferField(r *raft.AppendEntriesRequest) *[]byte {
 	//lint:ignore SA1019 the field is free because raft has replaced it by RPCHeader.Addr, which cannot carry a history
 	return &r.Leader
 }
 
-// Offer returns the history that a leader sends in a term. It is complete once the leader has written its first entry.
+// EncodeHistory returns the log history that this node sends as the leader of a term. complete is false until the
+// leader has written the first entry of the term, whose timestamp identifies its epoch.
 func Offer(disk *storage.Storage, term uint64) (encoded []byte, complete bool) {
 	h, _ := disk.History()
 	if h.Current().Term < term {
@@ -35,7 +39,8 @@ func Offer(disk *storage.Storage, term uint64) (encoded []byte, complete bool) {
 	return e.Buf, h.Current().Stamp != 0
 }
 
-// Offered returns the history in a request's field Leader, if there is one.
+// DecodeHistory returns the log history in the field Leader of a Raft request, or false if the field holds no valid
+// history.
 func Offered(field []byte) (epoch.History, bool) {
 	if !IsOffer(field) {
 		return epoch.History{}, false
@@ -45,5 +50,5 @@ func Offered(field []byte) (epoch.History, bool) {
 	return h, d.Err == nil
 }
 
-// IsOffer reports whether a field Leader has a history in the place of an address.
+// HasHistory reports whether the field Leader of a Raft request holds a log history instead of an address.
 func IsOffer(field []byte) bool { return bytes.HasPrefix(field, []byte(offerPrefix)) }

@@ -11,18 +11,21 @@ import (
 	"holdfast/cluster/internal/bus"
 )
 
-// Only the founder loads the seed, so the settings of all other nodes would be without effect: one that is to leave the
-// sessions out would serve them. Therefore nodes compare cluster.Config.SeedSettings until their cluster has formed. New nodes
-// compare them with each other, before any of them stores something. Members also compare them with those of the founder's
-// seed, since every node may have been restarted with others.
+// Only the node that bootstraps a cluster loads the seed (the initial state, restored from a backup), so the other
+// nodes' restore settings would have no effect: a node that was told to leave the sessions out would still serve them.
+// Nodes therefore compare cluster.Config.SeedSettings until their cluster has formed. New nodes compare them with each
+// other, before any of them stores something. Members also compare them with the settings of the stored seed, because
+// every node may have been restarted with different ones.
 
 var errDisagreement = errors.New("not forming a cluster")
 
-// firstState stands among the ids of nodes for what the founder has stored.
+// firstState names the seed that the bootstrapping node has stored, in messages that otherwise list settings by node
+// id.
 const firstState = "the stored data"
 
-// Disagreement returns why the members, with the nodes that ask to join them, must not complete their cluster, or nil. It
-// counts only at a node that has caught up, and whose cluster has not formed.
+// Disagreement returns an error if the members and the nodes in joining differ in their restore settings, so that the
+// cluster must not be completed. The result is meaningful only at a node that has caught up, and whose cluster has not
+// formed.
 func (f *Formation) Disagreement(joining ...bus.Hello) error {
 	settings := map[string]map[string]string{}
 	for _, server := range f.Group.Members() {
@@ -39,7 +42,8 @@ func (f *Formation) Disagreement(joining ...bus.Hello) error {
 	return f.compareStored()
 }
 
-// compareNewNodes returns why the new nodes must not found a cluster, or nil.
+// compareNewNodes returns an error if the discovered new nodes differ from this one in their restore settings, so that
+// they must not bootstrap a cluster.
 func (f *Formation) compareNewNodes(found *discovery) error {
 	settings := map[string]map[string]string{}
 	for _, l := range found.newNodes {
@@ -48,7 +52,9 @@ func (f *Formation) compareNewNodes(found *discovery) error {
 	return f.compare(settings)
 }
 
-// compare compares this node's settings with those of others, by their ids.
+// compare returns an error if this node's restore settings differ from those of other nodes, which are given by node
+// id. A node that reports none, as an earlier release does, counts as different if this node has a seed. compare adds
+// this node to the map.
 func (f *Formation) compare(settings map[string]map[string]string) error {
 	for _, id := range slices.Sorted(maps.Keys(settings)) {
 		if settings[id] == nil && f.Seed != nil {
@@ -63,7 +69,8 @@ func (f *Formation) compare(settings map[string]map[string]string) error {
 	return nil
 }
 
-// compareStored compares this node's settings with those that the cluster has begun with.
+// compareStored returns an error if this node's restore settings differ from those with which the cluster's stored
+// state was seeded.
 func (f *Formation) compareStored() error {
 	if f.SeedSettingsOf == nil {
 		return nil
@@ -76,7 +83,8 @@ func (f *Formation) compareStored() error {
 	return nil
 }
 
-// differences names each setting that differs among those who have it, with their values. It returns "" if there is none.
+// differences takes each node's settings, and describes every setting whose value differs among the nodes that have it.
+// It returns "" if none differs.
 func differences(settings map[string]map[string]string) string {
 	distinct, holders := map[string][]string{}, map[string][]string{}
 	for _, who := range slices.Sorted(maps.Keys(settings)) {

@@ -18,17 +18,19 @@ import (
 	"holdfast/cluster/socket"
 )
 
-// discovery says which nodes have answered at a list of addresses.
+// discovery is the result of dialling a list of addresses: which nodes have answered, and why the other addresses have
+// not.
 type discovery struct {
 	self     string
-	newNodes []*bus.Link // that belong to no cluster
+	newNodes []*bus.Link // links to the answering nodes that belong to no cluster
 	members  []*bus.Link
-	err      error                // a final refusal: see gate.Gate.IsFinal
-	answered map[string]bus.Hello // by address
-	silent   map[string]error     // why there is no link to an address
+	err      error                // a final refusal by one of the nodes, or nil: see peerfilter.Filter.IsFinal
+	answered map[string]bus.Hello // the hello of each node that has answered, by address
+	silent   map[string]error     // the error for each address or name that has yielded no link
 }
 
-// discover dials every address behind these names, all at the same time.
+// discover resolves the host:port names and dials all their addresses concurrently. The caller must close the result,
+// which holds open links.
 func (f *Formation) discover(ctx context.Context, names []string) *discovery {
 	found := &discovery{self: f.NodeID, answered: map[string]bus.Hello{}, silent: map[string]error{}}
 	var mu sync.Mutex
@@ -64,7 +66,8 @@ func (f *Formation) discover(ctx context.Context, names []string) *discovery {
 	return found
 }
 
-// Resolve returns the addresses that a name stands for.
+// Resolve returns an IP:port address for each IP address of the host in a host:port address. It returns the address
+// unchanged if there is no host name to look up.
 func Resolve(ctx context.Context, address string) ([]string, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil || host == "" || net.ParseIP(host) != nil {
@@ -77,7 +80,8 @@ func Resolve(ctx context.Context, address string) ([]string, error) {
 	return ips, err
 }
 
-// add keeps a link, unless it leads to this process or to one that has answered already.
+// add keeps a link to a new node or a member. It closes the link instead if it leads to this process, whose boot id is
+// self, or to a process that has already answered.
 func (s *discovery) add(l *bus.Link, self uint64) {
 	same := func(other *bus.Link) bool { return other.Peer.Boot == l.Peer.Boot }
 	switch {
@@ -106,11 +110,12 @@ func (s *discovery) newIDs() (ids []string) {
 	return ids
 }
 
-// names returns the ids of all new nodes, sorted.
+// names returns the sorted ids of all new nodes, including this one.
 func (s *discovery) names() []string { return slices.Sorted(slices.Values(append(s.newIDs(), s.self))) }
 
-// doubts returns the addresses behind which a cluster may exist. Only a refused connection or a name
-// that does not exist shows that no node is there; force takes all silence for that.
+// inconclusive returns the addresses that did not answer, and behind which a cluster may exist. Only a refused
+// connection or a nonexistent name proves that no node is there. With force (--bootstrap-force), every failure counts
+// as such proof.
 func (s *discovery) doubts(force bool) (addresses []string) {
 	for address, err := range s.silent {
 		var lookup *net.DNSError
@@ -123,7 +128,8 @@ func (s *discovery) doubts(force bool) (addresses []string) {
 	return addresses
 }
 
-// strangers returns the addresses at which another cluster answers. For a node that is alone, so does whoever has another secret.
+// strangers returns the addresses at which a node of another cluster answers. If this node is the only member of its
+// cluster (alone), they include the addresses at which TLS authentication fails, as with another secret.
 func (s *discovery) strangers(alone bool) (addresses []string) {
 	for address, err := range s.silent {
 		if strings.HasPrefix(gate.KindOf(err).Text, member.OtherCluster) || alone && errors.As(err, new(*peertls.Error)) {
@@ -134,7 +140,7 @@ func (s *discovery) strangers(alone bool) (addresses []string) {
 	return addresses
 }
 
-// rejoining returns a node that has superseded data of a cluster, or "".
+// rejoining returns the id of a discovered node that has superseded data of a cluster, or "" if there is none.
 func (s *discovery) rejoining() string {
 	for _, l := range s.newNodes {
 		if l.Peer.Rejoins {
@@ -144,7 +150,8 @@ func (s *discovery) rejoining() string {
 	return ""
 }
 
-// expectations names the new nodes whose --bootstrap-expect is not this node's, or returns "".
+// expectations returns a clause for a message that names the new nodes whose --bootstrap-expect differs from this
+// node's, mine. It returns "" if none differs.
 func (s *discovery) expectations(mine int) string {
 	var others []string
 	for _, l := range s.newNodes {
@@ -159,13 +166,14 @@ func (s *discovery) expectations(mine int) string {
 	return fmt.Sprintf(", but --bootstrap-expect is %d here and %s: give all nodes the same", mine, strings.Join(others, ", "))
 }
 
-// waiting returns a state of the formation, followed by why addresses do not answer.
+// waiting returns an error that says what the bootstrap is waiting for, followed by the reason why each silent address
+// did not answer.
 func (s *discovery) waiting(format string, args ...any) error {
 	texts := []string{fmt.Sprintf(format, args...)}
 	for _, address := range slices.Sorted(maps.Keys(s.silent)) {
 		err := s.silent[address]
 		if op, ok := err.(*net.OpError); ok {
-			err = op.Err // without the address
+			err = op.Err // unwrap it, so that the message does not repeat the address
 		}
 		texts = append(texts, fmt.Sprintf("%s: %v", address, err))
 	}

@@ -1,5 +1,5 @@
-// Package formation brings a new node into a cluster, or founds one, and lets members find each other after their
-// addresses have changed.
+// Package bootstrap brings a new node into an existing cluster or bootstraps a new one, and lets members find each
+// other after their addresses have changed.
 package formation
 
 import (
@@ -29,38 +29,41 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// Formation brings a new node into a cluster. It dials the addresses of --join:
+// Coordinator brings a new node into a cluster, without ever creating a second cluster by accident. It dials the
+// addresses of --join, and acts on what it finds:
 //
-//   - If a member of a cluster answers, this node asks to be admitted.
-//   - If as many new nodes as expected see each other, the one with the lowest id founds a cluster
-//     of only itself. The others are then admitted like any later node. So there is one way in.
-//   - Nobody founds a cluster while a member of an existing one may be behind an address: see
-//     discovery.doubts. Nor while the new nodes disagree about its first state: see agreement.go.
+//  1. If a member of a cluster answers, this node asks that cluster's leader for admission.
+//  2. If the expected number of new nodes see each other, the node with the lowest id collects promises from the
+//     others, and bootstraps a cluster of only itself. The others are then admitted like any later node, so there is
+//     only one way into a cluster. A promise is given to one node at a time, so that two nodes cannot both bootstrap.
+//  3. Nobody bootstraps while a member of an existing cluster may be behind a silent address (see
+//     discovery.inconclusive), or while the new nodes disagree about the initial state (see agreement.go).
 //
-// Requests of clients are refused until the cluster is complete.
+// Client requests are refused until the cluster has its expected voters.
 //
-// A member whose disk was emptied counts as a new node, because it has lost its votes. That is why
-// a new node starts its raft only after the leader has admitted it.
+// A member whose disk was emptied counts as a new node, because it has lost its votes. A new node therefore starts its
+// Raft only after the leader has admitted it. TestFormationInAnyOrder and TestNoClusterWhileAnAddressHangs guard these
+// rules.
 type Formation struct {
 	Deps
 
-	offered atomic.Pointer[fsm.Users] // FirstUsers of a node that has promised to follow this one
+	offered atomic.Pointer[fsm.Users] // initial ACL users sent by a node that has promised to follow this one
 
-	unfollowed atomic.Pointer[string] // why the last founder was not followed: see mayFollow
+	unfollowed atomic.Pointer[string] // why this node last refused to follow a bootstrapping node, or nil: see mayFollow
 
 	strangers atomic.Pointer[[]string]
 
-	leaderless member.Streak // of attempts to be admitted
+	leaderless member.Streak // measures for how long attempts to be admitted have found no leader
 
 	mu       sync.Mutex
-	promised string      // the node that this one has promised to follow
-	until    time.Time   // when the promise ends
-	state    string      // what Ready reports
-	clear    bool        // the last discovery has shown no sign of an existing cluster, and no disagreement
-	founders []bus.Hello // the nodes that have promised to follow this one
+	promised string      // id of the node that this one has promised to follow
+	until    time.Time   // when the promise to that node expires
+	state    string      // what the bootstrap is waiting for, as readiness checks report it
+	clear    bool        // the last discovery showed no sign of an existing cluster, and no disagreement
+	founders []bus.Hello // hellos of the nodes that have promised to follow this one
 }
 
-// Deps is what a Formation is given.
+// Deps lists the dependencies of a Coordinator.
 type Deps struct {
 	*base.Env
 	Dir      *datadir.Dir
@@ -72,9 +75,9 @@ type Deps struct {
 	Versions *version.Tracker
 	Gate     *gate.Gate
 	Machine  *fsm.Machine
-	Scale    member.Scale // the zero value without an orchestrator
+	Scale    member.Scale // names the orchestrator's set of replicas; the zero value without an orchestrator
 
-	// Settings, which cluster.Config describes.
+	// Join and the following fields are the settings of the same names in cluster.Config.
 	Join            []string
 	BootstrapForce  bool
 	BootstrapExpect int
@@ -84,7 +87,7 @@ type Deps struct {
 	SeedSettingsOf  func(*fsm.Machine) map[string]string
 }
 
-// New returns a Formation, and registers its messages with the bus.
+// New returns a Coordinator, and registers its messages with the bus.
 func New(deps Deps) *Formation {
 	f := &Formation{Deps: deps, state: "starting"}
 	f.strangers.Store(new([]string))
@@ -92,17 +95,18 @@ func New(deps Deps) *Formation {
 	return f
 }
 
-// Start begins to look for the members that have no link. Raft must run.
+// Start begins the background search for members to which this node has no link. Raft must be running.
 func (f *Formation) Start() { go f.rediscover(f.Ctx) }
 
 const (
 	probeInterval    = 100 * time.Millisecond
-	electionPatience = 4 * time.Second // after which a cluster without a leader is not merely electing one
+	electionPatience = 4 * time.Second // a cluster that has no leader for longer is not merely electing one
 	promiseFor       = 5 * time.Second
 )
 
-// run returns the id of the cluster that this node is now a member of, and whether this node has
-// founded it.
+// run repeats discoveries until this node has been admitted to a cluster or may bootstrap one. It returns the cluster's
+// id, and whether this node is the one that bootstraps it. It fails on a final refusal or a wrong advertised address,
+// or when ctx ends.
 func (f *Formation) run(ctx context.Context) (clusterID string, founder bool, err error) {
 	targets, old := f.Join, f.Dir.Superseded
 	if old != nil {
@@ -133,7 +137,8 @@ func (f *Formation) run(ctx context.Context) (clusterID string, founder bool, er
 	}
 }
 
-// try joins or founds a cluster with the nodes that were found. Its error says what it waits for.
+// try makes one attempt to join or bootstrap a cluster with the discovered nodes. Its error is a final refusal, or says
+// what the node is waiting for.
 func (f *Formation) try(found *discovery) (clusterID string, founder bool, err error) {
 	old := f.Dir.Superseded
 	members, doubts := found.members, found.doubts(f.BootstrapForce)
@@ -187,7 +192,8 @@ func (f *Formation) try(found *discovery) (clusterID string, founder bool, err e
 		len(found.newNodes)+1, f.BootstrapExpect, strings.Join(found.names(), ", "), found.expectations(f.BootstrapExpect))
 }
 
-// levelOf tells a state that only the operator can end from one that may pass.
+// levelOf returns the log level for a waiting state: error if only the operator can resolve it, and info if it may pass
+// by itself.
 func levelOf(state error) slog.Level {
 	if errors.Is(state, errDisagreement) {
 		return slog.LevelError
@@ -195,7 +201,8 @@ func levelOf(state error) slog.Level {
 	return slog.LevelInfo
 }
 
-// checkAdvertise refuses an address that is another node's, as in a copied settings file. The leader could not reach this one.
+// checkAdvertise returns an error if another node answers at the address that this node advertises, as after copying a
+// settings file. The leader could not reach this node there.
 func (f *Formation) checkAdvertise(found *discovery) error {
 	address := f.Address.Advertise
 	if other, ok := found.answered[address]; ok && other.NodeID != f.NodeID {
@@ -204,7 +211,8 @@ func (f *Formation) checkAdvertise(found *discovery) error {
 	return nil
 }
 
-// awaitLeader returns the state of a node that has found a member without a leader. Every new cluster begins like that.
+// awaitLeader returns the waiting state of a node that has found the member peer, but no leader. Every new cluster
+// begins without a leader, so a new node gets advice about lost disks only after maxElectionTime.
 func (f *Formation) awaitLeader(found *discovery, peer string) error {
 	asking := "asking to be admitted"
 	if old := f.Dir.Superseded; old != nil {
@@ -215,8 +223,8 @@ func (f *Formation) awaitLeader(found *discovery, peer string) error {
 	return found.waiting("%s: %s has data of a cluster, which has no leader. %s", asking, peer, lostDisksAdvice)
 }
 
-// stateReport decides when to log the state of a formation: at once when it is another one, and at
-// most every ten seconds when only the problems after it have changed.
+// stateReport decides when to log what the bootstrap is waiting for: at once when the state changes, and at most every
+// ten seconds when only the list of errors after it has changed.
 type stateReport struct {
 	last string
 	at   time.Time
@@ -233,7 +241,7 @@ func (r *stateReport) wanted(state string, now time.Time) bool {
 	return true
 }
 
-// String returns what the formation waits for.
+// String returns what this node is waiting for in order to join or bootstrap a cluster.
 func (f *Formation) String() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -246,5 +254,5 @@ func (f *Formation) setState(s string) {
 	f.state = s
 }
 
-// NewClusterID returns a random id.
+// NewClusterID returns a random cluster id of 32 hexadecimal digits.
 func NewClusterID() string { return fmt.Sprintf("%016x%016x", rand.Uint64(), rand.Uint64()) }

@@ -10,7 +10,8 @@ import (
 	"holdfast/cluster/outbox"
 )
 
-// join asks the leader to admit this node.
+// join asks the leader that the given members name to admit this node, and returns the cluster's id. It returns
+// outbox.ErrNoLeader if no member names a leader.
 func (f *Formation) join(members []*bus.Link) (clusterID string, err error) {
 	for _, l := range members {
 		if l.Peer.ClusterID != members[0].Peer.ClusterID {
@@ -41,14 +42,16 @@ func (f *Formation) join(members []*bus.Link) (clusterID string, err error) {
 	return "", err
 }
 
-// askAdmission closes the link to the leader afterwards.
+// askAdmission asks the leader at the other end of a link to admit this node, and returns the cluster's id. It closes
+// the link.
 func (f *Formation) askAdmission(leader *bus.Link) (clusterID string, err error) {
 	go leader.Run()
 	defer leader.Close()
 	if err := f.checkReplacement(leader.Peer); err != nil {
 		return "", err
 	}
-	before, err := standing.Ask(leader, f.Scaled(bus.ProbeTimeout)) // the hello of cluster version 2 has no index
+	// Ask for the leader's last index separately, because the hello of cluster version 2 has none.
+	before, err := standing.Ask(leader, f.Scaled(bus.ProbeTimeout))
 	if err != nil {
 		return "", err
 	}
@@ -60,8 +63,9 @@ func (f *Formation) askAdmission(leader *bus.Link) (clusterID string, err error)
 	return string(answer), nil
 }
 
-// checkReplacement returns an error if a leader lacks committed entries that this superseded node has, or has heard of. The
-// operator has accepted that loss for a cluster that was recovered.
+// checkReplacement returns an error if this node has superseded files, and the leader lacks committed entries that they
+// hold or that the refusing peer had. Joining that leader would lose those entries. A cluster that was recovered is
+// exempt, because the operator has accepted the loss.
 func (f *Formation) checkReplacement(leader bus.Hello) error {
 	const see = "see docs/operate/recover.md#two-histories"
 	switch old := f.Dir.Superseded; {

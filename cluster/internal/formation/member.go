@@ -12,9 +12,10 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// Preflight asks the nodes in --join whether this one may be a member, before its raft takes part in
-// elections. A refusal counts unless another member accepts this node; one that says that the cluster
-// was replaced, the directory superseded or the node removed always does: that member may be as stale as this one.
+// Preflight asks the nodes in --join whether this node is still a member, before its Raft takes part in elections, and
+// returns their final refusal if any. A refusal is ignored if another member accepts this node, unless it says that the
+// cluster was replaced, the directory superseded or the node removed: the accepting member may be as stale as this
+// node.
 func (f *Formation) Preflight(ctx context.Context) error {
 	found := f.discover(ctx, f.Join)
 	defer found.close()
@@ -28,17 +29,17 @@ func (f *Formation) Preflight(ctx context.Context) error {
 const (
 	rediscoverInterval = time.Second
 	maxRediscoverWait  = 30 * time.Second
-	noMajorityReminder = 10 // intervals between two warnings
+	noMajorityReminder = 10 // rediscoverIntervals between two warnings that there is no majority
 )
 
-// rediscover dials --join and the recorded addresses while something is amiss: a member has no link, the cluster is smaller than
-// expected, another one answers, or this node may be in --join under a name that DNS did not have yet. A node that answers learns
-// this one's address and dials back, so members find each other however their addresses were shuffled. With a leader and a peer
-// it tries less and less often.
+// rediscover runs until ctx ends. It dials --join and the recorded addresses while something is amiss: a member has no
+// link, the cluster is smaller than expected, another cluster answers, or this node may be in --join under a name that
+// DNS did not have yet. A node that answers learns this node's address and dials back, so members find each other
+// however their addresses were shuffled. While this node has a leader and a peer, the attempts back off exponentially.
 func (f *Formation) rediscover(ctx context.Context) {
-	known := 0      // members at the last discovery
-	unnamed := true // this node may be behind an address that did not answer then
-	leaderless := 0 // rounds without a majority
+	known := 0      // number of members at the last discovery
+	unnamed := true // this node does not know its DNS name, and may be behind an address that was silent at the last discovery
+	leaderless := 0 // consecutive iterations in which no majority was reachable
 	wait, waited := rediscoverInterval, time.Duration(0)
 	for ctxtime.Sleep(ctx, rediscoverInterval) {
 		why := f.WhyNoMajority()
@@ -59,7 +60,8 @@ func (f *Formation) rediscover(ctx context.Context) {
 			}
 		}
 		alone := len(members) == 1 && f.BootstrapExpect > 1
-		if leader, _ := f.Leader.Current(); leader == "" || alone || len(members) != known { // a new member may share this node's name
+		if leader, _ := f.Leader.Current(); leader == "" || alone || len(members) != known {
+			// reset the backoff; a new member may share this node's DNS name
 			wait = rediscoverInterval
 		}
 		waited += rediscoverInterval
@@ -78,19 +80,19 @@ func (f *Formation) rediscover(ctx context.Context) {
 		wait, waited = min(2*wait, maxRediscoverWait), 0
 		known = len(members)
 		if f.Address.Advertised() != before {
-			known = 0 // once more, which tells the others
+			known = 0 // forces another discovery, which announces the new address to the other nodes
 		}
 	}
 }
 
-// Strangers returns the addresses at which this member has last found another cluster in place of a peer.
+// Strangers returns the addresses at which the last discovery found a node of another cluster instead of a peer.
 func (f *Formation) Strangers() []string { return *f.strangers.Load() }
 
 const lostDisksAdvice = `Start the other voters with their data directories, not with old copies of them. ` +
 	`If a majority of these is lost for good, stop the nodes that have their data, and compare them with "holdfast recover"`
 
-// WhyNoMajority names the voters that a member without a leader lacks for an election, and what to do.
-// It returns "" if there are enough.
+// WhyNoMajority explains why this member cannot elect a leader: which voters it cannot reach, and what the operator
+// should do. It returns "" if there is a leader, or if enough voters are connected.
 func (f *Formation) WhyNoMajority() string {
 	others, need := f.Group.OtherVoters()
 	if !f.Group.IsVoter() {

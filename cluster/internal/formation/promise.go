@@ -12,9 +12,9 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// promise answers a new node that wants to found a cluster. This node promises to follow the first
-// one that asks, and keeps the promise for a while. So two nodes cannot found a cluster at once. It
-// promises nothing while its own --join shows that a cluster may exist, or that the new nodes disagree.
+// promise reports whether this node promises to follow the node to, which wants to bootstrap a cluster. It promises the
+// first node that asks, and no other for promiseFor, so that two nodes cannot bootstrap at once. It promises nothing
+// while its own discovery suggests that a cluster exists, or that the new nodes disagree.
 func (f *Formation) promise(to string) bool {
 	if f.Dir.ClusterID() != "" {
 		return false
@@ -43,7 +43,8 @@ func (f *Formation) handlePromise(fields *wire.Decoder) bus.RespondFunc {
 	}
 }
 
-// collectPromises reports whether enough new nodes, including this one, promise to follow this one.
+// collectPromises asks the discovered new nodes to follow this one, and reports whether enough of them, including this
+// node, have promised to.
 func (f *Formation) collectPromises(found *discovery) bool {
 	if !f.promise(f.NodeID) {
 		return false
@@ -61,7 +62,7 @@ func (f *Formation) collectPromises(found *discovery) bool {
 			continue
 		}
 		founders = append(founders, l.Peer)
-		if users, err := rpc.DecodeUsers(&d); err == nil { // they are optional
+		if users, err := rpc.DecodeUsers(&d); err == nil { // the initial ACL users are optional in the answer
 			f.offered.Store(users)
 		}
 	}
@@ -71,8 +72,8 @@ func (f *Formation) collectPromises(found *discovery) bool {
 	return 1+len(founders) >= f.BootstrapExpect
 }
 
-// mayFollow reports whether a founder has a seed if and only if this node has one. A founder of release 0.2.0 compares no
-// settings, and tells no more than that.
+// mayFollow reports whether a bootstrapping node has a seed (seeds) if and only if this node has one. A bootstrapping
+// node of release 0.2.0 compares no restore settings, and reports only this one fact.
 func (f *Formation) mayFollow(founder string, seeds bool) bool {
 	if seeds == (f.Seed != nil) {
 		f.unfollowed.Store(nil)
@@ -85,15 +86,16 @@ func (f *Formation) mayFollow(founder string, seeds bool) bool {
 	return false
 }
 
-// Followers returns the nodes that this one has founded its cluster with, if it has.
+// Followers returns the hellos of the nodes that promised to follow this node when it bootstrapped the cluster. It is
+// empty at a node that never collected promises.
 func (f *Formation) Followers() []bus.Hello {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.founders)
 }
 
-// FoundingUsers returns the users that a cluster formed by this node starts with: FirstUsers, or else those of a node that has
-// promised to follow it. It returns nil if there are none.
+// BootstrapUsers returns the ACL users with which a cluster that this node bootstraps starts: FirstUsers, or else those
+// of a node that has promised to follow it. It returns nil if there are none.
 func (f *Formation) FoundingUsers() *fsm.Users {
 	if users := f.FirstUsers; users != nil && len(users.All()) > 0 {
 		return users

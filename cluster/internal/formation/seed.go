@@ -7,17 +7,19 @@ import (
 	"holdfast/fsm"
 )
 
-// A cluster with Config.Seed begins with a snapshot in the place of an empty log. Its founder stores that before it records
-// its membership, so a crash leaves either a new node or a member with all of the seed. The others receive it like any
-// snapshot, become voters only then, and no client is served before enough of them are. A member never looks at the seed.
+// A cluster with Config.Seed begins with a snapshot instead of an empty log. The bootstrapping node stores the snapshot
+// before it records its membership, so a crash leaves either a new node or a member with the whole seed. The other
+// nodes receive it like any snapshot and become voters only then, and no client is served until enough of them are
+// voters. A node that is already a member never loads the seed.
 
-// Seed is the first state of a cluster that this node is about to found.
+// Seed is the initial state, restored from a backup, of a cluster that this node is about to bootstrap.
 type Seed struct {
 	*fsm.Snapshot
 	Keys int
 }
 
-// Enter returns once this node has joined or founded a cluster. For a founder it also returns the seed, if one is configured.
+// Enter blocks until this node has been admitted to a cluster or may bootstrap one, and returns the cluster's id. If
+// this node bootstraps the cluster, Enter also returns the seed, if one is configured.
 func (f *Formation) Enter(ctx context.Context) (clusterID string, founder bool, first *Seed, err error) {
 	clusterID, founder, err = f.run(ctx)
 	if err != nil || !founder || f.Seed == nil {
@@ -32,7 +34,7 @@ func (f *Formation) Enter(ctx context.Context) (clusterID string, founder bool, 
 		return "", false, nil, fmt.Errorf("the backup is of cluster version %d, above max-cluster-version %d", machine.Version(), f.Versions.Allowed())
 	}
 	snapshot := machine.Snapshot()
-	// The promises have lapsed meanwhile, and a cluster may have appeared.
+	// Repeat the discovery: the promises have expired while the seed was loading, and a cluster may have appeared.
 	clusterID, founder, err = f.run(ctx)
 	if err != nil || !founder {
 		return clusterID, false, nil, err

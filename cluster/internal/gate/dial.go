@@ -11,8 +11,9 @@ import (
 	"holdfast/cluster/peertls"
 )
 
-// Expect returns the check of the answer to a dial. id is "" if any node will do. It takes the witness's mark now, because a
-// hello can be held only to what was known before it was asked for.
+// Expect is called before a dial, and returns the function that checks the dialled node's hello. id is the expected
+// node id, or "" if any node will do. Expect reads that node's high-water mark before the dial, because a hello can be
+// compared only with what was known before it was requested.
 func (g *Gate) Expect(address, id string) func(bus.Hello) error {
 	before := g.Witness.Of(id)
 	return func(theirs bus.Hello) error {
@@ -29,7 +30,9 @@ func (g *Gate) Expect(address, id string) func(bus.Hello) error {
 	}
 }
 
-// judgeRefusal returns the refusal of a dialled node if it binds this one, and otherwise why it does not.
+// evaluateRefusal handles the hello of a dialled node that refuses this one. It returns a *bus.Refusal if this node has
+// to accept the refusal, and otherwise the reason for ignoring it, such as that the other node runs from an old copy.
+// before is the other node's high-water mark from before the dial.
 func (g *Gate) judgeRefusal(address, id string, theirs bus.Hello, before member.Mark) error {
 	if !g.sharesCluster(theirs) {
 		return &bus.Refusal{Text: theirs.Refusal, By: theirs}
@@ -44,20 +47,23 @@ func (g *Gate) judgeRefusal(address, id string, theirs bus.Hello, before member.
 	return g.weigh(theirs, stale)
 }
 
-// ExpectMember returns verifyMember for a dial that is about to begin.
+// ExpectMember is called before a member is dialled. It returns a function that checks, with verifyMember, that the
+// answering process is that member.
 func (g *Gate) ExpectMember(id string) func(bus.Hello) error {
 	before := g.Witness.Of(id)
 	return func(theirs bus.Hello) error { return g.verifyMember(theirs, before) }
 }
 
-// Rejected tells a process that has failed verifyMember if its directory must not vote again.
+// Rejected is called when a dialled process has failed verifyMember for the reason why. If the reason is that its data
+// directory must not vote again, Rejected tells the process so.
 func (g *Gate) Rejected(address string, theirs bus.Hello, why error) {
 	if IsVerdict(why) {
 		g.exclude(address, theirs, why)
 	}
 }
 
-// DialFailed heeds a final refusal, and logs another failure if waiting will not help.
+// DialFailed is called when a member could not be dialled. It passes a final refusal to HandleRefusal, and logs a
+// misconfiguration, which waiting will not fix. It ignores other errors.
 func (g *Gate) DialFailed(id string, err error, log *slog.Logger) {
 	misconfigured := errors.As(err, new(*peertls.Error)) || refusedAs(err, member.OtherCluster, member.DuplicateID) != nil
 	if g.IsFinal(err) {
@@ -67,14 +73,15 @@ func (g *Gate) DialFailed(id string, err error, log *slog.Logger) {
 	}
 }
 
-// ErrNoMember is why there is no link to a process that has the id of a member.
+// ErrNoMember is the reason for having no link to a process that answers under a member's id, but has no data of this
+// cluster.
 var ErrNoMember = errors.New("it is running, but has no data of this cluster and waits to be admitted")
 
-// ErrRejoins is ErrNoMember for a process whose data directory was superseded.
+// ErrRejoins is the ErrNoMember of a process whose data directory was superseded, and which waits to be admitted again.
 var ErrRejoins = fmt.Errorf("%w again", ErrNoMember)
 
-// verifyMember returns why a node that has answered under a member's id is not that member, or nil.
-// before is the member's mark from before the dial.
+// verifyMember returns why a process that has answered under a member's id is not that member, or nil if it is. before
+// is the member's high-water mark from before the dial.
 func (g *Gate) verifyMember(h bus.Hello, before member.Mark) error {
 	if h.ClusterID != g.Dir.ClusterID() {
 		if h.Rejoins {
@@ -89,14 +96,16 @@ func (g *Gate) verifyMember(h bus.Hello, before member.Mark) error {
 	return err
 }
 
-// IsVerdict reports whether an error is this node's verdict on another, as opposed to another's refusal of this one.
+// IsVerdict reports whether an error is this node's own finding that another node's data directory is superseded, as
+// opposed to another node's refusal of this one.
 func IsVerdict(err error) bool {
 	return err != nil && strings.HasPrefix(err.Error(), member.Superseded) && !errors.As(err, new(*bus.Refusal))
 }
 
-// exclude keeps a process with an old directory out, and tells it why. It may not dial this node by itself: in a copy from
-// before this node's admission, it leads a cluster without it.
+// exclude logs that a process runs from an old data directory, and dials it to deliver that verdict. The process might
+// never dial this node by itself: if its copy dates from before this node's admission, it leads a cluster without this
+// node.
 func (g *Gate) exclude(address string, stale bus.Hello, verdict error) {
 	g.LimitedLog.Error("member excluded from the quorum", "peer", stale.NodeID, "error", verdict)
-	g.Bus.Refuse(address, stale, verdict) // if it fails, the next dial tries again
+	g.Bus.Refuse(address, stale, verdict) // errors are ignored: the next dial of that member repeats the verdict
 }

@@ -1,5 +1,6 @@
-// Package gate decides which processes count as members, and what a refusal by another node means for this one. It is
-// the bus's Gate. Package member has the rules that need no connection.
+// Package peerfilter decides which processes count as members of the cluster, and how this node reacts when another
+// node refuses it. Filter implements bus.PeerFilter. Package member has the rules that need no connection, and package
+// forkguard describes the protection against old copies of data directories.
 package gate
 
 import (
@@ -22,23 +23,23 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// Gate checks both ends of every connection.
+// Filter checks both ends of every connection between nodes.
 //
-// A member is a node id together with a data directory. Each side of a connection has its part in
-// proving that:
+// A member is a node id together with a data directory. The two sides of a connection have different parts in verifying
+// that:
 //
-//   - The node that dials counts the answers, so it decides whether it has reached the member that it
+//   - The dialling node counts the answers, such as votes, so it decides whether it has reached the member that it
 //     meant: see verifyMember. Raft's connections go only to the process that has passed that check.
-//   - The node that accepts refuses what is certainly wrong, and says why: see CheckHello. It cannot
-//     demand the directory that it has on record, because a new leader may know a later one.
+//   - The accepting node refuses what is certainly wrong, and says why: see CheckHello. It cannot demand the directory
+//     that it has on record, because a new leader may know a later one.
 type Gate struct {
 	Deps
 
-	reachedMember atomic.Bool   // another member has answered since the start
-	unwanted      member.Streak // of refusals that say that this node was removed
+	reachedMember atomic.Bool   // a link to another member has been established since this process started
+	unwanted      member.Streak // measures for how long other nodes have kept saying that this node was removed
 }
 
-// Deps is what a Gate is given.
+// Deps lists the dependencies of a Filter.
 type Deps struct {
 	*base.Env
 	Dir          *datadir.Dir
@@ -51,27 +52,27 @@ type Deps struct {
 	Index        Quorum
 	Witness      *member.Witness
 	Memory       bus.Memory
-	Orchestrated bool // a removed node that returns is told to rejoin
+	Orchestrated bool // an orchestrator manages the replicas, so a removed node that returns is told to rejoin
 
-	// Settings, which cluster.Config describes.
+	// BootstrapExpect and SeedSettings are the settings of the same names in cluster.Config.
 	BootstrapExpect int
 	SeedSettings    map[string]string
 }
 
-// Quorum confirms that this node still leads.
+// Quorum confirms with a majority of the voters that this node still leads.
 type Quorum interface {
 	ConfirmLeadership() error
 }
 
-// New returns a Gate, which from then on hears of each new link.
+// New returns a Filter, and subscribes it to new links between members.
 func New(deps Deps) *Gate {
 	g := &Gate{Deps: deps}
 	g.Peers.OnLinkUp(func(*bus.Link) { g.reachedMember.Store(true) })
 	return g
 }
 
-// Hello returns what this node says of itself to another node. to is the id of that node, or "" while
-// it is not known.
+// Hello returns the hello with which this node introduces itself on a new connection: its identity, addresses, log
+// position and versions. to is the id of the other node, or "" if that is not known.
 func (g *Gate) Hello(to string) bus.Hello {
 	leader, _ := g.Leader.Current()
 	h := bus.Hello{
@@ -83,7 +84,7 @@ func (g *Gate) Hello(to string) bus.Hello {
 	}
 	if r := g.Group.Raft(); r != nil {
 		h.Term = r.CurrentTerm()
-		h.LastIndex = r.LastIndex() // after the term, so that it is not from an earlier one
+		h.LastIndex = r.LastIndex() // read after the term, so that the index is not from an earlier term
 	}
 	history, committed := g.Group.LogHistory()
 	var e wire.Encoder
@@ -107,7 +108,7 @@ func (g *Gate) CheckHello(h bus.Hello) error {
 		return fmt.Errorf("%snode %q belongs to cluster %s, which \"holdfast recover\" has replaced by cluster %s. "+
 			"Keep the node's directory, since it may have writes that the new cluster lacks, and let the node join with another --dir",
 			member.ReplacedCluster, h.NodeID, h.ClusterID, mine)
-	case status.IsReplaced(mine, h.ClusterID): // the other node is right
+	case status.IsReplaced(mine, h.ClusterID): // this node's cluster is the replaced one, so the caller gets no final refusal
 		return fmt.Errorf("node %q belongs to cluster %s, which yours has replaced", g.NodeID, mine)
 	case h.ClusterID != "" && mine != "" && h.ClusterID != mine:
 		err := fmt.Errorf("%snode %q belongs to cluster %s, node %q to cluster %s: check --join and --dir of both",
@@ -120,7 +121,7 @@ func (g *Gate) CheckHello(h bus.Hello) error {
 	}
 	switch {
 	case g.isForgotten(h):
-		if g.Index.ConfirmLeadership() != nil || !g.isForgotten(h) { // a deposed leader may not know a new member
+		if g.Index.ConfirmLeadership() != nil || !g.isForgotten(h) { // confirm leadership first: a deposed leader may not know a new member
 			return base.ErrNotLeader
 		}
 		if g.Orchestrated {
@@ -140,14 +141,15 @@ func (g *Gate) CheckHello(h bus.Hello) error {
 	return nil
 }
 
-// ErrOtherProcess is for a process whose node id another one has that answers.
+// ErrOtherProcess returns the refusal for a process whose node id is in use by another process that still answers.
 func ErrOtherProcess(h bus.Hello) error {
 	return fmt.Errorf("%sanother running node has the id %q: give each its own --id (and --dir). "+
 		"If one has replaced the other, keep that one off", member.DuplicateID, h.NodeID)
 }
 
-// checkDirectory refuses a member whose directory must not vote again. Only a leader that a quorum
-// has just confirmed knows that its record is the latest.
+// checkDirectory refuses a member whose data directory must not vote again: it is an old copy, or the node has since
+// been admitted with another directory. Only a leader that a quorum has just confirmed can decide the latter, because
+// only it knows that its configuration is the latest.
 func (g *Gate) checkDirectory(h bus.Hello) error {
 	if err := g.Witness.Accepted(g.claim(h)); err != nil {
 		return err
@@ -164,8 +166,8 @@ func (g *Gate) checkDirectory(h bus.Hello) error {
 	return fmt.Errorf("%snode %q was admitted with another data directory after it last used this one", member.Superseded, h.NodeID)
 }
 
-// isForgotten reports whether a node calls itself a member but is none. Only the leader can tell,
-// because other nodes learn late of new members.
+// isForgotten reports whether a node claims to belong to this cluster but is not in the configuration. It is false
+// unless this node leads, because followers learn of new members late.
 func (g *Gate) isForgotten(h bus.Hello) bool {
 	r := g.Group.Raft()
 	if r == nil || r.State() != raft.Leader || h.ClusterID == "" || h.ClusterID != g.Dir.ClusterID() {
@@ -174,10 +176,12 @@ func (g *Gate) isForgotten(h bus.Hello) bool {
 	return !g.Group.IsMember(h.NodeID)
 }
 
-// ErrReturned refuses a removed node in a way that makes it rejoin.
+// ErrReturned refuses a removed node that has returned. Its prefix member.Superseded makes that node rejoin instead of
+// exiting.
 var ErrReturned = errors.New(member.Superseded + "the node was removed from the cluster")
 
-// claim returns what a hello says of a member's directory.
+// claim returns what a hello says about its sender's data directory, together with the directory that the configuration
+// records for that node.
 func (g *Gate) claim(h bus.Hello) member.Claim {
 	server, _ := g.Group.Member(h.NodeID)
 	return member.Claim{
@@ -186,17 +190,19 @@ func (g *Gate) claim(h bus.Hello) member.Claim {
 	}
 }
 
-// OtherProcessAnswers reports whether another process answers under the node id in h.
+// OtherProcessAnswers reports whether a process other than the sender of h is connected under the same node id, and
+// answers an RPC.
 func (g *Gate) OtherProcessAnswers(h bus.Hello) bool {
 	l := g.Peers.Link(h.NodeID)
 	if l == nil || l.Peer.Boot == h.Boot {
 		return false
 	}
 	_, err := l.Call(rpc.Term, nil, g.Scaled(300*time.Millisecond))
-	return err == nil || errors.Is(err, base.ErrNotLeader) // its raft has not started yet
+	return err == nil || errors.Is(err, base.ErrNotLeader) // ErrNotLeader is an answer too: the process's Raft has not started yet
 }
 
-// Introduced records what another member has said of itself in its hello.
+// Introduced is called when a link from another node has been accepted. If that node is a member of this cluster, its
+// hello replaces what was known about it, such as its address.
 func (g *Gate) Introduced(h bus.Hello) {
 	if h.Boot != g.Boot && g.sharesCluster(h) {
 		g.Peers.Replace(h)

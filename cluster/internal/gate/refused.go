@@ -15,7 +15,7 @@ import (
 	"holdfast/cluster/storage"
 )
 
-// refusedAs returns the refusal in err if it begins with one of these prefixes, or nil.
+// refusedAs returns the *bus.Refusal in err if its text begins with one of the prefixes, and otherwise nil.
 func refusedAs(err error, prefixes ...string) *bus.Refusal {
 	var r *bus.Refusal
 	if errors.As(err, &r) && slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(r.Text, prefix) }) {
@@ -24,13 +24,15 @@ func refusedAs(err error, prefixes ...string) *bus.Refusal {
 	return nil
 }
 
-// ErrOtherHistory takes the place of a refusal that does not bind this node, and of any advice in it.
+// ErrOtherHistory replaces a refusal that this node ignores because the refusing node may run from an old copy. The
+// original text is dropped, since its advice may be wrong.
 var ErrOtherHistory = errors.New("it refuses this node, but does not show that it has what this node has committed, " +
 	"so it may run from an old copy of its data directory. " +
 	"Keep all directories, and stop this node only if you have removed or replaced it")
 
-// weigh returns the refusal in a member's hello if it binds this node, and otherwise why it does not. stale is the witness's
-// verdict on that member.
+// bindingRefusal returns the refusal in a member's hello as a *bus.Refusal if this node has to accept it (see
+// member.Refusal.Binds), and otherwise the reason for ignoring it. stale is the CopyDetector's verdict on the refusing
+// member, or nil.
 func (g *Gate) weigh(by bus.Hello, stale error) error {
 	_, committed := g.Group.LogHistory()
 	r := member.Refusal{Text: by.Refusal, Leads: by.Leads(), Contains: !by.Lacks(committed), Unplaced: by.Directory == "", Stale: stale != nil}
@@ -44,13 +46,13 @@ func (g *Gate) weigh(by bus.Hello, stale error) error {
 	return ErrOtherHistory
 }
 
-// sharesCluster reports whether both nodes are members of the same cluster.
+// sharesCluster reports whether the sender of a hello belongs to the same cluster as this node.
 func (g *Gate) sharesCluster(h bus.Hello) bool {
 	return h.ClusterID != "" && h.ClusterID == g.Dir.ClusterID()
 }
 
-// IsFinal reports whether a refusal means that this node cannot go on as it is. A member heeds only
-// its own cluster and that cluster's successor: any stranger can turn up at a peer's address.
+// IsFinal reports whether err is a refusal that retrying cannot overcome. A member accepts such a refusal only from its
+// own cluster, or from a cluster that was recovered from it, because any foreign node can turn up at a peer's address.
 func (g *Gate) IsFinal(err error) bool {
 	r := refusedAs(err, member.OtherCluster, member.ReplacedCluster, member.DuplicateID, member.Forgotten, member.Superseded)
 	mine := g.Dir.ClusterID()
@@ -60,7 +62,8 @@ func (g *Gate) IsFinal(err error) bool {
 	return r != nil && (mine == "" || r.By.ClusterID == mine || status.IsReplaced(mine, r.By.ClusterID))
 }
 
-// KindOf returns what the text of a refusal and its sender's role say. It is the zero value for other errors.
+// KindOf returns the text of the refusal in err and whether its sender leads, as a member.Refusal that can classify it.
+// It returns the zero value if err is no refusal.
 func KindOf(err error) member.Refusal {
 	if r := refusedAs(err, ""); r != nil {
 		return member.Refusal{Text: r.Text, Leads: r.By.Leads()}
@@ -68,27 +71,28 @@ func KindOf(err error) member.Refusal {
 	return member.Refusal{}
 }
 
-// refusalGap is longer than a refused node waits until it dials again.
+// refusalGap is the longest pause between two refusals of one streak. It is longer than a refused node waits before it
+// dials again.
 const refusalGap = 4 * (bus.DialTimeout + bus.MaxRedialWait)
 
-// HeedRefusal is called when a running member gets a final refusal. That ends the node only if it has
-// reached no other member since its start, except when:
+// HandleRefusal is called when a running member receives a final refusal, and decides whether to stop the node. A node
+// that has reached another member since it started keeps running, except when:
 //
-//   - any node says that the cluster was replaced, or that the directory is superseded;
-//   - the leader says that this node was removed;
-//   - the leader says that another process has its id: this one hung or was cut off, and was replaced.
-//     Another follower could still take it for the member, and count its vote.
+//   - any node says that the cluster was replaced, or that this node's directory is superseded;
+//   - the leader keeps saying that this node was removed;
+//   - the leader keeps saying that another process has this node's id. This process then hung or was cut off, and was
+//     replaced. Another follower could still take it for the member, and count its vote.
 func (g *Gate) HeedRefusal(err error) {
-	if g.Stopping() { // it may just have asked for its removal
+	if g.Stopping() { // a stopping node may just have asked for its own removal
 		return
 	}
-	g.LimitedLog.Error("refused by another node", "error", err) // it asks again several times in a second
+	g.LimitedLog.Error("refused by another node", "error", err) // rate-limited: a refused node redials several times a second
 	switch r := KindOf(err); {
 	case r.Ends():
 		g.Fail(err)
 	case r.Removes():
-		// An old leader, which does not know yet that it was replaced, may not know a new member.
-		// That is soon over. So refusals count only if they go on for a while.
+		// A deposed leader that has not yet noticed its replacement may not know a new member. That state is brief, so
+		// a removal counts only if the refusals persist for four election timeouts.
 		if g.unwanted.Note(time.Now(), g.Scaled(refusalGap)) > 4*g.ElectionTimeout {
 			g.Fail(err)
 		}
@@ -97,7 +101,8 @@ func (g *Gate) HeedRefusal(err error) {
 	}
 }
 
-// HeedVerdict is called when a node has dialled this one only to refuse it: see exclude.
+// HeedVerdict is called when another member has dialled this process only to say that it runs from an old copy of its
+// data directory (see exclude). It stops the node if the verdict is binding.
 func (g *Gate) HeedVerdict(by bus.Hello) {
 	if by.ToBoot != g.Boot || !g.sharesCluster(by) {
 		return
@@ -107,8 +112,9 @@ func (g *Gate) HeedVerdict(by bus.Hello) {
 	}
 }
 
-// Supersede marks the directory if that is what a node ends for, and then returns base.ErrRejoin. Raft must have stopped, so
-// that the mark has the last entry that the directory has committed.
+// Supersede takes the failure that has stopped this node. If it is a refusal because the data directory is superseded,
+// Supersede records that in the directory and returns base.ErrRejoin; it returns any other failure unchanged. Raft must
+// have stopped, so that the record has the last entry that the directory has committed.
 func (g *Gate) Supersede(failure error) error {
 	r := refusedAs(failure, member.Superseded)
 	if r == nil {
@@ -125,5 +131,6 @@ func (g *Gate) Supersede(failure error) error {
 	return fmt.Errorf("%s: %w", r.Text, base.ErrRejoin)
 }
 
-// IsDecisive reports whether a refusal outweighs what other nodes answer.
+// IsDecisive reports whether err is a refusal that counts even if other members accept this node: the cluster was
+// replaced, the directory is superseded, or the node was removed.
 func IsDecisive(err error) bool { return KindOf(err).Ends() || refusedAs(err, member.Forgotten) != nil }

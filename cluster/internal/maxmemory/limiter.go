@@ -1,5 +1,5 @@
-// Package maxmemory derives the limit for the keys from the memory of the smallest node, and warns when they approach
-// it.
+// Package maxmemory derives the keyspace's memory limit from the node with the least memory, and warns when the keys
+// approach the limit.
 package maxmemory
 
 import (
@@ -17,12 +17,12 @@ import (
 	"holdfast/fsm"
 )
 
-// Limiter keeps the replicated limit in step with the members.
+// Limiter keeps the replicated memory limit of the keyspace in step with the memory that the members report.
 type Limiter struct {
 	Deps
 }
 
-// Deps is what a Limiter is given.
+// Deps lists the dependencies of a Limiter.
 type Deps struct {
 	*base.Env
 	Peers    *bus.Peers
@@ -33,26 +33,26 @@ type Deps struct {
 	Writer   Writer
 	Machine  *fsm.Machine
 	Memory   bus.Memory
-	OnShare  func(bytes int64) // is called when this node's part of its host's memory changes
+	OnShare  func(bytes int64) // called when this node's share of its host's memory changes
 }
 
-// Writer replicates this node's own commands.
+// Writer replicates a command that this node itself issues, and returns its reply.
 type Writer interface {
 	WriteCommand(ctx context.Context, call fsm.Call) (fsm.Reply, error)
 }
 
-// New returns a Limiter.
+// New returns a Limiter, which does nothing until Start is called.
 func New(deps Deps) *Limiter {
 	return &Limiter{Deps: deps}
 }
 
-// Start begins to watch the memory.
+// Start begins to check the memory use and the members' memory once a second.
 func (l *Limiter) Start() { go l.watchMemory() }
 
 const memoryInterval = time.Second
 
-// watchMemory runs as long as this node does. It warns when the keys need too much memory. At the leader it
-// also sets the limit for the keys.
+// watchMemory runs until the node closes. It warns when the keys approach or reach the memory limit. At the leader it
+// also sets that limit.
 func (l *Limiter) watchMemory() {
 	var warnings memoryWarnings
 	var before int64
@@ -77,8 +77,8 @@ func (l *Limiter) watchMemory() {
 	}
 }
 
-// hellos returns what each member has said of itself last. It is empty for a member that this node has
-// not heard of since its start.
+// hellos returns the latest hello of each member, including this node. The hello is the zero value for a member that
+// this node has not heard from since it started.
 func (l *Limiter) hellos() []bus.Hello {
 	var hellos []bus.Hello
 	for _, id := range l.Group.MemberIDs() {
@@ -91,11 +91,11 @@ func (l *Limiter) hellos() []bus.Hello {
 	return hellos
 }
 
-// setMemoryLimit replicates the limit for the keys if it has changed. All nodes have the same limit, because
-// they must refuse the same commands.
+// setMemoryLimit replicates a new memory limit for the keys if the members' memory calls for one. The limit goes
+// through the log because all nodes must refuse the same commands.
 func (l *Limiter) setMemoryLimit(members []bus.Hello) error {
 	text, _ := l.Machine.Setting(fsm.NodeMemorySetting)
-	present, _ := strconv.ParseInt(text, 10, 64) // 0 if it was never set
+	present, _ := strconv.ParseInt(text, 10, 64) // the current limit in bytes; 0 if it was never set
 	limit, because := nextMemoryLimit(present, members)
 	_, hasScriptLimits := l.Machine.Setting(fsm.ScriptLimitsSetting)
 	addsScriptLimits := !hasScriptLimits && limit > 0 && l.Versions.Current() >= fsm.VersionLimitSettings

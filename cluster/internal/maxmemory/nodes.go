@@ -2,18 +2,21 @@ package maxmemory
 
 import "holdfast/cluster/internal/bus"
 
-// Keys get a part of a node's memory. The rest is for
-//   - the program itself (programBytes),
-//   - garbage, which grows until the next collection,
-//   - old values that a snapshot still needs while new ones replace them,
-//   - log entries, and the buffers of clients.
+// The keys may use keysPart of what is left of a node's memory after processBytes, but at least minKeysBytes. The rest
+// is for:
+//
+//   - the process itself (processBytes);
+//   - garbage, which grows until the next collection;
+//   - old values that a snapshot still needs while new ones replace them;
+//   - log entries, and the clients' buffers.
 const (
 	programBytes = 64 << 20
 	keysPart     = 0.5
 	minKeysBytes = 16 << 20
 )
 
-// perNode returns this node's part of its host's memory. nodes are all nodes of the cluster, with this one.
+// perNode returns a node's share, in bytes, of its host's memory m, which the nodes on one host divide equally. nodes
+// has the memory of all nodes of the cluster, including that node.
 func perNode(m bus.Memory, nodes []bus.Memory) int64 {
 	sharing := int64(0)
 	for _, other := range nodes {
@@ -24,7 +27,8 @@ func perNode(m bus.Memory, nodes []bus.Memory) int64 {
 	return m.Bytes / max(sharing, 1)
 }
 
-// forKeys returns how many bytes the keys may take on this node, or 0 if that is not known.
+// forKeys returns how many bytes the keys may use on the node with the memory m, or 0 if that is not known. nodes has
+// the memory of all nodes of the cluster.
 func forKeys(m bus.Memory, nodes []bus.Memory) int64 {
 	if m.Keys > 0 || m.Bytes == 0 {
 		return m.Keys
@@ -32,7 +36,8 @@ func forKeys(m bus.Memory, nodes []bus.Memory) int64 {
 	return max(int64(float64(perNode(m, nodes)-programBytes)*keysPart), minKeysBytes)
 }
 
-// memoryOf returns the memory of the members that are known. The hello of any other is empty.
+// memoryOf returns the memory that each member reports in its hello. It skips members whose hello is the zero value,
+// because they have not been heard from.
 func memoryOf(members []bus.Hello) (nodes []bus.Memory) {
 	for _, m := range members {
 		if m.NodeID != "" {
@@ -42,11 +47,12 @@ func memoryOf(members []bus.Hello) (nodes []bus.Memory) {
 	return nodes
 }
 
-// nextMemoryLimit returns how many bytes the keys may take from now on: as many as on the node with the least
-// memory. present is the limit until now. 0 means no limit. because is the node that made the limit change.
+// nextMemoryLimit returns the memory limit for the keys in bytes: what the node with the least memory can hold. present
+// is the current limit, and 0 means no limit. The limit falls at once, but rises only when all members' memory is
+// known. because is the node that has caused a change, or "".
 func nextMemoryLimit(present int64, members []bus.Hello) (limit int64, because string) {
 	nodes := memoryOf(members)
-	exact := false // an operator has set the limit
+	exact := false // whether the smallest limit was configured by an operator rather than derived
 	for _, m := range members {
 		if bytes := forKeys(m.Memory, nodes); bytes > 0 && (limit == 0 || bytes < limit) {
 			limit, because, exact = bytes, m.NodeID, m.Memory.Keys > 0
@@ -58,7 +64,7 @@ func nextMemoryLimit(present int64, members []bus.Hello) (limit int64, because s
 	case limit == 0 || more == 0:
 	case more < 0:
 		return limit, because
-	case allKnown && (exact || more > present/20): // a machine has a little more or less after each start
+	case allKnown && (exact || more > present/20): // ignore a derived increase of up to 5 %: a host's memory varies a little between starts
 		return limit, because
 	}
 	return present, ""

@@ -6,8 +6,8 @@ import (
 	"holdfast/fsm"
 )
 
-// memoryWarnings remembers which warnings have been logged. Each comes once, and again only after the keys have
-// taken clearly less.
+// memoryWarnings remembers which memory warnings have been logged. Each is logged once, and again only after memory use
+// has fallen clearly below its threshold.
 type memoryWarnings struct{ high, full bool }
 
 func (w *memoryWarnings) check(log *slog.Logger, m fsm.Memory) {

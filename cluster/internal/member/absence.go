@@ -5,24 +5,25 @@ import (
 	"time"
 )
 
-// RemoveAfter is how long a non-voter may be absent before it is removed from a complete cluster.
+// RemoveAfter is how long a non-voter may be absent before the leader removes it, provided that the cluster has its
+// expected number of voters.
 const RemoveAfter = time.Hour
 
-// Absences keeps nodes that come back under new ids from piling up as dead voters, which would raise the quorum until it
-// is out of reach. A node that has caught up takes the vote of one that does not answer. That one stays a non-voter, so a
-// wrong guess costs nothing: if it returns, it is promoted like any other.
+// Absences maps a member's id to the time when the leader first found it absent.
 //
-// It maps a member's id to when the leader first missed it.
+// It keeps nodes that return under new ids from piling up as dead voters, which would raise the quorum until it is out
+// of reach. A non-voter that has caught up takes over the vote of a voter that does not answer. The absent node stays a
+// member as a non-voter, so a wrong guess costs nothing: if it returns, it is promoted like any other node.
 type Absences map[string]time.Time
 
-// Presence is what the leader has just seen of a member.
+// Presence says whether the leader has just been able to reach a member, and whether the member votes.
 type Presence struct {
 	ID      string
 	Voter   bool
 	Present bool
 }
 
-// note records a presence, and returns for how long the member has been absent.
+// note records whether a member is present, and returns for how long it has been absent.
 func (a Absences) note(m Presence, now time.Time) time.Duration {
 	if m.Present {
 		delete(a, m.ID)
@@ -34,9 +35,10 @@ func (a Absences) note(m Presence, now time.Time) time.Duration {
 	return now.Sub(a[m.ID])
 }
 
-// MakeRoom decides about the promotion of a node that has caught up. It may go ahead at once if all voters are present.
-// Otherwise it waits until one has been absent for longer than a restart takes, and that one is demoted first: if the new
-// voter died right after its promotion, the two dead ones could leave no majority for the demotion.
+// MakeRoom decides whether a non-voter that has caught up may be promoted, and which voter to demote first ("" for
+// none). If all voters are present, the promotion may proceed at once. Otherwise it waits until a voter has been absent
+// for restart, the time that a restart takes. The demotion must come first: if the new voter died right after its
+// promotion, the two dead voters could leave no majority for the demotion.
 func (a Absences) MakeRoom(voters []Presence, restart time.Duration, now time.Time) (demote string, promote bool) {
 	promote = true
 	for _, m := range voters {
@@ -49,8 +51,9 @@ func (a Absences) MakeRoom(voters []Presence, restart time.Duration, now time.Ti
 	return demote, promote || demote != ""
 }
 
-// Expired returns the non-voters to remove: those absent for RemoveAfter, provided that the cluster has the expected voters.
-// MakeRoom decides about a voter within the time decision, so an older note of a voter is of an earlier absence.
+// Expired returns the non-voters to remove: those absent for RemoveAfter, provided that the cluster has at least expect
+// voters. It also forgets the absences of former members, and those of voters that are older than decision. MakeRoom
+// decides about a voter within that time, so an older record belongs to an earlier absence.
 func (a Absences) Expired(members []Presence, expect int, decision time.Duration, now time.Time) (ids []string) {
 	voters, current := 0, map[string]bool{}
 	for _, m := range members {

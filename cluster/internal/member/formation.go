@@ -2,34 +2,34 @@ package member
 
 import "slices"
 
-// Sighting is what a node that is no member has found behind its --join addresses.
+// Discovery summarises what a node that is not yet a member has found at its --join addresses.
 type Sighting struct {
 	Self       string
-	Expect     int  // how many new nodes found a cluster
-	Extra      bool // this node exists only at some counts of replicas: see Scale.IsExtra
+	Expect     int  // number of new nodes that are needed to bootstrap a cluster (--bootstrap-expect)
+	Extra      bool // this node exists only above the minimum number of replicas: see Scale.IsExtra
 	Superseded bool // this node has data of a cluster, with which it must not vote again
 
 	NewNodes  []string // ids of the other nodes that belong to no cluster
-	Rejoining bool     // one of these is superseded
-	Members   int      // members of a cluster that this node may join
-	Doubts    int      // addresses that may hide a member
+	Rejoining bool     // one of NewNodes has superseded data of a cluster, and waits to rejoin it
+	Members   int      // number of answering members of a cluster that this node may join
+	Doubts    int      // number of addresses that did not answer, and behind which a member may be running
 }
 
-// Step is what a node that is no member does next.
+// Step is what a node that is not yet a member does next.
 type Step int
 
-// A node founds a cluster only if nothing suggests that one exists.
+// The steps of a node that is not yet a member. It bootstraps a cluster only if nothing suggests that one exists.
 const (
-	Join           Step = iota // ask the members' leader for admission
-	Found                      // ask the new nodes to follow, and found a cluster if enough of them promise it
-	AwaitMember                // this node is superseded, and no member answers
-	AwaitRejoining             // another node is superseded, so a cluster exists
-	AwaitCluster               // this node is an extra one
-	AwaitAnswers               // there are enough new nodes, and doubts
-	AwaitNodes                 // there are too few new nodes, or another one is the founder
+	Join           Step = iota // ask the leader of the discovered members for admission
+	Found                      // ask the new nodes to follow this one, and bootstrap a cluster if enough promise to
+	AwaitMember                // wait: this node's data is superseded, and no member answers
+	AwaitRejoining             // wait: another node has superseded data, so a cluster exists
+	AwaitCluster               // wait: this node is an extra replica, which never bootstraps
+	AwaitAnswers               // wait: there are enough new nodes, but a silent address may hide a member
+	AwaitNodes                 // wait: there are too few new nodes, or one with a lower id will bootstrap
 )
 
-// Next returns the step that follows from a sighting.
+// Next returns the step that the node takes after this discovery.
 func (s Sighting) Next() Step {
 	switch {
 	case s.Members > 0:
@@ -50,7 +50,8 @@ func (s Sighting) Next() Step {
 	return Found
 }
 
-// MayFollow reports whether the node may promise to follow a founder.
+// MayFollow reports whether the node may promise to follow a node that bootstraps a cluster: nothing that it has found
+// suggests an existing cluster.
 func (s Sighting) MayFollow() bool {
 	step := s.Next()
 	return s.Doubts == 0 && (step == Found || step == AwaitNodes)

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// A refusal that begins with one of these is final: trying again does not help. Nodes of other releases compare these texts.
+// Prefixes of the final refusals between nodes, which retrying cannot overcome. Nodes of other releases compare these
+// texts, so they must not change.
 const (
 	OtherCluster    = "other cluster: "
 	ReplacedCluster = "replaced cluster: "
@@ -14,36 +15,41 @@ const (
 	Forgotten       = "forgotten: "
 	Superseded      = "superseded: "
 
-	// These two are verdicts of a Witness.
+	// OldCopy and Outdated begin the verdicts of a CopyDetector. OldCopy means that a directory holds less than it once
+	// did, and Outdated that it lacks what another directory of the same node has committed.
 	OldCopy  = Superseded + "the data directory of node "
 	Outdated = Superseded + "another data directory of node "
 )
 
-// Refusal is a member's refusal of another member.
+// Refusal is one member's refusal to accept another, with the facts that decide whether the refused node has to obey
+// it.
 type Refusal struct {
 	Text string
 
-	// About the node that refuses, as the refused one sees it.
+	// Leads means that the refusing node is the leader. It and the following fields describe the refusing node as the
+	// refused node sees it.
 	Leads    bool
-	Contains bool // its history has all that the refused node knows to be committed
-	Unplaced bool // its release does not say how far its log has come, so Contains is a guess
-	Stale    bool // its directory is an old copy
+	Contains bool // the refusing node's log has everything that the refused node knows to be committed
+	Unplaced bool // the refusing node's release reports no log position, so Contains is a guess
+	Stale    bool // the refusing node itself runs from an old copy of its data directory
 }
 
 func (r Refusal) is(prefix string) bool { return strings.HasPrefix(r.Text, prefix) }
 
-// Ends reports whether the refused node stops as soon as it hears the refusal.
+// IsFatal reports whether the refused node stops at the first such refusal: its cluster was replaced, or its data
+// directory is superseded.
 func (r Refusal) Ends() bool { return r.is(ReplacedCluster) || r.is(Superseded) }
 
-// Removes reports whether the refusal says that the cluster has removed the node, or has put another process in its place.
+// Removes reports whether the refusal says that the cluster has removed the refused node, or has put another process in
+// its place.
 func (r Refusal) Removes() bool { return r.is(Forgotten) || r.is(DuplicateID) && r.Leads }
 
-// Binds reports whether the refused node has to take the refusal into account.
+// Binds reports whether the refused node has to obey the refusal, rather than ignore it.
 //
-// A removal or a replacement is a decision of a cluster, so it binds only if it comes from the node's own history or a
-// continuation of it. A witness's verdict is no decision but proof that acknowledged writes exist which this directory
-// lacks, so it also stops a node that has gone on to commit others. That node keeps its files: no leader may admit it
-// whose history lacks what they hold.
+// A removal or a replacement is a decision of a cluster, so it binds only if it comes from a node whose log contains
+// the refused node's committed entries. The verdict of a CopyDetector is not a decision but proof that acknowledged
+// writes exist which the refused directory lacks, so it also stops a node that has since committed other writes. That
+// node keeps its files, and joins no leader whose log lacks what they hold.
 func (r Refusal) Binds() bool {
 	switch {
 	case r.is(OldCopy):
@@ -51,20 +57,21 @@ func (r Refusal) Binds() bool {
 	case r.is(Outdated):
 		return !r.Stale
 	case r.is(Forgotten) && r.Unplaced:
-		return false // a removed node that runs on does no harm, unlike a second process with a member's id
+		return false // ignore it: a removed node that keeps running does no harm, unlike a second process with a member's id
 	case r.is(Superseded), r.Removes():
 		return !r.Stale && r.Contains
 	}
 	return true
 }
 
-// Streak tells for how long a node has been refused without a break.
+// Streak measures for how long an event, such as a refusal, has kept recurring without a long pause. It is safe for
+// concurrent use.
 type Streak struct {
 	mu          sync.Mutex
 	first, last time.Time
 }
 
-// Note records a refusal, and returns how long the streak has lasted. A longer pause than gap begins another one.
+// Note records an occurrence, and returns how long the streak has lasted. A pause longer than gap starts a new streak.
 func (s *Streak) Note(now time.Time, gap time.Duration) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()

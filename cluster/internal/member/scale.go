@@ -6,11 +6,13 @@ import (
 	"strings"
 )
 
-// MinReplicas is the lowest count that removes members. A lower one is a pause, or a mistake.
+// MinReplicas is the lowest replica count at which scaling down removes members. A lower count is taken for a pause of
+// the cluster or a mistake, and removes nobody.
 const MinReplicas = 3
 
-// Scale decides for nodes that are named SET-0, SET-1 and so on. An orchestrator stops those whose ordinal is not below a
-// count of replicas. The zero value is for nodes without one, and excludes nobody.
+// Scale applies an orchestrator's replica count to nodes that are named SET-0, SET-1 and so on, as in a Kubernetes
+// StatefulSet. The orchestrator stops the nodes whose ordinal is not below the count. The zero value is for nodes
+// without an orchestrator, and excludes nobody.
 type Scale struct{ Set string }
 
 // SplitOrdinal splits a node id of the form SET-ORDINAL.
@@ -23,18 +25,21 @@ func SplitOrdinal(id string) (set string, ordinal int, ok bool) {
 	return id[:dash], ordinal, true
 }
 
-// Excludes reports whether a count of replicas has no room for a node.
+// Excludes reports whether the orchestrator stops the node id at the given replica count. It is false for counts below
+// MinReplicas.
 func (s Scale) Excludes(replicas int, id string) bool {
 	set, ordinal, ok := SplitOrdinal(id)
 	return replicas >= MinReplicas && ok && set == s.Set && ordinal >= replicas
 }
 
-// IsExtra reports whether a node exists only at some counts. Such nodes take no part in founding a cluster: after a pause,
-// three new ones could start before any member does.
+// IsExtra reports whether a node's ordinal is MinReplicas or higher, so that scaling down can remove it. Such nodes
+// take no part in bootstrapping: after a pause of the cluster, three new ones could start before any member does, and
+// bootstrap a second cluster.
 func (s Scale) IsExtra(id string) bool { return s.Excludes(MinReplicas, id) }
 
-// CheckRemainder returns an error unless a quorum answers both right after a voter's removal and among the nodes that stay.
-// Otherwise the change would stop a cluster that works, or leave its data on too few disks.
+// CheckRemainder returns an error if the voter id must not be removed yet. A quorum has to answer both among all
+// remaining voters, and among those that stay at the given replica count. Without that check, the removal could stop a
+// working cluster, or leave its data on too few disks.
 func (s Scale) CheckRemainder(voters []Presence, id string, replicas int) error {
 	var remain, answer, stay, answerAndStay int
 	for _, m := range voters {

@@ -10,49 +10,56 @@ import (
 	"holdfast/cluster/internal/epoch"
 )
 
-// Witness remembers how far the other members' directories have come. A directory never goes back, so one that reports
-// less is an old copy, such as a VM's snapshot: it has the right identity, but has forgotten votes or acknowledged entries.
+// CopyDetector recognises peers that run from an old copy of their data directory, such as a VM snapshot. Such a copy
+// has the right identity, but has forgotten votes or acknowledged entries. A real directory never goes backwards, so
+// the detector remembers a HighWaterMark for each peer, and a peer that reports less is an old copy. It is safe for
+// concurrent use. Package forkguard describes the other defences against old copies.
 type Witness struct {
 	mu      sync.Mutex
-	marks   map[string]Mark // by node id
+	marks   map[string]Mark // what is known of each peer's data directory, by node id
 	unsaved bool
 }
 
-// Claim is what a process says of its data directory.
+// Claim is what a process says about its data directory in its hello.
 type Claim struct {
 	ID              string
-	Boot            uint64 // tells the process from others of the same node
-	Directory       string // "" from a release before cluster version 3
+	Boot            uint64 // random id that distinguishes the process from other runs of the same node
+	Directory       string // identity of the data directory; "" from a release before cluster version 3
 	Term, LastIndex uint64
-	AdmittedAt      uint64         // the leader's last index before the directory's admission; 0 if unknown
-	History         *epoch.History // nil from a release before cluster version 4
-	OnRecord        string         // the directory that the witness's configuration has for this id, if any
+	AdmittedAt      uint64         // the leader's last log index before this directory was admitted; 0 if unknown
+	History         *epoch.History // history of the directory's log; nil from a release before cluster version 4
+	OnRecord        string         // the directory that the checking node's Raft configuration records for ID, or ""
 }
 
-// Progress is a lower bound of what a directory holds.
+// Progress is a lower bound of what a peer's data directory holds.
 type Progress struct {
-	Term      uint64
-	Acked     uint64         // the last index acknowledged to this node in Term; a later leader may truncate it
-	Applied   uint64         // an index that is committed, which nobody truncates
-	Committed epoch.Position `json:",omitzero"` // exposes a copy that has since outgrown the numbers above
+	Term    uint64
+	Acked   uint64 // last log index that the peer has acknowledged to this node in Term; a later leader may truncate it
+	Applied uint64 // highest log index that the peer has applied; it is committed, so no leader truncates it
+	// Committed is the last position that the peer knew to be committed. Its epoch exposes an old copy that has since
+	// grown past Term, Acked and Applied with other entries.
+	Committed epoch.Position `json:",omitzero"`
 }
 
-// Mark is what a Witness knows of one member.
+// HighWaterMark is the furthest Progress that a CopyDetector has seen of one member's data directory.
 type Mark struct {
 	Directory string
 	Progress
 
-	checked uint64 // the boot of the last process that had all this
-	stale   error  // why the process staleBoot did not
-	// The verdict is about a process, since the operator may bring the right directory back.
+	checked uint64 // boot id of the member's last process that passed the check against this Progress
+	stale   error  // why the process staleBoot was found to run from an old copy
+	// staleBoot is the boot id of the process that was last found to run from an old copy. The verdict applies to that
+	// process only, because the operator may bring the right directory back.
 	staleBoot uint64
 }
 
-// check returns why a claim that was made after the mark was read comes from an old copy, or nil.
+// check returns an error if a claim comes from an old copy of the member's directory, and otherwise nil. The claim must
+// have been made after the high-water mark was read, or a healthy member could appear to have gone backwards.
 func (m Mark) check(c Claim) error {
 	lacks := c.History != nil && c.History.Lacks(m.Committed)
 	if c.Directory != m.Directory {
-		// A directory that has replaced the marked one was admitted after all that the marked one had.
+		// A directory that has legitimately replaced the known one was admitted after everything that the known one had
+		// committed.
 		if c.Directory != c.OnRecord && lacks && c.AdmittedAt < m.Committed.Index {
 			return fmt.Errorf("%s%q has committed entry %d, which this one lacks: it is an old copy, or was replaced",
 				Outdated, c.ID, m.Committed.Index)
@@ -75,16 +82,17 @@ func (m Mark) check(c Claim) error {
 	return nil
 }
 
-// Of returns a member's mark.
+// Of returns a member's current high-water mark, or the zero value if there is none.
 func (w *Witness) Of(id string) Mark {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.marks[id]
 }
 
-// Dialled judges a member's answer by its mark from before the dial. That also catches a VM that was resumed with its
-// memory, and so with the same process. From then on the mark is about the directory in the claim, unless the
-// configuration has another one.
+// Dialled checks the claim of a member that this node has dialled, and returns an error if it comes from an old copy.
+// before is the member's high-water mark from before the dial, so the check also catches a VM that was resumed with its
+// memory, and thus with the same process. If the claim passes with a new directory, the high-water mark starts afresh
+// for that directory, unless the configuration records another one.
 func (w *Witness) Dialled(before Mark, c Claim) error {
 	verdict := before.check(c)
 	if c.OnRecord != "" && c.OnRecord != c.Directory || verdict != nil && before.Directory != c.Directory {
@@ -100,7 +108,9 @@ func (w *Witness) Dialled(before Mark, c Claim) error {
 	return w.judge(m, verdict, c)
 }
 
-// Accepted judges a claim that may be older than the mark, if its process has been checked already.
+// Accepted checks the claim of a member that has dialled this node, and returns an error if it comes from an old copy.
+// The claim may be older than the current high-water mark, so a process that has already passed a check is not compared
+// again.
 func (w *Witness) Accepted(c Claim) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -114,6 +124,8 @@ func (w *Witness) Accepted(c Claim) error {
 	return w.judge(m, m.check(c), c)
 }
 
+// recordVerdict stores m with the outcome of a check of the process in c, and returns the verdict. A process that was
+// once found stale stays so. The caller holds mu.
 func (w *Witness) judge(m Mark, verdict error, c Claim) error {
 	switch {
 	case m.staleBoot == c.Boot:
@@ -130,7 +142,8 @@ func (w *Witness) judge(m Mark, verdict error, c Claim) error {
 	return verdict
 }
 
-// Saw raises the mark of a directory that has passed Dialled.
+// Saw raises a member's high-water mark to p. It does nothing unless directory is the one that Dialled has accepted for
+// the member.
 func (w *Witness) Saw(id, directory string, p Progress) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -153,17 +166,19 @@ func (w *Witness) Saw(id, directory string, p Progress) {
 	w.unsaved = w.unsaved || m.Progress != before
 }
 
-// Load takes the marks that TakeUnsaved has returned before a restart.
+// Load restores the high-water marks that TakeUnsaved returned before a restart.
 func (w *Witness) Load(marks map[string]Mark) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.marks = marks
 }
 
-// maxFormer is how many former members keep their marks: old copies of them can still elect each other.
+// maxFormer is how many former members keep their high-water marks. They are kept because old copies of removed nodes
+// can still elect each other.
 const maxFormer = 32
 
-// TakeUnsaved returns the marks, or nil if none has changed since the last call.
+// TakeUnsaved returns a copy of all high-water marks for saving to disk, or nil if none has changed since the last
+// call. It first drops those of former members beyond the maxFormer most recent.
 func (w *Witness) TakeUnsaved(isMember func(id string) bool) map[string]Mark {
 	w.mu.Lock()
 	defer w.mu.Unlock()

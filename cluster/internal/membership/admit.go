@@ -15,10 +15,10 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// admit makes a new node a non-voter. The leader promotes it when it has caught up. The id may be
-// that of a voter whose disk was emptied. Such a node has lost its votes and entries, so counting
-// it before it has them again could lose an acknowledged write. Therefore it is demoted first, and
-// may start its raft only then.
+// admit adds the sender of h to the cluster as a non-voter, which the leader promotes when it has caught up. The id may
+// be that of a voter whose disk was emptied. Such a node has lost its votes and entries, and counting it before it has
+// caught up could lose an acknowledged write. It is therefore demoted first, and starts its Raft only after admit has
+// returned.
 func (m *Manager) admit(h bus.Hello) error {
 	r := m.Group.Raft()
 	if r == nil || !m.Leader.IsSelf() {
@@ -27,7 +27,7 @@ func (m *Manager) admit(h bus.Hello) error {
 	if err := m.lackOfRoom(); err != nil {
 		return err
 	}
-	m.admitting.Lock() // two processes with the same id must not both get in
+	m.admitting.Lock() // two processes with the same id must not both be admitted
 	defer m.admitting.Unlock()
 	if err := m.Gate.CheckHello(h); err != nil {
 		return &bus.Refusal{Text: err.Error()}
@@ -38,7 +38,7 @@ func (m *Manager) admit(h bus.Hello) error {
 	if err := m.checkAgreement(h); err != nil {
 		return err
 	}
-	if !m.Replica.Formed() { // so that a new cluster records the directories from its first admission on
+	if !m.Replica.Formed() { // raise the version first, so that a new cluster records data directories from its first admission on
 		if err := m.raiseVersion(append(m.Formation.Followers(), h)...); err != nil {
 			return err
 		}
@@ -46,8 +46,8 @@ func (m *Manager) admit(h bus.Hello) error {
 	id, address := raft.ServerID(h.NodeID), m.recordOf(h)
 	server, known := m.Group.Member(h.NodeID)
 	if known && server.Suffrage == raft.Voter {
-		// Without a majority of the others, the demotion would only take the vote from a directory
-		// that may still come back.
+		// Confirm that a majority answers. Without one, the demotion would only take the vote from the node's old
+		// directory, which may still come back.
 		if err := m.Index.ConfirmLeadership(); err != nil {
 			return base.ErrNotLeader
 		}
@@ -67,10 +67,11 @@ func (m *Manager) admit(h bus.Hello) error {
 	return nil
 }
 
-// recordOf returns the address that the configuration should have for a node.
+// recordOf returns the address that the Raft configuration should have for the sender of h. If the cluster version
+// allows, it includes the identity of the node's data directory.
 func (m *Manager) recordOf(h bus.Hello) raft.ServerAddress {
 	members := m.Group.Members()
-	// A new leader may not have applied the cluster version yet.
+	// A new leader may not have applied the cluster version yet, so also look for directories in the configuration.
 	if m.recordsDirectories() || slices.ContainsFunc(members, func(s raft.Server) bool { return consensus.DirectoryOf(s) != "" }) {
 		return consensus.MemberAddress(h.Bus, h.Directory)
 	}
@@ -88,7 +89,8 @@ func (m *Manager) handleJoin(fields *wire.Decoder) bus.RespondFunc {
 	}
 }
 
-// lackOfRoom returns why this node cannot store a change of the members, or nil.
+// lackOfRoom returns an error if this node cannot store a membership change, because its disk is full or its data
+// directory is gone.
 func (m *Manager) lackOfRoom() error {
 	switch {
 	case m.Dir.Health.Gone() != nil:

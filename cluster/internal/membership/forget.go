@@ -15,12 +15,12 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// ErrForgetSelf is the answer to a node that is asked to forget itself, in Redis's words.
+// ErrForgetSelf is returned by Forget for the node's own id. The text is Redis's.
 var ErrForgetSelf = outbox.NewError("ERR", "I tried hard but I can't forget myself...")
 
-// Forget removes a node from the cluster that does not run. That node is no longer a member, and
-// does not count for a majority. It can come back as a new node, with another directory. Its old
-// data cannot be used again: it lacks everything decided since.
+// Forget asks the leader to remove a stopped node from the cluster, so that it stops counting for a majority. The node
+// can come back as a new node, with an empty data directory. Its old data cannot be used again, because it lacks
+// everything decided since.
 func (m *Manager) Forget(ctx context.Context, id string) error {
 	if id == m.NodeID {
 		return ErrForgetSelf
@@ -35,13 +35,14 @@ func (m *Manager) handleForget(fields *wire.Decoder) bus.RespondFunc {
 	return func() ([]byte, error) {
 		err := m.removeMember(id, "requested")
 		if err != nil && !errors.As(err, new(*bus.Refusal)) {
-			err = base.ErrNotLeader // route.Leader.Tell asks again
+			err = base.ErrNotLeader // makes route.Leader.CallWithRetry retry the request
 		}
 		return nil, err
 	}
 }
 
-// removeMember is Forget at the leader. It does nothing if the node is not a member.
+// removeMember carries out Forget at the leader. It refuses to remove a node that is connected, and does nothing if the
+// node is not a member.
 func (m *Manager) removeMember(id, why string) error {
 	return m.removeMemberIf(id, why, func(raft.Server) error {
 		if m.Peers.Link(id) != nil {
@@ -51,7 +52,8 @@ func (m *Manager) removeMember(id, why string) error {
 	})
 }
 
-// removeMemberIf removes a member other than the leader, unless check objects. No other change comes between the two.
+// removeMemberIf removes a member other than the leader, unless check returns an error. No other membership change can
+// happen between the check and the removal. why is the reason for the timeline of events.
 func (m *Manager) removeMemberIf(id, why string, check func(raft.Server) error) error {
 	r := m.Group.Raft()
 	if r == nil || r.State() != raft.Leader {

@@ -9,7 +9,8 @@ import (
 	"holdfast/fsm"
 )
 
-// declareFormed lets the cluster accept clients, once its version and its first ACL users are in the log.
+// declareFormed completes the bootstrap: it commits the cluster version, the first ACL users, and then the entry that
+// lets the cluster accept clients.
 func (m *Manager) declareFormed() error {
 	m.admitting.Lock()
 	defer m.admitting.Unlock()
@@ -31,8 +32,9 @@ func (m *Manager) declareFormed() error {
 	return nil
 }
 
-// checkAgreement returns an error if the cluster has yet to form, and its nodes disagree about its first state. A new leader
-// knows that it has not formed only once it has caught up.
+// checkAgreement returns an error if the cluster has not formed yet and its nodes, including those in joining, disagree
+// about its initial state. Before it reports a disagreement it catches up with the log, because only then does a new
+// leader know that the cluster has not formed.
 func (m *Manager) checkAgreement(joining ...bus.Hello) error {
 	if m.Replica.Formed() {
 		return nil
@@ -49,11 +51,12 @@ func (m *Manager) checkAgreement(joining ...bus.Hello) error {
 	return disagreement
 }
 
-// firstUsersOrigin is the origin of the request that creates the first users. No node can have this id.
+// firstUsersOrigin is the sender name under which the request that creates the first ACL users is registered. No node
+// can have this id.
 const firstUsersOrigin = "(first users)"
 
-// commitFirstUsers puts the first users into the log. The leader calls it before it declares the cluster formed, so they precede
-// every request of a client, and nothing can load them again.
+// commitFirstUsers puts the initial ACL users into the log. The leader calls it before it declares the cluster formed,
+// so the users precede every client request, and are never loaded again.
 func (m *Manager) commitFirstUsers() error {
 	users := m.Formation.FoundingUsers()
 	if users == nil {
@@ -67,7 +70,8 @@ func (m *Manager) commitFirstUsers() error {
 	if err != nil {
 		return err
 	}
-	// With that entry, all that an earlier leader has committed is applied.
+	// The registration has just been applied, and with it everything that an earlier leader committed, so the state
+	// shows whether the users are already loaded.
 	if origin, _ := m.Machine.Registered(firstUsersOrigin); !m.Replica.Formed() && len(m.Machine.Users().All()) == 0 {
 		load := fsm.Request{Calls: []fsm.Call{{Args: users.LoadCommand()}}}
 		section := fsm.Section{Incarnation: origin.Incarnation, Count: 1, Requests: fsm.AppendRequest(nil, 1, load)}

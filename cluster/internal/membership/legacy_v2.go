@@ -9,10 +9,11 @@ import (
 	"holdfast/cluster/internal/consensus"
 )
 
-// addressWithoutDirectory is recordOf before fsm.VersionDirectories.
+// addressWithoutDirectory returns the address that the Raft configuration should have for the sender of h before
+// fsm.VersionDirectories, when addresses carry no directory identity.
 func addressWithoutDirectory(members []raft.Server, h bus.Hello) raft.ServerAddress {
-	// Raft refuses an address that another member still has on record. The links go by what the
-	// nodes say themselves, so the id does as a placeholder until that member has moved.
+	// Raft refuses an address that another member still has on record. Links use the addresses that the nodes announce
+	// themselves, so the node id can serve as a placeholder until the other member's record is updated.
 	if slices.ContainsFunc(members, func(s raft.Server) bool { return string(s.ID) != h.NodeID && consensus.BusOf(s) == h.Bus }) {
 		return raft.ServerAddress(h.NodeID)
 	}

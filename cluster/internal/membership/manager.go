@@ -1,6 +1,6 @@
-// Package membership changes the members at the leader: it admits, promotes, replaces and removes nodes, raises the
-// cluster version that they allow, and declares a new cluster formed. Package member has the rules that need no
-// cluster.
+// Package membership changes the cluster's members at the leader: it admits, promotes, replaces and removes nodes,
+// raises the cluster version as far as all members allow, and declares a new cluster formed. Package member has the
+// rules that need no running cluster.
 package membership
 
 import (
@@ -26,15 +26,16 @@ import (
 	"holdfast/fsm"
 )
 
-// Manager makes one change of the members at a time.
+// Manager makes the leader's membership changes, one at a time. At every node it also keeps the links to the members in
+// step with the Raft configuration.
 type Manager struct {
 	Deps
 
-	admitting base.Mutex        // held from the checks of a change until it is committed; it also guards admitted
-	admitted  map[string]uint64 // node id -> boot of the process that was admitted under it
+	admitting base.Mutex        // held from the checks of a membership change until it is committed; also guards admitted
+	admitted  map[string]uint64 // node id -> boot id of the process that this node admitted under it
 }
 
-// Deps is what a Manager is given.
+// Deps lists the dependencies of a Manager.
 type Deps struct {
 	*base.Env
 	Dir       *datadir.Dir
@@ -51,16 +52,16 @@ type Deps struct {
 	Gate      Gate
 	Formation Formation
 	Machine   *fsm.Machine
-	Scale     member.Scale              // the zero value without an orchestrator
+	Scale     member.Scale              // names the orchestrator's set of replicas; the zero value without an orchestrator
 	Ready     func() error              // returns nil once this node serves clients and votes
-	HandOver  func(time.Duration) error // gives leadership away within a time
+	HandOver  func(time.Duration) error // transfers leadership to another node within the given time
 
-	// Settings, which cluster.Config describes.
+	// BootstrapExpect and Replicas are the settings of the same names in cluster.Config.
 	BootstrapExpect int
 	Replicas        func(context.Context) (int, error)
 }
 
-// Clock tells the cluster's time.
+// Clock returns the cluster's time, with which the leader stamps log entries.
 type Clock interface {
 	Now() fsm.Millis
 }
@@ -73,19 +74,20 @@ type Proposer interface {
 	ProposeAndWait(encode func(at fsm.Millis) []byte) error
 }
 
-// Quorum confirms that this node still leads, and has applied what is committed.
+// Quorum confirms with a majority that this node still leads, and waits until it has applied all committed entries.
 type Quorum interface {
 	CatchUp(context.Context) error
 	ConfirmLeadership() error
 }
 
-// Gate checks a node that asks to join.
+// PeerFilter checks whether a node that asks to join may be admitted. peerfilter.Filter implements it.
 type Gate interface {
 	CheckHello(h bus.Hello) error
 	OtherProcessAnswers(h bus.Hello) bool
 }
 
-// Formation knows with whom and with which users this node has founded its cluster, and whether that may be completed.
+// Bootstrap knows with which nodes and ACL users this node has bootstrapped its cluster, and whether the nodes agree
+// enough to complete it. bootstrap.Coordinator implements it.
 type Formation interface {
 	Disagreement(joining ...bus.Hello) error
 	FoundingUsers() *fsm.Users
@@ -101,7 +103,8 @@ func New(deps Deps) *Manager {
 	return m
 }
 
-// Start links this node to the members, and begins to manage them whenever it leads. Raft must run.
+// Start connects this node to the members, and begins to manage the membership whenever the node leads. Raft must be
+// running.
 func (m *Manager) Start() {
 	m.followConfiguration()
 	go m.reconcileMembers()
@@ -109,10 +112,11 @@ func (m *Manager) Start() {
 	go m.followReplicas()
 }
 
-// awaitChange waits for a change of members, which enters the timeline if it has a reason.
+// awaitChange waits for a membership change to commit, and records it in the timeline of events unless why is empty.
 //
-// If the leader cannot write the change to its own log, raft on this node still uses the new members, even after it has lost
-// leadership. No other node knows of them, so a second change could create two majorities. Therefore this node ends.
+// If the leader cannot write the change to its own log, awaitChange stops the node. Raft on this node would otherwise
+// keep using the new configuration, even after losing leadership. No other node knows that configuration, so a second
+// change could create two majorities.
 func (m *Manager) awaitChange(change raft.IndexFuture, kind, id, why string) error {
 	err := change.Error()
 	switch {
@@ -124,7 +128,8 @@ func (m *Manager) awaitChange(change raft.IndexFuture, kind, id, why string) err
 	return err
 }
 
-// awaitOwnChange is awaitChange for a change that nobody has asked for, so that only the log can tell its outcome.
+// awaitOwnChange is awaitChange for a change that the leader makes on its own initiative. No caller waits for the
+// outcome, so it is logged. done reports whether the change was committed.
 func (m *Manager) awaitOwnChange(change raft.IndexFuture, kind, id, why string) (done bool) {
 	if err := m.awaitChange(change, kind, id, why); err != nil {
 		m.Log.Warn("membership change failed", "change", kind, "member", id, "error", err)
@@ -134,10 +139,11 @@ func (m *Manager) awaitOwnChange(change raft.IndexFuture, kind, id, why string) 
 	return true
 }
 
-// updateRecord is the change that gives Raft's configuration a voter's current address and data directory.
+// updateRecord is the kind of membership change that writes a voter's current address and data directory into the Raft
+// configuration.
 const updateRecord = "update"
 
-// changeMessages are the log's words for the changes that the leader makes by itself.
+// changeMessages has the log message for each kind of membership change that the leader makes on its own initiative.
 var changeMessages = map[string]string{
 	updateRecord:   "member's address and data directory recorded",
 	status.Promote: "member promoted to voter",

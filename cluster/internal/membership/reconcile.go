@@ -17,21 +17,20 @@ import (
 )
 
 const (
-	memberInterval = 50 * time.Millisecond // while the cluster forms; then twice that
+	memberInterval = 50 * time.Millisecond // period of reconcileMembers until the cluster has formed; doubled afterwards
 	configTimeout  = 5 * time.Second
 )
 
-// reconcileMembers runs on every node, and keeps links to the members. At the leader it also does
-// the following:
+// reconcileMembers runs on every node until it closes, and keeps links to the members. At the leader it also:
 //
-//   - It promotes non-voters that have caught up, in place of dead voters: see member.Absences.
-//   - It records new addresses of members, and the directories of those that have none on record.
-//   - It removes what the state keeps of former members.
-//   - It declares the cluster formed when it is complete.
+//   - promotes non-voters that have caught up, in place of dead voters if there are any (see member.Absences);
+//   - records the members' new addresses, and the data directories of members that have none on record;
+//   - removes long-absent non-voters, and what the state machine retains for former members;
+//   - declares the cluster formed once it has the expected number of voters.
 func (m *Manager) reconcileMembers() {
 	r := m.Group.Raft()
 	absent := member.Absences{}
-	begun := false // the storage has recorded that the log has entries
+	begun := false // whether Storage.MarkBegun has recorded that the log has entries
 	for {
 		period := memberInterval
 		if m.Replica.Formed() {
@@ -50,13 +49,15 @@ func (m *Manager) reconcileMembers() {
 			}
 		}
 		m.Group.AllowElections(r)
-		registered := m.Machine.RegisteredNodes() // before the members: a node is a member when it registers
+		// Read the registrations before the members. A node is a member before it registers, so a new node cannot be
+		// mistaken for a former one.
+		registered := m.Machine.RegisteredNodes()
 		servers := m.followConfiguration()
 		if !m.Leader.IsSelf() || m.Dir.Health.IsFull() {
 			clear(absent)
 			continue
 		}
-		// A superseded node may have linked up while there was no leader to tell it so.
+		// Close the links from superseded nodes, which may have connected while there was no leader to refuse them.
 		m.Bus.EndLinks(func(from bus.Hello) bool { return from.ClusterID != "" && !m.Group.IsRecorded(&from) })
 		voters := 0
 		for _, server := range servers {
@@ -75,25 +76,29 @@ func (m *Manager) reconcileMembers() {
 	}
 }
 
-// followConfiguration keeps a link to every member, and to no other node.
+// followConfiguration keeps a link to every member of the Raft configuration, and to no other node. It returns the
+// members.
 func (m *Manager) followConfiguration() []raft.Server {
 	servers := m.Group.Members()
 	members := map[string]bool{}
 	for _, server := range servers {
 		id := string(server.ID)
 		members[id] = true
-		// A new node reads the old lists of members first. Their addresses may have changed since.
+		// The recorded address is only a hint: a new node replays old configurations first, whose addresses may have
+		// changed since.
 		m.Peers.Reach(id, consensus.BusOf(server))
 		if l := m.Peers.Link(id); l != nil && !m.Group.IsRecorded(&l.Peer) {
 			l.Close()
 		}
 	}
-	if len(members) > 0 { // a node that has just been admitted does not know the members yet
+	if len(members) > 0 { // a node that has just been admitted has no configuration yet, and must keep its links
 		m.Peers.Keep(members)
 	}
 	return servers
 }
 
+// reconcileMember promotes a non-voter that has caught up, or updates the address and data directory on record for a
+// voter.
 func (m *Manager) reconcileMember(r consensus.Raft, server raft.Server, absent member.Absences) {
 	id := string(server.ID)
 	h := bus.Hello{NodeID: id, Directory: m.Dir.ID}
@@ -117,7 +122,8 @@ func (m *Manager) reconcileMember(r consensus.Raft, server raft.Server, absent m
 	}
 	m.admitting.Lock()
 	defer m.admitting.Unlock()
-	// An admission since the list was read has replaced the process that these facts are about.
+	// Check again under the lock: an admission since the configuration was read may have replaced the process that was
+	// examined.
 	if present, _ := m.Group.Member(id); present == server && m.Group.IsRecorded(&h) && m.Peers.Link(id) == l {
 		m.awaitOwnChange(r.AddVoter(server.ID, address, 0, configTimeout), what, id, why)
 	}
@@ -129,8 +135,8 @@ func (m *Manager) hasCaughtUp(r consensus.Raft, l *bus.Link) bool {
 	return err == nil && state.LastIndex+consensus.CaughtUp >= committed && state.LastTerm != 0
 }
 
-// removeDepartedState removes what the state keeps of nodes that are no longer members: the replies
-// to their last requests.
+// removeDepartedState removes what the state machine retains for nodes that have left the cluster: the replies to their
+// last requests.
 func (m *Manager) removeDepartedState(registered map[string]uint64, servers []raft.Server) {
 	for id := range registered {
 		if strings.HasPrefix(id, base.AgentPrefix) || slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == id }) {

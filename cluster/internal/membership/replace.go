@@ -13,7 +13,8 @@ import (
 	"holdfast/cluster/status"
 )
 
-// askVoters returns the voters, and which of them answer. This node does.
+// askVoters sends every other voter an RPC, and returns all voters with whether each has answered. This node counts as
+// present.
 func (m *Manager) askVoters() (voters []member.Presence) {
 	others, _ := m.Group.OtherVoters()
 	ctx, cancel := context.WithTimeout(m.Ctx, m.Scaled(bus.ProbeTimeout))
@@ -28,7 +29,8 @@ func (m *Manager) askVoters() (voters []member.Presence) {
 	return append(voters, member.Presence{ID: m.NodeID, Voter: true, Present: true})
 }
 
-// makeRoom demotes an absent voter if it is time for that, and reports whether a node may be promoted.
+// makeRoom reports whether the non-voter replacement may be promoted. If a voter has been absent for long enough,
+// makeRoom demotes it first: see member.Absences.MakeRoom.
 func (m *Manager) makeRoom(r consensus.Raft, absent member.Absences, replacement string) bool {
 	id, promote := absent.MakeRoom(m.askVoters(), 2*m.ElectionTimeout, time.Now())
 	if id == "" {
@@ -42,7 +44,7 @@ func (m *Manager) makeRoom(r consensus.Raft, absent member.Absences, replacement
 	return m.awaitOwnChange(demotion, status.Demote, id, "absent; replaced by "+replacement)
 }
 
-// removeAbsent removes the non-voters that have been absent for long.
+// removeAbsent removes the non-voters that have had no link to this leader for member.RemoveAfter.
 func (m *Manager) removeAbsent(servers []raft.Server, absent member.Absences) {
 	var members []member.Presence
 	for _, server := range servers {

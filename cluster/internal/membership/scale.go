@@ -16,16 +16,16 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// The members follow Deps.Replicas. The nodes are named SET-0, SET-1 and so on, and
-// the orchestrator stops those whose ordinal is not below the count, possibly all at once.
+// Scaling down: the membership follows the orchestrator's replica count, Deps.Replicas. The nodes are named SET-0,
+// SET-1 and so on, and the orchestrator stops those whose ordinal is not below the count, possibly all at once.
 //
-//   - A node that is being stopped asks the leader to remove it, and votes until then. So the quorum
+//   - A node that is being stopped asks the leader to remove it, and keeps voting until then, so that the quorum
 //     shrinks before a majority is gone.
-//   - The leader removes the nodes that were stopped without that.
-//   - A removed node that returns with its directory is told that this is superseded, and rejoins.
-//   - A count below member.MinReplicas removes nobody: it is a pause, or a mistake.
+//   - The leader removes the nodes that were stopped without asking.
+//   - A removed node that returns with its data directory is told that the directory is superseded, and rejoins.
+//   - A count below member.MinReplicas removes nobody: it is a pause of the cluster, or a mistake.
 //
-// Each removal is an ordinary Raft configuration change, so a stale count costs no data.
+// Each removal is an ordinary Raft configuration change, so a stale count loses no data.
 
 const (
 	scaleInterval   = time.Second
@@ -50,7 +50,9 @@ func (m *Manager) replicas() (int, error) {
 	}
 }
 
-// followReplicas works until the node closes.
+// followReplicas runs until the node closes, if there is an orchestrator. At the leader it removes stopped nodes that
+// were scaled away. At a node that has rejoined after being scaled away, it deletes the superseded files once the node
+// is ready.
 func (m *Manager) followReplicas() {
 	if m.Replicas == nil {
 		return
@@ -62,7 +64,8 @@ func (m *Manager) followReplicas() {
 				m.LimitedLog.Warn("absent member not removed", "error", err)
 			}
 		}
-		// These files hold nothing that the cluster lacks, and every return would add a copy.
+		// The superseded files of a node that was scaled away hold nothing that the cluster lacks, and every return
+		// would add another copy.
 		hasReturned := old != nil && old.Reason == gate.ErrReturned.Error() && old.ClusterID == m.Dir.ClusterID()
 		if hasReturned && m.Ready() == nil {
 			if err := m.Dir.RemoveSuperseded(); err != nil {
@@ -75,7 +78,8 @@ func (m *Manager) followReplicas() {
 	}
 }
 
-// removeStopped removes the excluded members that have no link. It asks for the count only if there may be one.
+// removeStopped removes the members that the replica count excludes and that have no link to this leader. It asks the
+// orchestrator for the count only if such a member may exist.
 func (m *Manager) removeStopped() error {
 	var absent []string
 	for _, server := range m.Group.Members() {
@@ -98,7 +102,8 @@ func (m *Manager) removeStopped() error {
 	return err
 }
 
-// Leave is the last act of a node that stops. If it is excluded, it waits for its removal.
+// Leave is called last when a node stops. If the orchestrator's replica count excludes this node, Leave asks the leader
+// to remove it, and waits up to leaveTimeout for that.
 func (m *Manager) Leave() {
 	id := m.NodeID
 	if !m.Scale.IsExtra(id) {
@@ -146,7 +151,8 @@ func (m *Manager) handleLeave(fields *wire.Decoder) bus.RespondFunc {
 	return func() ([]byte, error) { return nil, m.removeScaled(id, replicas) }
 }
 
-// removeScaled removes an excluded member at the leader. It does nothing if the node is not a member.
+// removeScaled removes, at the leader, a member that the replica count excludes, unless the remaining voters would lack
+// a quorum. It does nothing if the node is not a member.
 func (m *Manager) removeScaled(id string, replicas int) error {
 	return m.removeMemberIf(id, scaledAway, func(server raft.Server) error {
 		switch {

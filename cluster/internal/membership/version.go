@@ -9,10 +9,10 @@ import (
 	"holdfast/fsm"
 )
 
-const versionInterval = 250 * time.Millisecond // between two attempts of the leader to raise the version
+const versionInterval = 250 * time.Millisecond // time between the leader's attempts to raise the cluster version
 
-// raiseVersion commits and applies the highest version that all members and the joining nodes allow. Only the leader
-// can. The caller must keep other nodes from being admitted meanwhile.
+// raiseVersion commits and applies the highest cluster version that all members and the joining nodes allow. It
+// succeeds only at the leader. The caller holds admitting, so that no other node is admitted meanwhile.
 func (m *Manager) raiseVersion(joining ...bus.Hello) error {
 	to := m.Versions.Agreed(joining...)
 	if to <= m.Machine.Version() {
@@ -28,7 +28,8 @@ func (m *Manager) raiseVersion(joining ...bus.Hello) error {
 	return nil
 }
 
-// watchVersion raises the version at the leader once the cluster has formed. It returns at the latest version.
+// watchVersion raises the cluster version whenever this node leads a formed cluster and all members allow a higher one.
+// It returns when the version has reached the highest that this node allows, or the node closes.
 func (m *Manager) watchVersion() {
 	for m.Machine.Version() < m.Versions.Allowed() {
 		if m.Leader.IsSelf() && m.Replica.Formed() && m.Versions.Agreed() > m.Machine.Version() {
@@ -47,5 +48,6 @@ func (m *Manager) watchVersion() {
 	}
 }
 
-// recordsDirectories reports whether the applied state has room for the identities of data directories.
+// recordsDirectories reports whether the applied cluster version allows the identities of data directories in the Raft
+// configuration.
 func (m *Manager) recordsDirectories() bool { return m.Machine.Version() >= fsm.VersionDirectories }

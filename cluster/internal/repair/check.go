@@ -14,17 +14,16 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// check is a comparison of all nodes' states at one index. The leader proposes a log entry for it.
-// Each node computes a digest of its state when it applies the entry. The leader collects the
-// digests and sends all of them to every node. So all nodes come to the same verdict: see
-// applyVerdict.
+// check is a divergence check: a comparison of all nodes' states at one log index. The leader proposes a log entry for
+// it, and each node computes a digest of its state when it applies that entry. The leader collects the digests and
+// sends all of them to every node, so that all nodes reach the same verdict: see applyVerdict.
 type check struct {
 	index   uint64
-	voters  int // of the cluster, including those that have not answered
+	voters  int // number of voters in the cluster, including those that have sent no digest
 	reports []report
 }
 
-// report is the digest of one node.
+// report is one node's state digest in a divergence check.
 type report struct {
 	node  string
 	voter bool
@@ -47,7 +46,7 @@ func (c check) majority() string {
 	return ""
 }
 
-// differ reports whether two nodes have different digests.
+// differ reports whether any two nodes have reported different digests.
 func (c check) differ() bool {
 	return slices.ContainsFunc(c.reports, func(r report) bool { return r.sum != c.reports[0].sum })
 }
@@ -74,14 +73,15 @@ func decodeCheck(b []byte) (check, error) {
 	return c, d.Err
 }
 
-// The leader waits for the digests of the others digestPatience times as long as its own has taken,
-// plus digestTimeout.
+// The leader waits for the other nodes' digests for digestTimeoutFactor times as long as its own digest took, plus
+// digestTimeout.
 const (
 	digestPatience = 4
 	digestTimeout  = 5 * time.Second
 )
 
-// watchDigests runs on every node. While the node leads, it compares the states at each interval.
+// watchDigests runs on every node until it closes. While the node leads, it starts a divergence check whenever one is
+// due. A DigestInterval of 0 disables the checks.
 func (q *Quarantine) watchDigests(r consensus.Raft) {
 	interval := q.DigestInterval
 	if interval == 0 {
@@ -104,7 +104,8 @@ func (q *Quarantine) watchDigests(r consensus.Raft) {
 	}
 }
 
-// Compare compares the states of all nodes now.
+// Compare runs one divergence check at the leader: it commits a check entry, collects the members' digests, and sends
+// the result to all of them. It does nothing in a cluster of one node.
 func (q *Quarantine) Compare(r consensus.Raft) error {
 	servers := q.Group.Members()
 	if len(servers) == 1 {
@@ -140,8 +141,8 @@ func (q *Quarantine) Compare(r consensus.Raft) error {
 	return nil
 }
 
-// askDigests returns the digests of the other nodes, by node id. Nodes that have none, or do not
-// answer before ctx ends, are missing.
+// askDigests returns the other nodes' digests of the state at a log index, by node id. It omits nodes that have no such
+// digest, or do not answer before ctx ends.
 func (q *Quarantine) askDigests(ctx context.Context, index uint64) map[string]string {
 	var e wire.Encoder
 	e.Uint(index)
@@ -172,7 +173,8 @@ func (q *Quarantine) handleVerdict(fields *wire.Decoder) bus.RespondFunc {
 	}
 }
 
-// ownDigest waits for this node's digest of an index. After a minute no leader wants it any more.
+// ownDigest waits for this node's digest of the state at a log index. It gives up after a minute, when no leader is
+// waiting for the digest any more.
 func (q *Quarantine) ownDigest(index uint64) (string, error) {
 	ctx, cancel := context.WithTimeout(q.Ctx, time.Minute)
 	defer cancel()

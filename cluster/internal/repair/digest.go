@@ -13,47 +13,47 @@ import (
 	"holdfast/fsm"
 )
 
-// digests are hashes of this node's whole state, one for each of the last check entries in the log.
-// The nodes compare them: see check. When the node applies a check entry, it takes a snapshot of
-// the state in memory, and hashes that in the background.
+// digests computes and keeps the hashes of this node's whole state at the most recent check entries of the log, which
+// the nodes compare in a divergence check. When the node applies a check entry, digests takes an in-memory snapshot of
+// the state, and hashes it in the background.
 type digests struct {
 	*Deps
 
 	mu      sync.Mutex
-	kept    []*digest     // of the last check entries, from old to new
-	hashing bool          // a digest is being computed; check entries that come meanwhile get none
+	kept    []*digest     // digests of the most recent check entries, oldest first
+	hashing bool          // a digest is being computed; check entries that are applied meanwhile get none
 	last    time.Time     // when the last check entry was applied
-	cost    time.Duration // how long the last digest kept a core busy
+	cost    time.Duration // estimated CPU time of the last digest
 }
 
-// digest is the hash of the state at an index.
+// digest is the hash of this node's state at a log index.
 type digest struct {
 	index uint64
 	done  chan struct{} // closed once sum is final
-	sum   string        // hexadecimal; "" if the hashing was stopped
+	sum   string        // SHA-1 in hexadecimal; "" if the hashing was aborted
 }
 
 const (
 	keptDigests = 4
 
-	// After each piece, the hashing rests digestRest times as long as the piece took, but at most
-	// maxRest. So clients wait for one piece at most.
+	// After each chunk of the snapshot, the hashing pauses for digestPauseFactor times as long as the chunk took, but
+	// at most maxPause. Clients therefore compete for the CPU with at most one chunk at a time.
 	digestRest = 9
 	maxRest    = 50 * time.Millisecond
 
-	// digestShare is the least time between two digests, as a multiple of cost: hashing takes at
-	// most a hundredth of a core.
+	// digestIntervalFactor is the minimum time between two digests, as a multiple of the last digest's CPU time. It
+	// limits hashing to 1 % of a core.
 	digestShare = 100
 
-	// slowestByte is the most time that counts as work, for each byte of a piece. A piece that took
-	// longer has waited for a processor.
+	// maxWorkPerByte caps the time per byte of a chunk that counts as CPU time. A chunk that took longer has been
+	// waiting for a processor.
 	slowestByte = 100 * time.Nanosecond
 )
 
 var errNoDigest = errors.New("this node has no digest of that index")
 
-// freeze takes the snapshot for a digest and begins to hash it. It is called with the replica's lock held,
-// when the machine has applied the entry at the index.
+// freeze takes the snapshot for a digest and starts hashing it, unless an earlier digest is still being computed. The
+// caller holds the replica's lock, and has just applied the check entry at index.
 func (d *digests) freeze(index uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -85,7 +85,8 @@ func (d *digests) hash(s *fsm.Snapshot, result *digest) {
 	close(result.done)
 }
 
-// at waits for the digest of the state at an index. It returns errNoDigest if there will be none.
+// at waits for the digest of the state at a log index. It returns errNoDigest if that digest was skipped, aborted or
+// already discarded.
 func (d *digests) at(ctx context.Context, index uint64) (string, error) {
 	if err := d.Replica.WaitSettled(ctx, index); err != nil {
 		return "", err
@@ -105,7 +106,7 @@ func (d *digests) at(ctx context.Context, index uint64) (string, error) {
 	}
 }
 
-// find returns the digest of an index, nil if there is none.
+// find returns the digest for a log index, which may be unfinished, or nil if there is none.
 func (d *digests) find(index uint64) *digest {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -117,22 +118,23 @@ func (d *digests) find(index uint64) *digest {
 	return nil
 }
 
-// due reports whether it is time for the next check.
+// due reports whether the next divergence check should start: no digest is being computed, and both the interval and
+// the pause that the last digest's cost demands have passed.
 func (d *digests) due(interval time.Duration) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return !d.hashing && time.Since(d.last) >= max(interval, digestShare*d.cost)
 }
 
-// pacedWriter is a writer that rests after each piece, so that other work on the machine does not
-// wait long.
+// pacedWriter is a writer that pauses after each chunk, so that other work on the machine does not wait long for the
+// CPU.
 type pacedWriter struct {
 	to      io.Writer
-	rest    int // how many times as long as the piece took, at most maxRest
+	rest    int // length of each pause as a multiple of the time that the chunk took; capped at maxPause
 	closing <-chan struct{}
-	stop    func() bool   // if not nil, and it returns true, the work ends
-	began   time.Time     // when the work on the present piece began
-	worked  time.Duration // on all pieces
+	stop    func() bool   // optional; if it returns true, Write fails with errNoDigest
+	began   time.Time     // when the work on the current chunk began
+	worked  time.Duration // estimated CPU time of all chunks so far
 }
 
 func (p *pacedWriter) Write(piece []byte) (int, error) {

@@ -1,5 +1,5 @@
-// Package repair compares the keyspaces of all nodes, quarantines one that differs, and replaces it with the leader's.
-// See docs/internals/storage.md#divergence.
+// Package repair compares the keyspaces of all nodes, quarantines a node whose keyspace has diverged, and replaces that
+// keyspace with the leader's. Quarantine describes the mechanism.
 package repair
 
 import (
@@ -18,34 +18,46 @@ import (
 	"holdfast/fsm"
 )
 
-// Quarantine is for a node whose state differs from that of a majority of the voters, as a check
-// has found. The node's log is right, so it continues to accept entries and to vote. Its state is
-// wrong:
+// Quarantine finds and repairs a node whose state has diverged. Raft guarantees equal logs, but a bit flip in RAM or a
+// nondeterministic command would make one node's state differ forever, and snapshots would spread the error.
 //
-//   - The leader answers its clients, including reads under READONLY. They get no events until the
-//     state is repaired.
-//   - It does not stand for election. Raft may still make it the leader if its log is the longest.
-//     Then it answers no clients, and hands leadership to another node at once.
-//   - It takes no snapshot. It sends none either, since it does not lead.
+// Every DigestInterval the leader commits a check entry, each node hashes its state at that index, and the leader sends
+// all digests to all nodes (see check). A node whose digest differs from the majority's quarantines itself. It then
+// fetches the leader's state, applies the newer entries of its own log to it, and swaps the result in (see
+// replaceState). These rules apply:
 //
-// Meanwhile the node repairs its state: see repairState. The quarantine ends when a check finds
-// that the state is the majority's again. A restart does not end it.
+//  1. Only a digest that a majority of all voters has counts as right. Without such a majority nobody is quarantined,
+//     and the cluster is reported as disputed. Otherwise a wrong state could replace a right one.
+//  2. A quarantined node keeps storing entries and voting, because its log is right, and Raft takes no part in the
+//     repair. Otherwise the cluster would lose a voter, and acknowledged entries would be missing during the repair.
+//  3. The node answers nothing from its state. The leader answers its clients, even under READONLY, and they get no
+//     keyspace events until the state is replaced. Otherwise clients would see wrong data.
+//  4. The node does not campaign. Raft may still elect it if its log is the longest; it then answers no clients, and
+//     hands leadership over at once.
+//  5. The node takes no snapshots, and sends none since it does not lead. Otherwise the wrong state would reach the
+//     disk and other nodes.
+//  6. Only a later check that matches the majority ends the quarantine, and a repair or a restart does not: the
+//     leader's state may be wrong too, and so may the snapshot that a restart loads. The quarantine is therefore
+//     recorded on disk, and the record is cleared only after a new snapshot.
+//
+// TestDivergedFollower, TestDivergedLeader and TestDivergedStateAnswersNothing in package cluster guard these rules.
+// See docs/internals/storage.md#divergence.
 type Quarantine struct {
 	Deps
 	digests *digests
 
-	changed base.Signal // tells run that the replica's trust has changed
+	changed base.Signal // wakes run when the quarantine begins, is confirmed or ends
 
 	mu            sync.Mutex
-	checked       uint64          // the index of the last check that this node has heard of
-	agreed        time.Time       // when a majority last had the same state as this node
+	checked       uint64          // log index of the last divergence check whose result this node has received
+	agreed        time.Time       // when a check last found that this node's state is the majority's
 	disputed      bool            // the last check found different states, and none that a majority has
-	divergedNodes map[string]bool // the last check found that their states differ from the majority's
-	repairedAt    uint64          // index of the state that has replaced the wrong one; older checks do not count
-	alarmed       time.Time       // when alarm was last called
+	divergedNodes map[string]bool // ids of the nodes whose state differed from the majority's at the last check
+	repairedAt    uint64          // log index of the state that replaced the diverged one; earlier checks cannot quarantine it
+	alarmed       time.Time       // when differing states were last logged
 }
 
-// Deps is what a Quarantine is given.
+// Deps lists the dependencies of a Quarantine.
 type Deps struct {
 	*base.Env
 	Listener   Listener
@@ -60,22 +72,22 @@ type Deps struct {
 	Leadership Leadership
 	Machine    *fsm.Machine
 
-	// Settings, which cluster.Config describes.
+	// MemoryShort and DigestInterval are the settings of the same names in cluster.Config.
 	MemoryShort    func() bool
 	DigestInterval time.Duration
 }
 
-// Listener hears that every key may have changed.
+// Listener is told, after a repair has replaced the state, that every key may have changed.
 type Listener interface {
 	Changed(index uint64, keys []string, all bool)
 }
 
-// Snapshots stores the repaired state.
+// Snapshots writes a snapshot of the repaired state to disk when the quarantine ends.
 type Snapshots interface {
 	Save() error
 }
 
-// Leadership makes a quarantined leader hand over.
+// Leadership re-evaluates who leads, which makes a newly quarantined leader hand over.
 type Leadership interface {
 	FollowLeader(r consensus.Raft)
 }
@@ -90,19 +102,20 @@ func New(deps Deps) *Quarantine {
 	return q
 }
 
-// Start begins to compare and to repair. Raft must run.
+// Start launches the goroutines that run divergence checks and repair this node's state. Raft must be running.
 func (q *Quarantine) Start() {
 	go q.watchDigests(q.Group.Raft())
 	go q.run()
 }
 
-// NoteCheck begins the digest for a check entry. The caller has just applied that, and still holds the replica's lock.
+// NoteCheck starts computing the state's digest for the check entry at index. The caller has just applied that entry,
+// and still holds the replica's lock.
 func (q *Quarantine) NoteCheck(index uint64) { q.digests.freeze(index) }
 
-// alarmInterval is the least time between two alarms about the same difference.
+// alarmInterval is the minimum time between two error logs about the same divergence.
 const alarmInterval = time.Minute
 
-// Load continues the quarantine that the node was in when it stopped.
+// Load resumes the quarantine if the disk records that the node was quarantined when it stopped.
 func (q *Quarantine) Load() {
 	if q.Dir.Storage.Diverged() {
 		q.Replica.MarkDiverged()
@@ -110,8 +123,8 @@ func (q *Quarantine) Load() {
 	}
 }
 
-// run is called once. Whenever the quarantine begins, is confirmed or ends, it records that on the
-// disk. During the quarantine it repairs the state.
+// run is the goroutine that reacts whenever the quarantine begins, is confirmed or ends: it records the change on disk,
+// and repairs the state while the node is quarantined.
 func (q *Quarantine) run() {
 	for {
 		select {
@@ -126,7 +139,8 @@ func (q *Quarantine) run() {
 			q.repairState()
 			continue
 		}
-		// The snapshot on the disk may have the wrong state.
+		// The quarantine has ended. Write a new snapshot before clearing the record, because the one on disk may hold
+		// the diverged state.
 		err := q.Snapshots.Save()
 		if err == nil {
 			err = q.Dir.Storage.MarkDiverged(false)
@@ -137,8 +151,9 @@ func (q *Quarantine) run() {
 	}
 }
 
-// applyVerdict acts on the result of a check. mine is this node's digest, or "" if it has none. It
-// is passed separately because it may have been too late to be part of the check.
+// applyVerdict acts on the result of a divergence check: it starts or ends this node's quarantine. mine is this node's
+// digest, or "" if it has none. It is passed separately because it may have been finished too late to be part of the
+// check.
 func (q *Quarantine) applyVerdict(c check, mine string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -160,13 +175,14 @@ func (q *Quarantine) applyVerdict(c check, mine string) {
 	case c.index > q.repairedAt:
 		q.Replica.MarkDiverged()
 		if r := q.Group.Raft(); r != nil {
-			q.Leadership.FollowLeader(r) // this node may be the leader, and must hand over
+			q.Leadership.FollowLeader(r) // if this node is the leader, it must hand over
 		}
 		q.changed.Send()
 	}
 }
 
-// record stores which states differ, and raises an alarm if any do. It is called with mu held.
+// record stores which nodes' states differ in a check, and logs an error if any do. majority is the majority's digest,
+// or "". The caller holds mu.
 func (q *Quarantine) record(c check, majority string) {
 	differed := q.disputed || len(q.divergedNodes) > 0
 	q.disputed = majority == "" && c.differ()
@@ -187,7 +203,7 @@ func (q *Quarantine) record(c check, majority string) {
 	}
 }
 
-// alarm logs which nodes differ.
+// alarm logs each node whose digest differs from the majority's, or every node's digest if there is no majority.
 func (q *Quarantine) alarm(c check, majority string) {
 	for _, r := range c.reports {
 		switch {
@@ -199,7 +215,8 @@ func (q *Quarantine) alarm(c check, majority string) {
 	}
 }
 
-// Status returns the result of the last check, and the nodes whose states differed.
+// Status returns the result of the last divergence check, and the ids of the nodes whose states differed from the
+// majority's.
 func (q *Quarantine) Status() (c status.Consistency, diverged map[string]bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -18,11 +18,11 @@ import (
 
 const (
 	repairRetry   = time.Second
-	repairTimeout = time.Minute // for this node to apply as many entries as the leader's state has
+	repairTimeout = time.Minute // bounds the wait until this node has applied the log up to the fetched state's index
 )
 
-// repairState replaces a wrong state: see replaceState. It tries until it succeeds, or a check
-// finds that the state is right.
+// repairState replaces this node's diverged state with replaceState. It retries until that succeeds, a check finds that
+// the state is right after all, or the node closes.
 func (q *Quarantine) repairState() {
 	var logged time.Time
 	for q.Replica.Diverged() {
@@ -42,9 +42,9 @@ func (q *Quarantine) repairState() {
 	}
 }
 
-// replaceState puts a right state in the place of this node's wrong one. It takes the leader's
-// state, and applies to it what this node's own log has since. Raft does not notice: its log is
-// right, and no entry that this node has acknowledged is missing at any time.
+// replaceState replaces this node's diverged state, and returns the log index of the new one. It fetches the leader's
+// state, and applies to it the later entries of this node's own log. Raft is not involved: its log is right, and no
+// entry that this node has acknowledged is missing at any time.
 func (q *Quarantine) replaceState(leader string) (index uint64, err error) {
 	if leader == "" || leader == q.NodeID {
 		return 0, outbox.ErrNoLeader
@@ -58,7 +58,7 @@ func (q *Quarantine) replaceState(leader string) (index uint64, err error) {
 	if err := q.Replica.Wait(ctx, fresh.Index(), 0); err != nil {
 		return 0, err
 	}
-	if err := q.replay(fresh); err != nil { // most entries, while raft continues
+	if err := q.replay(fresh); err != nil { // replays most entries without the replica's lock, while Raft keeps applying
 		return 0, err
 	}
 	q.Replica.Lock()
@@ -67,7 +67,7 @@ func (q *Quarantine) replaceState(leader string) (index uint64, err error) {
 		return 0, err
 	}
 	q.Machine.Adopt(fresh)
-	q.Listener.Changed(q.Machine.Index(), nil, true) // clients have not heard of changes meanwhile
+	q.Listener.Changed(q.Machine.Index(), nil, true) // report all keys as changed: clients got no events from the diverged state
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.repairedAt = fresh.Index()
@@ -75,7 +75,8 @@ func (q *Quarantine) replaceState(leader string) (index uint64, err error) {
 	return fresh.Index(), nil
 }
 
-// replay applies to fresh all entries that this node's own machine has applied and fresh has not.
+// replay applies to fresh, from this node's log, all entries that this node's own state machine has applied and fresh
+// has not.
 func (q *Quarantine) replay(fresh *fsm.Machine) error {
 	var l raft.Log
 	for to := q.Machine.Index(); fresh.Index() < to; {
@@ -91,7 +92,7 @@ func (q *Quarantine) replay(fresh *fsm.Machine) error {
 	return nil
 }
 
-// fetchState returns a machine with the leader's present state.
+// fetchState downloads the leader's current state into a new state machine.
 func (q *Quarantine) fetchState(leader string) (*fsm.Machine, error) {
 	conn, _, err := q.Bus.Dial(rpc.StateConn, q.Peers.Address(leader), leader, q.Scaled(bus.DialTimeout))
 	if err != nil {
@@ -105,7 +106,7 @@ func (q *Quarantine) fetchState(leader string) (*fsm.Machine, error) {
 	return fresh, fresh.Restore(conn)
 }
 
-// sendState sends the state to a node that calls fetchState.
+// sendState streams a snapshot of this node's state to a node that has called fetchState.
 func (q *Quarantine) sendState(conn net.Conn) error {
 	snapshot := q.Replica.Frozen()
 	defer snapshot.Release()
@@ -118,7 +119,8 @@ func (q *Quarantine) sendState(conn net.Conn) error {
 	return nil
 }
 
-// refuseState returns why another node gets no state from this one, or nil if it does.
+// refuseState returns why the node with the hello theirs may not download this node's state, or nil if it may. Only the
+// leader sends its state, and only within its cluster.
 func (q *Quarantine) refuseState(theirs bus.Hello) error {
 	switch {
 	case theirs.ClusterID == "" || theirs.ClusterID != q.Dir.ClusterID():

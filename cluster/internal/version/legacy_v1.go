@@ -2,8 +2,8 @@ package version
 
 import "holdfast/fsm"
 
-// beforeFirstEntry is Current after a snapshot that does not tell version 1 from version 2. Until an entry does, it is 2 unless a
-// member says that it allows only 1.
+// beforeFirstEntry returns the cluster version to assume after loading a snapshot that does not distinguish version 1
+// from version 2. Until a log entry settles it, the version is 2, unless a member says that it allows only 1.
 func (t *Tracker) beforeFirstEntry() fsm.Version {
 	v := fsm.Version2
 	for _, id := range t.Group.MemberIDs() {

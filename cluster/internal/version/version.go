@@ -1,5 +1,5 @@
-// Package version knows which cluster version this node runs, and which one its peers allow. Package membership raises
-// it. See docs/internals/formats.md#cluster-versions.
+// Package version tracks which cluster version this node runs, and which versions its peers allow. Package membership
+// raises the version. See docs/internals/formats.md#cluster-versions.
 package version
 
 import (
@@ -17,14 +17,15 @@ import (
 	"holdfast/fsm"
 )
 
-// Tracker combines what the state, the data directory and the hellos say of the version.
+// Tracker derives the cluster version from the state machine, the data directory and the peers' hellos. It stops the
+// node if the cluster uses a version that this release does not support.
 type Tracker struct {
 	Deps
 
-	stopped atomic.Bool // an entry was not applied, so no later one may be; never returns to false
+	stopped atomic.Bool // an entry could not be applied, so no later entry may be; never reset
 }
 
-// Deps is what a Tracker is given.
+// Deps lists the dependencies of a Tracker.
 type Deps struct {
 	*base.Env
 	Dir     *datadir.Dir
@@ -32,11 +33,11 @@ type Deps struct {
 	Group   *consensus.Group
 	Machine *fsm.Machine
 
-	// Settings, which cluster.Config describes.
+	// MaxClusterVersion is the setting of the same name in cluster.Config.
 	MaxClusterVersion int
 }
 
-// New returns a Tracker.
+// New returns a Tracker, which needs no goroutine and is ready for use.
 func New(deps Deps) *Tracker {
 	return &Tracker{Deps: deps}
 }
@@ -47,7 +48,8 @@ func (t *Tracker) Describe(h *bus.Hello) {
 	h.MaxAllowed, h.Runs = uint64(t.Allowed()), uint64(t.Reached())
 }
 
-// Allowed returns the highest version that this node lets the cluster rise to.
+// Allowed returns the highest cluster version that this node permits: the latest that it supports, or
+// --max-cluster-version if that is lower.
 func (t *Tracker) Allowed() fsm.Version {
 	if limit := t.MaxClusterVersion; limit > 0 {
 		return min(fsm.Version(limit), fsm.LatestVersion)
@@ -55,13 +57,13 @@ func (t *Tracker) Allowed() fsm.Version {
 	return fsm.LatestVersion
 }
 
-// Reached returns the version that the cluster is known to have reached, or 0. After a start, the data
-// directory knows it before the log is applied.
+// Reached returns the cluster version that the cluster is known to have reached, or 0 if none is known. After a
+// restart, the data directory supplies it until the log has been applied.
 func (t *Tracker) Reached() fsm.Version {
 	return max(t.Machine.Version(), t.Dir.RecordedVersion())
 }
 
-// Current returns the version whose rules new entries follow.
+// Current returns the cluster version whose rules new log entries follow.
 func (t *Tracker) Current() fsm.Version {
 	if v := t.Reached(); v != 0 {
 		return v
@@ -69,15 +71,17 @@ func (t *Tracker) Current() fsm.Version {
 	return t.beforeFirstEntry()
 }
 
-// upgradeAdvice has a condition because the version rises only once all members have been upgraded. A member that turns up
-// with an older program has often been set back together with its disk.
+// upgradeAdvice is the remedy for a node whose release is too old for its cluster. It warns of old copies because the
+// cluster version rises only once all members are upgraded: a member that turns up with an older binary has often been
+// rolled back together with its disk.
 const upgradeAdvice = "start a newer release on the same data directory, unless that was set back to an old copy, as by a VM's snapshot. " +
 	"Old copies can outvote newer data, so then keep the node off and see docs/operate/membership.md#data-directories"
 
-// Check returns why another node is refused for its version, or nil. If that node's hello shows that this
-// node's own cluster runs a version that this program cannot, this node stops.
+// Check returns an error if the sender of h does not support this cluster's version. If h shows instead that this
+// node's own cluster runs a version that this binary does not support, Check also stops this node.
 //
-// The refusal is a final one, so that an older node exits with the reason rather than redialling or founding a cluster.
+// The refusal is a final one, so that an older node exits with the reason rather than redialling or bootstrapping a
+// cluster.
 func (t *Tracker) Check(h bus.Hello) error {
 	if fsm.Version(h.Runs) > fsm.LatestVersion && h.ClusterID != "" && h.ClusterID == t.Dir.ClusterID() {
 		err := fmt.Errorf("node %q reports cluster version %d, and the binary of node %q supports up to %d: %s",
@@ -92,8 +96,8 @@ func (t *Tracker) Check(h bus.Hello) error {
 	return nil
 }
 
-// Agreed returns the highest version that all members and the joining nodes allow. A member without a live link
-// allows none: it may have been rolled back since its last hello.
+// Agreed returns the highest cluster version that all members and the joining nodes allow. It returns 0 if a member has
+// no live link, because that member may have been rolled back since its last hello.
 func (t *Tracker) Agreed(joining ...bus.Hello) fsm.Version {
 	agreed := t.Allowed()
 	heard := map[string]bool{t.NodeID: true}
@@ -113,7 +117,8 @@ func (t *Tracker) Agreed(joining ...bus.Hello) fsm.Version {
 	return agreed
 }
 
-// StopIfUnsupported stops the node if err says that the cluster uses something that this program does not know.
+// StopIfUnsupported stops the node, and the applying of entries, if err says that the cluster uses something that this
+// release does not support.
 func (t *Tracker) StopIfUnsupported(err error) {
 	if errors.Is(err, fsm.ErrUnsupported) {
 		t.stopped.Store(true)
@@ -121,7 +126,8 @@ func (t *Tracker) StopIfUnsupported(err error) {
 	}
 }
 
-// MayApply prepares the data directory for an entry. If that fails, the node stops and applies nothing more.
+// MayApply reports whether a log entry may be applied. It first records the entry's cluster version in the data
+// directory. If that fails, the node stops and applies nothing more.
 func (t *Tracker) MayApply(l *raft.Log) bool {
 	if t.Halted() {
 		return false
@@ -134,5 +140,6 @@ func (t *Tracker) MayApply(l *raft.Log) bool {
 	return true
 }
 
-// Halted reports whether an entry was left out, so that the state is behind what raft takes for applied.
+// Halted reports whether the node has stopped applying entries, so that the state machine is behind the index that Raft
+// considers applied.
 func (t *Tracker) Halted() bool { return t.stopped.Load() }
