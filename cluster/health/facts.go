@@ -1,155 +1,158 @@
-// Package health is the one judgement of a cluster's health. holdfast status, holdfast may-stop, the console, INFO raft, the
-// metrics and the alerts all show its results. It is a function of Facts, which (*cluster.Node).Health collects.
+// Package health is the single place that evaluates a cluster's health. holdfast status, holdfast may-stop, the
+// console, INFO raft, the metrics and the alerts all show its results. The evaluation is a pure function of Facts,
+// which (*cluster.Node).Health collects.
 //
 //	facts.go     what is known
 //	quorum.go    which members count, how many may fail, and whether one may stop
-//	verdict.go   the level, and the order of the findings
-//	findings.go  every cause, with its threshold and its words; findings_*.go have those of backups, the network, the set-up and ACLs
+//	verdict.go   the overall level, and the order of the findings
+//	findings.go  every cause, with its threshold and its text; findings_*.go cover backups, the network, the set-up and ACLs
 //
-// A new finding needs a fact here, and a Cause and a check in findings.go.
+// A new finding needs a fact in facts.go, and a Cause and a check in findings.go.
 package health
 
 import "time"
 
-// Facts are what one node knows of its cluster.
+// Facts are what one node, Self, knows about its cluster. They are the only input of the health evaluation.
 type Facts struct {
 	Now     time.Time
-	Self    string   // the node that has collected them
-	Leader  string   // according to Self; "" while there is none
-	Members []Member // none until Self has joined
+	Self    string   // id of the node that has collected the facts
+	Leader  string   // id of the leader according to Self; "" while there is none
+	Members []Member // all members, including Self; empty until Self has joined a cluster
 
-	Waiting string // what Self waits for while it is no member
-	OldCopy string // why Self is none, if it was recognised as an old copy
+	Waiting string // what Self is waiting for while it is not a member
+	OldCopy string // why Self is not a member, if its data directory was recognised as an old copy
 
 	WriteError string        // why a test write at Self was not committed; "" if it was
-	Disputed   bool          // the nodes' states differ, and no majority has the same
+	Disputed   bool          // the nodes' keyspaces differ, and no majority agrees on one
 	LogAhead   time.Duration // how far the log's clock is ahead of the voters' clocks
-	HeldBackBy []string      // the members that allow no higher cluster version, although Self supports one
+	HeldBackBy []string      // ids of the members that allow no higher cluster version, although Self supports one
 	Memory     Memory
 	Sessions   Sessions
-	Hints      []string // advice that Judge ignores, so that no alert or exit status follows it
+	Hints      []string // advice for the operator; Judge ignores it, so it causes no alert or exit status
 }
 
-// Member is what Self has observed of a node, which may be itself.
+// Member is what the collecting node (Facts.Self) has observed about one member, which may be itself.
 type Member struct {
 	ID         string
 	Voter      bool
-	Linked     bool          // there is a connection to it, which a hung process keeps too
-	Joining    bool          // there is none because it runs as no member, and waits to be admitted
-	Rejoins    bool          // it is Joining with a directory that was superseded
-	OutOfReach bool          // there is none, and its host has not refused one either, so it may be running
-	Stale      string        // there is none because it runs from an old copy of its directory, as this text shows
-	Answers    bool          // it has just answered on that connection
-	Stores     bool          // its log has what was committed a moment ago
-	Unfit      bool          // it says that it must not lead: because of its disk, unless it has Diverged
-	Diverged   bool          // it is quarantined
-	Unheard    []string      // the members that do not answer it; an earlier release names none
-	Lag        uint64        // entries that Self has applied, or the leader, and it has not
-	Skew       time.Duration // its clock minus the median of the voters' clocks; 0 if unknown
-	Report                   // zero if it has sent none, as an earlier release does not
+	Linked     bool          // Self has a connection to the member; a hung process keeps its connection too
+	Joining    bool          // not linked, because the member's process runs without cluster data and awaits admission
+	Rejoins    bool          // the member is Joining because its data directory was superseded
+	OutOfReach bool          // not linked, but its host has not refused a connection either, so it may be running
+	Stale      string        // if not "", the evidence that the member runs from an old copy of its data directory
+	Answers    bool          // the member has recently answered Self
+	Stores     bool          // the member's log has what was committed a moment ago
+	Unfit      bool          // the member says that it must not lead; the reason is its disk unless it has Diverged or Forked
+	Diverged   bool          // the member is quarantined, because its keyspace differs from the majority's
+	Unheard    []string      // ids of the members that do not answer this member; an earlier release names none
+	Lag        uint64        // number of committed entries, known to Self or the leader, that the member has not applied
+	Skew       time.Duration // the member's clock minus the median of the voters' clocks; 0 if unknown
+	Report                   // the member's own report; zero if it has sent none, as with an earlier release
 }
 
-// Report is what only a node itself knows. Nodes exchange it as JSON, so fields can be added but not renamed.
+// Report holds the health facts that only a node itself knows. Nodes exchange it as JSON, so fields can be added but
+// not renamed.
 type Report struct {
 	Uptime             time.Duration
 	Stopping           bool
-	Quarantined        bool   // which only the node itself knows after a restart
-	Forked             string // why it does not follow the last leader that it has heard
+	Quarantined        bool   // the node's keyspace has diverged; after a restart only the node itself knows that
+	Forked             string // why the node refuses the last leader that it has heard, whose log has another history; or ""
 	DiskError          string
 	DiskFault          DiskFault // the kind of DiskError
-	DiskFree, DiskSize uint64    // bytes; 0 if unknown
-	NoRoom             bool      // for another file of the log, so that the node stores entries only until the present ones are full
-	SnapshotError      string    // of the last attempt
+	DiskFree, DiskSize uint64    // free and total bytes of the data directory's file system; 0 if unknown
+	NoRoom             bool      // no space for another log segment, so the node stores entries only until its segments are full
+	SnapshotError      string    // error of the last attempt to write a snapshot; "" if it succeeded
 	Certificates       []Certificate
-	RefusedFiles       []string // why changed certificates or secrets are not in use
-	Ignored            []string // sentences about settings that have no effect
-	Backups            *Backups // nil without a schedule
+	RefusedFiles       []string // why changed certificate or secret files could not be reloaded
+	Ignored            []string // one sentence for each configured setting that has no effect
+	Backups            *Backups // state of the scheduled backups; nil if the node has no schedule
 	Refusals           []Refusal
 
-	Announce         string   // the setting
-	CertificateUnfit string   // for which host clients refuse its certificate, and why
-	Strangers        []string // the addresses of peers at which a node of another cluster answers
+	Announce         string   // the node's --announce address for clients; "" if it is not set
+	CertificateUnfit string   // "for HOST (REASON)" if clients would refuse the node's TLS certificate; otherwise ""
+	Strangers        []string // peer addresses at which a node of another cluster answers
 
-	Leader  string   // whom it follows
-	Reaches []string // the members that have just answered it, of those that do not answer the node that asks
-	Limps   []Limp   // according to its leader
+	Leader  string   // id of the leader according to the reporting node; "" if it knows none
+	Reaches []string // ids of the members that do not answer the asking node, but have just answered the reporting one
+	Limps   []Limp   // the degraded nodes and links, according to the reporting node's leader
 
 	// Settings has the flags that should be equal on all nodes, by name. Every user who may run INFO sees the values.
 	Settings map[string]string
-	Secrets  map[string]string // the same with fingerprints for values, which no finding shows; "" if a flag is not set
+	Secrets  map[string]string // like Settings, but the values are fingerprints that no finding shows; "" if a flag is not set
 }
 
 // Refusal is a command that a node has denied to an ACL user, and would still deny.
 type Refusal struct {
 	User, Command string
-	Reason        string          // "command", "key" or "channel"
+	Reason        string          // what the user lacks permission for: "command", "key" or "channel"
 	Admin         bool            // the command is administrative
-	Ages          []time.Duration // of the last few denials
+	Ages          []time.Duration // how long ago each of the last few denials happened
 }
 
-// Limp is a node that has for some seconds been several times as slow as the others, or with a Peer such a link.
+// Limp describes a degraded node: one that has for some seconds been several times as slow as the others. If Peer is
+// set, it describes the degraded link between Node and Peer.
 type Limp struct {
 	Node, Peer   string
-	Takes, Could time.Duration // a commit with it, and one without it
-	Disk         bool          // the node's disk explains it
-	Stalled      bool          // it completes nothing, and Takes says since when
+	Takes, Could time.Duration // latency with the degraded node or link, and of a commit that avoids it
+	Disk         bool          // the node's disk, and not its network or CPU, is the cause
+	Stalled      bool          // the node or link completes no work at all, and Takes says for how long
 }
 
-// DiskFault is a kind of trouble with a node's disk. Each has a remedy of its own.
+// DiskFault is a kind of problem with a node's disk. Each kind has its own remedy.
 type DiskFault string
 
-// The faults. The zero value means that there is none, or that the node has not said which.
+// The kinds of disk faults. The zero value means that there is no fault, or that the node has not reported its kind.
 const (
 	DiskFull    DiskFault = "full"
 	DiskStalled DiskFault = "stalled"
 	DiskGone    DiskFault = "gone"    // the data directory was deleted, moved or replaced
-	DiskFailing DiskFault = "failing" // it rejects writes for another reason, as a read-only file system does
+	DiskFailing DiskFault = "failing" // the disk rejects writes for another reason, as a read-only file system does
 )
 
 // Certificate is a certificate or a CA that a node depends on.
 type Certificate struct {
-	Name    string // as in "a CA in --tls-ca"
+	Name    string // how findings refer to the certificate, such as "a CA in --tls-ca"
 	Expires time.Time
 }
 
-// Backups describes the scheduled backups.
+// Backups describes the state of the scheduled backups, as one node sees it.
 type Backups struct {
 	Every     time.Duration
-	Last      time.Time // of the last verified one; zero without one
-	Error     string    // of the last attempt
-	Unseen    string    // why this node does not find the last one at its destination
-	Lost      Incident  // the last time that a verified one had vanished, and its address
-	Retention string    // why old ones are not removed
-	Archive   *Archive  // nil without one
+	Last      time.Time // time of the last verified backup; zero if there is none
+	Error     string    // error of the last backup attempt; "" if it succeeded
+	Unseen    string    // why this node cannot find the last backup at its destination; "" if it can
+	Lost      Incident  // when a verified backup was last found to have vanished, and that backup's address
+	Retention string    // why old backups cannot be removed; "" if nothing prevents it
+	Archive   *Archive  // state of the log archive; nil if the log is not archived
 }
 
-// Archive describes the archive of the log.
+// Archive describes the state of the log archive, which allows restoring to a point in time between backups.
 type Archive struct {
 	Every        time.Duration
-	Since, Until time.Time // the present window; zero without one
+	Since, Until time.Time // the span of time that the archive currently covers; zero if there is none
 	Gap          Incident
 
-	// Only the leader knows these.
-	Lag   time.Duration // for how long it has lacked a write
+	// Lag and Error are set only in the leader's report.
+	Lag   time.Duration // for how long the archive has been missing a write
 	Error string
 }
 
-// Incident is a fault that was mended at once.
+// Incident is a past fault that the cluster has repaired by itself: when it happened, and what it concerned.
 type Incident struct {
 	At   time.Time
 	What string
 }
 
-// Memory describes the keyspace, which is the same on all nodes.
+// Memory describes the memory use of the keyspace, which is the same on all nodes.
 type Memory struct {
-	Used, Limit int64 // bytes; a Limit of 0 means none
-	Evicts      bool  // the policy is not noeviction
+	Used, Limit int64 // bytes used by the keys, and maxmemory; a Limit of 0 means no limit
+	Evicts      bool  // maxmemory-policy is not noeviction
 	Refuses     bool  // writes fail with OOM
 }
 
 // Sessions describes the keys under session policies.
 type Sessions struct {
-	LastEvicted time.Time // zero if none was
+	LastEvicted time.Time // when a session was last evicted; zero if none was
 	Unreadable  int
 	Misfits     []Misfit
 	Guests      []Guest
@@ -159,11 +162,12 @@ type Sessions struct {
 // Gap describes sampled sessions that the session policies do not cover. Problem is a clause that begins with "sessions".
 type Gap struct{ Problem, Remedy string }
 
-// Guest is an id that commonly stands for guests, and which a session policy takes for the user of most of its sessions.
+// Guest describes a user id that commonly stands for anonymous visitors, but which the session policy of Prefix treats
+// as the user of most of its sessions.
 type Guest struct {
 	Prefix, ID string
-	Own, All   int // sessions
+	Own, All   int // number of sessions with this ID, and of all sessions under Prefix
 }
 
-// Misfit is a session policy that does not fit its keys.
+// Misfit is a session policy, named by its key prefix, that does not fit the keys under it. Warning says how.
 type Misfit struct{ Prefix, Warning string }

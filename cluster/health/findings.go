@@ -11,10 +11,11 @@ import (
 	"holdfast/internal/timetext"
 )
 
-// Cause names a kind of finding. Alerts and scripts match on it, so it never changes. docs/operate/monitor.md lists them all.
+// Cause names a kind of finding. Alerts and scripts match on these names, so they never change. docs/operate/monitor.md
+// lists them all.
 type Cause string
 
-// The causes.
+// The causes of findings. docs/operate/monitor.md explains each.
 const (
 	NotJoined           Cause = "not_joined"
 	TwoHistories        Cause = "two_histories"
@@ -60,25 +61,26 @@ const (
 	CommandsRefused     Cause = "commands_refused"
 )
 
-// From where on a figure is a problem.
+// The thresholds beyond which a figure becomes a finding.
 const (
 	day = 24 * time.Hour
 
-	fullMemory      = 0.8 // of the limit
-	freeDisk        = 0.1 // of the file system
+	fullMemory      = 0.8 // fraction of maxmemory from which memory counts as nearly full
+	freeDisk        = 0.1 // free fraction of the file system below which a disk can count as nearly full
 	maxSkew         = 500 * time.Millisecond
 	certificateTime = 14 * day
-	evictionTime    = 10 * time.Minute // for which an evicted session is reported
-	holdBackTime    = day              // an upgrade is over sooner
+	evictionTime    = 10 * time.Minute // how long an evicted session is reported
+	holdBackTime    = day              // how long the cluster version may be held back without a warning; an upgrade takes less
 )
 
-// examination collects the findings about some facts.
+// examination collects the findings that follow from one set of Facts.
 type examination struct {
 	*Facts
 	criticals, warnings []Finding
 }
 
-// findings returns the critical findings, then the warnings. Within a level, what explains the others comes first.
+// findings returns the critical findings, then the warnings. Within a level, findings that may explain others come
+// first.
 func (f *Facts) findings() []Finding {
 	e := examination{Facts: f, criticals: []Finding{}}
 	for _, m := range f.Members {
@@ -113,7 +115,8 @@ func (e *examination) warn(cause Cause, node, remedy, format string, args ...any
 
 const keepDirectories = "Keep every data directory, and see docs/operate/recover.md#two-histories."
 
-// checkOldCopies finds the second history after its nodes have stepped down. Beside a leader they would just be admitted again.
+// checkOldCopies reports a second log history whose nodes ran from old copies of their data, have stepped down, and
+// wait to be readmitted. It reports another member only if no quorum answers, because a leader would simply readmit it.
 func (e *examination) checkOldCopies() {
 	if e.OldCopy != "" && len(e.Members) == 0 {
 		e.critical(TwoHistories, e.Self, keepDirectories,
@@ -148,7 +151,9 @@ func (e *examination) checkWrites() {
 		e.critical(NoQuorum, "", "Ask the other nodes too, then bring a node back or repair the network. "+
 			"Only if the majority is permanently lost, run holdfast recover.",
 			"No quorum: this node reaches %d of %d voters, so commands fail.", len(reached), voters)
-	case storing < e.quorum() && len(reached) >= e.quorum() && len(e.criticals) == 0: // otherwise the histories are the cause
+	case storing < e.quorum() && len(reached) >= e.quorum() && len(e.criticals) == 0:
+		// The disks are blamed only if there is no earlier critical finding, because two log histories also make voters
+		// unfit.
 		unfit := slices.DeleteFunc(reached, canStore)[0]
 		e.critical(NoQuorum, "", diskRemedy(unfit),
 			"No quorum: %d of %d voters can store entries, so writes fail. %s", storing, voters, diskTrouble(unfit))
@@ -211,7 +216,7 @@ func (e *examination) checkState(m Member) {
 }
 
 func (e *examination) checkDisk(m Member) {
-	enough := max(1<<30, 2*uint64(e.Memory.Used)) // for the next snapshots, however large the file system is
+	enough := max(1<<30, 2*uint64(e.Memory.Used)) // free bytes that suffice for the next snapshots, however large the file system is
 	switch {
 	case m.Answers && (m.NoRoom || m.DiskError != "" || !canStore(m) && m.Forked == ""):
 		e.critical(DiskUnfit, m.ID, diskRemedy(m), "%s", diskTrouble(m))
@@ -307,8 +312,9 @@ func (e *examination) checkSettings() {
 	e.compare(func(m Member) map[string]string { return m.Secrets }, func(_ string, nth int) string { return fmt.Sprint("value ", nth) })
 }
 
-// compare compares each flag among the members that report it, since releases know different ones. show words the nth of a
-// flag's distinct values.
+// compare warns of each flag whose value differs among the members that report it; different releases report different
+// flags. flags returns a member's values by flag name, and show formats the nth distinct value of a flag for the
+// message.
 func (e *examination) compare(flags func(Member) map[string]string, show func(value string, nth int) string) {
 	distinct, holders := map[string][]string{}, map[string][]string{}
 	for _, m := range e.Members {
@@ -331,8 +337,8 @@ func (e *examination) compare(flags func(Member) map[string]string, show func(va
 	}
 }
 
-// checkVersion needs no record of when a hold-back began: the cluster version never falls, so it has been too low ever since
-// this node started.
+// checkVersion warns if the cluster version has been held back for more than holdBackTime. The uptime of this node
+// serves as the duration: the version never falls, so if it is too low now, it has been since this node started.
 func (e *examination) checkVersion() {
 	if self, _ := e.Member(e.Self); len(e.HeldBackBy) > 0 && self.Uptime > holdBackTime {
 		e.warn(HeldBack, "", "Once no rollback is wanted, finish the upgrade and drop --max-cluster-version.",

@@ -8,12 +8,13 @@ import (
 )
 
 const (
-	backupTime   = time.Minute      // that a backup may take beyond one and a half intervals, or after a start
-	segmentTime  = 10 * time.Second // that a write may wait for the archive beyond two intervals
-	incidentTime = time.Hour        // for which a lost backup or a gap in the archive is reported
+	backupTime   = time.Minute      // how late a backup may be beyond one and a half intervals, or after a node's start
+	segmentTime  = 10 * time.Second // how long a write may wait for the log archive beyond two intervals
+	incidentTime = time.Hour        // how long a lost backup or a gap in the log archive is reported
 )
 
-// checkBackups goes by the leader, which writes them. If that reports no schedule, it goes by this node or any other.
+// checkBackups checks the scheduled backups and the log archive. It uses the report of the leader, which writes them.
+// If the leader reports no schedule, it uses the report of this node or any other.
 func (e *examination) checkBackups() {
 	leader, _ := e.leader()
 	self, _ := e.Member(e.Self)
@@ -52,7 +53,8 @@ func (e *examination) checkSchedule(m Member) {
 	}
 }
 
-// warnOfOverdue allows for a restored cluster, which has no record of its predecessor's backups.
+// warnOfOverdue warns that a scheduled backup is overdue. It has a separate text for a cluster without any backup,
+// because a restored cluster has no record of its predecessor's backups.
 func (e *examination) warnOfOverdue(b *Backups) {
 	if b.Last.IsZero() {
 		e.warn(BackupOverdue, "", "After a restore or recovery, it first makes sure that the old cluster has stopped writing backups. "+

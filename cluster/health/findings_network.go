@@ -10,7 +10,8 @@ import (
 
 const checkNetwork = "Check the network between the two, in both directions."
 
-// followerOfUnreached returns a member that has a leader, although this node has none that answers.
+// followerOfUnreached returns another member that is in contact with a leader other than this node. It is used when
+// this node has no leader that answers.
 func (e *examination) followerOfUnreached() (Member, bool) {
 	for _, m := range e.Members {
 		if m.ID != e.Self && m.Leader != "" && m.Leader != e.Self && !slices.Contains(m.Unheard, m.Leader) {
@@ -20,7 +21,8 @@ func (e *examination) followerOfUnreached() (Member, bool) {
 	return Member{}, false
 }
 
-// checkAbsent advises a restart only if the fault is known to be in the member, and not in the way to it.
+// checkAbsent reports a member that does not answer this node. It advises a restart only if the fault is known to be in
+// the member, and not in the network path to it.
 func (e *examination) checkAbsent(m Member) {
 	const askThere = "Run holdfast status on its host. If it answers there, check the network. "
 	others := "; the others keep serving"
@@ -45,7 +47,8 @@ func (e *examination) checkAbsent(m Member) {
 	}
 }
 
-// checkLinks finds members that both follow the leader, but could not elect each other.
+// checkLinks reports pairs of members that both follow the leader but have no contact with each other, and so could not
+// elect each other.
 func (e *examination) checkLinks(m Member) {
 	for _, other := range e.Members {
 		if m.ID < other.ID && e.Acknowledges(m) && e.Acknowledges(other) && !inContact(m, other) {
@@ -54,7 +57,8 @@ func (e *examination) checkLinks(m Member) {
 	}
 }
 
-// limps returns the leader's verdict, from the leader itself if that has reported.
+// degraded returns the nodes and links that the leader considers degraded. It uses the leader's own report if there is
+// one, and otherwise a follower's.
 func (f *Facts) limps() []Limp {
 	if leader, _ := f.leader(); leader.Leader != "" {
 		return leader.Limps
@@ -75,7 +79,7 @@ func (e *examination) checkLimps() {
 			figures = "has been stalled for " + timetext.Duration(limp.Takes)
 		}
 		switch m, _ := e.Member(limp.Node); {
-		case m.Unfit, e.State(m) == Down && !m.OutOfReach: // another finding says more
+		case m.Unfit, e.State(m) == Down && !m.OutOfReach: // skip it: the finding about the unfit or stopped member says more
 		case limp.Peer != "":
 			e.warn(LinkSlow, limp.Node, "Check the network between the two "+network+".",
 				"The link between %s and %s is degraded: a probe %s.", limp.Node, limp.Peer, figures)

@@ -10,14 +10,15 @@ import (
 
 const (
 	refusalTime        = time.Hour
-	minRefusals        = 3 // within refusalTime, at all nodes together
+	minRefusals        = 3 // denials of one command within refusalTime, summed over all nodes, that cause a finding
 	maxRefusalFindings = 8
 )
 
-// checkRefusals only warns, because one client's mistake is no fault of the cluster.
+// checkRefusals reports commands that are repeatedly denied to an ACL user. It only warns, because one client's mistake
+// is no fault of the cluster.
 func (e *examination) checkRefusals() {
 	const see = " See docs/operate/security.md#refused-commands."
-	nodes := map[string][]string{} // by summary, with an element for each denial
+	nodes := map[string][]string{} // summary of a finding -> node ids, one element for each denial
 	remedies := map[string]string{}
 	for _, m := range e.Members {
 		for _, r := range m.Refusals {
@@ -41,7 +42,7 @@ func (e *examination) checkRefusals() {
 	}
 }
 
-// words returns the beginning of the summary, and the remedy.
+// words returns the texts of the finding about a denied command: the beginning of its summary, and its remedy.
 func (r Refusal) words() (summary, remedy string) {
 	command := strings.ToUpper(strings.ReplaceAll(r.Command, "|", " "))
 	summary = fmt.Sprintf("The ACL user %q was refused %s", r.User, command)

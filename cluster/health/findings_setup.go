@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// checkStrangers is critical at a node that is alone, because clients then take separate stores for one.
+// checkStrangers reports a member that finds another cluster at its peers' addresses. The finding is critical in a
+// cluster of one node, because clients then take separate stores for a single one.
 func (e *examination) checkStrangers(m Member) {
 	const remedy = "If an address in join is wrong, correct it. If nodes were first started without join, each has bootstrapped a cluster: " +
 		"keep the one whose keys you need, stop all nodes outside it, move their data directories aside, " +
@@ -22,7 +23,8 @@ func (e *examination) checkStrangers(m Member) {
 		m.ID, strings.Join(m.Strangers, ", "))
 }
 
-// checkClientAddresses finds the nodes that agents cannot fail over to. With one node, they need only the address that they are given.
+// checkClientAddresses reports nodes that agents cannot fail over to, because of an unfit certificate or a shared
+// announced address. A cluster of one node needs neither, since agents then use only the address that they are given.
 func (e *examination) checkClientAddresses() {
 	announcers := map[string][]string{}
 	for _, m := range e.Members {

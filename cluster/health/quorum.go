@@ -9,24 +9,24 @@ import (
 // State says whether a member does its work, and if not, why.
 type State string
 
-// The states. Only a member that is Up or Slow counts.
+// The states of a member. Only a member that is Up or Slow counts towards the failures that the cluster tolerates.
 const (
 	Up          State = "up"
-	Down        State = "down"        // there is no connection
-	Silent      State = "silent"      // there is one, but no answer
-	Unreachable State = "unreachable" // it does not answer this node, but another
-	Quarantined State = "quarantined" // its state differs from the majority's
-	Forked      State = "forked"      // its log and that of the leader have different histories
-	BadDisk     State = "bad-disk"    // full, stalled or gone
+	Down        State = "down"        // this node has no connection to the member
+	Silent      State = "silent"      // the member is connected, but does not answer
+	Unreachable State = "unreachable" // the member does not answer this node, but answers another
+	Quarantined State = "quarantined" // the member's keyspace differs from the majority's
+	Forked      State = "forked"      // the member's log and the leader's have different histories
+	BadDisk     State = "bad-disk"    // the member's disk is full or stalled, or its data directory is gone
 	Stopping    State = "stopping"
-	CutOff      State = "cut-off" // it answers this node, but has no contact with the leader
-	Behind      State = "behind"  // it does not store or apply entries as they come
-	Slow        State = "slow"    // it does, but it limps
+	CutOff      State = "cut-off" // the member answers this node, but has no contact with the leader
+	Behind      State = "behind"  // the member does not store or apply entries as fast as they are committed
+	Slow        State = "slow"    // the member keeps up with the log, but is degraded
 )
 
-const maxLag = 10_000 // entries
+const maxLag = 10_000 // unapplied entries beyond which a member counts as Behind
 
-// State returns the state of a member. Without a leader there are no entries, so nobody is CutOff or Behind.
+// State returns the state of a member. Without a leader there are no new entries, so no member is CutOff or Behind.
 func (f *Facts) State(m Member) State {
 	leader, led := f.leader()
 	switch {
@@ -54,14 +54,15 @@ func (f *Facts) State(m Member) State {
 	return Up
 }
 
-// Acknowledges reports whether a member is known to take the entries of a leader.
+// Acknowledges reports whether a member is known to store and acknowledge a leader's entries: there is a leader, and
+// the member is Up or Slow.
 func (f *Facts) Acknowledges(m Member) bool {
 	_, led := f.leader()
 	state := f.State(m)
 	return led && (state == Up || state == Slow)
 }
 
-// Member returns a member, or the zero value and false.
+// Member returns the member with the given id, or the zero value and false.
 func (f *Facts) Member(id string) (Member, bool) {
 	i := slices.IndexFunc(f.Members, func(m Member) bool { return m.ID == id })
 	if i < 0 {
@@ -76,7 +77,7 @@ func (f *Facts) leader() (Member, bool) {
 	return m, m.Answers
 }
 
-// reachedBy returns a member that reaches one which this node does not, or "".
+// reachedBy returns the id of a member that reaches the member id although this node does not, or "" if there is none.
 func (f *Facts) reachedBy(id string) string {
 	for _, m := range f.Members {
 		if slices.Contains(m.Reaches, id) {
@@ -90,7 +91,7 @@ func inContact(a, b Member) bool {
 	return !slices.Contains(a.Unheard, b.ID) && !slices.Contains(b.Unheard, a.ID)
 }
 
-// voters returns the voters of which is holds.
+// voters returns the voters that satisfy the predicate is.
 func (f *Facts) voters(is func(Member) bool) []Member {
 	return slices.DeleteFunc(slices.Clone(f.Members), func(m Member) bool { return !m.Voter || !is(m) })
 }
@@ -100,13 +101,14 @@ func answers(m Member) bool { return m.Answers }
 
 func hasReported(m Member) bool { return m.Uptime > 0 }
 
-// canStore reports whether a member could take entries. A quarantined one does.
+// canStore reports whether a member answers and is able to store entries. A quarantined member is, although it is unfit
+// to lead.
 func canStore(m Member) bool { return m.Answers && (!m.Unfit || m.Diverged && m.DiskError == "") }
 
 func (f *Facts) quorum() int { return len(f.voters(anyone))/2 + 1 }
 
-// FailuresTolerated returns how many voters can fail, whichever they are, without ending writes. It is negative while voters
-// are missing for a quorum.
+// FailuresTolerated returns how many voters can fail, whichever they are, without stopping writes. It is negative if
+// voters are missing for a quorum.
 func (f *Facts) FailuresTolerated() int {
 	if spare := len(f.voters(canStore)) - f.quorum(); spare <= 0 || f.WriteError != "" {
 		return min(spare, 0)
@@ -118,12 +120,13 @@ func (f *Facts) FailuresTolerated() int {
 	return failures
 }
 
-// survivesAny reports whether writes go on after any so many of the voters in working[from:] have failed.
+// survivesAny reports whether writes continue after any combination of the given number of failures among the voters in
+// working[from:].
 func (f *Facts) survivesAny(working []Member, from, failures int) bool {
 	switch {
 	case len(working)-failures < f.quorum():
 		return false
-	case allInContact(working): // the usual case needs no search
+	case allInContact(working): // if all voters reach each other, any quorum can elect a leader: no search needed
 		return true
 	case failures == 0:
 		return f.suffice(working)
@@ -149,8 +152,9 @@ func without(members []Member, id string) []Member {
 	return slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return m.ID == id })
 }
 
-// suffice reports whether these working voters commit entries on their own. Without the leader they have to elect one of
-// them, which is certain only for a quorum in which each is in contact with every other.
+// suffice reports whether the given working voters can commit entries on their own. If the leader is not among them
+// they have to elect one, which is certain to succeed only in a quorum whose members are all in contact with each
+// other.
 func (f *Facts) suffice(working []Member) bool {
 	if slices.ContainsFunc(working, func(m Member) bool { return m.ID == f.Leader }) {
 		return len(working) >= f.quorum()
@@ -158,7 +162,7 @@ func (f *Facts) suffice(working []Member) bool {
 	return haveClique(working, f.quorum())
 }
 
-// haveClique reports whether so many of the members are all in contact with each other.
+// haveClique reports whether there are size members that are all in contact with each other.
 func haveClique(members []Member, size int) bool {
 	for i, m := range members {
 		contacts := slices.DeleteFunc(slices.Clone(members[i+1:]), func(other Member) bool { return !inContact(m, other) })
@@ -169,10 +173,10 @@ func haveClique(members []Member, size int) bool {
 	return false
 }
 
-// MayStop reports whether writes go on without a member, and says why in a sentence.
+// MayStop reports whether writes would continue without the member id, and gives the reason as a sentence.
 //
-// While writes fail, no voter may stop: a node that is cut off sees just the same as the last survivor, and the voters that
-// it takes for lost may be the ones that serve.
+// While writes fail, no voter may stop: a node that is cut off sees the same as the last survivor would, and the voters
+// that it considers lost may be the ones that are serving.
 func (f *Facts) MayStop(id string) (yes bool, why string) {
 	m, known := f.Member(id)
 	voters, rest := f.voters(anyone), without(f.voters(f.Acknowledges), id)
@@ -194,7 +198,8 @@ func (f *Facts) MayStop(id string) (yes bool, why string) {
 	return true, fmt.Sprintf("Without %s, %d of the %d voters acknowledge entries.", id, len(rest), len(voters))
 }
 
-// absent lists the voters that are not Up for the end of a sentence, as in " (b: down, c: silent)".
+// absent lists the voters that are not Up, for the end of a sentence, as in " (b: down, c: silent)". It returns "" if
+// all are Up.
 func (f *Facts) absent() string {
 	var list []string
 	for _, m := range f.voters(func(m Member) bool { return f.State(m) != Up }) {

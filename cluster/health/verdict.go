@@ -2,21 +2,21 @@ package health
 
 import "fmt"
 
-// Level is how bad a finding is.
+// Level is the severity of a finding or a verdict.
 type Level string
 
-// The levels.
+// The levels of severity. OK means that there is no finding.
 const (
 	OK       Level = "ok"
 	Warning  Level = "warning"  // clients are served, but somebody should act
-	Critical Level = "critical" // commands fail, or a node is broken in a way that waiting does not mend
+	Critical Level = "critical" // commands fail, or a node is broken in a way that waiting does not fix
 )
 
-// Finding is one thing that is wrong.
+// Finding is one problem of the cluster, with its severity, its cause and a remedy for the operator.
 type Finding struct {
 	Level   Level  `json:"level"`
 	Cause   Cause  `json:"cause"`
-	Node    string `json:"node"` // "" if it concerns the whole cluster
+	Node    string `json:"node"` // id of the affected node; "" if the finding concerns the whole cluster
 	Summary string `json:"summary"`
 	Remedy  string `json:"remedy"`
 }
@@ -26,10 +26,11 @@ type Verdict struct {
 	Level    Level     `json:"level"`
 	Summary  string    `json:"summary"`
 	Remedy   string    `json:"remedy"`
-	Findings []Finding `json:"findings"` // the critical ones first
+	Findings []Finding `json:"findings"` // all findings, the critical ones first
 }
 
-// Judge returns the verdict. It is OK only if a write has just been committed, and every member does its work.
+// Judge evaluates the facts and returns the cluster's health. The level is OK only if a write has just been committed,
+// and every member does its work.
 func (f *Facts) Judge() Verdict {
 	findings := f.findings()
 	spare, voters := f.FailuresTolerated(), len(f.voters(anyone))

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// interval is the time between two log lines with the same message.
+// interval is the minimum time between two log lines with the same message.
 const interval = 10 * time.Second
 
 // Limit returns a logger that logs each message at most once in ten seconds. The next line with the
@@ -24,12 +24,12 @@ type handler struct {
 
 type messages struct {
 	mu   sync.Mutex
-	seen map[string]*message // messages are constants, so there are few
+	seen map[string]*message // by message text; the texts are constants, so the map stays small
 }
 
 type message struct {
 	logged  time.Time
-	omitted int // since then
+	omitted int // number of lines with this message that were suppressed since it was last logged
 }
 
 func (h handler) Handle(ctx context.Context, r slog.Record) error {
@@ -43,7 +43,8 @@ func (h handler) Handle(ctx context.Context, r slog.Record) error {
 	return h.Handler.Handle(ctx, r)
 }
 
-// count reports whether to log a message now, and how many were omitted before it.
+// count records an occurrence of a message. It reports whether to log it now, and if so how many earlier occurrences
+// were suppressed.
 func (m *messages) count(text string, now time.Time) (omitted int, wanted bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

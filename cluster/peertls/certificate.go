@@ -8,18 +8,19 @@ import (
 	"time"
 )
 
-// Files name the operator's certificates, in PEM.
+// Files names the PEM files of the operator's certificates for connections between nodes.
 type Files struct {
-	Certificate string // this node's, with those between it and the CA behind it
+	Certificate string // path of this node's certificate, followed by any intermediate certificates
 	Key         string
-	CA          string // one or more: while a CA is replaced, the old one and the new one
+	CA          string // path of one or more CA certificates; while a CA is being replaced, the old and the new one
 
-	// Name has to be in the certificate of every node, among its DNS names. Without it any
-	// certificate of the CA is accepted.
+	// Name must be among the DNS names in every node's certificate. If it is "", any certificate signed by the CA is
+	// accepted.
 	Name string
 }
 
-// FromFiles makes credentials out of certificates.
+// FromFiles loads credentials from the operator's certificate, key and CA files. It fails if the other nodes would
+// refuse the certificate.
 func FromFiles(f Files) (*Credentials, error) {
 	certificate, err := tls.LoadX509KeyPair(f.Certificate, f.Key)
 	if err != nil {
@@ -36,20 +37,21 @@ func FromFiles(f Files) (*Credentials, error) {
 	return f.Credentials(certificate, roots)
 }
 
-// Credentials is FromFiles for a caller that has read the files itself.
+// Credentials is like FromFiles, for a caller that has already loaded the certificate and the CAs.
 func (f Files) Credentials(certificate tls.Certificate, roots *x509.CertPool) (_ *Credentials, err error) {
-	// verify returns the ways from a node's certificate to a CA.
+	// verify returns the valid certificate chains from a node's certificate to a CA.
 	verify := func(peer []*x509.Certificate, at time.Time) ([][]*x509.Certificate, error) {
 		options := x509.VerifyOptions{
 			Roots: roots, Intermediates: x509.NewCertPool(), DNSName: f.Name, CurrentTime: at,
-			KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}, // nodes are on both sides of a connection
+			KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}, // a node acts as both TLS client and server
 		}
 		for _, between := range peer[1:] {
 			options.Intermediates.AddCert(between)
 		}
 		return peer[0].Verify(options)
 	}
-	// A node whose own certificate the others would refuse says so itself.
+	// Verify this node's own certificate too, so that the node itself reports a certificate that its peers would
+	// refuse.
 	own := make([]*x509.Certificate, len(certificate.Certificate))
 	for i, der := range certificate.Certificate {
 		own[i], err = x509.ParseCertificate(der)
@@ -67,8 +69,8 @@ func (f Files) Credentials(certificate tls.Certificate, roots *x509.CertPool) (_
 	}}, nil
 }
 
-// expiry returns when the last of several chains ends. A chain ends with the first of its
-// certificates, which may be that of the CA.
+// expiry returns when the last of several certificate chains expires. A chain expires with the earliest of its
+// certificates, which may be the CA's.
 func expiry(chains [][]*x509.Certificate) (last time.Time) {
 	for _, chain := range chains {
 		ends := chain[0].NotAfter

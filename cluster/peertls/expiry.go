@@ -14,7 +14,7 @@ const (
 // afterwards. It is not safe for concurrent use.
 type ExpiryWarner struct {
 	Log           *slog.Logger
-	Soon, Expired string // the messages before and after expiry
+	Soon, Expired string // the log messages to use before and after the certificate expires
 
 	logged time.Time
 }

@@ -16,33 +16,36 @@ import (
 	"time"
 )
 
-// Credentials are what a node shows to the others, and what it accepts from them.
+// Credentials hold the certificate that a node presents to its peers, and the rule for which peer certificates it
+// accepts.
 type Credentials struct {
-	Expires time.Time // from then on the other nodes refuse this one; zero: never
+	Expires time.Time // when the other nodes start to refuse this node's certificate; zero if it never expires
 
 	certificate tls.Certificate
-	accepts     func(peer []*x509.Certificate, at time.Time) error // peer begins with the other node's own certificate
+	// accepts verifies a peer's certificate chain, which begins with the peer's own certificate, as of the given time.
+	accepts func(peer []*x509.Certificate, at time.Time) error
 }
 
 var errNoCertificate = errors.New("no certificate")
 
-// config fits both sides of a connection.
+// config returns the TLS configuration for both the dialling and the accepting side of a connection.
 func (c *Credentials) config() *tls.Config {
 	return &tls.Config{
 		MinVersion:   tls.VersionTLS13,
 		Certificates: []tls.Certificate{c.certificate},
 
-		// Each message is one write.
+		// Always use full-size TLS records, so that a message is not split into several small writes.
 		DynamicRecordSizingDisabled: true,
 
 		ClientAuth: tls.RequireAnyClientCert,
 
-		// The checks of crypto/tls are for names of servers. VerifyConnection, which both sides
-		// call in every handshake, takes their place.
+		// The built-in verification of crypto/tls checks server names, which nodes do not use. VerifyConnection, which
+		// both sides call in every handshake, replaces it.
 		InsecureSkipVerify: true,
 		VerifyConnection:   func(state tls.ConnectionState) error { return c.Verify(state, time.Now()) },
 
-		// Without tickets every connection proves again that it may still come in.
+		// Without session tickets there is no resumption, so every connection has to authenticate with the current
+		// credentials.
 		SessionTicketsDisabled: true,
 	}
 }
@@ -64,8 +67,8 @@ func (c *Credentials) Verify(state tls.ConnectionState, at time.Time) error {
 	return nil
 }
 
-// Handshake does the handshake of TLS on a new connection, in which both nodes prove that they belong
-// to the cluster. accepted is false if this node has dialled. The caller sets a deadline.
+// Handshake performs the TLS handshake on a new connection, in which both nodes prove that they belong to the cluster.
+// accepted is true if this node has accepted the connection, and false if it has dialled. The caller sets a deadline.
 func (c *Credentials) Handshake(conn net.Conn, accepted bool) (*tls.Conn, error) {
 	secure := tls.Client(conn, c.config())
 	if accepted {
@@ -73,18 +76,18 @@ func (c *Credentials) Handshake(conn net.Conn, accepted bool) (*tls.Conn, error)
 	}
 	err := secure.Handshake()
 	if accepted && errors.As(err, new(tls.RecordHeaderError)) {
-		conn.Write([]byte{Alert, 3, 3, 0, 2, 2, 70}) // protocol version: a node without TLS can tell why
+		conn.Write([]byte{Alert, 3, 3, 0, 2, 2, 70}) // send the TLS alert protocol_version, so that a peer without TLS can tell why
 	}
 	return secure, Explain(err)
 }
 
-// The first byte that a node without TLS gets from one with TLS.
+// Hello and Alert are the TLS record types that a node without TLS receives as the first byte from a node with TLS.
 const (
-	Hello = 22 // if the other one has dialled
-	Alert = 21 // if this one has
+	Hello = 22 // a handshake record, received if the node with TLS has dialled
+	Alert = 21 // an alert record, received if the node without TLS has dialled
 )
 
-// Error is the reason why two nodes do not trust each other, and says what the operator can do.
+// Error explains why two nodes could not authenticate each other, and what the operator can do about it.
 type Error struct {
 	text string
 	err  error
@@ -93,17 +96,17 @@ type Error struct {
 func (e *Error) Error() string { return e.text + " (" + e.err.Error() + ")" }
 func (e *Error) Unwrap() error { return e.err }
 
-// ErrPlain is the error of a node without credentials when the other one has some.
+// ErrPlain is the error at a node without TLS credentials whose peer uses TLS.
 var ErrPlain = &Error{"the other node uses TLS, and this one does not: give it the cluster secret or a certificate", errNoCertificate}
 
-// Explain turns an error of TLS into an *Error, and returns other errors as they are.
+// Explain turns a TLS authentication or protocol error into an *Error with advice, and returns other errors unchanged.
 func Explain(err error) error {
 	var alert *net.OpError
 	var record tls.RecordHeaderError
 	switch {
 	case errors.As(err, new(*Error)):
 		return err
-	case errors.As(err, &alert) && alert.Op == "remote error": // package tls exports no type for it
+	case errors.As(err, &alert) && alert.Op == "remote error": // a TLS alert from the peer; crypto/tls exports no type for it
 		return &Error{"the other node does not accept this one: both need the same secret, or certificates of the same CA", err}
 	case errors.As(err, &record):
 		return &Error{"the peer does not use TLS: this is not its cluster bus port (--bus), or it lacks the cluster secret", err}

@@ -14,16 +14,15 @@ import (
 	"time"
 )
 
-// MinSecret is how many characters a secret has at least: 128 random bits in base64.
+// MinSecret is the minimum length of a cluster secret in characters, which is that of 128 random bits in base64.
 const MinSecret = 22
 
 // NewSecret returns a secret of 130 random bits or more.
 func NewSecret() string { return rand.Text() }
 
-// FromSecrets makes credentials out of the words of a text. A node shows that it knows the first
-// secret, and accepts nodes that know any of them. So a secret is replaced without an interruption:
-// add the new one behind the old one on every node, then put it first on every node, then remove
-// the old one.
+// FromSecrets derives credentials from a text of secrets, separated by white space. A node proves that it knows the
+// first secret, and accepts peers that know any of them. A secret can thus be rotated without an interruption: append
+// the new one on every node, then move it to the front on every node, then remove the old one.
 func FromSecrets(text string) (*Credentials, error) {
 	secrets := strings.Fields(text)
 	if len(secrets) == 0 {
@@ -57,7 +56,7 @@ func FromSecrets(text string) (*Credentials, error) {
 	}}, nil
 }
 
-// deriveKey returns the same key for the same secret on every node.
+// deriveKey derives a private key from a secret with HKDF, so that every node gets the same key from the same secret.
 func deriveKey(secret string) (ed25519.PrivateKey, error) {
 	seed, err := hkdf.Key(sha256.New, []byte(secret), nil, "holdfast: key between nodes, version 1", ed25519.SeedSize)
 	if err != nil {
@@ -66,12 +65,12 @@ func deriveKey(secret string) (ed25519.PrivateKey, error) {
 	return ed25519.NewKeyFromSeed(seed), nil
 }
 
-// selfSigned returns a certificate that only carries the key: nobody looks at the rest.
+// selfSigned returns a self-signed certificate that only serves to carry the key: peers ignore all other fields.
 func selfSigned(key ed25519.PrivateKey) (tls.Certificate, error) {
 	template := x509.Certificate{
 		SerialNumber: big.NewInt(1),
 		NotBefore:    time.Unix(0, 0),
-		NotAfter:     time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC), // RFC 5280: it does not expire
+		NotAfter:     time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC), // the date by which RFC 5280 marks a certificate that never expires
 	}
 	der, err := x509.CreateCertificate(rand.Reader, &template, &template, key.Public(), key)
 	if err != nil {

@@ -8,7 +8,8 @@ import (
 	"holdfast/fsm"
 )
 
-// parseHeader returns how many bytes, and then how many elements, follow the first line of a reply.
+// parseHeader parses the first line of a RESP reply. It returns how many payload bytes, including the final CRLF, and
+// how many nested elements follow the line. ok is false if the line is malformed.
 func parseHeader(header []byte) (payload, elements int, ok bool) {
 	if len(header) < 3 || !bytes.HasSuffix(header, []byte("\r\n")) {
 		return 0, 0, false
@@ -29,7 +30,8 @@ func parseHeader(header []byte) (payload, elements int, ok bool) {
 	return 0, int(n), true
 }
 
-// Elements splits an aggregate from Receive. Other replies have no elements.
+// Elements splits an aggregate reply from Conn.Receive, such as an array or a map, into its elements. Other replies
+// have no elements.
 func Elements(reply fsm.Reply) []fsm.Reply {
 	at := bytes.IndexByte(reply, '\n') + 1
 	_, n, _ := parseHeader(reply[:at])
@@ -50,10 +52,10 @@ func Elements(reply fsm.Reply) []fsm.Reply {
 // Bulk returns the bytes of a bulk string, and nil for any other reply.
 func Bulk(reply fsm.Reply) []byte { return reply.Payload() }
 
-// Text is Bulk as a string.
+// Text returns the content of a bulk string reply as a string, and "" for any other reply.
 func Text(reply fsm.Reply) string { return string(Bulk(reply)) }
 
-// Refusal splits an error reply.
+// Refusal splits an error reply into its code, such as "ERR", and the rest of its text.
 func Refusal(reply fsm.Reply) (code, text string) {
 	code, text, _ = strings.Cut(strings.TrimSpace(string(reply[1:])), " ")
 	return code, text

@@ -1,5 +1,6 @@
-// Package respconn is the client side of a RESP connection, for callers that need replies as bytes: agents pass them on, and a
-// dump follows its header without an end of line. Everything else uses redigo, which decodes them.
+// Package respconn is the client side of a RESP connection, for callers that need replies as raw bytes: agents, which
+// pass them on, and readers of a dump, which follows its header without a final CRLF. All other code uses redigo, which
+// decodes replies.
 package respconn
 
 import (
@@ -13,7 +14,7 @@ import (
 	"holdfast/fsm"
 )
 
-// ErrMalformed means that the peer does not speak RESP. The connection is of no use afterwards.
+// ErrMalformed means that the peer does not speak RESP. The connection is unusable afterwards.
 var ErrMalformed = errors.New("the reply is not in the Redis protocol: is this a client port?")
 
 // Conn sends commands and receives replies. One goroutine may send while another receives. The caller sets deadlines on the
@@ -27,7 +28,7 @@ type Conn struct {
 // New returns a Conn that speaks over rw.
 func New(rw io.ReadWriter) *Conn { return &Conn{w: rw, in: bufio.NewReaderSize(rw, 16<<10)} }
 
-// Add appends a command to the next Flush.
+// Add buffers a command, which the next Flush sends.
 func (c *Conn) Add(args ...[]byte) {
 	c.out = redcon.AppendArray(c.out, len(args))
 	for _, arg := range args {
@@ -35,10 +36,10 @@ func (c *Conn) Add(args ...[]byte) {
 	}
 }
 
-// AddWords is Add for strings.
+// AddWords buffers a command like Add, but takes its arguments as strings.
 func (c *Conn) AddWords(words ...string) { c.Add(Args(words...)...) }
 
-// Args returns words as the arguments of a command.
+// Args converts strings to the byte slices that Add takes as a command's arguments.
 func Args(words ...string) [][]byte {
 	args := make([][]byte, len(words))
 	for i, word := range words {
@@ -47,7 +48,8 @@ func Args(words ...string) [][]byte {
 	return args
 }
 
-// Auth returns the command that logs in. Without a user it has the form that servers before Redis 6 know too.
+// Auth returns the AUTH command for a user and password. If user is "", it has the one-argument form that servers
+// before Redis 6 understand too.
 func Auth(user, password string) []string {
 	if user == "" {
 		return []string{"AUTH", password}
@@ -55,7 +57,7 @@ func Auth(user, password string) []string {
 	return []string{"AUTH", user, password}
 }
 
-// Flush writes the added commands.
+// Flush sends the commands that Add has buffered.
 func (c *Conn) Flush() error {
 	_, err := c.w.Write(c.out)
 	c.out = c.out[:0]
@@ -74,8 +76,8 @@ func (c *Conn) Do(words ...string) (fsm.Reply, error) {
 	return c.Receive()
 }
 
-// Line returns the next line with its end, valid until the next read. It skips bare newlines, which a server sends as a sign
-// of life while it prepares a reply.
+// Line returns the next line including its terminator, valid until the next read. It skips bare newlines, which a
+// server sends as a keepalive while it prepares a reply.
 func (c *Conn) Line() ([]byte, error) {
 	for {
 		line, err := c.in.ReadSlice('\n')
@@ -94,7 +96,8 @@ func (c *Conn) Line() ([]byte, error) {
 // Read reads raw bytes, such as the file that follows the reply to SYNC.
 func (c *Conn) Read(p []byte) (int, error) { return c.in.Read(p) }
 
-// trustedBytes is how much memory an announced length gets before any of its bytes have come.
+// trustedBytes is the most memory that is allocated for a reply's announced length before any of its bytes have
+// arrived.
 const trustedBytes = 1 << 20
 
 // Receive returns the bytes of the next reply, which belong to the caller.

@@ -15,7 +15,7 @@ func Lookup(ctx context.Context, host string) ([]string, error) {
 	return lookup(ctx, net.DefaultResolver.LookupHost, host)
 }
 
-// resolver is net.Resolver.LookupHost, except in tests.
+// resolver looks up a host's IP addresses. It is net.Resolver.LookupHost, except in tests.
 type resolver func(ctx context.Context, host string) ([]string, error)
 
 func lookup(ctx context.Context, resolve resolver, host string) ([]string, error) {
@@ -30,7 +30,7 @@ func Dial(address string, timeout time.Duration) (net.Conn, error) {
 	return DialContext(context.Background(), address, timeout)
 }
 
-// DialContext is Dial that also gives up when ctx ends.
+// DialContext is like Dial, but also gives up when ctx ends.
 func DialContext(ctx context.Context, address string, timeout time.Duration) (net.Conn, error) {
 	return dial(ctx, net.DefaultResolver.LookupHost, address, timeout)
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Listen listens on a TCP address.
+// Listen listens on a TCP address. The accepted connections use this package's cheaper reads and writes.
 func Listen(address string) (net.Listener, error) {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
@@ -21,10 +21,12 @@ func Listen(address string) (net.Listener, error) {
 	return listener{l}, nil
 }
 
-// WrapListener makes the TCP connections that a listener of package net accepts those of this package.
+// WrapListener wraps a listener of package net, so that the TCP connections that it accepts use this package's cheaper
+// reads and writes.
 func WrapListener(l net.Listener) net.Listener { return listener{l} }
 
-// WrapConn makes a TCP connection of package net one of this package. It returns any other connection as it is.
+// WrapConn wraps a TCP connection of package net, so that it uses this package's cheaper reads and writes. It returns
+// any other connection unchanged.
 func WrapConn(c net.Conn) net.Conn { return wrap(c) }
 
 type listener struct{ net.Listener }
@@ -37,8 +39,9 @@ func (l listener) Accept() (net.Conn, error) {
 	return wrap(c), nil
 }
 
-// TryWrite writes as much as a connection takes now. It is no error if that is less than all. The connection must have
-// no write deadline. For connections of other packages and systems TryWrite needs a timer, and may wait for 2 ms.
+// TryWrite writes as much of b as the connection accepts without blocking; a short write is not an error. The
+// connection must have no write deadline. For a connection of another package, or on another system than Linux,
+// TryWrite uses a deadline instead, and may block for 2 ms.
 func TryWrite(c net.Conn, b []byte) (int, error) {
 	if direct, ok := c.(interface{ tryWrite([]byte) (int, error) }); ok {
 		return direct.tryWrite(b)

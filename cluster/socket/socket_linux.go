@@ -12,22 +12,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxTransfer is how many bytes one system call copies. The garbage collector has to wait for it.
+// maxTransfer is the most bytes that one system call copies. It is bounded because the garbage collector has to wait
+// for a raw system call.
 const maxTransfer = 64 << 10
 
 type conn struct {
 	*net.TCPConn
 	in, out  transfer
-	writeNow func(fd uintptr) (done bool) // like out.call, but done when the socket is full
+	writeNow func(fd uintptr) (done bool) // callback for TryWrite: writes like out.call, but does not wait for a full socket
 }
 
-// transfer is a Read or a Write. It is part of the connection, so that none needs new memory.
+// transfer is the state of one Read or Write. It is part of the connection, so that neither has to allocate.
 type transfer struct {
 	mu   sync.Mutex
-	wait func(call func(fd uintptr) (done bool)) error // repeats call when the socket is ready, until it is done
+	wait func(call func(fd uintptr) (done bool)) error // RawConn.Read or Write: repeats call whenever the socket is ready, until done
 	call func(fd uintptr) (done bool)
-	data []byte // to read into, or still to write
-	n    int    // how many bytes were read or written
+	data []byte // the buffer to read into, or the bytes that remain to be written
+	n    int    // number of bytes read or written so far
 	err  syscall.Errno
 }
 
@@ -55,8 +56,8 @@ func wrap(c net.Conn) net.Conn {
 	return w
 }
 
-// try makes one system call: recvfrom or sendto. They skip what read and write do for files. It returns false if the
-// socket is not ready.
+// try makes the system call with the given number, recvfrom or sendto, which skip the work that read and write do for
+// files. It returns false if the socket is not ready.
 func (t *transfer) try(number, fd uintptr) bool {
 	for {
 		n, _, err := syscall.RawSyscall6(number, fd, uintptr(unsafe.Pointer(&t.data[0])), uintptr(min(len(t.data), maxTransfer)), 0, 0, 0)
@@ -86,7 +87,7 @@ func (c *conn) run(name string, t *transfer, call func(fd uintptr) bool, data []
 	}
 	if err != nil {
 		if failed := (*net.OpError)(nil); errors.As(err, &failed) {
-			failed.Op = name // syscall.RawConn has names of its own
+			failed.Op = name // report "read" or "write" instead of syscall.RawConn's own operation names
 		}
 	}
 	return t.n, err

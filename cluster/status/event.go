@@ -2,7 +2,7 @@ package status
 
 import "time"
 
-// The kinds of events.
+// The values of Event.Kind: an election, or one of four membership changes.
 const (
 	Election = "election"
 	Admit    = "admit"
@@ -11,10 +11,10 @@ const (
 	Remove   = "remove"
 )
 
-// The causes of an election.
+// The values of Event.Cause, which says why an election took place.
 const (
-	Start    = "start"    // the winner has known no leader since it started
-	Timeout  = "timeout"  // Raft's own timer ran out, and no node knows more
+	Start    = "start"    // the winner had known no leader since it started
+	Timeout  = "timeout"  // Raft's own election timer expired, and no node knows a more specific cause
 	Silence  = "silence"  // the leader was not heard for too long
 	Crash    = "crash"    // the leader's process ended
 	Transfer = "transfer" // the leader handed over; Event.Detail says why
@@ -25,13 +25,13 @@ func Causes() []string { return []string{Start, Timeout, Silence, Crash, Transfe
 
 // Event is an election or a membership change.
 type Event struct {
-	At       time.Time // by the clock of the node that saw it first
+	At       time.Time // when the event happened, by the clock of the node that saw it first
 	Kind     string
-	Node     string        // the new leader, or the member
-	Term     uint64        // of an election
-	Index    uint64        // of a membership change's log entry
-	Previous string        // the leader before an election, if known
-	Cause    string        // of an election
-	Detail   string        // the reason for a transfer or a membership change
-	Waited   time.Duration // from the loss of the leader until its successor was known; 0 for Start
+	Node     string        // id of the new leader, or of the member that a membership change concerns
+	Term     uint64        // the new leader's term; 0 for a membership change
+	Index    uint64        // log index of a membership change; 0 for an election
+	Previous string        // id of the leader before an election; "" if unknown
+	Cause    string        // why an election took place: one of Causes; "" for a membership change
+	Detail   string        // the reason for a leadership transfer or a membership change
+	Waited   time.Duration // time from the loss of the leader until its successor was known; 0 for the cause Start
 }

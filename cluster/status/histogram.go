@@ -16,7 +16,7 @@ var bounds = [...]time.Duration{
 // Bounds returns the inclusive upper bound of each bucket of a Histogram but the last, which has none.
 func Bounds() [len(bounds)]time.Duration { return bounds }
 
-// Bucket returns the index of a duration in Histogram.Counts.
+// Bucket returns the index of the bucket in Histogram.Counts that counts the duration d.
 func Bucket(d time.Duration) (i int) {
 	for i < len(bounds) && d > bounds[i] {
 		i++
@@ -26,7 +26,7 @@ func Bucket(d time.Duration) (i int) {
 
 // Histogram is a distribution of durations.
 type Histogram struct {
-	Counts [len(bounds) + 1]int64 // by Bucket; not cumulative
+	Counts [len(bounds) + 1]int64 // number of durations in each bucket, indexed by Bucket; not cumulative
 	Sum    time.Duration
 }
 
@@ -38,7 +38,7 @@ func (h Histogram) Count() (n int64) {
 	return n
 }
 
-// Plus returns the durations of both histograms.
+// Plus returns a histogram that holds the durations of both h and other.
 func (h Histogram) Plus(other Histogram) Histogram {
 	for i, count := range other.Counts {
 		h.Counts[i] += count
@@ -88,7 +88,7 @@ func (r *Recorder) Add(d time.Duration) {
 	r.sum.Add(int64(d))
 }
 
-// Histogram returns the durations so far.
+// Histogram returns the distribution of the durations recorded so far.
 func (r *Recorder) Histogram() (h Histogram) {
 	for i := range r.counts {
 		h.Counts[i] = r.counts[i].Load()
@@ -97,11 +97,11 @@ func (r *Recorder) Histogram() (h Histogram) {
 	return h
 }
 
-// Measures is what a node measures of itself for monitoring, since its start.
+// Measures holds what a node has measured about itself since it started, for monitoring.
 type Measures struct {
-	Commit             Histogram        // at the leader, from proposing an entry until it is applied
-	Fsync              Histogram        // of the writes to the log
-	Elections          map[string]int64 // that this node has won, for each of Causes
+	Commit             Histogram        // time from proposing an entry until it is applied, while this node leads
+	Fsync              Histogram        // duration of the writes to the log, including their fsync
+	Elections          map[string]int64 // number of elections that this node has won, for each of Causes
 	Routes             routes.Totals
-	DiskFree, DiskSize uint64 // bytes of the data directory's file system; 0 if unknown
+	DiskFree, DiskSize uint64 // free and total bytes of the data directory's file system; 0 if unknown
 }

@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// Lineage splits a cluster id. The id of a first cluster is random and has no dash; recovery turns it into
-// ORIGIN-GENERATION-RANDOM, where GENERATION counts the recoveries.
+// Lineage splits a cluster id into the id of the original cluster and the number of recoveries since. An original
+// cluster's id is random and has no dash; each recovery creates an id of the form ORIGIN-GENERATION-RANDOM, where
+// GENERATION counts the recoveries.
 func Lineage(clusterID string) (origin string, generation int) {
 	origin, rest, _ := strings.Cut(clusterID, "-")
 	if _, err := fmt.Sscanf(rest, "%d-", &generation); err != nil {
@@ -15,7 +16,8 @@ func Lineage(clusterID string) (origin string, generation int) {
 	return origin, generation
 }
 
-// IsReplaced reports whether a cluster was lost and another one was recovered from it.
+// IsReplaced reports whether the cluster clusterID has been replaced by the cluster by: both have the same origin, and
+// by results from a later recovery.
 func IsReplaced(clusterID, by string) bool {
 	lost, generation := Lineage(clusterID)
 	origin, later := Lineage(by)

@@ -5,23 +5,23 @@ import (
 	"time"
 )
 
-// Phase is how far a migration from Redis has come. It decides which side is the truth: see Migration.Truth.
+// Phase is how far a migration from Redis has come. It decides which side is authoritative: see Migration.Truth.
 type Phase string
 
 const (
-	Copying  Phase = "copying"  // the first copy is incomplete
-	Copied   Phase = "copied"   // ready for the switch
+	Copying  Phase = "copying"  // the initial copy from the source is incomplete
+	Copied   Phase = "copied"   // the initial copy is complete, and the migration is ready for the switch
 	Holding  Phase = "holding"  // agents hold commands while the last keys are copied
-	Switched Phase = "switched" // the cluster is the truth
+	Switched Phase = "switched" // the switch is done, and the cluster is the authoritative side
 	Aborted  Phase = "aborted"
 
-	// The way back, from cluster version 4 on.
+	// The phases of migrating back to the source, which need cluster version 4.
 	Returning   Phase = "returning"    // the cluster's keys are copied to the source
 	HoldingBack Phase = "holding-back" // the cluster refuses commands while the last keys are copied
-	Returned    Phase = "returned"     // the source is the truth again
+	Returned    Phase = "returned"     // the source is the authoritative side again
 )
 
-// Side is one end of a migration.
+// Side is one end of a migration: the source Redis, or the Holdfast cluster.
 type Side string
 
 const (
@@ -29,10 +29,11 @@ const (
 	Cluster Side = "cluster"
 )
 
-// TruthSetting is the name under which a node tells its agents the result of Migration.Truth.
+// TruthSetting is the name of the setting with which a node tells its agents the authoritative side of a migration
+// (Migration.Truth).
 const TruthSetting = "migration-truth"
 
-// truths has every phase, with the side that has all acknowledged writes in it.
+// authoritativeSides maps every phase to the side that has all acknowledged writes during it.
 var truths = map[Phase]Side{
 	Copying: Source, Copied: Source, Holding: Source, Returned: Source,
 	Switched: Cluster, Returning: Cluster, HoldingBack: Cluster,
@@ -42,33 +43,35 @@ var truths = map[Phase]Side{
 // Migration is the cluster's record of a migration from Redis: see docs/internals/transfer.md#migration. The zero value means that there has
 // been none. No field contains white space.
 type Migration struct {
-	Owner  string `json:"-"` // the only one who may copy; never reused
+	Owner  string `json:"-"` // identifies the only migrator that may copy keys; never reused
 	Phase  Phase  `json:"phase"`
-	ID     string `json:"-"`      // ties the source to this cluster
-	Source string `json:"source"` // a URL without credentials
-	Keys   int64  `json:"keys"`   // of the first copy, so far
+	ID     string `json:"-"`      // identifies the migration, and ties the source to this cluster
+	Source string `json:"source"` // URL of the source, without credentials
+	Keys   int64  `json:"keys"`   // number of keys that the initial copy has transferred so far
 	At     int64  `json:"at"`     // when the phase began, in Unix milliseconds
 
-	Hold time.Duration `json:"-"` // the limit of HoldingBack; stored only in that phase
+	Hold time.Duration `json:"-"` // time limit of the phase HoldingBack; stored only in that phase
 }
 
-// Truth returns the side that has every acknowledged write, or "" if the cluster is in no migration. Whatever writes in bulk asks it.
+// Truth returns the authoritative side, which has every acknowledged write, or "" if the cluster is in no migration.
+// Anything that writes in bulk consults it first.
 func (m Migration) Truth() Side { return truths[m.Phase] }
 
-// Serves reports whether the agents of the migration get their commands answered by the cluster.
+// Serves reports whether the cluster answers the commands of the agents that take part in the migration.
 func (m Migration) Serves() bool { return m.Phase == Switched || m.Phase == Returning }
 
-// IsWayBack reports whether the phase needs cluster version 4.
+// IsWayBack reports whether the phase belongs to a migration back to the source, which needs cluster version 4.
 func (m Migration) IsWayBack() bool {
 	return m.Phase == Returning || m.Phase == HoldingBack || m.Phase == Returned
 }
 
-// UnderWay reports whether agents mark their writes for a switch.
+// UnderWay reports whether a migration to the cluster is in progress and not yet switched. In these phases, agents
+// record at the source which keys they write, for the switch.
 func (m Migration) UnderWay() bool {
 	return m.Phase == Copying || m.Phase == Copied || m.Phase == Holding
 }
 
-// String returns the record as the cluster stores it.
+// String returns the record in the form that the cluster stores, or "" if there has been no migration.
 func (m Migration) String() string {
 	if m.Phase == "" {
 		return ""
@@ -80,7 +83,8 @@ func (m Migration) String() string {
 	return text
 }
 
-// Condition returns the words with which the record must still begin for a change to it to apply.
+// Condition returns the owner and the phase, with which the stored record begins. A change to the record applies only
+// if the record still begins with them (compare-and-set).
 func (m Migration) Condition() string {
 	if m.Phase == "" {
 		return ""
@@ -88,13 +92,15 @@ func (m Migration) Condition() string {
 	return m.Owner + " " + string(m.Phase)
 }
 
-// EndHold returns the record after a hold has ended in a phase. The owner changes, so its late copies fail the ownership check.
+// EndHold returns the record after a hold (Holding or HoldingBack) has ended in the given phase, at a time in Unix
+// milliseconds. The owner changes, so that late copies by the previous owner fail the ownership check.
 func (m Migration) EndHold(phase Phase, at int64) Migration {
 	m.Owner, m.Phase, m.At = m.Owner+"+", phase, at
 	return m
 }
 
-// GiveUpHold returns the record after a hold has ended without a change of sides, or false if there is no hold.
+// GiveUpHold returns the record after a hold (Holding or HoldingBack) was abandoned, which leaves the authoritative
+// side unchanged. It returns false if the record is in no hold.
 func (m Migration) GiveUpHold(at int64) (Migration, bool) {
 	switch m.Phase {
 	case Holding:
@@ -110,7 +116,8 @@ func ParseMigration(text string) (m Migration, err error) {
 	if text == "" {
 		return m, nil
 	}
-	fmt.Sscan(text, &m.Owner, &m.Phase, &m.ID, &m.Source, &m.Keys, &m.At, &m.Hold) // what it could not read makes the texts differ
+	// Errors are ignored here: a field that cannot be parsed makes m.String differ from the text.
+	fmt.Sscan(text, &m.Owner, &m.Phase, &m.ID, &m.Source, &m.Keys, &m.At, &m.Hold)
 	if _, known := truths[m.Phase]; !known || m.String() != text {
 		return Migration{}, fmt.Errorf("malformed record of a migration: %.200q", text)
 	}

@@ -1,14 +1,15 @@
 package status
 
-// Ports says where a server takes which kind of client, so that each client can be told an address that suits it.
+// Ports says at which addresses a server accepts which kind of client, so that each client can be given an address that
+// suits it.
 type Ports struct {
 	Data     Listeners
 	Sentinel Listeners
 
-	Announce string // the host:port that an operator has given for Data; "" without one
-	Host     string // stands for the host of a listener that is bound to every address
+	Announce string // the host:port that the operator has configured for Data; "" if there is none
+	Host     string // the host to tell clients for a listener that is bound to all addresses
 }
 
-// Listeners has the host:port that a server is bound to for clients without TLS, and that for clients with it. They may be the same.
-// One is "" if the server refuses such clients.
+// Listeners holds the host:port to which a server is bound for clients without TLS, and for clients with TLS. The two
+// may be the same. An address is "" if the server refuses that kind of client.
 type Listeners struct{ Plain, TLS string }

@@ -14,97 +14,97 @@ import (
 
 // Status is the state of the cluster as one node sees it.
 type Status struct {
-	NodeID          string // as configured: "n1"
+	NodeID          string // this node's configured id, such as "n1"
 	ClusterID       string
-	Role            string // "leader", "follower" or "candidate"
-	LeaderID        string // "" while there is none
+	Role            string // this node's Raft role: "leader", "follower" or "candidate"
+	LeaderID        string // id of the leader; "" while there is none
 	Term            uint64
 	CommitIndex     uint64
 	AppliedIndex    uint64
-	SnapshotIndex   uint64 // the last entry in the newest snapshot; 0 without one
+	SnapshotIndex   uint64 // log index of the last entry in the newest snapshot; 0 if there is no snapshot
 	Voters          int
-	Spare           int // see FailuresTolerated
+	Spare           int // how many more voters can fail: see FailuresTolerated
 	Members         []Member
 	Keys            []Keys
 	Counts          fsm.Counts
 	Memory          fsm.Memory
-	LimitsMemory    bool          // the cluster version has the settings of Memory
-	LimitsEncodings bool          // the cluster version has the settings about encodings
-	Agents          int           // that the keyspace knows
-	Waiting         int           // clients of all nodes that wait for an element, as with BLPOP
-	KnowsMoves      bool          // the cluster version has CLIENT MAINT_NOTIFICATIONS
-	PendingWrites   int           // requests of this node's clients that wait for an answer
+	LimitsMemory    bool          // the cluster version supports the settings behind Memory, such as maxmemory
+	LimitsEncodings bool          // the cluster version supports the settings for the encodings of values
+	Agents          int           // number of agents that are registered in the keyspace
+	Waiting         int           // number of blocked clients on all nodes, as in BLPOP
+	KnowsMoves      bool          // the cluster version supports CLIENT MAINT_NOTIFICATIONS
+	PendingWrites   int           // number of requests of this node's clients that await an answer
 	DiskErr         error         // why this node's disk does not let it lead, or nil
-	LeftBehind      bool          // the cluster moves on without this node, whose copy thus vouches for nothing
-	RoundTrip       time.Duration // the round trip to the leader, or from there to the nearest quorum; 0 if unknown
-	Overlap         overlap.Plan  // how much overlaps on that way
-	LastSave        time.Time     // when the newest snapshot was written; zero without one
+	LeftBehind      bool          // the cluster makes progress without this node, so its keyspace cannot be trusted
+	RoundTrip       time.Duration // round-trip time to the leader or, at the leader, to the nearest quorum; 0 if unknown
+	Overlap         overlap.Plan  // how many messages may be in flight at once to the leader or the quorum
+	LastSave        time.Time     // when the newest snapshot was written; zero if there is none
 	Saving          bool          // a snapshot is being written
 	LastSaveErr     error         // why the last snapshot failed, or nil
-	SaveBegan       time.Time     // when the present snapshot began, else the last one; zero without one
+	SaveBegan       time.Time     // when the running snapshot, or else the last one, began; zero if there is none
 	SaveTook        time.Duration // how long the last snapshot took
-	Saves           int           // snapshots since the node started
+	Saves           int           // number of snapshots written since the node started
 
 	Version      fsm.Version   // the cluster version
-	MaxStaged    int64         // bytes of the transactions that need several log entries: see fsm.Machine.MaxStaged
+	MaxStaged    int64         // limit in bytes for transactions that span several log entries: see fsm.Machine.MaxStaged
 	HeldBackBy   []string      // ids of the members that keep Version below fsm.LatestVersion
 	LogAhead     time.Duration // how far the log's clock is ahead of the voters' clocks; 0 within --max-clock-skew
 	ClockSetBack time.Duration // the sum of all corrections of the log's clock
 
-	Distance   time.Duration // at an agent, the round trip to its node; 0 if unknown
-	AgentMoves int64         // times that an agent has left a working node for a better one
+	Distance   time.Duration // at an agent, the round-trip time to its node; 0 if unknown
+	AgentMoves int64         // at an agent, how often it has moved from a working node to a better one
 
-	CertificateExpires time.Time // the one between nodes; zero without one
-	Events             []Event   // the recent ones of the whole cluster, oldest first; read-only
+	CertificateExpires time.Time // when the certificate for connections between nodes expires; zero if there is none
+	Events             []Event   // the whole cluster's recent elections and membership changes, oldest first; read-only
 	Consistency
 }
 
-// Consistency is the result of the last comparison of the nodes' states: see --digest-interval.
+// Consistency is the result of the last divergence check, which compares the nodes' states: see --digest-interval.
 type Consistency struct {
-	Checked  uint64    // the log index of the comparison; 0 without one
-	Agreed   time.Time // when a majority last had this node's state; zero without one
+	Checked  uint64    // log index at which the states were last compared; 0 if they never were
+	Agreed   time.Time // when a check last found that a majority has this node's state; zero if none has
 	Diverged bool      // this node's state differs from that of a majority: it is quarantined
-	Disputed bool      // states differ, and no majority has the same
+	Disputed bool      // the nodes' states differ, and no majority agrees on one
 }
 
 // Member is one node of the cluster.
 type Member struct {
 	ID        string
-	Bus       string // host:port of the traffic between nodes
+	Bus       string // host:port for the traffic between nodes
 	Client    string // host:port for clients; "" while unknown
-	ClientTLS string // the same with TLS, if that has another port; "" otherwise
-	Ports     Ports  // zero while unknown, and for release 0.2.0 and earlier
+	ClientTLS string // host:port for clients with TLS, if that is a separate port; otherwise ""
+	Ports     Ports  // the member's client listeners; zero while unknown, and for release 0.2.0 and earlier
 	Voter     bool
 	Leader    bool
 	Self      bool
-	Reachable bool // there is a link to it
-	Diverged  bool // its state differed from that of a majority at the last comparison
+	Reachable bool // this node has a connection to the member
+	Diverged  bool // the member's state differed from the majority's at the last divergence check
 
-	Allows fsm.Version // the highest cluster version that it allows; 0 while it is not reachable
+	Allows fsm.Version // the highest cluster version that the member allows; 0 while it is not reachable
 
-	ClockSkew  time.Duration // its clock minus the median of the voters' clocks
-	ClockKnown bool          // ClockSkew is known
+	ClockSkew  time.Duration // the member's clock minus the median of the voters' clocks
+	ClockKnown bool          // whether ClockSkew has been measured
 }
 
 // Keys counts the keys of one database. Empty databases are left out, except database 0.
 type Keys struct {
 	DB, Keys, Expires int
-	FieldExpires      int           // hashes with fields that expire
-	MeanTTL           time.Duration // estimated, over the keys that expire
+	FieldExpires      int           // number of hashes that have fields with a TTL
+	MeanTTL           time.Duration // estimated mean TTL of the keys that have one
 }
 
-// FailuresTolerated returns how many more voters can fail without ending writes. Only those count that acknowledge entries.
-// It is negative without a quorum.
+// FailuresTolerated returns how many more voters can fail without stopping writes. Only voters that acknowledge entries
+// count. It is negative without a quorum.
 func (s *Status) FailuresTolerated() int { return s.Spare }
 
-// Number is one value of a Status for people and monitoring.
+// Number is one named value of a Status, with its help text, for INFO raft and /metrics.
 type Number struct {
 	Name  string // INFO shows it as raft_NAME, /metrics as holdfast_NAME
 	Help  string
 	Value float64
 }
 
-// Numbers lists what INFO raft and /metrics have in common.
+// Numbers returns the values that both INFO raft and /metrics show.
 func (s *Status) Numbers() []Number {
 	sessions := s.Counts.Sessions
 	numbers := []Number{

@@ -8,8 +8,8 @@ import "time"
 // other thus fall due together. A step of the clock shifts the grid, but delays no tick.
 func Next(period time.Duration) <-chan time.Time { return time.After(Until(time.Now(), period)) }
 
-// Until returns the time from now until the next tick. It skips one that is imminent: timers follow the monotonic clock,
-// and may fire just before it.
+// Until returns the time from now until the next multiple of period. It skips a tick that is imminent, because timers
+// follow the monotonic clock, and the timer for that tick may have fired slightly early.
 func Until(now time.Time, period time.Duration) time.Duration {
 	return now.Add(period / 64).Truncate(period).Add(period).Sub(now)
 }

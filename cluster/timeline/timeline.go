@@ -1,8 +1,9 @@
 // Package timeline keeps a node's record of the recent elections and membership changes.
 //
-// No node sees all of an election: only the old leader knows why it handed over, and only a follower that it crashed.
-// So each node records what it knows and sends it to the others, and Merge keeps the most informative account. The
-// record is for people: it is held in memory, and nothing in the protocol depends on it.
+// No node sees all of an election: only the old leader knows why it handed over, and only a follower knows that the
+// leader crashed. Each node therefore records what it knows and sends it to the others, and Merge keeps the most
+// informative account. The record is held only in memory, and Raft's safety does not depend on it. It is shown to
+// operators, and leaders consult it to back off from repeated handovers.
 package timeline
 
 import (
@@ -15,31 +16,33 @@ import (
 	"holdfast/cluster/status"
 )
 
-// MaxEvents is how many events a Timeline keeps: the newest.
+// MaxEvents is how many events a Timeline keeps; it drops the oldest beyond that.
 const MaxEvents = 256
 
-// Timeline is safe for concurrent use.
+// Timeline is one node's record of the cluster's recent elections and membership changes. It is safe for concurrent
+// use.
 type Timeline struct {
 	self     string
 	patience time.Duration
 
 	mu      sync.Mutex
-	events  []status.Event // oldest first; replaced and never changed, because readers keep it
+	events  []status.Event // oldest first; the slice is replaced and never modified, because readers keep it
 	won     map[string]int64
-	leader  string // the last one known
-	term    uint64 // in which it was elected
-	lost    bool   // no leader is known
-	loss    Loss   // the last sign that leader is going
+	leader  string // id of the last known leader
+	term    uint64 // term in which the last known leader was elected
+	lost    bool   // no leader is currently known
+	loss    Loss   // the latest sign that the last known leader is failing or handing over
 	noticed time.Time
 }
 
-// Loss is a sign that a leader is going.
+// Loss is a sign that a leader is failing or handing over, and thus a possible cause of the next election.
 type Loss struct {
 	Leader, Cause, Detail string
-	Since                 time.Time // when it stopped taking writes
+	Since                 time.Time // when the leader stopped accepting writes
 }
 
-// New returns the timeline of a node. A Loss that the leader outlasts by patience was a false alarm.
+// New returns the timeline of the node self. If the leader is still in place lossTimeout after a Loss was noted, that
+// Loss counts as a false alarm.
 func New(self string, patience time.Duration) *Timeline {
 	t := &Timeline{self: self, patience: patience, won: map[string]int64{}}
 	for _, cause := range status.Causes() {
@@ -50,11 +53,11 @@ func New(self string, patience time.Duration) *Timeline {
 
 func rank(cause string) int { return slices.Index(status.Causes(), cause) }
 
-// Suspect notes a possible cause of the next election.
+// Suspect notes a possible cause of the next election. It ignores a Loss that is not about the last known leader.
 func (t *Timeline) Suspect(loss Loss, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	// A leader that has crashed or handed over is silent too.
+	// Keep a more informative cause that is still current: a leader that has crashed or handed over is silent too.
 	if loss.Leader != t.leader || rank(loss.Cause) < rank(t.loss.Cause) && (t.lost || now.Sub(t.noticed) <= t.patience) {
 		return
 	}
@@ -78,7 +81,7 @@ func (t *Timeline) Follow(leader string, term uint64, now time.Time) []status.Ev
 	}
 	previous, previousTerm, loss := t.leader, t.term, t.loss
 	t.loss = Loss{}
-	// Raft can report the old leader's name in a new term, so only a leader itself vouches for its re-election.
+	// Raft can report the old leader's name in a new term, so only the leader itself records its own re-election.
 	if leader == previous && (leader != t.self || term == previousTerm) {
 		return nil
 	}
@@ -87,7 +90,7 @@ func (t *Timeline) Follow(leader string, term uint64, now time.Time) []status.Ev
 	if previous != "" {
 		e.Previous, e.Cause, e.Detail, e.Waited = previous, loss.Cause, loss.Detail, now.Sub(loss.Since)
 	} else if leader != t.self {
-		return nil // that election may be long past
+		return nil // the first leader that this node learns of may have been elected long ago
 	}
 	if leader == t.self {
 		t.won[e.Cause]++
@@ -95,7 +98,8 @@ func (t *Timeline) Follow(leader string, term uint64, now time.Time) []status.Ev
 	return []status.Event{e}
 }
 
-// Merge adds events, this node's or another's. The result does not depend on their order or on repetitions.
+// Merge adds events from this node or another, and keeps the most informative account of each. The result does not
+// depend on their order or on repetitions.
 func (t *Timeline) Merge(events []status.Event) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -110,7 +114,8 @@ func (t *Timeline) Merge(events []status.Event) {
 		if e.At.Before(first) {
 			first = e.At
 		}
-		// A node that was paused or cut off learns the outcome late, and overstates the wait.
+		// Prefer the more informative cause, and then the shorter wait: a node that was paused or cut off learns the
+		// outcome late, and overstates the wait.
 		if cmp.Or(cmp.Compare(rank(e.Cause), rank(all[i].Cause)), cmp.Compare(all[i].Waited, e.Waited)) > 0 {
 			all[i] = e
 		}
@@ -122,7 +127,7 @@ func (t *Timeline) Merge(events []status.Event) {
 	t.events = slices.Clip(all[max(0, len(all)-MaxEvents):])
 }
 
-// Events returns the events, oldest first. The caller must not change them.
+// Events returns the recorded events, oldest first. The caller must not modify them.
 func (t *Timeline) Events() []status.Event {
 	t.mu.Lock()
 	defer t.mu.Unlock()
