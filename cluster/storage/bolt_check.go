@@ -17,8 +17,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// openBolt checks a Bolt file and opens it. Bolt can use every file that passes the check, so its
-// own errors come from the operating system, although it does not wrap all of them.
+// openBolt checks a Bolt file and opens it. Bolt can use every file that passes the check, so any error of Bolt itself
+// comes from the operating system. openBolt wraps those in an fs.PathError where Bolt does not.
 func openBolt(path string, options *bbolt.Options) (*raftboltdb.BoltStore, error) {
 	if err := checkBolt(path); err != nil {
 		return nil, err
@@ -30,9 +30,9 @@ func openBolt(path string, options *bbolt.Options) (*raftboltdb.BoltStore, error
 	return store, err
 }
 
-// withBoltRecovery calls read, which opens a Bolt file and reads it. An error of read means that
-// the file is damaged, unless it comes from the operating system. If checkBolt has missed damage,
-// Bolt may panic or read outside of its memory map; that becomes an error as well.
+// withBoltRecovery calls read, which opens and reads the Bolt file at path, and reports its error as damage unless it
+// comes from the operating system. If checkBolt has missed damage, Bolt may panic or read outside its memory map; that
+// is reported as damage too.
 func withBoltRecovery(path string, read func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -51,16 +51,15 @@ func withBoltRecovery(path string, read func() error) (err error) {
 	return read()
 }
 
-// boltCheck reads all pages of a Bolt file that are in use. Bolt itself has checksums only for the
-// two meta pages, and reads the others when it needs them. With one flipped bit it may
+// boltCheck verifies all pages of a Bolt file that are in use. Bolt itself has checksums only for the two meta pages,
+// and reads the other pages when it needs them. After one flipped bit it may
 //
-//   - continue from the last transaction but one;
-//   - not find keys that follow one which is out of order;
-//   - follow pages in a circle;
+//   - continue from the second-to-last transaction;
+//   - miss the keys that follow a key which is out of order;
+//   - follow pages in a cycle;
 //   - overwrite a page that is in use.
 //
-// boltCheck checks everything that Bolt relies on. The values have checksums of their own: see
-// summedStore.
+// boltCheck checks all structure that Bolt relies on. The values have checksums of their own: see summedStore.
 //
 //	file:   meta 0 | meta 1 | page ...
 //	page:   id u64 | flags u16 | count u16 | overflow u32 | content
@@ -71,14 +70,13 @@ func withBoltRecovery(path string, read func() error) (err error) {
 //	free:   id u64 ...; if count is 65535, the first is their number
 //	bucket: root page's id u64 | sequence u64 | if the id is 0: a leaf page
 //
-// An offset counts from its element. overflow is the number of further pages that the content
-// continues on. Bolt writes numbers in the machine's byte order; all machines that Holdfast runs on
-// are little-endian.
+// An offset is relative to its element. overflow is the number of further pages on which the content continues. Bolt
+// writes numbers in the machine's byte order; all machines that Holdfast runs on are little-endian.
 type boltCheck struct {
 	file     *os.File
 	pageSize int
 	pages    uint64
-	used     map[uint64]bool // pages that have been seen
+	used     map[uint64]bool // ids of the pages seen so far, to detect a page that is used twice
 }
 
 const (
@@ -97,7 +95,7 @@ const (
 	boltBucketBit = 0x01
 )
 
-// checkBolt returns what is wrong with a Bolt file. A file that is missing or empty is fine.
+// checkBolt returns an error if a Bolt file is damaged or cannot be read. A missing or empty file passes.
 func checkBolt(path string) error {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -137,7 +135,7 @@ func checkBolt(path string) error {
 	return nil
 }
 
-// newestMeta returns the meta page of the last transaction. Both have to be good.
+// newestMeta returns the meta page of the last transaction. It fails unless both meta pages are intact.
 func (c *boltCheck) newestMeta() ([]byte, error) {
 	first, err := c.meta(0)
 	if err != nil {
@@ -178,8 +176,7 @@ func (c *boltCheck) meta(id uint64) ([]byte, error) {
 	return meta, nil
 }
 
-// page reads a page and those that its content continues on. It records that all of them are in
-// use.
+// page reads a page together with its overflow pages, and records that all of them are in use.
 func (c *boltCheck) page(id uint64) ([]byte, error) {
 	if id < 2 || id >= c.pages {
 		return nil, fmt.Errorf("page %d is not one of its %d pages", id, c.pages)
@@ -205,13 +202,13 @@ func (c *boltCheck) page(id uint64) ([]byte, error) {
 	return c.read(at, int(overflow+1)*c.pageSize)
 }
 
-// boltBounds says which keys may be on a page.
+// boltBounds says which keys may appear on a page of a Bolt file.
 type boltBounds struct {
-	least, below []byte // least <= key < below; nil is no limit
-	bucket       string // the bucket of the keys, or "" for the root, where keys are names of buckets
+	least, below []byte // every key must satisfy least <= key < below; nil means no bound
+	bucket       string // the bucket that holds the keys, or "" for the root, whose keys are bucket names
 }
 
-// tree checks a page and all pages below it. It ends because no page may be used twice.
+// tree checks a page and all pages below it. The recursion terminates because no page may be used twice.
 func (c *boltCheck) tree(id uint64, in boltBounds) error {
 	page, err := c.page(id)
 	if err != nil {
@@ -282,17 +279,17 @@ func (c *boltCheck) bucket(name string, value []byte) error {
 	return c.elements(0, value[16:], in)
 }
 
-// known reports whether Holdfast uses a key. With a flipped bit a key may still be in order, but
-// nobody would find it.
+// known reports whether a key is one that Holdfast uses in this bucket. After a flipped bit a key may still be in
+// order, but no lookup would find it.
 func (in boltBounds) known(key []byte) bool {
 	if in.bucket == "logs" {
-		return len(key) == 8 // an index
+		return len(key) == 8 // the keys of the bucket "logs" are 8-byte log indexes
 	}
 	return boltKeys[in.bucket][string(key)]
 }
 
-// boltKeys has the keys of each bucket. raft-boltdb also creates the bucket "logs", which is
-// empty except in boltLogFile.
+// boltKeys lists the valid keys of each bucket. raft-boltdb also creates the bucket "logs", which is empty except in
+// boltLogFile.
 var boltKeys = map[string]map[string]bool{
 	"": {"logs": true, "conf": true, metadb.MetaBucket: true, metadb.StableBucket: true},
 	"conf": {
@@ -302,7 +299,7 @@ var boltKeys = map[string]map[string]bool{
 	metadb.MetaBucket: {metadb.MetaKey: true},
 }
 
-// free checks the list of free pages, since Bolt overwrites them.
+// free checks that the free list on the page id names no page that is in use, because Bolt would overwrite it.
 func (c *boltCheck) free(id uint64) error {
 	page, err := c.page(id)
 	if err != nil {

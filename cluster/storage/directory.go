@@ -12,20 +12,22 @@ import (
 	"holdfast/cluster/internal/epoch"
 )
 
-// The records of this file are not keys of the stable store, because the release of format 2 calls
-// an unknown key damage, and must open the directory while the cluster version is held back.
+// Names of the files that hold small records. These records are not keys of the stable store, because the release of
+// format 2 treats an unknown key as damage, and must be able to open the directory while the cluster version is held
+// back.
 const (
-	directoryFile  = "directory"  // in RaftDir, so that it shares the fate of the log and the vote
-	admittedFile   = "admitted"   // in RaftDir
-	peersFile      = "peers"      // in RaftDir
-	committedFile  = "committed"  // in RaftDir
-	supersededFile = "superseded" // in the data directory, so that it outlives the move of RaftDir
+	directoryFile  = "directory"  // the directory's identity; in RaftDir, so that it is moved or lost with the log and the vote
+	admittedFile   = "admitted"   // the cluster's log index at this directory's admission; in RaftDir
+	peersFile      = "peers"      // the log positions seen at the other members; in RaftDir
+	committedFile  = "committed"  // the log's history up to the last committed entry; in RaftDir
+	supersededFile = "superseded" // the Superseded record; outside RaftDir, so that it stays when RaftDir is moved aside
 )
 
-// NewDirectoryID returns an identity for the files of a node that is about to be admitted.
+// NewDirectoryID returns a random identity for the data directory of a node that is about to be admitted.
 func NewDirectoryID() string { return fmt.Sprintf("%016x", rand.Uint64()) }
 
-// DirectoryID returns the identity of the log and the vote. Files that have none adopt the given one.
+// DirectoryID returns the identity of this directory's log and vote. If none is stored yet, it stores and returns
+// adopt.
 func (s *Storage) DirectoryID(adopt string) (id string, err error) {
 	path := filepath.Join(s.dir, directoryFile)
 	err = readRecord(s.fs, path, &id)
@@ -35,8 +37,8 @@ func (s *Storage) DirectoryID(adopt string) (id string, err error) {
 	return id, err
 }
 
-// AdmittedAt returns the index that the cluster's log had reached when these files were admitted, or 0.
-// Files that have none adopt the given one.
+// AdmittedAt returns the index that the cluster's log had reached when this directory was admitted. If none is stored
+// yet, it returns adopt, and stores it unless it is 0.
 func (s *Storage) AdmittedAt(adopt uint64) (index uint64, err error) {
 	path := filepath.Join(s.dir, admittedFile)
 	err = readRecord(s.fs, path, &index)
@@ -49,7 +51,7 @@ func (s *Storage) AdmittedAt(adopt uint64) (index uint64, err error) {
 	return adopt, writeRecord(s.fs, path, adopt)
 }
 
-// Position returns the stored term, and the last index in the log or a snapshot.
+// Position returns the stored Raft term, and the last index in the log or in a snapshot.
 func (s *Storage) Position() (term, last uint64, err error) {
 	if s.Stable.has(termKey) {
 		term, err = s.Stable.GetUint64(termKey)
@@ -68,12 +70,12 @@ func (s *Storage) Position() (term, last uint64, err error) {
 	return term, last, err
 }
 
-// SavePeers durably stores, as JSON, what the node has seen of the other members.
+// SavePeers durably stores, as JSON, the log positions that the node has seen at the other members.
 func (s *Storage) SavePeers(peers any) error {
 	return writeRecord(s.fs, filepath.Join(s.dir, peersFile), peers)
 }
 
-// LoadPeers reads what SavePeers has stored, if anything.
+// LoadPeers decodes into peers what SavePeers has stored. It leaves peers unchanged if nothing was stored.
 func (s *Storage) LoadPeers(peers any) error {
 	if err := readRecord(s.fs, filepath.Join(s.dir, peersFile), peers); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -81,31 +83,31 @@ func (s *Storage) LoadPeers(peers any) error {
 	return nil
 }
 
-// Superseded records that a member must not vote with its files again. They stay in place until the
-// cluster has readmitted the node, so that Recovery can still use them if it never does.
+// Superseded records that a member must not vote with its present files again. The files stay in place until the
+// cluster has readmitted the node, so that Recovery can still use them if that never happens.
 type Superseded struct {
 	ClusterID string
 	Reason    string
-	Members   []string // bus addresses at which to ask for admission
-	Aside     string   // the subdirectory that the files move to
+	Members   []string // bus addresses of the members that the node asks for readmission
+	Aside     string   // the subdirectory to which SetAside moves the superseded files
 
-	// The last entries that these files, and the node that has refused them, had committed. No leader that lacks one of
-	// them may replace the files.
+	// Committed is the last entry that the superseded files had committed, and Witnessed the last that the refusing
+	// node had. The node may replace its files only under a leader that has both.
 	Committed, Witnessed epoch.Position `json:",omitzero"`
 }
 
-// Supersede marks the directory of a member, without a committed position.
+// Supersede writes a Superseded record without committed positions to a member's data directory.
 func Supersede(c Config, clusterID, reason string, members []string) error {
 	return Superseded{ClusterID: clusterID, Reason: reason, Members: members}.Save(c)
 }
 
-// Save marks the directory of a member. It chooses Aside.
+// Save durably writes the record to a member's data directory, with a new random name for Aside.
 func (s Superseded) Save(c Config) error {
 	s.Aside = "superseded-" + NewDirectoryID()[:8]
 	return writeRecord(c.FS, filepath.Join(c.Dir, supersededFile), s)
 }
 
-// LoadSuperseded returns the mark of Supersede, or nil if the directory has none for this cluster.
+// LoadSuperseded returns the data directory's Superseded record, or nil if it has none for this cluster.
 func LoadSuperseded(c Config, clusterID string) (*Superseded, error) {
 	var mark Superseded
 	err := readRecord(c.FS, filepath.Join(c.Dir, supersededFile), &mark)
@@ -118,8 +120,8 @@ func LoadSuperseded(c Config, clusterID string) (*Superseded, error) {
 	return &mark, nil
 }
 
-// SetAside moves the superseded files into a data directory of their own. After a crash it can be
-// repeated, and then leaves whatever an unfinished admission has put in their place.
+// SetAside moves the superseded files into the subdirectory Aside, which becomes a data directory of its own. It can be
+// repeated after a crash, and then does not touch the files that an unfinished admission has created in their place.
 func (s *Superseded) SetAside(c Config, id Identity) error {
 	old := c
 	old.Dir = filepath.Join(c.Dir, s.Aside)
@@ -139,7 +141,7 @@ func (s *Superseded) SetAside(c Config, id Identity) error {
 	return errors.Join(c.FS.SyncDir(old.Dir), c.FS.SyncDir(c.Dir))
 }
 
-// ClearSuperseded durably removes the mark of Supersede, if there is one.
+// ClearSuperseded durably removes the data directory's Superseded record, if there is one.
 func ClearSuperseded(c Config) error {
 	err := c.FS.Remove(filepath.Join(c.Dir, supersededFile))
 	switch {
@@ -151,7 +153,7 @@ func ClearSuperseded(c Config) error {
 	return c.FS.SyncDir(c.Dir)
 }
 
-// A record is a file of two lines: JSON, and its checksum.
+// writeRecord atomically replaces the file at path with two lines: the record as JSON, and its checksum.
 func writeRecord(disk FS, path string, record any) error {
 	data, err := json.Marshal(record)
 	if err != nil {

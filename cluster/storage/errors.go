@@ -8,27 +8,28 @@ import (
 	"strings"
 )
 
-// damageError says that files were read and are wrong, or are missing. An error of the operating
-// system is never one: the files may be intact, so nothing may be removed or replaced because of it.
+// damageError says that files were read and are corrupt, or are missing. An operating system error is never a
+// damageError: the files may be intact, so nothing may be removed or replaced because of it.
 type damageError struct{ what string }
 
 func errDamaged(format string, args ...any) error { return damageError{fmt.Sprintf(format, args...)} }
 
 func isDamage(err error) bool { return errors.As(err, new(damageError)) }
 
-// damageAdvice is conditional because this package cannot know whether another node has the data.
-// With an older copy, the node would have forgotten votes it has granted and entries it has
-// acknowledged.
+// damageAdvice is the remedy that ends every damageError. It makes the operator check for a majority first, because
+// this package cannot know whether another node has the data. It warns against older copies of files, with which the
+// node would forget votes it has granted and entries it has acknowledged.
 const damageAdvice = `. Keep the directory. First check that a majority of the nodes is ready without this one; ` +
 	`only then move the directory aside and start the node, which copies the data from them. ` +
 	`Without such a majority, run "holdfast recover" on an intact node or import a backup. Do not put back an older copy of a file`
 
 func (e damageError) Error() string { return e.what + damageAdvice }
 
-// withoutAdvice returns the text of an error for callers to whom damageAdvice does not apply.
+// withoutAdvice returns the text of an error without damageAdvice, for callers to whom that remedy does not apply.
 func withoutAdvice(err error) string { return strings.ReplaceAll(err.Error(), damageAdvice, "") }
 
-// missingIsDamage is for the error from reading a file that has to exist.
+// missingIsDamage takes the error from reading a file that has to exist, and turns "does not exist" into a damageError.
+// It returns other errors unchanged.
 func missingIsDamage(path string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return errDamaged("%s is missing", path)
@@ -46,7 +47,7 @@ func explainPermission(dir string, err error) error {
 	return err
 }
 
-// exists reports whether there is a file or directory. With an error, that is not known.
+// exists reports whether there is a file or directory at path. If it returns an error, the answer is unknown.
 func exists(disk FS, path string) (bool, error) {
 	_, err := disk.Size(path)
 	if errors.Is(err, fs.ErrNotExist) {

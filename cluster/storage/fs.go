@@ -15,13 +15,13 @@ import (
 	"holdfast/internal/atomicfile"
 )
 
-// FS is the file system where a node keeps its files. Tests have a simulated one. Errors are those
-// of package os: for a missing file, fs.ErrNotExist.
+// FS is the file system in which a node keeps its files; tests use a simulated one. Errors are those of package os,
+// such as fs.ErrNotExist for a missing file.
 type FS interface {
-	// Open is os.OpenFile. Only the node's user may use the files that it creates.
+	// Open opens a file like os.OpenFile. Only the node's user may access the files that it creates.
 	Open(path string, flag int) (File, error)
-	// Reserve creates a file of zeros and reserves its blocks. The content is durable when Reserve
-	// returns, the name is not: see SyncDir.
+	// Reserve creates a file of zeros and allocates its blocks. The content is durable when Reserve returns, but the
+	// name is not until SyncDir.
 	Reserve(path string, size int64) error
 	// List returns the names in a directory.
 	List(dir string) ([]string, error)
@@ -33,21 +33,20 @@ type FS interface {
 	// SyncDir makes the names in a directory durable.
 	SyncDir(dir string) error
 
-	// Lock keeps other processes out of a directory until the lock is closed. It creates the
-	// directory if there is none. An error other than an fs.PathError means that another process has the lock.
+	// Lock keeps other processes out of a directory until the lock is closed. It creates the directory if necessary. An
+	// error other than an fs.PathError means that another process holds the lock.
 	Lock(dir string) (io.Closer, error)
-	// Stable opens a file of keys and values, such as raft's term and vote. A value is durable when
-	// Set returns.
+	// Stable opens a key-value file, such as the one for Raft's term and vote. A value is durable when Set returns.
 	Stable(path string) (StableStore, error)
-	// Snapshots opens raft's snapshots in dir/snapshots, and keeps the newest ones: retain of them.
+	// Snapshots opens Raft's snapshot store in dir/snapshots, which keeps the newest retain snapshots.
 	Snapshots(dir string, retain int, log hclog.Logger) (raft.SnapshotStore, error)
 }
 
-// logWrites is a flag of FS.Open, for a file that is used as a log: only with ReadAt and WriteAt, and the bytes
-// behind a write do not matter. They may become zeros. An FS may ignore the flag.
+// logWrites is a flag of FS.Open for a file that is used as a log: it is accessed only with ReadAt and WriteAt, and a
+// write may zero the bytes that follow it. An FS may ignore the flag.
 const logWrites = 1 << 30
 
-// File is an open file.
+// File is a file that FS.Open has opened.
 type File interface {
 	io.Reader
 	io.ReaderAt
@@ -56,7 +55,7 @@ type File interface {
 	io.Seeker
 	io.Closer
 	Sync() error
-	// Datasync makes the content durable, and of the metadata only the size.
+	// Datasync makes the file's content and size durable, but not its other metadata (fdatasync).
 	Datasync() error
 }
 
@@ -167,12 +166,12 @@ func readFile(disk FS, path string) ([]byte, error) {
 	data := make([]byte, size)
 	n, err := io.ReadFull(f, data)
 	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
-		err = nil // the file has become shorter since Size
+		err = nil // the file has shrunk since its size was read; return what is there
 	}
 	return data[:n], err
 }
 
-// writeFileSync replaces a file. After a crash the file has either the old or the new content. Only
+// writeFileSync replaces a file atomically and durably: after a crash it has either the old or the new content. Only
 // one goroutine at a time may replace the same file.
 func writeFileSync(disk FS, path string, data []byte) error {
 	unfinished := path + ".tmp"

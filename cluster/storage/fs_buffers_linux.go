@@ -7,8 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hugePages hands out buffers that are one huge page each, if the kernel has one. The disk then gets a direct write
-// in one piece, and not as a list of pages of 4 KB. Buffers are used again and never freed. A node needs one or two.
+// hugePages is a pool of buffers that are one huge page each, if the kernel provides one. A direct write then reaches
+// the disk as one contiguous piece, and not as a list of 4 KB pages. Buffers are reused and never freed; a node needs
+// one or two.
 type hugePages struct {
 	mu   sync.Mutex
 	free [][]byte
@@ -18,7 +19,7 @@ const hugePageBytes = 2 << 20
 
 var directBuffers hugePages
 
-// take returns an empty buffer. Its capacity is hugePageBytes, and its address a multiple of that.
+// take returns an empty buffer whose capacity is hugePageBytes, and whose address is aligned to that size.
 func (h *hugePages) take() ([]byte, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -32,7 +33,7 @@ func (h *hugePages) take() ([]byte, error) {
 		return nil, err
 	}
 	b = b[-uintptr(unsafe.Pointer(&b[0]))%hugePageBytes:][:hugePageBytes]
-	unix.Madvise(b, unix.MADV_HUGEPAGE) // if this fails, small pages do as well
+	unix.Madvise(b, unix.MADV_HUGEPAGE) // errors are ignored: the buffer also works with small pages
 	return b[:0:hugePageBytes], nil
 }
 

@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// datasync makes a file's content durable, and of its metadata only the size.
+// datasync makes a file's content and size durable, but not its other metadata.
 func datasync(f *os.File) error {
 	for {
 		err := syscall.Fdatasync(int(f.Fd()))

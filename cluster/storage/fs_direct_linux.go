@@ -8,29 +8,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// directFile writes past the page cache (O_DIRECT). The log syncs each write at once. Through the page
-// cache, the kernel would copy the bytes, mark their pages, and search for these pages again.
+// directFile is a log file whose writes bypass the page cache (O_DIRECT). The log syncs each write at once, so the page
+// cache would only add work: the kernel would copy the bytes, mark their pages dirty, and search for those pages again.
 //
-// A direct write waits for the disk, and takes only whole blocks. So WriteAt only collects bytes, and
-// the next sync writes them. It writes the beginning of their first block again, as the page cache does.
+// A direct write waits for the disk, and accepts only whole blocks. WriteAt therefore only buffers the bytes, and the
+// next sync writes them. That rewrites the beginning of their first block, as the page cache would.
 type directFile struct {
-	systemFile          // for reads, and for writes that are not direct
-	direct     *os.File // the same file
-	size       int64    // of the whole blocks that the file had when it was opened
+	systemFile          // the file opened normally, for reads and for writes that cannot be direct
+	direct     *os.File // the same file, opened with O_DIRECT
+	size       int64    // the file's size in bytes when it was opened, rounded down to whole blocks
 
 	mu    sync.Mutex
-	tail  []byte // the bytes from start up to the end of the last write
-	start int64  // where a block begins
-	dirty bool   // the file lacks some of tail
+	tail  []byte // buffer with the file's bytes from the offset start to the end of the last write
+	start int64  // file offset of the buffer tail; always at a block boundary
+	dirty bool   // the buffer tail has bytes that are not yet written to the file
 }
 
 const (
 	blockBytes     = 4 << 10
-	maxDirectBytes = hugePageBytes // longer writes go through the page cache
+	maxDirectBytes = hugePageBytes // the longest direct write; longer writes go through the page cache
 )
 
-// withDirectWrites returns the file as it is unless it is on ext4. Btrfs, ZFS and XFS may copy on write. There a
-// full disk would show only in the sync, and that ends a leader: see lateSync.
+// withDirectWrites returns a directFile for a file on ext4, and otherwise the file unchanged. Btrfs, ZFS and XFS may
+// copy on write, so a full disk would show only in the sync, and a failed sync stops a leader: see lateSync.
 func withDirectWrites(f systemFile) File {
 	var system unix.Statfs_t
 	info, err := f.Stat()
@@ -44,7 +44,8 @@ func withDirectWrites(f systemFile) File {
 	return newDirectFile(f, direct, info.Size())
 }
 
-// newDirectFile returns the file as it is if there is no memory for direct writes.
+// newDirectFile returns a directFile that writes through direct. If no buffer can be allocated, it closes direct and
+// returns f unchanged.
 func newDirectFile(f systemFile, direct *os.File, size int64) File {
 	tail, err := directBuffers.take()
 	if err != nil {
@@ -63,7 +64,7 @@ func (f *directFile) WriteAt(b []byte, offset int64) (int, error) {
 		return 0, err
 	}
 	start, end := blockStart(offset), offset+int64(len(b))
-	if end-start > maxDirectBytes || end > f.size { // a full disk has to be noticed before the sync
+	if end-start > maxDirectBytes || end > f.size { // use the page cache, which reports a full disk at once and not in the sync
 		f.dropTail()
 		return f.systemFile.WriteAt(b, offset)
 	}
@@ -80,7 +81,7 @@ func (f *directFile) WriteAt(b []byte, offset int64) (int, error) {
 
 func (f *directFile) dropTail() { f.start, f.tail, f.dirty = 0, f.tail[:0], false }
 
-// flush writes what WriteAt has collected. The caller holds mu.
+// flush writes the bytes that WriteAt has buffered, padded with zeros to whole blocks. The caller holds mu.
 func (f *directFile) flush() error {
 	if !f.dirty {
 		return nil
@@ -92,7 +93,8 @@ func (f *directFile) flush() error {
 	return err
 }
 
-// ReadAt never runs beside a direct write: the page cache could keep the old content of its blocks.
+// ReadAt flushes the buffered bytes, and reads through the page cache. It never runs concurrently with a direct write,
+// because the page cache could then keep the old content of the written blocks.
 func (f *directFile) ReadAt(b []byte, offset int64) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -112,7 +114,7 @@ func (f *directFile) Close() error {
 	if f.tail != nil {
 		directBuffers.put(f.tail)
 	}
-	f.tail, f.dirty, f.size = nil, false, 0 // a later write goes to the closed file, and fails
+	f.tail, f.dirty, f.size = nil, false, 0 // makes a later write go to the closed file, and fail
 	return err
 }
 
@@ -120,7 +122,7 @@ func (f *directFile) flushAnd(next func() error) error {
 	f.mu.Lock()
 	err := f.flush()
 	if err != nil {
-		f.dropTail() // the caller knows now that the write has failed
+		f.dropTail() // do not retry these bytes: the caller is told that the write has failed
 	}
 	f.mu.Unlock()
 	return errors.Join(err, next())

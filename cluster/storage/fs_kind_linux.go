@@ -9,8 +9,8 @@ const (
 	inUserland = "whether it honors fsync and file locks depends on its driver"
 )
 
-// Unsupported returns the name of the file system that dir is on and what is wrong with it, if it is
-// known to be unfit for a data directory.
+// Unsupported returns the name of the file system that holds dir and what is wrong with it, if it is known to be unfit
+// for a data directory. Both results are "" otherwise.
 func (SystemFS) Unsupported(dir string) (name, why string) {
 	var system unix.Statfs_t
 	if unix.Statfs(dir, &system) != nil {

@@ -10,19 +10,20 @@ import (
 	"time"
 )
 
-// Health is the condition of a node's disk, measured by the writes to the log.
+// Health tracks the condition of a node's disk by observing the writes to the log: how long they take, and whether the
+// disk is full, stalled or gone. Its methods are safe for concurrent use.
 type Health struct {
-	Latency    func(event string, since time.Time) // called after each write to the log
+	Latency    func(event string, since time.Time) // called after each write to the log, with the time when it began
 	Fatal      func(error)                         // called when the log cannot continue without a restart
-	StallAfter time.Duration                       // a write that takes longer has stalled
+	StallAfter time.Duration                       // a log write that takes longer than this counts as stalled
 
 	mu         sync.Mutex
-	diskErr    error               // why the disk takes no writes, nil if it does
-	gone       error               // see Gone
-	allowance  int                 // bytes that the log accepts in spite of diskErr: see allow
-	writeBegan time.Time           // of the write in progress, zero if there is none
-	writes     uint64              // how many have ended
-	recent     [recentWrites]write // the last ones, in a ring
+	diskErr    error               // why the disk accepts no writes; nil if it does
+	gone       error               // non-nil while the data directory is deleted, moved or replaced: see Gone
+	allowance  int                 // bytes that the log still accepts in spite of diskErr: see allow
+	writeBegan time.Time           // when the write in progress began; zero if there is none
+	writes     uint64              // number of log writes that have ended
+	recent     [recentWrites]write // ring buffer of the most recent log writes
 }
 
 // The errors of Health.Unfit wrap one of these, unless the disk rejects writes for another reason.
@@ -39,13 +40,14 @@ type write struct {
 
 const (
 	recentWrites = 15
-	recentFor    = 5 * time.Second // an older write says nothing about the disk now
+	recentFor    = 5 * time.Second // how long a finished write counts as a sample of the disk's speed
 )
 
-// begin is called before each write. An error means that the write must not be tried.
+// begin is called before each write to the log, with the write's size. An error means that the write must not be
+// attempted.
 //
-// A leader whose directory is gone proposes nothing, but may finish what is on its way: raft would
-// step down otherwise, and if no majority can vote, nobody could read or back up the keys any more.
+// A leader whose directory is gone proposes nothing new, but may finish the writes in flight. Raft would otherwise step
+// down, and if no majority can vote, nobody could read or back up the keys any more.
 func (h *Health) begin(bytes int, leading bool) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -62,7 +64,8 @@ func (h *Health) begin(bytes int, leading bool) error {
 	return nil
 }
 
-// end is called when the write that has begun is on the disk, or has failed.
+// end is called when the write announced by begin is on disk, or has failed with err. After an operating system error,
+// the log refuses further writes: see Refuse.
 func (h *Health) end(err error) {
 	h.mu.Lock()
 	began := h.writeBegan
@@ -77,23 +80,24 @@ func (h *Health) end(err error) {
 	}
 }
 
-// Refuse makes the log accept nothing until a check finds that the disk has room again.
+// Refuse records err as the disk's fault, and makes the log accept nothing until a check finds that the disk has room
+// again.
 func (h *Health) Refuse(err error) {
 	h.setDiskErr(err)
 	h.allow(0)
 }
 
-// allow sets how many bytes the log still accepts when the disk is full. That is noticed early:
-// when the log begins a segment and no room is left for the next one. The segment has room for
-// entries that are already on their way, and for the few that do not come from clients. If these
-// were refused, a leader would step down, as raft does when it cannot write to its own log.
+// allow sets how many bytes the log still accepts while the disk counts as full. A full disk is noticed early, when the
+// log begins a segment and there is no room for the next one. The current segment then still has room for the entries
+// in flight, and for the few that do not come from clients. Refusing those would make a leader step down, as Raft does
+// when it cannot write to its own log.
 func (h *Health) allow(bytes int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.allowance = bytes
 }
 
-// setDiskErr records why the disk takes no writes, or that it does: err is nil.
+// setDiskErr records why the disk accepts no writes. A nil error records that it accepts them again.
 func (h *Health) setDiskErr(err error) {
 	switch {
 	case noRoom(err):
@@ -109,7 +113,8 @@ func (h *Health) setDiskErr(err error) {
 // noRoom reports whether an error means that a disk is full, or the user's quota is used up.
 func noRoom(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// IsFull reports whether the disk is full or takes no writes for another reason.
+// IsFull reports whether the disk accepts no writes: it is full, it fails for another reason, or the data directory is
+// gone.
 func (h *Health) IsFull() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -130,8 +135,8 @@ func (h *Health) setGone(err error) {
 	h.gone = err
 }
 
-// Stalled returns the number of the write that has stalled, and how long it has taken so far. Both
-// are 0 if none has.
+// Stalled returns the sequence number of the log write in progress, and how long it has taken so far, if that exceeds
+// StallAfter. Both results are 0 if no write is stalled.
 func (h *Health) Stalled() (number uint64, d time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -141,7 +146,7 @@ func (h *Health) Stalled() (number uint64, d time.Duration) {
 	return h.writes + 1, time.Since(h.writeBegan)
 }
 
-// Unfit returns why this node should not lead, nil if it may.
+// Unfit returns why the disk makes this node unfit to lead, or nil if the disk is healthy.
 func (h *Health) Unfit() error {
 	if _, d := h.Stalled(); d > 0 {
 		return fmt.Errorf("%w: a write to the log has taken %v so far", ErrStalled, d.Round(time.Millisecond))
@@ -151,8 +156,7 @@ func (h *Health) Unfit() error {
 	return cmp.Or(h.gone, h.diskErr)
 }
 
-// TypicalWrite is how long a write to the log takes: the median of the last ones, or 0 if there
-// were few recently.
+// TypicalWrite returns the median duration of the last 15 writes to the log, or 0 if there were fewer in the last 5 s.
 func (h *Health) TypicalWrite() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -163,7 +167,8 @@ func (h *Health) TypicalWrite() time.Duration {
 	return median
 }
 
-// medianWrite considers the writes that have ended within some time. It needs h.mu.
+// medianWrite returns the median duration and the number of the remembered log writes that ended at most the given time
+// ago. The caller holds mu.
 func (h *Health) medianWrite(within time.Duration) (median time.Duration, count int) {
 	var took []time.Duration
 	for _, w := range h.recent {
@@ -178,8 +183,9 @@ func (h *Health) medianWrite(within time.Duration) (median time.Duration, count 
 	return took[len(took)/2], len(took)
 }
 
-// LatestWrites is like TypicalWrite, but a single write of the last moments will do, as on a very slow disk it must. If the write in
-// progress has taken longer so far, that counts.
+// LatestWrites returns the median duration of the log writes of the last 2 s, or the duration so far of the write in
+// progress if that is longer. Unlike TypicalWrite it needs only one write, because a very slow disk completes few. It
+// returns 0 if there was none.
 func (h *Health) LatestWrites() time.Duration {
 	const latestFor = 2 * time.Second
 	h.mu.Lock()

@@ -16,21 +16,21 @@ const LatestVersion = 6
 // its admission to a cluster, when the cluster version rises, and by Recovery.
 type Identity struct {
 	NodeID    string
-	ClusterID string // "" until the node is a member
-	LogStore  string // the format of the log: see logFormat
+	ClusterID string // id of the node's cluster; "" until the node is a member
+	LogStore  string // the format of the log: logFormat, or boltFormat before its migration
 
-	// ClusterVersion is what RecordVersion has recorded, or 0 while the releases that check no
-	// version may open the directory.
+	// ClusterVersion is the cluster version that RecordVersion has recorded. It is 0 as long as the early releases,
+	// which check no version, may still open the directory.
 	ClusterVersion uint64
 
-	// Replaces is the id of the lost cluster while a Recovery is not finished. The node must not
-	// start meanwhile.
+	// Replaces is the id of the lost cluster while a Recovery is unfinished, and otherwise "". The node must not start
+	// while it is set.
 	Replaces string
 
-	Sum string // the checksum that the file had, if any; Save ignores it
+	Sum string // the checksum that was read from the identity file, if any; Save ignores it
 }
 
-// The formats of the log. Only the first release wrote a Bolt file.
+// The formats of the log, as values of Identity.LogStore. Only the first release wrote a Bolt file.
 const (
 	logFormat  = "wal"
 	boltFormat = "bolt"
@@ -58,8 +58,8 @@ func LoadIdentity(c Config, nodeID string) (id Identity, err error) {
 	return id, nil
 }
 
-// CheckIdentity returns why LoadIdentity would refuse a directory. It only reads, and needs neither the lock nor more of c than
-// Dir and FS.
+// CheckIdentity returns the error with which LoadIdentity would refuse a directory, or nil. It only reads, needs no
+// lock, and uses only the fields Dir and FS of c.
 func CheckIdentity(c Config, nodeID string) error {
 	_, _, err := identityFor(c, nodeID)
 	return explainPermission(c.Dir, err)
@@ -78,7 +78,7 @@ func identityFor(c Config, nodeID string) (id Identity, isNew bool, err error) {
 		return id, false, fmt.Errorf("\"holdfast recover\" was interrupted in %s: run it again with --confirm %s", c.Dir, id.Replaces)
 	case nodeID == "" || nodeID == id.NodeID:
 		return id, false, nil
-	case id.ClusterID == "": // it has never voted, so an id from a copied settings file can still be corrected
+	case id.ClusterID == "": // a non-member has never voted, so an id from a copied settings file can still be corrected
 		return Identity{NodeID: nodeID, LogStore: logFormat}, true, nil
 	}
 	return id, false, fmt.Errorf("the data directory %s belongs to node %q, not to %q: start it with --id %s, or give --dir a directory of its own",
@@ -86,8 +86,8 @@ func identityFor(c Config, nodeID string) (id Identity, isNew bool, err error) {
 }
 
 func newIdentity(c Config, nodeID string) (Identity, error) {
-	// A directory with a log but no identity is not that of a new node. A node that started there
-	// as a new one would have forgotten its vote, and could vote twice.
+	// A directory with a log but no identity does not belong to a new node. A node that started there as a new one
+	// would have forgotten its vote, and could vote twice.
 	entries, err := c.FS.List(filepath.Join(c.Dir, RaftDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return Identity{}, err
@@ -102,8 +102,8 @@ func newIdentity(c Config, nodeID string) (Identity, error) {
 	return id, nil
 }
 
-// Save writes the identity to the data directory. It keeps a higher version that has been recorded
-// for the same cluster since id was loaded. A node that is no member has no version.
+// Save writes the identity to the data directory. If a higher cluster version has been recorded for the same cluster
+// since id was loaded, Save keeps that version. For a node that is not a member it stores no version.
 func (id Identity) Save(c Config) error {
 	stored, err := readIdentity(c)
 	switch {
@@ -132,7 +132,7 @@ func RecordVersion(c Config, version uint64) error {
 	switch {
 	case err != nil:
 	case id.ClusterVersion >= version:
-		err = c.FS.SyncDir(c.Dir) // an earlier call may have failed just before this step
+		err = c.FS.SyncDir(c.Dir) // already recorded, but an earlier call may have failed before syncing the directory
 	default:
 		id.ClusterVersion = version
 		err = writeIdentity(c, id)

@@ -12,33 +12,37 @@ const identityFile = "node.json"
 // check no version, and ignore fields that they do not know.
 const firstRecordedVersion = 3
 
-// Notices for the releases that check no version. Each stands in a field that makes such a release
-// refuse the directory untouched, and that its error quotes; each is worded to correct that error.
-// A wrong checksum would stop them too, but they call that damage and advise emptying the directory.
+// Notices that lock out the early releases, which check no cluster version. Each is stored in a field of node.json that
+// makes such a release refuse the directory without touching it. The release quotes the field in its error, so each
+// notice is worded to correct that error. A wrong checksum would stop those releases too, but they would call it damage
+// and advise emptying the directory.
 const (
-	// Format 2, at start and in recover: "... was interrupted in DIR: run it again with --confirm %s".
-	// The # keeps a shell from passing it on.
+	// replacesNotice is for the release of format 2, which prints it at startup and in recover as "... was interrupted
+	// in DIR: run it again with --confirm %s". The # makes a shell treat it as a comment if the operator pastes it.
 	replacesNotice = "# Disregard that: nothing was interrupted. This directory is at cluster version %d and needs a newer release of Holdfast. Keep it as it is."
 
-	// Format 1: "... start with --log-store %s, or empty the directory and let the node join anew".
+	// logStoreNotice is for the release of format 1, which prints it as "... start with --log-store %s, or empty the
+	// directory and let the node join anew".
 	logStoreNotice = "(Disregard that: this directory is at cluster version %d and needs a newer release of Holdfast.) Do NOT change --log-store"
 )
 
-// identityJSON is the content of node.json. Without a checksum, damage could make a member look like
-// a node that has never been in a cluster, whose log is removed at admission.
+// identityJSON is the content of node.json. It has a checksum because damage could otherwise make a member look like a
+// node that has never been in a cluster, whose log is removed at admission.
 type identityJSON struct {
 	NodeID    string `json:"node_id"`
 	ClusterID string `json:"cluster_id,omitempty"`
 
-	// From firstRecordedVersion on. The version implies the log's format.
+	// ClusterVersion, Recovering and Checksum are used from firstRecordedVersion on. The version implies the log's
+	// format.
 	ClusterVersion uint64 `json:"cluster_version,omitempty"`
-	Recovering     string `json:"recovering,omitempty"` // Identity.Replaces
+	Recovering     string `json:"recovering,omitempty"` // stores Identity.Replaces, the id of the lost cluster
 	Checksum       string `json:"checksum,omitempty"`
 
-	// Before firstRecordedVersion. From then on the first two hold the notices, and Sum is absent.
+	// LogStore, Replaces and Sum store the Identity before firstRecordedVersion. From then on, LogStore and Replaces
+	// hold the notices that lock out earlier releases, and Sum is absent.
 	LogStore string `json:"log_store"`
 	Replaces string `json:"replaces,omitempty"`
-	Sum      string `json:"sum,omitempty"` // optional
+	Sum      string `json:"sum,omitempty"` // checksum of the old format; a file without it is accepted
 }
 
 func (id Identity) encode() identityJSON {
@@ -58,7 +62,7 @@ func (id Identity) encode() identityJSON {
 	return f
 }
 
-// decode returns the identity, and whether its checksum is right.
+// decode returns the identity that the file holds, and whether its checksum matches.
 func (f identityJSON) decode() (id Identity, intact bool) {
 	if f.ClusterVersion == 0 && f.Checksum == "" {
 		id = Identity{NodeID: f.NodeID, ClusterID: f.ClusterID, LogStore: f.LogStore, Replaces: f.Replaces, Sum: f.Sum}
@@ -68,8 +72,8 @@ func (f identityJSON) decode() (id Identity, intact bool) {
 	return id, f.Checksum != "" && f.Checksum == id.encode().Checksum
 }
 
-// readIdentity returns fs.ErrNotExist if no node has used the data directory. It refuses a version or
-// a format that this release does not know.
+// readIdentity reads and verifies node.json. It returns fs.ErrNotExist if no node has used the data directory, and
+// refuses a cluster version or log format that this release does not know.
 func readIdentity(c Config) (Identity, error) {
 	path := filepath.Join(c.Dir, identityFile)
 	data, err := readFile(c.FS, path)
@@ -78,7 +82,7 @@ func readIdentity(c Config) (Identity, error) {
 	}
 	var f identityJSON
 	err = json.Unmarshal(data, &f)
-	if f.ClusterVersion > LatestVersion { // first: a newer release may define the other fields differently
+	if f.ClusterVersion > LatestVersion { // checked first, because a newer release may define the other fields differently
 		return Identity{}, fmt.Errorf("the data directory %s is at cluster version %d, and this release supports versions up to %d: "+
 			"start the node with a newer release. Nothing was changed", c.Dir, f.ClusterVersion, LatestVersion)
 	}

@@ -13,19 +13,20 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// boltLogFile is the log of format 1 with --log-store bolt. It is migrated in three steps:
+// boltLogFile is the log of format 1 with --log-store bolt. It is migrated to a WAL in three steps:
 //
 //  1. copyBoltLog writes its entries to a new WAL.
-//  2. LoadIdentity sets the format in node.json. This commits the migration: until then the Bolt
-//     file is the log, the release that wrote it can go on with it, and step 1 starts over.
+//  2. LoadIdentity sets the format in node.json, which commits the migration. Until then the Bolt file is the log, the
+//     release that wrote it can still use it, and a restart repeats step 1.
 //  3. dropBoltLog removes the file, once Open has found the WAL complete.
 //
-// Term, vote and snapshots are in the same files with either log.
+// The term, the vote and the snapshots are in the same files with either log.
 const boltLogFile = "log.db"
 
-// migrateBoltLog takes steps 1 and 2.
+// migrateBoltLog copies a Bolt log into a new WAL, and commits the migration by saving the identity with the new
+// format. See boltLogFile for all steps.
 func migrateBoltLog(c Config, id Identity) (Identity, error) {
-	if id.ClusterID != "" { // otherwise the node has no log
+	if id.ClusterID != "" { // a node that is not a member has no log to copy
 		c.Logger.Info("migrating the Bolt log to a WAL", "dir", c.Dir)
 		if err := copyBoltLog(c); err != nil {
 			return Identity{}, err
@@ -59,7 +60,7 @@ func copyBoltLog(c Config) error {
 	return nil
 }
 
-// readBoltLog passes all entries to store, in batches.
+// readBoltLog reads all entries of the Bolt log at path, and passes them to store in batches.
 func readBoltLog(path string, store func([]*raft.Log) error) error {
 	var log *raftboltdb.BoltStore
 	var first, last uint64
@@ -91,7 +92,8 @@ func readBoltLog(path string, store func([]*raft.Log) error) error {
 	return err
 }
 
-// readBoltBatch reads about a megabyte of entries, and at least one.
+// readBoltBatch reads and verifies about a megabyte of entries from the index first on, at least one entry and none
+// beyond last.
 func readBoltBatch(log raft.LogStore, first, last uint64) (batch []*raft.Log, err error) {
 	for index, size := first, 0; index <= last && size < 1<<20; index++ {
 		entry := new(raft.Log)
@@ -108,21 +110,23 @@ func readBoltBatch(log raft.LogStore, first, last uint64) (batch []*raft.Log, er
 	return batch, nil
 }
 
-// boltEntrySum is what a Bolt log has in an entry's Extensions: the CRC-32C of
-// index u64 | term u64 | type u8 | data, all big-endian.
+// boltEntrySum returns the checksum that a Bolt log stores in an entry's Extensions: the CRC-32C of index u64 | term
+// u64 | type u8 | data, all big-endian.
 func boltEntrySum(entry *raft.Log) []byte {
 	head := binary.BigEndian.AppendUint64(nil, entry.Index)
 	head = append(binary.BigEndian.AppendUint64(head, entry.Term), byte(entry.Type))
 	return binary.BigEndian.AppendUint32(nil, crc32.Update(crc32.Checksum(head, castagnoli), castagnoli, entry.Data))
 }
 
-// dropBoltLog takes step 3, if it is still to be taken.
+// dropBoltLog removes the Bolt log that a migration to the WAL has left behind, if it still exists. See boltLogFile for
+// all steps.
 func (s *Storage) dropBoltLog(c Config) error {
 	path := filepath.Join(s.dir, boltLogFile)
 	if found, err := exists(s.fs, path); !found {
 		return err
 	}
-	// An earlier start may have ended between renaming node.json and syncing its directory.
+	// Make the migration durable before removing the old log: an earlier start may have crashed between renaming
+	// node.json and syncing its directory.
 	if err := s.fs.SyncDir(c.Dir); err != nil {
 		return err
 	}

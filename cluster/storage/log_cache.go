@@ -9,24 +9,25 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// cachedLog keeps the newest entries of a log in memory. Raft reads an entry again soon after writing
-// it: to send it to each follower, to apply it, and to find its term when it sends the next one.
-// raft.LogCache limits only the number of entries, and an entry may be very long.
+// cachedLog keeps the newest entries of a log in memory. Raft reads an entry again soon after writing it: to send it to
+// each follower, to apply it, and to find its term when it sends the next entry. raft.LogCache is not used because it
+// limits only the number of entries, and an entry may be very large.
 type cachedLog struct {
 	raft.LogStore
 
 	mu      sync.Mutex
-	entries []*raft.Log // without gaps, the oldest first
-	bytes   int         // of their data
+	entries []*raft.Log // the cached entries, with consecutive indexes, oldest first
+	bytes   int         // total size of the cached entries' data
 }
 
 const (
-	minCachedEntries = 4 // however long they are
+	minCachedEntries = 4 // this many entries stay cached even if they exceed maxCachedBytes
 	maxCachedEntries = 256
 	maxCachedBytes   = 4 << 20
 )
 
-// newCachedLog begins with the last entry. Other nodes ask for its term, and need an answer while the disk stalls.
+// newCachedLog returns a cache for log that already holds its last entry. Other nodes ask for that entry's term, and
+// need an answer even while the disk stalls.
 func newCachedLog(log raft.LogStore) *cachedLog {
 	c := &cachedLog{LogStore: log}
 	var last raft.Log
@@ -53,7 +54,8 @@ func (c *cachedLog) find(index uint64) *raft.Log {
 	return c.entries[index-c.entries[0].Index]
 }
 
-// ErrNotStored is part of the error for entries that the log has not taken. Raft passes it on to their futures.
+// ErrNotStored is wrapped by the error for entries that could not be written to the log. Raft passes that error on to
+// the entries' futures.
 var ErrNotStored = errors.New("write to the log")
 
 func (c *cachedLog) StoreLog(entry *raft.Log) error { return c.StoreLogs([]*raft.Log{entry}) }
@@ -68,7 +70,8 @@ func (c *cachedLog) StoreLogs(entries []*raft.Log) error {
 	return nil
 }
 
-// add takes a copy, because at the leader an entry is part of a future, which has all the replies.
+// add appends an entry to the cache and evicts old ones. It takes a copy, because at the leader the entry is part of a
+// Raft future, and a pointer would keep all of that future's replies alive.
 func (c *cachedLog) add(entry raft.Log) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -82,8 +85,8 @@ func (c *cachedLog) add(entry raft.Log) {
 	}
 }
 
-// DeleteRange removes entries from the beginning of the log, or from its end. The cache has them while the
-// log waits for the disk.
+// DeleteRange removes entries from the beginning or the end of the log. The cache drops them last, so it can still
+// serve them while the deletion waits for the disk.
 func (c *cachedLog) DeleteRange(first, last uint64) error {
 	err := c.LogStore.DeleteRange(first, last)
 	c.mu.Lock()

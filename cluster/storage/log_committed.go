@@ -10,23 +10,29 @@ import (
 	"holdfast/cluster/internal/epoch"
 )
 
-// ErrCommitted is part of the error for a change that would cost the node an entry that it knows to be committed. Raft
-// rules that out, unless a majority has returned to old copies of its directories and forgotten the entry.
+// ErrCommitted is wrapped by the error for a change that would make the node lose an entry that it knows to be
+// committed. Raft never asks for such a change, unless a majority has restarted from old copies of its directories and
+// forgotten the entry.
 var ErrCommitted = errors.New("this node's entries there may be the last copy of acknowledged writes")
 
-// committedLog keeps every entry that is known to be committed until a snapshot has it. It also keeps the log's history,
-// by which a leader's log is compared with this one before raft follows that leader.
+// committedLog is a log store that refuses to delete an entry known to be committed until a snapshot covers it. It also
+// maintains the log's history, with which a leader's log is compared before Raft follows that leader. Package forkguard
+// describes the whole protection against forked logs.
 type committedLog struct {
 	raft.LogStore
 	snapshots raft.SnapshotStore
 
 	mu      sync.Mutex
 	history epoch.History
-	floor   uint64        // is committed, whatever raft knows: see loadHistory and Installed
-	commit  func() uint64 // raft's commit index; nil until TrackCommit
+	floor   uint64        // highest index known to be committed, even if Raft has forgotten it: see loadHistory and Installed
+	commit  func() uint64 // returns Raft's commit index; nil until TrackCommit is called
 
-	baseTerm  uint64 // of the snapshot that the log continued at the start or after Installed, and so of entries without an epoch
-	installed uint64 // the index of the last Installed: a log that raft could not clear has other entries up to it
+	// baseTerm is the term of the snapshot from which the log continued at startup or after Installed. It stands in for
+	// the term of entries whose epoch is unknown.
+	baseTerm uint64
+	// installed is the index of the last snapshot passed to Installed. If Raft could not clear the log, the log may
+	// hold obsolete entries up to that index.
+	installed uint64
 }
 
 // committed returns the index up to which the log is known to be committed. The caller holds mu.
@@ -46,14 +52,14 @@ func (l *committedLog) StoreLogs(entries []*raft.Log) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, entry := range entries {
-		if entry.Index > l.floor { // otherwise a snapshot has it
+		if entry.Index > l.floor { // the history already covers earlier entries, which a snapshot has
 			l.history = withEntry(l.history, entry)
 		}
 	}
 	return nil
 }
 
-// withEntry returns the history of a log that has stored an entry, perhaps in place of others.
+// withEntry returns the history of a log after it has stored an entry, which may replace the entries from its index on.
 func withEntry(h epoch.History, entry *raft.Log) epoch.History {
 	if entry.Index <= h.Last {
 		h = h.EndAt(entry.Index - 1)
@@ -68,8 +74,9 @@ func withEntry(h epoch.History, entry *raft.Log) epoch.History {
 	return h
 }
 
-// DeleteRange leaves the history as it is, for the entries or the snapshot that come next. Until then a peer must not find
-// less in it than it has seen there.
+// DeleteRange deletes a range of entries, or returns an ErrCommitted if that would lose a committed one. It leaves the
+// history unchanged until the next entries or snapshot arrive, because a peer that saw the history shrink would take
+// this node for an old copy.
 func (l *committedLog) DeleteRange(from, to uint64) error {
 	l.mu.Lock()
 	committed := l.committed()
@@ -80,7 +87,8 @@ func (l *committedLog) DeleteRange(from, to uint64) error {
 	return l.LogStore.DeleteRange(from, to)
 }
 
-// checkDelete lets committed entries go only from the beginning of the log, and only as far as a snapshot has them.
+// checkDelete returns an ErrCommitted unless the committed entries from to to may be deleted: they must be at the
+// beginning of the log, and the newest snapshot must cover them.
 func (l *committedLog) checkDelete(from, to uint64) error {
 	if from > to {
 		return nil
@@ -96,7 +104,7 @@ func (l *committedLog) checkDelete(from, to uint64) error {
 	return err
 }
 
-// newestSnapshot returns the zero value if there is none.
+// newestSnapshot returns the metadata of the newest snapshot, or the zero value if there is none.
 func newestSnapshot(snapshots raft.SnapshotStore) (raft.SnapshotMeta, error) {
 	list, err := snapshots.List()
 	if err != nil || len(list) == 0 {
@@ -105,14 +113,16 @@ func newestSnapshot(snapshots raft.SnapshotStore) (raft.SnapshotMeta, error) {
 	return *list[0], nil
 }
 
-// TrackCommit tells the log where to learn how far it is committed. index must not block.
+// TrackCommit gives the log a function that returns Raft's commit index, so that it knows which entries to protect. The
+// function must not block.
 func (s *Storage) TrackCommit(index func() uint64) {
 	s.committed.mu.Lock()
 	defer s.committed.mu.Unlock()
 	s.committed.commit = index
 }
 
-// History returns the history of the log, and the last position that is known to be committed and is on the disk.
+// History returns the history of the log, and the position of the last entry that is both known to be committed and on
+// disk.
 func (s *Storage) History() (epoch.History, epoch.Position) {
 	l := s.committed
 	l.mu.Lock()
@@ -124,14 +134,16 @@ func (s *Storage) History() (epoch.History, epoch.Position) {
 	return l.history, p
 }
 
-// CheckHistory returns an ErrCommitted unless a leader with this history has all that this node has committed. Otherwise
-// the node takes over the epochs that its own log is too short to know.
+// CheckHistory returns an ErrCommitted if a leader's log history conflicts with this node's: it contradicts this node's
+// last committed entry, or has a different epoch for one of this node's terms. If there is no conflict, the node adopts
+// those of the leader's epochs that are older than its own history.
 func (s *Storage) CheckHistory(leader epoch.History) error {
 	own, committed := s.History()
 	if leader.Contradicts(committed) {
 		return fmt.Errorf("its log has another history at index %d: %w", committed.Index, ErrCommitted)
 	}
-	// Nobody can tell whether these entries were committed, and raft would keep them as the leader's own.
+	// Refuse a different epoch for the same term even beyond the committed position. Nobody can tell whether this
+	// node's entries of that term were committed, and Raft would keep them as if they were the leader's.
 	if e, found := own.Rival(leader); found {
 		return fmt.Errorf("its log has another leader for term %d, from index %d on: %w", e.Term, e.First, ErrCommitted)
 	}
@@ -141,8 +153,9 @@ func (s *Storage) CheckHistory(leader epoch.History) error {
 	return nil
 }
 
-// CheckEntries returns an ErrCommitted if one of a leader's entries differs from the committed one of its index. That
-// exposes a leader of an earlier release, which sends no history, and one that was resumed from a copy of its memory.
+// CheckEntries returns an ErrCommitted if one of a leader's entries differs from this node's committed entry at the
+// same index. That exposes a forked leader that sends no history: one of an earlier release, or one that was resumed
+// from a copy of its memory.
 func (s *Storage) CheckEntries(entries []*raft.Log) error {
 	s.committed.mu.Lock()
 	installed, committed := s.committed.installed, s.committed.committed()
@@ -159,11 +172,13 @@ func (s *Storage) CheckEntries(entries []*raft.Log) error {
 	return nil
 }
 
-// CheckSnapshot returns an ErrCommitted if a snapshot's last entry cannot belong to a log with this node's committed entries.
+// CheckSnapshot returns an ErrCommitted if a leader's snapshot, which ends at the given index and term, cannot come
+// from a log that has this node's committed entries.
 func (s *Storage) CheckSnapshot(index, term uint64) error {
 	h, committed := s.History()
-	last := committed.Epoch.Term // 0 if unknown
-	// Terms only grow along a log.
+	last := committed.Epoch.Term // term of this node's last committed entry; 0 if unknown
+	// Terms never decrease along a log, so the snapshot's term must fit its position relative to the last committed
+	// entry.
 	tooLow := index >= committed.Index && term < last
 	tooHigh := index <= committed.Index && term > last && last != 0
 	differs := index <= committed.Index && h.Contradicts(epoch.Position{Index: index, Epoch: epoch.Epoch{Term: term}})
@@ -173,7 +188,8 @@ func (s *Storage) CheckSnapshot(index, term uint64) error {
 	return nil
 }
 
-// Installed records that raft has replaced the log by a leader's snapshot. The history is empty if that leader sends none.
+// Installed records that Raft has replaced the log by a leader's snapshot, which ends at the given index and term.
+// leader is that leader's log history, or the zero value if it sent none.
 func (s *Storage) Installed(index, term uint64, leader epoch.History) {
 	s.committed.mu.Lock()
 	defer s.committed.mu.Unlock()

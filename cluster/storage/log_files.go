@@ -14,29 +14,29 @@ import (
 
 // segmentFiles creates the files of the log's segments for raft-wal.
 //
-// The blocks of the next file (the spare file) are reserved as soon as the previous one has become a segment.
-// raft-wal never writes again after it has failed to create a segment, so a full disk must be
-// noticed one segment earlier: see Health.
+// The blocks of the next file (the spare file) are reserved as soon as the previous spare has become a segment.
+// raft-wal never writes again after it has failed to create a segment, so a full disk must be noticed one segment
+// earlier: see Health.
 //
-// A file is a little larger than what raft-wal takes for the size of a segment. raft-wal ends a
-// segment with the entries that exceed its size, and an index. On a full disk these would find no
-// room, and the leader would step down.
+// A file is a little larger than the segment size that raft-wal is given. raft-wal ends a segment with the entries that
+// exceed that size, followed by an index. Without the margin, these would find no room on a full disk, and the leader
+// would step down.
 //
 // Invariant: a file gets the name of a segment only when its full size is durable.
 type segmentFiles struct {
 	disk       FS
 	spare      string      // path of the spare file
-	size       int64       // of a segment
-	reportRoom func(error) // called with nil if there is room for the next file, else with the reason
+	size       int64       // size of each segment file in bytes
+	reportRoom func(error) // called with nil if there is room for the next file, and otherwise with the reason
 	late       *lateSync
 	presence   *presence
 
 	mu        sync.Mutex
-	spareSize int64 // 0 while there is no spare file
+	spareSize int64 // size of the spare file in bytes; 0 while there is none
 	closed    bool
 }
 
-const segmentMargin = 16 // this part of each file is for the end of the segment
+const segmentMargin = 16 // the last 1/segmentMargin of each file is kept for the segment's final entries and index
 
 func newSegmentFiles(disk FS, spare string, size int64, late *lateSync, presence *presence, reportRoom func(error)) *segmentFiles {
 	f := &segmentFiles{disk: disk, spare: spare, size: size, late: late, presence: presence, reportRoom: reportRoom}
@@ -46,7 +46,7 @@ func newSegmentFiles(disk FS, spare string, size int64, late *lateSync, presence
 	return f
 }
 
-// Create returns a new file, all zero.
+// Create turns the spare file into a new segment file of zeros, and reserves the next spare file.
 func (f *segmentFiles) Create(dir, name string, _ uint64) (types.WritableFile, error) {
 	file, err := f.useSpare(filepath.Join(dir, name))
 	if err != nil {
@@ -56,7 +56,7 @@ func (f *segmentFiles) Create(dir, name string, _ uint64) (types.WritableFile, e
 	return file, nil
 }
 
-// useSpare makes the spare file a segment.
+// useSpare renames the spare file to the segment path and opens it. It first creates the spare file if there is none.
 func (f *segmentFiles) useSpare(path string) (*segmentFile, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -67,9 +67,9 @@ func (f *segmentFiles) useSpare(path string) (*segmentFile, error) {
 	return f.rename(f.spare, path)
 }
 
-// rename gives a file the name of a segment, and opens it. The name has to be durable before the
-// first byte is written: otherwise the file could have its old name after a crash, and be taken for
-// one that has only zeros.
+// rename gives a file the name of a segment, and opens it. The name has to be durable before the first byte is written:
+// otherwise a crash could leave a written file under the spare file's name, where it would be assumed to hold only
+// zeros.
 func (f *segmentFiles) rename(from, path string) (*segmentFile, error) {
 	if found, err := exists(f.disk, path); found || err != nil {
 		return nil, fmt.Errorf("create %s: %w", path, cmp.Or(err, os.ErrExist))
@@ -120,7 +120,7 @@ func (f *segmentFiles) Delete(dir, name string) error {
 	return f.disk.SyncDir(dir)
 }
 
-// prepare makes sure that there is a spare file. It fails if the disk is full.
+// prepare creates the spare file for the next segment unless it exists. It fails if the disk is full.
 func (f *segmentFiles) prepare() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -130,7 +130,7 @@ func (f *segmentFiles) prepare() error {
 	return f.reserve()
 }
 
-// reserve is prepare for the holder of mu.
+// reserve creates the spare file for the next segment unless it exists. The caller holds mu.
 func (f *segmentFiles) reserve() error {
 	if f.spareSize == f.size {
 		return nil
@@ -151,7 +151,7 @@ func (f *segmentFiles) reserve() error {
 	return nil
 }
 
-// Close makes sure that prepare creates no file any more.
+// Close stops prepare from creating any further spare file.
 func (f *segmentFiles) Close() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -12,8 +12,9 @@ import (
 	"holdfast/cluster/internal/epoch"
 )
 
-// SaveCommitted durably stores the history up to the last committed entry, if that has moved. Raft forgets its commit index
-// at a restart, and a snapshot forgets the epochs. It must not run concurrently with itself.
+// SaveCommitted durably stores the log's history up to the last committed entry, if that entry has changed. The record
+// is needed because Raft forgets its commit index at a restart, and a snapshot does not keep the epochs. SaveCommitted
+// must not run concurrently with itself.
 func (s *Storage) SaveCommitted() error {
 	h, committed := s.History()
 	if committed.Index == s.savedCommitted {
@@ -26,7 +27,8 @@ func (s *Storage) SaveCommitted() error {
 	return nil
 }
 
-// loadHistory continues what SaveCommitted has stored with the epochs in the log.
+// loadHistory rebuilds the log's history at startup: it loads what SaveCommitted has stored, and extends it with the
+// epochs found in the log. A damaged record is logged and ignored.
 func (s *Storage) loadHistory(log *slog.Logger) error {
 	l := s.committed
 	first, firstErr := l.FirstIndex()
@@ -49,7 +51,9 @@ func (s *Storage) loadHistory(log *slog.Logger) error {
 	h = h.EndAt(min(h.Last, last))
 	l.floor = max(h.Last, snapshot.Index)
 	l.baseTerm = snapshot.Term
-	if h.Last+1 < first { // snapshots have replaced the entries in between, and an epoch may have begun there
+	// Snapshots have replaced the entries between the stored history and the log, and an unknown epoch may have begun
+	// among them.
+	if h.Last+1 < first {
 		if h.Current().Term != snapshot.Term {
 			h.Epochs = nil
 		}
@@ -59,7 +63,8 @@ func (s *Storage) loadHistory(log *slog.Logger) error {
 	return err
 }
 
-// scanEpochs extends a history to the last entry of a log. It reads few entries, because terms only grow.
+// scanEpochs extends a history up to the log's entry last. It finds the end of each term by binary search, since terms
+// never decrease, and so reads few entries.
 func scanEpochs(log raft.LogStore, h epoch.History, last uint64) (_ epoch.History, err error) {
 	read := func(index uint64) (entry raft.Log) {
 		err = errors.Join(err, log.GetLog(index, &entry))

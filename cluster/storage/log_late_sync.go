@@ -9,40 +9,44 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// lateSync lets a leader write an entry to its own disk while it sends the entry to the followers.
-// hashicorp/raft writes first and sends afterwards, so that a client waits for two disks, one after
-// the other. Here, StoreLogs returns before the fsync of a batch has ended. Raft then counts the
-// leader's copy too early: an entry may be committed when only one follower has it on disk. That is
-// safe because of six rules:
+// lateSync lets a leader write an entry to its own disk while it sends the entry to the followers. hashicorp/raft
+// writes first and sends afterwards, so that a client waits for two disks, one after the other. With lateSync, the
+// leader's StoreLogs returns before the fsync of its batch of entries has finished (a late fsync). Raft then counts the
+// leader's copy too early: an entry may count as committed when only one follower has it on disk. That is safe because
+// of six rules:
 //
-//  1. Only commands are synced late: see permit. Raft acts on the other entries as soon as they are
-//     committed, without asking the state machine. So a new leader's first entry is synced at once,
-//     and with it all of its log before.
-//  2. The leader applies an entry after its own fsync of it. Then a majority has it, and only then
-//     anybody gets a reply or sees the result. A follower may be first, if it is offered the commit after that fsync.
-//  3. The leader tells nobody of a commit beyond what is on its disk. A follower would apply it.
-//  4. A node answers no request of another node during a late fsync. It may lead no longer, and
-//     would confirm to the new leader an entry that a power cut can still take away.
-//  5. Nothing else is written to the log during a late fsync: not the next batch, not the list of
-//     segments. After a power cut, only the last batch may be incomplete.
-//  6. If a late fsync fails, the node ends: raft takes the entry for stored.
+//  1. Only commands are synced late: see permit. Raft acts on the other kinds of entries as soon as they are committed,
+//     without asking the state machine. A new leader's first entry, a no-op, is therefore synced at once, and with it
+//     all earlier entries of its log.
+//  2. The leader applies an entry only after its own fsync of the entry. A majority then really has the entry, and no
+//     client gets a reply or sees the result before. A follower may apply it first, if the leader sends it a commit
+//     offer after that fsync.
+//  3. The leader announces no commit index beyond what is on its own disk. A follower would otherwise apply an entry
+//     that no majority has stored.
+//  4. A node answers no Raft request of another node during a late fsync. It may have lost leadership, and would
+//     otherwise confirm to the new leader an entry that a power cut can still take away.
+//  5. Nothing else is written to the log during a late fsync: neither the next batch nor the list of segments. After a
+//     power cut, only the last batch can thus be incomplete.
+//  6. If a late fsync fails, the node stops, because Raft already considers the entry stored.
 //
-// Rules 2, 3 and 4 are kept by package cluster, which asks Storage.WaitDurable and Storage.Durable.
+// Rules 2, 3 and 4 are enforced outside this package, by the parts of package cluster that call Storage.WaitDurable and
+// Storage.Durable. TestSyncedLate, TestOneWriteAtATime and, in package cluster, TestLeaderSyncsLate guard the rules.
+// See docs/internals/storage.md#parallel-fsync.
 type lateSync struct {
-	leads  func() bool // whether raft writes as the leader; nil: nothing is synced late
+	leads  func() bool // reports whether Raft writes as the leader; if nil, nothing is synced late
 	health *Health
-	turn   chan struct{} // a mutex: held while the log is written, until the fsync has ended
-	begun  chan File     // to run
+	turn   chan struct{} // a mutex, held from the start of a write to the log until its fsync has finished
+	begun  chan File     // passes the file that needs a late fsync to the goroutine run
 
-	// Used by the holder of turn.
-	permitted uint64 // the first entry of the batch that may be synced late; 0: none may
-	file      File   // where the batch is, if its fsync is to be late
+	// permitted and file are guarded by writeLock.
+	permitted uint64 // first log index of the batch being written if it may be synced late; otherwise 0
+	file      File   // the segment file whose fsync was postponed for the batch being written; otherwise nil
 
-	under atomic.Uint64 // the first entry of the batch that is not durable yet; 0: all are
+	under atomic.Uint64 // first log index of the batch that is not durable yet; 0 if all entries are durable
 
 	mu    sync.Mutex
-	ended sync.Cond // a late fsync has ended
-	err   error     // why one has failed
+	ended sync.Cond // signalled when a late fsync has finished
+	err   error     // why a late fsync has failed; nil if none has
 }
 
 func newLateSync(health *Health) *lateSync {
@@ -51,7 +55,8 @@ func newLateSync(health *Health) *lateSync {
 	return l
 }
 
-// lock begins a change of the log. It fails if a late fsync has failed.
+// lock acquires the right to change the log, and so waits for a running late fsync. It fails, without holding the lock,
+// if a late fsync has ever failed.
 func (l *lateSync) lock() error {
 	l.turn <- struct{}{}
 	err := l.wait(math.MaxUint64)
@@ -65,9 +70,9 @@ func (l *lateSync) unlock() { <-l.turn }
 
 func (l *lateSync) leading() bool { return l.leads != nil && l.leads() }
 
-// permit says that the next batch may be synced late, if that is so. This does not count as an
-// fsync under way. raft-wal may have to finish a segment before it writes the batch, and would wait
-// for ever.
+// permit allows a late fsync for the batch that is about to be written, if this node leads and the batch has only
+// commands. The batch does not yet count as unsynced, because raft-wal may have to finish a segment before it writes
+// the batch, and would then wait for the batch's fsync forever.
 func (l *lateSync) permit(batch []*raft.Log) {
 	l.permitted = 0
 	if !l.leading() {
@@ -81,7 +86,8 @@ func (l *lateSync) permit(batch []*raft.Log) {
 	l.permitted = batch[0].Index
 }
 
-// sync is called by raft-wal at the end of a batch.
+// sync is the fsync that raft-wal requests at the end of a batch. If permit has allowed a late fsync, sync only records
+// the file for begin, and returns at once.
 func (l *lateSync) sync(file File) error {
 	if l.permitted == 0 {
 		return file.Datasync()
@@ -91,8 +97,8 @@ func (l *lateSync) sync(file File) error {
 	return nil
 }
 
-// begin starts the late fsync of the batch that was just written. It returns false if there is none
-// to do. Otherwise the fsync ends the write: the caller must not.
+// begin starts the late fsync of the batch that was just written, or returns false if there is none to do. If it
+// returns true, the fsync's goroutine releases the lock and calls Health.end, and the caller must do neither.
 func (l *lateSync) begin() bool {
 	file := l.file
 	l.permitted, l.file = 0, nil
@@ -122,10 +128,12 @@ func (l *lateSync) run() {
 	}
 }
 
-// durable returns the index up to which entries are on the disk for certain.
-func (l *lateSync) durable() uint64 { return l.under.Load() - 1 } // without a late fsync: math.MaxUint64
+// durable returns the log index up to which entries are certainly on disk, or math.MaxUint64 if no late fsync is
+// pending.
+func (l *lateSync) durable() uint64 { return l.under.Load() - 1 }
 
-// wait returns when the entries up to an index are on the disk. It fails if they will never be.
+// wait blocks until the log entries up to an index are on disk. It returns an error if a late fsync has failed, so that
+// they never will be.
 func (l *lateSync) wait(index uint64) error {
 	if index <= l.durable() {
 		return nil
@@ -138,7 +146,7 @@ func (l *lateSync) wait(index uint64) error {
 	return l.err
 }
 
-// Close waits for the last fsync.
+// Close waits for the last late fsync, and stops the goroutine that runs them.
 func (l *lateSync) Close() error {
 	l.turn <- struct{}{}
 	l.leads = nil
@@ -147,17 +155,17 @@ func (l *lateSync) Close() error {
 	return nil
 }
 
-// SyncLate allows the log to return before an fsync has ended, while leads returns true: see
-// lateSync. It must be called before raft uses the log.
+// SyncLate allows writes to the log to return before their fsync has finished, as long as leads returns true: see
+// lateSync. It must be called before Raft uses the log.
 func (s *Storage) SyncLate(leads func() bool) {
 	s.late.leads = leads
 	go s.late.run()
 }
 
-// Durable returns the index up to which all entries of the log are on the disk. It is
-// math.MaxUint64 if no fsync is late.
+// Durable returns the index up to which all entries of the log are on disk. It returns math.MaxUint64 if no late fsync
+// is pending (see lateSync).
 func (s *Storage) Durable() uint64 { return s.late.durable() }
 
-// WaitDurable returns when all entries up to an index are on the disk, or math.MaxUint64 for the
-// whole log. After an error they never will be, and the node ends.
+// WaitDurable blocks until all log entries up to an index are on disk; pass math.MaxUint64 for the whole log. An error
+// means that a late fsync has failed, so the entries will never be durable, and the node stops.
 func (s *Storage) WaitDurable(index uint64) error { return s.late.wait(index) }

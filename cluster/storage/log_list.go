@@ -12,11 +12,11 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// segmentList stores raft-wal's list of segments with a checksum. raft-wal's own file has none, and
-// one changed digit in it would make another log.
+// segmentList stores raft-wal's list of segments with a checksum. raft-wal's own file has no checksum, and one changed
+// digit in it would describe a different log.
 type segmentList struct {
 	disk  FS
-	begun bool // the node has had log entries, so an empty list is a lost one
+	begun bool // the node has had log entries, so an empty list means that the list was lost
 
 	summedStore
 }
@@ -25,7 +25,7 @@ const segmentListFile = "segments.db"
 
 var segmentsKey = []byte("segments")
 
-// Load returns the list. It is called once, before the other methods.
+// Load opens the file in dir and returns the list of segments. raft-wal calls it once, before the other methods.
 func (l *segmentList) Load(dir string) (state types.PersistentState, err error) {
 	path := filepath.Join(dir, segmentListFile)
 	err = withBoltRecovery(path, func() (err error) {
@@ -57,7 +57,8 @@ func (l *segmentList) Load(dir string) (state types.PersistentState, err error) 
 	return state, err
 }
 
-// migrate moves the list from raft-wal's own file, where earlier versions of Holdfast stored it.
+// migrate moves the list of segments out of raft-wal's own file, where earlier releases of Holdfast stored it. It
+// returns an empty list if there is no such file.
 func (l *segmentList) migrate(dir string) (state types.PersistentState, err error) {
 	path := filepath.Join(dir, metadb.FileName)
 	if found, err := exists(l.disk, path); !found {
@@ -83,7 +84,7 @@ func (l *segmentList) migrate(dir string) (state types.PersistentState, err erro
 	return state, l.disk.Remove(path)
 }
 
-// CommitState replaces the list.
+// CommitState durably replaces the list of segments.
 func (l *segmentList) CommitState(state types.PersistentState) error {
 	list, err := json.Marshal(state)
 	if err != nil {
@@ -92,12 +93,13 @@ func (l *segmentList) CommitState(state types.PersistentState) error {
 	return l.set(segmentsKey, list)
 }
 
-// GetStable and SetStable are for other values. The node stores these in stable.db.
+// GetStable and SetStable complete raft-wal's interface, but store nothing: the node keeps Raft's term and vote in
+// stable.db.
 func (*segmentList) GetStable([]byte) ([]byte, error) { return nil, raftboltdb.ErrKeyNotFound }
 func (*segmentList) SetStable([]byte, []byte) error   { return errors.ErrUnsupported }
 
 func (l *segmentList) Close() error {
-	if l.StableStore == nil { // it could not be opened
+	if l.StableStore == nil { // Load has not opened the file
 		return nil
 	}
 	return l.StableStore.Close()

@@ -6,23 +6,24 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raftLog is the log as raft reads it: long entries come without their data if raft has applied them. For a node that was
-// away, raft reads up to 64 entries at a time, and together they could take more memory than the machine has. Raft itself
-// needs only their terms. Before it sends them, WithData has to add the data.
+// raftLog is the log as Raft reads it: long entries that Raft has already applied are returned without their data. To
+// catch up a follower, Raft reads up to 64 entries at a time, which together could take more memory than the machine
+// has. Raft itself needs only their terms. Before such entries are sent, Storage.WithData has to add the data.
 type raftLog struct {
 	*cachedLog
-	applied func() uint64 // raft never applies the entries up to this index again
+	applied func() uint64 // returns the index of the last applied entry; Raft never applies entries up to it again
 
 	mu    sync.Mutex
-	terms map[uint64]uint64 // of long entries that were read, by index
+	terms map[uint64]uint64 // log index -> term of long entries that were read before, to avoid reading them again
 }
 
 const (
-	longEntry = 512 << 10 // 64 shorter ones take 32 MB at most
+	longEntry = 512 << 10 // entries with more bytes of data count as long; 64 shorter ones take at most 32 MB
 	maxTerms  = 1 << 16
 )
 
-// ForRaft returns the log for raft. applied returns the index of the last entry that raft has applied.
+// ForRaft returns the log store to give to Raft, which omits the data of long entries that are already applied (see
+// WithData). applied returns the index of the last entry that Raft has applied.
 func (s *Storage) ForRaft(applied func() uint64) raft.LogStore {
 	return &raftLog{cachedLog: s.Log, applied: applied, terms: map[uint64]uint64{}}
 }
@@ -61,8 +62,8 @@ func (r *raftLog) has(index uint64) bool {
 	return err == nil && index <= last
 }
 
-// WithData returns the first entries that have at most so many bytes together, but at least one. It adds the data that
-// ForRaft has left out.
+// WithData returns the longest prefix of entries whose data totals at most the given number of bytes, but at least one
+// entry. It loads the data that the store from ForRaft has omitted.
 func (s *Storage) WithData(entries []*raft.Log, bytes int) ([]*raft.Log, error) {
 	for i, l := range entries {
 		if l.Type == raft.LogCommand && l.Data == nil {

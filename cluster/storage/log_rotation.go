@@ -9,20 +9,21 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// rotatedLog is raft-wal's list of segments and their files. It makes sure that the last segment
-// has room. raft-wal seals a full segment with its last batch, and adds the next segment to the
-// list afterwards. If the node stops in between, the last segment in the list accepts nothing more,
-// and raft-wal would never continue with the next one.
+// rotatedLog provides raft-wal with its list of segments and their files, and makes sure that the last segment has
+// room. raft-wal seals a full segment with its last batch, and adds the next segment to the list afterwards. If the
+// node stops in between, the last segment in the list accepts nothing more, and raft-wal would never start the next
+// one.
 type rotatedLog struct {
 	types.MetaStore
 	checkedSegments
 	late *lateSync
 
-	loaded types.SegmentWriter // the last segment, opened by Load and kept for RecoverTail, since opening takes a while
-	tail   *tailSegment        // the last segment now
+	loaded types.SegmentWriter // the last segment as Load has opened it, kept for RecoverTail because opening is slow
+	tail   *tailSegment        // the current last segment, to which entries are appended
 }
 
-// Load returns the list, and adds the next segment if that is missing.
+// Load returns the list of segments. If the last segment is full, Load first adds the next one, which a crash has kept
+// raft-wal from doing.
 func (r *rotatedLog) Load(dir string) (types.PersistentState, error) {
 	state, err := r.MetaStore.Load(dir)
 	if err != nil || len(state.Segments) == 0 {
@@ -33,7 +34,7 @@ func (r *rotatedLog) Load(dir string) (types.PersistentState, error) {
 		return state, nil
 	}
 	segment, err := r.checkedSegments.RecoverTail(*tail)
-	if errors.Is(err, fs.ErrNotExist) { // the next segment is in the list, but its file was not created yet
+	if errors.Is(err, fs.ErrNotExist) { // the last segment is in the list, but its file was not created yet
 		return state, nil
 	}
 	if err != nil {
@@ -59,8 +60,8 @@ func (r *rotatedLog) Load(dir string) (types.PersistentState, error) {
 	return state, r.CommitState(state)
 }
 
-// CommitState replaces the list. In the new one, the last segment may be full: then all of it has to
-// be on the disk.
+// CommitState replaces the list of segments. It first waits for any late fsync, because the new list may record the
+// last segment as full, and all of that segment must then be on disk.
 func (r *rotatedLog) CommitState(state types.PersistentState) error {
 	if err := r.late.wait(math.MaxUint64); err != nil {
 		return err
@@ -68,7 +69,7 @@ func (r *rotatedLog) CommitState(state types.PersistentState) error {
 	return r.MetaStore.CommitState(state)
 }
 
-// RecoverTail opens the last segment. raft-wal calls it once.
+// RecoverTail opens the last segment for appending. raft-wal calls it once, at startup.
 func (r *rotatedLog) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, error) {
 	segment := r.loaded
 	if segment == nil {
@@ -82,7 +83,8 @@ func (r *rotatedLog) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, e
 	return r.tail, nil
 }
 
-// Create adds a segment. raft-wal has committed the list before. So all of the last one is on the disk.
+// Create starts a new last segment. raft-wal has already committed the new list of segments, so the previous segment is
+// entirely on disk, and its writer can be released.
 func (r *rotatedLog) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
 	if r.tail != nil {
 		r.tail.finish(r.checkedSegments.Filer.Open)

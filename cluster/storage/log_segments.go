@@ -14,21 +14,21 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// checkedSegments are the segments of a raft-wal log. Each of them is read through before it is
-// used. raft-wal itself takes the first invalid frame for the end of the log, and checks only the
-// checksum of the last batch. With a file that is damaged in the middle, the log would become
-// shorter or have other entries.
+// checkedSegments opens the segments of a raft-wal log, and verifies each completely before it is used. raft-wal itself
+// takes the first invalid frame for the end of the log, and checks only the checksum of the last batch. Damage in the
+// middle of a file would thus silently shorten the log, or change its entries.
 //
 //	segment: header, 32 bytes | batch ... | zeros
 //	batch:   frame ... | commit frame
 //	frame:   type u8 | 0 0 0 | length u32 | payload | zeros up to a multiple of 8
 //
-// A commit frame has no payload. In place of the length it has the CRC-32C of everything since the
-// previous commit frame; the first one's covers the header too. All numbers are little-endian.
+// A batch is the entries of one write. A commit frame has no payload. In place of the length it has the CRC-32C of
+// everything since the previous commit frame; the first commit frame's checksum covers the header too. All numbers are
+// little-endian.
 //
-// Invariant: after its batches, a segment has only zeros. Files begin as zeros, and RecoverTail
-// clears what a torn write leaves. So after the last good batch there can only be the remains of
-// one torn batch, and no good batch among them.
+// Invariant: after its batches, a segment has only zeros. Files begin as zeros, and RecoverTail clears what a torn
+// write leaves. The last valid batch can therefore be followed only by the remains of one torn batch, with no valid
+// batch among them.
 type checkedSegments struct {
 	*segment.Filer
 	disk FS
@@ -47,32 +47,32 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// hexChecksum is the CRC-32C of a small text file.
+// hexChecksum returns the CRC-32C of a small file's text as eight hexadecimal digits.
 func hexChecksum(text []byte) string { return fmt.Sprintf("%08x", crc32.Checksum(text, castagnoli)) }
 
-// Open opens a full segment.
+// Open verifies the checksums of a full segment, and opens it for reading.
 func (c checkedSegments) Open(info types.SegmentInfo) (types.SegmentReader, error) {
 	path := c.path(info)
 	data, err := readFile(c.disk, path)
 	if err != nil {
 		return nil, missingIsDamage(path, err)
 	}
-	// The segment's index is in the last batch, so the good batches must end after it.
+	// The segment's index is in its last batch, so the valid batches must extend beyond the start of the index.
 	if end := validEnd(data); uint64(end) <= info.IndexStart {
 		return nil, errDamaged("%s is damaged at offset %d", path, end)
 	}
 	return c.Filer.Open(info)
 }
 
-// RecoverTail opens the last segment, where the log continues. It clears what an interrupted write
-// has left after the last good batch.
+// RecoverTail verifies and opens the last segment, where the log continues. It zeroes what a torn write has left after
+// the last valid batch, and reports any other corruption as damage.
 func (c checkedSegments) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, error) {
 	path := c.path(info)
 	data, err := readFile(c.disk, path)
 	if err != nil {
 		return nil, err // if the file does not exist yet, raft-wal creates it
 	}
-	if len(data) < int(info.SizeLimit) { // see the invariant of segmentFiles
+	if len(data) < int(info.SizeLimit) { // damage, because segmentFiles names a segment only once its full size is durable
 		return nil, errDamaged("%s is truncated at offset %d of %d", path, len(data), info.SizeLimit)
 	}
 	begin, end := lastBatch(data)
@@ -85,8 +85,9 @@ func (c checkedSegments) RecoverTail(info types.SegmentInfo) (types.SegmentWrite
 			return nil, err
 		}
 	}
-	// The last batch may be only in the page cache: the previous process was killed before its fsync,
-	// or the fsync failed. In that case Linux marks the pages clean, and another fsync writes nothing.
+	// Rewrite the last batch, because it may be only in the page cache: the previous process was killed before its
+	// fsync, or the fsync failed. After a failed fsync Linux marks the pages clean, so that another fsync alone would
+	// write nothing.
 	if err := overwrite(c.disk, path, begin, data[begin:end]); err != nil {
 		return nil, err
 	}
@@ -97,13 +98,15 @@ func (c checkedSegments) path(info types.SegmentInfo) string {
 	return filepath.Join(c.dir, segment.FileName(info))
 }
 
-// validEnd returns where the good batches at the beginning of a segment end, 0 if there are none.
+// validEnd returns the offset at which the run of valid batches at the beginning of a segment ends, or 0 if there is no
+// valid batch.
 func validEnd(data []byte) int {
 	_, end := lastBatch(data)
 	return end
 }
 
-// lastBatch returns where the last of these batches begins and ends.
+// lastBatch returns the offsets at which the last batch in a segment's initial run of valid batches begins and ends.
+// Both are 0 if there is no valid batch.
 func lastBatch(data []byte) (begin, end int) {
 	from := segmentHeader
 	for {
@@ -130,7 +133,7 @@ func findCommit(data []byte, at int) int {
 			at += frameAlign + (length+frameAlign-1)/frameAlign*frameAlign
 		case commitFrame:
 			if at == start {
-				return -1 // no batch is empty
+				return -1 // a commit frame without a preceding frame is invalid, because no batch is empty
 			}
 			return at
 		default:
@@ -146,12 +149,12 @@ func checksumMatches(data []byte, from, commit int) bool {
 	return binary.LittleEndian.Uint32(data[commit+4:]) == crc32.Checksum(data[from:commit], castagnoli)
 }
 
-// laterWrite tells damage from a torn write. Only the last write can be torn, so a bad batch is
-// damaged if something was written after it. laterWrite returns the offset of that, or 0 if there
-// is nothing. The bad batch begins at offset bad, and the data ends at offset last.
+// laterWrite distinguishes damage from a torn write. Only the last write can be torn, so an invalid batch is damage if
+// something was written after it. laterWrite returns the offset of that later write, or 0 if there is none. The invalid
+// batch begins at the offset bad, and the non-zero data ends at the offset last.
 func laterWrite(data []byte, bad, last int) int {
 	from := max(bad, segmentHeader)
-	if commit := findCommit(data, from); commit >= 0 { // the end of the bad batch can be found
+	if commit := findCommit(data, from); commit >= 0 { // the invalid batch's frames are intact, so its end is known
 		if next := commit + frameAlign; next < last {
 			return next
 		}

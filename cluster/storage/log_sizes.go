@@ -7,14 +7,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// entrySizes remembers how long the entries of the log are that may not be applied yet.
+// entrySizes caches the data sizes of log entries that may not be applied yet, so that Storage.LastWithin need not read
+// them.
 type entrySizes struct {
 	mu    sync.Mutex
-	bytes map[uint64]int32 // by index
-	from  uint64           // entries before this one are forgotten
+	bytes map[uint64]int32 // log index -> size of the entry's data in bytes
+	from  uint64           // the sizes of entries before this log index have been dropped
 }
 
-// maxSizes is how many entries are remembered at most: the newest ones. The others are read again.
+// maxSizes is the most entry sizes that are cached. A full cache is cleared, and the entries whose sizes are missing
+// are read from the log again.
 const maxSizes = 1 << 15
 
 func (s *entrySizes) set(l *raft.Log) {
@@ -33,7 +35,7 @@ func (s *entrySizes) get(index uint64) (bytes int, ok bool) {
 	return int(size), ok
 }
 
-// forget forgets all entries up to an index.
+// forget drops the cached sizes of all entries up to a log index.
 func (s *entrySizes) forget(index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -46,8 +48,8 @@ func (s *entrySizes) forget(index uint64) {
 	}
 }
 
-// LastWithin returns the index of the last entry that fits: those behind applied, up to it, have at most so many
-// bytes together. It is at least the next one, and at most last.
+// LastWithin returns the highest log index, at most last, such that the entries after applied up to that index have at
+// most the given number of bytes of data. It always includes the first entry after applied, however large.
 func (s *Storage) LastWithin(applied, last uint64, bytes int) uint64 {
 	s.sizes.forget(applied)
 	for index := applied + 1; index <= last; index++ {
@@ -55,7 +57,7 @@ func (s *Storage) LastWithin(applied, last uint64, bytes int) uint64 {
 		if !known {
 			var entry raft.Log
 			if s.Log.GetLog(index, &entry) != nil {
-				return last // the log ends here, or raft will report the error
+				return last // the entry is beyond the end of the log, or Raft will report the read error itself
 			}
 			size = len(entry.Data)
 			s.sizes.set(&entry)

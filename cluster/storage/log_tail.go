@@ -6,21 +6,21 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// tailSegment is the last segment of the log, where entries are added. raft-wal goes on reading a full segment through
-// its writer. The writer keeps a buffer that is as long as the longest batch, and a log can have a hundred segments. So
-// finish replaces the writer by a reader.
+// tailSegment wraps the segment to which entries are appended. When a segment is full, raft-wal keeps reading it
+// through its writer. The writer holds a buffer as large as the largest batch, and a log can have a hundred segments,
+// so finish replaces the writer by a reader.
 type tailSegment struct {
 	info types.SegmentInfo
 
 	mu     sync.RWMutex
-	writer types.SegmentWriter // nil after finish
-	reader types.SegmentReader // nil before
-	index  uint64              // where the segment's index begins; 0 while it is not full
-	last   uint64              // its last entry, after finish
+	writer types.SegmentWriter // serves appends and reads until finish; nil afterwards
+	reader types.SegmentReader // serves reads after finish; nil before
+	index  uint64              // file offset of the segment's index; 0 while the segment is not full
+	last   uint64              // log index of the segment's last entry; set by finish
 }
 
-// finish is called when the segment is full, and all of it is on the disk. If the reader cannot be opened, the writer
-// stays.
+// finish replaces the segment's writer by a reader, which frees the writer's buffer. It is called when the segment is
+// full and entirely on disk. If the reader cannot be opened, the writer stays in use.
 func (s *tailSegment) finish(open func(types.SegmentInfo) (types.SegmentReader, error)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -84,7 +84,8 @@ func (s *tailSegment) Sealed() (bool, uint64, error) {
 	return sealed, index, err
 }
 
-// ForceSeal waits for the disk. Readers wait only for a direct write: see directFile.
+// ForceSeal seals the segment before it is full, and returns the file offset of its index. It holds only the read lock
+// while it waits for the disk, so that readers wait for nothing but a direct write: see directFile.
 func (s *tailSegment) ForceSeal() (index uint64, err error) {
 	s.mu.RLock()
 	if s.writer == nil {

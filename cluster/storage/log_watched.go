@@ -8,9 +8,9 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 )
 
-// watchedLog measures the writes to a log for Health, and keeps raft from retrying what raft-wal
-// cannot recover from. When the disk is full it does not even try a write: if raft-wal fails to
-// create its next file, it accepts nothing until it is opened again.
+// watchedLog is a log store that measures its writes for Health, and keeps Raft from retrying what raft-wal cannot
+// recover from. When the disk is full it does not even attempt a write, because once raft-wal has failed to create its
+// next file, it accepts nothing until it is reopened.
 type watchedLog struct {
 	raft.LogStore
 	health   *Health
@@ -18,9 +18,9 @@ type watchedLog struct {
 	sizes    *entrySizes
 	segments *segmentFiles
 
-	// Guarded by late.lock.
-	cutAt  uint64 // the first entry that was removed from the end, until the next append; else 0
-	broken error  // why the log accepts no further change
+	// cutAt and broken are guarded by late.lock.
+	cutAt  uint64 // index of the first entry that was truncated from the log's end; 0 after the next append
+	broken error  // the fatal error after which the log accepts no further change; nil before
 }
 
 func (l *watchedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
@@ -50,16 +50,17 @@ func (l *watchedLog) StoreLogs(entries []*raft.Log) error {
 	case errors.Is(err, wal.ErrSealed):
 		return l.fail(fmt.Errorf("the log could not start its next segment; it can after a restart: %w", err))
 	case err != nil && replaces:
-		// Raft still takes the removed entries for its last ones, in elections too, and would refuse
-		// every further entry (see the TODO in its appendEntries).
+		// The old entries are truncated, but their replacements were not stored. Raft still takes the truncated entries
+		// for its last ones, in elections too, and would refuse every further entry (see the TODO in its
+		// appendEntries).
 		return l.fail(fmt.Errorf("the log could not replace its entries from %d on; it can after a restart: %w", entries[0].Index, err))
 	}
 	return err
 }
 
-// DeleteRange removes entries from the beginning or the end of the log. A failure is fatal: raft-wal
-// does not roll back, so a retry would succeed with a segment whose index was never written, or
-// append to a segment that the list no longer has.
+// DeleteRange removes entries from the beginning or the end of the log. A failure of raft-wal is fatal, because it does
+// not roll back: a retry would succeed with a segment whose index was never written, or append to a segment that is
+// missing from the list.
 func (l *watchedLog) DeleteRange(min, max uint64) error {
 	if err := l.lock(); err != nil {
 		return err
@@ -70,7 +71,7 @@ func (l *watchedLog) DeleteRange(min, max uint64) error {
 	if err := errors.Join(firstErr, lastErr, l.health.Gone()); err != nil {
 		return err
 	}
-	if max >= last { // the log continues in a new file, so check for room while nothing is changed yet
+	if max >= last { // truncating the end starts a new segment, so check for room before changing anything
 		if min > first && l.health.IsFull() {
 			return l.health.Unfit()
 		}
@@ -95,7 +96,7 @@ func (l *watchedLog) lock() error {
 	return err
 }
 
-// fail ends the node. That takes a while, so the log refuses every change meanwhile.
+// fail stops the node with err, and returns err. Stopping takes a while, so the log refuses every change meanwhile.
 func (l *watchedLog) fail(err error) error {
 	l.broken = err
 	l.health.Fatal(err)

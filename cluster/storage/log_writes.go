@@ -1,16 +1,16 @@
 package storage
 
-// segmentFile is the open file of the last segment.
+// segmentFile is the open file of the last segment, which pads short writes with zeros.
 //
-// The first write to a reserved block changes metadata, and its fsync takes up to twice as long. So a short write that
-// reaches new blocks also writes zeros to the blocks behind it. Then the next writes change no metadata. A long write
-// does not: writing all its blocks twice would cost more than the metadata.
+// The first write to a reserved block changes the file's metadata, and its fsync takes up to twice as long. A short
+// write that reaches new blocks therefore also writes zeros to the blocks that follow, so that the next writes change
+// no metadata. A long write is not padded, because writing all its blocks twice would cost more than the metadata.
 type segmentFile struct {
 	File
 	late    *lateSync
-	size    int64  // of the reserved blocks
-	written int64  // no write since the file was opened has gone further
-	padded  []byte // memory for a write and its zeros
+	size    int64  // size of the file in bytes, all of which are reserved on disk
+	written int64  // highest offset that any write has reached since the file was opened
+	padded  []byte // reusable buffer for a short write and the zeros that pad it
 }
 
 const (

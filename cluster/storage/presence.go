@@ -10,28 +10,29 @@ import (
 	"syscall"
 )
 
-// statFS is an FS that can tell two files at the same path apart, for os.SameFile.
+// statFS is implemented by an FS whose Stat results can tell, through os.SameFile, whether the file at a path was
+// replaced.
 type statFS interface {
 	Stat(path string) (fs.FileInfo, error)
 }
 
-// presence notices that the data directory was deleted, moved or replaced. Writes and fsyncs of open
-// files still succeed then, but the next start would not find them. So presence checks that the
-// paths still lead to the files that are open.
+// presence notices that the data directory was deleted, moved or replaced. Writes and fsyncs of open files still
+// succeed then, but the next start would not find the files. presence therefore checks that the paths still lead to the
+// files that are open.
 type presence struct {
-	disk statFS // nil if the FS is none: nothing is checked
+	disk statFS // nil if the FS does not implement statFS; nothing is checked then
 
 	mu    sync.Mutex
-	files []presentFile // node.json, stable.db and segments.db
+	files []presentFile // the files that exist as long as the node runs: node.json, stable.db and segments.db
 	tail  presentFile   // the last segment of the log
 }
 
 type presentFile struct {
 	path string
-	info fs.FileInfo // nil if any file at the path will do
+	info fs.FileInfo // identifies the file that was opened; nil if any file at the path is acceptable
 }
 
-// watch adds an open file that stays for as long as the node runs.
+// watch adds the file at path to the checked files. It must be a file that stays open as long as the node runs.
 func (p *presence) watch(path string) error {
 	if p.disk == nil {
 		return nil
@@ -41,7 +42,8 @@ func (p *presence) watch(path string) error {
 	return err
 }
 
-// watchTail is called for each new last segment, before the previous one may be removed.
+// watchTail makes the log's new last segment the one that is checked. It must be called before the previous segment may
+// be removed.
 func (p *presence) watchTail(path string) error {
 	if p.disk == nil {
 		return nil
@@ -59,7 +61,8 @@ func (p *presence) currentTail() presentFile {
 	return p.tail
 }
 
-// absent returns the path of a file that is gone, or "". With an error, that is not known.
+// absent returns the path of a checked file that is gone, or "" if all are present. If it returns an error, the answer
+// is unknown.
 func (p *presence) absent() (string, error) {
 	if p.disk == nil {
 		return "", nil
@@ -75,7 +78,7 @@ func (p *presence) absent() (string, error) {
 		if !gone {
 			return "", err
 		}
-		if p.currentTail().path == tail.path { // else the log itself has removed it meanwhile
+		if p.currentTail().path == tail.path { // if the last segment has changed, the log itself removed the old one: check again
 			return tail.path, nil
 		}
 	}
@@ -89,14 +92,15 @@ func (p *presence) isGone(f presentFile) (bool, error) {
 	return err == nil && f.info != nil && !os.SameFile(info, f.info), err
 }
 
-// watchFiles starts watching the files that Open has opened.
+// watchFiles registers node.json, stable.db and segments.db for CheckPresence.
 func (s *Storage) watchFiles(c Config) error {
-	s.presence.files = append(s.presence.files, presentFile{path: filepath.Join(c.Dir, identityFile)}) // Save replaces it
+	// Any file at the path of node.json is acceptable, because Identity.Save replaces it.
+	s.presence.files = append(s.presence.files, presentFile{path: filepath.Join(c.Dir, identityFile)})
 	return errors.Join(s.presence.watch(filepath.Join(s.dir, stableFile)), s.presence.watch(filepath.Join(s.dir, walDir, segmentListFile)))
 }
 
-// CheckPresence checks that the node's files are still in the data directory, and tells Health: see
-// Health.Gone. It may block for as long as the file system does.
+// CheckPresence checks that the node's files are still in the data directory, and records the result for Health.Gone.
+// It may block for as long as the file system does.
 func (s *Storage) CheckPresence() {
 	switch path, err := s.presence.absent(); {
 	case err != nil:

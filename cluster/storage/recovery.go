@@ -10,29 +10,30 @@ import (
 	"strings"
 )
 
-// Recovery gives a stopped node, which is left of a lost cluster, the files of another cluster.
-// Everything that belongs to a cluster's identity changes together:
+// Recovery turns the data directory of a stopped node, a survivor of a lost cluster, into that of a member of a new
+// cluster. Everything that belongs to the cluster's identity changes atomically:
 //
 //  1. Prepare writes all new files beside the old ones.
-//  2. Commit writes node.json with the new cluster and the lost one. This is the moment of the
-//     change. Before it the node is what it was. After it the node does not start until Finish has
-//     ended.
-//  3. Finish exchanges the files. It can be repeated after a crash.
+//  2. Commit writes node.json with the ids of the new cluster and the lost one. This is the commit point: before it the
+//     node is unchanged, and after it the node refuses to start until Finish has completed.
+//  3. Finish swaps the files. It can be repeated after a crash.
 //
-// The old files stay, as the data directory of the old node: see OldDir.
+// The old files are kept as a data directory of their own: see OldDir.
 type Recovery struct {
-	Identity Identity // Replaces is not "" if an earlier Recovery was interrupted after Commit
+	Identity Identity // the node's identity; its Replaces is set if an earlier Recovery was interrupted after Commit
 
 	config Config
 	lock   io.Closer
 }
 
-// recoveryDir is the subdirectory for unfinished work.
+// recoveryDir is the subdirectory of the data directory in which a Recovery keeps its working copy and the prepared
+// files.
 const recoveryDir = "recovery"
 
-// OpenRecovery opens the data directory of a stopped node. It changes nothing there.
+// OpenRecovery locks the data directory of a stopped node for a recovery. It leaves the node's files unchanged, and
+// only removes the working files of an earlier attempt that was not committed.
 func OpenRecovery(c Config) (*Recovery, error) {
-	if _, err := readIdentity(c); errors.Is(err, fs.ErrNotExist) { // Lock would create the directory
+	if _, err := readIdentity(c); errors.Is(err, fs.ErrNotExist) { // checked before Lock, which would create the directory
 		return nil, fmt.Errorf("there is no node in %s: give the data directory of a surviving node (--dir)", c.Dir)
 	} else if err != nil {
 		return nil, explainPermission(c.Dir, err)
@@ -41,7 +42,7 @@ func OpenRecovery(c Config) (*Recovery, error) {
 	switch {
 	case errors.As(err, new(*fs.PathError)):
 		return nil, err
-	case err != nil: // the advice in it is for a node that starts
+	case err != nil: // replace Lock's error, whose advice is meant for a starting node
 		return nil, fmt.Errorf("stop the node first: the data directory %s is in use by another process", c.Dir)
 	}
 	r := &Recovery{config: c, lock: lock}
@@ -62,7 +63,7 @@ func (r *Recovery) work(names ...string) string {
 
 func (r *Recovery) dropWork() error { return r.config.FS.RemoveAll(r.work()) }
 
-// Close removes what was prepared but not committed.
+// Close removes the files that were prepared but not committed, and unlocks the data directory.
 func (r *Recovery) Close() error {
 	var err error
 	if r.Identity.Replaces == "" {
@@ -71,8 +72,8 @@ func (r *Recovery) Close() error {
 	return errors.Join(err, r.lock.Close())
 }
 
-// Read opens a copy of the node's files, because opening changes them. Close removes the copy.
-// Snapshots are linked and not copied, so they need no further room.
+// Read opens a copy of the node's storage, because opening the original would change its files. Close removes the copy.
+// Snapshots are hard-linked rather than copied, so they need no further space.
 func (r *Recovery) Read() (*Storage, error) {
 	c := r.config
 	c.Dir = r.work("copy")
@@ -87,15 +88,15 @@ func (r *Recovery) Read() (*Storage, error) {
 	if err == nil {
 		s, err = Open(c, r.Identity.ClusterID, false, &Health{})
 	}
-	if isDamage(err) { // it names the file in the copy
+	if isDamage(err) { // the error names a file in the copy, so rewrite it with the original path
 		return nil, fmt.Errorf("the data in %s cannot be used. Keep it, and try another surviving node. The reason: %s",
 			r.config.Dir, strings.ReplaceAll(withoutAdvice(err), c.Dir, r.config.Dir))
 	}
 	return s, err
 }
 
-// copyFiles copies a directory of raft. Finished snapshots never change, so the copy has links to
-// them. The spare file of the log is left out.
+// copyFiles copies a RaftDir recursively. Finished snapshots never change, so they are hard-linked where possible. The
+// log's spare file is omitted.
 func copyFiles(from, to string) error {
 	return filepath.WalkDir(from, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
@@ -132,8 +133,8 @@ func copyFile(from, to string) error {
 	return errors.Join(err, target.Close())
 }
 
-// Prepare creates the files for a member of another cluster. fill writes the state into them. The
-// node begins in this term, and has given no vote.
+// Prepare creates, beside the old files, the storage for a member of the cluster clusterID. fill writes the state into
+// it. The node will start in the given term, without having voted.
 func (r *Recovery) Prepare(clusterID string, term uint64, fill func(*Storage) error) error {
 	c := r.config
 	c.Dir = r.work("new")
@@ -163,25 +164,26 @@ func (r *Recovery) Prepare(clusterID string, term uint64, fill func(*Storage) er
 	})
 }
 
-// Commit makes the node a member of the cluster that Prepare was called for.
+// Commit makes the node a member of the cluster that Prepare was called for. From then on the node refuses to start
+// until Finish has completed.
 func (r *Recovery) Commit(clusterID string) error {
 	id := r.Identity
 	id.ClusterID, id.Replaces = clusterID, id.ClusterID
-	if err := r.config.FS.SyncDir(r.config.Dir); err != nil { // the new files must not be lost after this
+	if err := r.config.FS.SyncDir(r.config.Dir); err != nil { // make the prepared files durable before node.json commits to them
 		return err
 	}
-	r.Identity = id // also if Save fails: node.json may be there, and then needs the new files
+	r.Identity = id // set even if Save fails: node.json may have been written, and Close must then keep the new files
 	return id.Save(r.config)
 }
 
-// OldDir returns where the files of the lost cluster are after Finish. A node that is started with
-// this data directory is the one that it was.
+// OldDir returns the directory in which Finish keeps the files of the lost cluster clusterID. A node that is started
+// with that data directory is again a member of the lost cluster.
 func (r *Recovery) OldDir(clusterID string) string {
 	return filepath.Join(r.config.Dir, "lost-"+clusterID)
 }
 
-// Finish puts the new files in the place of the old ones. Then it calls last, and lets the node
-// start again.
+// Finish replaces the old files by the prepared ones. It then calls last, and if that succeeds, allows the node to
+// start again. It can be repeated after a crash.
 func (r *Recovery) Finish(last func() error) error {
 	if err := r.exchange(); err != nil {
 		return fmt.Errorf("replace the old files: %w", err)
@@ -193,7 +195,7 @@ func (r *Recovery) Finish(last func() error) error {
 		return err
 	}
 	id := r.Identity
-	id.Replaces, id.LogStore = "", logFormat // until here LogStore describes the old files
+	id.Replaces, id.LogStore = "", logFormat // until the swap, LogStore had to describe the old files
 	if err := id.Save(r.config); err != nil {
 		return err
 	}
@@ -201,13 +203,13 @@ func (r *Recovery) Finish(last func() error) error {
 	return nil
 }
 
-// exchange renames first the old files, then the new ones. So the files that are there tell how far
-// an earlier call has come.
+// exchange moves the old files to OldDir, and then the prepared files into their place. Because of that order, the
+// files that exist show how far an interrupted call has come.
 func (r *Recovery) exchange() error {
 	disk := r.config.FS
 	present, fresh := filepath.Join(r.config.Dir, RaftDir), r.work("new", RaftDir)
 	if found, err := exists(disk, fresh); !found {
-		return err // nil: they are in their place
+		return err // nil if an earlier call has already moved the prepared files into place
 	}
 	found, err := exists(disk, present)
 	if err != nil {

@@ -33,10 +33,10 @@ type snapshotFiles struct {
 	term, index uint64
 }
 
-// checkStart makes sure that the newest snapshot and the log together have everything that the node
-// ever had. Raft itself would start from an older snapshot, or from none, and not check whether the
-// log continues from there. A damaged snapshot is removed if the log has all of its entries.
-// checkStart returns the index of the last entry, or 0 if there is none.
+// checkStart verifies at startup that the newest snapshot and the log together have everything that the node ever
+// stored. Raft itself would start from an older snapshot, or from none, without checking that the log continues from
+// there. A damaged snapshot is removed if the log has all of its entries. checkStart returns the index of the last
+// entry, or 0 if there is none.
 func checkStart(disk FS, dir string, log raft.LogStore, logger *slog.Logger) (uint64, error) {
 	first, err := log.FirstIndex()
 	if err != nil {
@@ -61,7 +61,7 @@ func checkStart(disk FS, dir string, log raft.LogStore, logger *slog.Logger) (ui
 		}
 		damage = append(damage, err)
 	}
-	var good uint64 // the last entry in the newest good snapshot
+	var good uint64 // index of the last entry in the newest intact snapshot; 0 if there is none
 	older := snapshots[len(damage):]
 	if len(older) > 0 {
 		good, older = older[0].index, older[1:]
@@ -81,9 +81,8 @@ func checkStart(disk FS, dir string, log raft.LogStore, logger *slog.Logger) (ui
 	return max(good, last), dropDamaged(disk, older, logger)
 }
 
-// dropDamaged removes those of some older snapshots whose meta.json is damaged. Raft's store sorts
-// snapshots by their meta.json when it removes the oldest. It could take a damaged one for the
-// newest.
+// dropDamaged removes each of the given older snapshots whose meta.json is damaged. Raft's store sorts snapshots by
+// their meta.json when it removes the oldest, and could take a damaged one for the newest.
 func dropDamaged(disk FS, older []snapshotFiles, logger *slog.Logger) error {
 	for _, s := range older {
 		if _, err := s.meta(disk); isDamage(err) {
@@ -128,7 +127,7 @@ func listSnapshots(disk FS, dir string) ([]snapshotFiles, error) {
 	}
 	var list []snapshotFiles
 	for _, name := range names {
-		var numbers [3]uint64 // term, index, and the time when it was taken
+		var numbers [3]uint64 // the parts of a snapshot's name: term, index, and the time when it was taken
 		parts := strings.Split(name, "-")
 		if len(parts) != len(numbers) {
 			continue
@@ -136,7 +135,7 @@ func listSnapshots(disk FS, dir string) ([]snapshotFiles, error) {
 		for i, part := range parts {
 			numbers[i], err = strconv.ParseUint(part, 10, 64)
 			if err != nil {
-				break // unfinished
+				break // not a number: the snapshot is unfinished, and is skipped
 			}
 		}
 		if err == nil {
@@ -172,7 +171,7 @@ func (s snapshotFiles) meta(disk FS) (meta snapshotMeta, err error) {
 	return meta, nil
 }
 
-// check reads all of the snapshot's files. An error says which of them is damaged, and where.
+// check reads and verifies all of the snapshot's files. An error says which file is damaged, and where.
 func (s snapshotFiles) check(disk FS) error {
 	meta, err := s.meta(disk)
 	if err != nil {
@@ -206,10 +205,10 @@ func (s snapshotFiles) check(disk FS) error {
 // snapshotMeta is what raft's FileSnapshotStore writes to meta.json.
 type snapshotMeta struct {
 	raft.SnapshotMeta
-	CRC []byte // see stateChecksum
+	CRC []byte // checksum of state.bin: see stateChecksum
 }
 
-// stateChecksum is raft's checksum of state.bin.
+// stateChecksum is an io.Writer that computes the CRC-64 that Raft's snapshot store records for state.bin.
 type stateChecksum struct{ sum uint64 }
 
 var ecma = crc.MakeTable(crc64.ECMA)
@@ -221,14 +220,13 @@ func (c *stateChecksum) Write(p []byte) (int, error) {
 
 func (c *stateChecksum) bytes() []byte { return binary.BigEndian.AppendUint64(nil, c.sum) }
 
-// metaSum is the file with the checksum of meta.json. Raft writes none, although meta.json has the
-// list of members.
+// metaSum is the name of the file with the checksum of meta.json. Raft writes no such checksum, although meta.json
+// holds the list of members.
 const metaSum = "meta.sum"
 
-// writeMetaSum writes the checksum that meta.json is going to have. It is called before raft gives
-// the snapshot its final name, so no finished snapshot is without a checksum. Raft wrote meta.json
-// when it began the snapshot. At the end it will write the same again, with the size and the
-// checksum of the state.
+// writeMetaSum writes the checksum of the content that meta.json is going to have. It is called before Raft gives the
+// snapshot its final name, so no finished snapshot lacks a checksum. The content is predictable: Raft wrote meta.json
+// when it began the snapshot, and at the end writes it again with only the state's size and crc added.
 func writeMetaSum(disk FS, dir string, size int64, crc []byte) error {
 	data, err := readFile(disk, filepath.Join(dir, "meta.json"))
 	if err != nil {

@@ -12,26 +12,25 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// syncedSnapshots is raft's snapshot store with three additions:
+// syncedSnapshots is Raft's snapshot store with three additions:
 //
-//   - A snapshot is written to the disk (fsync) in small parts, whether the node takes it or the
-//     leader sends it. Otherwise the kernel would write hundreds of megabytes at the end. The
-//     fsyncs of logs on the same disk, which clients wait for, would have to wait behind that.
+//   - A snapshot is fsynced in small parts, whether the node takes it or receives it from the leader. The kernel would
+//     otherwise write hundreds of megabytes at the end, and delay the log's fsyncs on the same disk, for which clients
+//     wait.
 //   - meta.json gets a checksum.
-//   - Snapshots that are damaged, or that the disk had no room for, are reported.
+//   - Snapshots that are damaged, or for which the disk had no room, are reported.
 type syncedSnapshots struct {
 	raft.SnapshotStore
 	disk      FS
 	health    *Health
-	dir       string       // the directory of the store's files
-	damaged   *atomic.Bool // set when a snapshot could not be read: another one is needed
+	dir       string       // the directory that holds the snapshots
+	damaged   *atomic.Bool // set when a snapshot could not be read, so that a new one is needed
 	hadNoRoom *atomic.Bool // set when the disk had no room for a snapshot: see Storage.RecheckRoom
 }
 
-// List returns only the newest snapshot. If raft cannot read that, it would start from an older
-// one, but the log may not continue from there: checkStart has compared it only with the newest.
-// The list of raft's own store is not used, because it is sorted by what each meta.json says,
-// damaged or not.
+// List returns only the newest snapshot. If Raft could not read that one, it would start from an older one, from which
+// the log may not continue: checkStart has compared the log only with the newest. The list of Raft's own store is not
+// used, because it is sorted by what each meta.json says, damaged or not.
 func (s syncedSnapshots) List() ([]*raft.SnapshotMeta, error) {
 	all, err := listSnapshots(s.disk, s.dir)
 	if err != nil || len(all) == 0 {
@@ -45,8 +44,8 @@ func (s syncedSnapshots) List() ([]*raft.SnapshotMeta, error) {
 	return []*raft.SnapshotMeta{&meta.SnapshotMeta}, nil
 }
 
-// AtStart returns the snapshots for raft to start from. Open has just verified the newest one, so its first reading
-// skips the additional pass in which raft's store would compare the checksum again.
+// AtStart returns the snapshot store from which Raft starts. The function Open has just verified the newest snapshot,
+// so the first read of it skips the extra pass in which Raft's store would verify the checksum again.
 func (s *Storage) AtStart() raft.SnapshotStore {
 	store := &startSnapshots{SnapshotStore: s.Snapshots, disk: s.fs, dir: filepath.Join(s.dir, "snapshots")}
 	if list, err := s.Snapshots.List(); err == nil && len(list) > 0 {
@@ -71,8 +70,8 @@ func (s *startSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, err
 	return s.SnapshotStore.Open(id)
 }
 
-// Open opens a snapshot that List has returned or that was just taken. Raft's store compares the
-// state with its checksum.
+// Open opens a snapshot that List has returned or that was just taken. Raft's store verifies the state's checksum, and
+// a failure is recorded for Storage.SnapshotDamaged.
 func (s syncedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, state, err := s.SnapshotStore.Open(id)
 	if err != nil {
@@ -84,7 +83,7 @@ func (s syncedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, err
 func (s syncedSnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
 	configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	if err := s.health.Gone(); err != nil {
-		return nil, err // raft's store would create the directory again
+		return nil, err // the data directory is gone, and Raft's store would create it again
 	}
 	sink, err := s.SnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
 	s.noteRoom(err)
@@ -110,17 +109,17 @@ func (s syncedSnapshots) noteRoom(err error) {
 // bytesPerSync is how many bytes of a snapshot are written between two fsyncs.
 const bytesPerSync = 2 << 20
 
-// syncedSink is a snapshot that is being written.
+// syncedSink writes a snapshot, with an fsync after every bytesPerSync bytes.
 type syncedSink struct {
 	raft.SnapshotSink
-	file     File // the state.bin that SnapshotSink writes to; SnapshotSink itself syncs the last part
+	file     File // second handle on the state.bin that SnapshotSink writes, for fsyncs; SnapshotSink syncs the last part
 	unsynced int  // bytes written since the last fsync
 	store    syncedSnapshots
-	dir      string // of the unfinished snapshot
+	dir      string // directory of the unfinished snapshot
 	size     int64
-	sum      stateChecksum // of everything written so far
+	sum      stateChecksum // checksum of everything written so far
 	closed   bool
-	pace     func(written int64, fsync time.Duration) // nil unless Pace has set it
+	pace     func(written int64, fsync time.Duration) // called after each fsync; nil unless Pace has set it
 }
 
 // Pace makes a sink of Storage.Snapshots call pause after each fsync, with the bytes written so far and the time that the fsync took.
@@ -147,7 +146,8 @@ func (s *syncedSink) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// Close finishes the snapshot. It is called twice: by the code that writes the state, and by raft.
+// Close finishes the snapshot. It is called twice, by the code that writes the state and by Raft, and the second call
+// does nothing.
 func (s *syncedSink) Close() (err error) {
 	if s.closed {
 		return nil
@@ -165,7 +165,7 @@ func (s *syncedSink) Close() (err error) {
 	return nil
 }
 
-// Cancel removes what was written. Raft's own sink leaves it there when the disk is full.
+// Cancel aborts the snapshot and removes its files, which Raft's own sink would leave behind when the disk is full.
 func (s *syncedSink) Cancel() error {
 	s.file.Close()
 	return errors.Join(s.SnapshotSink.Cancel(), s.store.disk.RemoveAll(s.dir))

@@ -10,28 +10,27 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// summedStore is a Bolt file in which each value is followed by a checksum of its key and itself.
-// Bolt would not notice a changed value.
+// summedStore is a Bolt file in which each value is followed by a checksum of its key and the value, because Bolt would
+// not notice a corrupted value.
 type summedStore struct{ StableStore }
 
-// stableStore has what a node must not forget: above all raft's term and vote. A node that
-// forgets them can vote twice in a term.
+// stableStore holds what a node must not forget, above all Raft's term and vote. A node that forgets them can vote
+// twice in a term.
 //
-// A vote is a term and a candidate. Raft stores the term first and then the candidate. After a
-// crash in between, the new term would be next to the candidate of an earlier vote. Raft would
-// take that for a vote it has given, and would grant it again without comparing logs. So the store
-// holds the term back until the candidate arrives, and writes the candidate first. A crash then
-// leaves the new candidate next to an older term. That does no harm: raft ignores votes of earlier
-// terms, and has already stored its current term.
+// A vote is a term and a candidate. Raft stores the term first and then the candidate. A crash in between would leave
+// the new term next to the candidate of an earlier vote. Raft would take that for a vote it has given, and grant it
+// again without comparing logs. The store therefore holds the vote's term back until the candidate arrives, and writes
+// the candidate first. A crash then leaves the new candidate next to an older term, which does no harm: Raft ignores
+// votes of earlier terms, and has already stored its current term.
 type stableStore struct {
 	summedStore
-	heldTerm *[]byte // of a vote whose candidate has not arrived yet; nil if there is none
-	health   *Health // nil while the store is being opened
+	heldTerm *[]byte // points to the term of a vote whose candidate has not arrived yet, or to nil if there is none
+	health   *Health // tells whether the data directory is gone; nil while the store is being opened
 }
 
 var (
-	// clusterKey has the cluster's id, as node.json does. If the two differ, or this one is
-	// missing, the stable store has been exchanged or lost, and the node must not vote.
+	// clusterKey holds the cluster's id, as node.json does. If the two differ, or this key is missing, the stable store
+	// has been exchanged or lost, and the node must not vote.
 	clusterKey = []byte("holdfast-cluster")
 
 	// begunKey is set once the node has had log entries: see MarkBegun.
@@ -40,13 +39,13 @@ var (
 	// divergedKey is set while the node's state differs from the majority's: see MarkDiverged.
 	divergedKey = []byte("holdfast-diverged")
 
-	// These are raft's.
+	// termKey, voteTermKey and voteKey are the keys under which Raft stores its current term and its last vote.
 	termKey     = []byte("CurrentTerm")
 	voteTermKey = []byte("LastVoteTerm")
 	voteKey     = []byte("LastVoteCand")
 )
 
-// openStable opens the file and reads every value, so that damage is found at the start.
+// openStable opens the stable store at path and reads every value, so that damage is found at startup.
 func openStable(disk FS, path string) (s stableStore, err error) {
 	s.heldTerm = new([]byte)
 	err = withBoltRecovery(path, func() (err error) {
@@ -63,8 +62,8 @@ func openStable(disk FS, path string) (s stableStore, err error) {
 				return err
 			}
 		}
-		// Raft stores a term before it stores entries or a vote, and a vote's term before its
-		// candidate.
+		// Check that no key is lost: Raft stores its current term before any entries or vote, and a vote's term before
+		// its candidate.
 		for key, needs := range map[string][]byte{string(begunKey): termKey, string(voteKey): voteTermKey, string(voteTermKey): termKey} {
 			if has[key] && !has[string(needs)] {
 				return fmt.Errorf("it has %s but no %s", key, needs)
@@ -78,11 +77,11 @@ func openStable(disk FS, path string) (s stableStore, err error) {
 	return s, err
 }
 
-// Set is called by raft's goroutine for a vote. Other goroutines call it for the node's own keys:
-// for these it must not touch heldTerm, which no mutex protects.
+// Set stores a value. Raft's goroutine calls it for a vote, and other goroutines call it for the node's own keys. For
+// those keys it must not touch heldTerm, which no mutex protects.
 //
-// While the directory is gone it refuses a vote, which raft then does not grant. It still takes a
-// term, because raft panics otherwise.
+// While the data directory is gone, Set refuses to store a vote, which Raft then does not grant. It still accepts the
+// current term, because Raft panics otherwise.
 func (s stableStore) Set(key, value []byte) error {
 	if s.health != nil && (bytes.Equal(key, voteTermKey) || bytes.Equal(key, voteKey)) {
 		if err := s.health.Gone(); err != nil {
@@ -91,7 +90,7 @@ func (s stableStore) Set(key, value []byte) error {
 	}
 	switch {
 	case bytes.Equal(key, voteTermKey):
-		if _, err := s.Get(voteKey); err == nil { // otherwise there is no earlier vote to confuse it with
+		if _, err := s.Get(voteKey); err == nil { // hold the term back only if there is an earlier candidate to confuse it with
 			*s.heldTerm = bytes.Clone(value)
 			return nil
 		}
@@ -110,7 +109,7 @@ func (s stableStore) setCandidate(candidate []byte) error {
 	return s.set(voteTermKey, term)
 }
 
-// has reports whether a key has a value other than "".
+// has reports whether a key has a readable value that is not empty.
 func (s summedStore) has(key []byte) bool {
 	value, err := s.Get(key)
 	return err == nil && len(value) > 0

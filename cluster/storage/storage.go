@@ -21,19 +21,19 @@ import (
 type Config struct {
 	Dir            string // the node's data directory
 	FS             FS
-	SegmentBytes   int          // size of each segment of the log
+	SegmentBytes   int          // size of each segment of the log, in bytes
 	SnapshotRetain int          // how many snapshots are kept
-	Logger         *slog.Logger // for messages of this package
-	RaftLogger     hclog.Logger // for messages of HashiCorp's packages
+	Logger         *slog.Logger // receives this package's log messages
+	RaftLogger     hclog.Logger // receives the log messages of HashiCorp's libraries
 }
 
-// RaftDir is the subdirectory of the data directory that has everything raft stores.
+// RaftDir is the subdirectory of the data directory that holds everything Raft stores.
 const RaftDir = "raft"
 
-// LockFile is the file in the data directory that a running node holds.
+// LockFile is the file in the data directory on which a running node holds an exclusive lock.
 const LockFile = "LOCK"
 
-// Names in RaftDir.
+// Names of the stable store and of the log's directory within RaftDir.
 const (
 	stableFile = "stable.db"
 	walDir     = "wal"
@@ -42,8 +42,8 @@ const (
 // MaxEntryBytes is the size of the largest entry that the log accepts. It is raft-wal's limit.
 const MaxEntryBytes = 64 << 20
 
-// Storage is everything that raft stores: term and vote, the log, and snapshots. Each change is
-// on the disk (fsync) before raft continues.
+// Storage is everything that Raft stores: term and vote, the log, and snapshots. Each change is on disk (fsync) before
+// Raft continues, except for a leader's log writes after SyncLate.
 type Storage struct {
 	Stable    stableStore
 	Log       *cachedLog
@@ -56,11 +56,11 @@ type Storage struct {
 	sizes    entrySizes
 	segments *segmentFiles
 	presence presence
-	probing  chan struct{} // a mutex: Probe holds it while it waits for the disk, Close never releases it
+	probing  chan struct{} // a mutex that Probe holds while it waits for the disk; Close takes it for good
 	closers  []io.Closer
 
 	committed      *committedLog
-	savedCommitted uint64 // the last index in committedFile
+	savedCommitted uint64 // the committed log index that committedFile last recorded
 
 	snapshotDamaged   atomic.Bool // a snapshot could not be read, and none has been taken since
 	snapshotHadNoRoom atomic.Bool // the disk had no room for a snapshot, and has not been probed since
@@ -146,7 +146,8 @@ func (s *Storage) checkCluster(path, clusterID string, fresh bool) error {
 	return s.Stable.Set(clusterKey, []byte(clusterID))
 }
 
-// openLog opens the WAL. begun says that the node has had entries: see MarkBegun.
+// openLog opens the write-ahead log. begun says that the node has had entries before (see MarkBegun), so that an empty
+// log is damage.
 func (s *Storage) openLog(c Config, begun bool) (raft.LogStore, error) {
 	dir := filepath.Join(s.dir, walDir)
 	if err := s.fs.MkdirAll(dir); err != nil {
@@ -165,7 +166,7 @@ func (s *Storage) openLog(c Config, begun bool) (raft.LogStore, error) {
 	size := c.SegmentBytes - c.SegmentBytes/segmentMargin
 	log, err := wal.Open(dir, wal.WithSegmentSize(size), wal.WithLogger(c.RaftLogger), wal.WithMetaStore(rotated), wal.WithSegmentFiler(rotated))
 	if err != nil {
-		rotated.Close() // the log would close it, but there is none
+		rotated.Close() // the WAL would close it, but the WAL could not be opened
 		return nil, fmt.Errorf("open the log in %s: %w", dir, err)
 	}
 	s.closers = append(s.closers, log, s.late)
@@ -181,10 +182,9 @@ func (s *Storage) openSnapshots(dir string, c Config) error {
 	return dropUnfinished(s.fs, dir, c.Logger)
 }
 
-// DropApplied clears the log if it ends before the last applied entry. Raft clears the log when
-// it installs a snapshot, but continues if the log refuses that on a full disk. The log cannot
-// have gaps, so it would then refuse every new entry. DropApplied returns the log's first index,
-// or 0 if the log is empty.
+// DropApplied clears the log if it ends before the last applied entry. Raft clears the log when it installs a snapshot,
+// but carries on if that fails on a full disk. The log cannot have gaps, so it would then refuse every new entry.
+// DropApplied returns the log's first index, or 0 if the log is empty.
 func (s *Storage) DropApplied(applied uint64) (first uint64, err error) {
 	first, err = s.Log.FirstIndex()
 	if err != nil || first == 0 {
@@ -197,12 +197,12 @@ func (s *Storage) DropApplied(applied uint64) (first uint64, err error) {
 	return 0, s.Log.DeleteRange(first, last)
 }
 
-// dropStale clears a log that does not fit the newest snapshot. The node stopped after raft had
-// installed the snapshot and before raft had cleared the log. There are two cases:
+// dropStale clears a log that does not fit the newest snapshot, as happens if the node stopped after Raft had installed
+// the snapshot and before it had cleared the log. There are two cases:
 //
-//   - the log ends before the snapshot does: the next entry would leave a gap;
-//   - the log has another entry where the snapshot ends: nothing after that entry was ever
-//     committed (Raft, section 7).
+//   - The log ends before the snapshot does, so the next entry would leave a gap.
+//   - The log has a different entry where the snapshot ends, so nothing after that entry was ever committed (Raft,
+//     section 7).
 func (s *Storage) dropStale(log raft.LogStore) error {
 	snapshots, err := s.Snapshots.List()
 	if err != nil || len(snapshots) == 0 {
@@ -239,7 +239,7 @@ func (s *Storage) MarkBegun() error {
 
 func (s *Storage) hasBegun() bool { return s.Stable.has(begunKey) }
 
-// Diverged reports what MarkDiverged has recorded last.
+// Diverged reports whether the disk records that the node's state differs from the majority's: see MarkDiverged.
 func (s *Storage) Diverged() bool { return s.Stable.has(divergedKey) }
 
 // MarkDiverged records whether the node's state differs from the majority's. The record survives
@@ -254,14 +254,15 @@ func (s *Storage) MarkDiverged(diverged bool) error {
 // SnapshotDamaged reports whether a snapshot could not be read and none has been taken since.
 func (s *Storage) SnapshotDamaged() bool { return s.snapshotDamaged.Load() }
 
-// CheckRoom checks whether the disk has room for the log's next segment, and tells Health.
+// CheckRoom checks whether the disk has room for the log's next segment, and records the result in Health.
 func (s *Storage) CheckRoom() { s.health.setDiskErr(s.segments.prepare()) }
 
 // HadNoRoom reports whether the disk had no room for a snapshot and has not been probed since.
 func (s *Storage) HadNoRoom() bool { return s.snapshotHadNoRoom.Load() }
 
-// RecheckRoom probes the disk if it had no room, and tells Health. A follower that needs a
-// snapshot to catch up writes nothing to its log, so the log cannot show whether there is room.
+// RecheckRoom probes the disk if it was full or had no room for a snapshot, and records the result in Health. A
+// follower that needs a snapshot to catch up writes nothing to its log, so the log cannot show whether there is room
+// again.
 func (s *Storage) RecheckRoom() {
 	if !s.snapshotHadNoRoom.Swap(false) && !s.health.IsFull() {
 		return
@@ -273,8 +274,8 @@ func (s *Storage) RecheckRoom() {
 
 var errProbing = errors.New("the disk has not finished the previous test write")
 
-// Probe checks whether the disk has room and finishes a write. It returns when the write has
-// ended. Until then, further calls fail at once.
+// Probe checks with a test write whether the disk has room and completes writes. It blocks until that write has
+// finished, and concurrent calls fail at once.
 func (s *Storage) Probe() error {
 	select {
 	case s.probing <- struct{}{}:
