@@ -12,29 +12,32 @@ import (
 	"github.com/gomodule/redigo/redis"
 )
 
-// Conn connects a client to a store, for one command at a time. A reply is nil, a string, an int64 or a []any of these. After an
-// error that is no ErrorReply the outcome is unknown, and the client connects again.
+// Conn is a load client's connection to the store under test, which runs one command at a time. A reply is nil, a
+// string, an int64 or a []any of these. After an error that is not an ErrorReply, the command's outcome is unknown, and
+// the client reconnects.
 type Conn interface {
 	Do(args ...string) (reply any, err error)
 	Close() error
 }
 
-// ErrorReply is an answer of the store: the command did not run, unless the text begins with UNCERTAIN.
+// ErrorReply is an error that the store itself has returned. The command did not run, unless the text begins with
+// UNCERTAIN.
 type ErrorReply interface {
 	error
 	ErrorReply()
 }
 
-// Dialer opens connections of the Redis protocol. They never send a command again, which would hide errors and double increments.
+// Dialer opens connections that speak the Redis protocol. They never resend a command, because that would hide errors
+// and could apply an increment twice.
 type Dialer struct {
 	User, Password string
 	TLS            *tls.Config
-	Timeout        time.Duration // for a reply; 0: none
+	Timeout        time.Duration // timeout for each reply; 0 means none
 
-	From func(ctx context.Context, network, addr string) (net.Conn, error) // nil: this machine's network
+	From func(ctx context.Context, network, addr string) (net.Conn, error) // custom dialer; nil uses this machine's network
 }
 
-// Dial connects and logs in.
+// Dial connects to addr, and logs in if the Dialer has credentials.
 func (d Dialer) Dial(addr string) (Conn, error) {
 	limit := cmp.Or(d.Timeout, Patience)
 	dialled, err := redis.Dial("tcp", addr,
@@ -46,7 +49,7 @@ func (d Dialer) Dial(addr string) (Conn, error) {
 	}
 	c := redisConn{dialled}
 	switch {
-	case d.User != "": // redigo would skip the login of a user without a password
+	case d.User != "": // send AUTH here, because redigo would skip the login of a user without a password
 		_, err = c.Do("AUTH", d.User, d.Password)
 	case d.Password != "":
 		_, err = c.Do("AUTH", d.Password)
@@ -91,11 +94,11 @@ func (c redisConn) Pipeline(commands ...[]string) ([]any, error) {
 			return nil, err
 		}
 	}
-	replies, err := c.Conn.Do("") // flushes, and receives all
+	replies, err := c.Conn.Do("") // an empty command makes redigo flush and return all pending replies
 	return redis.Values(plain(replies), err)
 }
 
-// plain turns a reply of redigo into one of Conn.
+// plain converts a redigo reply to the types that Conn returns.
 func plain(reply any) any {
 	switch reply := reply.(type) {
 	case []byte:
@@ -110,7 +113,8 @@ func plain(reply any) any {
 	return reply
 }
 
-// pipeline runs several commands, in one write if the connection can do that. Error replies are among the replies.
+// pipeline runs several commands, in a single write if conn supports pipelining. Error replies are returned among the
+// replies, not as the error.
 func pipeline(conn Conn, commands ...[]string) ([]any, error) {
 	if c, ok := conn.(interface {
 		Pipeline(commands ...[]string) ([]any, error)
@@ -139,7 +143,7 @@ func firstError(replies []any) error {
 	return nil
 }
 
-// integer returns the number in the reply to a GET, or 0.
+// integer parses the reply to a GET as an integer. It returns 0 for a missing key or any other value.
 func integer(reply any) int64 {
 	s, _ := reply.(string)
 	n, _ := strconv.ParseInt(s, 10, 64)

@@ -1,9 +1,11 @@
-// Package drill makes load on a store that is being broken, measures how long clients wait, and finds broken promises.
+// Package drill puts load on a store while faults are injected, measures how long clients wait, and detects violated
+// guarantees.
 //
-//	load*            the clients, and what they find
-//	run*             a load with its faults, which the caller makes or which are only observed
-//	report*, page*   the result, as text and as HTML
+//	load*           the clients, and the violations that they find
+//	run*            a load together with its faults, which the caller injects or the drill only observes
+//	report*, page*  the result, as text and as HTML
 //
-// Each client increments a counter of its own, sets a register, and sometimes leaves a key behind. It also reads the counters of
-// other clients: a value must not be behind what the other client was told before.
+// Each client increments a counter of its own, sets a register, and occasionally writes a key that is checked only at
+// the end. It also reads the counters of other clients: a value that is lower than one already acknowledged to the
+// counter's owner is a stale read.
 package drill

@@ -8,38 +8,38 @@ import (
 	"time"
 )
 
-// Load is a set of running clients.
+// Load is a set of running clients that send commands to a store and check the replies.
 type Load struct {
 	options  Options
 	targets  []*target
 	clients  []*client
 	timeline *Timeline
 	stop     chan struct{}
-	once     sync.Once // closes stop
+	once     sync.Once // ensures that stop is closed only once
 	done     sync.WaitGroup
 
-	interval atomic.Int64 // how long a client rests between two rounds of commands, in ns
+	interval atomic.Int64 // pause between two rounds of a client's commands, in ns
 
-	window atomic.Int64 // when the running measurement began, in Unix ns; 0: there is none
+	window atomic.Int64 // start of the current measurement in Unix ns; 0 if no measurement is running
 	epoch  time.Time
 
 	mu       sync.Mutex
 	findings Findings
 }
 
-// Findings counts what clients did, and the promises that were broken.
+// Findings counts the clients' commands and the violated guarantees.
 type Findings struct {
-	Writes, Reads int // acknowledged
-	Unknown       int // writes without an answer at nodes that were down
-	Excused       int // errors at nodes that were down
-	Errors        int // errors at nodes that were not down
-	Lost          int // acknowledged writes that are not there
-	Duplicated    int // increments that counted more than once
-	Stale         int // reads of a value that was known to be outdated
+	Writes, Reads int // number of acknowledged writes and answered reads
+	Unknown       int // writes whose outcome is unknown, such as those in flight to a node that went down
+	Excused       int // errors at nodes that were down, which are not violations
+	Errors        int // number of errors at nodes that were not down; each is a violation
+	Lost          int // acknowledged writes that are missing from the store
+	Duplicated    int // increments that were applied more than once
+	Stale         int // reads that returned a value older than an acknowledged write
 	Details       []string
 }
 
-// Bad reports whether a promise was broken.
+// Bad reports whether any guarantee was violated.
 func (f Findings) Bad() bool { return f.Errors+f.Lost+f.Duplicated+f.Stale > 0 }
 
 func (f Findings) String() string {
@@ -51,27 +51,29 @@ func (f Findings) String() string {
 	return s
 }
 
-// Options of a load.
+// Options configure a Load.
 type Options struct {
-	Clients  int           // at each address
-	Interval time.Duration // how long a client rests between two rounds of commands
-	Prefix   string        // of all keys: choose a new one for each load
-	Timeline *Timeline     // records what clients see; may be nil
+	Clients  int           // number of clients per address
+	Interval time.Duration // pause between two rounds of a client's commands
+	Prefix   string        // prefix of all keys; choose a new prefix for each load
+	Timeline *Timeline     // records the clients' replies and errors over time; may be nil
 
-	// Dial connects a client to its address.
+	// Dial opens a client's connection to an address.
 	Dial func(addr string) (Conn, error)
-	// NoDeadlines is for stores that cannot set a deadline together with a value.
+	// NoDeadlines writes keys without a TTL, for stores that cannot set a value and its deadline in one command.
 	NoDeadlines bool
-	// TTL is for stores that have other users: every key expires, and their number is bounded. It has to outlast the load.
+	// TTL, if set, makes every key expire and limits the number of keys, for stores that have other users. It must be
+	// longer than the load runs.
 	TTL time.Duration
-	// Mortal lists the addresses that may go down without a call of Down. See Run.Observe.
+	// MayGoDown lists the addresses that may go down without a call of Load.Down, so that the drill has to detect their
+	// outages: see Run.Observe.
 	Mortal []string
 }
 
-// Patience only turns a hang into a failure with a message, so it lies far above what a slow and busy machine needs.
+// HangTimeout only turns a hang into a failure with a message, so it is far longer than a slow, busy machine needs.
 const Patience = 2 * time.Minute
 
-// Start starts clients at some addresses.
+// Start starts Options.Clients clients at each address, which run until Load.Stop is called.
 func Start(addrs []string, options Options) *Load {
 	l := &Load{options: options, timeline: options.Timeline, stop: make(chan struct{}), epoch: time.Now()}
 	l.Rest(options.Interval)
@@ -90,16 +92,16 @@ func Start(addrs []string, options Options) *Load {
 	return l
 }
 
-// Rest sets how long clients rest between two rounds of commands.
+// SetInterval sets the pause between two rounds of a client's commands.
 func (l *Load) Rest(interval time.Duration) { l.interval.Store(int64(interval)) }
 
-// Stop ends the clients. Each finishes its command first.
+// Stop stops the clients, and waits until each has finished its current round of commands.
 func (l *Load) Stop() {
 	l.once.Do(func() { close(l.stop) })
 	l.done.Wait()
 }
 
-// Findings returns what was found so far.
+// Findings returns the counts so far.
 func (l *Load) Findings() Findings {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -115,7 +117,8 @@ func (l *Load) stopped() bool {
 	}
 }
 
-// note changes the findings. It keeps twenty details at most.
+// note applies change to the findings under the lock. If format is not empty, it also adds a line to Findings.Details,
+// which keeps the first twenty lines.
 func (l *Load) note(change func(*Findings), format string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -126,11 +129,11 @@ func (l *Load) note(change func(*Findings), format string, args ...any) {
 	}
 }
 
-// Measure runs a fault and returns the longest wait of any client for a reply. It leaves out nodes
-// that are down. A command that is under way counts from the fault on.
+// Measure calls fault and returns the longest time that any client waited for a reply, ignoring the clients of nodes
+// that are down. A command that is already in flight is timed from the start of the fault.
 //
-// The measurement lasts atLeast this long. Then it goes on until each client has had an answer to
-// a command that it sent after that time. So every wait that has begun is measured to its end.
+// After fault returns, the measurement continues for atLeast, and then until each client has received a reply to a
+// command sent after that time. Every wait that has begun is therefore measured to its end.
 func (l *Load) Measure(atLeast time.Duration, fault func() error) (pause time.Duration, err error) {
 	l.Watch()
 	defer l.window.Store(0)
@@ -141,8 +144,8 @@ func (l *Load) Measure(atLeast time.Duration, fault func() error) (pause time.Du
 	return l.Pause(Patience)
 }
 
-// Watch begins a measurement. Pause ends it. Use both instead of Measure to measure several loads
-// at the same fault.
+// Watch begins a measurement of the clients' waits, which Pause ends. Use the pair instead of Measure to measure
+// several loads during the same fault.
 func (l *Load) Watch() {
 	for _, c := range l.clients {
 		c.worst.Store(0)
@@ -150,8 +153,8 @@ func (l *Load) Watch() {
 	l.window.Store(time.Now().UnixNano())
 }
 
-// Pause waits until each client has had an answer to a command that it sent after the call. It
-// returns the longest wait since Watch. It leaves out nodes that are down.
+// Pause ends a measurement. It waits up to limit until each client has received a reply to a command sent after the
+// call, and returns the longest wait for a reply since Watch. It ignores the clients of nodes that are down.
 func (l *Load) Pause(limit time.Duration) (pause time.Duration, err error) {
 	defer l.window.Store(0)
 	after := time.Now()
@@ -166,8 +169,8 @@ func (l *Load) Pause(limit time.Duration) (pause time.Duration, err error) {
 	return pause, nil
 }
 
-// Served waits until each client has had an answer to a command that it sent after the call. It
-// leaves out nodes that are down.
+// Served waits until each client has received a reply to a command sent after the call, and fails after timeout. It
+// ignores the clients of nodes that are down.
 func (l *Load) Served(timeout time.Duration) error {
 	after := time.Now()
 	for _, c := range l.clients {

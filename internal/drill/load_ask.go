@@ -8,15 +8,16 @@ import (
 	"time"
 )
 
-// Questions are reads for a node that is paused or cut off. Its own clients would miss its stale reads, because they are waiting
-// for a write. If it still believes that it leads when it reads the questions, its answers are stale.
+// ReadProbes is a set of reads that look for stale replies at a node that is frozen or partitioned. The node's own
+// clients would not notice stale reads, because they are blocked on a write. If the node still believes that it is the
+// leader when it handles the probes, it answers with stale values.
 type Questions struct {
 	load  *Load
 	addr  string
 	asked []question
 }
 
-// splitConn is a Conn that can send first and receive later.
+// splitConn is a Conn that can send a command and receive its reply in separate calls.
 type splitConn interface {
 	Conn
 	Send(args ...string) error
@@ -26,11 +27,11 @@ type splitConn interface {
 type question struct {
 	conn   splitConn
 	client *client
-	least  int64 // the acknowledged value of the counter when the question was sent
+	least  int64 // last acknowledged value of the client's counter when the probe was sent
 }
 
-// Prepare opens a connection for each question before the node is paused, so that the questions
-// can be sent at once later. They ask for counters of clients of the other nodes.
+// Prepare opens probeCount connections to addr before the node is frozen, so that the probes can later be sent without
+// delay. Each probe reads the counter of a client of another node.
 func (l *Load) Prepare(addr string, questions int) (*Questions, error) {
 	q := &Questions{load: l, addr: addr}
 	var elsewhere []*client
@@ -44,7 +45,7 @@ func (l *Load) Prepare(addr string, questions int) (*Questions, error) {
 		if err == nil {
 			conn := dialled.(splitConn)
 			q.asked = append(q.asked, question{conn: conn, client: elsewhere[rand.IntN(len(elsewhere))]})
-			_, err = conn.Do("GET", elsewhere[0].counter()) // then the node has accepted the connection
+			_, err = conn.Do("GET", elsewhere[0].counter()) // a reply proves that the node has accepted the connection
 		}
 		if err != nil {
 			q.Close()
@@ -54,7 +55,7 @@ func (l *Load) Prepare(addr string, questions int) (*Questions, error) {
 	return q, nil
 }
 
-// Ask sends the questions.
+// Send sends each probe's GET without waiting for the reply.
 func (q *Questions) Ask() error {
 	for i := range q.asked {
 		a := &q.asked[i]
@@ -66,8 +67,8 @@ func (q *Questions) Ask() error {
 	return nil
 }
 
-// Answers reads the replies. A reply that is behind the value acknowledged before Ask is stale.
-// Error replies are allowed.
+// Receive reads the replies to the probes. A value below the one that was acknowledged before Send counts as a stale
+// read. Error replies are allowed.
 func (q *Questions) Answers() error {
 	defer time.AfterFunc(Patience, q.Close).Stop()
 	for _, a := range q.asked {
@@ -88,7 +89,7 @@ func (q *Questions) Answers() error {
 	return nil
 }
 
-// Close ends the connections.
+// Close closes the probes' connections.
 func (q *Questions) Close() {
 	for _, a := range q.asked {
 		a.conn.Close()
@@ -97,11 +98,12 @@ func (q *Questions) Close() {
 
 const (
 	outdatedAfter     = 250 * time.Millisecond
-	standingQuestions = 16 // idle connections that keepAsking holds
+	standingQuestions = 16 // number of idle probe connections that keepProbing holds open per node
 )
 
-// awaitOutdated waits until other nodes have gone on without this one, and reports whether that came before the end of ctx. It is
-// the moment to ask, because a deposed leader steps down by itself soon after.
+// awaitOutdated waits until the other nodes have been answering clients for outdatedAfter while the probed node has
+// not. It reports false if ctx ends first. This is the moment to send the probes, because a deposed leader steps down
+// by itself soon afterwards.
 func (q *Questions) awaitOutdated(ctx context.Context) bool {
 	since := time.Now().UnixNano()
 	for ctx.Err() == nil {
@@ -112,7 +114,7 @@ func (q *Questions) awaitOutdated(ctx context.Context) bool {
 				here = max(here, c.answered.Load())
 			}
 		}
-		time.Sleep(rest) // also lets the other waiting clients get their replies
+		time.Sleep(rest) // the delay also lets other waiting clients receive their replies
 		if time.Duration(anywhere-here) > outdatedAfter {
 			return true
 		}
@@ -120,8 +122,8 @@ func (q *Questions) awaitOutdated(ctx context.Context) bool {
 	return false
 }
 
-// keepAsking has questions ready for a node, and asks them whenever it falls behind, until ctx ends. Errors mean nothing here,
-// since the node may be dead.
+// keepProbing keeps read probes ready for a node, and sends them whenever the node falls behind the others, until ctx
+// ends. It ignores errors, because the node may be dead.
 func (l *Load) keepAsking(ctx context.Context, t *target) {
 	for ; ctx.Err() == nil; time.Sleep(Settle) {
 		if t.isDown() {

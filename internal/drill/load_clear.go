@@ -1,7 +1,7 @@
 package drill
 
-// Clear removes all keys of the clients, so that the next load finds the same store. Stop the
-// clients first. If a key cannot be removed, it stays: no client will read it again.
+// Clear deletes all of the clients' keys, so that the next load finds the store as this load did. Stop the clients
+// first. A key that cannot be deleted is left in place, where no client will read it again.
 func (l *Load) Clear(addr string) error {
 	conn, err := l.options.Dial(addr)
 	if err != nil {
@@ -24,5 +24,6 @@ func (l *Load) Clear(addr string) error {
 	return nil
 }
 
-// ClearAtOnce is how many keys Clear removes with one command. It is the default limit of etcd.
+// ClearAtOnce is the number of keys that Clear deletes with one command. It is etcd's default limit on the operations
+// in a transaction.
 const ClearAtOnce = 128

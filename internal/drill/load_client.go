@@ -9,35 +9,35 @@ import (
 	"time"
 )
 
-// client runs one command at a time on one connection.
+// client is one simulated client of a Load. It runs one command at a time on one connection.
 type client struct {
 	load     *Load
 	target   *target
 	name     string
 	conn     Conn
-	troubled time.Time // when the first of the commands was sent that have failed since the last success; zero if none has
+	troubled time.Time // when the first failed command since the last success was sent; zero if the last command succeeded
 
-	// Other goroutines read these while the client runs.
-	worst    atomic.Int64 // longest wait in the running measurement, in ns
-	answered atomic.Int64 // when the last command with an answer was sent, in Unix ns
-	counted  atomic.Int64 // the last acknowledged value of the counter
-	asked    atomic.Int64 // increments sent, answered or not
+	// The following counters are atomic, because other goroutines read them while the client runs.
+	worst    atomic.Int64 // longest wait for a reply in the current measurement, in ns
+	answered atomic.Int64 // when the last successful command was sent, in Unix ns
+	counted  atomic.Int64 // last acknowledged value of the client's counter
+	asked    atomic.Int64 // number of increments sent, whether answered or not
 
-	booked int64 // duplicated increments that were already reported; guarded by the load's mutex
+	booked int64 // number of duplicated increments already in the findings; guarded by Load.mu
 
-	round      int64 // the last round that began
-	unknown    int64 // increments without an answer since the last one with an answer
-	surplus    int64 // duplicated increments that the client's own replies show
-	register   int64 // the last acknowledged value of the register
+	round      int64 // number of the current round of commands
+	unknown    int64 // number of unanswered increments that may still show up in the counter
+	surplus    int64 // number of duplicated increments that the client's own replies have revealed
+	register   int64 // last acknowledged value of the client's register key
 	maybe      []int64
 	leftBehind []int64
 }
 
 const (
-	every   = 10                    // rounds between two keys that stay behind
-	leftFor = 24 * time.Hour        // their TTL, unless the options have one: longer than any run
-	maxLeft = 100                   // of these keys for each client, if the options have a TTL
-	rest    = 10 * time.Millisecond // after an error
+	every   = 10                    // every this many rounds, a client writes a key that is checked only at the end
+	leftFor = 24 * time.Hour        // TTL of the keys checked at the end, unless Options.TTL is set; longer than any run
+	maxLeft = 100                   // maximum keys per client that are checked at the end, if Options.TTL is set
+	rest    = 10 * time.Millisecond // pause after a failed command, and period of the polling loops
 )
 
 func (c *client) run() {
@@ -75,7 +75,7 @@ func (c *client) count() {
 			c.duplicated(c.surplus, "INCR count:%s: %d after %d and %d without an answer", c.name, got, last, c.unknown)
 		}
 		c.counted.Store(got)
-		// The others without an answer may still be under way.
+		// Unanswered increments that this reply does not account for may still be in flight.
 		c.unknown = max(0, c.unknown-max(0, got-last-1))
 	}
 }
@@ -95,7 +95,8 @@ func (c *client) leave(round int64) {
 	}
 }
 
-// look reads the counter of another client.
+// readOther reads the counter of a random client, and checks that the value is neither stale nor above the number of
+// increments sent.
 func (c *client) look() {
 	other := c.load.clients[rand.IntN(len(c.load.clients))]
 	least := other.counted.Load()
@@ -112,8 +113,8 @@ func (c *client) look() {
 	}
 }
 
-// duplicated reports how many of the client's increments are known to have counted more than once.
-// Those that were reported before do not count again.
+// duplicated records that total of the client's increments are known to have been applied more than once. It adds to
+// the findings only what has not been reported before.
 func (c *client) duplicated(total int64, format string, args ...any) {
 	c.load.mu.Lock()
 	more := total - c.booked
@@ -124,18 +125,18 @@ func (c *client) duplicated(total int64, format string, args ...any) {
 	}
 }
 
-// fate says what happened to a command.
+// outcome says whether a command ran.
 type fate int
 
 const (
 	done    fate = iota
-	not          // it did not run
-	unknown      // it may have run, or may still run
+	not          // the command did not run
+	unknown      // the command may have run, or may still run
 )
 
-// do runs a command, and notes the outcome in the findings.
+// do runs a command, records it in the findings, and returns its reply and outcome.
 func (c *client) do(args ...string) (any, fate) {
-	if c.load.stopped() && !c.troubled.IsZero() { // each further command might wait for a timeout
+	if c.load.stopped() && !c.troubled.IsZero() { // skip the rest of the round, as each command might wait for a timeout
 		return nil, not
 	}
 	start := time.Now()
@@ -157,7 +158,8 @@ func (c *client) do(args ...string) (any, fate) {
 	return nil, c.failed(args, start, err)
 }
 
-// failed notes the error of a command.
+// failed records a command's error in the findings, and returns the command's outcome. It closes the connection unless
+// the error is a reply of the store.
 func (c *client) failed(args []string, start time.Time, err error) fate {
 	end := time.Now()
 	answer, isAnswer := errors.AsType[ErrorReply](err)
@@ -204,7 +206,7 @@ func (c *client) try(args []string) (any, error) {
 	if args[0] != "INCR" || ttl == 0 {
 		return c.conn.Do(args...)
 	}
-	// Any increment may create the counter, since the store may have lost it.
+	// Set the TTL after every INCR, because any increment may recreate the counter if the store has lost it.
 	replies, err := pipeline(c.conn, args, []string{"EXPIRE", args[1], seconds(ttl)})
 	if err != nil {
 		return nil, err
@@ -212,8 +214,8 @@ func (c *client) try(args []string) (any, error) {
 	return replies[0], firstError(replies[:1])
 }
 
-// waited notes a reply for the running measurement. Failed commands before it are part of the
-// wait, because the client was not served.
+// waited records the wait for a reply in the current measurement. Failed commands directly before the reply count as
+// part of the wait, because the client was not being served.
 func (c *client) waited(start, end time.Time) {
 	asked := start
 	if !c.troubled.IsZero() {

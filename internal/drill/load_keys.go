@@ -11,7 +11,7 @@ func (c *client) key(kind string) string { return c.load.options.Prefix + kind +
 
 func (c *client) counter() string { return c.key("count") }
 
-// left names the key that stays behind from a round.
+// left returns the name of the key that the client writes in the given round and checks only at the end.
 func (c *client) left(round int64) string { return fmt.Sprintf("%s:%d", c.key("left"), round) }
 
 func (c *client) mayLeave(round int64) bool { return c.load.options.TTL == 0 || round <= maxLeft*every }
@@ -23,7 +23,7 @@ func (o Options) leftTTL() time.Duration {
 	return cmp.Or(o.TTL, leftFor)
 }
 
-// setCommand sets no deadline if ttl is 0.
+// setCommand returns a SET of key to value with the given TTL, or without a TTL if ttl is 0.
 func setCommand(key string, value int64, ttl time.Duration) []string {
 	args := []string{"SET", key, strconv.FormatInt(value, 10)}
 	if ttl > 0 {

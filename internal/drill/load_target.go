@@ -7,11 +7,12 @@ import (
 	"time"
 )
 
-// target is a node or an agent. While it is down, the errors and waits of its clients are excused.
+// target is a node or an agent to which clients connect. While it is down, the errors and waits of its clients are not
+// counted against the store.
 type target struct {
 	addr       string
 	clients    []*client
-	hasReplied atomic.Bool // since the observer last looked
+	hasReplied atomic.Bool // a client has received a reply since the observer's last tick
 
 	mu      sync.Mutex
 	down    bool
@@ -30,24 +31,27 @@ func (t *target) isDown() bool {
 	return t.down
 }
 
-// excused reports whether the node was down at any time since start.
+// isExempt reports whether the target was down at any time since start, so that its clients' errors and waits do not
+// count.
 func (t *target) excused(start time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.down || t.changed.After(start)
 }
 
-// hasRecovered reports whether each client has had an answer to a command that it sent after the last sign of a fault.
+// hasRecovered reports whether each of the target's clients has received a reply to a command sent after the target was
+// last marked as down.
 func (t *target) hasRecovered() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return !slices.ContainsFunc(t.clients, func(c *client) bool { return c.answered.Load() <= t.changed.UnixNano() })
 }
 
-// Down says that the node at an address will be broken now.
+// Down declares that the node at addr is about to be broken, so that its clients' errors and waits do not count until
+// Up is called.
 func (l *Load) Down(addr string) { l.set(addr, true) }
 
-// Up says that the node works again.
+// Up declares that the node at addr works again.
 func (l *Load) Up(addr string) { l.set(addr, false) }
 
 func (l *Load) set(addr string, down bool) {
@@ -58,7 +62,8 @@ func (l *Load) set(addr string, down bool) {
 	}
 }
 
-// suspect takes a mortal target for down. The last one is never excused, because its clients have nowhere else to go.
+// suspect marks a target as down if it is listed in Options.MayGoDown. It never marks the last target that is up,
+// because clients would have nowhere else to go, so their errors must count.
 func (l *Load) suspect(t *target) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

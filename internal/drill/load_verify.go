@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Verify compares the keys in the store with what the clients were told, and returns all findings.
-// Stop the clients first.
+// Verify reads the clients' keys at addr, compares them with the acknowledged writes, and returns all findings. Stop
+// the clients first.
 func (l *Load) Verify(addr string) (Findings, error) {
 	conn, err := l.options.Dial(addr)
 	if err != nil {
@@ -46,7 +46,7 @@ func (c *client) verify(conn Conn) error {
 	return nil
 }
 
-// verifyLeft checks the keys that the client left behind in some of its rounds.
+// verifyLeft checks the value and the TTL of the keys that the client wrote in the given rounds and has not read since.
 func (c *client) verifyLeft(conn Conn, rounds []int64) error {
 	commands := make([][]string, 0, 2*len(rounds))
 	for _, round := range rounds {
@@ -65,7 +65,9 @@ func (c *client) verifyLeft(conn Conn, rounds []int64) error {
 		kept := integer(replies[i]) == round
 		if len(replies) > len(rounds) {
 			ttl, _ := replies[len(rounds)+i].(int64)
-			kept = kept && ttl > 0 && (ttl <= int64(leftFor.Seconds()) || c.load.options.TTL > 0) // a touch policy may add slack
+			// A TOUCH policy of a deployed store may add slack to the TTL, so the upper bound applies only without
+			// Options.TTL.
+			kept = kept && ttl > 0 && (ttl <= int64(leftFor.Seconds()) || c.load.options.TTL > 0)
 		}
 		if !kept {
 			c.load.note(func(f *Findings) { f.Lost++ }, "at the end %s is %v", c.left(round), replies[i])
@@ -74,7 +76,8 @@ func (c *client) verifyLeft(conn Conn, rounds []int64) error {
 	return nil
 }
 
-// readAll is pipeline for the final check, where an error reply must not pass for a missing key.
+// readAll is like pipeline, but returns an error reply as an error, so that the final check cannot mistake it for a
+// missing key.
 func readAll(conn Conn, commands ...[]string) ([]any, error) {
 	replies, err := pipeline(conn, commands...)
 	return replies, cmp.Or(err, firstError(replies))

@@ -22,17 +22,17 @@ type Page struct {
 	Remarks  []string
 	Tiles    []tile
 	Timeline *chart
-	Observed bool // only the pauses of the faults are known
+	Observed bool // the faults were only observed, so only the pauses that they caused are known
 	Closeups []chart
-	Groups   []Group // pauses
+	Groups   []Group // tables of the measured pauses
 	Goals    []string
 	Peers    []PeerTable
 	Settings Settings
 	Details  []string
-	Notes    []string // explanations
+	Notes    []string // paragraphs that explain the page
 }
 
-// PeerTable compares groups of clients.
+// PeerTable is a table in the HTML report that compares several groups of clients, one per row.
 type PeerTable struct {
 	Title, Text string
 	Columns     []string
@@ -41,41 +41,41 @@ type PeerTable struct {
 	Pauses      Group
 }
 
-// PeerRow is one group of clients.
+// PeerRow holds the figures of one group of clients in a PeerTable.
 type PeerRow struct {
 	Name  string
 	Own   bool
 	Cells []Cell
 }
 
-// Cell is a figure in a PeerRow.
+// Cell is one figure in a PeerRow.
 type Cell struct {
 	Text string
 	Bad  bool
 }
 
-// tile is an important figure at the top.
+// tile is a headline figure at the top of the HTML report.
 type tile struct {
 	Name, Value string
 	Bad         bool
 }
 
-// Group is a table of pauses with a title.
+// Group is a titled table of client pauses in the HTML report.
 type Group struct {
 	Title string
 	Rows  []pauseRow
 }
 
-// pauseRow has the pauses of one kind: as text, and as marks on a logarithmic scale.
+// pauseRow shows the pauses for one kind of fault: as percentiles, and as dots on a logarithmic scale.
 type pauseRow struct {
 	Name                    string
 	N                       int
 	Min, P50, P90, P99, Max string
-	Marks                   []float64 // per cent from the left
+	Marks                   []float64 // position of each pause on the scale, in per cent from the left
 	Middle                  float64
 }
 
-// Add appends a row.
+// Add appends a row that shows the percentiles and the individual pauses of r.
 func (g *Group) Add(r Row) {
 	p := pauseRow{Name: r.Name, N: len(r.Pauses), Middle: 100 * scale(r.Percentile(50))}
 	for _, at := range []struct {
@@ -90,7 +90,7 @@ func (g *Group) Add(r Row) {
 	g.Rows = append(g.Rows, p)
 }
 
-// Scale returns the labels below the marks.
+// Scale returns the axis labels for the logarithmic scale on which the pauses are drawn.
 func (Group) Scale() (ticks []tick) {
 	for _, wait := range []time.Duration{100 * time.Microsecond, time.Millisecond, 10 * time.Millisecond, 100 * time.Millisecond, time.Second, 10 * time.Second} {
 		ticks = append(ticks, tick{100 * scale(wait), shortDuration(wait)})
@@ -98,7 +98,8 @@ func (Group) Scale() (ticks []tick) {
 	return ticks
 }
 
-// CheckWritable finds out before a drill what WritePage would find out after it. It leaves no empty file behind.
+// CheckWritable tests before a drill that WritePage will be able to write file afterwards. It leaves no empty file
+// behind, and accepts "" for no report.
 func CheckWritable(file string) error {
 	if file == "" {
 		return nil
@@ -114,7 +115,7 @@ func CheckWritable(file string) error {
 	return f.Close()
 }
 
-// WritePage writes a page to a file.
+// WritePage renders a page as HTML and writes it to file.
 func WritePage(file string, p Page) error {
 	f, err := os.Create(file)
 	if err != nil {
@@ -127,7 +128,7 @@ func WritePage(file string, p Page) error {
 	return f.Close()
 }
 
-// page returns the report as a page for a browser.
+// page converts the report into the content of an HTML page.
 func (r *Report) page() Page {
 	f := r.Findings
 	p := Page{
@@ -182,7 +183,7 @@ func (r *Report) page() Page {
 	return p
 }
 
-// notes explain the page.
+// notes returns the paragraphs that explain the HTML page to its reader.
 func (r *Report) notes() []string {
 	kinds := "A node is killed with SIGKILL, frozen with SIGSTOP and shut down with SIGTERM. While it is cut off (partitioned), every packet between it and the others is silently dropped. A leader that hands over keeps running, so the clients of all nodes are counted. A brief freeze ends as soon as the others serve again. A loaded leader has clients that send commands back to back. The leader is the node that all writes go through, a follower one of the other two. \"no fault\" is the baseline latency. restart, resume and rejoin are the pauses while the broken node comes back."
 	if r.observed {
@@ -196,7 +197,7 @@ func (r *Report) notes() []string {
 	}
 }
 
-// typical returns the fault of a kind whose pause is closest to the median.
+// typical returns, among the faults of one kind, the fault whose pause is closest to the median.
 func (r *Report) typical(kind string) (middle fault, ok bool) {
 	median := r.pauses[kind].Percentile(50)
 	for _, f := range r.faults {
@@ -212,7 +213,8 @@ const (
 	closeupAfter  = 2500 * time.Millisecond
 )
 
-// closeup returns a chart of a fault, from shortly before it until after it.
+// closeup returns a chart of the time from closeupBefore before a fault to closeupAfter after it. rates is the top of
+// the chart's axis of replies per second.
 func (r *Report) closeup(f fault, rates float64) chart {
 	from, to := int((f.at-closeupBefore)/Tick), int((f.at+closeupAfter)/Tick)
 	c := newChart(r.moments, from, to, []fault{f}, rates)
@@ -234,15 +236,15 @@ func (c chart) Verbs() (list []string) {
 	return list
 }
 
-// Few reports whether there is room for a label at each fault.
+// Few reports whether the chart has few enough faults to label each of them.
 func (c chart) Few() bool { return len(c.Faults) <= 8 }
 
-// Percent returns the position of a column.
+// Percent converts a position in columns to a CSS percentage of the chart's width.
 func (c chart) Percent(x float64) string {
 	return number(100*x/float64(max(1, c.Columns))) + "%"
 }
 
-// Label returns a short name of the fault.
+// Label returns a short name for the fault that the span shows.
 func (m mark) Label() string {
 	kind, _, _ := strings.Cut(m.Title, ",")
 	return kind

@@ -8,46 +8,46 @@ import (
 	"time"
 )
 
-// A drawing has its own coordinates, and the browser stretches it to the width of the page. x
-// counts columns; y goes from 0 at the top to drawingHeight. Text is placed beside the drawing, in
-// per cent.
+// drawingHeight is the height of a chart's SVG drawing in its own coordinates, which the browser stretches to the width
+// of the page. x counts columns, and y runs from 0 at the top to drawingHeight. Text is placed outside the drawing,
+// with positions in per cent.
 const drawingHeight = 100
 
-// maxColumns limits the width of a drawing. In a long run a column has several moments.
+// maxColumns limits the number of columns in a chart. In a long run, each column combines several Moments.
 const maxColumns = 900
 
-// chart is a drawing of a part of the run.
+// chart is a drawing of throughput, latency and faults during a part of the run.
 type chart struct {
 	Title, Subtitle string
 	Columns         int
-	Replies         string // path of an area: replies per second
-	Errors          []mark // columns with errors from nodes that were not down
-	P50, P99        string // paths of lines
+	Replies         string // SVG path of the area that shows replies per second
+	Errors          []mark // the columns with errors from nodes that were not down
+	P50, P99        string // SVG paths of the lines for median and 99th-percentile latency
 	Faults          []mark
 	Times           []tick // labels of the time axis
 	Rates           []tick
 	Waits           []tick
 }
 
-// mark is a part of a chart.
+// chartSpan is a highlighted range of columns in a chart, which shows a fault or errors.
 type mark struct {
 	X, Width float64
-	Class    string // leader or follower
-	Verb     string // kill, pause, cut, stop or failover
+	Class    string // role of the broken node, such as leader or follower
+	Verb     string // kind of fault, such as kill, pause, cut, stop or failover
 	Title    string
 }
 
 // tick is a label on an axis.
 type tick struct {
-	At   float64 // per cent from the left, or from the top
+	At   float64 // position in per cent, from the left or from the top
 	Text string
 }
 
-// newChart draws the moments in a range, and the faults among them. Times of faults count from the
-// first moment.
+// newChart draws moments[from:to] and the faults during that time. The times of faults are relative to moments[0], and
+// topRate is the top of the axis of replies per second.
 func newChart(moments []Moment, from, to int, faults []fault, topRate float64) chart {
 	from, to = max(0, from), min(to, len(moments))
-	each := max(1, (to-from+maxColumns-1)/maxColumns) // moments in a column
+	each := max(1, (to-from+maxColumns-1)/maxColumns) // number of moments per column
 	var rates, p50, p99 []float64
 	c := chart{}
 	for first := from; first < to; first += each {
@@ -99,7 +99,7 @@ func newChart(moments []Moment, from, to int, faults []fault, topRate float64) c
 	return c
 }
 
-// timeAxis adds labels with the time since zero.
+// timeAxis labels the time axis of a chart that spans from from to to. The labels show times relative to zero.
 func (c *chart) timeAxis(from, to, zero time.Duration) {
 	span := to - from
 	if span <= 0 {
@@ -136,7 +136,8 @@ func shortDuration(d time.Duration) string {
 	return fmt.Sprintf("%d:%02d min", int(d.Minutes()), int(d.Seconds())%60)
 }
 
-// waitHeight returns the y of a wait. The axis is logarithmic, from 0.1 ms at the bottom to 10 s.
+// waitHeight returns the y coordinate for a latency, or NaN if wait is not positive. The axis is logarithmic, from 0.1
+// ms at the bottom to 10 s at the top.
 func waitHeight(wait time.Duration) float64 {
 	if wait <= 0 {
 		return math.NaN()
@@ -144,12 +145,12 @@ func waitHeight(wait time.Duration) float64 {
 	return min(max(drawingHeight*(1-scale(wait)), 0), drawingHeight)
 }
 
-// scale returns the place of a wait on a logarithmic axis: 0 for 0.1 ms, 1 for 10 s.
+// scale returns the position of a latency on a logarithmic axis: 0 for 0.1 ms, and 1 for 10 s.
 func scale(wait time.Duration) float64 {
 	return math.Log10(max(float64(wait)/float64(100*time.Microsecond), 1)) / 5
 }
 
-// area returns the path of an area with a height for each column.
+// area returns the SVG path of a filled area with one value per column, scaled so that top fills the drawing.
 func area(values []float64, top float64) string {
 	var path strings.Builder
 	fmt.Fprintf(&path, "M0,%d", drawingHeight)
@@ -160,7 +161,7 @@ func area(values []float64, top float64) string {
 	return path.String()
 }
 
-// steps returns the path of a line with a height for each column. NaN makes a gap.
+// steps returns the SVG path of a step line with one y coordinate per column. A NaN leaves a gap.
 func steps(heights []float64) string {
 	var path strings.Builder
 	drawing := false
@@ -180,12 +181,12 @@ func steps(heights []float64) string {
 	return path.String()
 }
 
-// number writes a number with at most one decimal.
+// number formats x with at most one decimal.
 func number(x float64) string {
 	return strings.TrimSuffix(strings.TrimRight(fmt.Sprintf("%.1f", x), "0"), ".")
 }
 
-// topRate returns a round number that is at least as high as every rate.
+// topRate returns the top of the throughput axis: a round number of replies per second that no moment exceeds.
 func topRate(moments []Moment) float64 {
 	most := 1.0
 	for _, m := range moments {

@@ -6,11 +6,12 @@ import (
 	"time"
 )
 
-// Pauses are the longest waits at several faults of one kind.
+// Pauses holds one duration per fault of some kind: the longest time that a client waited for a reply during that
+// fault.
 type Pauses []time.Duration
 
-// Percentile returns the smallest pause that is at least as long as p per cent of all. For 0 it is
-// the shortest.
+// Percentile returns the shortest pause that is at least as long as the given percentage of all pauses. For 0 it
+// returns the minimum, and it returns 0 if there are no pauses.
 func (p Pauses) Percentile(percent int) time.Duration {
 	if len(p) == 0 {
 		return 0

@@ -11,40 +11,42 @@ import (
 	"unicode"
 )
 
-// Report has the results of a drill. Whoever has run the drill adds what only it knows.
+// Report holds the results of a drill. Run.Finish fills in the measurements, and the caller adds what only it knows,
+// such as Settings and Missing.
 type Report struct {
 	Findings   Findings
-	Compared   bool     // the states of the nodes were compared
-	Differ     error    // nil if all nodes have the same state
-	Missing    error    // why the cluster is not whole at the end
-	Unfinished error    // why the drill could not do all that it was asked to
-	Shortened  string   // why it ended early without an error; "": it did not
-	Served     string   // names what may never fail a client; "": surviving nodes
-	Order      []string // of the kinds of fault; others follow
+	Compared   bool     // the nodes' final states were compared
+	Differ     error    // how the nodes' final states differ; nil if they are equal
+	Missing    error    // why not all members are up at the end; nil if they are
+	Unfinished error    // why the drill could not do all that it was asked to; nil if it could
+	Shortened  string   // why the drill ended early without an error; "" if it ran to its end
+	Served     string   // name for the servers whose clients must get no errors; "" means "surviving nodes"
+	Order      []string // kinds of fault in the order of the report's rows; unlisted kinds follow
 	Goals      []string
 	Remarks    []string // sentences that qualify the verdict
 	Settings   Settings
-	Returns    Pauses // how long nodes took until they were ready again
+	Returns    Pauses // time that each repaired node took to become ready again
 
 	pauses   map[string]Pauses
 	faults   []fault
 	moments  []Moment
 	lasted   time.Duration
-	observed bool // the faults come from Run.Observe
+	observed bool // the faults were detected by Run.Observe instead of being injected by Run.Inject
 }
 
-// Settings describe the run and the machine.
+// Settings describe the run and the machine in the HTML report.
 type Settings []Setting
 
-// Setting is a line of the page.
+// Setting is one name-value line in the HTML report.
 type Setting struct{ Name, Value string }
 
-// Add appends a setting.
+// Add appends a setting whose value is formatted with fmt.Sprintf.
 func (s *Settings) Add(name, format string, args ...any) {
 	*s = append(*s, Setting{name, fmt.Sprintf(format, args...)})
 }
 
-// AddFlags appends the names of the nodes' further flags. It omits their values, which may be secrets.
+// AddFlags appends a setting that lists the names of the nodes' extra flags. It omits their values, which may be
+// secrets.
 func (s *Settings) AddFlags(args []string) {
 	var names []string
 	for _, arg := range args {
@@ -56,16 +58,16 @@ func (s *Settings) AddFlags(args []string) {
 	s.Add("Extra flags of nodes, without their values", "%s", cmp.Or(strings.Join(names, " "), "none"))
 }
 
-// Pauses returns those of one kind of fault.
+// Pauses returns the pauses that were measured for one kind of fault.
 func (r *Report) Pauses(kind string) Pauses { return r.pauses[kind] }
 
-// Row has the pauses of one kind of fault, or of one kind of return.
+// Row holds the pauses for one kind of fault, or for one kind of recovery such as Restart.
 type Row struct {
 	Name string
 	Pauses
 }
 
-// Rows returns all rows that have pauses.
+// Rows returns a Row for each kind of fault or recovery that has pauses, beginning with the kinds in Report.Order.
 func (r *Report) Rows() (rows []Row) {
 	left := maps.Clone(r.pauses)
 	for _, name := range slices.Concat(r.Order, returns, slices.Sorted(maps.Keys(left))) {
@@ -79,10 +81,10 @@ func (r *Report) Rows() (rows []Row) {
 
 func (r *Report) served() string { return cmp.Or(r.Served, "surviving nodes") }
 
-// Good reports whether the drill was finished, every guarantee held, and the cluster is whole.
+// Good reports whether the drill finished, every guarantee held, and all members were up at the end.
 func (r *Report) Good() bool { return len(r.Broken()) == 0 && r.Missing == nil && r.Unfinished == nil }
 
-// verdict returns the outcome, with a sentence for each reason of a failure.
+// verdict returns the drill's result as text, with one sentence for each reason why it failed.
 func (r *Report) verdict() string {
 	var reasons []string
 	if broken := r.Broken(); len(broken) > 0 {
@@ -97,7 +99,7 @@ func (r *Report) verdict() string {
 	return cmp.Or(strings.Join(reasons, ". "), "No errors at "+r.served()+", no write lost or applied twice, and no stale read")
 }
 
-// Broken lists the guarantees that were broken.
+// Broken describes each guarantee that was violated.
 func (r *Report) Broken() (list []string) {
 	f := r.Findings
 	for _, count := range []struct {
@@ -117,7 +119,7 @@ func (r *Report) Broken() (list []string) {
 	return list
 }
 
-// worst returns the fault with the longest pause.
+// worst returns the kind of fault or recovery that caused the longest pause, and that pause.
 func (r *Report) worst() (name string, pause time.Duration) {
 	for _, row := range r.Rows() {
 		if longest := row.Percentile(100); row.Name != Calm && longest > pause {
@@ -127,7 +129,7 @@ func (r *Report) worst() (name string, pause time.Duration) {
 	return name, pause
 }
 
-// summary says how much was done, and names the longest pause.
+// summary returns a sentence with the numbers of faults and answered commands, and the longest pause.
 func (r *Report) summary() string {
 	faults := Thousands(len(r.faults)) + " faults"
 	if len(r.faults) == 1 {
@@ -143,7 +145,7 @@ func (r *Report) summary() string {
 	return text
 }
 
-// Publish prints the report, and writes it as a page unless file is "".
+// Publish prints the report to w, and also writes it to file as an HTML page unless file is "".
 func (r *Report) Publish(w io.Writer, file string) error {
 	r.print(w)
 	if file == "" {
@@ -170,7 +172,7 @@ func (r *Report) print(w io.Writer) {
 	}
 }
 
-// details returns the first of what went wrong.
+// details returns descriptions of the first violations, followed by any difference between the nodes' states.
 func (r *Report) details() []string {
 	if r.Differ != nil {
 		return append(slices.Clone(r.Findings.Details), r.Differ.Error())
@@ -178,7 +180,7 @@ func (r *Report) details() []string {
 	return r.Findings.Details
 }
 
-// inWords describes a kind of fault, whose name is made for a command line.
+// inWords turns the name of a kind of fault, such as "kill-leader", into words for the report, such as "leader killed".
 func inWords(kind string) string {
 	verb, role, _ := strings.Cut(kind, "-")
 	done := map[string]string{"kill": "killed", "pause": "frozen", "cut": "cut off", "stop": "shut down", "failover": "handed over"}[verb]
@@ -193,7 +195,7 @@ func inWords(kind string) string {
 	return role + " " + done
 }
 
-// Length writes a duration for people.
+// Length formats a duration in whole seconds or, from two minutes on, in whole minutes.
 func Length(d time.Duration) string {
 	if d < 2*time.Minute {
 		return fmt.Sprintf("%.0f s", d.Seconds())
@@ -201,10 +203,10 @@ func Length(d time.Duration) string {
 	return fmt.Sprintf("%.0f min", d.Minutes())
 }
 
-// Millis writes a duration as a number of milliseconds.
+// Millis formats a duration as milliseconds with one decimal, without a unit.
 func Millis(d time.Duration) string { return fmt.Sprintf("%.1f", float64(d.Microseconds())/1000) }
 
-// Thousands writes a number in groups of three digits.
+// Thousands formats a number with commas between groups of three digits.
 func Thousands(n int) string {
 	text := fmt.Sprint(n)
 	for i := len(text) - 3; i > 0; i -= 3 {
@@ -213,7 +215,7 @@ func Thousands(n int) string {
 	return text
 }
 
-// Printable keeps what a server has sent from steering the terminal.
+// Printable replaces unprintable characters, so that text from a server cannot send control sequences to the terminal.
 func Printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {

@@ -11,43 +11,44 @@ import (
 )
 
 const (
-	Watch  = time.Second // least time to watch clients after a fault
-	Settle = time.Second // further time after a node's return, until the next fault
+	Watch  = time.Second // minimum time for which clients are measured after a fault
+	Settle = time.Second // extra time after a node's recovery, before the next fault
 
-	questions = 30 // to a silent node
+	questions = 30 // number of read probes sent to a frozen or partitioned node
 )
 
-// Calm is no fault at all: it shows how long clients wait anyway.
+// NoFault is the kind of the baseline measurement, which shows how long clients wait without any fault.
 const Calm = "nothing"
 
-// The ways in which a node comes back.
+// The kinds of recovery: how a broken node comes back.
 const (
 	Restart  = "restart"
 	Resume   = "resume"
 	Rejoin   = "rejoin"
-	returned = "return" // in a way that is not known
+	returned = "return" // an observed recovery whose cause is unknown
 )
 
 var returns = []string{Restart, Resume, Rejoin, returned}
 
-// Run is a load and the record of its faults. It prints a line for each fault. Only Say and Serving are safe for concurrent use.
+// Run is a Load together with the record of its faults. It prints a line for each fault. Only Say and Serving are safe
+// for concurrent use.
 type Run struct {
 	Load  *Load
-	Label string // precedes the line of each fault that the caller makes
+	Label string // prefix for the printed line of each fault that the caller injects
 
 	out    *log.Logger
 	report Report
 }
 
-// fault is a fault that has happened. Times count from the beginning of the run.
+// fault records a fault that has happened. Its times are relative to the beginning of the run.
 type fault struct {
 	kind     string
 	victim   string
-	at, back time.Duration // when the node was broken, and when its return began
-	pause    time.Duration // of clients of the other nodes
+	at, back time.Duration // when the node was broken, and when its recovery began
+	pause    time.Duration // longest wait of a client of the other nodes
 }
 
-// Begin starts a load.
+// Begin starts a load at addrs, and returns the Run that records its faults and prints them to out.
 func Begin(out io.Writer, addrs []string, options Options) *Run {
 	options.Timeline = NewTimeline()
 	return &Run{Load: Start(addrs, options), out: log.New(out, "", 0), report: Report{pauses: map[string]Pauses{}}}
@@ -55,7 +56,7 @@ func Begin(out io.Writer, addrs []string, options Options) *Run {
 
 func (r *Run) elapsed() time.Duration { return time.Since(r.Load.timeline.Began) }
 
-// Say prints a line with the time.
+// Say prints a line, preceded by the seconds since the run began.
 func (r *Run) Say(format string, args ...any) {
 	r.out.Printf("%6.1fs  %s", r.elapsed().Seconds(), Printable(fmt.Sprintf(format, args...)))
 }
@@ -64,19 +65,19 @@ func (r *Run) keepPause(row string, pause time.Duration) {
 	r.report.pauses[row] = append(r.report.pauses[row], pause)
 }
 
-// keepFault keeps a fault that has been made, and prints its line.
+// keepFault adds a fault to the report and prints its line, to which it appends more.
 func (r *Run) keepFault(f fault, more string) {
 	r.report.faults = append(r.report.faults, f)
 	r.keepPause(f.kind, f.pause)
 	r.Say("%s%-27s clients paused for %5s ms%s", r.Label, inWords(f.kind)+" ("+f.victim+"):", Millis(f.pause), more)
 }
 
-// Record notes a fault that the caller has measured, and that ends now.
+// Record adds a fault that the caller has injected and measured itself. The fault lasted from began until the call.
 func (r *Run) Record(kind, victim string, began time.Time, pause time.Duration) {
 	r.keepFault(fault{kind, victim, began.Sub(r.Load.timeline.Began), r.elapsed(), pause}, "")
 }
 
-// Rest measures a time without a fault.
+// MeasureBaseline measures the clients' longest wait during a period without a fault, and records it under NoFault.
 func (r *Run) Rest() error {
 	pause, err := r.Load.Measure(Watch, func() error { return nil })
 	if err == nil {
@@ -85,21 +86,24 @@ func (r *Run) Rest() error {
 	return err
 }
 
-// Step is a fault to make.
+// Step describes a fault for Run.Inject to inject, and how to repair it.
 type Step struct {
-	Kind         string // such as kill-leader
+	Kind         string // name of the kind of fault, such as "kill-leader"
 	Victim, Addr string
 	Break        func() error
 
-	// Return is Restart, Resume or Rejoin. Without one the fault is planned: it leaves nothing to mend, and excuses no client.
+	// Return is the kind of recovery: Restart, Resume or Rejoin. If it is "", the step is a planned operation such as a
+	// handover, which needs no repair and exempts no client's errors or waits.
 	Return           string
 	Mend, AwaitReady func() error
 
-	// IsBrief mends a silent node as soon as the others serve again, before its own timers tell it that it is deposed.
+	// IsBrief makes Run.Inject repair a frozen or partitioned node as soon as the other nodes serve again, before its
+	// own timers tell it that it has been deposed.
 	IsBrief bool
 }
 
-// Inflict breaks a node and mends it, and measures the pause of each.
+// Inject breaks a node and then repairs it, and measures the clients' pause during both. It probes a frozen or
+// partitioned node for stale reads.
 func (r *Run) Inflict(s Step) error {
 	if s.Return == "" {
 		return r.inflictPlanned(s)
@@ -124,7 +128,7 @@ func (r *Run) Inflict(s Step) error {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), Patience)
 		defer cancel()
-		asked.awaitOutdated(ctx) // the measurement fails if the others do not go on
+		asked.awaitOutdated(ctx) // result ignored: if the other nodes never serve, the measurement fails
 		return asked.Ask()
 	})
 	if err != nil {
@@ -167,19 +171,19 @@ func (r *Run) mend(s Step, watch time.Duration) (pause time.Duration, err error)
 	})
 }
 
-// Serving returns the address that has last answered a client.
+// Serving returns the address that has most recently answered a client.
 func (r *Run) Serving() string {
 	latest := slices.MaxFunc(r.Load.clients, func(a, b *client) int { return cmp.Compare(a.answered.Load(), b.answered.Load()) })
 	return latest.target.addr
 }
 
-// Finish stops the clients, and checks their keys at an address.
+// Finish stops the clients, verifies their keys at addr, and returns the report.
 func (r *Run) Finish(addr string) *Report {
 	report := &r.report
 	report.lasted = r.elapsed()
 	r.Load.Stop()
 	moments := r.Load.timeline.Moments()
-	report.moments = moments[:min(len(moments), int(report.lasted/Tick))] // without the last one, which is not over
+	report.moments = moments[:min(len(moments), int(report.lasted/Tick))] // drop the last moment, which is incomplete
 	if _, err := r.Load.Verify(addr); err != nil {
 		report.Unfinished = fmt.Errorf("look for lost writes at %s: %w", addr, err)
 	}

@@ -9,54 +9,58 @@ import (
 	"time"
 )
 
-// The kinds of fault that can be told apart from outside.
+// The kinds of fault that Run.Observe can distinguish from a client's point of view.
 const (
 	Failover = "failover"
 	wentDown = "outage"
 	stalled  = "stall"
 )
 
-// precedence orders the kinds. An incident is named after the first that it includes.
+// precedence ranks the kinds of observed fault. An incident that includes several kinds is named after the first of
+// them in this list.
 var precedence = []string{Failover, wentDown, returned, stalled}
 
 const (
-	silentTicks = 10 // without a reply while others reply, after which a node counts as down
-	quietTicks  = 15 // with replies and without news, which end an incident
-	lateTicks   = 10 // by which the news of a fault may follow its pause
+	silentTicks = 10 // a node counts as down after this many ticks in which only other nodes replied
+	quietTicks  = 15 // an incident ends after this many ticks with replies and without a new event
+	lateTicks   = 10 // a fault may be detected up to this many ticks after the pause that it caused
 	longWait    = 500 * time.Millisecond
 )
 
-// observer groups what happens to a load into incidents.
+// observer watches a load and groups events that are close in time, such as failovers, outages and stalls, into
+// incidents.
 type observer struct {
 	*Run
 	posts    []*post
-	recent   []delay // the longest of each tick that belongs to no incident yet
+	recent   []delay // longest wait of each recent tick that is not yet assigned to an incident
 	calm     time.Duration
 	incident *incident
 	isBad    bool
 }
 
-// post is what the observer knows of a target.
+// targetState is what the observer tracks about one target.
 type post struct {
 	*target
 	wasDown bool
-	silence int // in ticks
+	silence int // number of ticks since the target's last reply in which other targets replied
 }
 
-// delay is a client's wait for a reply.
+// delay is one wait of a client for a reply: when it ended, relative to the beginning of the run, and how long it
+// lasted.
 type delay struct{ end, length time.Duration }
 
 type incident struct {
 	kinds   []string
 	news    []string
 	longest delay
-	quiet   int // in ticks
+	quiet   int // number of ticks with replies since the incident's last event
 }
 
-// Observe records the faults that others make, until ctx ends. failovers has a sentence for each change of the leader.
+// Observe detects and records faults that Run.Inject did not cause, until ctx ends, and then stops the load. failovers
+// delivers a description of each change of the leader.
 //
-// A mortal address counts as down from a broken connection, or from a second of silence while others reply, until all its clients
-// are served again. An error reply alone excuses nothing.
+// An address in Options.MayGoDown counts as down after a broken connection, or after a second of silence while other
+// addresses reply, until all its clients are served again. An error reply alone does not make it count as down.
 func (r *Run) Observe(ctx context.Context, failovers <-chan string) {
 	o := &observer{Run: r}
 	var askers sync.WaitGroup
@@ -112,7 +116,8 @@ func (o *observer) tick() {
 	}
 }
 
-// collectWaits takes the longest wait that has ended since the last call.
+// collectWaits appends to o.recent the longest wait that has ended since the previous call, ignoring targets that are
+// down. A long wait outside an incident starts an incident of the kind stalled.
 func (o *observer) collectWaits() {
 	longest := delay{end: o.elapsed()}
 	for _, c := range o.Load.clients {
@@ -126,7 +131,8 @@ func (o *observer) collectWaits() {
 	}
 }
 
-// assignWaits gives the recent waits to the incident. Without one, it keeps some for news that may still come.
+// assignWaits attributes the recent waits to the open incident. If there is none, it retains the last keep waits,
+// because their fault may still be detected, and counts older waits towards the baseline.
 func (o *observer) assignWaits(keep int) {
 	if o.incident != nil {
 		all := append(o.recent, o.incident.longest)
@@ -139,7 +145,8 @@ func (o *observer) assignWaits(keep int) {
 	}
 }
 
-// countSilence reports whether any target has replied in this tick. If none has, the silence is the cluster's and no node's.
+// countSilence updates each target's count of silent ticks, and reports whether any target has replied in this tick. If
+// none has, it counts nothing, because the whole cluster is stalled rather than one node.
 func (o *observer) countSilence() bool {
 	if !slices.ContainsFunc(o.posts, func(p *post) bool { return p.hasReplied.Load() }) {
 		return false
@@ -156,14 +163,14 @@ func (o *observer) countSilence() bool {
 	return true
 }
 
-// follow tells when a target goes down or comes back.
+// follow adds an event to the current incident when a target has gone down or has recovered.
 func (o *observer) follow(p *post) {
 	switch {
 	case !p.wasDown && p.isDown():
 		p.wasDown = true
 		o.tell(wentDown, p.addr+" went down")
 	case p.wasDown && p.hasRecovered():
-		o.collectWaits() // drops the waits for its return
+		o.collectWaits() // collect while the target still counts as down, which discards its clients' waits for the recovery
 		p.wasDown = false
 		p.set(false)
 		o.tell(returned, p.addr+" is back")
@@ -183,7 +190,8 @@ func (o *observer) closeIncident() {
 	o.Say("%s: clients paused for %s ms", story, Millis(wait.length))
 }
 
-// finish gives a node that has just fallen silent the time to count as down. Waits that never end count until the clients stop.
+// finish ends the observation and completes the report. It first gives a node that has just fallen silent enough time
+// to count as down. A wait that never got a reply is counted up to the moment when the clients stop.
 func (o *observer) finish() {
 	isUndecided := func(p *post) bool { return p.silence > 0 && !p.isDown() }
 	for i := 0; i < silentTicks && slices.ContainsFunc(o.posts, isUndecided); i++ {

@@ -7,20 +7,21 @@ import (
 	"time"
 )
 
-// Tick is the length of a Moment.
+// Tick is the duration of one Moment.
 const Tick = 100 * time.Millisecond
 
-// Timeline records what clients see over time. Its methods are safe for concurrent use. A nil
-// Timeline ignores everything.
+// Timeline records the clients' replies, errors and latencies over time. Its methods are safe for concurrent use. A nil
+// Timeline records nothing.
 type Timeline struct {
 	Began time.Time
 
 	mu      sync.Mutex
 	past    []Moment
-	moments []*moment // those that follow, to which a client may still add
+	moments []*moment // the most recent ticks, which follow past and to which clients may still add
 }
 
-// openMoments bounds the moments that keep all their waits, which would take 30 MB for each hour.
+// openMoments limits how many recent moments keep their full latency histogram, because keeping all histograms would
+// take 30 MB per hour.
 const openMoments = 100
 
 type moment struct {
@@ -31,11 +32,11 @@ type moment struct {
 // NewTimeline returns a Timeline that begins now.
 func NewTimeline() *Timeline { return &Timeline{Began: time.Now()} }
 
-// Moment is what happened in a tenth of a second.
+// Moment summarizes the replies and errors during one Tick, a tenth of a second.
 type Moment struct {
-	Replies  int           // from all nodes
-	Errors   int           // from nodes that were not down
-	P50, P99 time.Duration // waits for replies from nodes that were not down; 0: there were none
+	Replies  int           // number of successful replies, from all nodes
+	Errors   int           // number of errors from nodes that were not down
+	P50, P99 time.Duration // latency percentiles at nodes that were not down; 0 if there were no such replies
 }
 
 // Moments returns all moments so far, up to the last one in which something happened.
@@ -53,7 +54,8 @@ func (m *moment) summary() Moment {
 	return Moment{m.replies, m.errors, m.waits.percentile(50), m.waits.percentile(99)}
 }
 
-// reply notes a reply. Waits at nodes that were down do not count.
+// reply records a successful reply. Its latency wait is recorded only if counts is set, which is false for a node that
+// was down.
 func (t *Timeline) reply(at time.Time, wait time.Duration, counts bool) {
 	t.at(at, func(m *moment) {
 		m.replies++
@@ -84,8 +86,8 @@ func (t *Timeline) at(at time.Time, change func(*moment)) {
 	}
 }
 
-// waits counts waits by their length in µs. A bucket is an eighth of a power of two wide, so a
-// percentile is at most an eighth too long.
+// waits is a histogram of latencies in µs. Each power of two is split into eight buckets, so a percentile is
+// overestimated by at most an eighth.
 type waits struct {
 	total   int
 	buckets [200]uint32
@@ -110,7 +112,7 @@ func (w *waits) percentile(percent int) time.Duration {
 	panic("drill: waits are not in their buckets")
 }
 
-// bucketOf returns the number of the bucket for a length. Lengths below 16 have a bucket each.
+// bucketOf returns the index of the histogram bucket for a latency in µs. Each value below 16 has its own bucket.
 func bucketOf(length uint64) int {
 	if length < 16 {
 		return int(length)
@@ -119,7 +121,7 @@ func bucketOf(length uint64) int {
 	return (power-3)*8 + int(length>>(power-3))
 }
 
-// bucketEnd returns the longest length in a bucket.
+// bucketEnd returns the largest latency, in µs, that falls into a histogram bucket.
 func bucketEnd(bucket int) uint64 {
 	if bucket < 16 {
 		return uint64(bucket)

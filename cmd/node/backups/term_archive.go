@@ -20,7 +20,9 @@ import (
 const (
 	maxArchiveRetry = 5 * time.Second
 	lastSegmentTime = 2 * time.Second // time allowed for a leader's final upload at the end of its term
-	flushDelay      = time.Second     // minimum gap before uploading a flush, which is urgent: someone may want it undone
+	// flushDelay replaces Config.LogEvery as the interval since the previous segment if a segment contains a FLUSHDB or
+	// FLUSHALL, because an operator will soon want to undo that flush.
+	flushDelay = time.Second
 )
 
 // archiver copies the leader's applied log entries to the destination, so that a restore can replay them on a backup
@@ -350,6 +352,8 @@ func (t *term) checkHistory(segments []segment) error {
 	return nil
 }
 
+// checkLogChain returns an error if the catalog lacks the label of the log chain's last verified backup, or a segment
+// between that backup and the recorded end of the archive.
 func (c *catalog) checkChain(chain Chain) error {
 	if chain.Base == 0 {
 		return nil

@@ -15,15 +15,15 @@ import (
 	"holdfast/fsm"
 )
 
-// aof replays append-only files, as redis-server does when it starts.
+// aof replays Redis append-only files into an in-memory keyspace, as redis-server does when it starts.
 type aof struct {
 	keys        *fsm.Replay
 	skipForeign bool
 	db          int
 
-	foreign map[string]string // keys that are left out, and their types
-	lacking map[string]int    // how often each unsupported command occurs
-	first   string            // where the first of them is
+	foreign map[string]string // type of each key that is left out because Holdfast does not support it, by key
+	lacking map[string]int    // number of occurrences of each unsupported command
+	first   string            // file and offset of the first unsupported command; "" if there is none
 	remarks []string
 }
 
@@ -32,7 +32,8 @@ func newAOF(skipForeign bool) *aof {
 	return &aof{keys: fsm.NewReplay(now), skipForeign: skipForeign, foreign: map[string]string{}, lacking: map[string]int{}}
 }
 
-// load reads one file: an RDB file, commands, or both.
+// load replays one file, which holds an RDB dump, commands, or a dump followed by commands. last says that no further
+// file follows.
 func (a *aof) load(in *input, last bool) error {
 	if isRDB(in) {
 		var unsupported foreignKeys
@@ -50,16 +51,16 @@ func (a *aof) load(in *input, last bool) error {
 	return a.replay(in, last)
 }
 
-// located is a command with its offset in the file.
+// located is a command together with its byte offset in the append-only file.
 type located struct {
 	at   int64
 	args [][]byte
 }
 
-// replay runs the commands from the position of in to its end. Only the last file may end inside a command or a
-// transaction, as a crash leaves it; that part is dropped.
+// replay runs the commands from the current position of in to its end. Only the last file may end inside a command or a
+// transaction, as it does after a crash; the incomplete part is dropped.
 func (a *aof) replay(in *input, last bool) error {
-	var queued []located // MULTI and what follows it, until EXEC
+	var queued []located // the open transaction: MULTI and the commands after it, until EXEC
 	for a.db = 0; ; {
 		at := in.offset()
 		args, err := readCommand(in.Reader)
@@ -107,7 +108,8 @@ func (a *aof) truncated(in *input, at int64, queued []located, last bool) error 
 	return nil
 }
 
-// run runs one command, or counts it as lacking.
+// run applies one command to the keyspace. If Holdfast does not support the command, run counts it in a.lacking
+// instead.
 func (a *aof) run(command located, file string) (err error) {
 	args := translate(command.args)
 	switch {
@@ -128,16 +130,16 @@ func (a *aof) run(command located, file string) (err error) {
 		a.first = cmp.Or(a.first, fmt.Sprintf("byte %d of %s", command.at, file))
 		a.lacking[fmt.Sprintf("%.40q", strings.ToUpper(string(args[0])))]++
 	}
-	if a.first != "" { // complete reports the lacking commands, which may be the cause of later errors
+	if a.first != "" { // ignore errors after an unsupported command, which may have caused them; aof.complete reports it
 		return nil
 	}
 	return err
 }
 
-// foreignCommand matches the commands of modules, and those of the vector sets and arrays of Redis 8.
+// foreignCommand matches the names of module commands, and of the commands for the vector sets and arrays of Redis 8.
 var foreignCommand = regexp.MustCompile(`(?i)\.|^(vadd|vrem|vsetattr|ar(set|mset|del|delrange|insert|ring|seek))$`)
 
-// complete returns an error that names the commands that could not be replayed.
+// complete returns nil if every command was replayed, and otherwise an error that names the unsupported commands.
 func (a *aof) complete() error {
 	if a.first == "" {
 		return nil

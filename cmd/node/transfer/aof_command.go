@@ -13,11 +13,11 @@ import (
 	"holdfast/fsm"
 )
 
-// maxArgument is the longest string of Redis.
+// maxArgument is the maximum length of a string in Redis, in bytes.
 const maxArgument = 512 << 20
 
-// readCommand reads an array of bulk strings. It returns nil for an annotation, io.EOF before a command, and
-// io.ErrUnexpectedEOF inside one.
+// readCommand reads one command, an array of bulk strings, from an append-only file. It returns nil for an annotation
+// line, io.EOF if the file ends between commands, and io.ErrUnexpectedEOF if it ends inside a command.
 func readCommand(in *bufio.Reader) (args [][]byte, err error) {
 	switch first, err := in.Peek(1); {
 	case err != nil:
@@ -46,7 +46,7 @@ func readArgument(in *bufio.Reader) (arg []byte, err error) {
 	if length > maxArgument {
 		return nil, fmt.Errorf("an argument of %d bytes, above the limit of %d MiB", length, maxArgument>>20)
 	}
-	for len(arg) < length+2 { // grows with the data, because the length can be wrong
+	for len(arg) < length+2 { // grow the buffer only as data arrives, because a damaged length could be huge
 		part := min(length+2-len(arg), max(len(arg), 1<<16))
 		arg = slices.Grow(arg, part)[:len(arg)+part]
 		if _, err := io.ReadFull(in, arg[len(arg)-part:]); err != nil {
@@ -61,7 +61,7 @@ func readArgument(in *bufio.Reader) (arg []byte, err error) {
 
 const aofDamaged = "the AOF is damaged (see redis-check-aof)"
 
-// readLength reads a line with a marker and a number.
+// readLength reads a RESP length line, such as "*3" or "$5", which must begin with marker.
 func readLength(in *bufio.Reader, marker byte) (int, error) {
 	if first, err := in.Peek(1); err == nil && first[0] != marker {
 		return 0, fmt.Errorf("want %q, found %s: %s", marker, excerpt(in), aofDamaged)
@@ -99,8 +99,10 @@ func unexpected(err error) error {
 	return err
 }
 
-// translate returns a command of Holdfast with the same effect on the keys, or nil if it has none. It drops what streams remember for
-// IDMP, as the import of an RDB file does. DELREF and ACKED have no counterpart, so the commands that have them stay as they are, and fail.
+// translate returns a Holdfast command with the same effect on the keys as a command from an append-only file, or nil
+// if the command has no effect on them. It drops the state that streams keep for idempotent producers (IDMP), as the
+// import of an RDB file does. The options DELREF and ACKED have no counterpart, so commands that use them are returned
+// unchanged, and fail.
 func translate(args [][]byte) [][]byte {
 	as := func(name string, rest ...[][]byte) [][]byte {
 		return append([][]byte{[]byte(name)}, slices.Concat(rest...)...)
@@ -109,7 +111,7 @@ func translate(args [][]byte) [][]byte {
 	case "PUBLISH", "SPUBLISH", "PING", "XCFGSET", "XIDMPRECORD":
 		return nil
 	case "RESTORE", "RESTORE-ASKING":
-		if len(args) > 2 && bytes.HasPrefix(args[2], []byte("-")) { // a TTL has overflowed, and Redis fails on it too
+		if len(args) > 2 && bytes.HasPrefix(args[2], []byte("-")) { // the TTL has overflowed; Redis cannot replay it either
 			return nil
 		}
 		args = as("RESTORE", args[1:])
@@ -135,12 +137,13 @@ func translate(args [][]byte) [][]byte {
 	return args
 }
 
-// ackAndDelete is XACKDEL, which deletes only the entries that are pending in the group.
+// ackAndDelete is a Lua script that emulates XACKDEL, which deletes only the entries that are pending in the group.
 const ackAndDelete = `for i = 2, #ARGV do
 	if redis.call('XACK', KEYS[1], ARGV[1], ARGV[i]) == 1 then redis.call('XDEL', KEYS[1], ARGV[i]) end
 end`
 
-// limitFieldDeadline lowers the deadline at an index to the latest one of Redis and Holdfast. Valkey has no such limit.
+// limitFieldDeadline caps the hash field deadline in args[at] at the maximum that Redis and Holdfast accept. Valkey has
+// no such limit.
 func limitFieldDeadline(args [][]byte, at int) {
 	if at >= len(args) {
 		return
@@ -150,7 +153,8 @@ func limitFieldDeadline(args [][]byte, at int) {
 	}
 }
 
-// keptIDs parses "[KEEPREF] IDS count id ..." at an index.
+// keptIDs parses "[KEEPREF] IDS count id ..." from args[at] on, and returns the ids. ok is false if the arguments have
+// any other form.
 func keptIDs(args [][]byte, at int) (ids [][]byte, ok bool) {
 	if at < len(args) && is(args[at], "KEEPREF") {
 		at++
@@ -161,8 +165,9 @@ func keptIDs(args [][]byte, at int) (ids [][]byte, ok bool) {
 	return args[at+2:], true
 }
 
-// exactTrimOptions removes options before an entry: KEEPREF, which is the default; IDMP and IDMPAUTO; and LIMIT, which
-// Redis leaves in the command when it makes the threshold exact.
+// exactTrimOptions removes from an XADD or XTRIM the options that the replay does not need: KEEPREF, which is the
+// default; IDMP and IDMPAUTO; and LIMIT, which Redis leaves in the logged command when it rewrites an approximate
+// threshold to an exact one.
 func exactTrimOptions(args [][]byte) [][]byte {
 	for i := 2; i < len(args); {
 		switch strings.ToUpper(string(args[i])) {

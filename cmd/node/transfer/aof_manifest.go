@@ -13,11 +13,12 @@ import (
 	"holdfast/resp/text"
 )
 
-// maxManifest bounds the manifest of an appendonlydir, which has a line for each of a few files.
+// maxManifest limits the size in bytes of an appendonlydir's manifest, which normally has one line for each of a few
+// files.
 const maxManifest = 1 << 20
 
-// redisFiles returns the files that a path stands for, in the order in which redis-server loads them. listed means that a
-// manifest names them.
+// redisFiles resolves a path (a file, an appendonlydir or its manifest) to the files to load, in the order in which
+// redis-server loads them. listed reports that the files come from a manifest.
 func redisFiles(path string) (files []string, listed bool, err error) {
 	switch {
 	case path == "-":
@@ -35,9 +36,10 @@ func redisFiles(path string) (files []string, listed bool, err error) {
 	return files, true, err
 }
 
-// manifestsIn returns the manifests in a directory, without those that redis-server has not finished.
+// manifestsIn returns the paths of the AOF manifests in a directory, except the temporary ones that redis-server has
+// not finished.
 func manifestsIn(dir string) (paths []string) {
-	entries, _ := os.ReadDir(dir) // a file may be readable in a directory that is not
+	entries, _ := os.ReadDir(dir) // error ignored: a file may be readable although its directory is not
 	for _, entry := range entries {
 		if name := entry.Name(); strings.HasSuffix(name, ".manifest") && !strings.HasPrefix(name, "temp-") && !isFinderFile(name) {
 			paths = append(paths, filepath.Join(dir, name))
@@ -46,7 +48,8 @@ func manifestsIn(dir string) (paths []string) {
 	return paths
 }
 
-// noManifest says what to import instead of a directory.
+// noManifest returns the error for a directory that does not have exactly one AOF manifest. It suggests files to import
+// instead.
 func noManifest(dir string) error {
 	if _, err := os.ReadDir(dir); err != nil {
 		return err
@@ -59,10 +62,11 @@ func noManifest(dir string) error {
 	return fmt.Errorf("not an appendonlydir with one manifest; name what to import: %s", some(found))
 }
 
-// checkWhole refuses a file of an appendonlydir if other files there have more of the data.
+// checkNotPartial refuses to import a single file of an appendonlydir if its manifest lists other non-empty files,
+// which hold the rest of the data.
 func checkWhole(path string) error {
 	for _, manifest := range manifestsIn(filepath.Dir(path)) {
-		files, _ := readManifest(manifest) // a broken one says nothing about this file
+		files, _ := readManifest(manifest) // error ignored: a broken manifest says nothing about this file
 		if !slices.Contains(files, filepath.Clean(path)) {
 			continue
 		}
@@ -75,7 +79,7 @@ func checkWhole(path string) error {
 	return nil
 }
 
-// readManifest returns the paths of the base file and the incremental files.
+// readManifest reads an AOF manifest, and returns the paths of its base file and its incremental files, in load order.
 func readManifest(path string) ([]string, error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -96,8 +100,9 @@ func readManifest(path string) ([]string, error) {
 	return files, nil
 }
 
-// parseManifest reads lines of names and values: "file NAME seq N type T". The type is b for the base, i for an
-// incremental file, and h for one that a rewrite has replaced.
+// parseManifest returns the file names in an AOF manifest, the base file first. Each line has the form "file NAME seq N
+// type T", where T is b for the base, i for an incremental file, and h for a file that a rewrite has replaced, which is
+// skipped.
 func parseManifest(data []byte) (files []string, err error) {
 	if len(data) > maxManifest {
 		return nil, fmt.Errorf("longer than the limit of %d MiB for a manifest", maxManifest>>20)
@@ -134,7 +139,8 @@ func parseManifest(data []byte) (files []string, err error) {
 	return append(base, files...), nil
 }
 
-// manifestFields splits a line, or returns nil. Redis quotes a word that has spaces or special characters, as Go does.
+// manifestFields splits a manifest line into name-value pairs, or returns nil if it has an odd number of words. Redis
+// quotes a word that has spaces or special characters in the same way as Go.
 func manifestFields(line string) map[string]string {
 	var words []string
 	for line += " "; line != ""; line = strings.TrimLeft(line, " \t") {

@@ -19,11 +19,11 @@ import (
 	"holdfast/cmd/node/internal/typed"
 )
 
-// Fetch writes all keys of a node, or of a Redis server, as an RDB file. The file is a consistent
-// snapshot with every write that was acknowledged before the call. If the URL begins with rediss://,
-// Fetch connects with TLS, as secure says. It gives up when nothing arrives for the time patience, or
-// when ctx ends. It does not check the file: see fsm.ReadDump. options are further arguments of
-// REPLCONF, which the server must accept.
+// Fetch downloads all keys of the Holdfast node or Redis server at the URL from, and writes them to the writer to as an
+// RDB file. The file is a consistent snapshot with every write that was acknowledged before the call. For a rediss://
+// URL, Fetch connects with the TLS configuration secure. It fails if nothing arrives for the duration timeout, or if
+// ctx ends. It does not validate the file: see fsm.ReadDump. options are extra arguments for REPLCONF, which the server
+// must accept.
 func Fetch(ctx context.Context, from string, secure *tls.Config, patience time.Duration, to io.Writer, options ...string) error {
 	u, err := typed.ParseURL(from)
 	if err != nil {
@@ -45,10 +45,10 @@ func Fetch(ctx context.Context, from string, secure *tls.Config, patience time.D
 	return nil
 }
 
-// errEndedEarly stands for io.EOF, which a copy would take for the end of the file.
+// errEndedEarly replaces io.EOF from the connection, which io.Copy would take for the regular end of the file.
 var errEndedEarly = fmt.Errorf("the connection ended too early: %w", io.ErrUnexpectedEOF)
 
-// patientConn has a timeout for each read and write.
+// timeoutConn wraps a connection, and applies a timeout to each read and write.
 type patientConn struct {
 	nc       net.Conn
 	patience time.Duration
@@ -78,7 +78,7 @@ func fetch(c *respconn.Conn, u typed.URL, to io.Writer, options []string) error 
 			return keycopy.ExplainHangUp(u, err)
 		}
 	}
-	// Redis before 7.0 does not know rdb-only, and sends the same file without it.
+	// Redis before 7.0 refuses rdb-only. That is harmless, because it sends the same file without the option.
 	if _, err := ask(c, "REPLCONF", "rdb-only", "1"); err != nil && !keycopy.IsDenied(err) {
 		return keycopy.ExplainHangUp(u, err)
 	}
@@ -100,7 +100,8 @@ func fetch(c *respconn.Conn, u typed.URL, to io.Writer, options []string) error 
 	return err
 }
 
-// ask sends a command, and returns the first line of its reply, because a file follows that of SYNC. An error reply is a redis.Error.
+// ask sends a command and returns only the first line of the reply, because the reply to SYNC continues with the file.
+// An error reply is returned as a redis.Error.
 func ask(c *respconn.Conn, words ...string) (string, error) {
 	c.AddWords(words...)
 	if err := c.Flush(); err != nil {
@@ -117,9 +118,9 @@ func ask(c *respconn.Conn, words ...string) (string, error) {
 	return text, nil
 }
 
-// copyUpTo copies everything before the mark, which is the last thing in the stream.
+// copyUpTo copies a stream that ends with eofMarker, without the marker itself.
 func copyUpTo(to io.Writer, from io.Reader, mark []byte) error {
-	buf, kept := make([]byte, 256<<10), 0 // kept bytes may belong to the mark
+	buf, kept := make([]byte, 256<<10), 0 // kept counts the bytes held back because they may begin the EOF marker
 	for {
 		n, err := from.Read(buf[kept:])
 		if err != nil {

@@ -12,20 +12,20 @@ import (
 	"holdfast/fsm"
 )
 
-// input is the content of a file, a pipe or standard input, decompressed if it is gzipped.
+// input reads a file, a pipe or standard input, and decompresses it if it is gzipped.
 type input struct {
 	*bufio.Reader
-	name string // for messages
+	name string // the path or "standard input", for messages
 
 	file  *os.File
-	start int64    // the offset of file when it was opened
-	spool *os.File // what was read from a pipe, if it has to be read again
-	raw   counter  // the bytes before decompression
-	size  int64    // of raw; -1 for a pipe
-	plain *counter // the bytes after decompression
+	start int64    // offset of file when it was opened, to which rewind returns
+	spool *os.File // temporary copy of what was read from a pipe, for rewind; nil if not needed
+	raw   counter  // counts the bytes read before decompression
+	size  int64    // total size in bytes before decompression; -1 for a pipe
+	plain *counter // counts the bytes read after decompression
 }
 
-// openInput opens a path, or standard input for "-". Only if twice is set can it be rewound.
+// openInput opens a path, or standard input for "-". Set twice if the input will be rewound.
 func openInput(path string, twice bool) (in *input, err error) {
 	in = &input{name: "standard input", file: os.Stdin, size: -1}
 	if path != "-" {
@@ -58,7 +58,7 @@ func (in *input) open(twice bool) error {
 		if err != nil {
 			return fmt.Errorf("a pipe needs a temporary file (see TMPDIR): %w", err)
 		}
-		os.Remove(in.spool.Name()) // so that no copy of the data remains, however the process ends
+		os.Remove(in.spool.Name()) // unlink at once, so that no copy of the data remains, however the process ends
 		return in.begin(io.TeeReader(in.file, in.spool))
 	}
 	return in.begin(in.file)
@@ -82,7 +82,7 @@ func (in *input) begin(raw io.Reader) error {
 	return in.refusePacked()
 }
 
-// refusePacked names the containers that only another program can unpack.
+// refusePacked returns an error that names the format if the input is an archive or uses a compression other than gzip.
 func (in *input) refusePacked() error {
 	for _, format := range []struct {
 		at          int
@@ -111,7 +111,7 @@ func (in *input) startsWith(magic string) bool {
 // offset returns the position of the next byte in the decompressed content.
 func (in *input) offset() int64 { return in.plain.n - int64(in.Buffered()) }
 
-// rewind starts again at the first byte.
+// rewind restarts reading at the first byte. For a pipe, openInput must have been called with twice.
 func (in *input) rewind() error {
 	if in.spool != nil {
 		spooled, err := in.spool.Seek(0, io.SeekEnd)
@@ -126,7 +126,7 @@ func (in *input) rewind() error {
 	return in.begin(in.file)
 }
 
-// Progress counts the bytes before decompression. The total of a pipe is -1.
+// Progress returns the number of bytes read and the total size, both before decompression. The total is -1 for a pipe.
 func (in *input) Progress() (done, total int64) { return in.raw.n, in.size }
 
 func (in *input) Close() error {
@@ -148,7 +148,8 @@ func (c *counter) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// gunzip reports a truncated gzip stream as damage, so that no format takes it for an end of its own.
+// gunzip wraps a gzip.Reader and turns io.ErrUnexpectedEOF into a distinct error, so that no parser mistakes a
+// truncated gzip stream for the end of its own format.
 type gunzip struct{ r *gzip.Reader }
 
 func (g gunzip) Read(p []byte) (int, error) {
@@ -159,7 +160,8 @@ func (g gunzip) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// excerpt quotes the start of the next line for a message. It stops before a URL's credentials.
+// excerpt quotes the start of the next line for an error message. It stops at "://", so that it never includes a URL's
+// credentials.
 func excerpt(in *bufio.Reader) string {
 	head, _ := in.Peek(40)
 	head, _, _ = bytes.Cut(head, []byte("\n"))

@@ -8,14 +8,17 @@ import (
 	"holdfast/cmd/node/internal/plural"
 )
 
-// merger follows the keys of a source with databases, if all go into one.
+// merger tracks an import that puts the keys of all the source's databases into one target database. Its methods do
+// nothing on a nil merger.
 type merger struct {
 	into  int
-	moved map[int]int     // keys that were taken, by their own database
-	taken map[string]bool // only in a dry run from several databases, where the target cannot tell that a name comes twice
+	moved map[int]int // number of keys imported from each database other than the target database
+	// taken holds the key names imported so far. It is nil except in a dry run from several databases, where nothing is
+	// written and so the target cannot detect that a name occurs twice.
+	taken map[string]bool
 }
 
-// newMerger returns nil if keys keep their databases, or have none.
+// newMerger returns nil if the keys keep their database numbers, or if the source has no databases.
 func newMerger(o Options, p plan) *merger {
 	if o.DB < 0 || p.databases == nil {
 		return nil

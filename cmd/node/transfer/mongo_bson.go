@@ -11,17 +11,19 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// maxDocument is MongoDB's limit of 16 MiB for a document, and some space for what its tools add.
+// maxDocument limits a BSON document, in bytes: MongoDB's limit of 16 MiB, plus room for what its tools add.
 const maxDocument = 16<<20 + 16<<10
 
-// isBSON recognizes the length of a document, and the name of its first field. As a length, four bytes of text are far
-// above the limit; those of UTF-16 are not, but there the name would be empty.
+// isBSON reports whether the input begins like a BSON document: with a plausible length, and a first field whose name
+// is not empty. Four bytes of ordinary text, read as a length, far exceed the limit. UTF-16 text may not, but there the
+// name would be empty.
 func isBSON(in *input) bool {
 	head, _ := in.Peek(6)
 	return len(head) == 6 && binary.LittleEndian.Uint32(head) <= maxDocument && head[5] != 0
 }
 
-// nextBSON reads the next of a sequence of documents. Its errors are those of Source.Next.
+// nextBSON reads and validates the next document from a sequence of BSON documents. It returns errors as Source.Next
+// does.
 func nextBSON(in *input) (bson.Raw, error) {
 	at := in.offset()
 	raw, err := frameBSON(in)
@@ -38,14 +40,14 @@ func validate(raw bson.Raw, at int64) error {
 	return nil
 }
 
-// frameBSON reads a document without looking inside.
+// frameBSON reads the bytes of the next BSON document, without validating them.
 func frameBSON(in *input) (bson.Raw, error) {
 	at := in.offset()
 	head, err := in.Peek(4)
 	if err == io.EOF && len(head) == 0 {
 		return nil, io.EOF
 	}
-	var document bytes.Buffer // grows with the data, because the length can be wrong
+	var document bytes.Buffer // grows only as data arrives, because a damaged length could be huge
 	if err == nil {
 		if length := binary.LittleEndian.Uint32(head); length < 5 || length > maxDocument {
 			err = fmt.Errorf("a length of %d, want 5 bytes to 16 MiB", length)
@@ -62,17 +64,19 @@ func frameBSON(in *input) (bson.Raw, error) {
 	return document.Bytes(), nil
 }
 
-// The output of mongodump --archive, as specified in common/archive/spec.md of mongo-tools:
+// Markers in the output of mongodump --archive, whose format is specified in common/archive/spec.md of mongo-tools:
 //
 //	magic | header | { metadata of a collection } | end | { namespace | { document } | end }
 //
-// The segments of collections interleave. The last one of each is empty, and its namespace has EOF and a checksum.
+// Each group of a namespace and its documents is a segment, and the segments of different collections interleave. The
+// last segment of each collection is empty, and its namespace has EOF set and carries a checksum.
 const (
 	archiveMagic = "\x6d\xe2\x99\x81"
 	archiveEnd   = "\xff\xff\xff\xff"
 )
 
-// namespace heads a segment. The metadata of a collection begins with the same two fields.
+// namespace is the header of a segment in a mongodump archive, which names the segment's collection. The metadata of a
+// collection also begins with the fields DB and Collection.
 type namespace struct {
 	DB         string
 	Collection string
@@ -82,21 +86,22 @@ type namespace struct {
 
 func (n namespace) String() string { return n.DB + "." + n.Collection }
 
-// archive reads one collection of an archive, or of each of several concatenated ones.
+// archive reads the documents of one collection from a mongodump archive, or from each of several concatenated
+// archives.
 type archive struct {
 	in     *input
 	choose func(collections []string) (string, error)
 
 	chosen  string
-	segment string // the collection of the segment that is being read; "" between segments
-	crc     uint64 // of the chosen collection so far
-	whole   bool   // its last segment was read
+	segment string // collection of the segment that is being read; "" between segments
+	crc     uint64 // CRC-64 of the chosen collection's documents so far
+	whole   bool   // the chosen collection's last segment has been read
 }
 
-// prelude reads up to the first segment, and chooses the collection.
+// prelude reads an archive's header and metadata, up to the first segment, and chooses the collection to import.
 func (a *archive) prelude() error {
 	a.in.Discard(len(archiveMagic))
-	if _, err := a.namespace(); err != nil { // the header
+	if _, err := a.namespace(); err != nil { // skip the archive's header document
 		return err
 	}
 	var collections []string
@@ -113,7 +118,7 @@ func (a *archive) prelude() error {
 	return err
 }
 
-// ends consumes the end of a segment, if that is next.
+// ends consumes the marker that ends a segment or the metadata, and reports whether that marker was next in the input.
 func (a *archive) ends() bool {
 	if !a.in.startsWith(archiveEnd) {
 		return false
@@ -144,7 +149,7 @@ func (a *archive) namespace() (n namespace, err error) {
 	return n, nil
 }
 
-// next returns the next document of the chosen collection. Its errors are those of Source.Next.
+// next returns the next document of the chosen collection. It returns errors as Source.Next does.
 func (a *archive) next() (bson.Raw, error) {
 	for {
 		if a.segment == "" {
@@ -171,7 +176,8 @@ func (a *archive) next() (bson.Raw, error) {
 	}
 }
 
-// nextSegment reads the head of a segment, or the prelude of a further archive.
+// nextSegment reads the header of the next segment or, if another archive is appended, that archive's header and
+// metadata.
 func (a *archive) nextSegment() error {
 	_, err := a.in.Peek(1)
 	if another := a.in.startsWith(archiveMagic); err == io.EOF || another {

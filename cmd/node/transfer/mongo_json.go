@@ -11,13 +11,13 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// export reads extended JSON: documents and arrays of documents, in any sequence. It finds the end of each document
-// itself, because a json.Decoder neither bounds a value's length nor counts lines.
+// export reads the extended JSON that mongoexport writes: documents and arrays of documents, in any sequence. It finds
+// the end of each document itself, because a json.Decoder neither limits a value's length nor counts lines.
 type export struct {
-	in    *bufio.Reader // UTF-8 with LF line ends
-	line  int           // of the next byte
-	array int           // the line on which the open array begins, or 0
-	begun bool          // a document or an array was seen
+	in    *bufio.Reader // the input, converted to UTF-8 with LF line endings
+	line  int           // line number of the next byte
+	array int           // line on which the currently open array begins; 0 outside an array
+	begun bool          // at least one document or array has begun
 }
 
 // logLine matches what mongoexport writes to standard error, which `docker exec -t` and 2>&1 mix into the export.
@@ -26,7 +26,7 @@ var logLine = regexp.MustCompile(`^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}(Z|[+-]\
 // csvHeader matches the first line of mongoexport --type csv, also after a spreadsheet has saved it.
 var csvHeader = regexp.MustCompile(`^"?(_id|expires|session)"?[,;\t]`)
 
-// next returns the next document. Its errors are those of Source.Next.
+// next returns the next document, converted to BSON. It returns errors as Source.Next does.
 func (e *export) next() (bson.Raw, error) {
 	if err := e.seek(); err != nil {
 		return nil, err
@@ -62,7 +62,7 @@ func (e *export) seek() error {
 		case r == ']' && e.array != 0:
 			e.array = 0
 		case r == ' ', r == '\t', r == ',' && e.begun:
-		case r == '\ufeff', r == '\x1a': // where Windows has concatenated two exports, and at the end of both
+		case r == '\ufeff', r == '\x1a': // a byte order mark between exports that Windows has concatenated, or its final Ctrl-Z
 		default:
 			e.in.UnreadRune()
 			if err := e.skipLogLine(); err != nil {
@@ -72,7 +72,8 @@ func (e *export) seek() error {
 	}
 }
 
-// skipLogLine skips a line of mongoexport's log, unless that reports a failure. Any other text is an error.
+// skipLogLine skips a log line that mongoexport has mixed into the export. It returns an error if the line reports a
+// failure, or is not a log line.
 func (e *export) skipLogLine() error {
 	head, _ := e.in.Peek(e.in.Size())
 	logged := logLine.FindSubmatch(head)
@@ -90,7 +91,7 @@ func (e *export) skipLogLine() error {
 	return fmt.Errorf("neither BSON of mongodump nor JSON of mongoexport: line %d begins with %s", e.line, excerpt(e.in))
 }
 
-// object reads from an opening brace to the one that matches it.
+// object reads and returns a JSON object, from its opening brace to the matching closing brace.
 func (e *export) object() (text []byte, err error) {
 	depth, quoted, escaped := 0, false, false
 	for len(text) <= maxSession {

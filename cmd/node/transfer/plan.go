@@ -11,16 +11,17 @@ import (
 	"holdfast/cmd/node/internal/migrate"
 )
 
-// plan is what a source knows of its items before the first one is written. Expired ones do not count.
+// plan is what is known about a source's items before the first one is written, for the preflight checks. Expired items
+// are not counted.
 type plan struct {
 	databases  map[int]bool
-	bytes      int64 // of keys and values, which is less than they take in memory
-	longest    int   // value
+	bytes      int64 // total length of keys and values, which is less than they take in memory
+	longest    int   // length in bytes of the longest value
 	longestKey string
-	hasRecords bool          // of sessions
-	skipsLong  bool          // values that are too long may be left out
-	gate       string        // see migrate.Import
-	undo       *backups.Undo // nil unless the source is one
+	hasRecords bool          // some items carry session records (Item.Record)
+	skipsLong  bool          // values that are too long for the target may be skipped instead of failing the import
+	gate       string        // value of a migration's gate key in the file, if any: see migrate.Import
+	undo       *backups.Undo // the undo that the source was opened from; nil unless it comes from OpenUndo
 }
 
 func planOf(source Source) plan {
@@ -48,13 +49,13 @@ func (p *plan) add(item Item) {
 	}
 }
 
-// check refuses an import that would fail halfway, or write to or from the stale side of a migration.
+// check refuses an import that would fail halfway, or that would write to or read from the stale side of a migration.
 func (r *run) check(ctx context.Context, server keycopy.Server, p plan) (err error) {
 	databases := slices.Sorted(maps.Keys(p.databases))
 	if r.DB >= 0 {
 		databases = []int{r.DB}
 	}
-	for _, db := range slices.Backward(databases) { // the highest tells how many are needed
+	for _, db := range slices.Backward(databases) { // highest first, so that an error names how many databases are needed
 		if err := r.target.CheckDatabase(ctx, db); err != nil {
 			return err
 		}

@@ -16,31 +16,31 @@ import (
 
 // Options configure Run.
 type Options struct {
-	To         []string      // URLs of nodes; if one fails, the next is used
-	TLS        *tls.Config   // for URLs that begin with rediss://
-	Prefix     string        // text before every key
-	DB         int           // database for all keys; if negative, the one in the URL, else the item's own
-	Replace    bool          // overwrite existing keys
+	To         []string      // URLs of the target's nodes; if one fails, the next is used
+	TLS        *tls.Config   // used for URLs that begin with rediss://
+	Prefix     string        // prepended to every key
+	DB         int           // target database for all keys; if negative, the database in the URL, or else each item's own
+	Replace    bool          // overwrite keys that exist at the target
 	DryRun     bool          // read, check which keys exist and count, but write nothing
-	BatchKeys  int           // most keys in a pipeline
-	BatchBytes int           // most bytes in a pipeline, unless one key is longer
-	Patience   time.Duration // how long to wait for a cluster that does not answer
-	AllowStale bool          // import a file of the old Redis although a migration has left it behind
-	Messages   io.Writer     // gets a line for each item that was left out unexpectedly; may be nil
+	BatchKeys  int           // maximum number of keys in a pipeline
+	BatchBytes int           // maximum number of bytes in a pipeline, unless a single item is longer
+	Patience   time.Duration // retry timeout: how long to wait for a cluster that does not answer
+	AllowStale bool          // import a file of the old Redis even though a migration has made that Redis stale
+	Messages   io.Writer     // receives a line for each item that was left out unexpectedly; may be nil
 	Progress   func(done, total int64)
 
-	// Dial, if set, replaces TCP and TLS.
+	// Dial, if set, opens connections in place of the built-in TCP and TLS dialer.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 }
 
-// Summary counts the items of a source.
+// Summary counts what an import did with the items of a source.
 type Summary struct {
 	Taken   int
-	Skipped map[string]int // items left out, by reason
-	Notes   []string       // what the source did not find, did not read, or had to assume
+	Skipped map[string]int // number of items left out, keyed by Skip.Reason
+	Notes   []string       // messages about what the source did not find, did not read, or had to assume
 }
 
-// Read returns how many items were read.
+// Read returns how many items were read from the source, whether they were imported or left out.
 func (s Summary) Read() int {
 	n := s.Taken
 	for _, skipped := range s.Skipped {
@@ -49,7 +49,7 @@ func (s Summary) Read() int {
 	return n
 }
 
-// Failed returns how many items were left out unexpectedly.
+// Failed returns how many items were left out for a reason that needs the user's attention, such as being unreadable.
 func (s Summary) Failed() int {
 	n := 0
 	for reason, skipped := range s.Skipped {
@@ -60,8 +60,8 @@ func (s Summary) Failed() int {
 	return n
 }
 
-// Run copies a source into a cluster. If it fails, the summary counts what was done before. It
-// is safe to run it again.
+// Run imports the items of a source into a cluster. If it fails, the summary counts what was done up to then, and it is
+// safe to repeat the import.
 func Run(source Source, options Options) (Summary, error) {
 	ctx := context.Background()
 	r := run{Options: options, summary: Summary{Skipped: map[string]int{}}}
@@ -84,10 +84,10 @@ type run struct {
 	Options
 	plan      plan
 	target    *keycopy.Copier
-	longest   int // the longest value that the target accepts, in bytes
+	longest   int // length in bytes of the longest value that the target accepts
 	batch     []keycopy.Value
-	batchDB   int // at the source
-	bytes     int // size of batch
+	batchDB   int // source database of the keys in batch
+	bytes     int // total length of the keys and values in batch
 	summary   Summary
 	merger    *merger
 	shortfall shortfall
@@ -115,7 +115,8 @@ func (r *run) copy(ctx context.Context, source Source) error {
 	}
 }
 
-// addNotes completes the summary. An undo has its notes from the start, and they also hold for a part of its keys.
+// addNotes adds the notes to the summary. The source's notes are added only if whole reports that it was read
+// completely. An undo is the exception, because its notes are known from the start and also apply to a partial import.
 func (r *run) addNotes(source Source, whole bool) {
 	if n, ok := source.(noter); ok && (whole || r.plan.undo != nil) {
 		r.summary.Notes = n.notes()
@@ -126,7 +127,7 @@ func (r *run) addNotes(source Source, whole bool) {
 	r.summary.Notes = append(r.summary.Notes, r.merger.notes()...)
 }
 
-// open connects to the target, and checks that it can take the source.
+// open connects to the target, and checks that the source's items can be imported there.
 func (r *run) open(ctx context.Context, source Source) (err error) {
 	server := keycopy.Server{TLS: r.TLS, Dial: r.Dial}
 	server.URLs, r.DB, err = ParseTargets(r.To, r.DB)
@@ -147,7 +148,8 @@ func (r *run) open(ctx context.Context, source Source) (err error) {
 	return err
 }
 
-// ParseTargets parses the URLs of --to. It returns db, or if that is negative the database that they name, or -1.
+// ParseTargets parses the URLs of --to. It also returns the target database: db if that is not negative, else the
+// database that the URLs name, else -1.
 func ParseTargets(to []string, db int) (nodes []typed.URL, _ int, _ error) {
 	if len(to) == 0 {
 		return nil, 0, errors.New("no node to write to")
@@ -239,7 +241,7 @@ func (r *run) count(e keycopy.Event) {
 	}
 }
 
-// skip counts an item that is left out. If that was not expected, it prints a message.
+// skip counts an item that is left out, and prints a message if the reason is not an expected one.
 func (r *run) skip(s Skip) {
 	r.summary.Skipped[s.Reason]++
 	if !expected(s.Reason) && r.Messages != nil {

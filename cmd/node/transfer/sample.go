@@ -22,52 +22,53 @@ import (
 	"holdfast/fsm/session/scan"
 )
 
-// Bounds on a sample, beside its number of keys.
+// Limits on a sample of keys, in addition to SampleOptions.Keys.
 const (
 	maxSampleBytes = 64 << 20
-	maxScans       = 1000 // for each database
+	maxScans       = 1000 // maximum number of SCAN calls per database
 	scanCount      = 1000
-	sampleBatch    = 32 // keys in a pipeline
+	sampleBatch    = 32 // number of keys read in one pipeline
 )
 
 // SampleOptions say which keys Sample reads.
 type SampleOptions struct {
-	From     string // a URL; if it names no database, all share the sample
+	From     string // URL of the server; if it names no database, the sample is spread over all databases
 	TLS      *tls.Config
-	Patience time.Duration // for each reply; 0 means no limit
+	Patience time.Duration // timeout for each reply; 0 means no limit
 	Prefix   string
-	Keys     int // at most
+	Keys     int // maximum number of keys to read
 }
 
-// Sampled is what Sample has read.
+// Sampled is the result of Sample: the values read, and the server's session policies.
 type Sampled struct {
-	Samples []preset.Sample // the strings and hashes
-	others  []string        // the keys of other types
-	Keys    int             // of all types
-	Denied  int             // by the ACL
-	Partial bool            // a bound has left keys out
+	Samples []preset.Sample // the sampled strings and hashes
+	others  []string        // names of the sampled keys that are neither strings nor hashes
+	Keys    int             // number of sampled keys, of all types
+	Denied  int             // number of keys that the ACL did not allow to be read
+	Partial bool            // a limit ended the sample before all keys were read
 
-	// Policies are those of sessions that are in force. They are nil at a Redis server, or if the ACL hides them.
+	// Policies lists the session policies in force. It is nil for a Redis server, or if the ACL hides the policies.
 	Policies []policy.Policy
-	Touched  []string    // the prefixes that have the policy TOUCH
-	Version  fsm.Version // of the cluster; 0 at a Redis server, or if the ACL hides it
+	Touched  []string    // key prefixes that have a TOUCH policy
+	Version  fsm.Version // cluster version; 0 for a Redis server, or if the ACL hides it
 }
 
-// Sample reads some keys of a node or a Redis server: strings as far as a scanner would, and of hashes the fields that
-// presets name. Its errors never contain a key, which may be a session's cookie.
+// Sample reads a sample of keys from a Holdfast node or a Redis server. It reads strings up to the length that the
+// session scanner inspects, and from hashes only the fields that presets name. Errors never contain a key, because a
+// key may be a session's cookie.
 func Sample(o SampleOptions) (Sampled, error) {
 	u, err := typed.ParseURL(o.From)
 	if err != nil {
 		return Sampled{}, fmt.Errorf("--from is no URL: %w", err)
 	}
-	const noLimit = 365 * 24 * time.Hour // a Server takes 0 for its default
+	const noLimit = 365 * 24 * time.Hour // stands for "no timeout", because keycopy.Server treats 0 as its default
 	server := keycopy.Server{URLs: []typed.URL{u}, TLS: o.TLS, Timeout: cmp.Or(o.Patience, noLimit)}
 	conn, err := server.Connect(context.Background())
 	if err != nil {
 		return Sampled{}, err
 	}
 	defer conn.Close()
-	conn.Do("CLIENT", "NO-TOUCH", "ON") // where it exists, a sampled session does not count as used
+	conn.Do("CLIENT", "NO-TOUCH", "ON") // if supported, keeps sampling from counting as use of a session
 	sampled, err := sampleOn(conn, u.DB, o.Prefix, o.Keys)
 	if err != nil {
 		return Sampled{}, fmt.Errorf("sample %s: %w", u, err)
@@ -75,7 +76,8 @@ func Sample(o SampleOptions) (Sampled, error) {
 	return sampled, nil
 }
 
-// SampleConn is Sample of all databases, on a connection that is in database 0.
+// SampleConn is like Sample, but reads up to the given number of keys from all databases over an existing connection,
+// which must have database 0 selected.
 func SampleConn(conn redis.Conn, keys int) (Sampled, error) { return sampleOn(conn, -1, "", keys) }
 
 // sampleOn samples one database, or all if db is negative.
@@ -101,7 +103,7 @@ type sampler struct {
 	Sampled
 	conn   redis.Conn
 	fields []string
-	db     int // the selected one
+	db     int // database that conn has selected
 	bytes  int
 }
 
@@ -110,7 +112,8 @@ var (
 	globEscapes  = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`)
 )
 
-// databases returns the named one. If that is negative, it returns those that have keys, or database 0 if INFO is denied.
+// databases returns the databases to sample: only named, unless it is negative. In that case it returns all databases
+// that have keys, or database 0 if INFO is denied.
 func (s *sampler) databases(named int) (all []int, err error) {
 	if named >= 0 {
 		return []int{named}, nil
@@ -143,7 +146,8 @@ func (s *sampler) sample(db int, prefix string, limit int) error {
 	return err
 }
 
-// scan returns the first keys of a SCAN, whose order follows their hashes.
+// scan returns the first limit keys that SCAN finds under a prefix. SCAN orders keys by their hashes, so these keys are
+// an arbitrary sample.
 func (s *sampler) scan(prefix string, limit int) (keys []string, err error) {
 	cursor, seen := "0", map[string]bool{}
 	for range maxScans {
@@ -172,7 +176,7 @@ func (s *sampler) scan(prefix string, limit int) (keys []string, err error) {
 func (s *sampler) read(keys []string) error {
 	s.Keys += len(keys)
 	for _, key := range keys {
-		s.conn.Send("TYPE", key) // if this fails, so does replies
+		s.conn.Send("TYPE", key) // errors of Send are ignored, because they also make sampler.replies fail
 	}
 	types, err := s.replies()
 	if err != nil {
@@ -182,7 +186,9 @@ func (s *sampler) read(keys []string) error {
 	for i, key := range keys {
 		switch types[i] {
 		case "string":
-			s.conn.Send("GETRANGE", key, 0, scan.MaxValueBytes) // one byte too many marks a value as unreadable
+			// This range has one byte more than scan.MaxValueBytes, so that an overlong value is recognized as
+			// unreadable.
+			s.conn.Send("GETRANGE", key, 0, scan.MaxValueBytes)
 		case "hash":
 			s.conn.Send("HMGET", redis.Args{key}.AddFlat(s.fields)...)
 		case "list", "set", "zset", "stream":
@@ -217,15 +223,15 @@ func (s *sampler) add(key string, reply any) {
 	}
 }
 
-// replies returns those of all commands that were sent. Of an error reply it reports only the code, since the rest may
-// quote a key.
+// replies flushes the pipeline and returns the replies to all commands sent. For an unexpected error reply it reports
+// only the error code, because the rest of the text may quote a key.
 func (s *sampler) replies() ([]any, error) {
 	reply, err := s.conn.Do("")
 	replies, _ := reply.([]any)
 	for _, reply := range replies {
 		refusal, _ := reply.(redis.Error)
 		switch code, _, _ := strings.Cut(string(refusal), " "); code {
-		case "", "WRONGTYPE": // replaced since TYPE
+		case "", "WRONGTYPE": // no error, or the key was replaced after its TYPE was read
 		case "NOPERM":
 			s.Denied++
 		default:

@@ -16,7 +16,7 @@ import (
 
 var versionLine = regexp.MustCompile(`(?m)^raft_cluster_version:(\d+)`)
 
-// readPolicies notes the policies in force and the cluster version, as far as the server tells them.
+// readPolicies records the policies in force and the cluster version, as far as the server reveals them.
 func (s *sampler) readPolicies() error {
 	info, err := redis.String(s.conn.Do("INFO", "raft"))
 	if err != nil && !keycopy.IsDenied(err) {
@@ -48,7 +48,8 @@ func (s *sampler) readPolicies() error {
 	return nil
 }
 
-// ProposeTouch returns the policy TOUCH to propose for a finding, if any. It never proposes to override an operator's choice.
+// ProposeTouch returns the TOUCH policy to propose for the sessions that a finding describes; ok is false if none
+// should be proposed. It never proposes to override a TOUCH policy that the operator has set.
 func (s Sampled) ProposeTouch(f preset.Finding) (_ preset.Touch, ok bool) {
 	hidden := s.Policies == nil && s.Version != 0
 	chosen := slices.ContainsFunc(s.Touched, func(prefix string) bool { return strings.HasPrefix(f.Prefix, prefix) })
@@ -56,7 +57,8 @@ func (s Sampled) ProposeTouch(f preset.Finding) (_ preset.Touch, ok bool) {
 	switch {
 	case hidden || chosen || shared || !f.SuitsTouch(s.Samples):
 		return preset.Touch{}, false
-	case s.Policies == nil || s.Version >= fsm.VersionLocalTouches: // the sessions of a Redis server move to a new cluster
+	case s.Policies == nil || s.Version >= fsm.VersionLocalTouches:
+		// A Redis server (no policies) gets the same proposal, because its sessions will move to a new cluster.
 		return preset.LocalTouch, true
 	}
 	return preset.SlackTouch, true

@@ -12,15 +12,15 @@ import (
 	"unicode/utf8"
 )
 
-// maxSession bounds a session file, and a document of a JSON export. It is the default of proto-max-bulk-len.
+// maxSession limits the size in bytes of a session file, and of a document in a JSON export. It equals the default of
+// proto-max-bulk-len.
 const maxSession = 32 << 20
 
 var errLongSession = fmt.Errorf("longer than the limit of %d MiB for one session", maxSession>>20)
 
-// session is a session of express-session as its stores write it: a JSON object with the field
-// cookie.
+// session is an express-session session as its stores save it: a JSON object that has the field "cookie".
 type session struct {
-	fields []field // in the order of the JSON text
+	fields []field // the object's fields, in the order of the JSON text
 }
 
 type field struct {
@@ -28,7 +28,8 @@ type field struct {
 	value json.RawMessage
 }
 
-// readSession parses what a store has saved. Its error is a *Skip with that name.
+// readSession parses the text that a session store has saved. If the text is encrypted or malformed, the error is a
+// *Skip that carries name.
 func readSession(name string, text []byte) (session, error) {
 	s, err := parseSession(text)
 	switch {
@@ -42,11 +43,13 @@ func readSession(name string, text []byte) (session, error) {
 	return s, nil
 }
 
-// isSealed recognizes the envelope of kruptein, with which both stores encrypt.
+// isSealed reports whether the object is an encrypted envelope of kruptein, the library with which session-file-store
+// and connect-mongo encrypt sessions.
 func (s *session) isSealed() bool { return s.has("ct") && s.has("hmac") && !s.has("cookie") }
 
-// isCipher recognizes encrypted sessions that are no JSON object: base64 or hexadecimal digits, after "IV;" in
-// session-file-store 1.2, and any form that was encoded once more as a JSON string, as in connect-mongo 3.
+// isCipher reports whether text is an encrypted session that is not a JSON object. That covers base64 or hexadecimal
+// digits, which session-file-store 1.2 prefixes with "IV;", and any encrypted form that was encoded once more as a JSON
+// string, as by connect-mongo 3.
 func isCipher(text []byte) bool {
 	var inner string
 	if json.Unmarshal(text, &inner) == nil {
@@ -60,7 +63,7 @@ func isCipher(text []byte) bool {
 	return len(text) >= 32 && len(bytes.Trim(text, alphabet)) == 0
 }
 
-// parseSession reads exactly one JSON object. If a name occurs twice, the last value counts, as in JSON.parse.
+// parseSession parses exactly one JSON object. If a field name occurs twice, the last value wins, as in JSON.parse.
 func parseSession(text []byte) (session, error) {
 	var s session
 	places := map[string]int{}
@@ -112,7 +115,7 @@ func (s *session) take(name string) json.RawMessage {
 
 func (s *session) has(name string) bool { return s.index(name) >= 0 }
 
-// encode writes the session as connect-redis does: without spaces.
+// encode returns the session as compact JSON, as connect-redis writes it.
 func (s *session) encode() []byte {
 	out := bytes.NewBufferString("{")
 	for i, f := range s.fields {
@@ -122,7 +125,7 @@ func (s *session) encode() []byte {
 		writeString(out, f.name)
 		out.WriteByte(':')
 		if err := json.Compact(out, f.value); err != nil {
-			panic(err) // impossible: the value was decoded before
+			panic(err) // cannot happen: the value was decoded as valid JSON
 		}
 	}
 	out.WriteByte('}')
@@ -133,14 +136,14 @@ func writeString(out *bytes.Buffer, text string) {
 	e := json.NewEncoder(out)
 	e.SetEscapeHTML(false)
 	if err := e.Encode(text); err != nil {
-		panic(err) // impossible for a string
+		panic(err) // cannot happen: encoding a string never fails
 	}
-	out.Truncate(out.Len() - 1) // Encode adds a newline
+	out.Truncate(out.Len() - 1) // remove the newline that Encode appends
 }
 
-// expires returns the expiry date of the cookie in Unix milliseconds. named is false if it has
-// none: such a cookie lasts until the browser is closed. A session without a cookie is an error,
-// because express-session would fail on it.
+// expires returns the expiry date of the session's cookie in Unix milliseconds. named is false if the cookie has no
+// date, and so lasts until the browser is closed. A session without a cookie is an error, because express-session would
+// fail on it.
 func (s *session) expires() (at int64, named bool, err error) {
 	i := s.index("cookie")
 	if i < 0 {
@@ -155,7 +158,7 @@ func (s *session) expires() (at int64, named bool, err error) {
 	switch expires := cookie.Expires.(type) {
 	case nil:
 		return 0, false, nil
-	case bool: // old versions write false
+	case bool: // old versions write false for a cookie without a date
 		return 0, false, nil
 	case string:
 		if at, ok := parseDate(expires); ok {
@@ -167,7 +170,8 @@ func (s *session) expires() (at int64, named bool, err error) {
 
 const wantDate = "want a date with a time zone, such as 2030-01-02T03:04:05Z"
 
-// parseDate reads an ISO 8601 date with a time zone as Unix milliseconds. The result is at least 1, as 0 means never.
+// parseDate converts an ISO 8601 date with a time zone to Unix milliseconds. The result is at least 1, because a
+// deadline of 0 means never.
 func parseDate(text string) (at int64, ok bool) {
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05Z0700"} {
 		if moment, err := time.Parse(layout, strings.Replace(text, " ", "T", 1)); err == nil {

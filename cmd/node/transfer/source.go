@@ -6,21 +6,21 @@ import (
 	"strings"
 )
 
-// Item is a key with its value, or a library of functions.
+// Item is one thing to import: a key with its value, or a function library.
 type Item struct {
 	DB       int
 	Key      []byte
 	Value    []byte
-	Dump     bool   // Value is a payload for RESTORE; if false, it is a string
-	Library  bool   // Value is the source of a library, and Key its name
-	Deadline int64  // Unix milliseconds; 0 means never
-	Record   []byte // see fsm.DumpedKey
+	Dump     bool   // Value is a payload for RESTORE; if false, Value is a plain string
+	Library  bool   // Value is the source code of a function library, and Key is its name
+	Deadline int64  // expiry time in Unix milliseconds; 0 means never
+	Record   []byte // the key's session index record, set only for an undo: see fsm.DumpedKey
 }
 
 // Source reads keys from another store.
 type Source interface {
-	// Next returns the next item, or io.EOF after the last one. The error *Skip says that one
-	// item was left out; the next call continues after it. Any other error ends the source.
+	// Next returns the next item, or io.EOF after the last item. An error of type *Skip means that one item was left
+	// out, and the next call continues after it. Any other error ends the source.
 	Next() (Item, error)
 
 	// Progress returns how much Next has read, and the total, both in the same unit. An unknown total is -1.
@@ -29,13 +29,14 @@ type Source interface {
 	Close() error
 }
 
-// noter is a Source with remarks that are no failures: what it did not read, and what it had to assume.
+// noter is implemented by a Source that has remarks which are not failures, such as what it did not read or had to
+// assume.
 type noter interface {
-	// notes may be called once Next has reached the end.
+	// notes returns the source's remarks. They are complete once Next has returned io.EOF.
 	notes() []string
 }
 
-// some lists the first few names for a message.
+// some joins the first few names for a message, and says how many more there are.
 func some(names []string) string {
 	const few = 5
 	if len(names) > few {
@@ -44,11 +45,11 @@ func some(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// Skip says why an item is left out.
+// Skip is the error for one item that an import leaves out.
 type Skip struct {
-	Name   string // of the item: a file, a key, or a position in a file
-	Reason string // one of the constants below; the summary counts by reason
-	Err    error  // details; may be nil
+	Name   string // identifies the item: a file name, a key, or a position in a file
+	Reason string // a constant such as Expired or Unreadable; Summary.Skipped counts by it
+	Err    error  // the underlying cause; may be nil
 }
 
 func (s *Skip) Error() string {
@@ -58,14 +59,14 @@ func (s *Skip) Error() string {
 	return fmt.Sprintf("%s: %s: %v", s.Name, s.Reason, s.Err)
 }
 
-// Reasons of several sources.
+// Values of Skip.Reason that several kinds of source use.
 const (
 	Expired    = "expired"
 	Encrypted  = "encrypted"
 	Unreadable = "unreadable"
 )
 
-// Reasons of the target.
+// Values of Skip.Reason for items that the target does not accept.
 const (
 	present = "there already"
 	Fenced  = "dropped by a fence, since the session has ended"
@@ -74,8 +75,8 @@ const (
 	tooLong = "too long for a command"
 )
 
-// expected reports whether an import leaves such items out by design. Others need the user's
-// attention.
+// expected reports whether an import leaves out items for this Skip.Reason by design. Items skipped for any other
+// reason need the user's attention.
 func expected(reason string) bool {
 	return slices.Contains([]string{Expired, present, Fenced, blocked, Foreign, Superseded}, reason)
 }

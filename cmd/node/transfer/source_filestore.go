@@ -15,18 +15,19 @@ import (
 	"holdfast/resp/text"
 )
 
-// fileStore reads a folder of session-file-store. Each session has a file with its id as the
-// name. The file has the session as JSON, and the time of the last use in __lastAccess.
+// fileStore is the Source for a folder of session-file-store. Each session is a file named after the session id. The
+// file holds the session as JSON, with the time of its last use in the field __lastAccess.
 type fileStore struct {
 	dir, extension string
 	ttl            time.Duration
 	names          []string
 	next           int
-	others         []string // entries of the folder that are not read
+	others         []string // names of the folder's entries that are not read as sessions
 }
 
-// OpenFileStore lists the sessions of a folder. Sessions without an expiry date in their cookie
-// expire ttl after their last use. A folder that has entries but no session is an error.
+// OpenFileStore returns a Source for the sessions in a folder of session-file-store, whose file names end in extension.
+// Sessions whose cookie has no expiry date expire ttl after their last use. A folder that has entries but no session
+// file is an error.
 func OpenFileStore(dir, extension string, ttl time.Duration) (Source, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -40,14 +41,17 @@ func OpenFileStore(dir, extension string, ttl time.Duration) (Source, error) {
 			f.others = append(f.others, name+"/")
 		case strings.HasSuffix(name, f.extension):
 			f.names = append(f.names, name)
-		case !strings.HasSuffix(strings.TrimRight(name, "0123456789"), f.extension+"."): // or the store has not renamed it yet
+		case !strings.HasSuffix(strings.TrimRight(name, "0123456789"), f.extension+"."):
+			// Report unrelated files, but not the temporary files (NAME.EXTENSION.DIGITS) that the store has yet to
+			// rename.
 			f.others = append(f.others, name)
 		}
 	}
 	if f.names == nil && f.others != nil {
 		return nil, fmt.Errorf("%s: %w", dir, f.misplaced())
 	}
-	// The store appends its option as it is, with or without a dot. No id ends in a dot, so one that all names have is meant.
+	// session-file-store appends its extension option verbatim, with or without a dot. No session id ends in a dot, so
+	// if every name has a dot before the extension, that dot belongs to the extension.
 	lacksDot := func(name string) bool { return !strings.HasSuffix(name, "."+f.extension) }
 	if f.names != nil && !slices.ContainsFunc(f.names, lacksDot) {
 		f.extension = "." + f.extension
@@ -55,7 +59,8 @@ func OpenFileStore(dir, extension string, ttl time.Duration) (Source, error) {
 	return f, nil
 }
 
-// misplaced says where to look for the sessions that the folder lacks.
+// misplaced returns the error for a folder without session files. It names subfolders that have some, or else the
+// entries that were found.
 func (f *fileStore) misplaced() error {
 	var dirs []string
 	for _, file := range below(f.dir, "*") {

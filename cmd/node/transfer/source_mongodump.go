@@ -21,27 +21,28 @@ import (
 	"holdfast/resp/text"
 )
 
-// mongoDump reads a dump of connect-mongo's collection, written by mongodump (BSON) or
-// mongoexport (JSON). The documents are {_id, session, expires, ...}. The session is a JSON
-// string, or a document if the store had the option stringify: false.
+// mongoDump is the Source for a dump of connect-mongo's collection, written by mongodump (BSON) or mongoexport (JSON).
+// The documents have the form {_id, session, expires, ...}. The session is a JSON string, or a document if the store
+// had the option stringify: false.
 type mongoDump struct {
 	*input
-	documents  func() (bson.Raw, error) // returns the next document; errors are those of Source.Next
-	collection string                   // as the user has named it, or ""
+	documents  func() (bson.Raw, error) // returns the next document, with errors as in Source.Next
+	collection string                   // collection that the user has asked for; "" for the default
 	ttl        time.Duration
 
-	read, undated int      // documents; those that got the ttl
-	others        []string // collections that are not read
+	read, undated int      // number of documents read, and of sessions without an expiry date, which got ttl
+	others        []string // names of the dump's other collections, which are not read
 }
 
-// OpenMongoDump is OpenMongoCollection for the default collection.
+// OpenMongoDump calls OpenMongoCollection for the default collection.
 func OpenMongoDump(name string, ttl time.Duration) (Source, error) {
 	return OpenMongoCollection(name, "", ttl)
 }
 
-// OpenMongoCollection opens a file, directory or archive of mongodump, or a file of mongoexport; "-" is standard input.
-// collection, as NAME or DB.NAME, chooses among several. By default it is the only one, or else "sessions". Sessions without
-// an expiry date expire ttl from now.
+// OpenMongoCollection returns a Source for connect-mongo's sessions in a file, directory or archive of mongodump, or in
+// a file of mongoexport; "-" is standard input. collection, given as NAME or DB.NAME, chooses among several
+// collections. The default is the dump's only collection, or else "sessions". Sessions without an expiry date expire
+// ttl after they are read.
 func OpenMongoCollection(name, collection string, ttl time.Duration) (_ Source, err error) {
 	m := &mongoDump{collection: collection, ttl: ttl}
 	if isDir(name) {
@@ -89,24 +90,25 @@ func (m *mongoDump) find(dir string) (string, error) {
 	return files[chosen], err
 }
 
-// below returns the relative paths that match a pattern in a directory, and in the two levels under it.
+// below returns the paths, relative to dir, of the files that match one of the patterns in dir or up to two levels
+// below it.
 func below(dir string, patterns ...string) (paths []string) {
 	for _, level := range []string{"", "*", "*/*"} {
 		for _, pattern := range patterns {
-			matches, _ := fs.Glob(os.DirFS(dir), path.Join(level, pattern)) // only a bad pattern is an error
+			matches, _ := fs.Glob(os.DirFS(dir), path.Join(level, pattern)) // Glob fails only for a malformed pattern
 			paths = append(paths, matches...)
 		}
 	}
 	return slices.DeleteFunc(paths, isFinderFile)
 }
 
-// isFinderFile recognizes what macOS adds to directories and archives.
+// isFinderFile reports whether a file is metadata that macOS adds to directories and archives.
 func isFinderFile(name string) bool {
 	name = path.Base(name)
 	return strings.HasPrefix(name, "._") || name == ".DS_Store"
 }
 
-// choose returns the one among collections, each DB.NAME, that holds the sessions.
+// choose returns the collection that holds the sessions, given all collections of the dump as DB.NAME.
 func (m *mongoDump) choose(collections []string) (string, error) {
 	want := cmp.Or(m.collection, "sessions")
 	var own, matches []string
@@ -138,7 +140,7 @@ func (m *mongoDump) choose(collections []string) (string, error) {
 	return matches[0], nil
 }
 
-// recognize tells the format by the first bytes.
+// recognize detects the dump's format from its first bytes, and sets m.documents to the matching reader.
 func (m *mongoDump) recognize() error {
 	switch {
 	case m.startsWith(archiveMagic):

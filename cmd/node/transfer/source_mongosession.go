@@ -13,8 +13,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// readMongoSession turns a document of connect-mongo into an item. The document's deadline precedes the cookie's,
-// because connect-mongo's touch updates only the document. If neither has one, Deadline is 0.
+// readMongoSession converts a document of connect-mongo into an item. The document's expiry date takes precedence over
+// the cookie's, because connect-mongo's touch updates only the document. If neither has a date, Deadline is 0.
 func readMongoSession(document bson.Raw, number int) (Item, error) {
 	id, ok := document.Lookup("_id").StringValueOK()
 	if !ok {
@@ -39,7 +39,8 @@ func readMongoSession(document bson.Raw, number int) (Item, error) {
 	return Item{Key: []byte(id), Value: s.encode(), Deadline: cmp.Or(deadline, cookie)}, nil
 }
 
-// mongoDeadline reads a BSON date, or the string that JSON.stringify makes of one. It returns 0 if there is none.
+// mongoDeadline converts a BSON date, or the string that JSON.stringify makes of a date, to Unix milliseconds. It
+// returns 0 if the value is missing or null.
 func mongoDeadline(expires bson.RawValue) (int64, error) {
 	if expires.IsZero() || expires.Type == bson.TypeNull {
 		return 0, nil
@@ -67,11 +68,11 @@ func mongoText(value bson.RawValue) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// maxDepth is MongoDB's limit for nested documents.
+// maxDepth is MongoDB's limit on the nesting depth of documents.
 const maxDepth = 100
 
-// writeJSON writes a value as the Node.js driver and JSON.stringify would. It refuses values that
-// have no such form.
+// writeJSON writes a BSON value as JSON, as the Node.js driver followed by JSON.stringify would. It returns an error
+// for a value that has no JSON form.
 func writeJSON(out *bytes.Buffer, value bson.RawValue, depth int) error {
 	if depth > maxDepth {
 		return errors.New("nested too deep")
@@ -136,11 +137,11 @@ func writeNumber(out *bytes.Buffer, number float64) {
 	case math.IsNaN(number) || math.IsInf(number, 0):
 		out.WriteString("null")
 	case number == 0:
-		out.WriteByte('0') // for -0, too
+		out.WriteByte('0') // JSON.stringify also writes -0 as 0
 	default:
-		text, err := json.Marshal(number) // as ECMAScript writes it
+		text, err := json.Marshal(number) // Go formats numbers as ECMAScript does
 		if err != nil {
-			panic(err) // it is finite
+			panic(err) // cannot happen: the number is finite
 		}
 		out.Write(text)
 	}

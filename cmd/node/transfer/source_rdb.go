@@ -13,26 +13,27 @@ import (
 	"holdfast/fsm"
 )
 
-// Foreign is the reason why values of modules and arrays are left out.
+// Foreign is the Skip.Reason for values of types that Holdfast does not support, such as module types and arrays.
 const Foreign = "of an unsupported type"
 
-// redisKeys is the source for the files of Redis and Valkey, and for backups.
+// redisKeys is the Source for the RDB and append-only files of Redis and Valkey, and for Holdfast's backups.
 type redisKeys struct {
 	name      string
 	next      func() (fsm.DumpedKey, error, bool)
 	stop      func()
-	file      *input // the RDB file that the keys are read from; nil if they are in memory
-	read      int64  // keys
-	total     int64  // keys in memory
+	file      *input // the RDB file from which keys are streamed; nil if the keys are in memory
+	read      int64  // number of keys read so far
+	total     int64  // total number of keys, if they are in memory
 	remarks   []string
 	plan      plan
-	recounted []string // keys
+	recounted []string // keys of the streams whose stored length differed from their number of entries
 
-	superseded func(db int, key []byte) bool // only for a snapshot
+	superseded func(db int, key []byte) bool // selects keys to skip because they changed after a flush; nil except for a backup
 }
 
-// OpenRDB opens an RDB file, an AOF, or an appendonlydir or its manifest; "-" is standard input. It reads everything once before it
-// returns. So nothing is copied from a damaged file, nor from one with unsupported values, unless skipForeign is set.
+// OpenRDB returns a Source for an RDB file, an AOF, or an appendonlydir or its manifest; "-" is standard input. It
+// reads the whole input once before it returns, so that nothing is imported from a damaged file. A file with values of
+// unsupported types is refused too, unless skipForeign is set.
 func OpenRDB(path string, skipForeign bool) (Source, error) {
 	files, listed, err := redisFiles(path)
 	if err != nil {
@@ -69,7 +70,8 @@ func openAppendOnlyDir(name string, files []string, skipForeign bool) (Source, e
 	return replayed(name, a)
 }
 
-// openRedisFile takes over in, unless it fails. An RDB file is read as a stream, and only an AOF has to fit in memory.
+// openRedisFile returns a Source for a single RDB file or AOF. On success it takes ownership of in; on failure the
+// caller must close it. An RDB file is streamed, whereas an AOF has to fit in memory.
 func openRedisFile(in *input, skipForeign bool) (Source, error) {
 	p := plan{skipsLong: skipForeign}
 	commands, err := checkRDB(in, skipForeign, &p)
@@ -94,13 +96,15 @@ func openRedisFile(in *input, skipForeign bool) (Source, error) {
 
 func isRDB(in *input) bool { return in.startsWith("REDIS") || in.startsWith("VALKEY") }
 
-// aofStart matches the beginning of a command or an annotation, even if it is cut off.
+// aofStart matches the beginning of an AOF command or annotation, even if it is truncated.
 var aofStart = regexp.MustCompile(`^(\*(\d|$)|#(T|$))`)
 
-// harmlessTail matches what may follow an RDB file: the mark that redis-cli --rdb leaves on standard output, and blank lines.
+// harmlessTail matches what may follow an RDB file without being an error: the EOF marker that redis-cli --rdb leaves
+// on standard output, and white space.
 var harmlessTail = regexp.MustCompile(`^([0-9a-f]{40})?\s*$`)
 
-// checkRDB reads the RDB file that in begins with, if any, into a plan, and reports whether commands follow.
+// checkRDB validates the RDB file at the start of in, if there is one, and adds its keys to the plan p. It reports
+// whether AOF commands follow.
 func checkRDB(in *input, skipForeign bool, p *plan) (commands bool, err error) {
 	var unsupported foreignKeys
 	if isRDB(in) {
@@ -138,7 +142,7 @@ func checkRDB(in *input, skipForeign bool, p *plan) (commands bool, err error) {
 	return false, unsupported.err()
 }
 
-// foreignKeys counts the keys of unsupported types.
+// foreignKeys counts the keys of unsupported types, and keeps the first for an error message.
 type foreignKeys struct {
 	first fsm.DumpedKey
 	count int
@@ -159,7 +163,8 @@ func (f *foreignKeys) err() error {
 		f.first.Key, f.first.DB, f.first.Type, f.count)
 }
 
-// replayed returns the keys that an AOF has left, if all its commands were replayed.
+// replayed returns a Source with the keys that result from replaying an AOF. It fails if any command could not be
+// replayed.
 func replayed(name string, a *aof) (Source, error) {
 	if err := a.complete(); err != nil {
 		return nil, err
@@ -182,10 +187,12 @@ func replayed(name string, a *aof) (Source, error) {
 	return r, nil
 }
 
-// Superseded is the reason why a key of a snapshot is left out that has a later history.
+// Superseded is the Skip.Reason for a key of a backup that was written or deleted after the flush that the import
+// undoes.
 const Superseded = "written or deleted since the flush"
 
-// OpenSnapshot returns the keys of a state that was restored into memory, less the superseded ones.
+// OpenSnapshot returns a Source with the keys of a state that was restored into memory, except the keys for which
+// superseded reports true. notes are added to the import's Summary.
 func OpenSnapshot(snapshot *fsm.Snapshot, superseded func(db int, key []byte) bool, notes []string) Source {
 	return openState(snapshot.All(), superseded, notes)
 }

@@ -10,22 +10,24 @@ import (
 	"holdfast/cmd/node/internal/plural"
 )
 
-// OpenUndo returns the keys of an earlier state, less the superseded ones. Sessions return with their records, and Run fails if one
-// that a mistake may have ended cannot return.
+// OpenUndo returns a Source with the keys of an earlier state, except those written, deleted or revoked after the flush
+// that is being undone. Sessions are imported with their session records. Run fails if the target drops a session that
+// may have been ended by mistake.
 func OpenUndo(u *backups.Undo) Source {
 	r := openState(u.Keys.All(), u.Keys.Superseded, u.Notes)
 	r.plan.undo = u
 	return r
 }
 
-// shortfall is what an undo has not achieved.
+// shortfall counts what an undo could not restore.
 type shortfall struct {
-	fenced, blocked int       // sessions
-	until           time.Time // when the last of those fences and blocks has ended; zero if the target does not tell
-	refusal         error     // of the sessions' records
+	fenced, blocked int       // number of sessions dropped by a logout fence, and by a block of their user
+	until           time.Time // when the last of those fences and blocks ends; zero if the target does not report it
+	refusal         error     // the target's refusal to restore session records; nil if it accepted them
 }
 
-// note counts a session that a fence or a block has dropped. After a clean flush, only a real logout can have set a fence.
+// note counts a session that the target has dropped because of a fence or a block. Fenced sessions are not counted if
+// the undo is clean (see backups.Undo.Clean), because only a real logout can then have set the fence.
 func (s *shortfall) note(e keycopy.Event, u *backups.Undo) {
 	switch {
 	case u == nil:
@@ -42,7 +44,8 @@ func (s *shortfall) note(e keycopy.Event, u *backups.Undo) {
 	}
 }
 
-// err names the way on.
+// err returns an error that describes the shortfall and tells the operator how to proceed, or nil if the undo was
+// complete.
 func (s *shortfall) err() error {
 	var all []error
 	when := "when they have ended"

@@ -28,7 +28,7 @@ func shell(flag, command string, node tools.Member) error {
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	var outputFile string
 	if output, err := os.CreateTemp("", "holdfast-drill-"); err == nil {
-		// go without the file on error: a full disk must not block a repair
+		// The output file is optional, because a full disk must not prevent a repair.
 		outputFile = output.Name()
 		defer output.Close()
 		cmd.Stdout, cmd.Stderr = output, output

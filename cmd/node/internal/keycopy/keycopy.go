@@ -69,7 +69,7 @@ type Event struct {
 	Key     string // key name at the source, or the name of the function library
 	Outcome Outcome
 	Detail  string    // explanation, for the outcomes Failed and Differs
-	Until   time.Time // for Fenced and Blocked: when the fence or block ends, if the target reports it
+	Until   time.Time // end of the fence or block behind Fenced or Blocked, if the target reports it
 }
 
 // Outcome is the result of copying, removing or comparing one key.

@@ -34,7 +34,7 @@ type value struct {
 type element struct {
 	verb     string
 	args     []any     // arguments after the key, each a string or []byte
-	at       time.Time // for HPEXPIRE, the field's deadline; for XCLAIM, the time of the last delivery
+	at       time.Time // the field's deadline (HPEXPIRE), or the time of the last delivery (XCLAIM)
 	counters []any     // extra stream arguments that are sent only to Redis 7 and later
 }
 
@@ -248,7 +248,9 @@ func (r reader) fieldDeadlines(ctx context.Context, items []*item) error {
 			}
 			for i, e := range it.elements {
 				if ttl, ok := nth(c.replies[0], i).(int64); ok && ttl != -1 {
-					at := r.clockOf(it.key).read(max(ttl, 0)) // -2 means that the field has expired since it was read
+					// The reply -2 means that the field has expired since it was read, and becomes a deadline that has
+					// already passed.
+					at := r.clockOf(it.key).read(max(ttl, 0))
 					it.elements = append(it.elements, element{verb: "HPEXPIRE", args: e.args[:1], at: at})
 				}
 			}

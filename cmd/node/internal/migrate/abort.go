@@ -8,8 +8,8 @@ import (
 	"holdfast/cmd/node/internal/plural"
 )
 
-// Abort empties the cluster, and removes the migration's keys from the source if there is one. While the cluster is the truth, it
-// only lets one without agents forget the migration, and only with Discard.
+// Abort cancels a migration: it deletes the cluster's copy and, if a source is given, the migration's own keys at the
+// source. Once the cluster is authoritative, Abort refuses unless the cluster has no agents and Options.Discard is set.
 func (m *Migrator) Abort(ctx context.Context) error {
 	return m.run(ctx, func() error {
 		if err := m.checkAll(ctx, m.checkUnused, m.checkLoss, m.probeGate); err != nil {
@@ -58,7 +58,8 @@ func describeContents(keys, libraries int64) string {
 	return plural.Of(keys, "key") + " and " + plural.Of(libraries, "function library")
 }
 
-// probeGate refuses a source from which the gate could not be removed once the copy is gone.
+// probeGate runs an empty guarded transaction at the source. It lets Abort fail before deleting the copy if it could
+// not remove the gate key afterwards.
 func (m *Migrator) probeGate(ctx context.Context) error {
 	if !m.hasGate() {
 		return nil
@@ -67,8 +68,9 @@ func (m *Migrator) probeGate(ctx context.Context) error {
 	return err
 }
 
-// checkUnused refuses to forget a switch on which somebody may still depend. That holds for an empty cluster too: it may have been
-// flushed by mistake, and the source has sessions that have ended.
+// checkUnused refuses to abort after a switch, unless the cluster has no agents and Options.Discard is set. It refuses
+// even if the cluster is empty, because the cluster may have been flushed by mistake, and the source still holds
+// sessions that have ended since the switch.
 func (m *Migrator) checkUnused(ctx context.Context) error {
 	const switched = "the cluster has switched, so the source is out of date: roll back with holdfast migrate back"
 	if m.record.Truth() != status.Cluster {

@@ -20,11 +20,12 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// ErrTooOld says that the cluster does not know the way back.
+// ErrTooOld means that the cluster's version is too old for a rollback.
 var ErrTooOld = refuse("holdfast migrate back needs cluster version %d: "+
 	"finish the upgrade, or stop the application and run holdfast import redis --mirror from the cluster to the source", fsm.VersionStaleCopies)
 
-// Back makes the source the truth again, or leaves the cluster as the truth.
+// Back rolls a migration back: it copies the cluster's keys to the source and makes the source authoritative again. If
+// it cannot, the cluster stays authoritative.
 func (m *Migrator) Back(ctx context.Context) error {
 	m.back = true
 	err := m.run(ctx, func() error {
@@ -52,7 +53,7 @@ func (m *Migrator) Back(ctx context.Context) error {
 	return err
 }
 
-// checkBack changes nothing.
+// checkBack runs the checks that precede a rollback. It modifies neither side.
 func (m *Migrator) checkBack(ctx context.Context) error {
 	if version, err := m.version(ctx); err != nil || version < fsm.VersionStaleCopies {
 		return cmp.Or(err, ErrTooOld)
@@ -72,7 +73,8 @@ func (m *Migrator) checkSameSource(context.Context) error {
 	return nil
 }
 
-// checkLimits refuses policies that shorten deadlines. The copy would keep the short ones, and the source would not extend them.
+// checkLimits refuses a rollback while the cluster has policies that shorten deadlines. The copied keys would keep the
+// short deadlines, and the source, which has no policies, would never extend them.
 func (m *Migrator) checkLimits(ctx context.Context) error {
 	policies, err := m.policies(ctx)
 	var cures []string
@@ -90,7 +92,8 @@ func (m *Migrator) checkLimits(ctx context.Context) error {
 	return err
 }
 
-// prepareBack does all that need not wait for the hold.
+// prepareBack does the part of a rollback that runs while the cluster still serves clients: it takes ownership, waits
+// for the agents, copies all keys to the source, verifies them, and catches up with new writes.
 func (m *Migrator) prepareBack(ctx context.Context) error {
 	if err := m.claim(ctx, status.Returning); err != nil {
 		return err
@@ -99,7 +102,7 @@ func (m *Migrator) prepareBack(ctx context.Context) error {
 	if err := m.setGate(ctx, m.ownGate(gateClosed), []string{"UNLINK", marksKey, takenKey}, m.setNotes()); err != nil {
 		return err
 	}
-	if err := m.checkAll(ctx, m.awaitAgents); err != nil { // before the first key is overwritten
+	if err := m.checkAll(ctx, m.awaitAgents); err != nil { // must precede the first write to the source's keys
 		return err
 	}
 	if err := m.openBackCopier(ctx); err != nil {
@@ -118,7 +121,8 @@ func (m *Migrator) prepareBack(ctx context.Context) error {
 
 const agentPatience = 15 * time.Second
 
-// awaitAgents waits until each agent has confirmed that it can serve from this source: see Relay.confirm.
+// awaitAgents waits until every agent has confirmed that it can serve from this source (see Relay.confirm). It refuses
+// after agentTimeout.
 func (m *Migrator) awaitAgents(ctx context.Context) error {
 	for since := time.Now(); ctx.Err() == nil; ctxtime.Sleep(ctx, returnInterval) {
 		agents, _, err := m.clients(ctx)
@@ -146,7 +150,8 @@ func (m *Migrator) awaitAgents(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// changes returns the names of the keys that the cluster has changed since the last call, or that it may have changed all.
+// changes returns the names of the keys that the cluster has changed since the previous call. If the cluster's node has
+// no complete list, all is true, and every key must be treated as changed.
 func (m *Migrator) changes(ctx context.Context) (names []string, all bool, err error) {
 	names, err = redis.Strings(m.atCluster(ctx, "MIGRATION", "CHANGES"))
 	if errors.Is(err, redis.ErrNil) {
@@ -155,7 +160,7 @@ func (m *Migrator) changes(ctx context.Context) (names []string, all bool, err e
 	return names, false, err
 }
 
-// drainCluster copies all keys that the cluster has changed before the call.
+// drainCluster copies to the source every key that the cluster changed before the call.
 func (m *Migrator) drainCluster(ctx context.Context) error {
 	names, all, err := m.changes(ctx)
 	if err != nil {
@@ -177,7 +182,8 @@ func (m *Migrator) copyChanges(ctx context.Context, names []string, all bool) er
 	return m.copying.all(ctx)
 }
 
-// checkArrived compares both sides. A difference in a key that the cluster has not changed arose at the source.
+// checkArrived compares both sides during a rollback. A key that differs although the cluster has not changed it was
+// modified at the source; checkArrived then copies it again and refuses the rollback.
 func (m *Migrator) checkArrived(ctx context.Context) error {
 	differing, err := m.copying.compare(ctx)
 	if err != nil {
@@ -205,7 +211,9 @@ func (m *Migrator) checkArrived(ctx context.Context) error {
 	return outsiders{refuse("%s. Look for its clients, and for eviction. Another attempt needs --discard", reason)}
 }
 
-// holdBack stops all clients at the cluster, copies the rest, and ends the hold either way.
+// holdBack performs the hold of a rollback: it makes the cluster refuse client commands, copies the last changes, and
+// records the outcome. The source becomes authoritative if that copy succeeds within Options.Hold; otherwise the
+// cluster resumes serving.
 func (m *Migrator) holdBack(ctx context.Context) error {
 	next := inPhase(m.record, status.HoldingBack)
 	next.Hold = m.Hold
@@ -233,6 +241,8 @@ func (m *Migrator) holdBack(ctx context.Context) error {
 	return nil
 }
 
+// copyRestBack copies the cluster's last changes, functions and scripts during a rollback's hold. It then sets the gate
+// to held, which shows that the source has every key.
 func (m *Migrator) copyRestBack(ctx context.Context) error {
 	if err := m.drainCluster(ctx); err != nil {
 		return err
@@ -249,11 +259,12 @@ func (m *Migrator) copyRestBack(ctx context.Context) error {
 	return m.setGate(ctx, held, []string{"UNLINK", marksKey}, m.setNotes())
 }
 
-// giveUpBack lets agents and status rest after a way back that has failed. If it fails too, holdfast migrate switch does the same.
+// giveUpBack returns to the phase Switched after a failed rollback, so that agents stop their frequent polling and
+// status reports no rollback. It ignores errors, because holdfast migrate switch performs the same cleanup.
 func (m *Migrator) giveUpBack(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), replyTimeout)
 	defer cancel()
-	m.runAtCluster(ctx, func() error { return m.leaveWayBack(ctx) }) // unless it is superseded
+	m.runAtCluster(ctx, func() error { return m.leaveWayBack(ctx) }) // does nothing if another command has taken over
 	m.run(ctx, func() error {
 		if m.record.Phase != status.Switched || !m.hasGate() {
 			return nil
@@ -262,7 +273,8 @@ func (m *Migrator) giveUpBack(ctx context.Context) {
 	})
 }
 
-// finishBack opens the gate, unless an agent has, and removes the policies, which would keep another attempt from starting.
+// finishBack cleans up after a successful rollback. It opens the gate, unless an agent has already done so, and removes
+// the cluster's policies, which would block another migration.
 func (m *Migrator) finishBack(ctx context.Context) error {
 	if m.gate.state == gateHeld {
 		if err := m.setGate(ctx, reopened(m.gate, m.record)); err != nil && !errors.Is(err, errChanged) {

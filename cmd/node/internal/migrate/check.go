@@ -19,7 +19,8 @@ import (
 	"holdfast/internal/infotext"
 )
 
-// Check reports everything that would stop a migration or that the operator has to see to. It changes nothing.
+// Check prints everything that would prevent a migration or that needs the operator's attention. It modifies neither
+// side.
 func (m *Migrator) Check(ctx context.Context) error {
 	return m.run(ctx, func() error {
 		if err := m.inspect(ctx, true); err != nil {
@@ -33,7 +34,8 @@ func (m *Migrator) Check(ctx context.Context) error {
 	})
 }
 
-// inspectOnce is inspect for a command that copies. An attempt that follows one which has begun to copy does without it.
+// inspectOnce runs inspect before a subcommand begins to copy. It does nothing when the subcommand retries after it has
+// already taken ownership of the migration.
 func (m *Migrator) inspectOnce(ctx context.Context) error {
 	if m.owned {
 		return nil
@@ -41,20 +43,21 @@ func (m *Migrator) inspectOnce(ctx context.Context) error {
 	return m.inspect(ctx, false)
 }
 
-// finding is the result of looking at one subject. A refusal in its place is an obstacle.
+// finding is the result of one preflight check: the text to print if all is fine, and any notes. A check reports an
+// obstacle by returning an error instead.
 type finding struct {
 	fine  string
 	notes []string
 }
 
-// inspect prints a line for each obstacle and note, and with verbose also for each subject that is fine. It comes before the copy in
-// either direction.
+// inspect runs the preflight checks for a copy in either direction, and fails if it finds an obstacle. It prints a line
+// for each obstacle and note and, if verbose is set, for each check that passes.
 func (m *Migrator) inspect(ctx context.Context, verbose bool) error {
 	obstacles := 0
 	for _, subject := range []struct {
 		name string
 		look func(context.Context) (finding, error)
-		back bool // the way back has it too; checkBack has the counterparts of the others
+		back bool // the check also runs before a rollback; checkBack has the counterparts of the other checks
 	}{
 		{"connection", m.inspectConnection, true},
 		{"role", m.inspectRole, true},
@@ -111,7 +114,7 @@ func (m *Migrator) inspectConnection(ctx context.Context) (finding, error) {
 
 func (m *Migrator) inspectRole(ctx context.Context) (f finding, err error) {
 	f.fine = "a master"
-	followed := m.record.UnderWay() || m.back && m.hasGate() // otherwise the master may be a stranger's
+	followed := m.record.UnderWay() || m.back && m.hasGate() // following a replica to its master is safe only within a known migration
 	switch {
 	case m.Source.sentinels == nil && m.server.address != m.Source.URL.Address && !followed:
 		return f, refuse("%s is a replica of %s: %s", m.Source.URL.Address, m.server.address, nameMaster)
@@ -135,7 +138,8 @@ func (m *Migrator) inspectRole(ctx context.Context) (f finding, err error) {
 	return f, err
 }
 
-// What the source's user has to run, and what is lost without some others.
+// The commands that the source's user should be allowed to run. A migration requires neededCommands; each row of
+// usefulCommands has an optional command and the consequence of lacking it.
 var (
 	neededCommands = []string{
 		"GET " + gateKey, "SET " + gateKey + " x", "GET " + notesKey, "SET " + notesKey + " x", "DEL " + probeKey, "EXISTS " + marksKey,
@@ -149,8 +153,9 @@ var (
 	}
 )
 
-// inspectPermissions queues commands in a transaction that it discards, since Redis checks them then. It checks the user's
-// rights first, so any other error, such as LOADING, shows that the user has them.
+// inspectPermissions checks that the source's user may run the migration's commands. It queues them in a transaction
+// that it never executes, because Redis checks a command when it is queued. Redis checks permissions first, so any
+// other error, such as LOADING, shows that the user has the permission.
 func (m *Migrator) inspectPermissions(ctx context.Context) (f finding, err error) {
 	c, err := m.Source.dial(ctx, 2)
 	if err != nil {
@@ -203,7 +208,7 @@ func (m *Migrator) inspectTransactions(ctx context.Context) (finding, error) {
 	return finding{fine: "the source takes writes, and keys of several hash slots in one transaction"}, m.probe(ctx)
 }
 
-// probe tries the source as an agent does.
+// probe tests that agents could serve from the source, by sending the kind of transaction that an agent sends.
 func (m *Migrator) probe(ctx context.Context) error {
 	c, err := m.Source.dial(ctx, 2)
 	if err != nil {
@@ -212,7 +217,7 @@ func (m *Migrator) probe(ctx context.Context) error {
 	defer c.Close()
 	err = c.arm(ctx)
 	if err == nil {
-		err = c.probe(ctx, c.gate.isOpen() && m.record.Truth() != status.Cluster) // a write would count for signsOfUse
+		err = c.probe(ctx, c.gate.isOpen() && m.record.Truth() != status.Cluster) // no write after a switch, as signsOfUse would count it
 	}
 	if err == nil {
 		err = c.rehearseWrite(ctx)
@@ -253,7 +258,8 @@ func (m *Migrator) inspectDatabases(ctx context.Context) (f finding, err error) 
 	return f, nil
 }
 
-// checkOtherGates refuses databases that another migration has left behind. If its URL named other databases, its gate is elsewhere.
+// checkOtherGates refuses to copy databases that were already switched to another cluster. It looks for gate keys in
+// all of dbs, because a migration whose URL named a different database keeps its gate there.
 func (m *Migrator) checkOtherGates(ctx context.Context, dbs []int) error {
 	source, err := readStanding(ctx, m.sourceServer(), dbs)
 	if slices.ContainsFunc(source.gates, func(g gate) bool { return !g.isOpen() && g.id != m.record.ID }) {
@@ -262,7 +268,7 @@ func (m *Migrator) checkOtherGates(ctx context.Context, dbs []int) error {
 	return err
 }
 
-// tryDatabase returns a refusal if a server that keys are to be copied to lacks a database.
+// tryDatabase returns a permanent error if target, the server that is to receive keys, does not have the database db.
 func tryDatabase(ctx context.Context, target keycopy.Server, db int) error {
 	copier, err := keycopy.Open(ctx, keycopy.Options{Target: target})
 	if err != nil {
@@ -272,8 +278,9 @@ func tryDatabase(ctx context.Context, target keycopy.Server, db int) error {
 	return copier.TryDatabase(ctx, db)
 }
 
-// inspectTypes asks the source about every key, unless a copy has already met them all. On the way back, that shows which keys its
-// user is denied.
+// inspectTypes checks that every key at the source is readable and has a type that Holdfast supports. It skips the scan
+// if a completed copy has already covered all keys. Before a rollback it instead does a dry run of the copy, which
+// reveals the keys that the source's user may not access.
 func (m *Migrator) inspectTypes(ctx context.Context) (f finding, err error) {
 	f.fine = "every key can be read, and is of a type that Holdfast has"
 	if m.record.Phase == status.Copied {
@@ -282,7 +289,7 @@ func (m *Migrator) inspectTypes(ctx context.Context) (f finding, err error) {
 	var failed []string
 	o := keycopy.Options{
 		Source: m.sourceServer(), Target: m.Cluster, DryRun: true, Tracked: true, Skip: IsOwnKey,
-		Rate: 10 * m.Rate, // a type costs the source much less than a value
+		Rate: 10 * m.Rate, // reading a key's type costs the source much less than reading its value
 		Report: func(e keycopy.Event) {
 			if e.Outcome == keycopy.Failed {
 				failed = append(failed, fmt.Sprintf("%s (%s)", shorten(e.Key), e.Detail))
@@ -370,7 +377,7 @@ func (m *Migrator) inspectAgents(ctx context.Context) (f finding, err error) {
 	case err != nil:
 		return f, err
 	}
-	if m.record.UnderWay() { // they get errors until they are replaced, but must not keep the copy from going on
+	if m.record.UnderWay() { // unsuitable agents get errors until they are replaced, but must not block a copy in progress
 		return f, nil
 	}
 	return f, m.checkAgents(ctx)

@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	markBytes = 100 // of a mark at the source, roughly
+	markBytes = 100 // approximate memory that one member of the set of changed keys takes at the source
 	mebibyte  = 1 << 20
 )
 
-// footprint is what a side tells of its memory. Without INFO, all of it is 0.
+// footprint is the memory usage of the source or the cluster, from INFO. All numbers are 0 if INFO is denied.
 type footprint struct {
 	side        status.Side
-	limit, free float64 // its maxmemory, which is 0 if it has none, and what is left of that
-	keys, bytes float64 // in the databases of the migration; the bytes are their share of all, by the number of keys
-	shared      bool    // other databases have keys too
+	limit, free float64 // maxmemory in bytes (0 if unlimited), and the bytes still free below it
+	keys, bytes float64 // number of keys in the migrated databases, and their memory as prorated by key count
+	shared      bool    // databases outside the migration have keys too
 }
 
 func footprintOf(side status.Side, info string, moves func(db int) bool) footprint {
@@ -39,25 +39,27 @@ func footprintOf(side status.Side, info string, moves func(db int) bool) footpri
 	return f
 }
 
-// freeMemory returns how many bytes of keys still fit below a server's maxmemory.
+// freeMemory returns how many more bytes of keys and values fit below a server's maxmemory, given its reply to INFO.
 func freeMemory(info string) float64 {
 	limit := infoNumber(info, "maxmemory")
-	if infotext.Field(info, "holdfast_version") != "" { // only its keys count
+	if infotext.Field(info, "holdfast_version") != "" { // Holdfast counts only the dataset against maxmemory
 		return float64(limit - infoNumber(info, "used_memory_dataset"))
 	}
-	const rounding = 1.25 // the allocator of Redis rounds a value up by a quarter at most
+	const rounding = 1.25 // the allocator of Redis rounds a value's size up by at most a quarter
 	return float64(limit-infoNumber(info, "used_memory")+infoNumber(info, "mem_not_counted_for_evict")) / rounding
 }
 
-// roomFor returns how much a copy may take that replaces this side's keys.
+// roomFor returns how many bytes are available on this side for a copy of the authoritative side, counting the memory
+// of the keys that the copy replaces.
 func (f footprint) roomFor(truth footprint) float64 {
-	if f.shared { // the neighbours' keys may be the large ones
+	if f.shared { // be conservative: the keys in the other databases may be the large ones
 		return f.free + min(f.bytes, truth.bytes*f.keys/max(truth.keys, 1))
 	}
 	return f.free + f.bytes
 }
 
-// inspectMemory refuses a copy that may not fit. A side that is full evicts keys or refuses writes, those of other applications too.
+// inspectMemory refuses a copy that may not fit into the receiving side. A server at maxmemory evicts keys or refuses
+// writes, which also hurts other applications that share it.
 func (m *Migrator) inspectMemory(ctx context.Context) (f finding, err error) {
 	info, err := redis.String(m.atCluster(ctx, "INFO"))
 	if err != nil {
@@ -83,7 +85,7 @@ func (m *Migrator) inspectMemory(ctx context.Context) (f finding, err error) {
 	return f, err
 }
 
-// moves reports whether a database of the source is copied, or overwritten on the way back.
+// moves reports whether a database of the source is copied to the cluster or, during a rollback, overwritten from it.
 func (m *Migrator) moves(db int) bool {
 	if m.back {
 		return slices.Contains(m.notes.Databases, db)
@@ -91,7 +93,7 @@ func (m *Migrator) moves(db int) bool {
 	return m.Source.covers(db)
 }
 
-// overfilling returns a refusal that Options.Overfill overrides.
+// memoryRefusal returns a refusal for lack of memory. --force overrides it only if Options.Overfill is set.
 func (m *Migrator) overfilling(format string, args ...any) error {
 	if m.Overfill {
 		return outsiders{refuse(format, args...)}
@@ -99,7 +101,9 @@ func (m *Migrator) overfilling(format string, args ...any) error {
 	return refuse(format, args...)
 }
 
-// checkRoomForMarks refuses to begin if the marks could crowd other applications out. Once they grow, only a copy makes them fewer.
+// checkRoomForChangedSet checks that the set of changed keys would fit into the source's memory if every key were
+// written. If not, it returns a note, or refuses to start if other applications share the source. It never refuses a
+// migration in progress, because only copying shrinks the set.
 func (m *Migrator) checkRoomForMarks(source footprint) (notes []string, err error) {
 	if source.limit == 0 || source.free >= source.keys*markBytes {
 		return nil, nil
@@ -113,8 +117,9 @@ func (m *Migrator) checkRoomForMarks(source footprint) (notes []string, err erro
 	return []string{fmt.Sprintf("The source %s. Raise maxmemory, or run start with --follow, which keeps the set small.", lack)}, nil
 }
 
-// watchMemory returns a check for the way back to make before each pipeline of writes. It stops the copy before the source is full,
-// because inspectMemory only estimates, and both sides go on growing.
+// watchMemory returns a check that a rollback runs before each pipeline of writes to the source. The check stops the
+// copy before the source reaches maxmemory, which is needed because inspectMemory only estimates, and both sides keep
+// growing.
 func (m *Migrator) watchMemory() func(redis.Conn) error {
 	if m.Overfill || infoNumber(m.server.info, "maxmemory") == 0 {
 		return func(redis.Conn) error { return nil }

@@ -13,10 +13,11 @@ import (
 	"holdfast/resp"
 )
 
-// helloPatience is longer than the two seconds between a Sentinel's hello messages.
+// helloTimeout is how long to wait for a Sentinel's hello message. It exceeds the two seconds between such messages.
 const helloPatience = 2500 * time.Millisecond
 
-// overhearName returns the name under which Sentinels announce the source to each other, or "".
+// discoverMasterName returns the name under which Sentinels monitor the source, or "" if it cannot find out. It reads
+// the name from the hello messages that the Sentinels publish at the source.
 func (m *Migrator) overhearName(ctx context.Context) string {
 	c, err := m.Source.dial(ctx, 2)
 	if err != nil {
@@ -33,14 +34,15 @@ func (m *Migrator) overhearName(ctx context.Context) string {
 	if len(message) != 3 {
 		return ""
 	}
-	hello := strings.Split(respconn.Text(message[2]), ",") // ip, port, run id, epoch, and the master's name, ip, port, epoch
+	hello := strings.Split(respconn.Text(message[2]), ",") // the Sentinel's ip, port, run id, epoch; the master's name, ip, port, epoch
 	if len(hello) != 8 || !masterName.MatchString(hello[4]) {
 		return ""
 	}
 	return hello[4]
 }
 
-// adviseOnName returns a note unless the cluster answers Sentinel clients under a name.
+// adviseOnName returns a note for the operator, unless the cluster already answers Sentinel clients that ask for the
+// master called name.
 func (m *Migrator) adviseOnName(ctx context.Context, name string) (notes []string, err error) {
 	known, err := settingOf(m.atCluster(ctx, "CONFIG", "GET", resp.SentinelNames))
 	if err != nil && !keycopy.IsDenied(err) && !errors.Is(err, errNoSetting) {

@@ -21,31 +21,33 @@ import (
 	"holdfast/internal/infotext"
 )
 
-// conn is a connection to the source. It keeps replies as they come, in the client's version of RESP.
-// Between two uses by an agent it is in Source.home, and watches the gate.
+// conn is a connection to the source. It returns replies undecoded, in the client's RESP version. While it is idle in
+// an agent's pool, it has the database Source.home selected and a WATCH on the gate key.
 type conn struct {
 	*respconn.Conn
 	nc       net.Conn
 	address  string
-	info     string // the reply to INFO when it was opened; "" if the user may not ask
-	place    place  // see Relay.adopt
+	info     string // reply to INFO when the connection was opened; "" if INFO is denied
+	place    place  // identifies the source's server process; set by Relay.verifyServer
 	protocol int
-	gate     gate      // when the watch began
-	armed    time.Time // when that was
-	dbs      []uint8   // other than the home, that the source is known to have
+	gate     gate      // value of the gate when the current WATCH began
+	armed    time.Time // when the gate was last watched and read
+	dbs      []uint8   // databases other than Source.home that the source is known to have
 }
 
 const dialTimeout = 3 * time.Second
 
 var errConnectionBroke = errors.New("the connection broke")
 
-// process returns the server's run_id, or "" if it does not tell.
+// process returns the server's run_id, or "" if INFO does not reveal it.
 func (c *conn) process() string { return infotext.Field(c.info, "run_id") }
 
-// isHoldfast reports whether the server has all keys and takes writes, whatever mode and role it shows to cluster clients.
+// isHoldfast reports whether the server is Holdfast. Such a server has all keys and accepts writes, whichever mode and
+// role it shows to cluster clients.
 func (c *conn) isHoldfast() bool { return infotext.Field(c.info, "holdfast_version") != "" }
 
-// checkOutside refuses a server that belongs to the cluster whose reply to INFO replication is given.
+// checkOutside returns an error if the connected server belongs to the target cluster itself. cluster is that cluster's
+// reply to INFO replication.
 func (c *conn) checkOutside(cluster string) error {
 	if c.isHoldfast() && infotext.Field(c.info, "master_replid") == infotext.Field(cluster, "master_replid") {
 		return refuse("%s is a node or an agent of the cluster itself: name the old Redis", c.address)
@@ -53,7 +55,8 @@ func (c *conn) checkOutside(cluster string) error {
 	return nil
 }
 
-// server is equal for two connections unless a restart or a failover lies between them.
+// server identifies the server process by its address and run_id. The result is the same for two connections unless the
+// source has restarted or failed over in between.
 func (c *conn) server() string { return c.address + " " + c.process() }
 
 func (c *conn) login(ctx context.Context, u typed.URL) error {
@@ -70,12 +73,12 @@ func (c *conn) login(ctx context.Context, u typed.URL) error {
 	case bytes.Contains(reply, []byte("without any password configured")):
 		return refuse("it has no password: remove that from the URL")
 	case keycopy.IsDenied(err):
-		return refuse("it refuses the user or password: correct them in the URL") // its own words may quote the user
+		return refuse("it refuses the user or password: correct them in the URL") // the server's own error may quote the user name
 	}
 	return explain(keycopy.LoginError(u, string(bytes.TrimSpace(reply[1:]))))
 }
 
-// identify logs in, and asks the server what it is.
+// identify logs in and stores the server's reply to INFO.
 func (c *conn) identify(ctx context.Context, u typed.URL) error {
 	if err := c.login(ctx, u); err != nil {
 		return err
@@ -84,13 +87,15 @@ func (c *conn) identify(ctx context.Context, u typed.URL) error {
 	switch {
 	case err == nil:
 		c.info = respconn.Text(info)
-	case errcode.InReply(info, "NOAUTH"), errcode.InReply(info, "DENIED"), !keycopy.IsDenied(err): // any other denial concerns only INFO
+	case errcode.InReply(info, "NOAUTH"), errcode.InReply(info, "DENIED"), !keycopy.IsDenied(err):
+		// Any other denial affects only INFO, without which the connection still works.
 		return err
 	}
 	return nil
 }
 
-// isSentinel needs no login at Redis, which looks a command up before it asks for one. Valkey 9 asks first.
+// isSentinel reports whether the server is a Sentinel. With Redis this works without a login, because Redis rejects an
+// unknown command before it asks for authentication; Valkey 9 asks first.
 func (c *conn) isSentinel(ctx context.Context) bool {
 	reply, _ := c.do(ctx, "GET", gateKey)
 	if !errcode.InReply(reply, "ERR unknown command") {
@@ -121,7 +126,7 @@ func (c *conn) greet(ctx context.Context, s Source) error {
 	return nil
 }
 
-// elementsOf returns nil for a reply that is no array.
+// elementsOf returns the elements of an array reply, or nil for any other reply.
 func elementsOf(reply fsm.Reply) []fsm.Reply {
 	if len(reply) == 0 || reply[0] != '*' || respconn.IsNull(reply) {
 		return nil
@@ -129,7 +134,8 @@ func elementsOf(reply fsm.Reply) []fsm.Reply {
 	return respconn.Elements(reply)
 }
 
-// flush sends the added commands. The deadline of ctx also holds for their replies.
+// flush sends the buffered commands. It sets the connection's deadline from ctx, so that the deadline also applies to
+// reading their replies.
 func (c *conn) flush(ctx context.Context) error {
 	deadline, _ := ctx.Deadline()
 	c.nc.SetDeadline(deadline)
@@ -138,7 +144,7 @@ func (c *conn) flush(ctx context.Context) error {
 
 func (c *conn) Close() error { return c.nc.Close() }
 
-// do runs one command. An error reply is a refusal.
+// do runs one command. For an error reply it returns both the reply and an error: see errorOf.
 func (c *conn) do(ctx context.Context, words ...string) (fsm.Reply, error) {
 	c.AddWords(words...)
 	if err := c.flush(ctx); err != nil {
@@ -155,7 +161,7 @@ func (c *conn) result() (fsm.Reply, error) {
 	return reply, errorOf(reply)
 }
 
-// errorOf returns nil unless a reply is an error: see explain.
+// errorOf converts an error reply into an error that explain has annotated. It returns nil for any other reply.
 func errorOf(reply fsm.Reply) error {
 	if !reply.IsError() {
 		return nil
@@ -163,7 +169,7 @@ func errorOf(reply fsm.Reply) error {
 	return explain(redis.Error(bytes.TrimSpace(reply[1:])))
 }
 
-// arm watches the gate anew, and reads it.
+// watchGate drops the connection's watches, watches the gate key anew, and reads its value into c.gate.
 func (c *conn) arm(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -171,7 +177,8 @@ func (c *conn) arm(ctx context.Context) error {
 	return err
 }
 
-// pipeline runs commands one by one, and arms the connection behind them. An error can come with replies.
+// pipeline sends commands in one pipeline without a transaction, and then watches and reads the gate anew. It may
+// return replies together with an error.
 func (c *conn) pipeline(ctx context.Context, commands [][][]byte) (replies []fsm.Reply, err error) {
 	for _, args := range commands {
 		c.Add(args...)
@@ -212,9 +219,9 @@ func (c *conn) readArm() error {
 	return err
 }
 
-// transact runs commands as one transaction, and arms the connection again in the same round trip. It returns the reply to EXEC,
-// which is null if a watched key has changed, or else the error of a command that could not be queued. After an error, which can
-// come with a reply, the connection is of no use.
+// transact runs commands as one transaction, and watches and reads the gate anew in the same round trip. It returns the
+// reply to EXEC, which is null if a watched key has changed, or the error reply of the first command that could not be
+// queued. It may return a reply together with an error; after an error, the connection is unusable.
 func (c *conn) transact(ctx context.Context, commands [][][]byte) (fsm.Reply, error) {
 	c.AddWords("MULTI")
 	for _, args := range commands {
@@ -241,7 +248,8 @@ func (c *conn) transact(ctx context.Context, commands [][][]byte) (fsm.Reply, er
 	return outcome, c.readArm()
 }
 
-// write runs one of the migration's own commands unless the gate has changed, also at a source that is full.
+// write runs one of the migration's own commands, unless the gate has changed since it was read. If the source is at
+// maxmemory, it runs the command through fullScript.
 func (c *conn) write(ctx context.Context, args [][]byte) error {
 	expected := c.gate
 	reply, err := c.transact(ctx, [][][]byte{args})
@@ -251,7 +259,8 @@ func (c *conn) write(ctx context.Context, args [][]byte) error {
 	return cmp.Or(err, errorOf(reply))
 }
 
-// probe runs a transaction as an agent would, with keys of several hash slots, and perhaps a command that writes. It changes nothing.
+// probe tests that the source accepts an agent's kind of transaction, with keys of several hash slots and, if writes is
+// set, a write command. It modifies no data.
 func (c *conn) probe(ctx context.Context, writes bool) error {
 	commands := [][][]byte{respconn.Args("EXISTS", marksKey), respconn.Args("EXISTS", takenKey)}
 	if writes {
@@ -259,7 +268,7 @@ func (c *conn) probe(ctx context.Context, writes bool) error {
 	}
 	reply, err := c.transact(ctx, commands)
 	if err == nil && errcode.InReply(reply, "OOM") {
-		if !writes { // the script would
+		if !writes { // do not fall back to fullScript, which always issues a write
 			return nil
 		}
 		reply, err = c.evaluate(ctx, 0, commands)
@@ -277,8 +286,8 @@ func (c *conn) probe(ctx context.Context, writes bool) error {
 	return err
 }
 
-// rehearseWrite finds out whether the source takes writes, without running one: Redis refuses a write when it is queued. It leaves the
-// transaction open, so the connection is of no further use.
+// checkWritable tests whether the source accepts writes without executing any, because Redis already refuses a write
+// when it is queued. It leaves the transaction open, so the connection must be closed afterwards.
 func (c *conn) rehearseWrite(ctx context.Context) error {
 	_, err := c.do(ctx, "MULTI")
 	if err == nil {

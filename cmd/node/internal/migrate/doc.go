@@ -1,8 +1,9 @@
-// Package migrate takes an application from Redis to a cluster, and back, without downtime. docs/internals/transfer.md#migration has the protocol.
+// Package migrate moves an application from Redis (the source) to a Holdfast cluster, and back, without downtime. The
+// comment on Migrator explains the protocol; see also docs/internals/transfer.md#migration.
 //
-// Agents and the command holdfast migrate cooperate through keys at the source, which gate.go describes. Each subcommand has a file
-// of its name.
+// Agents and the command holdfast migrate coordinate through a record in the cluster and through keys at the source,
+// which gate.go describes. Each subcommand is in the file of its name.
 //
-//	relay*     the Relay of an agent, which sends each command to the side that is the truth
-//	migrator*  what the subcommands share: their claim to the migration, copying, comparing and the checks
+//	relay*     an agent's Relay, the proxy that sends each command to the authoritative side
+//	migrator*  what the subcommands share: ownership of the migration, copying, comparing and safety checks
 package migrate

@@ -12,7 +12,8 @@ import (
 	"holdfast/cmd/node/internal/retry"
 )
 
-// fault is an error of a source that somebody has to mend, unlike that of one which is loading or busy. Its text names the cure.
+// fault is an error of the source that an operator has to fix, as opposed to a transient state such as loading or being
+// busy. Its text says how to fix it.
 type fault struct {
 	text  string
 	cause error
@@ -29,7 +30,8 @@ const (
 		"For its cluster clients, start the nodes with --cluster-mode emulated"
 )
 
-// faults are found by the code of an error reply and a part of its text. The first row that matches counts.
+// faults maps error replies of the source to advice for the operator. The first row applies whose code equals the
+// reply's error code and whose part occurs in the reply's text.
 var faults = []struct{ code, part, text string }{
 	{"MISCONF", "", "it cannot write to its disk, and so answers writes with MISCONF: fix what its log names. " +
 		"If only snapshots fail and you can do without them, set stop-writes-on-bgsave-error to no there"},
@@ -50,8 +52,9 @@ var (
 	deniedCommand = regexp.MustCompile("(?:ERR unknown command|NOPERM .* to run the) ['`]([\\w|]+)")
 )
 
-// explain adds the cure to an error of the source. The result is final if the source has said no, is sharded or speaks another
-// protocol. The faults that a failover can cause and end are not final: see Migrator.isRefusal.
+// explain adds advice to an error of the source, if any is known. It marks the error as final if the source has denied
+// the command, is sharded or speaks another protocol. Faults that a failover can cause and resolve are not marked as
+// final: see Migrator.isRefusal.
 func explain(err error) error {
 	if err == nil {
 		return nil
@@ -67,7 +70,7 @@ func explain(err error) error {
 	return err
 }
 
-// describeFault returns "" for an error that has no known cure.
+// describeFault returns advice on how to fix an error of the source, or "" if none is known.
 func describeFault(err error) string {
 	code, text := keycopy.Code(err), err.Error()
 	for _, f := range faults {
@@ -80,7 +83,7 @@ func describeFault(err error) string {
 		command = strings.ToUpper(match[1])
 	}
 	switch {
-	case command != "" && !isNeeded(command): // the caller does without it
+	case command != "" && !isNeeded(command): // the command is optional, so the caller can do without it
 		return ""
 	case code == "NOPERM" && !strings.Contains(text, "channel"):
 		return fmt.Sprintf("%s; its user needs the keys %s*, and holdfast migrate check names the commands", text, gateKey)
@@ -104,7 +107,7 @@ func describeUnknown(command string) string {
 		return "it is not a Sentinel: name the Sentinels, or write redis:// for a single server"
 	}
 	text := fmt.Sprintf("it does not know %s: remove any rename-command for that, and name the server itself rather than a proxy", command)
-	if slices.Contains([]string{"GET", "WATCH", "SELECT"}, command) { // the first that a connection sends
+	if slices.Contains([]string{"GET", "WATCH", "SELECT"}, command) { // these are the first commands that a connection sends
 		text += ". If it is a Sentinel, write " + sentinelsForm + anyMaster
 	}
 	return text
@@ -112,7 +115,8 @@ func describeUnknown(command string) string {
 
 var watchedMaster = regexp.MustCompile(`(?m)^master\d+:name=([\w.:-]+),`)
 
-// sentinelError refuses a Sentinel in the place of the source. Its reply to INFO, if there is one, names its masters.
+// sentinelError returns the error for a source address that turns out to be a Sentinel. info is the Sentinel's reply to
+// INFO, or "", from which the advice takes the master's name.
 func sentinelError(info string) error {
 	name := anyMaster
 	if masters := watchedMaster.FindAllStringSubmatch(info, 2); len(masters) == 1 {

@@ -10,11 +10,13 @@ import (
 	"holdfast/fsm"
 )
 
-// fullScript takes the place of WATCH and MULTI at a source that has reached maxmemory. There, Redis 7.0 queues no command at all, and
-// later versions none that may need memory, such as the SADD of a mark. A script that has already written may go on writing.
+// fullScript is a Lua script that replaces WATCH and MULTI at a source that has reached maxmemory. In that state Redis
+// 7.0 queues no command in a transaction, and later versions queue none that may need memory, such as the SADD to the
+// set of changed keys. A script that has already written may continue to write, so this script begins by deleting a
+// nonexistent key.
 //
-// KEYS are the gate and a key that does not exist. ARGV are the expected gate, the number of first commands that must succeed,
-// and then each command behind its length. The reply is that of EXEC.
+// KEYS are the gate key and that nonexistent key. ARGV are the expected gate value, the number of leading commands that
+// must succeed, and then each command preceded by its number of words. The reply has the form of the reply to EXEC.
 const fullScript = `
 if (redis.call('GET', KEYS[1]) or '') ~= ARGV[1] then return false end
 redis.call('DEL', KEYS[2])
@@ -26,10 +28,12 @@ while at <= #ARGV do
 end
 return replies`
 
-// maxScriptWords is a little less than Lua's unpack takes.
+// maxScriptWords limits the words of a command that runs through fullScript. It is slightly below what Lua's unpack
+// accepts.
 const maxScriptWords = 7000
 
-// asScript returns the EVAL that runs commands while the gate is g. The first of them have to succeed for the others to run.
+// asScript returns the EVAL of fullScript that runs commands only if the gate equals g. first is the number of leading
+// commands that must succeed for the rest to run.
 func asScript(g gate, first int, commands [][][]byte) [][]byte {
 	eval := respconn.Args("EVAL", fullScript, "2", gateKey, probeKey, g.String(), strconv.Itoa(first))
 	for _, args := range commands {
@@ -39,12 +43,14 @@ func asScript(g gate, first int, commands [][][]byte) [][]byte {
 	return eval
 }
 
-// plainReplies are the usual commands whose replies are the same in RESP2 and RESP3. A script cannot pass RESP3 on faithfully: a null
-// would end its array.
+// plainReplies lists common commands whose replies are identical in RESP2 and RESP3. Only these run through fullScript
+// for a RESP3 client, because a script cannot pass RESP3 replies on faithfully: a null would truncate the script's
+// array.
 var plainReplies = strings.Fields(`DEL UNLINK GETDEL GETEX EXPIRE PEXPIRE EXPIREAT PEXPIREAT PERSIST HDEL HGETDEL SREM ZREM ZREMRANGEBYSCORE
 	ZREMRANGEBYRANK LPOP RPOP LREM LTRIM XDEL XACK XTRIM RENAME GET MGET HGET HMGET EXISTS TTL PTTL`)
 
-// fitsScript reports whether fullScript may run a client's command: Redis itself would serve it while full, and its reply stays the same.
+// fitsScript reports whether a client's command may run through fullScript: Redis itself must serve the command at
+// maxmemory, and the script must not alter its reply.
 func fitsScript(call fsm.Call, protocol int) bool {
 	cmd, err := fsm.Lookup(call.Args)
 	if err != nil || len(call.Args) > maxScriptWords {
@@ -56,13 +62,15 @@ func fitsScript(call fsm.Call, protocol int) bool {
 	return protocol == 2 || slices.Contains(plainReplies, cmd.Name)
 }
 
-// isPlainRead reports whether a request gives the same outside a transaction.
+// isPlainRead reports whether a request is a single non-blocking read, which gives the same result outside a
+// transaction.
 func isPlainRead(r fsm.Request) bool {
 	cmd, err := fsm.Lookup(r.Calls[0].Args)
 	return err == nil && !r.Multi && cmd.Group != "pubsub" && !cmd.Writes(r.Calls[0].Args) && !cmd.MayWait(r.Calls[0].Args)
 }
 
-// evaluate is transact for a source that is full: see fullScript.
+// evaluate replaces conn.transact at a source that has reached maxmemory, by running commands through fullScript. first
+// is the number of leading commands that must succeed.
 func (c *conn) evaluate(ctx context.Context, first int, commands [][][]byte) (fsm.Reply, error) {
 	replies, err := c.pipeline(ctx, [][][]byte{asScript(c.gate, first, commands)})
 	if len(replies) == 0 {
@@ -71,7 +79,9 @@ func (c *conn) evaluate(ctx context.Context, first int, commands [][][]byte) (fs
 	return replies[0], err
 }
 
-// readUnguarded is transact for reads at a source that is full. They count if the gate is still the same behind them.
+// readUnguarded replaces conn.transact for reads at a source that has reached maxmemory. It runs the reads without a
+// transaction and checks the gate afterwards. If the gate has changed, it discards the replies and returns a null
+// array, like an aborted EXEC.
 func (c *conn) readUnguarded(ctx context.Context, commands [][][]byte) (fsm.Reply, error) {
 	expected := c.gate
 	replies, err := c.pipeline(ctx, commands)

@@ -11,53 +11,56 @@ import (
 	"holdfast/cluster/status"
 )
 
-// The keys that a migration keeps at the source, in Source.home.
+// The keys that a migration keeps at the source, in the database Source.home.
 const (
-	gateKey  = "holdfast:move"       // a gate; every transaction of an agent watches it
-	marksKey = "holdfast:move:marks" // a set of the keys that agents have written since they were last copied
-	takenKey = "holdfast:move:taken" // the marks that are being copied
-	notesKey = "holdfast:move:notes" // notes
-	probeKey = "holdfast:move:probe" // never exists; deleting it shows that the source takes writes
+	gateKey  = "holdfast:move"       // holds the gate (see type gate); every transaction of an agent watches this key
+	marksKey = "holdfast:move:marks" // set of changed keys: those that agents have written since they were last copied
+	takenKey = "holdfast:move:taken" // the set of changed keys, renamed to this name while its keys are being copied
+	notesKey = "holdfast:move:notes" // holds the migration's notes (see type notes) as JSON
+	probeKey = "holdfast:move:probe" // never exists; deleting it tests that the source accepts writes
 )
 
-// Members of the marks that name no key.
+// Special members of the set of changed keys. Unlike the members that memberOf returns, they do not name a key.
 const (
-	intactMark  = "intact"  // the set has not been evicted or flushed
-	scriptsMark = "scripts" // a script has run, which may have written keys that it did not declare
-	hashMark    = "script " // and a hash that EVALSHA has used
-	readyMark   = "ready "  // and an owner and an agent's process, which is ready for that owner's way back
+	intactMark  = "intact"  // sentinel whose presence proves that the set has not been evicted or flushed
+	scriptsMark = "scripts" // a script has run, and may have written keys that it did not declare
+	hashMark    = "script " // prefix of a member that has the hash of a script called with EVALSHA
+	readyMark   = "ready "  // prefix of "OWNER PROCESS", by which an agent confirms that it is ready for a rollback
 )
 
-// IsOwnKey reports whether a key belongs to a migration, and so is never copied.
+// IsOwnKey reports whether key is one of the keys that a migration keeps at the source. Those keys are never copied.
 func IsOwnKey(_ int, key string) bool {
 	return key == gateKey || key == marksKey || key == takenKey || key == notesKey
 }
 
-// IsGate reports whether a key of a Redis tells its part in a migration.
+// IsGate reports whether key is the gate, the key at a Redis that records its part in a migration.
 func IsGate(key string) bool { return key == gateKey }
 
-// notes are what the command remembers about the source. They are kept there, so that they are lost together with its keys.
+// notes is what holdfast migrate remembers about the source between runs. The notes are stored at the source, so that
+// they are lost whenever its keys are.
 type notes struct {
-	OneDatabase bool   // the migration covers only the database of these notes
-	Process     string // the run_id of the server that the copy was last known to match
+	OneDatabase bool   // the migration covers only the database that holds these notes
+	Process     string // run_id of the server process that the copy was last known to match
 
-	// Why an attempt to change sides was refused: see Migrator.remember.
-	RefusedSwitch string // until the next start
-	RefusedBack   string // until the next way back begins to copy
+	// RefusedSwitch and RefusedBack hold the reason why a switch or a rollback was refused, or "": see
+	// Migrator.recordRefusal.
+	RefusedSwitch string // why a switch was refused; cleared by the next holdfast migrate start
+	RefusedBack   string // why a rollback was refused; cleared when the next rollback begins to copy
 
-	// From the switch on:
-	Databases []int            // that belong to the cluster's keys
-	At        int64            // since when nobody should use them, in the source's Unix seconds; 0 while the way back fills them
-	Writes    map[string]int64 // the calls of each writing command until then; nil if the source does not tell
+	// Databases, At and Writes are set at the switch. They are the baseline for detecting later use of the source.
+	Databases []int            // numbers of the source's databases that were moved to the cluster
+	At        int64            // source's Unix time in seconds since which nobody should use those databases; 0 during a rollback
+	Writes    map[string]int64 // call count of each write command at the time At; nil if the source is shared or hides them
 }
 
-// parseNotes returns the zero value for a migration that 0.1.0 has begun.
+// parseNotes decodes notes from JSON. It returns the zero value if there are none, as in a migration that release 0.1.0
+// has begun.
 func parseNotes(text string) (n notes) {
 	json.Unmarshal([]byte(text), &n)
 	return n
 }
 
-// cover reports whether a migration includes a database other than the one that has its notes.
+// cover reports whether the migration includes db, which is a database other than the one that holds the notes.
 func (n notes) cover(db int) bool {
 	return !n.OneDatabase && (n.Databases == nil || slices.Contains(n.Databases, db))
 }
@@ -67,6 +70,8 @@ func (n notes) String() string {
 	return string(text)
 }
 
+// memberOf returns the member of the set of changed keys that stands for a key: its database number, a space and its
+// name.
 func markOf(db int, key []byte) []byte { return append([]byte(strconv.Itoa(db)+" "), key...) }
 
 func parseMark(mark string) (db int, key string, ok bool) {
@@ -75,24 +80,32 @@ func parseMark(mark string) (db int, key string, ok bool) {
 	return db, key, ok && err == nil
 }
 
-// gate tells agents what to do. Without one, the zero value, they only relay.
+// gate is the value of the source's key holdfast:move, which tells agents whether they may run commands at the source
+// and whether they must track the keys that they write. The zero value stands for a missing key, with which agents
+// relay commands without tracking. The comment on Migrator explains the protocol.
 //
-// Invariant: a gate leaves gateHeld only by a compare-and-set of somebody who has seen it, and has then seen that the cluster's
-// record is past that hold. So if a switch commits, no command of an agent has run at the source since its hold began.
+// Invariant: a gate leaves the state gateHeld only through a compare-and-set by someone who has read that gate and has
+// afterwards seen that the cluster's record is past that hold. If a switch commits, therefore, no command of an agent
+// has run at the source since its hold began.
 //
-// On the way back the gate stays closed until the source has every key. It is held from then until the outcome is recorded.
+// During a rollback the gate stays gateClosed until the source has every key. It is gateHeld from then until the
+// outcome is recorded.
 type gate struct {
 	state string
-	id    string        // see status.Migration
-	owner string        // never reused, so no gate recurs
-	limit time.Duration // of a hold
+	id    string        // id of the migration, which ties the source to one cluster: see status.Migration.ID
+	owner string        // owner of the migration that set this gate; owners are never reused, so no gate value recurs
+	limit time.Duration // time limit of the hold, after which agents end it themselves; set only with gateHeld
 }
 
 const (
-	gateMarking  = "marking"
+	// gateMarking is the gate's state while keys are copied to the cluster: agents serve from the source, and add the
+	// keys that they write to the set of changed keys.
+	gateMarking = "marking"
+	// gateHeld is the gate's state during a hold: agents pause client commands until the switch or rollback has an
+	// outcome.
 	gateHeld     = "held"
-	gateClosed   = "closed"   // after the switch
-	gateReturned = "returned" // after the way back
+	gateClosed   = "closed"   // state after a switch: the source is stale, and agents must not use it
+	gateReturned = "returned" // state after a rollback: agents serve from the source again
 )
 
 func (g gate) isOpen() bool {
@@ -118,7 +131,8 @@ func parseGate(text string) (g gate, err error) {
 	return g, nil
 }
 
-// No advice here may open a gate that a switch has left, because that gate is all that keeps agents from the stale source.
+// Errors about a source whose gate does not match the cluster's record. None of them may advise removing a gate that a
+// switch has left behind, because that gate is all that keeps agents away from the stale source.
 var (
 	errOtherCluster = refuse("the source is being copied into another cluster: name that one. If it is gone for good and had not "+
 		"switched, delete the source's key %s", gateKey)
@@ -133,7 +147,8 @@ var (
 const afterRestore = "If this cluster was restored from a backup made after that switch, it is authoritative: remove --migrate-from " +
 	"from the agents. Otherwise name the cluster that took over, or see docs/guide/migrate.md#when-the-cluster-has-lost-its-data"
 
-// reopened returns the gate that follows a hold which has left the source as the truth.
+// reopened returns the open gate that replaces held after a hold has ended with the source authoritative: gateReturned
+// after a rollback, and gateMarking after an abandoned switch.
 func reopened(held gate, record status.Migration) gate {
 	next := gate{state: gateMarking, id: held.id, owner: held.owner + "+"}
 	if record.Phase == status.Returned {
@@ -142,8 +157,9 @@ func reopened(held gate, record status.Migration) gate {
 	return next
 }
 
-// staleness returns why a source with this gate must neither serve nor be copied, although the record does not say so. That holds only if
-// the gate is still the same after the record was read.
+// staleness returns an error if the gate shows that the source is out of date although the cluster's record does not
+// say so. Such a source must neither serve clients nor be copied. The result is valid only if the gate is still the
+// same after the record was read.
 func (g gate) staleness(record status.Migration) error {
 	switch foreign := g.id != record.ID; {
 	case g.isBehind(record):
@@ -158,7 +174,8 @@ func (g gate) staleness(record status.Migration) error {
 	return nil
 }
 
-// isBehind reports whether the cluster has handed over to a source that shows a gate from before it had every key.
+// isBehind reports whether the record shows a completed rollback, but the gate dates from before that rollback had
+// copied every key. The source has then lost data since, as in a restart from an older dump.
 func (g gate) isBehind(record status.Migration) bool {
 	lastHold := g.state == gateHeld && g.owner+"+" == record.Owner
 	returned := g.state == gateReturned && g.owner == record.Owner

@@ -17,26 +17,27 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// Import describes a run of holdfast import that writes.
+// Import describes a run of holdfast import, so that Import.Check can test whether it conflicts with a migration.
 type Import struct {
-	Source    keycopy.Server // without URLs for a file
-	Databases []int          // that it reads at Source
-	Gate      string         // the value of a file's key for which IsGate holds
+	Source    keycopy.Server // server to import from; has no URLs if the import reads a file
+	Databases []int          // databases that the import reads at Source
+	Gate      string         // value of the gate key (see IsGate) in the imported file; "" if there is none
 	Target    keycopy.Server
 
 	AllowStale bool
-	Patience   time.Duration // for a cluster without a leader
+	Patience   time.Duration // how long to retry while a server is unavailable, such as a cluster without a leader
 }
 
-// standing is what a server says of its part in a migration.
+// migrationState is what one server, a cluster or a Redis, reveals about its part in a migration.
 type standing struct {
-	record   status.Migration // of a cluster
-	relaysTo []Source         // the sources of a cluster's agents, if its user may ask
-	gates    []gate           // of a Redis, as far as they cover the databases in question
+	record   status.Migration // the migration record, if the server is a cluster
+	relaysTo []Source         // sources to which a cluster's agents relay, if the user may list them
+	gates    []gate           // the gates at a Redis whose migrations cover the databases being checked
 }
 
-// Check refuses to write to a cluster that is a copy, and to read from a side that is out of date. If the import leads from a cluster
-// to the Redis that it has switched from, Check returns that Redis.
+// Check refuses an import that would write to a cluster holding only a migration's copy, or read from a side that is
+// out of date. If the import goes from a cluster to the Redis from which that cluster has switched, and so amounts to a
+// rollback, Check returns that Redis.
 func (i Import) Check(ctx context.Context) (wayBack *Source, err error) {
 	to, err := i.standingOf(ctx, i.Target, nil)
 	if err != nil {
@@ -88,7 +89,9 @@ func (i Import) Check(ctx context.Context) (wayBack *Source, err error) {
 	return wayBack, nil
 }
 
-// isRelayedTo reports whether the agents of a cluster that is in no migration serve from the target. After a restore they do not.
+// isRelayedTo reports whether the import's source is a cluster in no migration whose agents serve their clients from
+// the import's target. It returns false if the target's gate is shut, as it is when the cluster was restored from a
+// backup after a switch.
 func (i Import) isRelayedTo(ctx context.Context, cluster standing) (bool, error) {
 	at := slices.IndexFunc(cluster.relaysTo, func(s Source) bool { return s.URL.Address == i.Target.URLs[0].Address })
 	if at < 0 {
@@ -98,12 +101,13 @@ func (i Import) isRelayedTo(ctx context.Context, cluster standing) (bool, error)
 	return !to.isShut(), err
 }
 
-// isShut reports whether a switch has left a Redis behind, or may have.
+// isShut reports whether a Redis has a held or closed gate, which means that a switch has, or may have, made it stale.
 func (s standing) isShut() bool {
 	return slices.ContainsFunc(s.gates, func(g gate) bool { return !g.isOpen() })
 }
 
-// hasLeft reports whether a cluster has switched from some databases of a Redis. That is known by its gate, or else by its address.
+// hasSwitchedFrom reports whether the cluster with the state s has switched from any of the databases dbs at server,
+// whose own state is old. It recognizes that Redis by its gate, or else by its address.
 func (s standing) hasLeft(server keycopy.Server, old standing, dbs []int) bool {
 	if s.record.Truth() != status.Cluster {
 		return false
@@ -125,14 +129,16 @@ func (i Import) standingOf(ctx context.Context, server keycopy.Server, dbs []int
 	}
 }
 
-// readStanding takes a denial for a no: a Redis has no record, and a user who may not read the gate is not the migration's.
+// readMigrationState asks a server for its migration record and for the gates that cover dbs. It treats a denied
+// command as a negative answer, because a Redis has no record, and a user who may not read the gate is not the
+// migration's user.
 func readStanding(ctx context.Context, server keycopy.Server, dbs []int) (s standing, err error) {
 	c, err := server.Connect(ctx)
 	if err != nil {
 		return s, err
 	}
 	defer c.Close()
-	var failure error // the first that leaves a question open
+	var failure error // first error that is not a denial, and so leaves the state unknown
 	ask := func(name string, args ...any) (text string, ok bool) {
 		text, err := redis.String(c.Do(name, args...))
 		if err != nil && !errors.Is(err, redis.ErrNil) && !keycopy.IsDenied(err) {
@@ -140,7 +146,7 @@ func readStanding(ctx context.Context, server keycopy.Server, dbs []int) (s stan
 		}
 		return text, err == nil
 	}
-	text, isCluster := ask("AGENT", "MIGRATION", "") // unlike MIGRATION GET, every user may
+	text, isCluster := ask("AGENT", "MIGRATION", "") // every user may run this, unlike MIGRATION GET
 	if failure != nil {
 		return s, failure
 	}

@@ -7,15 +7,15 @@ import (
 	"holdfast/cmd/node/internal/retry"
 )
 
-// refuse returns a refusal: an error that another attempt would meet too.
+// refuse formats a refusal: a permanent error, which is not retried.
 func refuse(format string, args ...any) error { return retry.Final(fmt.Errorf(format, args...)) }
 
-// outsiders is a refusal that --force overrides.
+// overridable wraps a refusal that --force overrides.
 type outsiders struct{ error }
 
 func (o outsiders) Unwrap() error { return o.error }
 
-// some lists the first few names.
+// some joins the first few names for a message, and says how many more there are.
 func some(names []string) string {
 	const shown = 5
 	if len(names) > shown {
@@ -24,7 +24,7 @@ func some(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// shorten quotes the beginning of a key, because the whole of it may be a session id.
+// shorten quotes only the beginning of a key, because the full key may be a secret session id.
 func shorten(key string) string {
 	const shown = 16
 	if len(key) > shown {

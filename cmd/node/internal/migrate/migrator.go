@@ -18,41 +18,74 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// Migrator is one run of holdfast migrate. It may die at any point. A later one supersedes it: both stores then refuse its writes.
+// Migrator is one run of holdfast migrate. It moves a live application from a Redis (the source) to a cluster, or back,
+// without losing an acknowledged write, even though it or any agent may crash or stall at any point. Safety needs no
+// registry of agents and no lease, because each side itself refuses the agents' commands while it is not authoritative.
+// Two values control that. The record (status.Migration) is replicated by the cluster, and has a phase and an owner,
+// which is the one attempt that may copy. The gate is a key at the source that admits or stops agents.
+//
+// Start copies all keys while agents serve from the source and add the keys that they write to a set of changed keys
+// there. Switch performs the cutover in a hold, a short pause for clients: it records Holding, sets the gate to held,
+// copies the keys left in the set, records Switched, and closes the gate. Back rolls back: it records Returning, waits
+// until each agent can serve from the source, and copies while the cluster serves and tracks its own changes. It then
+// records HoldingBack, copies the last changes, sets the gate to held, records Returned, and opens the gate. The
+// invariants are:
+//
+//  1. An agent sends each group of client requests, reads too, as one transaction that watches the gate and, once Start
+//     has set the gate, adds the written keys to the set. Otherwise a write could be missing from the set, or run after
+//     the hold has begun. (For a source at maxmemory, see fullScript.)
+//  2. While the source is authoritative, and in HoldingBack, the cluster refuses client writes as it applies the log,
+//     and also the agents' reads (fsm.ErrStale, from cluster version 4 on). Otherwise an agent with an outdated record
+//     could use the stale side. The refusal proves that the request has not run, so the agent may send it to the
+//     source.
+//  3. The record changes only by compare-and-set, and every attempt takes a new owner. The cluster checks the owner
+//     with each copied key, and the Migrator's writes to the source watch the gate, which names the owner. Otherwise a
+//     superseded run, or a delayed copy, could overwrite newer data.
+//  4. A hold ends with one compare-and-set of the record, which also changes the owner. An agent that has waited longer
+//     than Options.Hold tries the same compare-and-set to abandon the hold, and only the first succeeds. Otherwise a
+//     crashed Migrator would block clients forever. Without a majority nobody can end the hold, and held commands fail.
+//  5. A held gate changes only after the record has left that hold, so whoever changes it reads the gate first and the
+//     record second. Otherwise agents could write to the source while the switch commits.
+//  6. An agent reads the record before it first uses a server process of the source (Relay.verifyServer), and after a
+//     rollback accepts only a gate that was set once the source had every key (gate.isBehind). Otherwise a restart or
+//     failover of the source could bring back an earlier gate, and with it stale data.
+//
+// TestMigrateHistories, TestMigrateStalledCommands and TestBackStalled in test/migrate guard these rules. See
+// docs/internals/transfer.md#migration.
 type Migrator struct {
 	Source  Source
 	Cluster keycopy.Server
 	Options
-	Out io.Writer // for the operator
+	Out io.Writer // receives progress messages for the operator
 
-	back     bool   // it takes the way back
-	name     string // begins each of its owners
+	back     bool   // this run is a rollback
+	name     string // random id of this run; each owner name that it uses begins with it
 	attempts int
-	owned    bool // it has been the owner
-	failures int  // of attempts, without progress between them
+	owned    bool // this run has owned the migration at some point
+	failures int  // number of consecutive failed attempts without progress
 
-	record          status.Migration // as last seen, like gate and notes
+	record          status.Migration // the cluster's record as last read; gate and notes likewise cache the source's keys
 	gate            gate
 	notes           notes
-	server          *conn      // what the source was when the attempt began
-	source, cluster redis.Conn // nil until needed
-	copying         *copying   // of the present attempt
+	server          *conn      // the attempt's first connection to the source, kept for its address and INFO
+	source, cluster redis.Conn // connections to the source and the cluster; nil until needed
+	copying         *copying   // copier of the current attempt; nil until it is opened
 }
 
 // Options say how fast a subcommand works, and how much risk it may take.
 type Options struct {
-	Rate         int           // keys per second; 0 means no limit
-	Follow       bool          // Start goes on until it is superseded or its context ends
-	Hold         time.Duration // for how long commands may be held
-	Force        bool          // go on despite clients of either store that take no part
-	Overfill     bool          // with Force, also go on although a side may run out of memory
-	Discard      bool          // delete or overwrite keys that only the stale side has
-	DeclaredKeys bool          // scripts write only to keys that they declare
+	Rate         int           // limit on copied keys per second; 0 means no limit
+	Follow       bool          // Start keeps copying changed keys until it is superseded or its context ends
+	Hold         time.Duration // longest time for which a switch or rollback may pause client commands
+	Force        bool          // proceed despite overridable refusals, such as for clients that bypass the agents
+	Overfill     bool          // let Force also override the checks that a side has enough memory
+	Discard      bool          // allow deleting or overwriting keys that only the stale side has
+	DeclaredKeys bool          // assume that scripts write only to the keys that they declare
 }
 
 const (
 	maxFailures = 10
-	patience    = time.Minute // for the cluster, and for the source during the first copy
+	patience    = time.Minute // how long to retry an unavailable cluster, or the source during the first copy
 )
 
 var (
@@ -62,14 +95,15 @@ var (
 
 func (m *Migrator) say(format string, args ...any) { fmt.Fprintf(m.Out, format+"\n", args...) }
 
-// run repeats an attempt, each time with new connections and the present gate and record, until it succeeds or is refused.
+// run repeats attempt until it succeeds, is refused, or has failed maxFailures times in a row. Each attempt starts with
+// fresh connections, and with the gate and the record read anew.
 func (m *Migrator) run(ctx context.Context, attempt func() error) error {
 	m.name = cmp.Or(m.name, rand.Text())
 	m.failures = 0
 	defer m.hangUp()
 	err := m.connect(ctx)
 	notReady := keycopy.Code(err) != "" && !m.isRefusal(err)
-	if err != nil && !notReady { // a wrong address is reported at once
+	if err != nil && !notReady { // do not retry the first connection, so that a wrong address is reported at once
 		return err
 	}
 	for {
@@ -87,12 +121,13 @@ func (m *Migrator) run(ctx context.Context, attempt func() error) error {
 	}
 }
 
-// isRefusal reports whether an error ends the command. Once that has begun to work, it outwaits a fault that may come from a failover.
+// isRefusal reports whether an error ends the subcommand instead of being retried. A fault of the source ends it only
+// before it has taken ownership of the migration; afterwards the fault may be due to a failover, and is retried.
 func (m *Migrator) isRefusal(err error) bool {
 	return retry.IsFinal(err) || !m.owned && errors.As(err, new(fault))
 }
 
-// runAtCluster is run without the source.
+// runAtCluster is like Migrator.run, but does not connect to the source.
 func (m *Migrator) runAtCluster(ctx context.Context, attempt func() error) error {
 	source := m.Source
 	m.Source, m.gate = Source{}, gate{}
@@ -100,7 +135,8 @@ func (m *Migrator) runAtCluster(ctx context.Context, attempt func() error) error
 	return m.run(ctx, attempt)
 }
 
-// connect asks the cluster first, which shows swapped addresses.
+// connect connects to the cluster and to the source, if one is given. It queries the cluster first, which detects
+// swapped --from and --to addresses.
 func (m *Migrator) connect(ctx context.Context) (err error) {
 	m.cluster, err = m.Cluster.Connect(ctx)
 	if err != nil {
@@ -124,7 +160,8 @@ func (m *Migrator) hangUp() {
 	m.server, m.source, m.cluster, m.copying = nil, nil, nil, nil
 }
 
-// look reads the gate, and then the record: the order matters to the invariant of gate.
+// refresh reads the source's gate and notes and then the cluster's record, and refuses if they do not fit each other or
+// this run. The gate must be read before the record: see the invariant on the type gate.
 func (m *Migrator) look(ctx context.Context) error {
 	if m.Source.isGiven() {
 		if err := m.readSource(ctx); err != nil {
@@ -148,28 +185,30 @@ func (m *Migrator) look(ctx context.Context) error {
 		return errOtherCluster
 	case stale != nil && !m.hasGate():
 		return stale
-	case stale != nil: // some subcommands mend that, and checkLoss refuses the others
+	case stale != nil: // only confirm the gate: some subcommands repair a stale source, and checkLoss stops the rest
 		return m.checkGate(ctx)
 	}
 	return nil
 }
 
-// hasGate reports whether the source shows that it belongs to the cluster's migration.
+// hasGate reports whether the source has a gate that belongs to the migration in the cluster's record.
 func (m *Migrator) hasGate() bool { return m.gate.state != "" && m.gate.id == m.record.ID }
 
-// isRecordedSource accepts another address if the gate is there, as it is after a failover.
+// isRecordedSource reports whether the given source is the Redis that the cluster's record refers to. A different
+// address is accepted if that server has the migration's gate, as it does after a failover.
 func (m *Migrator) isRecordedSource() bool {
 	return m.hasGate() || m.record.Source == m.Source.String()
 }
 
-// claim makes this attempt the owner in the cluster, which ends any hold, and makes the writes of all earlier owners fail.
+// claim records this attempt as the new owner of the migration, in the given phase. That ends any hold, and makes the
+// cluster refuse the writes of all earlier owners.
 func (m *Migrator) claim(ctx context.Context, phase status.Phase) error {
 	next := m.record
 	m.attempts++
 	next.Owner = fmt.Sprint(m.name, ".", m.attempts)
 	if m.Source.isGiven() {
 		if !m.isRecordedSource() {
-			next.ID = "" // a gate that is left at an earlier source must not pass for this one's
+			next.ID = "" // take a new id, so that a gate left at the earlier source does not match this migration
 		}
 		next.Source = m.Source.String()
 	}
@@ -189,12 +228,13 @@ func inPhase(record status.Migration, phase status.Phase) status.Migration {
 	return record
 }
 
-// ownGate returns a gate of the present owner.
+// ownGate returns a gate in the given state, with the migration's id and current owner.
 func (m *Migrator) ownGate(state string) gate {
 	return gate{state: state, id: m.record.ID, owner: m.record.Owner}
 }
 
-// begin claims the migration, has agents mark their writes, and opens a copier.
+// begin takes ownership of the migration, sets the gate so that agents track the keys they write, and opens a copier
+// from the source to the cluster.
 func (m *Migrator) begin(ctx context.Context, phase status.Phase, patience time.Duration) error {
 	if err := m.claim(ctx, phase); err != nil {
 		return err
@@ -206,20 +246,22 @@ func (m *Migrator) begin(ctx context.Context, phase status.Phase, patience time.
 	return m.openCopier(ctx, patience)
 }
 
-// endHold records the outcome of a hold with one log entry. An agent may have been first.
+// endHold ends the hold by recording the phase outcome, with a single compare-and-set. An agent may have abandoned the
+// hold first, so the caller must check m.record for the actual outcome.
 func (m *Migrator) endHold(ctx context.Context, outcome status.Phase) error {
 	switch err := m.setRecord(ctx, m.record.EndHold(outcome, time.Now().UnixMilli())); {
 	case err != nil && !errors.Is(err, errChanged):
 		return refuse("the outcome is unknown, see holdfast migrate status: %w", err)
 	case !strings.HasPrefix(m.record.Owner, m.name):
-		return errSuperseded // which has also seen to the gate
+		return errSuperseded // the new owner also takes care of the gate
 	}
 	return nil
 }
 
 var errHoldEnded = errors.New("an agent ended the hold")
 
-// checkAll runs checks until one fails.
+// checkAll runs checks in order, and returns the first error. With Options.Force, it prints and ignores overridable
+// refusals.
 func (m *Migrator) checkAll(ctx context.Context, checks ...func(context.Context) error) error {
 	for _, check := range checks {
 		switch err := check(ctx); {

@@ -18,9 +18,10 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-const replyTimeout = 15 * time.Second // longer than a node waits for a leader
+const replyTimeout = 15 * time.Second // timeout for a node's reply; longer than a node waits for a leader
 
-// atCluster runs a command that can be repeated, at the next node if one fails.
+// atCluster runs a command at the cluster, and retries it at the next node after a failure, for up to retryTimeout. The
+// command must be safe to repeat.
 func (m *Migrator) atCluster(ctx context.Context, name string, args ...any) (any, error) {
 	for since := time.Now(); ; ctxtime.Sleep(ctx, retryInterval) {
 		reply, err := m.atNode(ctx, name, args...)
@@ -35,7 +36,7 @@ func (m *Migrator) atCluster(ctx context.Context, name string, args ...any) (any
 	}
 }
 
-// atNode runs a command once. If the node fails, the next call goes to another one.
+// atNode runs a command once at the current node. If that node fails, the next call connects to another node.
 func (m *Migrator) atNode(ctx context.Context, name string, args ...any) (reply any, err error) {
 	if m.cluster == nil {
 		m.cluster, err = m.Cluster.Connect(ctx)
@@ -68,7 +69,8 @@ func (m *Migrator) takeRecord(reply any, err error) error {
 
 var errChanged = errors.New("somebody else has changed the migration")
 
-// setRecord replaces the record unless its owner or phase has changed. Either way the migrator then knows the present one.
+// setRecord replaces the cluster's record with next by compare-and-set, and returns errChanged if the owner or phase
+// had changed. In both cases m.record then holds the current record.
 func (m *Migrator) setRecord(ctx context.Context, next status.Migration) error {
 	if err := m.takeRecord(m.atCluster(ctx, "MIGRATION", "SET", m.record.Condition(), next.String())); err != nil {
 		return err
@@ -79,7 +81,7 @@ func (m *Migrator) setRecord(ctx context.Context, next status.Migration) error {
 	return nil
 }
 
-// flush removes the copy.
+// flush deletes all keys and functions of the cluster, provided that this run still owns the migration.
 func (m *Migrator) flush(ctx context.Context) error {
 	c, err := m.Cluster.Connect(ctx)
 	if err != nil {
@@ -106,16 +108,16 @@ func databaseSizes(info string) map[int]int64 {
 	return sizes
 }
 
-// databases returns the sizes of those that have keys at the cluster.
+// databases returns the number of keys in each of the cluster's databases that has any.
 func (m *Migrator) databases(ctx context.Context) (map[int]int64, error) {
-	if _, err := m.atCluster(ctx, "DBSIZE"); err != nil { // INFO alone would not wait for the node to catch up
+	if _, err := m.atCluster(ctx, "DBSIZE"); err != nil { // a read makes the node catch up, which INFO alone would not
 		return nil, err
 	}
 	info, err := redis.String(m.atCluster(ctx, "INFO", "keyspace"))
 	return databaseSizes(info), err
 }
 
-// contents counts what the cluster has.
+// contents returns the number of keys and of function libraries in the cluster.
 func (m *Migrator) contents(ctx context.Context) (keys, libraries int64, err error) {
 	sizes, err := m.databases(ctx)
 	if err != nil {
@@ -133,7 +135,8 @@ func (m *Migrator) version(ctx context.Context) (fsm.Version, error) {
 	return fsm.Version(infoNumber(info, "raft_cluster_version")), err
 }
 
-// policies returns the kinds and values of each prefix, as POLICY SET takes them.
+// policies returns the cluster's key policies by prefix, each as alternating kinds and values, as POLICY SET takes
+// them.
 func (m *Migrator) policies(ctx context.Context) (map[string][]string, error) {
 	list, err := redis.Values(m.atCluster(ctx, "POLICY", "LIST"))
 	byPrefix := map[string][]string{}
@@ -145,7 +148,8 @@ func (m *Migrator) policies(ctx context.Context) (map[string][]string, error) {
 	return byPrefix, err
 }
 
-// checkPolicies refuses policies, which would end or prolong copies as the source does not.
+// checkPolicies refuses a cluster that has key policies, because they would expire or extend the copied keys
+// differently from the source.
 func (m *Migrator) checkPolicies(ctx context.Context) error {
 	policies, err := m.policies(ctx)
 	if len(policies) > 0 {
@@ -154,17 +158,18 @@ func (m *Migrator) checkPolicies(ctx context.Context) error {
 	return err
 }
 
-// agent is one that is connected to a node.
+// agent describes an agent that is connected to a node of the cluster.
 type agent struct {
 	name    string
-	source  string // "" if it takes no part
-	process string // "" if it does not tell; then it stands for all such agents of its host
+	source  string // the agent's --migrate-from; "" if it takes no part in a migration
+	process string // random id of the agent's process; if "", this entry stands for all agents of its host that send no id
 }
 
-// clients returns the agents, and describes the clients that use keys without one.
+// clients returns the agents that are connected to the cluster, and descriptions of the clients that access keys
+// directly, without an agent.
 func (m *Migrator) clients(ctx context.Context) (agents []agent, direct []string, err error) {
 	lines, err := redis.String(m.atCluster(ctx, "MIGRATION", "CLIENTS"))
-	if keycopy.IsDenied(err) { // by a node of 0.1.0
+	if keycopy.IsDenied(err) { // a node of release 0.1.0 does not know MIGRATION CLIENTS
 		lines, err = redis.String(m.atCluster(ctx, "MIGRATION", "AGENTS"))
 	}
 	for line := range strings.Lines(lines) {
@@ -202,7 +207,8 @@ func (m *Migrator) checkDirectClients(ctx context.Context) error {
 	return err
 }
 
-// checkSources refuses to switch agents to the copy of a Redis that they may not be using.
+// checkSources refuses if an agent relays to an address other than the given source. That may be a different Redis,
+// whose data the cluster's copy would lack.
 func (m *Migrator) checkSources(ctx context.Context) error {
 	agents, _, err := m.clients(ctx)
 	var names []string

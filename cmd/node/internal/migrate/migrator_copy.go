@@ -18,29 +18,31 @@ import (
 	"holdfast/cmd/node/internal/retry"
 )
 
-// copying is the copier of one owner, with what it has reported.
+// copying is the keycopy.Copier that one attempt uses under one owner name, together with the results that it has
+// reported.
 type copying struct {
 	*keycopy.Copier
 	migrator    *Migrator
-	pruned      map[int]int64      // on the way back while all is running, the sizes of the source's databases before
-	counting    bool               // all is running; the keys of marks would count twice
-	copied      int64              // keys, by all
-	shown       time.Time          // when the record last got the count
-	differing   []string           // marks
-	scripts     bool               // scriptsMark was among the marks
-	seenScripts map[string]bool    // hashes for checkScripts, or sources for copyScriptsBack
-	largest     largeKey           // since it was last reset
-	failure     error              // of the first key that could not be copied
-	stop        context.CancelFunc // ends the method that runs
+	pruned      map[int]int64      // keys per source database before a rollback's full copy; nil outside that copy
+	counting    bool               // a full copy is running; only its keys are counted, as changed keys would count twice
+	copied      int64              // number of keys that full copies (copying.all) have copied
+	shown       time.Time          // when the count of copied keys was last written to the record
+	differing   []string           // keys that compare has found to differ, encoded by memberOf
+	scripts     bool               // the set of changed keys has shown that a script ran (scriptsMember)
+	seenScripts map[string]bool    // scripts already handled: hashes for checkScripts, or sources for copyScriptsBack
+	largest     largeKey           // largest key copied in pieces during the current catch-up round or hold
+	failure     error              // error for the first key that could not be copied
+	stop        context.CancelFunc // cancels the Copier method that copying.do is running
 }
 
-// largeKey is one that is copied in pieces.
+// largeKey names a key that was too large to copy at once, and so was copied in pieces.
 type largeKey struct {
 	name   string
 	length int64
 }
 
-// blame returns the end of a sentence about a slow copy.
+// explanation returns a clause that names the key as a cause of a slow copy, to append to a message. It returns "" for
+// the zero largeKey.
 func (k largeKey) blame() string {
 	if k.length == 0 {
 		return ""
@@ -49,7 +51,8 @@ func (k largeKey) blame() string {
 		shorten(k.name), k.length)
 }
 
-// openCopier has the cluster check the ownership of the migration with each write.
+// openCopier opens the copier from the source to the cluster. Its connection makes the cluster check, with each write,
+// that this attempt still owns the migration.
 func (m *Migrator) openCopier(ctx context.Context, patience time.Duration) error {
 	owner := m.record.Owner
 	asOwner := func(conn redis.Conn) error {
@@ -62,7 +65,8 @@ func (m *Migrator) openCopier(ctx context.Context, patience time.Duration) error
 	})
 }
 
-// openBackCopier leaves the libraries of a shared source as they are, since they may be a neighbour's.
+// openBackCopier opens the copier from the cluster to the source, for a rollback. Its writes are conditional on the
+// gate. If the source is shared, it does not overwrite function libraries, which may belong to another application.
 func (m *Migrator) openBackCopier(ctx context.Context) error {
 	checkMemory := m.watchMemory()
 	guard := func(c redis.Conn, db int) error {
@@ -79,8 +83,9 @@ func (m *Migrator) openBackCopier(ctx context.Context) error {
 	})
 }
 
-// onlyOnce lets a copier have only one connection to its target. A write on a broken one could overtake those on the next, so the copy
-// goes on under a new owner, which makes the target refuse that write.
+// onlyOnce wraps a keycopy.Options.OnTarget callback so that the copier cannot reconnect to its target. A delayed write
+// on a broken connection could arrive after newer writes on the next connection. The copy therefore restarts under a
+// new owner, which makes the target refuse the delayed write.
 func onlyOnce(greet func(redis.Conn) error) func(redis.Conn) error {
 	connected := false
 	return func(conn redis.Conn) error {
@@ -114,14 +119,14 @@ func (m *Migrator) open(ctx context.Context, o keycopy.Options) (err error) {
 func (c *copying) report(ctx context.Context, e keycopy.Event) {
 	switch e.Outcome {
 	case keycopy.Failed, keycopy.Fenced:
-		if strings.Contains(e.Detail, "FENCED") { // the code of a failed ownership check
+		if strings.Contains(e.Detail, "FENCED") { // FENCED is the error code of the cluster's ownership check
 			c.failure = errChanged
 		}
 		c.failure = cmp.Or(c.failure, refuse("key %s cannot be copied: %s", shorten(e.Key), cmp.Or(e.Detail, "a fence drops it")))
 	case keycopy.Missing, keycopy.Extra, keycopy.Differs:
 		c.differing = append(c.differing, string(markOf(e.DB, []byte(e.Key))))
 	case keycopy.Copied:
-		if c.counting && e.DB >= 0 { // and so no library
+		if c.counting && e.DB >= 0 { // count only keys; a function library has DB -1
 			c.copied++
 			c.showProgress(ctx)
 		}
@@ -131,7 +136,8 @@ func (c *copying) report(ctx context.Context, e keycopy.Event) {
 	}
 }
 
-// showProgress tells the operator and the cluster's record once a second how far the first copy is.
+// showProgress prints the number of keys copied so far and writes it to the cluster's record, at most once per second
+// and only during the first copy.
 func (c *copying) showProgress(ctx context.Context) {
 	m := c.migrator
 	if m.record.Phase != status.Copying || c.failure != nil || time.Since(c.shown) <= time.Second {
@@ -144,7 +150,7 @@ func (c *copying) showProgress(ctx context.Context) {
 	m.say("%s so far", plural.Of(c.copied, "key"))
 }
 
-// do runs a method of the copier, and stops it at the first key that fails.
+// do runs a method of the Copier, and cancels it at the first key that cannot be copied.
 func (c *copying) do(ctx context.Context, method func(context.Context) error) error {
 	ctx, c.stop = context.WithCancel(ctx)
 	defer c.stop()
@@ -155,7 +161,7 @@ func (c *copying) do(ctx context.Context, method func(context.Context) error) er
 	return cmp.Or(c.failure, err)
 }
 
-// databases returns those that the copy has to cover.
+// databases returns the numbers of the databases that the copy has to cover.
 func (c *copying) databases(ctx context.Context) ([]int, error) {
 	m := c.migrator
 	if m.back {
@@ -171,7 +177,7 @@ func (c *copying) databases(ctx context.Context) ([]int, error) {
 	return slices.Sorted(maps.Keys(sizes)), err
 }
 
-// eachDatabase runs methods of the copier on each of those databases.
+// eachDatabase runs the given Copier methods, in order, on each database that the copy has to cover.
 func (c *copying) eachDatabase(ctx context.Context, methods ...func(context.Context, keycopy.DB) error) error {
 	dbs, err := c.databases(ctx)
 	if err != nil {
@@ -187,7 +193,8 @@ func (c *copying) eachDatabase(ctx context.Context, methods ...func(context.Cont
 	return nil
 }
 
-// all makes the stale side equal to the other, but for keys that change meanwhile.
+// all performs a full copy: it makes the stale side equal to the authoritative side, except for keys that change
+// meanwhile.
 func (c *copying) all(ctx context.Context) error {
 	if err := c.do(ctx, c.CopyFunctions); err != nil {
 		return err
@@ -197,7 +204,8 @@ func (c *copying) all(ctx context.Context) error {
 	return c.eachDatabase(ctx, c.Prune, c.Copy)
 }
 
-// marked copies the keys of some marks, or removes them if the truth lacks them.
+// copyMembers copies the keys that the given members of the set of changed keys name, and removes those that the
+// authoritative side does not have. It also handles the special members about scripts.
 func (c *copying) marked(ctx context.Context, marks []string) error {
 	keys := map[int][]string{}
 	hashes := map[string]bool{}
@@ -219,14 +227,16 @@ func (c *copying) marked(ctx context.Context, marks []string) error {
 	return c.migrator.checkScripts(ctx, hashes)
 }
 
-// compare returns as marks the keys that differ.
+// compare compares both sides, and returns the keys that differ, encoded by memberOf.
 func (c *copying) compare(ctx context.Context) ([]string, error) {
 	c.differing = nil
 	err := c.eachDatabase(ctx, c.Compare)
 	return c.differing, err
 }
 
-// catchUp repeats a drain until it is short, or no longer gets shorter: the application may write faster than this copies.
+// catchUp calls drain, which copies the changed keys, until one round takes less than short. It also stops, without an
+// error, after three rounds that were not clearly faster than the best round, because the application may write faster
+// than keys can be copied.
 func (m *Migrator) catchUp(ctx context.Context, short time.Duration, drain func(context.Context) error) error {
 	const maxSetbacks = 3
 	for best, setbacks := time.Duration(math.MaxInt64), 0; setbacks < maxSetbacks; {

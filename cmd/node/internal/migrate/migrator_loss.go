@@ -14,7 +14,8 @@ import (
 
 const lostGate = "the source has lost its data or a part of it, as in a restart, a failover or a flush: its key " + gateKey + " is gone"
 
-// doubt returns why the source, although it is the truth, may lack keys that it has had. It returns "" if nothing suggests that.
+// suspectLoss returns a reason to suspect that the source, although it is authoritative, has lost keys. It returns ""
+// if nothing suggests a loss.
 func (m *Migrator) doubt(ctx context.Context) (string, error) {
 	switch {
 	case !m.isRecordedSource():
@@ -35,8 +36,8 @@ func (m *Migrator) doubt(ctx context.Context) (string, error) {
 	return "", err
 }
 
-// halved returns the databases in which the truth has less than half as many keys as the stale side. Emptiness would be no sign of a
-// flush, because a running application fills a database again at once.
+// halved returns the databases in which the authoritative side has less than half as many keys as the stale side, which
+// suggests a flush. Testing for an empty database would not work, because a running application refills it at once.
 func halved(truth, stale map[int]int64) (dbs []int) {
 	for _, db := range slices.Sorted(maps.Keys(stale)) {
 		if 2*truth[db] < stale[db] {
@@ -50,8 +51,8 @@ func describeHalved(truth status.Side, db int) string {
 	return fmt.Sprintf("the %s has lost more than half of the keys in database %d, as in a flush", truth, db)
 }
 
-// checkLoss comes before whatever deletes keys from the copy or opens the gate. It refuses if the source is stale, or may have lost keys
-// that the copy still has.
+// checkLoss must run before anything deletes keys from the cluster's copy or opens the gate. Unless Options.Discard is
+// set, it refuses if the source is stale, or may have lost keys that the copy still has.
 func (m *Migrator) checkLoss(ctx context.Context) error {
 	switch stale := m.gate.staleness(m.record); {
 	case m.Discard:
@@ -78,14 +79,15 @@ func (m *Migrator) checkLoss(ctx context.Context) error {
 	}
 	cure := "To put such keys back into the source, run holdfast import redis --allow-stale from the cluster to it; " +
 		"that also revives sessions which have ended since the last copy"
-	if !m.isRecordedSource() { // this one may be a stranger's
+	if !m.isRecordedSource() { // the given Redis may be unrelated, so do not advise importing into it
 		cure = "To keep them, name that Redis"
 	}
 	return refuse("%s. Only the cluster has %s, which this would delete: %s. %s. To delete them, pass --discard",
 		doubt, plural.Of(len(survivors), "key"), someKeys(survivors), cure)
 }
 
-// survivors returns as marks the keys that only the cluster has, and that no agent is known to have deleted.
+// onlyInCluster returns the keys that the cluster has and the source lacks, encoded by memberOf. It omits keys in the
+// set of changed keys, which an agent's client may have deleted.
 func (m *Migrator) survivors(ctx context.Context) (marks []string, err error) {
 	copier, err := keycopy.Open(ctx, keycopy.Options{
 		Source: m.sourceServer(), Target: m.Cluster, DryRun: true, Skip: IsOwnKey,
@@ -112,7 +114,7 @@ func (m *Migrator) survivors(ctx context.Context) (marks []string, err error) {
 	return m.unmarked(ctx, slices.Compact(marks))
 }
 
-// checkDatabasesBack learns which databases the way back fills.
+// checkDatabasesBack determines which of the source's databases a rollback will overwrite, and stores them in m.notes.
 func (m *Migrator) checkDatabasesBack(ctx context.Context) error {
 	atSource, err := m.sourceDatabases(ctx)
 	if err != nil {
@@ -121,7 +123,7 @@ func (m *Migrator) checkDatabasesBack(ctx context.Context) error {
 	switch {
 	case !m.hasGate():
 		m.notes = notes{}
-	case m.notes.Databases == nil: // the switch was interrupted, or is of 0.1.0
+	case m.notes.Databases == nil: // the switch was interrupted, or was made by release 0.1.0
 		m.notes.Databases = slices.Sorted(maps.Keys(atSource))
 		m.notes.At = m.record.At / 1000
 	}
@@ -129,7 +131,8 @@ func (m *Migrator) checkDatabasesBack(ctx context.Context) error {
 	return err
 }
 
-// checkFlush refuses to empty the source's databases, whose sizes are given, after the cluster has lost their keys.
+// checkFlush refuses a rollback if the cluster seems to have been flushed, because the rollback would then delete what
+// may be the only copy of the keys. atSource has the number of keys in each of the source's databases.
 func (m *Migrator) checkFlush(ctx context.Context, atSource map[int]int64) error {
 	if m.Discard || len(atSource) == 0 {
 		return nil
@@ -145,7 +148,7 @@ func (m *Migrator) checkFlush(ctx context.Context, atSource map[int]int64) error
 			continue
 		case len(atCluster) == 0:
 			loss = "the cluster has no keys"
-		case atSource[db] == 1: // a lock, say; no marks tell whether it was deleted on purpose
+		case atSource[db] == 1: // a single key may be a lock, and nothing shows whether it was deleted on purpose
 			continue
 		}
 		return refuse("%s. A rollback would delete most or all of the %s in the source's database %d, which may be the only copy. "+
@@ -154,7 +157,8 @@ func (m *Migrator) checkFlush(ctx context.Context, atSource map[int]int64) error
 	return nil
 }
 
-// checkOverwriting comes before the way back. It refuses if the source has data that the cluster has lost, or has never had.
+// checkOverwriting runs before a rollback. Unless Options.Discard is set, it refuses if the source has data that the
+// cluster has lost or has never had.
 func (m *Migrator) checkOverwriting(ctx context.Context) error {
 	atSource, err := m.sourceDatabases(ctx)
 	if err != nil || m.Discard {
@@ -171,8 +175,8 @@ func (m *Migrator) checkOverwriting(ctx context.Context) error {
 		"To overwrite it with the cluster's keys, pass --discard", strings.Join(signs, "; "))
 }
 
-// backDatabases returns the databases that the way back fills: those that were moved, and those in which the cluster has keys since.
-// It refuses one in which the source has keys that were never moved.
+// backDatabases returns the databases that a rollback overwrites: those that were moved, and those in which the cluster
+// has gained keys since. It refuses if the source has keys in such a database that were never moved.
 func (m *Migrator) backDatabases(ctx context.Context) ([]int, error) {
 	atCluster, err := m.databases(ctx)
 	if err != nil {
@@ -200,7 +204,7 @@ func (m *Migrator) backDatabases(ctx context.Context) ([]int, error) {
 			}
 		}
 		m.notes.Databases = append(m.notes.Databases, db)
-		if m.copying == nil { // prepareBack saves the notes
+		if m.copying == nil { // the copy has not begun, and prepareBack will save the notes
 			continue
 		}
 		if _, err := m.guarded(ctx, m.setNotes()); err != nil {

@@ -14,12 +14,12 @@ import (
 	"holdfast/internal/infotext"
 )
 
-// setting is one that an application may rely on.
+// setting is a server setting that an application may rely on, with its values on both sides.
 type setting struct {
-	name, standard string // with the default of both sides
+	name, standard string // the setting's name, and its default value, which is the same on both sides
 
 	atSource, atCluster string
-	unread              error // why one of the values is unknown
+	unread              error // why the value of one side could not be read; nil if both are known
 }
 
 func (m *Migrator) settings(ctx context.Context) ([]setting, error) {
@@ -29,7 +29,7 @@ func (m *Migrator) settings(ctx context.Context) ([]setting, error) {
 		var sourceErr, clusterErr error
 		s.atSource, sourceErr = settingOf(m.atSource(ctx, "CONFIG", "GET", s.name))
 		if policy := infotext.Field(m.server.info, "maxmemory_policy"); s.name == fsm.MaxMemoryPolicySetting && policy != "" {
-			s.atSource, sourceErr = policy, nil // hosted services deny CONFIG, but not INFO
+			s.atSource, sourceErr = policy, nil // use INFO, because hosted services often deny CONFIG
 		}
 		s.atCluster, clusterErr = settingOf(m.atCluster(ctx, "CONFIG", "GET", s.name))
 		for _, err := range []error{clusterErr, sourceErr} {
@@ -57,16 +57,18 @@ func settingOf(reply any, err error) (string, error) {
 	return pair[1], nil
 }
 
-// agrees ignores the order of the letters of notify-keyspace-events.
+// agrees reports whether both sides have the same value. It ignores the order of letters, which does not matter in
+// notify-keyspace-events.
 func (s setting) agrees() bool {
 	letters := func(value string) []byte { return slices.Sorted(slices.Values([]byte(value))) }
 	return slices.Equal(letters(s.atSource), letters(s.atCluster))
 }
 
-// isCopied reports whether the switch sets it. What the operator has chosen for the cluster stays.
+// isCopied reports whether the switch copies the source's value to the cluster. It does so only if the cluster still
+// has the default, so that a value chosen by the operator is kept.
 func (s setting) isCopied() bool { return s.unread == nil && !s.agrees() && s.atCluster == s.standard }
 
-// warning returns what the operator has to see to, or "".
+// warning returns a message if the setting differs between the sides or could not be read, and otherwise "".
 func (s setting) warning() string {
 	switch {
 	case s.unread != nil:
@@ -98,7 +100,8 @@ func (m *Migrator) copySettings(ctx context.Context) error {
 	return err
 }
 
-// compareSettings only tells, because the source's settings may be those of other applications too.
+// compareSettings warns about settings that differ between the sides before a rollback. It does not change them,
+// because other applications may rely on the source's settings.
 func (m *Migrator) compareSettings(ctx context.Context) error {
 	settings, err := m.settings(ctx)
 	for _, s := range settings {
@@ -109,7 +112,9 @@ func (m *Migrator) compareSettings(ctx context.Context) error {
 	return err
 }
 
-// checkScripts names the scripts that clients call by hash, if the cluster lacks them and the source does not show them, as Valkey does.
+// checkScripts makes sure that the cluster has the scripts that clients call by the given hashes. It copies a missing
+// script if the source reveals its text, as Valkey does with SCRIPT SHOW, and warns about the scripts that it cannot
+// copy.
 func (m *Migrator) checkScripts(ctx context.Context, hashes map[string]bool) error {
 	var unknown []string
 	for _, hash := range slices.Sorted(maps.Keys(hashes)) {
@@ -142,7 +147,8 @@ func (m *Migrator) checkScripts(ctx context.Context, hashes map[string]bool) err
 	return nil
 }
 
-// copyScriptsBack loads those at the source that this attempt has not loaded yet.
+// copyScriptsBack loads the cluster's cached scripts at the source, skipping the scripts that this attempt has already
+// loaded.
 func (m *Migrator) copyScriptsBack(ctx context.Context) error {
 	sources, err := redis.Strings(m.atCluster(ctx, "MIGRATION", "SCRIPTS"))
 	var denial error
@@ -164,7 +170,8 @@ func (m *Migrator) copyScriptsBack(ctx context.Context) error {
 	return err
 }
 
-// compareFunctions names the libraries that the way back has left as they are at the source, since they may be a neighbour's.
+// compareFunctions warns about the source's function libraries that the cluster lacks or has changed. A rollback leaves
+// such libraries in place, because they may belong to another application.
 func (m *Migrator) compareFunctions(ctx context.Context) error {
 	ours, err := librariesOf(m.atCluster(ctx, "FUNCTION", "LIST", "WITHCODE"))
 	if err != nil {

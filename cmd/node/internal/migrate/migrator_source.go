@@ -18,8 +18,9 @@ import (
 
 var errOtherServer = errors.New("the source has restarted or failed over")
 
-// sourceServer leads to the source's master, in database 0. All connections of an attempt lead to one process, because what the attempt has
-// learned holds only there.
+// sourceServer returns a keycopy.Server that connects to the source's master, in database 0. Its dialer fails if it
+// reaches a different server process than the attempt's first connection did, because what the attempt has learned is
+// valid only for that process.
 func (m *Migrator) sourceServer() keycopy.Server {
 	dial := func(ctx context.Context, _ string) (net.Conn, error) {
 		c, err := m.Source.dial(ctx, 2)
@@ -40,7 +41,7 @@ func (m *Migrator) sourceServer() keycopy.Server {
 		return c.nc, nil
 	}
 	named := m.Source.URL
-	named.User, named.Password = "", "" // dial has logged in
+	named.User, named.Password = "", "" // the dialer has already logged in, so keycopy must not
 	if m.Source.sentinels != nil {
 		named.Address = m.Source.master
 	}
@@ -62,7 +63,8 @@ func (m *Migrator) connectSource(ctx context.Context) error {
 	return nil
 }
 
-// atSource runs a command once, and also reads the replies to those that were sent before it.
+// atSource runs a command at the source without retrying. It also consumes the replies to commands that were queued
+// earlier with Send.
 func (m *Migrator) atSource(ctx context.Context, name string, args ...any) (reply any, err error) {
 	if m.source == nil || m.source.Err() != nil {
 		if err := m.connectSource(ctx); err != nil {
@@ -91,7 +93,8 @@ func (m *Migrator) readSource(ctx context.Context) (err error) {
 
 func (m *Migrator) setNotes() []string { return []string{"SET", notesKey, m.notes.String()} }
 
-// sourceDatabases returns the number of the application's keys in each database of the migration that has any key.
+// sourceDatabases returns the number of keys in each non-empty database of the source that the migration covers. The
+// migration's own keys are not counted.
 func (m *Migrator) sourceDatabases(ctx context.Context) (map[int]int64, error) {
 	own, err := redis.Int64(m.atSource(ctx, "EXISTS", gateKey, marksKey, takenKey, notesKey))
 	if err != nil && !keycopy.IsDenied(err) {
@@ -118,7 +121,7 @@ func (m *Migrator) readGate(ctx context.Context) (gate, error) {
 	return parseGate(text)
 }
 
-// checkGate returns an error if the gate is no longer as last seen.
+// checkGate reads the gate at the source, and returns errChanged if it differs from m.gate, the value last seen.
 func (m *Migrator) checkGate(ctx context.Context) error {
 	now, err := m.readGate(ctx)
 	if err == nil && now != m.gate {
@@ -127,7 +130,8 @@ func (m *Migrator) checkGate(ctx context.Context) error {
 	return err
 }
 
-// guarded runs commands as a transaction, unless the gate has changed.
+// guarded runs commands at the source as one transaction, and returns their replies. If the gate differs from m.gate,
+// it runs nothing and returns errChanged.
 func (m *Migrator) guarded(ctx context.Context, commands ...[]string) ([]any, error) {
 	if _, err := m.atSource(ctx, "WATCH", gateKey); err != nil {
 		return nil, err
@@ -138,8 +142,8 @@ func (m *Migrator) guarded(ctx context.Context, commands ...[]string) ([]any, er
 		return nil, err
 	}
 	var lines [][][]byte
-	watching.Send("MULTI")         // if a Send fails, so does what follows
-	watching.Send("DEL", probeKey) // as fullScript does, so that both ways count alike for noteSilence
+	watching.Send("MULTI")         // errors of Send are ignored, because they also make the EXEC fail
+	watching.Send("DEL", probeKey) // fullScript sends this DEL too, so recordBaseline can count one DEL in either case
 	for _, words := range commands {
 		watching.Send(words[0], redis.Args{}.AddFlat(words[1:])...)
 		lines = append(lines, respconn.Args(words...))
@@ -159,10 +163,10 @@ func (m *Migrator) guarded(ctx context.Context, commands ...[]string) ([]any, er
 	return replies[len(replies)-len(commands):], nil
 }
 
-// guardWrites makes the writes of the way back depend on the gate. Once another command has set that, a delayed copy cannot overwrite a
-// newer value.
+// guardWrites is the keycopy.Options.Guard of a rollback: it watches the gate, and fails if the gate has changed. Once
+// another run has set the gate, a delayed write of this run therefore cannot overwrite a newer value at the source.
 func (m *Migrator) guardWrites(c redis.Conn, db int) error {
-	c.Send("SELECT", m.Source.home()) // if a Send fails, so does Do
+	c.Send("SELECT", m.Source.home()) // errors of Send are ignored, because they also make the Do fail
 	c.Send("WATCH", gateKey)
 	c.Send("GET", gateKey)
 	c.Send("SELECT", db)
@@ -179,6 +183,8 @@ func (m *Migrator) guardWrites(c redis.Conn, db int) error {
 	return nil
 }
 
+// setGate replaces the gate with next by compare-and-set against m.gate, and runs the commands with in the same
+// transaction.
 func (m *Migrator) setGate(ctx context.Context, next gate, with ...[]string) error {
 	replies, err := m.guarded(ctx, append(with, []string{"SET", gateKey, next.String()})...)
 	for _, reply := range replies {
@@ -192,7 +198,9 @@ func (m *Migrator) setGate(ctx context.Context, next gate, with ...[]string) err
 	return err
 }
 
-// drain copies all keys that were marked before the call. A mark goes only after its copy has been acknowledged.
+// drain copies every key that was in the source's set of changed keys before the call. It renames the set to
+// takenSetKey, so that new writes go to a fresh set, and deletes the renamed set only after the cluster has
+// acknowledged all of its keys.
 func (m *Migrator) drain(ctx context.Context) error {
 	for {
 		replies, err := m.guarded(ctx, []string{"RENAMENX", marksKey, takenKey}, []string{"SADD", marksKey, intactMark})
@@ -203,7 +211,9 @@ func (m *Migrator) drain(ctx context.Context) error {
 		if err != nil {
 			return errMarksLost
 		}
-		if err := m.copyTaken(ctx); err != nil || renamed { // otherwise these were left by an earlier attempt
+		if err := m.copyTaken(ctx); err != nil || renamed {
+			// If the rename did not happen, the set just copied was left by an earlier attempt, and the current set
+			// still has to be copied.
 			return err
 		}
 	}
@@ -213,6 +223,8 @@ var errMarksLost = errors.New("the source has evicted or lost " + marksKey)
 
 const scanCount = 1000
 
+// copyTaken copies the keys in the renamed set of changed keys (takenSetKey), and then deletes that set. It returns
+// errChangedSetLost if the source has evicted or flushed the set.
 func (m *Migrator) copyTaken(ctx context.Context) error {
 	intact := false
 	for cursor, more := "0", true; more; more = cursor != "0" {
@@ -236,7 +248,8 @@ func (m *Migrator) copyTaken(ctx context.Context) error {
 	return err
 }
 
-// unmarked returns those of some marks that the source does not have.
+// untracked returns the given members that are in neither the source's set of changed keys nor the renamed set that is
+// being copied.
 func (m *Migrator) unmarked(ctx context.Context, marks []string) (missing []string, err error) {
 	for batch := range slices.Chunk(marks, scanCount) {
 		var commands [][]string

@@ -20,7 +20,8 @@ import (
 	"holdfast/internal/infotext"
 )
 
-// isWrite reports whether a command, as the source's statistics name it, changes keys. Those in scripts count by themselves.
+// isWrite reports whether a command modifies keys. name is spelled as in the source's INFO commandstats or CLIENT LIST.
+// The statistics count a command that a script calls under its own name.
 func isWrite(name string) bool {
 	cmd, err := fsm.Lookup(respconn.Args(strings.Split(name, "|")...))
 	return err == nil && cmd.Flags&fsm.Write != 0 && cmd.Flags&fsm.Internal == 0 && cmd.Container != "SCRIPT"
@@ -28,8 +29,8 @@ func isWrite(name string) bool {
 
 var clientLine = regexp.MustCompile(`(?m)^id=\d+ addr=(\S+) .*? flags=(\S*) .*?\bdb=(\d+) .* cmd=(\S+)`)
 
-// writingClients returns the source's connections whose last command was a write. That of an agent never is, because an agent ends each
-// transaction with a read of the gate.
+// writingClients describes the source's connections whose last command was a write. Agents never appear among them,
+// because an agent ends each transaction with a read of the gate.
 func (m *Migrator) writingClients(ctx context.Context) (writers []string, err error) {
 	list, err := redis.String(m.atSource(ctx, "CLIENT", "LIST"))
 	if keycopy.IsDenied(err) {
@@ -39,7 +40,7 @@ func (m *Migrator) writingClients(ctx context.Context) (writers []string, err er
 	for _, match := range clientLine.FindAllStringSubmatch(list, -1) {
 		address, flags, command := match[1], match[2], match[4]
 		db, _ := strconv.Atoi(match[3])
-		inTransaction := strings.Contains(flags, "x") // an agent may have sent a part of one
+		inTransaction := strings.Contains(flags, "x") // this may be an agent that has sent only part of its transaction
 		if isWrite(command) && m.Source.covers(db) && !inTransaction {
 			writers = append(writers, fmt.Sprintf("%s (%s)", address, command))
 		}
@@ -55,8 +56,10 @@ func (m *Migrator) checkClients(ctx context.Context) error {
 	return err
 }
 
-// remember writes into a field of the notes why the command refuses to change sides. A writer without an agent, such as a cron job, may be
-// quiet during the next attempt, and what it has written is repaired by then. Without the note, that attempt would find nothing.
+// recordRefusal stores reason in note, a field of m.notes, and saves the notes at the source, so that later attempts to
+// switch or roll back are refused too. They would otherwise find nothing wrong: a client that bypasses the agents, such
+// as a cron job, may be idle by then, and the keys that it wrote have been copied again. With Options.Force, nothing is
+// stored.
 func (m *Migrator) remember(ctx context.Context, note *string, reason string) error {
 	if m.Force {
 		return nil
@@ -68,7 +71,8 @@ func (m *Migrator) remember(ctx context.Context, note *string, reason string) er
 
 var callsLine = regexp.MustCompile(`(?m)^cmdstat_([^:]+):calls=(\d+)`)
 
-// writeCalls returns how often the source has run each writing command. It returns nil if the source does not tell, or is shared.
+// writeCalls returns how often the source has run each write command. It returns nil if the source hides its command
+// statistics, or if the migration covers only one database, since the counts then include other applications.
 func (m *Migrator) writeCalls(ctx context.Context) (map[string]int64, error) {
 	info, err := redis.String(m.atSource(ctx, "INFO", "commandstats"))
 	if err != nil && !keycopy.IsDenied(err) {
@@ -87,13 +91,14 @@ func (m *Migrator) writeCalls(ctx context.Context) (map[string]int64, error) {
 	return calls, nil
 }
 
-// noteSilence records that nobody should use the source from now on.
+// recordBaseline saves the source's time, run_id and write counters in the notes after a switch. Nobody should use the
+// source from then on, and recentUse compares against this baseline.
 func (m *Migrator) noteSilence(ctx context.Context) (err error) {
 	m.notes.Writes, err = m.writeCalls(ctx)
 	if err != nil {
 		return err
 	}
-	if m.notes.Writes != nil { // for the transaction below
+	if m.notes.Writes != nil { // include the DEL and the SET of the transaction that saves the notes
 		m.notes.Writes["del"]++
 		m.notes.Writes["set"]++
 	}
@@ -106,7 +111,7 @@ func (m *Migrator) noteSilence(ctx context.Context) (err error) {
 	return err
 }
 
-// sourceTime returns Unix seconds, of this machine if the source denies TIME.
+// sourceTime returns the source's time in Unix seconds, or this machine's time if the source denies TIME.
 func (m *Migrator) sourceTime(ctx context.Context) (int64, error) {
 	now, err := redis.Int64s(m.atSource(ctx, "TIME"))
 	switch {
@@ -118,7 +123,8 @@ func (m *Migrator) sourceTime(ctx context.Context) (int64, error) {
 	return time.Now().Unix(), nil
 }
 
-// signsOfUse describes what has happened at the source since the switch.
+// signsOfUse returns descriptions of any evidence that clients have used the source since the switch, including the
+// reason for an earlier refused rollback.
 func (m *Migrator) signsOfUse(ctx context.Context) ([]string, error) {
 	signs, err := m.recentUse(ctx)
 	if m.notes.RefusedBack != "" {
@@ -127,8 +133,8 @@ func (m *Migrator) signsOfUse(ctx context.Context) ([]string, error) {
 	return signs, err
 }
 
-// recentUse describes what has happened at the source since noteSilence. It prefers the source's counters of commands. Those of a
-// shared source include the neighbours', so there it looks for keys that have been used.
+// recentUse describes the use of the source since recordBaseline. It prefers the source's command counters. If those
+// are unavailable, or include other applications on a shared source, it looks for recently used keys instead.
 func (m *Migrator) recentUse(ctx context.Context) ([]string, error) {
 	if m.notes.At == 0 {
 		return nil, nil
@@ -147,9 +153,10 @@ func (m *Migrator) recentUse(ctx context.Context) ([]string, error) {
 	case calls == nil || before == nil:
 		return m.usedKeys(ctx, quiet)
 	case m.notes.Process == m.server.process():
-	case infoNumber(m.server.info, "uptime_in_seconds")+idleSlack < quiet: // it has counted only since the switch
+	case infoNumber(m.server.info, "uptime_in_seconds")+idleSlack < quiet:
+		// The server started after the switch, so all its counted writes are new.
 		before = nil
-	default: // a replica has also counted what came before
+	default: // a promoted replica's counters also include writes from before the switch
 		return m.usedKeys(ctx, quiet)
 	}
 	var writes []string
@@ -164,12 +171,14 @@ func (m *Migrator) recentUse(ctx context.Context) ([]string, error) {
 	return []string{"it has run " + some(writes)}, nil
 }
 
-// idleSlack is the error of an idle time or an uptime, in seconds.
+// idleSlack is the assumed inaccuracy, in seconds, of the idle times and the uptime that the source reports.
 const idleSlack = 2
 
-// usedKeys looks for keys that were read or written in the last seconds, which should have been quiet. It cannot see deleted ones.
+// usedKeys describes the source's keys that were read or written in the last quiet seconds, during which nobody should
+// have used them. It cannot detect deletions.
 func (m *Migrator) usedKeys(ctx context.Context, quiet int64) (signs []string, err error) {
-	if uptime := infotext.Field(m.server.info, "uptime_in_seconds"); uptime != "" { // loading a key resets its idle time
+	if uptime := infotext.Field(m.server.info, "uptime_in_seconds"); uptime != "" {
+		// Loading a key at startup resets its idle time, so look back no further than the server's start.
 		quiet = min(quiet, infoNumber(m.server.info, "uptime_in_seconds"))
 	}
 	c, err := m.sourceServer().Connect(ctx)
@@ -195,7 +204,7 @@ func (m *Migrator) usedKeys(ctx context.Context, quiet int64) (signs []string, e
 	return []string{fmt.Sprintf("clients have read or written %s: %s", plural.Of(len(used), "key"), someKeys(used))}, nil
 }
 
-// usedIn returns as marks the keys of a database that have been idle for less than some seconds.
+// usedIn returns the keys of a database that have been idle for less than the given seconds, encoded by memberOf.
 func usedIn(c redis.Conn, db int, seconds int64) (marks []string, err error) {
 	if _, err := c.Do("SELECT", db); err != nil && db != 0 {
 		return nil, err
@@ -210,7 +219,7 @@ func usedIn(c redis.Conn, db int, seconds int64) (marks []string, err error) {
 			return nil, err
 		}
 		for _, key := range keys {
-			c.Send("OBJECT", "IDLETIME", key) // if it fails, so does Flush
+			c.Send("OBJECT", "IDLETIME", key) // errors of Send are ignored, because they also make Flush fail
 		}
 		if err := c.Flush(); err != nil {
 			return nil, err

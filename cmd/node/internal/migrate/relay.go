@@ -25,56 +25,60 @@ import (
 // RelayConfig connects a Relay to the source and to its agent.
 type RelayConfig struct {
 	Source  Source
-	Process string        // see AgentName
-	Cluster resp.Upstream // as the agent's own user
-	Timeout time.Duration // how long a command waits for its outcome
+	Process string        // random id of the agent's process: see AgentName
+	Cluster resp.Upstream // the cluster, accessed as the agent's own user
+	Timeout time.Duration // how long a command may wait for its reply, including any hold
 	Log     *slog.Logger
-	Server  func() *resp.Server // the agent's; called only while it has subscribers
+	Server  func() *resp.Server // returns the agent's server; called only while clients have subscriptions
 }
 
-// AgentName is how an agent introduces itself to the nodes: by its source, and a random name for its process.
+// AgentName returns the name with which the agent introduces itself to the nodes: the source's URL, "#" and the id of
+// the agent's process.
 func (c RelayConfig) AgentName() string { return c.Source.String() + "#" + c.Process }
 
-// Relay sends an agent's commands to the side that is the truth. Nothing depends on it staying alive, connected or informed: each side
-// itself records the writes, and refuses every command once a hold has begun.
+// Relay is an agent's proxy during a migration. It sends each client command to the authoritative side, which is either
+// the source or the cluster. Correctness does not depend on a Relay staying alive, connected or up to date, because
+// each side itself tracks the writes to it, and refuses every command once a hold (the pause during a switch or
+// rollback) has begun. The comment on Migrator explains the protocol.
 type Relay struct {
 	config     RelayConfig
 	limitedLog *slog.Logger
-	ctx        context.Context // ends with Close
+	ctx        context.Context // canceled by Close
 	cancel     context.CancelFunc
 	running    sync.WaitGroup
 
-	known   atomic.Pointer[status.Migration] // what the cluster has last said; nil before that
-	forgot  atomic.Bool                      // the cluster has no record, although the agent has seen it switch
-	problem atomic.Pointer[error]            // of the last probe
+	known   atomic.Pointer[status.Migration] // the cluster's record as last fetched; nil before the first fetch
+	forgot  atomic.Bool                      // the cluster has lost its record after this agent saw the switch
+	problem atomic.Pointer[error]            // result of the last probe of the source, which Ready returns
+	// holds lets all commands that wait for the same hold share one polling loop.
 	holds   singleflight.Group
 	pubsub  pubsub
 	scripts scripts
 
 	mu               sync.Mutex
 	idle             []*conn
-	server           string                // that connections must lead to: see adopt
-	place            place                 // of that server
-	watchedAtCluster map[uint64]bool       // by the number of a client's WATCH
-	watches          map[uint64]*conn      // by the number of a client's WATCH; nil if its EXEC must abort
-	logins           map[resp.Upstream]int // how many clients have logged in as each user
+	server           string                // conn.server of the verified source process: see verifyServer
+	place            place                 // number assigned to the verified source process
+	watchedAtCluster map[uint64]bool       // watch numbers of the clients whose WATCH went to the cluster
+	watches          map[uint64]*conn      // source connection of each client WATCH, by its number; nil if EXEC must abort
+	logins           map[resp.Upstream]int // number of clients that are logged in as each user
 }
 
 const (
 	pollInterval   = time.Second
-	returnInterval = 50 * time.Millisecond // takes its place during the way back
+	returnInterval = 50 * time.Millisecond // replaces pollInterval during a rollback
 	retryInterval  = 20 * time.Millisecond
-	freshTime      = time.Second            // a connection that was idle for longer is tried before a write depends on it
-	idleTime       = 30 * time.Second       // after which it is closed
-	holdGrace      = 100 * time.Millisecond // for a switch to end its hold by itself
+	freshTime      = time.Second            // a connection idle for longer is tested before it carries a command
+	idleTime       = 30 * time.Second       // idle connections to the source are closed after this long
+	holdGrace      = 100 * time.Millisecond // extra time for holdfast migrate to end its hold before an agent does
 )
 
-// errSwitched means that a command has not run, and belongs to the cluster.
+// errSwitched means that a command has not run at the source, and must be sent to the cluster, which is authoritative.
 var errSwitched = errors.New("switched")
 
 var errHeld = errors.New("the outcome of the switch is not known yet")
 
-// NewRelay returns a relay. It waits neither for the source nor for the cluster.
+// NewRelay returns a Relay and starts its background polling. It waits for neither the source nor the cluster.
 func NewRelay(config RelayConfig) *Relay {
 	r := &Relay{
 		config:           config,
@@ -90,13 +94,14 @@ func NewRelay(config RelayConfig) *Relay {
 	return r
 }
 
-// Close ends the relay, after the agent's clients are gone.
+// Close stops the Relay and waits for its goroutines. Call it after the agent's clients have disconnected.
 func (r *Relay) Close() {
 	r.cancel()
 	r.running.Wait()
 }
 
-// record returns what the cluster has last said. It is only a hint: a side that is not the truth refuses commands.
+// record returns the cluster's migration record as last fetched. It may be out of date, which is safe because a side
+// that is not authoritative refuses commands.
 func (r *Relay) record() status.Migration {
 	if known := r.known.Load(); known != nil {
 		return *known
@@ -106,7 +111,8 @@ func (r *Relay) record() status.Migration {
 
 func (r *Relay) isSwitched() bool { return r.record().Truth() == status.Cluster }
 
-// users returns the agent's own user, and then those of its clients, unless the nodes refuse them.
+// users returns the agent's own user, followed by the users as which clients have logged in. It omits users whose login
+// the nodes refuse.
 func (r *Relay) users() []resp.Upstream {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -123,15 +129,16 @@ func (r *Relay) countLogin(user resp.Upstream, clients int) {
 	}
 }
 
-// ask returns the cluster's record, after ending the hold of an owner if one is given.
+// ask fetches and caches the cluster's migration record. If endHoldOf is not empty, the cluster first abandons the hold
+// of that owner, if it is still in progress.
 func (r *Relay) ask(ctx context.Context, endHoldOf string) (status.Migration, error) {
 	user := r.config.Cluster
-	if users := r.users(); len(users) > 0 { // the agent may have no login of its own
+	if users := r.users(); len(users) > 0 { // the agent may have no login of its own, and then borrows a client's
 		user = users[0]
 	}
 	reply, err := user.Call(ctx, fsm.Call{Args: respconn.Args("AGENT", "MIGRATION", endHoldOf)})
 	if err == nil && reply.IsError() {
-		err = fmt.Errorf("%s", reply[1:len(reply)-2]) // not errorOf, since no answer of a node is final for the agent
+		err = fmt.Errorf("%s", reply[1:len(reply)-2]) // not errorOf, which could mark the error as final; the agent must retry
 	}
 	if err != nil {
 		return status.Migration{}, fmt.Errorf("ask the cluster about the migration: %w", err)
@@ -140,7 +147,7 @@ func (r *Relay) ask(ctx context.Context, endHoldOf string) (status.Migration, er
 	if err != nil {
 		return record, err
 	}
-	if record.Phase != "" || r.isSwitched() { // before the swap, which sends commands to the source
+	if record.Phase != "" || r.isSwitched() { // set before r.known changes, which lets commands go to the source
 		r.forgot.Store(record.Phase == "")
 	}
 	before := r.known.Swap(&record)
@@ -153,7 +160,8 @@ func (r *Relay) ask(ctx context.Context, endHoldOf string) (status.Migration, er
 	return record, nil
 }
 
-// admit returns a connection on which the gate was open. After an error nothing has run.
+// admit returns a connection to the source that watches an open gate, and waits for the end of a hold if necessary. It
+// returns errSwitched if the cluster is authoritative. After any error, no client command has run.
 func (r *Relay) admit(ctx context.Context, protocol int) (*conn, error) {
 	var cause error
 	for ctx.Err() == nil {
@@ -182,12 +190,13 @@ func (r *Relay) admit(ctx context.Context, protocol int) (*conn, error) {
 	return nil, fsm.NewError("CLUSTERDOWN", fmt.Sprintf("the command did not run at %v: %v", r.config.Source, cause))
 }
 
-// tryAdmit returns neither a connection nor an error if there is reason to try again at once.
+// tryAdmit makes one attempt for admit. It returns nil, nil if the caller should check again at once, for example after
+// a hold has ended.
 func (r *Relay) tryAdmit(ctx context.Context, protocol int) (*conn, error) {
 	if r.isSwitched() {
 		return nil, nil
 	}
-	if r.known.Load() == nil { // long after the switch, the source may have lost its gate
+	if r.known.Load() == nil { // ask the cluster first: long after a switch, the source may have lost its gate
 		_, err := r.ask(ctx, "")
 		return nil, err
 	}
@@ -195,7 +204,8 @@ func (r *Relay) tryAdmit(ctx context.Context, protocol int) (*conn, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case r.forgot.Load() && c.gate.state != gateReturned: // the source may have lost the gate that would say so
+	case r.forgot.Load() && c.gate.state != gateReturned:
+		// The source is stale since the switch, even if it has lost the closed gate that would show this.
 		r.put(c)
 		return nil, errOutOfDate
 	case c.gate.isOpen():
@@ -211,7 +221,8 @@ func (r *Relay) tryAdmit(ctx context.Context, protocol int) (*conn, error) {
 	}
 }
 
-// outwait returns when the cluster has switched or the gate is open again.
+// awaitGate handles a held or closed gate. It waits until the gate's owner has no hold in progress, and then reopens
+// the gate unless the cluster is authoritative. It returns an error if the gate shows that the source is stale.
 func (r *Relay) outwait(g gate) error {
 	record, err := r.outwaitHold(g.owner, g.limit)
 	if err != nil || record.Truth() == status.Cluster {
@@ -223,8 +234,8 @@ func (r *Relay) outwait(g gate) error {
 	return r.reopen(g, record)
 }
 
-// outwaitHold returns the record once an owner no longer holds commands. It ends a hold that exceeds its limit, because the command
-// that began it may be dead.
+// awaitHoldEnd polls the cluster's record until owner has no hold in progress, and returns that record. It abandons a
+// hold that lasts longer than limit, because the holdfast migrate that began it may have died.
 func (r *Relay) outwaitHold(owner string, limit time.Duration) (status.Migration, error) {
 	for since := time.Now(); r.ctx.Err() == nil; ctxtime.Sleep(r.ctx, 2*time.Millisecond) {
 		overdue := ""
@@ -241,7 +252,8 @@ func (r *Relay) outwaitHold(owner string, limit time.Duration) (status.Migration
 	return status.Migration{}, r.ctx.Err()
 }
 
-// ifStill returns an error about a gate, unless the gate has changed since the record was read.
+// ifStill reads the gate again, and returns problem if it still equals g. If the gate has changed, the problem was
+// derived from an outdated gate, and ifStill returns nil.
 func (r *Relay) ifStill(g gate, problem error) error {
 	ctx, cancel := context.WithTimeout(r.ctx, r.config.Timeout)
 	defer cancel()
@@ -256,7 +268,8 @@ func (r *Relay) ifStill(g gate, problem error) error {
 	return problem
 }
 
-// outwaitCluster follows a refusal as stale. It returns when the way back has ended its hold, either way.
+// awaitClusterHold refreshes the record after the cluster has refused a request as stale. If a rollback's hold is in
+// progress, it waits until the hold has ended, with either outcome.
 func (r *Relay) outwaitCluster(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.config.Timeout)
 	defer cancel()
@@ -275,6 +288,8 @@ func (r *Relay) outwaitCluster(ctx context.Context) error {
 	return nil
 }
 
+// reopen replaces the held gate with an open gate, unless someone else has changed it first. The caller must have read
+// the gate and then the record, and seen that the hold has ended with the source authoritative.
 func (r *Relay) reopen(held gate, record status.Migration) error {
 	ctx, cancel := context.WithTimeout(r.ctx, r.config.Timeout)
 	defer cancel()

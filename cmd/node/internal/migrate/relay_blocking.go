@@ -12,12 +12,14 @@ import (
 	"holdfast/resp"
 )
 
-// blockInterval is how often a blocked client asks the source. It cannot block there, where no hold would stop it.
+// blockInterval is how often the Relay polls the source for a blocked client. The client must not block at the source
+// itself, where a switch could not stop its command.
 const blockInterval = 50 * time.Millisecond
 
-// poll repeats a blocking command, which does not block in a transaction, until it has a result or its time is over.
+// poll emulates a blocking command at the source. It repeats the command in a transaction, where it does not block,
+// until it has a result or its timeout has elapsed.
 func (u upstream) poll(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
-	wait, _ := fsm.WaitingTime(call.Args) // the source names the error
+	wait, _ := fsm.WaitingTime(call.Args) // an invalid timeout is left for the source to report
 	graceful, endGrace := ctxtime.WithEOFGrace(ctx)
 	defer endGrace()
 	for since := time.Now(); ; {
@@ -48,8 +50,8 @@ func (u upstream) Await(ctx context.Context, number uint64, call fsm.Call) (fsm.
 	return replies[0], nil
 }
 
-// awaitEntries runs an XREAD with BLOCK. It replaces each id $ in the call, so that no entry between two polls, or between the last one
-// and the switch, is missed.
+// awaitEntries runs an XREAD with BLOCK by polling the source. It first replaces each id $ in call.Args, in place, with
+// the stream's last id, so that no entry is missed between two polls, or between the last poll and the switch.
 func (u upstream) awaitEntries(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
 	xread := func() [][]byte { return append(respconn.Args("XREAD"), call.Args[1:]...) }
 	cmd, _ := fsm.Lookup(xread())
@@ -79,7 +81,7 @@ func (u upstream) awaitEntries(ctx context.Context, call fsm.Call) (fsm.Reply, e
 	if err != nil || reply[0] != '*' {
 		return reply, err
 	}
-	streams := respconn.Elements(reply) // of RESP2; for resp, an array means that there are no entries
+	streams := respconn.Elements(reply) // convert the RESP2 array, which package resp would read as "no entries"
 	reply = fmt.Appendf(nil, "&%d\r\n", len(streams))
 	for _, stream := range streams {
 		reply = append(reply, stream[bytes.IndexByte(stream, '\n')+1:]...)

@@ -15,17 +15,20 @@ import (
 	"holdfast/resp"
 )
 
-// transaction is a group of requests as the source gets it.
+// transaction is a group of client requests, translated into the commands that the source runs in one MULTI.
 type transaction struct {
 	commands [][][]byte
-	at       []int // of each call, the index of its command
-	db       uint8 // after the commands
+	at       []int // index in commands of each client call's command
+	db       uint8 // database that is selected after the commands so far
+	// members holds what the transaction must add to the source's set of changed keys.
 	marks    [][]byte
-	first    int   // how many commands of the migration precede them
-	writes   bool  // it must not be repeated
-	unmarked error // why its effect cannot be marked, or nil
+	first    int   // number of the migration's own commands that are sent before commands
+	writes   bool  // the transaction has side effects, so it must not be repeated if its reply is lost
+	unmarked error // why the set of changed keys cannot record the effect, as with FLUSHDB; nil if it can
 }
 
+// newTransaction translates a group of requests for a connection that has the database home selected. It inserts SELECT
+// commands where the database changes, and selects home again at the end.
 func newTransaction(group []fsm.Request, home uint8) *transaction {
 	t := &transaction{db: home}
 	for _, request := range group {
@@ -54,12 +57,13 @@ func (t *transaction) use(db uint8) {
 	}
 }
 
-// mark notes the keys that a call may change. A changed deadline is a change.
+// track collects the keys that a call may change, for the set of changed keys. Changing only a key's deadline counts as
+// a change.
 func (t *transaction) mark(call fsm.Call) {
 	args := call.Args
 	cmd, err := fsm.Lookup(args)
 	if err != nil || cmd.Group == "pubsub" {
-		t.writes = true // a message
+		t.writes = true // a published message changes no key, but must not be sent twice
 		return
 	}
 	if !cmd.Writes(args) {
@@ -91,7 +95,8 @@ func (t *transaction) mark(call fsm.Call) {
 	}
 }
 
-// run runs the first requests of a group at the source, at least one.
+// run runs a prefix of the group's requests at the source, at least one request, and returns their replies. It returns
+// errSwitched if the cluster is authoritative.
 func (r *Relay) run(ctx context.Context, u upstream, group []fsm.Request) ([]fsm.Reply, error) {
 	protocol := resp.Protocol(ctx)
 	ctx, cancel := context.WithTimeout(ctx, r.config.Timeout)
@@ -104,7 +109,7 @@ func (r *Relay) run(ctx context.Context, u upstream, group []fsm.Request) ([]fsm
 		replies, err := r.runAs(ctx, u, c, group)
 		switch {
 		case errors.Is(err, errAgain):
-		case err == nil && len(replies) == 0: // one of them cannot run, and so none has
+		case err == nil && len(replies) == 0: // one request was rejected, so none has run; retry with the first alone
 			group = group[:1]
 		default:
 			return replies, err
@@ -112,17 +117,20 @@ func (r *Relay) run(ctx context.Context, u upstream, group []fsm.Request) ([]fsm
 	}
 }
 
-// errAgain means that nothing has changed, because the gate has or the connection broke.
+// errAgain means that an attempt had no effect and may be repeated, because the gate had changed or the connection
+// broke.
 var errAgain = errors.New("try again")
 
-// runAs is runOn with a user's scripts.
+// runAs calls runOn, first replacing EVALSHA with EVAL for the user's scripts that the source may lack: see
+// upstream.withScripts.
 func (r *Relay) runAs(ctx context.Context, u upstream, c *conn, group []fsm.Request) ([]fsm.Reply, error) {
 	return u.withScripts(ctx, c.place, group, func(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
 		return r.runOn(ctx, c, group)
 	})
 }
 
-// runOn makes one attempt, and disposes of the connection. It returns no replies if a group of several has to be split.
+// runOn makes one attempt to run a group on c, and then returns c to the pool or closes it. If it returns neither
+// replies nor an error, one of several requests was rejected, and the caller has to split the group.
 func (r *Relay) runOn(ctx context.Context, c *conn, group []fsm.Request) ([]fsm.Reply, error) {
 	t := newTransaction(group, uint8(r.config.Source.home()))
 	rejection, err := r.checkDatabases(ctx, c, group)
@@ -134,15 +142,15 @@ func (r *Relay) runOn(ctx context.Context, c *conn, group []fsm.Request) ([]fsm.
 		rejection = fsm.ErrorReply(t.unmarked)
 	}
 	if rejection != nil {
-		defer c.Close() // it may have a client's WATCH
+		defer c.Close() // do not pool the connection, which may carry a client's WATCH
 		seen := c.gate
-		if err := c.arm(ctx); err != nil || c.gate != seen { // the switch may have lifted the reason
+		if err := c.arm(ctx); err != nil || c.gate != seen { // a switch may have made the rejection obsolete
 			return nil, errAgain
 		}
 		return rejected(group, rejection), nil
 	}
 	reply, err := t.run(ctx, c, group)
-	demoted := errcode.InReply(reply, "READONLY") && c.info != "" // a new connection finds the master
+	demoted := errcode.InReply(reply, "READONLY") && c.info != "" // the server has become a replica; reconnecting finds the master
 	if err != nil || demoted {
 		r.drop(c)
 	} else {
@@ -159,8 +167,9 @@ func (r *Relay) runOn(ctx context.Context, c *conn, group []fsm.Request) ([]fsm.
 	return t.replies(group, respconn.Elements(reply))
 }
 
-// run returns what conn.transact does. A source that is full refuses the transaction, and then gets in another form what it
-// would serve to a client of its own, unless that watches keys.
+// run sends the transaction, preceded by the SADD to the set of changed keys if the gate requires it, and returns the
+// same as conn.transact. A source at maxmemory refuses the transaction. run then resends, as plain reads or through
+// fullScript, the commands that the source would serve to a direct client, unless the client watches keys.
 func (t *transaction) run(ctx context.Context, c *conn, group []fsm.Request) (fsm.Reply, error) {
 	commands, expected := t.commands, c.gate
 	if c.gate.state == gateMarking && len(t.marks) > 0 {
@@ -199,7 +208,8 @@ func rejected(group []fsm.Request, why fsm.Reply) []fsm.Reply {
 	return []fsm.Reply{why}
 }
 
-// replies picks those to the requests from the replies to all commands.
+// replies builds one reply per request from all, the elements of the reply to EXEC. It skips the replies to SELECT and
+// to the migration's own commands.
 func (t *transaction) replies(group []fsm.Request, all []fsm.Reply) (replies []fsm.Reply, err error) {
 	if len(all) != t.first+len(t.commands) {
 		return nil, fsm.NewError("UNCERTAIN", "malformed reply from the source")
@@ -219,8 +229,9 @@ func (t *transaction) replies(group []fsm.Request, all []fsm.Reply) (replies []f
 	return replies, nil
 }
 
-// checkDatabases returns an error reply for a database that the switch would leave behind, or that the source lacks. Inside a
-// transaction, the commands behind a failed SELECT would run in another one.
+// checkDatabases returns an error reply if the group uses a database that the migration does not cover, or that the
+// source does not have. This must be checked beforehand, because inside a transaction the commands after a failed
+// SELECT would run in the wrong database.
 func (r *Relay) checkDatabases(ctx context.Context, c *conn, group []fsm.Request) (rejection fsm.Reply, err error) {
 	source := r.config.Source
 	for _, request := range group {

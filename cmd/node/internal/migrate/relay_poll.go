@@ -13,16 +13,18 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// poll lets an agent without traffic follow the migration. It also fetches its users' rights, because no node sees their commands.
+// poll runs until the Relay is closed, so that an agent follows the migration even without client traffic. While the
+// source is authoritative, it also refreshes the users' ACL rules, which the agent enforces itself because no node sees
+// the commands.
 func (r *Relay) poll() {
 	var usedSource time.Time
-	var confirmed string // the owner of a way back
+	var confirmed string // owner of the last rollback for which this agent has confirmed readiness
 	for r.ctx.Err() == nil {
-		r.ask(r.ctx, "") // if it fails, the last answer holds
+		r.ask(r.ctx, "") // on failure, the cached record stays in use
 		record, pause := r.record(), pollInterval
 		switch record.Phase {
 		case status.Switched:
-			if time.Since(usedSource) > 2*pollInterval { // which leaves time for the source's last messages
+			if time.Since(usedSource) > 2*pollInterval { // the delay lets the source's last Pub/Sub messages arrive
 				r.closeIdle(0)
 				r.pubsub.hangUp()
 			}
@@ -36,7 +38,7 @@ func (r *Relay) poll() {
 			}
 			pause = returnInterval
 		case status.HoldingBack:
-			r.outwaitCluster(r.ctx) // a failure shows in the next round
+			r.outwaitCluster(r.ctx) // an error is ignored, because the next round tries again
 			pause = returnInterval
 		default:
 			r.report(r.probe())
@@ -54,7 +56,7 @@ func (r *Relay) poll() {
 	r.pubsub.close()
 }
 
-// report keeps the outcome of a probe for Ready.
+// report logs a failed probe of the source, and stores the result of the probe for Ready. It ignores errHeld.
 func (r *Relay) report(err error) {
 	if errors.Is(err, errHeld) {
 		return
@@ -69,7 +71,8 @@ func (r *Relay) report(err error) {
 	r.problem.Store(&err)
 }
 
-// probe tries what a client's command would need. It also notices that the Sentinels have named another master.
+// probe tests that the source would serve a client's command. It also reconnects if the Sentinels name a different
+// master, and repeats missing subscriptions at the source.
 func (r *Relay) probe() error {
 	ctx, cancel := context.WithTimeout(r.ctx, 2*dialTimeout)
 	defer cancel()
@@ -94,7 +97,8 @@ func (r *Relay) probe() error {
 	return r.followSubscriptions(ctx)
 }
 
-// confirm tells the way back, through the source, that this agent can serve from there.
+// confirm tells a rollback that this agent can serve from the source. It repeats its clients' subscriptions there, and
+// then adds a readiness member to the source's set of changed keys, for which Migrator.awaitAgents waits.
 func (r *Relay) confirm(record status.Migration) error {
 	ctx, cancel := context.WithTimeout(r.ctx, 2*dialTimeout)
 	defer cancel()
@@ -104,7 +108,7 @@ func (r *Relay) confirm(record status.Migration) error {
 	}
 	defer c.Close()
 	if c.gate.owner != record.Owner {
-		return errHeld // not yet, or this is another Redis: the command names the agent
+		return errHeld // the rollback has not set its gate yet, or this is another Redis, in which case the rollback reports this agent
 	}
 	if err := r.followSubscriptions(ctx); err != nil {
 		return err
@@ -112,8 +116,9 @@ func (r *Relay) confirm(record status.Migration) error {
 	return c.write(ctx, respconn.Args("SADD", marksKey, readyMark+record.Owner+" "+r.config.Process))
 }
 
-// Ready fails while the source is the truth and the last probe of it has failed, so that a wrong --migrate-from stops a rolling
-// deployment. An agent without a login of its own passes: only a client can tell it that the source is no longer needed.
+// Ready returns an error while the source is authoritative and its last probe has failed, so that a wrong
+// --migrate-from stops a rolling deployment. An agent without a login of its own is always ready, because it needs a
+// client's login to learn that the source is not needed anymore.
 func (r *Relay) Ready() error {
 	if r.isSwitched() || !r.config.Cluster.LoggedIn() {
 		return nil

@@ -12,7 +12,7 @@ import (
 	"holdfast/fsm"
 )
 
-// take returns an armed connection.
+// take returns a pooled or new connection to the source that watches the gate, with the gate's value in conn.gate.
 func (r *Relay) take(ctx context.Context, protocol int) (*conn, error) {
 	c := r.takeIdle(protocol)
 	if c == nil {
@@ -39,7 +39,7 @@ func (r *Relay) takeIdle(protocol int) *conn {
 	return nil
 }
 
-// connect returns a new, armed connection.
+// connect returns a new connection to the source that watches the gate, and whose server has passed verifyServer.
 func (r *Relay) connect(ctx context.Context, protocol int) (*conn, error) {
 	c, err := r.config.Source.dial(ctx, protocol)
 	if err != nil {
@@ -56,8 +56,9 @@ func (r *Relay) connect(ctx context.Context, protocol int) (*conn, error) {
 	return c, nil
 }
 
-// adopt asks the cluster before the first use of a server. After a restart or a failover, the source may have an open gate although a
-// hold has begun or the switch is over.
+// verifyServer checks a server process of the source against the cluster's record before the Relay first uses it. After
+// a restart or a failover, the source may show an earlier, open gate although a hold has begun or the switch is
+// complete.
 func (r *Relay) adopt(ctx context.Context, c *conn) error {
 	r.mu.Lock()
 	known := r.server == c.server()
@@ -71,13 +72,13 @@ func (r *Relay) adopt(ctx context.Context, c *conn) error {
 		return err
 	}
 	if c.isHoldfast() {
-		info, _ := r.config.Cluster.Call(ctx, fsm.Call{Args: respconn.Args("INFO", "replication")}) // its user may be denied that
+		info, _ := r.config.Cluster.Call(ctx, fsm.Call{Args: respconn.Args("INFO", "replication")}) // the agent's user may be denied INFO
 		if err := c.checkOutside(string(info)); err != nil {
 			return err
 		}
 	}
 	if record.Phase == status.Holding && c.gate.isOpen() {
-		r.ask(ctx, record.Owner) // if it fails, the next attempt does it
+		r.ask(ctx, record.Owner) // abandon the hold; if this fails, the next attempt repeats it
 		return errors.New("the source does not show the hold that the cluster has recorded")
 	}
 	if seen := c.gate; seen.isBehind(record) {
@@ -105,13 +106,14 @@ func (r *Relay) put(c *conn) {
 	r.idle = append(r.idle, c)
 }
 
-// drop closes a connection that has broken or no longer leads to the master, and the idle ones, which have probably shared its fate.
+// drop closes a connection that has broken or does not lead to the master anymore. It also closes all idle connections,
+// which probably have the same problem.
 func (r *Relay) drop(c *conn) {
 	c.Close()
 	r.closeIdle(0)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if c.process() == "" { // it may have restarted
+	if c.process() == "" { // without a run_id a restart cannot be detected, so verify the server again
 		r.server = ""
 	}
 }

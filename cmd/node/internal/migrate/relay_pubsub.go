@@ -15,25 +15,27 @@ import (
 	"holdfast/fsm"
 )
 
-// subscription is a channel or a pattern. The kinds are those of package resp.
+// subscription identifies a Pub/Sub channel or pattern, or an interest in changes of keys. kind uses the numbering of
+// package resp.
 type subscription struct {
 	kind uint64
 	name string
 }
 
-// verbPrefixes has, by kind, what precedes SUBSCRIBE, UNSUBSCRIBE and "message". The next kind is the changes of keys.
+// verbPrefixes holds, for each kind of Pub/Sub subscription, the prefix of SUBSCRIBE, UNSUBSCRIBE and "message". The
+// next higher kind is a subscription to changes of keys, which has no such commands.
 var verbPrefixes = []string{"", "p", "s"}
 
 func (s subscription) isChanges() bool { return s.kind >= uint64(len(verbPrefixes)) }
 
-// pubsub has an agent's subscriptions at the source. Before a change of sides a client subscribes on both, and a message is
-// published on only one, so the change neither loses nor repeats any.
+// pubsub holds an agent's subscriptions at the source. Before a switch or rollback, each client is subscribed on both
+// sides, and each message is published on only one side, so the change neither loses nor duplicates a message.
 type pubsub struct {
 	mu      sync.Mutex
 	clients map[subscription]map[upstream]int
 	conn    *conn
-	sent    map[subscription]bool // on conn; true once the source has confirmed it
-	waiting []chan fsm.Reply      // one for each command without a reply; closed if the connection breaks
+	sent    map[subscription]bool // subscriptions sent on conn; the value is true once the source has confirmed
+	waiting []chan fsm.Reply      // one channel per unanswered command, in order; closed if the connection breaks
 	closed  bool
 }
 
@@ -41,7 +43,7 @@ var errNoTracking = fsm.NewError("ERR", "CLIENT TRACKING is refused while the ol
 
 func (u upstream) Subscribe(ctx context.Context, kind uint64, name string, clients int) error {
 	r, s := u.relay, subscription{kind, name}
-	err := u.Upstream.Subscribe(ctx, kind, name, clients) // also if it fails, resp undoes it
+	err := u.Upstream.Subscribe(ctx, kind, name, clients) // count even a failed call, because package resp undoes it too
 	r.pubsub.count(s, u, clients)
 	if err == nil && clients > 0 && r.known.Load() == nil {
 		_, err = r.ask(ctx, "")
@@ -51,17 +53,17 @@ func (u upstream) Subscribe(ctx context.Context, kind uint64, name string, clien
 		return err
 	case s.isChanges() && name == "":
 		return errNoTracking
-	case s.isChanges(): // of a stream, which the client's next read finds at the source
+	case s.isChanges(): // a blocked stream reader needs no subscription, because its next read goes to the source
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.config.Timeout)
 	defer cancel()
 	denial, err := r.subscribe(ctx, s)
 	if denial != nil || err != nil {
-		r.ask(ctx, "") // an idle agent may not know yet that the source has stopped mattering
+		r.ask(ctx, "") // an idle agent may not know yet that the cluster has become authoritative
 	}
 	switch {
-	case r.isSwitched(): // the cluster serves it, and followSubscriptions tries again
+	case r.isSwitched(): // the cluster serves the subscription; followSubscriptions retries it before a rollback
 		return nil
 	case err != nil:
 		return fsm.NewError("CLUSTERDOWN", fmt.Sprintf("subscribe at %v: %v", r.config.Source, err))
@@ -71,7 +73,8 @@ func (u upstream) Subscribe(ctx context.Context, kind uint64, name string, clien
 	return nil
 }
 
-// count adds clients to a subscription, and ends it at the source if none are left.
+// count adds clients, which may be negative, to the number of user u's clients with a subscription. It unsubscribes at
+// the source when no client is left.
 func (p *pubsub) count(s subscription, u upstream, clients int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -94,9 +97,11 @@ func (p *pubsub) count(s subscription, u upstream, clients int) {
 	}
 }
 
-// followSubscriptions makes those at the source that clients have made while only the cluster mattered. It cuts off the clients that would
-// miss messages there: those whose channel the source denies, and those that follow the changes of keys. Trackers are disconnected, and
-// readers of streams read again. While the cluster is the truth a denial is an error instead, which keeps the way back from beginning.
+// followSubscriptions repeats at the source the subscriptions that it lacks, such as those made while only the cluster
+// was in use. It cuts off the clients that would miss messages at the source: those whose channel the source denies,
+// and those that follow changes of keys. Clients with CLIENT TRACKING are disconnected, and blocked stream readers read
+// again. While the cluster is authoritative, a denied channel is returned as an error instead, which keeps a rollback
+// from starting.
 func (r *Relay) followSubscriptions(ctx context.Context) error {
 	var denied error
 	for s, users := range r.pubsub.unconfirmed() {
@@ -122,7 +127,7 @@ func (r *Relay) followSubscriptions(ctx context.Context) error {
 	return denied
 }
 
-// unconfirmed returns the subscriptions that the source is not known to have, with their users.
+// unconfirmed returns the subscriptions that the source has not confirmed, each with the users whose clients hold it.
 func (p *pubsub) unconfirmed() map[subscription][]upstream {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -135,7 +140,8 @@ func (p *pubsub) unconfirmed() map[subscription][]upstream {
 	return missing
 }
 
-// send needs the lock.
+// send writes a command to the subscriber connection, and returns a channel that receives the reply, or is closed if
+// the connection is missing or breaks. The caller must hold p.mu.
 func (p *pubsub) send(words ...string) <-chan fsm.Reply {
 	replied := make(chan fsm.Reply, 1)
 	if p.conn == nil {
@@ -151,7 +157,8 @@ func (p *pubsub) send(words ...string) <-chan fsm.Reply {
 	return replied
 }
 
-// subscribe makes a subscription at the source, unless its last client has left. It returns the source's reply if that is a denial.
+// subscribe makes a subscription at the source, unless its last client has left. If the source denies it, the error
+// reply is returned as denial.
 func (r *Relay) subscribe(ctx context.Context, s subscription) (denial fsm.Reply, err error) {
 	if err := r.connectSubscriber(ctx); err != nil {
 		return nil, err
@@ -185,7 +192,8 @@ func (r *Relay) subscribe(ctx context.Context, s subscription) (denial fsm.Reply
 	}
 }
 
-// confirm notes that the source has a subscription, unless that or its connection has ended meanwhile.
+// confirm records that the source has acknowledged a subscription on c, unless the subscription or that connection has
+// ended meanwhile.
 func (p *pubsub) confirm(c *conn, s subscription) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -194,8 +202,8 @@ func (p *pubsub) confirm(c *conn, s subscription) {
 	}
 }
 
-// connectSubscriber opens the connection for subscriptions if there is none. It dials without the lock, because count must not wait for
-// the source.
+// connectSubscriber opens the connection for subscriptions, if there is none. It dials without holding pubsub.mu,
+// because pubsub.count must not wait for the source.
 func (r *Relay) connectSubscriber(ctx context.Context) error {
 	p := &r.pubsub
 	p.mu.Lock()
@@ -220,8 +228,9 @@ func (r *Relay) connectSubscriber(ctx context.Context) error {
 	return nil
 }
 
-// receive passes on the source's messages. If the connection breaks while the source is the truth, it disconnects the subscribers, as the
-// source would have.
+// receive reads the subscriber connection until it breaks, and delivers the source's messages to the agent's clients.
+// If the connection breaks while the source is authoritative, it disconnects the subscribed clients, as a direct
+// connection to the source would have broken too.
 func (r *Relay) receive(c *conn) {
 	p := &r.pubsub
 	for {
@@ -233,7 +242,7 @@ func (r *Relay) receive(c *conn) {
 		var users []upstream
 		p.mu.Lock()
 		switch {
-		case isMessage && isKeyEvent(reply) && r.isSwitched() && r.record().IsWayBack(): // about a copy
+		case isMessage && isKeyEvent(reply) && r.isSwitched() && r.record().IsWayBack(): // drop events caused by a rollback's copy
 		case isMessage:
 			users = slices.Collect(maps.Keys(p.clients[s]))
 			reply[0] = '>'
@@ -290,7 +299,8 @@ func (p *pubsub) close() {
 	p.hangUp()
 }
 
-// Hides reports whether clients must not get a message of the cluster: while the source is the truth, its keyspace events are about copies.
+// Hides reports whether a Pub/Sub message from the cluster must be withheld from clients. That applies to keyspace
+// events while the source is authoritative, because they are caused by the copy.
 func (r *Relay) Hides(kind uint64, message fsm.Reply) bool {
 	return !r.isSwitched() && kind < uint64(len(verbPrefixes)) && isKeyEvent(message)
 }

@@ -12,38 +12,42 @@ import (
 	"holdfast/fsm"
 )
 
-// scripts has those that clients have sent, if they may EVAL. A client's connection outlives a change of sides or a failover of the source,
-// so the client goes on with EVALSHA, even inside a transaction, where NOSCRIPT would come too late. The first such call in another place
-// becomes an EVAL.
+// scripts caches the Lua scripts sent by clients whose user may run EVAL. A client's connection survives a switch, a
+// rollback or a failover of the source, so the client keeps using EVALSHA, even inside a transaction, where a NOSCRIPT
+// error would come too late. The Relay therefore turns the first EVALSHA at a different server into an EVAL.
 type scripts struct {
 	mu     sync.Mutex
 	known  map[scriptID]*script
 	bytes  int
-	clock  uint64 // counts uses
-	loaded int    // how many were also loaded into the cluster
+	clock  uint64 // logical clock for LRU eviction, incremented at each use of a script
+	loaded int    // number of scripts that were also loaded into the cluster
 }
 
-// scriptID includes the user, because another one may lack the right to EVAL.
+// scriptID is the cache key of a script. It includes the user, because another user may lack the permission to run
+// EVAL.
 type scriptID struct{ user, hash string }
 
-// place is the cluster, or one server of the source, which are numbered from 1.
+// backend identifies where commands run: the cluster (inCluster), or one server process of the source. Those processes
+// are numbered from 1.
 type place int
 
 const inCluster place = -1
 
 type script struct {
 	source []byte
-	at     place // that is known to have it
+	at     place // the backend that is known to have the script cached
 	used   uint64
 }
 
-// An application that writes its data into scripts sends any number of them. Redis 7.4 keeps 500.
+// Limits of the script cache. An application that embeds its data in scripts sends an unbounded number of them. Redis
+// 7.4 also keeps 500.
 const (
 	maxScripts     = 500
 	maxScriptBytes = 32 << 20
 )
 
-// withScripts runs a group in a place, with the sources of the scripts that it may lack, and learns those in the group.
+// withScripts runs a group at a backend through run. Beforehand it replaces EVALSHA with EVAL for cached scripts that
+// the backend may lack, and afterwards it caches the scripts that the group contains.
 func (u upstream) withScripts(ctx context.Context, at place, group []fsm.Request, run runner) ([]fsm.Reply, error) {
 	s := &u.relay.scripts
 	group = s.spellOut(u.UserName(), at, group)
@@ -83,13 +87,15 @@ func isWord(args [][]byte, i int, word string) bool {
 	return i < len(args) && len(args[i]) == len(word) && strings.EqualFold(string(args[i]), word)
 }
 
-// loadAtCluster serves the clients of other agents. If it fails, holdfast migrate switch names the script.
+// loadAtCluster loads a script into the cluster in the background, so that the clients of other agents find it after
+// the switch. If that fails, holdfast migrate switch warns about the script.
 func (u upstream) loadAtCluster(source []byte) {
 	load := []fsm.Request{{Calls: []fsm.Call{{Args: respconn.Args("SCRIPT", "LOAD", string(source))}}}}
 	u.relay.running.Go(func() { u.Upstream.Write(u.relay.ctx, load, 0) })
 }
 
-// spellOut returns a copy of the group if it has to change a call.
+// inlineSources replaces each EVALSHA with an EVAL if the script is cached and the backend may lack it. It does not
+// modify group, but returns a copy if a call has to change.
 func (s *scripts) spellOut(user string, at place, group []fsm.Request) []fsm.Request {
 	for i, request := range group {
 		for j, call := range request.Calls {
@@ -109,7 +115,8 @@ func (s *scripts) spellOut(user string, at place, group []fsm.Request) []fsm.Req
 	return group
 }
 
-// missing returns the source of a script that a place may lack, or nil.
+// missing returns the text of a cached script, unless the backend is known to have that script. It returns nil in that
+// case, or if the script is not cached.
 func (s *scripts) missing(id scriptID, at place) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -125,7 +132,8 @@ func (s *scripts) missing(id scriptID, at place) []byte {
 	return known.source
 }
 
-// learn keeps a script that was sent to a place, and reports whether the cluster should get it too.
+// learn caches a script that was sent to a backend; cached says that the backend has kept it. learn reports whether the
+// script should also be loaded into the cluster.
 func (s *scripts) learn(user string, source []byte, at place, cached bool) (load bool) {
 	sum := sha1.Sum(source)
 	id := scriptID{user, hex.EncodeToString(sum[:])}
@@ -148,7 +156,8 @@ func (s *scripts) learn(user string, source []byte, at place, cached bool) (load
 	return load
 }
 
-// add makes room by forgetting the scripts that have not been used for the longest time.
+// add inserts a script, and evicts the least recently used scripts to stay within the limits. The caller must hold
+// s.mu.
 func (s *scripts) add(id scriptID, added *script) {
 	for len(s.known) >= maxScripts || len(s.known) > 0 && s.bytes+len(added.source) > maxScriptBytes {
 		var oldest scriptID

@@ -13,14 +13,15 @@ import (
 	"holdfast/resp"
 )
 
-// upstream is the keyspace as one user sees it: that of the side which is the truth. Commands about the
-// cluster always go there.
+// upstream is one user's view of the keyspace during a migration. It sends commands on keys to the authoritative side,
+// and commands about the cluster itself always to the cluster.
 type upstream struct {
 	resp.Upstream
 	relay *Relay
 }
 
-// Wrap puts the relay in front of a user's view of the cluster. Equal arguments give equal results.
+// Wrap returns a resp.Upstream that routes a user's commands through the Relay, given that user's Upstream for the
+// cluster. Wrapping the same Upstream twice gives values that compare equal.
 func (r *Relay) Wrap(cluster resp.Upstream) resp.Upstream { return upstream{cluster, r} }
 
 func (u upstream) Login(ctx context.Context, name, password string) (resp.Upstream, error) {
@@ -36,7 +37,8 @@ func (u upstream) Leave() {
 	u.Upstream.Leave()
 }
 
-// Setting hides the local touch policies. The source knows no grants, and only the relay knows which side is the truth.
+// Setting returns the cluster's settings, but hides the policies for local touches, so that the agent answers no touch
+// by itself. The source issues no grants for such touches, and only the Relay knows which side is authoritative.
 func (u upstream) Setting(name string) (string, bool) {
 	if name == fsm.LocalTouchSetting {
 		return "", false
@@ -50,10 +52,12 @@ func (u upstream) Write(ctx context.Context, group []fsm.Request, limit int) ([]
 	})
 }
 
-// runner runs the first requests of a group on one side.
+// runner runs a prefix of a group's requests on one side, and returns their replies.
 type runner func(context.Context, []fsm.Request) ([]fsm.Reply, error)
 
-// route runs the first requests of a group on the side that is the truth, at least one. atSource returns errSwitched if that is the cluster.
+// route runs a prefix of the group's requests on the authoritative side, at least one request. It tries atSource, which
+// returns errSwitched if the cluster is authoritative, and then atCluster. If the cluster refuses as stale, route waits
+// for the end of any hold and starts over.
 func (u upstream) route(ctx context.Context, group []fsm.Request, atSource, atCluster runner) ([]fsm.Reply, error) {
 	for {
 		replies, err := atSource(ctx, group)
@@ -72,7 +76,7 @@ func (u upstream) route(ctx context.Context, group []fsm.Request, atSource, atCl
 			return replies, nil
 		case first > 0:
 			return replies[:first], nil
-		case group[0].Watch != 0: // as if a watched key had changed
+		case group[0].Watch != 0: // abort the transaction, as if a watched key had changed
 			return one(fsm.NilArray, nil)
 		}
 		if err := u.relay.outwaitCluster(ctx); err != nil {
@@ -81,7 +85,7 @@ func (u upstream) route(ctx context.Context, group []fsm.Request, atSource, atCl
 	}
 }
 
-// runAtCluster returns the replies to the first requests, and the fate of each.
+// runAtCluster runs a prefix of the group's requests at the cluster, and returns the reply and the outcome of each.
 func (u upstream) runAtCluster(ctx context.Context, group []fsm.Request, run runner) ([]fsm.Reply, fsm.Fates, error) {
 	asking, fates := slices.Clone(group), make(fsm.Fates, len(group))
 	for i := range asking {
@@ -95,7 +99,8 @@ func (u upstream) runAtCluster(ctx context.Context, group []fsm.Request, run run
 	return replies, fates[:len(replies)], err
 }
 
-// mayRepeat reports whether requests were all refused as stale, or do no harm twice. A hold can end between two parts of a resent group.
+// mayRepeat reports whether the requests may be sent again: each was either refused as stale, or is a SCRIPT command,
+// which is harmless to repeat. The outcomes can be mixed, because a hold can end between two parts of a resent group.
 func mayRepeat(group []fsm.Request, fates fsm.Fates) bool {
 	for i, fate := range fates {
 		if fate != fsm.FateStale && !isCommand(group[i], "SCRIPT") {
@@ -106,7 +111,7 @@ func mayRepeat(group []fsm.Request, fates fsm.Fates) bool {
 }
 
 func (u upstream) write(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
-	first := group[0] // WATCH, UNWATCH and EXEC come alone
+	first := group[0] // WATCH, UNWATCH and a watched EXEC are always alone in their group
 	switch {
 	case first.Stage.Number != 0 && !u.relay.isSwitched():
 		return nil, fsm.NewError("ERR", "the transaction is too large for an agent that passes commands on to another server")
@@ -155,7 +160,9 @@ func watchNumber(r fsm.Request) uint64 {
 
 var errLoginRevoked = fsm.NewError("NOAUTH", "the cluster refuses this connection's user or password")
 
-// denial checks a request as a node would. resp has checked the commands of a transaction when it queued them.
+// denial applies the ACL check that a node would apply, for a request that goes to the source. It returns the error
+// reply, or nil if the request is allowed. It skips the commands of a transaction, which package resp checked when it
+// queued them.
 func (u upstream) denial(ctx context.Context, request fsm.Request) fsm.Reply {
 	switch {
 	case u.relay.isSwitched():
@@ -170,7 +177,7 @@ func (u upstream) denial(ctx context.Context, request fsm.Request) fsm.Reply {
 	if err != nil {
 		return fsm.ErrorReply(err)
 	}
-	if cmd.Name == "WATCH" { // it has the client's number, and no row with keys
+	if cmd.Name == "WATCH" { // check the keys as for EXISTS: the internal WATCH has a watch number, and its row declares no keys
 		args = append(respconn.Args("EXISTS"), args[2:]...)
 		cmd, _ = fsm.Lookup(args)
 	}
@@ -207,11 +214,11 @@ func (u upstream) ReadLocal(ctx context.Context, calls []fsm.Call, limit int) ([
 	return u.read(ctx, calls, limit, u.Upstream.ReadLocal)
 }
 
-// reader is Read or ReadLocal of the cluster.
+// reader is the cluster's Upstream.Read or Upstream.ReadLocal method.
 type reader func(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error)
 
 func (u upstream) read(ctx context.Context, calls []fsm.Call, limit int, read reader) ([]fsm.Reply, error) {
-	if string(calls[0].Args[0]) == "XAWAIT" { // awaitEntries changes it
+	if string(calls[0].Args[0]) == "XAWAIT" { // copy the call, because awaitEntries modifies its arguments
 		calls = []fsm.Call{calls[0]}
 		calls[0].Args = slices.Clone(calls[0].Args)
 	}
@@ -244,7 +251,7 @@ func (u upstream) readSource(ctx context.Context, group []fsm.Request, scope fsm
 	case !scope.Transaction:
 		return u.write(ctx, group)
 	}
-	replies, err := u.write(ctx, []fsm.Request{{Calls: callsOf(group), Multi: true}}) // a transaction needs all replies from one state
+	replies, err := u.write(ctx, []fsm.Request{{Calls: callsOf(group), Multi: true}}) // MULTI makes all reads see one state
 	switch {
 	case err != nil:
 		return nil, err

@@ -10,8 +10,9 @@ import (
 	"holdfast/resp"
 )
 
-// endWatch returns the connection of a client's WATCH, and whether the relay has to see to it. That is so if it began at the source,
-// or at a cluster that is no longer the truth.
+// endWatch forgets a client's WATCH, and returns its connection to the source, if it has one. began reports that the
+// Relay must handle the WATCH instead of the cluster: it began either at the source, or at a cluster that is not
+// authoritative anymore.
 func (r *Relay) endWatch(number uint64) (c *conn, began bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -28,7 +29,8 @@ func (r *Relay) noteWatchAtCluster(number uint64) {
 	r.watchedAtCluster[number] = true
 }
 
-// watch gives a client's WATCH a connection of its own.
+// watch runs a client's WATCH at the source, on a connection that stays reserved for that client. If the connection
+// fails, the client still gets OK, and its EXEC aborts.
 func (r *Relay) watch(ctx context.Context, number uint64, call fsm.Call) (reply fsm.Reply, err error) {
 	protocol := resp.Protocol(ctx)
 	ctx, cancel := context.WithTimeout(ctx, r.config.Timeout)
@@ -60,7 +62,7 @@ func (r *Relay) watch(ctx context.Context, number uint64, call fsm.Call) (reply 
 	return reply, nil
 }
 
-// watchOn returns the first error reply, or OK.
+// watchOn sends a client's WATCH on c, in the client's database. It returns the first error reply, or OK.
 func (r *Relay) watchOn(ctx context.Context, c *conn, call fsm.Call) (fsm.Reply, error) {
 	commands := [][][]byte{append(respconn.Args("WATCH"), call.Args[2:]...)}
 	switch source := r.config.Source; {
@@ -98,7 +100,8 @@ func (r *Relay) unwatch(ctx context.Context, number uint64) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
-// exec runs a transaction that watches keys. If the gate has changed since the WATCH, it aborts as if one of them had.
+// exec runs a transaction whose client has watched keys. If the gate has changed since the WATCH, the transaction
+// aborts as if a watched key had changed.
 func (r *Relay) exec(ctx context.Context, u upstream, request fsm.Request) (fsm.Reply, error) {
 	c, began := r.endWatch(request.Watch)
 	switch {

@@ -22,19 +22,19 @@ import (
 	"holdfast/internal/infotext"
 )
 
-// Source is the old Redis. The zero value stands for none.
+// Source describes the old Redis from which an application migrates. The zero value means that no source was given.
 type Source struct {
-	URL typed.URL   // a database in it limits the migration to that one; under Sentinel, the address is not used
-	TLS *tls.Config // for rediss://
+	URL typed.URL   // a database number limits the migration to that database; with Sentinel, the address is unused
+	TLS *tls.Config // used for rediss:// URLs
 
 	sentinels        []string
-	master           string // its name at the Sentinels
+	master           string // name under which the Sentinels monitor the master
 	sentinelPassword string
 }
 
 const (
 	sentinelPort     = 26379
-	sentinelPassword = "sentinel_password=" // begins a parameter of the URL
+	sentinelPassword = "sentinel_password=" // prefix of the URL parameter with the Sentinels' password
 )
 
 var (
@@ -42,11 +42,12 @@ var (
 	masterName  = regexp.MustCompile(`^[\w.:-]{1,200}$`)
 )
 
-// ParseSource parses what typed.ParseURL does, or
+// ParseSource parses a source's URL. It accepts the forms of flagvalue.ParseURL, and
 // redis[s]+sentinel://[[USER:]PASSWORD@]HOST[:PORT],.../NAME[/DB][?sentinel_password=PASSWORD].
 func ParseSource(text string) (s Source, err error) {
 	if _, password, ok := strings.Cut(text, sentinelPassword); ok && strings.Contains(password, "@") {
-		return s, errors.New("in the parameter sentinel_password, write %40 for @") // its rest would pass for a host, and be printed
+		// The text after an @ would be parsed as a host, and could be printed.
+		return s, errors.New("in the parameter sentinel_password, write %40 for @")
 	}
 	parts := sentinelURL.FindStringSubmatch(typed.Clean(text))
 	if parts == nil {
@@ -68,7 +69,8 @@ func ParseSource(text string) (s Source, err error) {
 	return s, err
 }
 
-// sentinelPasswordIn takes the password literally if it is not validly escaped, as typed.ParseURL takes the source's own.
+// sentinelPasswordIn returns the parameter sentinel_password of a URL's query. A value that is not validly escaped is
+// taken literally, as flagvalue.ParseURL does with the source's own password.
 func sentinelPasswordIn(query string) string {
 	_, rest, _ := strings.Cut(query, sentinelPassword)
 	password, _, _ := strings.Cut(rest, "&")
@@ -78,7 +80,7 @@ func sentinelPasswordIn(query string) string {
 	return password
 }
 
-// String has no credentials, and ParseSource reads it.
+// String returns the source's URL without credentials, in a form that ParseSource accepts.
 func (s Source) String() string {
 	if s.sentinels == nil {
 		return s.URL.String()
@@ -93,14 +95,14 @@ func (s Source) String() string {
 
 func (s Source) isGiven() bool { return s.URL.Address != "" }
 
-// home returns the database of the migration's own keys.
+// home returns the number of the database that holds the migration's own keys: the database in the URL, or 0.
 func (s Source) home() int { return max(s.URL.DB, 0) }
 
 // covers reports whether a database belongs to the migration.
 func (s Source) covers(db int) bool { return s.URL.DB < 0 || s.URL.DB == db }
 
-// dial returns a connection to the master, in the home database. It follows a replica to its master, so that a failover is followed
-// even if the URL names one server.
+// dial returns a connection to the source's master, with the database Source.home selected. If it reaches a replica, it
+// connects to that replica's master instead, so that it follows a failover even if the URL names a single server.
 func (s Source) dial(ctx context.Context, protocol int) (*conn, error) {
 	address, err := s.locate(ctx)
 	if err != nil {
@@ -125,7 +127,8 @@ func (s Source) dial(ctx context.Context, protocol int) (*conn, error) {
 	return nil, fmt.Errorf("%s is a replica, and so are its masters: %s", replica, nameMaster)
 }
 
-// locate returns the address in the URL, or the one that the first Sentinel to answer names.
+// locate returns the master's address: the address in the URL or, with Sentinel, the address from the first Sentinel
+// that answers.
 func (s Source) locate(ctx context.Context) (address string, err error) {
 	if s.sentinels == nil {
 		return s.URL.Address, nil
@@ -141,7 +144,7 @@ func (s Source) locate(ctx context.Context) (address string, err error) {
 }
 
 func (s Source) askSentinel(ctx context.Context, address string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout/3) // leaves time for the others
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout/3) // leaves time to ask the other Sentinels
 	defer cancel()
 	c, err := s.connect(ctx, address)
 	if err != nil {
@@ -180,7 +183,8 @@ func (s Source) connect(ctx context.Context, address string) (*conn, error) {
 	return &conn{Conn: respconn.New(nc), nc: nc, address: address}, nil
 }
 
-// open logs in at one server, and learns what it is.
+// open connects to one server of the source and logs in. It refuses a Sentinel or a Redis Cluster, and selects the RESP
+// version and the database Source.home.
 func (s Source) open(ctx context.Context, address string, protocol int) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()

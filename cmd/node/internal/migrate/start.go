@@ -10,14 +10,15 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// Start checks both sides, copies all keys, and then those that were written meanwhile.
+// Start checks both sides, copies all keys from the source to the cluster, and then copies the keys that were written
+// meanwhile. The source stays authoritative.
 func (m *Migrator) Start(ctx context.Context) error {
 	copied := false
 	err := m.run(ctx, func() error {
 		if err := m.checkAll(ctx, m.inspectOnce, m.checkLoss); err != nil {
 			return err
 		}
-		if copied && m.hasGate() { // an earlier attempt has failed while it followed
+		if copied && m.hasGate() { // the first copy is complete, and the previous attempt failed during --follow
 			if err := m.begin(ctx, status.Copied, patience); err != nil {
 				return err
 			}
@@ -39,7 +40,7 @@ func (m *Migrator) Start(ctx context.Context) error {
 	return err
 }
 
-// follow copies what agents write for as long as Follow asks for it.
+// follow copies the changed keys once per second if Options.Follow is set, until an error occurs or ctx ends.
 func (m *Migrator) follow(ctx context.Context) error {
 	for m.Follow {
 		ctxtime.Sleep(ctx, time.Second)

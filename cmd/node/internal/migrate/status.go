@@ -13,8 +13,9 @@ import (
 	"holdfast/cluster/status"
 )
 
-// Status prints the phase and the agents. With a source, it fails if agents cannot rely on that during a migration, if it is out of
-// date although the cluster does not know, or if it is used although it is out of date.
+// Status prints the migration's phase and the agents. If a source is given, Status also fails if agents cannot rely on
+// the source during a migration, if the source is stale although the cluster has no record of a switch, or if clients
+// still use the source after the switch.
 func (m *Migrator) Status(ctx context.Context) error {
 	if err := m.runAtCluster(ctx, func() error { return m.describeCluster(ctx) }); err != nil {
 		return err
@@ -30,7 +31,7 @@ func (m *Migrator) Status(ctx context.Context) error {
 	if err == nil || forgotten || m.record.Truth() == status.Source || errors.As(err, new(outsiders)) {
 		return err
 	}
-	m.say("The source was not examined: %v", err) // it may have been shut down
+	m.say("The source was not examined: %v", err) // not an error: an unused source may have been shut down
 	return nil
 }
 
@@ -87,7 +88,7 @@ func (m *Migrator) describeWriters(ctx context.Context) error {
 		m.say("The source has lost its key %s, which recorded the switch. If the cluster is restored from a backup, agents that "+
 			"start with --migrate-from will serve the source's stale keys.", gateKey)
 	}
-	if m.notes.At == 0 { // as far as is known
+	if m.notes.At == 0 { // the notes have no baseline, so assume the home database and the time of the switch
 		m.notes.Databases = []int{m.Source.home()}
 		m.notes.At = m.record.At / 1000
 	}

@@ -12,7 +12,8 @@ import (
 	"holdfast/cluster/status"
 )
 
-// Switch makes the cluster the truth, or leaves everything as it is.
+// Switch makes the cluster authoritative, pausing client commands while it copies the last changed keys. If it cannot,
+// the source stays authoritative. It also cancels a rollback that is in progress.
 func (m *Migrator) Switch(ctx context.Context) error {
 	if err := m.runAtCluster(ctx, func() error { return m.leaveWayBack(ctx) }); err != nil {
 		return err
@@ -40,7 +41,8 @@ func (m *Migrator) Switch(ctx context.Context) error {
 	})
 }
 
-// leaveWayBack ends a way back that is under way. It does without the source, whose loss may be the reason.
+// cancelRollback ends a rollback that is in progress, and leaves the cluster authoritative. It does not contact the
+// source, whose loss may be the reason for canceling.
 func (m *Migrator) leaveWayBack(ctx context.Context) error {
 	if m.record.Phase != status.Returning && m.record.Phase != status.HoldingBack {
 		return nil
@@ -52,7 +54,8 @@ func (m *Migrator) leaveWayBack(ctx context.Context) error {
 	return err
 }
 
-// staySwitched finishes a switch that was interrupted.
+// staySwitched handles Switch when the cluster is already authoritative. It closes the gate, if an interrupted switch
+// has not done so.
 func (m *Migrator) staySwitched(ctx context.Context) error {
 	if m.record.Phase != status.Switched {
 		return refuse("a rollback has just begun")
@@ -64,7 +67,8 @@ func (m *Migrator) staySwitched(ctx context.Context) error {
 	return m.closeGate(ctx)
 }
 
-// prepare does all that need not wait for the hold.
+// prepare does the part of a switch that runs while the source still serves clients: it takes ownership, compares both
+// sides, runs the checks, and catches up with the changed keys.
 func (m *Migrator) prepare(ctx context.Context) error {
 	if err := m.checkAll(ctx, m.probe, m.checkPolicies); err != nil {
 		return err
@@ -76,15 +80,16 @@ func (m *Migrator) prepare(ctx context.Context) error {
 	if err := m.drain(ctx); err != nil {
 		return err
 	}
-	m.copying.scripts = false // the comparison finds what they have done so far
+	m.copying.scripts = false // the comparison will find any undeclared keys that scripts have written so far
 	if err := m.checkAll(ctx, m.checkUnmarked, m.checkWriters, m.checkAgents, m.checkSources, m.copySettings); err != nil {
 		return err
 	}
 	return m.catchUp(ctx, m.Hold/8, m.drain)
 }
 
-// checkUnmarked compares both sides. An agent marks a key in the transaction that writes it, so a difference without a mark is
-// somebody else's doing. It is repaired either way.
+// checkUntracked compares both sides, and refuses if a key differs that is not in the set of changed keys. An agent
+// adds a key to that set in the transaction that writes it, so something else has changed such a key. The key is copied
+// again whether or not --force overrides the refusal.
 func (m *Migrator) checkUnmarked(ctx context.Context) error {
 	differing, err := m.copying.compare(ctx)
 	if err != nil {
@@ -106,7 +111,8 @@ func (m *Migrator) checkUnmarked(ctx context.Context) error {
 
 const startAgain = "Once that is fixed, run holdfast migrate start again"
 
-// checkWriters refuses clients that write to the source without an agent, whether this switch finds them or an earlier one has.
+// checkWriters refuses the switch if clients write to the source without an agent, or if an earlier switch has recorded
+// a refusal.
 func (m *Migrator) checkWriters(ctx context.Context) error {
 	err := m.checkClients(ctx)
 	switch {
@@ -121,7 +127,9 @@ func (m *Migrator) checkWriters(ctx context.Context) error {
 	return err
 }
 
-// hold stops all agents at the source, copies the rest, and ends the hold either way.
+// hold performs the hold of a switch: it stops all agents' commands at the source, copies the last changed keys, and
+// records the outcome. The cluster becomes authoritative if that copy succeeds within Options.Hold; otherwise the
+// source resumes serving.
 func (m *Migrator) hold(ctx context.Context) error {
 	if err := m.setRecord(ctx, inPhase(m.record, status.Holding)); err != nil {
 		return err
@@ -141,7 +149,7 @@ func (m *Migrator) hold(ctx context.Context) error {
 	took := time.Since(begun).Round(time.Millisecond)
 	m.gate = held
 	if m.record.Phase != status.Switched {
-		m.setGate(ctx, reopened(held, m.record)) // or else an agent does
+		m.setGate(ctx, reopened(held, m.record)) // if this fails, an agent reopens the gate
 		return refuse("gave up after %v, and the source is still authoritative: %w", took, cmp.Or(cause, errHoldEnded))
 	}
 	m.say("Switched: commands were held for %v. The cluster is authoritative.", took)
@@ -153,7 +161,8 @@ func (m *Migrator) hold(ctx context.Context) error {
 
 var errCopiesAll = errors.New("scripts have run, so it covers all keys, unless you pass --declared-keys")
 
-// withinHold runs the last copy, and explains why it has taken too long.
+// withinHold runs last, the final copy of a switch or rollback, with the timeout Options.Hold. If the timeout expires,
+// the error names the likely cause.
 func (m *Migrator) withinHold(ctx context.Context, last func(context.Context) error) error {
 	deadline := time.Now().Add(m.Hold)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
@@ -169,6 +178,8 @@ func (m *Migrator) withinHold(ctx context.Context, last func(context.Context) er
 	return fmt.Errorf("the last copy takes longer than --hold %v%s", m.Hold, m.copying.largest.blame())
 }
 
+// copyRest sets the gate to held and copies the remaining changed keys. If a script has run since the comparison, it
+// may have written undeclared keys, so copyRest copies all keys unless Options.DeclaredKeys is set.
 func (m *Migrator) copyRest(ctx context.Context, held gate) error {
 	if err := m.setGate(ctx, held); err != nil {
 		return err
@@ -186,8 +197,8 @@ func (m *Migrator) copyRest(ctx context.Context, held gate) error {
 	return err
 }
 
-// closeGate makes sure that no agent serves from the source even if its cluster loses the record. It also notes what the source is
-// like, so that later writers can be found.
+// closeGate sets the gate to closed after a switch, so that no agent serves from the source even if the cluster loses
+// its record. It also records a baseline of the source, so that later writers can be detected.
 func (m *Migrator) closeGate(ctx context.Context) error {
 	if err := m.setGate(ctx, m.ownGate(gateClosed), []string{"UNLINK", marksKey, takenKey}); err != nil {
 		return err
