@@ -133,7 +133,7 @@ type Archive struct {
 	Gap          Incident
 
 	// Lag and Error are set only in the leader's report.
-	Lag   time.Duration // for how long the archive has been missing a write
+	Lag   time.Duration // time since the log archive last had every write
 	Error string
 }
 

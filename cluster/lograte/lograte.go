@@ -24,7 +24,7 @@ type handler struct {
 
 type messages struct {
 	mu   sync.Mutex
-	seen map[string]*message // by message text; the texts are constants, so the map stays small
+	seen map[string]*message // keyed by message text; the texts are constants, so the map stays small
 }
 
 type message struct {

@@ -51,7 +51,7 @@ type Status struct {
 	LogAhead     time.Duration // how far the log's clock is ahead of the voters' clocks; 0 within --max-clock-skew
 	ClockSetBack time.Duration // the sum of all corrections of the log's clock
 
-	Distance   time.Duration // at an agent, the round-trip time to its node; 0 if unknown
+	Distance   time.Duration // an agent's round-trip time to its node; 0 if unknown
 	AgentMoves int64         // at an agent, how often it has moved from a working node to a better one
 
 	CertificateExpires time.Time // when the certificate for connections between nodes expires; zero if there is none

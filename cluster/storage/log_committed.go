@@ -52,7 +52,7 @@ func (l *committedLog) StoreLogs(entries []*raft.Log) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, entry := range entries {
-		if entry.Index > l.floor { // the history already covers earlier entries, which a snapshot has
+		if entry.Index > l.floor { // an entry up to floor is covered by a snapshot, and so by the history
 			l.history = withEntry(l.history, entry)
 		}
 	}

@@ -51,7 +51,7 @@ func (c *Checker) testWrite(ctx context.Context) error {
 		return errNoAnswer
 	case err != nil:
 		return err
-	case *probe.Fate == fsm.FateReplaced: // it did not run; other error replies are no failure, since fsm.Probe always gets one
+	case *probe.Fate == fsm.FateReplaced: // the write did not run; one that runs also gets an error reply, which is no failure
 		return base.ReplyError(reply)
 	}
 	c.testWrites.record(began, bytes.HasPrefix(reply, []byte("-OOM ")), c.Machine.Memory())

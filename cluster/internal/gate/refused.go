@@ -101,8 +101,8 @@ func (g *Gate) HeedRefusal(err error) {
 	}
 }
 
-// HeedVerdict is called when another member has dialled this process only to say that it runs from an old copy of its
-// data directory (see exclude). It stops the node if the verdict is binding.
+// HandleExclusion is called when another member has dialled this process only to say that it runs from an old copy of
+// its data directory (see exclude). It stops the node if the verdict is binding.
 func (g *Gate) HeedVerdict(by bus.Hello) {
 	if by.ToBoot != g.Boot || !g.sharesCluster(by) {
 		return

@@ -32,8 +32,8 @@ import (
 // election itself is ordinary Raft, so safety does not depend on the elector, and Raft's timers remain the fallback.
 // The rules below are about availability:
 //
-//  1. A majority of the voters, not counting the leader, must confirm the loss. After a crash or silence, a voter
-//     answers only on its own evidence. Otherwise one bad link or firewall rule would depose a healthy leader.
+//  1. The followers that confirm the loss must be a majority of all voters. After a crash or silence, a voter answers
+//     only on its own evidence. Otherwise one bad link or firewall rule would depose a healthy leader.
 //  2. All voters rank the logs alike, with node ids breaking ties, and the elector starts at most one campaign per term
 //     at a node. Otherwise several candidates would split the vote.
 //  3. After a crash, a voter reports its log only when Raft has read all that the dead leader sent (finalLog).

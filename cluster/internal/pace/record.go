@@ -16,8 +16,7 @@
 //     monitor.handOverIfDegraded in package leadership). A degraded follower keeps its vote: it is reported as a health
 //     finding, and avoided as a successor.
 //
-// Verdicts affect only who leads and what is reported, never Raft's safety. These rules keep leadership from moving in
-// vain:
+// Verdicts never affect Raft's safety. These rules keep leadership from moving in vain:
 //
 //  1. Slowness is relative to an alternative. If all nodes are equally slow, or no majority exists without the slow
 //     node, nothing is degraded, because a handover would not help.
