@@ -60,7 +60,7 @@ func (a *accounts) throttled(ctx context.Context, client net.Addr, name, pass st
 		case err == nil:
 			return guess.Right
 		case errcode.Has(err, "WRONGPASS"), errors.Is(context.Cause(ctx), errGone):
-			// a guesser may disconnect instead of waiting for the node's delayed answer, so a disconnect counts as a
+			// A guesser may disconnect instead of waiting for the node's delayed answer, so a disconnect counts as a
 			// wrong password.
 			return guess.Wrong
 		}

@@ -258,7 +258,7 @@ func (c *conn) takeTurn(commands, slow, bytes int, write bool) (turn, error) {
 		return turn{}, errLate
 	}
 	if now := c.throttle.cost(commands, slow, bytes); now > 2*cost && t.cost == cost {
-		// the cost has more than doubled during the wait, as when slow writes were deferred, so queue again at the new
+		// The cost has more than doubled during the wait, as when slow writes were deferred, so queue again at the new
 		// cost.
 		t.end()
 		return c.takeTurn(commands, slow, bytes, write)

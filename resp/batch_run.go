@@ -143,7 +143,7 @@ func (c *conn) answerBatch(b *batch, n int, replies []fsm.Reply, err error, took
 // as long as the client does not read. Meanwhile the replies and their commands count as the client's backlog, and make
 // the next command batches of all clients smaller.
 func (c *conn) holdReplies(b *batch, replies []fsm.Reply) (release func()) {
-	// capped, so that a single huge reply does not use up the room for the commands behind it
+	// Cap the charge, so that a single huge reply does not use up the backlog's room for the commands behind it.
 	unread := min(replyBytes(replies), readBudget)
 	held := int(unread) + len(b.rows)*commandCost
 	c.env.admission.unread.Add(unread)

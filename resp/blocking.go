@@ -20,7 +20,7 @@ var (
 	errUnblocked = fsm.NewError("UNBLOCKED", "client unblocked via CLIENT UNBLOCK")
 	errLate      = fsm.NewError("CLUSTERDOWN", "the nodes did not answer within --commit-timeout; the command did not run")
 	errTimeIsUp  = errors.New("resp: CLIENT UNBLOCK TIMEOUT")
-	// wraps io.EOF, by which outbox.Awaiting recognizes that the client may have gone
+	// errGone means that the client has disconnected. It wraps io.EOF, by which outbox.Awaiting recognizes that.
 	errGone = fmt.Errorf("resp: client disconnected: %w", io.EOF)
 )
 

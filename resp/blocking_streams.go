@@ -15,7 +15,7 @@ import (
 // keys, as for CLIENT TRACKING, and wakes the clients of those keys, which then read again.
 type entryWaiters struct {
 	mu    sync.Mutex
-	byKey map[string]map[chan struct{}]struct{} // by stream key, the wakeup channels of the clients that wait for it
+	byKey map[string]map[chan struct{}]struct{} // maps a stream's key to the wakeup channels of its blocked clients
 	turns chan struct{}                         // semaphore: has an element for each woken client that is reading
 }
 

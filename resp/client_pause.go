@@ -160,7 +160,7 @@ func clientUnpause(c *conn, args [][]byte) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
-// parseTimeout parses a number of milliseconds.
+// parseTimeout parses a command's timeout argument, a non-negative number of milliseconds.
 func parseTimeout(arg []byte) (time.Duration, error) {
 	ms, ok := fsm.ParseInt(arg)
 	switch {

@@ -160,7 +160,7 @@ func clusterNodes(c *conn, args [][]byte) (fsm.Reply, error) {
 	var b strings.Builder
 	for _, m := range status.Members {
 		address := c.dataAddress(m)
-		if c.agent.opened { // an agent relays the answer, and its own connection says nothing about its client's
+		if c.agent.opened { // an agent asks for its client, about which the agent's own connection says nothing
 			address = m.Client
 		}
 		host, port, err := net.SplitHostPort(address)

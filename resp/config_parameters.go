@@ -264,7 +264,7 @@ func (p *parameter) isKnownSoon(s *Server) bool {
 	return false
 }
 
-// isKnown reports whether every node knows a parameter that the keys depend on.
+// isKnown reports whether every node supports a parameter of the kind agreed, on which the keyspace depends.
 func (p *parameter) isKnown(status Status) bool {
 	if _, ok := fsm.EncodingSetting(p.name); ok {
 		return status.LimitsEncodings

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// flags of a command that is answered in every state of the node
+	// anytimeFlags are the flags of a command that is answered in every state of the node.
 	anytimeFlags = fsm.Loading | fsm.Stale | fsm.Fast
 	noAuthFlags  = anytimeFlags | fsm.NoScript | fsm.NoAuth | fsm.AllowBusy // flags of a command that is also answered before AUTH
 )
@@ -160,8 +160,8 @@ func helloCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	return c.server.hello(c), nil
 }
 
-// hello returns the reply of HELLO. Unlike ROLE, it does not call a node a replica for being without a leader, because
-// the node may be able to serve the connection soon.
+// hello returns the reply of HELLO. Unless Redis Cluster is emulated, the role in it is master even at a node without a
+// leader, which may be able to serve the connection soon.
 func (s *Server) hello(c *conn) fsm.Reply {
 	role := "master"
 	if c.seesRoles() {

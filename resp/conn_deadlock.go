@@ -21,7 +21,8 @@ const (
 	// up to an eighth less, so that their connections are closed first, and the other clients can use their memory.
 	deadlockTimeout = 4 * time.Second
 
-	// kernelSettleTime is how long the buffers of a full socket may still grow, which looks as if the client were reading.
+	// kernelSettleTime is how long the kernel may keep enlarging the buffers of a full socket. During that time the
+	// socket accepts more replies, which looks as if the client were reading.
 	kernelSettleTime = 2 * time.Second
 )
 

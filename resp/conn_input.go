@@ -239,7 +239,7 @@ func (in *input) linger(authenticated bool, limit time.Duration) {
 		return
 	}
 	if in.sock.sender.Drained() == nil && half.CloseWrite() != nil {
-		// half-close only if nothing is queued, such as the closing alert of TLS
+		// The half-close is skipped while output is queued, because that may be the closing alert of TLS.
 		return
 	}
 	end := time.Now().Add(limit)

@@ -187,7 +187,7 @@ func (l *login) check(row *row, args [][]byte, context string) error {
 	}
 	l.profile.lastRow.Store(row)
 	l.logDenial(denial, context)
-	// the web console tries every key and shows those that its user may read, so its denials are expected.
+	// The web console tries every key and shows those that its user may read, so its denials are expected.
 	isConsole := l.sock.nc.LocalAddr().Network() == "pipe"
 	if !isConsole {
 		l.accounts.aclLog.addRefused(l.user.Name, row, args)

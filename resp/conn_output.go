@@ -111,7 +111,7 @@ func (o *output) drainReplies() {
 	}
 }
 
-// drain is drainReplies, and also waits for a subscriber's messages.
+// drain waits until the kernel has all flushed replies, and also all queued push messages.
 func (o *output) drain() {
 	if o.queue != nil {
 		o.ahead.during(o.queue.drain)

@@ -33,7 +33,7 @@ type readAhead struct {
 
 	running  bool             // the goroutine of start is reading; false again once its stop has been called
 	consumed int              // bytes that read has returned since the last call of sent
-	excess   int              // by how many bytes the queued replies are longer than their commands
+	excess   int              // number of bytes by which the queued replies are longer than their commands
 	deadlock deadlockDetector // reset when a read finds neither held input nor queued replies
 }
 
@@ -58,7 +58,7 @@ const (
 
 	maxRoomPoll = 50 * time.Millisecond // the longest pause between two checks for room in the backlog
 	minReadSize = 512                   // initial read buffer of readAhead.run, in bytes; most clients that wait send nothing
-	maxReadSize = 16 << 10              // size in bytes up to which that read buffer of readAhead.run doubles
+	maxReadSize = 16 << 10              // size in bytes up to which readAhead.run doubles its read buffer
 )
 
 // read returns held input if there is any, and otherwise reads from the socket. arrived is the time that hold was given

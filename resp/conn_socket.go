@@ -133,7 +133,7 @@ func (s *socket) kill() {
 	s.raw.Close() // close raw, because nc.Close could block while it sends the closing alert of TLS
 }
 
-// abort is kill for a connection whose replies cannot be delivered. Commands that have arrived but not begun are not run.
+// abort kills a connection whose replies cannot be delivered. Commands that have arrived but not begun are not run.
 func (s *socket) abort() {
 	s.closeAfterReply()
 	s.kill()
@@ -227,7 +227,8 @@ func (s *socket) write(out []byte) error {
 	return nil
 }
 
-// queueEnded is called when the sender has written all that was queued, or has failed.
+// queueEnded is the callback of the socket's sender: err is nil if all queued replies are written, and otherwise the
+// connection is aborted.
 func (s *socket) queueEnded(err error) {
 	if err == nil {
 		s.wake() // the client has caught up, so the connection has to start its idle timeout

@@ -64,7 +64,8 @@ func (s *socket) hasInput() bool {
 	return s.peek() > 0
 }
 
-// hasEnded reports whether the client is known to have closed the connection behind the input that was read.
+// hasEnded reports whether the client is known to have closed the connection, and has left no unread input in the
+// socket or has reset it.
 func (s *socket) hasEnded() bool { return s.peek() == 0 || s.isBroken() }
 
 // peek checks the socket without consuming input. It returns 1 if input is waiting, 0 if the client has closed its

@@ -56,7 +56,8 @@ type waitKind int
 
 const (
 	forReply waitKind = iota // the command's last wait: it has its reply afterwards
-	// like forReply, but the end of the input cancels the wait with io.EOF, at which the outbox drops unsent requests
+	// forWrite is like forReply, but the end of the client's input cancels the wait with io.EOF, at which the outbox
+	// drops the requests that it has not sent.
 	forWrite
 	forStep // an intermediate wait: the command continues with the time that is left
 	forEver // a wait without a deadline, as in WAIT
@@ -111,7 +112,8 @@ func (w *waits) end(kind waitKind) {
 		default:
 		}
 		if w.expiry != nil && !w.expiry.Stop() {
-			// the expiry timer has fired and must not cancel the next wait, so make begin use a new context
+			// The expiry timer has fired, and must not cancel the next wait. Cancelling now makes begin use a new
+			// context.
 			w.cancel(context.DeadlineExceeded)
 		}
 		w.expiry = nil

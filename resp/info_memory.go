@@ -16,9 +16,9 @@ type memoryUse struct {
 	peak      uint64 // highest value of used
 	startup   uint64 // value of used before there were keys and clients, capped at the current value
 	dataset   uint64 // size of the keys and their values: see fsm.Memory
-	clients   uint64 // buffers of the connections
-	scripts   uint64 // source code of the scripts
-	functions uint64 // the function libraries
+	clients   uint64 // memory of the connections' buffers and backlogs
+	scripts   uint64 // size of the cached scripts' source code
+	functions uint64 // size of the function libraries
 	keys      int
 }
 
@@ -118,9 +118,9 @@ func infoMemory(s *Server, status *Status, add adder) {
 	add("mem_total_replication_buffers", 0)
 	add("mem_clients_slaves", 0)
 	add("mem_clients_normal", m.clients)
-	add("mem_aof_buffer", 0) // writes are acknowledged only when they are on disk
+	add("mem_aof_buffer", 0) // nothing is buffered, because writes are acknowledged only when they are on disk
 	add("mem_allocator", "go")
 	add("active_defrag_running", 0)
-	add("lazyfree_pending_objects", 0) // the garbage collector frees them
+	add("lazyfree_pending_objects", 0) // always 0, because the garbage collector frees deleted objects
 	add("lazyfreed_objects", 0)
 }

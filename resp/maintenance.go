@@ -155,7 +155,7 @@ func (c *conn) moveMessage() (message fsm.Reply, next int32) {
 	host, port := to.split()
 	var b fsm.Builder
 	switch {
-	case c.subs.sub != nil || c.out.version != 3: // clients do not move their subscriptions
+	case c.subs.sub != nil || c.out.version != 3: // client libraries do not move their subscriptions, and MOVING needs RESP3
 		return nil, untold
 	case c.maintenance.endpoint == "none": // omit the address only on request: node-redis exits if it gets none without having asked
 		b.Push(4)

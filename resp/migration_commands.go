@@ -136,7 +136,7 @@ func (a *agentLink) checkSide(row *row) error {
 	case a.migratesFrom.Load() == nil && known.Truth() == status.Source:
 		return errTakesNoPart
 	case a.migratesFrom.Load() == nil || known.Truth() != "" || row.run != nil || row.RunsOnCopy():
-		// row.run is also set for WATCH and UNAWAIT, which have rows in this package.
+		// Commands with a handler in this package are let through too, which includes WATCH and UNAWAIT.
 		return nil
 	case migrationOf(a.login.store).Truth() != "":
 		return nil

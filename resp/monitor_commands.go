@@ -68,7 +68,7 @@ func (c *conn) showScript(row *row, args [][]byte) bool {
 	if row.Flags&fsm.SkipMonitor == 0 || !s.activity.monitors.any.Load() {
 		return false
 	}
-	c.runBatch() // so that the commands before the script are shown before it
+	c.runBatch() // run the earlier commands first, so that monitors see them before the script
 	s.activity.monitors.feed(c.address(), c.db, s.table.redacted(row, args))
 	return true
 }

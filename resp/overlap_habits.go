@@ -31,8 +31,8 @@ type habits struct {
 	// These fields implement an exponential backoff. Where in-flight batches keep falling back, as with long values,
 	// each attempt to overlap would only waste a round trip.
 	landed int // number of in-flight batches that have run fully since the last fallback
-	pause  int // for how many batches the last fallback has suspended overlapping
-	paused int // how many of those suspended batches remain
+	pause  int // length of the suspension after the last fallback, in batches
+	paused int // number of batches for which overlapping is still suspended
 }
 
 const (

@@ -131,7 +131,7 @@ type attendance struct {
 // runPlacement maintains the list of the nodes that accept clients, until the server stops. At the leader it broadcasts
 // the list, and at other nodes it notices when no list arrives.
 func (s *Server) place() {
-	var leading uint64 // the term for which seen is valid
+	var leading uint64 // the term in which this node, as leader, has collected seen
 	var seen map[string]*attendance
 	for interval := 0; ; interval++ {
 		select {

@@ -40,7 +40,8 @@ func (s *socket) dataAddress(m status.Member) string {
 	return address
 }
 
-// sentinelAddress returns where a member answers this client's Sentinel queries on the same kind of port as this server, or "".
+// sentinelAddress returns the address at which a member answers this client's Sentinel queries, or "" if there is none.
+// It is the member's Sentinel port if the client has connected to the Sentinel port here, and otherwise its data port.
 func (s *socket) sentinelAddress(m status.Member) string {
 	if s.port == sentinelPort {
 		return s.route().Sentinel(m.Ports)

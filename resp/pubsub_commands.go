@@ -67,8 +67,8 @@ var pubsubCommands = []localCommand{
 		run: unsubscribeCommand(toChannel), retry: atAgent},
 }
 
-// allowedWhileSubscribed lists the commands that a subscribed RESP2 client can send. It could
-// not tell the replies of other commands from messages.
+// allowedWhileSubscribed lists the commands that a subscribed RESP2 client may send. Such a client could not
+// distinguish the replies of other commands from messages.
 var allowedWhileSubscribed = map[string]bool{"subscribe": true, "psubscribe": true, "ssubscribe": true, "unsubscribe": true,
 	"punsubscribe": true, "sunsubscribe": true, "ping": true, "quit": true, "reset": true, "agent|listen": true}
 

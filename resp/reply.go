@@ -74,7 +74,8 @@ func bulkSet(b *fsm.Builder, words []string) {
 
 // nextHeader splits a reply after its first line. n is the number in that line, or 0 if it has none.
 //
-// It and nextReply accept any bytes, because below cluster version 5 a script can put line breaks into the code of an error.
+// nextHeader and nextReply accept any bytes, because below cluster version 5 a script can put line breaks into the code
+// of an error.
 func nextHeader(reply fsm.Reply) (rest fsm.Reply, n int) {
 	line, rest, _ := bytes.Cut(reply, []byte("\n"))
 	line = bytes.TrimSuffix(line, []byte("\r"))

@@ -77,7 +77,7 @@ func (s *Server) Detach(timeout time.Duration) ([]Detached, error) {
 	go func() { done <- s.Shutdown(ctx) }()
 	<-s.draining.Done()
 	for _, c := range findSlow(s.clients.all(), nil, time.Now().Add(timeout)) {
-		// all other clients are now waiting for the successor, so close the slow ones.
+		// All other clients are now waiting for the successor, so close the slow ones.
 		s.limitedLog.Warn("closing a client that delays the stop", "client", c.address(), "command", c.profile.lastName())
 		c.kill()
 	}

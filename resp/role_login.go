@@ -25,7 +25,8 @@ type loginRole interface {
 	// protectedError returns the error for a client that protected mode refuses.
 	protectedError() error
 
-	// authenticate logs a connection in. With needsPassword, a user without a password is an error.
+	// authenticate logs a connection in with a user name and password. With needsPassword, as for AUTH without a user
+	// name, it fails if the user has no password.
 	authenticate(c *conn, name, password string, needsPassword bool) error
 
 	// checkPassword returns the user with this name and password, for a client of another protocol.

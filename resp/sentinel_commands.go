@@ -99,7 +99,7 @@ func sentinelMasters(c *conn, args [][]byte) (fsm.Reply, error) {
 	if !view.hasMaster() {
 		return fsm.EmptyArray, nil
 	}
-	c.server.loadSettings() // a server that has just started may have learned the names only now
+	c.server.loadSettings() // reload, because a server that has just started may have just learned the master names
 	names := c.server.masterNames()
 	var b fsm.Builder
 	b.Array(len(names))

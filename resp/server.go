@@ -26,7 +26,7 @@ type Server struct {
 	environment
 	store Store
 	role  role
-	node  Node // nil at an agent, whose table has no handler that uses it
+	node  Node // the node that the server runs in; nil at an agent, whose table has no handler that uses it
 
 	sentinelTable *table // the command table of the Sentinel port: see ServeSentinel
 
@@ -76,7 +76,7 @@ type Server struct {
 // server's lifetime. It has no reference to a connection or to the keyspace.
 type environment struct {
 	cfg      Config
-	settings atomic.Pointer[settings] // never nil; loadSettings replaces it as a whole
+	settings atomic.Pointer[settings] // the current settings, never nil; loadSettings replaces them as a whole
 	table    *table
 
 	inflight    *semaphore.Weighted // memory for large commands: Config.InflightBytes

@@ -14,7 +14,7 @@ import (
 // stats has the counters of INFO, since the start of the node or the last CONFIG RESETSTAT.
 type stats struct {
 	connections, rejected, commands, input, output, panics, inputLimit, outputLimit atomic.Int64
-	// numbers of reads and writes on client sockets
+	// reads and writes count the calls on client sockets.
 	reads, writes atomic.Int64
 	localTouches  atomic.Int64
 

@@ -18,7 +18,7 @@ var fromScript = caller{address: "?:0", shown: "lua"}
 // monitors. The counters of INFO are updated elsewhere: see rowStats.
 func (c *conn) observe(rows []*row, calls []fsm.Call, took time.Duration) {
 	if c.subs.monitoring {
-		c.out.flush() // a monitor gets the reply to its own command first
+		c.out.flush() // a monitor gets the reply to its own command before that command's line in the feed
 	}
 	c.server.activity.observeClient(&c.profile, rows, calls, took)
 }

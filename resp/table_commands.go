@@ -131,7 +131,7 @@ func (r *row) flagNames() []string {
 	return names
 }
 
-// commandList handles COMMAND LIST. Like Redis, it leaves out subcommands unless there is a filter.
+// commandList handles COMMAND LIST. It leaves out subcommands unless there is a filter.
 func commandList(c *conn, args [][]byte) (fsm.Reply, error) {
 	wanted := func(r *row) bool { return r.Container == "" }
 	if len(args) > 2 {

@@ -44,7 +44,7 @@ func describeKeys(command *row, r fsm.KeyRange) fsm.Reply {
 	}
 	last := r.Last
 	if last > 0 {
-		last -= r.First // relative to the first key; negative numbers count from the end
+		last -= r.First // Redis's lastkey is relative to the first key, unless it is negative and counts from the end
 	}
 	m.key("begin_search").Append(typed("index", field{"index", r.First}))
 	m.key("find_keys").Append(typed("range", field{"lastkey", last}, field{"keystep", r.Step}, field{"limit", 0}))

@@ -44,7 +44,7 @@ type tracking struct {
 
 	mu      sync.Mutex
 	clients map[*tracker]struct{}
-	byKey   map[string]map[*tracker]struct{} // by key, the clients that may have a copy; without those in the mode BCAST
+	byKey   map[string]map[*tracker]struct{} // maps a key to the clients that may have a copy, except those in the mode BCAST
 	told    map[*subscriber]struct{}         // queues that were given invalidations and may not have written them yet: see unsent
 	items   int                              // number of copies in byKey, that is, pairs of key and client
 	size    int                              // estimated memory of the copies in byKey, in bytes
@@ -260,8 +260,8 @@ func (t *tracking) invalidateAll() {
 // sendAll tells one client to drop all its copies.
 func (x *tracker) sendAll() {
 	if len(x.reading) > 0 {
-		// name the keys being read, because node-redis 6.3 keeps a value that arrives together with the invalidation of
-		// all keys.
+		// First name the keys being read, because node-redis 6.3 keeps a value that arrives together with the
+		// invalidation of all keys.
 		x.send(slices.Sorted(maps.Keys(x.reading))...)
 	}
 	x.send()

@@ -131,7 +131,7 @@ func (o *trackingOptions) joinPrefixes(old *trackingOptions) error {
 	}
 	all := slices.Concat(existing, o.prefixes)
 	if len(all) > maxPrefixes || len(strings.Join(all, "")) > maxPrefixBytes {
-		// check the limits first, because the check for overlaps below takes quadratic time.
+		// The limits come first, because the check for overlapping prefixes below takes quadratic time.
 		return errTrackingPrefixes
 	}
 	for i, prefix := range o.prefixes {
@@ -182,7 +182,7 @@ func clientCaching(c *conn, args [][]byte) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
-// checkCaching checks the argument of CLIENT CACHING.
+// checkCaching returns an error unless the argument of CLIENT CACHING fits the mode: YES for OPTIN, and NO for OPTOUT.
 func (o *trackingOptions) checkCaching(arg []byte) error {
 	switch word := strings.ToLower(string(arg)); {
 	case !o.optIn && !o.optOut:

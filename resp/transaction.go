@@ -13,7 +13,7 @@ type transaction struct {
 	rows     []*row
 	calls    []fsm.Call // the arguments of each row; EXEC sets the database
 	bytes    int64      // size of the queued commands in memory
-	encoded  int64      // upper bound on their size in a log entry, in bytes
+	encoded  int64      // upper bound on the queued commands' size in a log entry, in bytes
 	slow     int        // how many of the commands are slow writes: see row.isSlowWrite
 	user     string
 	reserved int64  // bytes taken from env.commandMemory, and from the user's part of env.heldQuota

@@ -53,7 +53,7 @@ func (r *reader) fill() error {
 	}
 	rest := in
 	for len(rest) >= utf8.UTFMax || len(rest) > 0 && end == io.EOF {
-		// a character may be incomplete in the last bytes, so keep them for the next call unless the input has ended.
+		// The last few bytes may be an incomplete character, so they wait for the next call unless the input has ended.
 		if n := r.plain(rest); n > 0 {
 			r.buffer = append(r.buffer, rest[:n]...)
 			r.previous = rune(rest[n-1])
@@ -70,7 +70,7 @@ func (r *reader) fill() error {
 	return end
 }
 
-// plain returns the length of the prefix that needs no decoding.
+// plain returns the length of the prefix of in that can be copied without decoding: ASCII without control characters.
 func (r *reader) plain(in []byte) (n int) {
 	for r.order == nil && n < len(in) && ' ' <= in[n] && in[n] < utf8.RuneSelf {
 		n++
@@ -105,7 +105,7 @@ func (r *reader) decode(in []byte) (c rune, size int) {
 func (r *reader) emit(c rune, raw byte) error {
 	switch {
 	case c == bom && (r.previous == '\n' || r.previous == '\r'):
-		// drop a BOM at the start of any line, since files may have been concatenated
+		// Drop a BOM at the start of any line, since files may have been concatenated.
 		return nil
 	case c == '\n' && r.previous == '\r':
 	case c == '\n' || c == '\r':

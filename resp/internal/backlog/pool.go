@@ -19,7 +19,7 @@ const (
 
 // Pool is the memory for the backlogs of all connections. It is safe for concurrent use.
 type Pool struct {
-	Limit int // in bytes
+	Limit int // how many bytes all connections together may hold
 
 	mu   sync.Mutex
 	used atomic.Int64 // bytes that all accounts hold; changed under mu, but read without it

@@ -46,7 +46,8 @@ import (
 )
 
 const (
-	// MaxAge is how long a grant lasts, from before its read was sent. It bounds how late a touch notices what other hosts have done.
+	// MaxAge is how long a grant lasts, counted from before its read was sent. It bounds how late a local touch notices
+	// what other hosts have done to the key.
 	MaxAge = time.Second
 
 	slotCount     = 1 << 15  // size of the hash table; a key evicts the grant of another key with the same slot
@@ -54,7 +55,7 @@ const (
 	maxValueBytes = 64 << 10 // longer values get no digest, which most reads would compute in vain, so a SET of one is never local
 )
 
-// Client is the connection that commands come from.
+// Client is what a Cache needs to know about the connection that commands come from.
 type Client interface {
 	// User returns the ACL user whose permissions apply. Users are compared by pointer, so a change of permissions
 	// invalidates the user's grants.

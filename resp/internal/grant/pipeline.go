@@ -51,7 +51,7 @@ func (m *Memory) BeginPipeline(c Client, group []fsm.Request) (Use, []fsm.Reques
 		var reply fsm.Reply
 		reply, r.NeedsLog = t.answer(c.User(), &r, now)
 		if reply != nil && i > 0 && t.slotOf(r.Calls[0].Args[1]).asked != u.tick {
-			// a touch is not local behind a read of its key in this pipeline, which may show a newer state.
+			// The touch is local, unless this pipeline has a read of its key ahead of it, which may show a newer state.
 			p.steps[i].local = reply
 		} else {
 			p.steps[i].sent = u.send(c, r, now)

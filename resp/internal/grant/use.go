@@ -68,7 +68,7 @@ func (u Use) endGrants(r *fsm.Request) {
 		}
 		cmd, err := fsm.Lookup(args)
 		if err != nil || !cmd.Accepts(len(args)) || cmd.Group == "transactions" {
-			// an invalid command, WATCH or UNWATCH neither changes nor shows a key.
+			// An invalid command, WATCH or UNWATCH neither changes nor shows a key.
 			continue
 		}
 		named := false
@@ -101,7 +101,7 @@ func (u Use) End() { u.end(nil) }
 // end ends the Use. For a pipeline, it caches the grants in replies, the replies to the requests that were sent.
 func (u Use) end(replies []fsm.Reply) {
 	if u.memory.table.Load() != u.table {
-		// the policies have changed, and the new table does not know this Use, so invalidate all its grants.
+		// The policies have changed, and the new table does not know this Use, so invalidate all its grants.
 		u.memory.BeginAny().End()
 	}
 	t := u.table

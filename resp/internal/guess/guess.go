@@ -38,10 +38,10 @@ type Throttle struct {
 type guesser struct {
 	wrong     float64   // number of recent wrong passwords; it decays by one in each decayInterval
 	at        time.Time // when the decay of wrong and guessed was last applied
-	busy      time.Time // for an address: when its last answer would be due if it had waited for each
-	guessed   float64   // for a user: the part of wrong that were new passwords, and not repetitions
-	known     []uint64  // for a user: hashes of the latest wrong passwords, to recognize repetitions
-	neighbors bool      // for an address: somebody has logged in from there, or it is this machine
+	busy      time.Time // addresses only: when the last answer would be due if the address had waited for each
+	guessed   float64   // users only: how many of the recent wrong passwords were new, and not repetitions
+	known     []uint64  // users only: hashes of the latest wrong passwords, to recognize repetitions
+	neighbors bool      // addresses only: somebody has logged in from the address, or it is this machine
 }
 
 const (

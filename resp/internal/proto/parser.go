@@ -152,7 +152,7 @@ func (p *Parser) inline(buf []byte, args [][]byte) (int, [][]byte, error) {
 }
 
 // Buffered returns how many bytes of memory the current command takes in addition to the input buffer.
-func (p *Parser) Buffered() int { return cap(p.spans) * 40 } // for each argument: 16 bytes for its span, and later 24 for its slice
+func (p *Parser) Buffered() int { return cap(p.spans) * 40 } // an argument takes 16 bytes for its span, and later 24 for its slice
 
 // Announced returns the length that the header of the argument being received has announced. It is 0 or less if that
 // header has not arrived.
