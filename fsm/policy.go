@@ -11,22 +11,22 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// policies are rules for keys that begin with a prefix (POLICY). They are part of the state, so every
-// node follows a rule from the same entry on. They are sorted by kind, then by prefix. A change makes a
-// new slice, because others may hold the old one.
+// policies is the list of key policies: rules, set with POLICY, for the keys that begin with a prefix. It is replicated
+// state, so every node follows a rule from the same entry on. The list is sorted by kind, then by prefix. A change
+// builds a new slice, because readers and snapshots may hold the old one.
 type policies []prefixPolicy
 
 type prefixPolicy struct {
 	kind, prefix, value string
-	number              int64 // what value means to the commands that follow the rule
-	local               bool  // of a touch policy: see Grant
-	ofPreset            bool  // a preset has set it; what is older than VersionLastingTrials counts as set by hand
+	number              int64 // value parsed as a number, for the kinds in policyKinds
+	local               bool  // a touch policy has the option ,local: see Grant
+	ofPreset            bool  // set by a preset; always false for a policy set before VersionLastingTrials
 }
 
-// policies returns the present policies.
+// policies returns the current key policies. It takes no lock.
 func (m *Machine) policies() policies { return *m.policyList.Load() }
 
-// policyKinds are the kinds of rules beside those of package session, and how their values are read.
+// policyKinds maps each kind of policy that does not belong to package session to the parser of its value.
 var policyKinds = map[string]func(value string) (number int64, err error){
 	evictPolicy: parseEvictionClass,
 	touchPolicy: parsePercent,
@@ -34,10 +34,10 @@ var policyKinds = map[string]func(value string) (number int64, err error){
 
 const fencePolicy, markPolicy, guestPolicy = "fence", "mark", "guest"
 
-// KnowsPolicy reports whether this program follows a kind of policy. A new kind needs a new cluster version.
+// KnowsPolicy reports whether this release supports a kind of policy. A new kind needs a new cluster version.
 func KnowsPolicy(kind string) bool { return policyVersion(kind) != 0 }
 
-// policyVersion returns the first cluster version that has a kind of policy, or 0.
+// policyVersion returns the first cluster version that has a kind of policy, or 0 if the kind is unknown.
 func policyVersion(kind string) Version {
 	kind = strings.ToLower(kind)
 	switch {
@@ -59,7 +59,7 @@ func errUnknownPolicy(kind string) error {
 
 const (
 	maxPolicies     = 1000
-	maxPolicyPrefix = 1024 // bytes
+	maxPolicyPrefix = 1024 // maximum length of a policy's prefix, in bytes
 )
 
 var errLongPrefix = NewError("ERR", fmt.Sprintf("the prefix is longer than %d bytes", maxPolicyPrefix))
@@ -86,19 +86,19 @@ func newPolicy(prefix, kind, value string) (prefixPolicy, error) {
 	return prefixPolicy{kind: kind, prefix: prefix, value: value, number: number, local: local}, err
 }
 
-// search returns how many policies are not after the one of this kind and prefix.
+// search returns the number of policies that sort at or before the given kind and prefix.
 func (p policies) search(kind string, prefix []byte) int {
 	return sort.Search(len(p), func(i int) bool {
 		return p[i].kind > kind || p[i].kind == kind && p[i].prefix > string(prefix)
 	})
 }
 
-// find returns the policy of a kind for a key: that with the longest prefix. It returns nil if there is
-// none.
+// find returns the policy of a kind that applies to a key, which is the one with the longest matching prefix, or nil if
+// none matches.
 func (p policies) find(kind string, key []byte) *prefixPolicy {
 	for {
-		// Every prefix of key in the list comes before this one, or is this one. If it is no prefix of key,
-		// the others are no longer than what it has in common with key.
+		// All policies that match key sort at or before index i. If p[i] does not match, a matching prefix is at most
+		// as long as what p[i] has in common with key, so retry with that part.
 		i := p.search(kind, key) - 1
 		if i < 0 || p[i].kind != kind {
 			return nil
@@ -114,7 +114,7 @@ func (p policies) find(kind string, key []byte) *prefixPolicy {
 	}
 }
 
-// at returns the policy of a kind on exactly a prefix, or nil.
+// at returns the policy of a kind that has exactly the given prefix, or nil.
 func (p policies) at(kind, prefix string) *prefixPolicy {
 	if found := p.find(kind, []byte(prefix)); found != nil && found.prefix == prefix {
 		return found
@@ -127,7 +127,7 @@ func (p policies) has(kind string) bool {
 	return slices.ContainsFunc(p, func(one prefixPolicy) bool { return one.kind == kind })
 }
 
-// with returns a copy in which a policy replaces that of the same kind and prefix.
+// with returns a copy of the list that contains added, in place of any policy of the same kind and prefix.
 func (p policies) with(added prefixPolicy) policies {
 	i := p.search(added.kind, []byte(added.prefix))
 	if i > 0 && p[i-1].kind == added.kind && p[i-1].prefix == added.prefix {
@@ -138,7 +138,7 @@ func (p policies) with(added prefixPolicy) policies {
 	return slices.Insert(slices.Clone(p), i, added)
 }
 
-// encode writes the policies for an AUX field of the snapshot:
+// encode serializes the policies for an AUX field of the snapshot:
 //
 //	count | { kind | prefix | value } | { the position of a policy that a preset has set }
 func (p policies) encode() []byte {
@@ -186,10 +186,10 @@ func decodePolicies(data []byte) (policies, error) {
 
 var errPercent = NewError("ERR", "the value is not a percentage from 0% to 100%, such as 1% or 0.25%")
 
-// wholePercent is what parsePercent returns for 100%.
+// wholePercent is 100% in the unit of parsePercent: hundredths of a percent.
 const wholePercent = 10_000
 
-// parsePercent reads a percentage with up to two decimals.
+// parsePercent parses a percentage with up to two decimals, and returns it in hundredths of a percent.
 func parsePercent(text string) (int64, error) {
 	number, isPercent := strings.CutSuffix(text, "%")
 	whole, decimals, hasDecimals := strings.Cut(number, ".")

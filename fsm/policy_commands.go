@@ -58,15 +58,16 @@ func policyDelVersion(args [][]byte) (v Version) {
 	return v
 }
 
-// knowsPolicy reports whether the entry's version has a kind of policy. The kinds of version 2 are as old as POLICY itself.
+// knowsPolicy reports whether the current entry's cluster version has a kind of policy. The kinds of version 2 are
+// always known, because they are as old as POLICY itself.
 func (tx *Tx) knowsPolicy(kind string) bool {
 	return KnowsPolicy(kind) && tx.since(policyVersion(kind)) || policyVersion(kind) == keyPolicies
 }
 
 var errTouchOption = NewError("ERR", "TOUCH: only ,local may follow the percentage, as in 5%,local")
 
-// checkPolicy returns the objections to a new policy that depend on the entry's version. newPolicy cannot have them, because it also
-// reads what earlier versions have stored.
+// checkPolicy validates a new policy by the rules that depend on the entry's cluster version. newPolicy cannot apply
+// these rules, because it also loads policies that earlier versions have stored.
 func (tx *Tx) checkPolicy(prefix, kind, value string) error {
 	if !tx.since(checkedPolicies) {
 		return checkPolicyV3(kind, value)
@@ -83,7 +84,8 @@ func (tx *Tx) checkPolicy(prefix, kind, value string) error {
 	return nil
 }
 
-// withPolicy returns the policies after one kind and value of POLICY SET.
+// withPolicy returns a copy of all with one kind-value pair of POLICY SET applied. An empty value deletes a session
+// policy.
 func (tx *Tx) withPolicy(all policies, prefix, kind, value string) (policies, error) {
 	kind = strings.ToLower(kind)
 	switch {
@@ -112,7 +114,7 @@ func policySetCommand(tx *Tx, args [][]byte) (Reply, error) {
 	byHand, preset := tx.cutPreset(args[3:])
 	var err error
 	for i := 0; i < len(byHand); i += 2 {
-		if i > 0 { // version 2 has one pair, and charges nothing
+		if i > 0 { // the first pair is free, because version 2 allows only one and charges nothing
 			tx.visits(len(changed))
 		}
 		changed, err = tx.withPolicy(changed, prefix, string(byHand[i]), string(byHand[i+1]))
@@ -182,7 +184,7 @@ func (m *Machine) policiesOf(key []byte) (hold policies) {
 			if found := all.find(p.kind, key); found != nil {
 				hold = append(hold, *found)
 			}
-		case rule != nil: // a rule inherits nothing from outside its application
+		case rule != nil: // a session rule inherits no policy from a prefix shorter than Rule.App
 			if found := all.find(p.kind, []byte(rule.Prefix)); found != nil && len(found.prefix) >= len(rule.App) {
 				hold = append(hold, *found)
 			}

@@ -6,27 +6,30 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// With TOUCH 5%,local, an agent or node answers a touch from the read before it. It sends the internal command GRANT behind the
-// read, and remembers the reply: see package resp/internal/grant.
+// grantCommands holds the internal command GRANT. Under a local touch policy, such as TOUCH 5%,local, an agent or node
+// answers a touch (a command that only extends a TTL) from what it has learned with an earlier read. It sends GRANT
+// after that read, and caches the reply: see package resp/internal/grant.
 var grantCommands = []Command{
 	{Name: GrantName, Arity: -3, Flags: ReadOnly | Internal | Fast | NoTouch | SkipMonitor | SkipSlowlog, Keys: KeySpec{First: 2, Last: -1, Step: 1},
 		Group: "generic", Since: notInRedis, Summary: "Returns what decides the local touches of some keys.", Syntax: "rights key [key ...]",
 		Cost: "O(N) where N is the number of keys", Run: grantCommand},
 }
 
-// GrantName is the command that returns a Grant for each of its keys. Its first argument is not for the keyspace: it tells a node
-// which permissions an agent assumes.
+// GrantName is the name of the internal command that returns a Grant for each of its keys. The keyspace ignores the
+// command's first argument, which tells a node which permissions an agent assumes.
 const GrantName = "GRANT"
 
-// Grant is what one state says about the touches of a key. The zero Grant allows none.
+// Grant is what a node or agent needs in order to answer touches (commands that only extend a TTL) of one key locally.
+// All fields come from the same state. The zero Grant allows no touch.
 type Grant struct {
-	At       Millis // the leader's clock
-	Deadline Millis // that the application has asked for, with the slack of the policy
-	Until    Millis // from then on a touch has something to do, whatever it asks for
-	Share    int64  // the value of the policy
+	At       Millis // the leader's clock when the grant was issued
+	Deadline Millis // the deadline that the application has asked for, plus the touch policy's slack
+	Until    Millis // when the grant ends: the key expires then, or a session limit needs the touch logged
+	Share    int64  // the touch policy's slack, in hundredths of a percent of the requested TTL
 }
 
-// grantCommand answers with one string: at | { deadline | until | share }.
+// grantCommand handles GRANT. It replies with one bulk string that encodes a Grant for each key: at | { deadline |
+// until | share }.
 func grantCommand(tx *Tx, args [][]byte) (Reply, error) {
 	e := wire.Encoder{Buf: make([]byte, 0, 16*len(args))}
 	e.Uint(uint64(tx.now))
@@ -42,7 +45,7 @@ func grantCommand(tx *Tx, args [][]byte) (Reply, error) {
 
 func (tx *Tx) grant(key []byte) Grant {
 	policy := tx.m.policies().find(touchPolicy, key)
-	if policy == nil || !policy.local || tx.isStale() { // a migration's copy refuses touches
+	if policy == nil || !policy.local || tx.isStale() { // a keyspace that is a migration's copy refuses touches
 		return Grant{}
 	}
 	s := tx.peek(tx.db, key)
@@ -50,14 +53,15 @@ func (tx *Tx) grant(key []byte) Grant {
 		return Grant{}
 	}
 	g := Grant{Deadline: tx.wanted(&s), Until: s.expiry(), Share: policy.number}
-	if rule := tx.m.ruleOf(s.key()); rule != nil && rule.CountsReads() { // a touch is a use, which may have to postpone the end
+	if rule := tx.m.ruleOf(s.key()); rule != nil && rule.CountsReads() { // a touch is a use, so it may have to extend an idle limit
 		record, _ := tx.m.dbs[tx.db].sessions.Get(idOf(&s))
 		g.Until = min(g.Until, Millis(rule.NeedsReadFrom(record, int64(s.deadline))))
 	}
 	return g
 }
 
-// AppendGrants decodes a reply to GRANT. An error, as from a node that does not know the command, has no grants.
+// AppendGrants decodes a reply to GRANT and appends its grants. An error reply, as from a node that does not know the
+// command, adds none.
 func AppendGrants(grants []Grant, reply Reply) []Grant {
 	d := wire.Decoder{Buf: reply.Payload()}
 	at := Millis(d.Uint())
@@ -80,9 +84,9 @@ func (r Reply) Payload() []byte {
 	return rest[:len(rest)-2]
 }
 
-// Covers reports whether the key has the time that a touch asks for, when the leader's clock is age past At at most. The
-// touch counts as having happened at At, so that is where the policy's limit counts from. But the time that it asks for
-// counts from now, so no key expires early.
+// Covers reports whether the touch t can be answered from the grant, because the key's deadline is already late enough.
+// age is an upper bound on how far the leader's clock has advanced since At. The touch counts as having happened at At,
+// so the policy's slack is measured from At. The requested TTL is measured from At+age, so no key expires early.
 func (g Grant) Covers(t Touch, age Millis) bool {
 	now := g.At + age
 	asked, fits := t.deadline(now)
@@ -90,16 +94,16 @@ func (g Grant) Covers(t Touch, age Millis) bool {
 	return fits && now < g.Until && now < asked && asked <= g.Deadline && g.Deadline <= withSlack(askedThen, g.At, g.Share)
 }
 
-// Touch is a command line that asks for a deadline, and whose reply says no more than that the key exists.
+// Touch is a parsed command line that asks for a deadline, and whose reply says only that the key exists.
 type Touch struct {
-	Saves bool // it also sets the key to Value
+	Saves bool // the command also sets the key to Value, as SETEX does
 	Value []byte
 
 	time     Millis
 	absolute bool
 }
 
-// Reply returns the answer to a touch of a key that exists.
+// Reply returns the reply that the touch gets if its key exists.
 func (t Touch) Reply() Reply {
 	if t.Saves {
 		return OK
@@ -115,8 +119,8 @@ func (t Touch) deadline(now Millis) (deadline Millis, fits bool) {
 	return Millis(sum), fits
 }
 
-// ParseTouch reads a command line whose arity fits. ok is false for all that a Grant cannot answer: other commands, errors,
-// conditions, and GETEX and SET with GET, which are reads as well.
+// ParseTouch parses a command line of valid arity as a touch. ok is false for everything that a Grant cannot answer:
+// other commands, invalid arguments, conditions such as GT, and GETEX and SET with GET, which also read the value.
 func (c *Command) ParseTouch(args [][]byte) (t Touch, ok bool) {
 	var err error
 	switch c.Name {

@@ -2,20 +2,21 @@ package fsm
 
 import "strings"
 
-// These settings follow from the policies, and nobody sets them. Nodes pass them on to agents with the others. Their values are
-// Prefixes.
+// Names of read-only settings that are derived from the touch policies. Their values are Prefixes. Nodes pass them to
+// agents along with the other settings.
 const (
-	TouchSetting      = "touch-prefixes"       // of all touch policies but 0%
-	LocalTouchSetting = "local-touch-prefixes" // of those with ,local
+	TouchSetting      = "touch-prefixes"       // the prefixes of all touch policies, except those set to 0%
+	LocalTouchSetting = "local-touch-prefixes" // the prefixes of the touch policies that have the option ,local
 )
 
-// Prefixes tells which keys may have a policy. It only decides what is worth asking a node, so it may match other keys too. It is
-// empty if there is no such policy.
+// Prefixes is an encoded list of key prefixes that tells which keys may have a policy. It only decides whether asking a
+// node is worthwhile, so it may match other keys too. It is empty if there is no such policy. The encoding is:
 //
 //	{ length u8 | prefix }
 type Prefixes string
 
-// These bound the work of Match, which comes with every command, and what a node sends to its agents again and again.
+// Limits on the number and the length of the prefixes in a Prefixes. They bound the work of Match, which runs for every
+// command, and the size of a setting that nodes send to their agents repeatedly.
 const (
 	maxPrefixes    = 16
 	maxPrefixBytes = 64
@@ -33,15 +34,15 @@ func (p Prefixes) Match(key []byte) bool {
 	return false
 }
 
-// touchPrefixes returns the prefixes of the touch policies, or only of the local ones. If they are too many, it shortens them
-// until enough coincide.
+// touchPrefixes returns the prefixes of all touch policies or, if local is set, of those with the option ,local. If
+// there are more than maxPrefixes, it truncates them until enough of them coincide.
 func (p policies) touchPrefixes(local bool) Prefixes {
 	for length := maxPrefixBytes; ; length /= 2 {
 		var encoded []byte
 		count, last := 0, ""
 		for _, one := range p {
 			prefix := one.prefix[:min(len(one.prefix), length)]
-			declined := one.number == 0 && !one.local // asking about its touches would only cost an exchange
+			declined := one.number == 0 && !one.local // TOUCH 0%: asking a node about touches would only cost a round trip
 			if one.kind != touchPolicy || declined || local && !one.local || count > 0 && strings.HasPrefix(prefix, last) {
 				continue
 			}

@@ -5,13 +5,11 @@ import (
 	"strings"
 )
 
-// touchPolicy is for keys that are given more time again and again, such as sessions: most of their
-// writes only move the deadline. With this policy a command that asks for more time gets a little more
-// than it asks for. Until that is used up, further ones change nothing. They are answered without a log
-// entry.
+// touchPolicy is the kind of policy for keys whose TTL is extended again and again, such as sessions. Most writes to
+// them are touches: commands that only move the deadline. Under this policy, a touch gets a slightly later deadline
+// than it asks for. Until that slack is used up, further touches change nothing, and are answered without a log entry.
 //
-// The value of the policy is the greatest difference, as a share of the time that a command asks for. No
-// key expires early.
+// The policy's value is the maximum slack, as a share of the requested TTL. No key expires early.
 const touchPolicy = "touch"
 
 // cutLocal splits the option ,local from the value of a touch policy.
@@ -19,7 +17,8 @@ func cutLocal(value string) (rest string, local bool) {
 	return strings.CutSuffix(strings.ToLower(value), ",local")
 }
 
-// latest returns the latest deadline that a key may have after a command has asked for one.
+// maxDeadline returns the latest deadline that a key may have after a command has asked for the deadline asked. That is
+// asked plus the slack of the key's touch policy, if it has one.
 func (tx *Tx) latest(key []byte, asked Millis) Millis {
 	rule := tx.m.policies().find(touchPolicy, key)
 	if rule == nil || asked <= tx.now {
@@ -28,7 +27,8 @@ func (tx *Tx) latest(key []byte, asked Millis) Millis {
 	return withSlack(asked, tx.now, rule.number)
 }
 
-// withSlack adds a share of the time from now until a deadline to that deadline.
+// withSlack returns the deadline asked, extended by a share of the time from now until that deadline. share is in
+// hundredths of a percent.
 func withSlack(asked, now Millis, share int64) Millis {
 	time, percent := asked-now, Millis(share)
 	more := time/wholePercent*percent + time%wholePercent*percent/wholePercent
@@ -38,9 +38,9 @@ func withSlack(asked, now Millis, share int64) Millis {
 	return asked
 }
 
-// extend returns the deadline that a key gets when a command asks for one. It differs from that only if
-// the key has a deadline already, and the new one is not much earlier. So keys that are set once, and keys
-// that are to expire soon, do so when asked.
+// extend returns the deadline that a key gets when a command asks for the deadline asked. The result includes the touch
+// policy's slack only if the key already has a deadline, and asked is not much earlier than that. Keys whose TTL is set
+// only once, or is cut short, therefore expire exactly when asked.
 func (tx *Tx) extend(key []byte, asked Millis) Millis {
 	latest := tx.latest(key, asked)
 	if latest == asked {
@@ -56,14 +56,14 @@ func (tx *Tx) extend(key []byte, asked Millis) Millis {
 	return latest
 }
 
-// hasTime reports whether a key has the time that a command asks for. Then the command need not change
-// the deadline.
+// deadlineSuffices reports whether a key's deadline lies between asked and maxDeadline, so that a command asking for
+// that deadline need not change the key.
 func (tx *Tx) hasTime(key []byte, s slot, asked Millis) bool {
 	deadline := tx.wanted(&s)
 	return asked > tx.now && deadline >= asked && deadline <= tx.latest(key, asked)
 }
 
-// expireTouch returns the column Touch of EXPIRE or a similar command. With a condition, such as GT, the
+// expireTouch returns the Command.Touch handler of EXPIRE or one of its variants. With a condition such as GT, the
 // command always goes through the log.
 func expireTouch(name string, unit Millis, absolute bool) Handler {
 	return func(tx *Tx, args [][]byte) (Reply, error) {
@@ -98,7 +98,8 @@ func getexTouch(tx *Tx, args [][]byte) (Reply, error) {
 	return getReply(tx, args[1])
 }
 
-// onlyTimes reports whether a SET with these options does no more than ask for a deadline, if the key has the value already.
+// onlyTimes reports whether a SET with these options does nothing but set a deadline, provided that the key already has
+// the value.
 func (o *setOptions) onlyTimes() bool { return o.expiry != nil && !o.nx && o.condition.option == "" }
 
 func setTouch(tx *Tx, args [][]byte) (Reply, error) {

@@ -9,16 +9,17 @@ import (
 )
 
 const (
-	sampleOneIn   = 32 // requests
+	sampleOneIn   = 32 // one request in this many is sampled
 	sampledWrites = 128
 	sampleLasts   = Millis(10 * 60_000)
-	leastTouches  = 32                // in the sample, so about 1,000 in the log
-	proposedShare = wholePercent / 20 // that of preset.SlackTouch
+	leastTouches  = 32                // avoidable touches in the sample that justify a hint; about 1,000 in the log
+	proposedShare = wholePercent / 20 // the slack of preset.SlackTouch: 5%
 )
 
-// writeSample has some of the latest writes. Every node takes it from the log, where all routes meet. No command depends on it.
+// writeSample is a ring buffer with a random sample of recent writes, for AuditTouches. Every node samples the log,
+// through which the writes of all nodes and agents pass. No command's result depends on the sample.
 type writeSample struct {
-	rand   Rand // a fixed stride could hit the same command of every page view
+	rand   Rand // picks the sampled requests; a fixed stride could hit the same command of every page view
 	next   int
 	writes [sampledWrites]sampledWrite
 }
@@ -26,11 +27,12 @@ type writeSample struct {
 type sampledWrite struct {
 	at        Millis
 	db        uint8
-	key       []byte // empty unless the command can be a touch
-	avoidable bool   // by the touch policy
+	key       []byte // the written key; empty unless the command can be a touch
+	avoidable bool   // a touch policy would have saved this write
 }
 
-// sampleWrite looks at a request before it runs.
+// sampleWrite adds a request to the writeSample with a probability of 1 in sampleOneIn. It must be called before the
+// request runs.
 func (m *Machine) sampleWrite(r *Request) {
 	if m.sample.rand.IntN(sampleOneIn) != 0 || len(r.Calls) == 0 {
 		return
@@ -50,8 +52,9 @@ func (m *Machine) sampleWrite(r *Request) {
 	}
 }
 
-// countsAsWrite leaves out the cluster's own writes. It also leaves out PHP's lock and Spring's time of access, which come with each
-// touch, so that touches could never be the majority.
+// countsAsWrite reports whether a command line counts as a write for AuditTouches. The cluster's own writes do not. Nor
+// do PHP's session lock and Spring's lastAccessedTime: they accompany every touch, so touches could otherwise never be
+// the majority.
 func countsAsWrite(cmd *Command, args [][]byte) bool {
 	isLock := func(i int) bool { return i < len(args) && bytes.HasSuffix(args[i], []byte("_LOCK")) }
 	ofPHP := isLock(1) || cmd.Group == "scripting" && isLock(3)
@@ -59,7 +62,8 @@ func countsAsWrite(cmd *Command, args [][]byte) bool {
 	return cmd.Writes(args) && cmd.Flags&Internal == 0 && !isHousekeeping(args) && !ofPHP && !ofSpring
 }
 
-// slackWouldSave reports whether a command only moves a deadline, and by no more than the proposed slack.
+// slackWouldSave reports whether a touch policy of proposedShare would make a command's log entry unnecessary, because
+// the command only moves a deadline, and by no more than that slack.
 func (tx *Tx) slackWouldSave(cmd *Command, args [][]byte) bool {
 	touch, ok := cmd.ParseTouch(args)
 	asked, _ := touch.deadline(tx.now)
@@ -78,7 +82,8 @@ func (tx *Tx) slackWouldSave(cmd *Command, args [][]byte) bool {
 	return max(moved, -moved) <= slack && (!touch.Saves || bytes.Equal(value, touch.Value))
 }
 
-// AuditTouches returns a hint for each prefix of sessions without a touch policy, if that policy would save most of the latest writes.
+// AuditTouches returns a hint for each session prefix that lacks a touch policy, provided that such policies would save
+// most of the recent writes.
 func (m *Machine) AuditTouches() []string {
 	samples, touches := map[string]preset.Sample{}, map[string]int{}
 	fields, writes, avoidable := preset.Fields(), 0, 0
@@ -88,7 +93,7 @@ func (m *Machine) AuditTouches() []string {
 		proposal = preset.LocalTouch
 	}
 	for _, w := range m.sample.writes {
-		if w.at <= m.clock-sampleLasts || w.at > m.clock || !m.has(w.db) || tx.isStale() { // a migration's copy refuses policies
+		if w.at <= m.clock-sampleLasts || w.at > m.clock || !m.has(w.db) || tx.isStale() { // a migration's copy refuses POLICY SET
 			continue
 		}
 		writes++
@@ -104,7 +109,7 @@ func (m *Machine) AuditTouches() []string {
 	}
 	m.mu.RUnlock()
 	needed := max(leastTouches, writes/2+1)
-	if avoidable >= needed { // recognizing sessions takes milliseconds
+	if avoidable >= needed { // checked first, because recognizing sessions takes milliseconds
 		hints, saved := proposal.Advise(slices.Collect(maps.Values(samples)), touches, preset.Hints{Rules: rules})
 		if saved >= needed {
 			return hints

@@ -7,10 +7,11 @@ import (
 	"holdfast/fsm/session"
 )
 
-// PresetOption stands in a POLICY SET, with the name of a framework, before the options that POLICY PRESET has expanded to.
+// PresetOption is an option of POLICY SET whose value is the name of a framework. The options after it are the
+// expansion of POLICY PRESET, as opposed to options that the operator has set by hand.
 const PresetOption = "PRESET"
 
-// cutPreset separates the options of a POLICY SET that were given by hand from those of a preset.
+// cutPreset splits the options of a POLICY SET at PresetOption, into those set by hand and those from a preset.
 func (tx *Tx) cutPreset(options [][]byte) (byHand, preset [][]byte) {
 	for i := 0; i+2 < len(options); i += 2 {
 		if is(options[i], PresetOption) && tx.since(VersionLastingTrials) {
@@ -20,7 +21,8 @@ func (tx *Tx) cutPreset(options [][]byte) (byHand, preset [][]byte) {
 	return options, nil
 }
 
-// observes reports whether a policy, which may be nil, is the fence of a trial.
+// observes reports whether p, which may be nil, is a FENCE policy with the option ,observe: a trial (dry run) of the
+// fence.
 func (p *prefixPolicy) observes() bool {
 	if p == nil {
 		return false
@@ -29,8 +31,9 @@ func (p *prefixPolicy) observes() bool {
 	return observes
 }
 
-// withPreset returns the policies after the options of a preset. If it begins or ends a trial, it keeps what was set by hand,
-// so that the policy which takes effect is the one that was tried.
+// withPreset returns a copy of all with a preset's options applied to prefix. If the preset begins, repeats or ends a
+// trial (dry run) of the fence, policies that were set by hand are kept, so that the configuration which takes effect
+// is the one that was tried.
 func (tx *Tx) withPreset(all policies, prefix string, options [][]byte) (policies, error) {
 	changed := all
 	for pair := range slices.Chunk(options, 2) {
@@ -41,7 +44,7 @@ func (tx *Tx) withPreset(all policies, prefix string, options [][]byte) (policie
 			return nil, err
 		}
 		if added := changed.at(string(pair[0]), prefix); added != nil {
-			added.ofPreset = true // withPolicy has made a copy
+			added.ofPreset = true // safe to modify, because withPolicy has returned a copy
 		}
 	}
 	observes := changed.at(fencePolicy, prefix).observes()
@@ -54,7 +57,7 @@ func (tx *Tx) withPreset(all policies, prefix string, options [][]byte) (policie
 		}
 		if kept.kind == fencePolicy {
 			kept.value = session.WithObserve(kept.value, observes)
-			if _, err := newPolicy(prefix, kept.kind, kept.value); err != nil { // it may have become too long for a snapshot
+			if _, err := newPolicy(prefix, kept.kind, kept.value); err != nil { // the new value may be too long to load from a snapshot
 				return nil, err
 			}
 		}
@@ -63,8 +66,8 @@ func (tx *Tx) withPreset(all policies, prefix string, options [][]byte) (policie
 	return changed, nil
 }
 
-// checkTrial refuses a new value of FENCE that would end a trial in passing. Only the value in force without its ,observe ends
-// one, since that can mean nothing else.
+// checkTrial refuses a change of FENCE that would end a trial (dry run) of the fence by accident. The accepted way to
+// end one is to set the current value without ,observe, since that can mean nothing else.
 func (tx *Tx) checkTrial(before, after policies, prefix string) error {
 	fence := before.find(fencePolicy, []byte(prefix))
 	if !tx.since(VersionLastingTrials) || !fence.observes() {
@@ -73,7 +76,7 @@ func (tx *Tx) checkTrial(before, after policies, prefix string) error {
 	tx.charge(len(after) * len(after))
 	was := session.Compile(before.ofSessions()).Of(fence.prefix)
 	now := session.Compile(after.ofSessions()).Of(prefix)
-	if now == nil || now.Observes || len(now.App) > len(fence.prefix) { // another application inherits no trial
+	if now == nil || now.Observes || len(now.App) > len(fence.prefix) { // the trial continues, or does not cover this application
 		return nil
 	}
 	sameFence := now.Fence == was.Fence && now.FenceAll == was.FenceAll && now.Deletes == was.Deletes

@@ -2,8 +2,9 @@ package fsm
 
 import "holdfast/fsm/quota"
 
-// originQuota divides the memory for blocked clients, or for watched keys, by origin.nonce. Each node is a holder, and
-// so are all agents of one user together, because they register with the same nonce.
+// holderQuota divides the memory for blocked clients, or for watched keys, among holders. A holder is a registration's
+// nonce. Each node is thus one holder, and so are all agents of one ACL user together, because they register with the
+// same nonce.
 type originQuota struct{ quota.Table[uint64] }
 
 func (q *originQuota) add(holder uint64, bytes int) { q.Add(holder, int64(bytes)) }
@@ -12,7 +13,7 @@ func (q *originQuota) fits(holder uint64, bytes, pool int) bool {
 	return q.Fits(holder, int64(bytes), int64(pool))
 }
 
-// countQuotas rebuilds the quotas after a snapshot was restored.
+// countQuotas recomputes the quotas of watches and waiters, which snapshots do not contain, after a restore.
 func (m *Machine) countQuotas() {
 	m.watches.quota, m.waiters.quota = originQuota{}, originQuota{}
 	for _, w := range m.watches.byID {

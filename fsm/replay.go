@@ -8,28 +8,30 @@ import (
 	"strings"
 )
 
-// Replay rebuilds a keyspace from the append-only file of Redis, outside any log. As while Redis loads such a file, no key
-// or field expires: a later command may extend a deadline that has passed by now, and every expiry is a command of its own.
+// Replay rebuilds a keyspace from a Redis append-only file, without a Raft log. As in Redis while it loads such a file,
+// no key or field expires: a later command may extend a deadline that has since passed, and the file has a command for
+// every expiry.
 type Replay struct {
-	Recounted []string // the keys for which Load has found DumpedKey.Recounted
+	Recounted []string // names of the keys that Load has read with DumpedKey.Recounted set
 
 	tx Tx
 }
 
-// ErrNotReplayed says that a command is none of the commands on keys that Holdfast has.
+// ErrNotReplayed is returned by Replay.Run for a command that is not a Redis keyspace command supported by Holdfast.
 var ErrNotReplayed = errors.New("unsupported command")
 
 // MaxFieldDeadline is the latest deadline that a replayed command may give a hash field.
 const MaxFieldDeadline = maxFieldDeadline
 
-// NewReplay returns an empty keyspace of MaxDatabases. Relative TTLs count from now.
+// NewReplay returns a Replay with MaxDatabases empty databases. Relative TTLs count from now.
 func NewReplay(now Millis) *Replay {
 	m := New()
 	m.resize(MaxDatabases)
 	return &Replay{tx: Tx{m: m, now: now, version: LatestVersion, replaying: true}}
 }
 
-// Load reads the RDB file that the commands build on. It passes keys of unsupported types to foreign, and ignores empty ones.
+// Load reads the RDB file on which the append-only file's commands build. It passes keys of unsupported types to
+// foreign, and ignores empty collections.
 func (r *Replay) Load(from io.Reader, foreign func(DumpedKey)) error {
 	keys := restorer{Machine: r.tx.m}
 	return readRDB(from, rdbVisitor{lenient: true, key: func(k rdbKey) error {
@@ -48,7 +50,8 @@ func (r *Replay) Load(from io.Reader, foreign func(DumpedKey)) error {
 	}})
 }
 
-// Run runs a command. It returns ErrNotReplayed, or the command's error reply.
+// Run replays one command in database db. It returns ErrNotReplayed if the command is unsupported, and the command's
+// error reply as an error.
 func (r *Replay) Run(db int, args [][]byte) error {
 	if db < 0 || db >= MaxDatabases {
 		return fmt.Errorf("database %d: there are at most %d", db, MaxDatabases)
@@ -63,7 +66,7 @@ func (r *Replay) Run(db int, args [][]byte) error {
 	return nil
 }
 
-// Len returns the number of libraries and keys.
+// Len returns the number of function libraries plus the number of keys.
 func (r *Replay) Len() int {
 	n := len(r.tx.m.functions.Load().libraries)
 	for _, d := range r.tx.m.dbs {
@@ -72,5 +75,5 @@ func (r *Replay) Len() int {
 	return n
 }
 
-// All returns the libraries and the keys, expired ones too.
+// All iterates over the function libraries and the keys, including expired keys.
 func (r *Replay) All() iter.Seq[DumpedKey] { return r.tx.m.Snapshot().All() }

@@ -31,7 +31,7 @@ var (
 	EmptyArray = constant(redcon.AppendArray(nil, 0))
 )
 
-// constant returns a reply that may be shared: appending to it copies it.
+// constant returns a reply that may be shared. It has no spare capacity, so appending to it makes a copy.
 func constant(encoded []byte) Reply { return slices.Clip(encoded) }
 
 // Status is a simple string: +text. Line breaks become spaces.
@@ -75,8 +75,8 @@ func ErrorReply(err error) Reply {
 	return errorLine("ERR", err.Error())
 }
 
-// errorLine returns "-code text". The text may quote what a client has sent, so its line breaks become spaces. Those of the
-// code stay, because stored entries have such replies: see oneLineCodes.
+// errorLine returns "-code text". The text may quote client input, so its line breaks become spaces. Line breaks in the
+// code are kept, because entries of earlier versions have produced such replies: see oneLineCodes.
 func errorLine(code, text string) Reply {
 	line := oneLine(code + " " + text)
 	reply := redcon.AppendError(make(Reply, 0, len(line)+lineFraming), line)
@@ -92,9 +92,9 @@ func (r Reply) IsError() bool { return len(r) > 0 && r[0] == '-' }
 type Builder struct{ buf []byte }
 
 func (b *Builder) Array(n int)     { b.buf = redcon.AppendArray(b.buf, n) }
-func (b *Builder) Map(n int)       { b.buf = appendHeader(b.buf, '%', n) } // n pairs
-func (b *Builder) Pairs(n int)     { b.buf = appendHeader(b.buf, '^', n) } // n pairs
-func (b *Builder) Keyed(n int)     { b.buf = appendHeader(b.buf, '&', n) } // n pairs
+func (b *Builder) Map(n int)       { b.buf = appendHeader(b.buf, '%', n) } // header of a map with n pairs
+func (b *Builder) Pairs(n int)     { b.buf = appendHeader(b.buf, '^', n) } // header of n pairs that RESP2 clients get flat: see Reply
+func (b *Builder) Keyed(n int)     { b.buf = appendHeader(b.buf, '&', n) } // header of a map that RESP2 clients get as n arrays: see Reply
 func (b *Builder) Set(n int)       { b.buf = appendHeader(b.buf, '~', n) }
 func (b *Builder) Push(n int)      { b.buf = appendHeader(b.buf, '>', n) }
 func (b *Builder) Int(n int64)     { b.buf = redcon.AppendInt(b.buf, n) }
@@ -107,13 +107,13 @@ func (b *Builder) Reply() Reply    { return b.buf }
 func (b *Builder) Bulk(s []byte)       { b.BulkString(view(s)) }
 func (b *Builder) BulkString(s string) { b.buf = appendBulk(b.buf, s) }
 
-// Verbatim is a text of type "txt". RESP2 clients get a bulk string.
+// Verbatim writes a RESP3 verbatim string of type "txt". RESP2 clients get a bulk string.
 func (b *Builder) Verbatim(text string) {
 	b.buf = appendHeader(b.buf, '=', len(text)+4)
 	b.buf = append(append(append(b.buf, "txt:"...), text...), '\r', '\n')
 }
 
-// Bool is a RESP3 boolean. RESP2 clients get 1 or 0.
+// Bool writes a RESP3 boolean. RESP2 clients get 1 or 0.
 func (b *Builder) Bool(v bool) {
 	if v {
 		b.buf = append(b.buf, "#t\r\n"...)
@@ -145,14 +145,14 @@ var smallInts = func() (replies [64]Reply) {
 	return replies
 }()
 
-// The most bytes that the encoding adds to a text.
+// The maximum number of bytes that RESP framing adds to a single-line reply and to a bulk string.
 const (
 	lineFraming = 3
 	bulkFraming = 16
 )
 
-// appendBulk appends a bulk string. redcon would copy a long value, or a long buffer that has to grow, in one step that
-// cannot be preempted: see package pieces.
+// appendBulk appends a bulk string. It copies a long value, or a long buffer that has to grow, in pieces, whereas
+// redcon would do so in one step that Go cannot preempt: see package pieces.
 func appendBulk(buf []byte, s string) []byte {
 	buf = pieces.Reserve(buf, len(s)+bulkFraming)
 	if len(s) <= pieces.Size {
@@ -162,7 +162,7 @@ func appendBulk(buf []byte, s string) []byte {
 	return append(pieces.AppendString(buf, s), '\r', '\n')
 }
 
-// appendHeader appends a header that redcon has no function for.
+// appendHeader appends a RESP header, such as "%3\r\n", for the types that redcon has no function for.
 func appendHeader(buf []byte, kind byte, n int) []byte {
 	return append(strconv.AppendInt(append(buf, kind), int64(n), 10), '\r', '\n')
 }
@@ -172,8 +172,8 @@ func appendLine(buf []byte, kind byte, text string) []byte {
 	return append(append(append(buf, kind), text...), '\r', '\n')
 }
 
-// oneLine replaces line breaks by spaces. redcon does the same, but with two copies and a search for each break, which on a
-// client's text could take much longer than a script is charged for.
+// oneLine replaces line breaks by spaces. redcon does the same, but with two copies and a search for each break, which
+// on client-supplied text could take much longer than a script is charged for.
 func oneLine(text string) string {
 	if !strings.Contains(text, "\r") && !strings.Contains(text, "\n") {
 		return text

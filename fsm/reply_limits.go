@@ -5,17 +5,18 @@ import (
 	"strings"
 )
 
-// maxEntryReplyBytes is the number of bytes of replies after which an entry gets no more long ones. Every
-// node has all replies of an entry in memory, and they can be much longer than the entry.
+// Once the replies of an entry total maxEntryReplyBytes, further replies longer than shortReplyBytes are replaced by
+// errors. Every node holds all replies of an entry in memory, and they can be much larger than the entry.
 const (
 	maxEntryReplyBytes = 128 << 20
 	shortReplyBytes    = 1 << 10
 )
 
-// errLeftOut takes the place of a long reply that no node can keep.
+// errLeftOut replaces the long reply of a command that was applied, when there is no memory to keep that reply.
 var errLeftOut = NewError("UNCERTAIN", "the command was applied, but its reply was left out: too many long replies came at the same time")
 
-// LeftOut returns what takes the place of a reply that nobody can keep: itself, if it is short.
+// LeftOut returns the substitute for a reply that there is no memory to keep: an UNCERTAIN error, or the reply itself
+// if it is short.
 func LeftOut(reply Reply) Reply {
 	if len(reply) > shortReplyBytes {
 		return ErrorReply(errLeftOut)
@@ -23,7 +24,8 @@ func LeftOut(reply Reply) Reply {
 	return reply
 }
 
-// leftOut is what the client gets in place of a reply that is left out.
+// leftOut returns the error that replaces a reply for which leavesOut is true. A write outside an atomic transaction
+// has taken effect, so it gets UNCERTAIN; otherwise the error says that the reply is too long.
 func (tx *Tx) leftOut() Reply {
 	if tx.readOnly || tx.atomic {
 		return tx.errorReply(errLongReply)
@@ -31,13 +33,14 @@ func (tx *Tx) leftOut() Reply {
 	return ErrorReply(errLeftOut)
 }
 
-// leavesOut reports whether the client gets no reply of that many bytes. Scripts always get theirs: what
-// they write may depend on it.
+// leavesOut reports whether a reply of the given length must be replaced by an error, because the replies so far have
+// reached maxReplies. Commands in scripts always get their replies, because what the script writes may depend on them.
 func (tx *Tx) leavesOut(bytes int) bool {
 	return tx.replied >= tx.m.maxReplies() && bytes > shortReplyBytes && tx.script == nil
 }
 
-// maxReplies is maxEntryReplyBytes, or less in a cluster with little memory.
+// maxReplies returns the memory budget for the replies of one entry, in bytes: maxEntryReplyBytes, or less in a cluster
+// with little memory.
 func (m *Machine) maxReplies() int {
 	if m.memory.limit == 0 {
 		return maxEntryReplyBytes
@@ -47,21 +50,21 @@ func (m *Machine) maxReplies() int {
 
 var errLongReply = limitError("ERR", "the reply would take too much memory: ask for less at a time")
 
-// repliesTooMuch reports whether a read would have a reply that takes too much of the memory. A short command can repeat a
-// long value a thousand times: MGET k k k, SRANDMEMBER s -1000000.
+// repliesTooMuch predicts whether the reply to a read would take too much memory. A short command can repeat a long
+// value a thousand times: MGET k k k, SRANDMEMBER s -1000000.
 func (tx *Tx) repliesTooMuch(cmd *Command, call Call) bool {
-	const few = 16 // arguments
+	const few = 16 // a Fast read with fewer arguments than this is not checked
 	if tx.repeatsTooOften(cmd, call) {
 		return true
 	}
 	if tx.m.memory.limit == 0 || cmd.Writes(call.Args) || len(call.Args) < few && !cmd.isSlowRead(call.Args) ||
-		cmd.Flags&ChecksReply != 0 || cmd.Group == "stream" { // see checkReply
+		cmd.Flags&ChecksReply != 0 || cmd.Group == "stream" { // these handlers call checkReply themselves
 		return false
 	}
 	most := tx.mostReply()
 	bytes := tx.m.valueBytes(cmd, call)
 	if strings.Contains(cmd.Name, "RAND") && len(call.Args) > 2 {
-		if count, _ := ParseInt(call.Args[2]); count < 0 && count >= -maxRepeated { // elements may repeat
+		if count, _ := ParseInt(call.Args[2]); count < 0 && count >= -maxRepeated { // a negative count lets elements repeat
 			s := tx.peek(int(call.DB), call.Args[1])
 			bytes = int(-count) * s.elementBytes()
 		}
@@ -69,8 +72,8 @@ func (tx *Tx) repliesTooMuch(cmd *Command, call Call) bool {
 	return bytes > most && bytes > shortReplyBytes
 }
 
-// repeatsTooOften reports whether a transaction asks for more random elements than maxRepeated. Redis has no such limit,
-// so it has to fail the EXEC.
+// repeatsTooOften reports whether a command in a transaction asks for more random elements than maxRepeated. Redis has
+// no such limit, so exceeding it must fail the whole EXEC.
 func (tx *Tx) repeatsTooOften(cmd *Command, call Call) bool {
 	if !tx.multi || !tx.since(atomicTransactions) || len(call.Args) < 3 || !strings.Contains(cmd.Name, "RAND") {
 		return false
@@ -79,29 +82,30 @@ func (tx *Tx) repeatsTooOften(cmd *Command, call Call) bool {
 	return -math.MaxInt64/2 <= count && count < -maxRepeated
 }
 
-// mostReply returns how many bytes the reply to a command may have.
+// maxReplyBytes returns the maximum length of the current command's reply.
 func (tx *Tx) mostReply() int {
 	switch {
 	case tx.m.memory.limit == 0:
 		return math.MaxInt
 	case tx.readOnly:
 		return tx.m.memory.limit / 4
-	case tx.script != nil && tx.since(boundedCallReplies): // the reply ends with the call
+	case tx.script != nil && tx.since(boundedCallReplies): // a reply inside a script is released when the call ends
 		return max(tx.m.memory.limit/4, tx.m.maxReplies())
 	}
-	return tx.m.maxReplies() - tx.replied // every node has the reply
+	return tx.m.maxReplies() - tx.replied // every node holds the replies of an entry, so they share one budget
 }
 
-// checkReply refuses the command if the part of its reply that is there is too long already. Commands that return a part of a
-// value call it for each element. Those for streams do, too: how much they return depends on ids, and names that entries share
-// are in the reply for each of them.
+// checkReply refuses the current command, by a panic with a refusal, if the reply built so far is already too long.
+// Commands that return part of a value call it after each element. Stream commands do too, because their reply length
+// is hard to predict: it depends on ids, and field names that entries share are repeated for each entry.
 func (tx *Tx) checkReply(b *Builder) {
 	if bytes := len(b.buf); bytes > shortReplyBytes && bytes > tx.mostReply() {
 		panic(refusal{errLongReply})
 	}
 }
 
-// errorReply is ErrorReply, with the setting behind the limit of replies. It notes the fate of the command.
+// errorReply is like ErrorReply, but also records the command's outcome in tx, and makes errLongReply name the setting
+// behind its limit.
 func (tx *Tx) errorReply(err error) Reply {
 	tx.fate = FateOf(err)
 	if err == error(errLongReply) && tx.since(VersionLimitSettings) {

@@ -7,22 +7,22 @@ import (
 	"holdfast/fsm/internal/pieces"
 )
 
-// rollbackLog records how to undo what a command changes, in case its handler panics or a script
-// exceeds a limit: see Tx.handle. Every write pays for this and hardly any needs it, so it is cheap:
+// rollbackLog records how to undo a command's changes, in case its handler panics or a script exceeds a limit: see
+// Tx.handle. Every write pays for the log and hardly any needs it, so it is cheap:
 //
-//   - A slot that is replaced or deleted is kept.
-//   - Of a small value, the bytes are copied before its first change.
+//   - For a key that is replaced or deleted, the log keeps the old slot.
+//   - For a small value, it copies the bytes before their first change.
 //   - Trees and lists record the inverse of each change, and long strings the bytes that are overwritten.
 type rollbackLog struct {
 	recording bool
-	epoch     uint32 // the machine's
+	epoch     uint32 // Machine.epoch when the recording began
 	steps     []rollbackStep
-	fresh     []freshObject // may be changed in place
+	fresh     []freshObject // objects that are new or already saved since begin, and so may be changed in place
 	freshSet  map[*object]struct{}
-	edited    []freshObject      // those of them that may have changed since settle
-	owners    []*container.Owner // of the trees and lists that record their changes
-	strings   []savedString      // see saveString
-	bytes     []byte             // of values, before they changed
+	edited    []freshObject      // the fresh objects that may have changed since the last settle
+	owners    []*container.Owner // the owners of the trees and lists that are recording their changes here
+	strings   []savedString      // earlier states of long strings: see saveString
+	bytes     []byte             // buffer with the old bytes of values that have changed in place
 }
 
 type freshObject struct {
@@ -30,30 +30,30 @@ type freshObject struct {
 	o *object
 }
 
-// savedString is a long string as it was. b[from:to] has changed since; the old bytes begin at
-// rollbackLog.bytes[start].
+// savedString records the earlier state, was, of the long string s. The range from:to of its bytes has been overwritten
+// since, and the old bytes begin at rollbackLog.bytes[start].
 type savedString struct {
 	s               *str
 	was             str
 	from, to, start int
 }
 
-// rollbackStep undoes one change: it calls run, or gives an object the value that it had, or puts a slot back. If
-// the slot was empty, it deletes the key of now.
+// rollbackStep undoes one change. It either calls run, or restores an object's earlier value, or puts the slot was
+// back. If was is empty, the key did not exist, and the step deletes the key of the object now.
 type rollbackStep struct {
 	run        func()
 	d          *database
 	was        slot
 	now        *object
-	useOnly    bool  // the slot only has to get back used and uses
-	inPlace    bool  // the object had another value
-	value      value // a collection, whose packed bytes have changed meanwhile; nil for a short string
-	start, end int   // of the old bytes in rollbackLog.bytes
+	useOnly    bool  // restore only the slot's access statistics, used and uses
+	inPlace    bool  // restore the value of an object that was changed in place
+	value      value // with inPlace: shallow copy of the earlier collection, or nil for a short string
+	start, end int   // with inPlace: the range of the value's old bytes in rollbackLog.bytes
 }
 
 func (u *rollbackLog) begin(epoch uint32) { u.recording, u.epoch = true, epoch }
 
-// settle counts the memory of the values that have changed in place, and goes on recording.
+// settle recounts the memory of the values that have changed in place. Unlike end, it continues the recording.
 func (u *rollbackLog) settle() {
 	for _, f := range u.edited {
 		f.d.keys.recount(f.o)
@@ -62,7 +62,7 @@ func (u *rollbackLog) settle() {
 	u.edited = u.edited[:0]
 }
 
-// stop ends the recording, and keeps what was recorded.
+// stop ends the recording, but keeps the recorded steps.
 func (u *rollbackLog) stop() {
 	u.recording = false
 	for _, o := range u.owners {
@@ -70,9 +70,10 @@ func (u *rollbackLog) stop() {
 	}
 }
 
-// end forgets everything.
+// end commits the changes: it stops the recording, recounts the memory of changed values, and discards the recorded
+// steps.
 func (u *rollbackLog) end() {
-	const most = 1024 // of the memory that is kept for the next command
+	const most = 1024 // total capacity, in elements, up to which the slices are reused for the next command
 	u.stop()
 	for _, f := range u.fresh {
 		f.d.keys.recount(f.o)
@@ -94,7 +95,7 @@ func (u *rollbackLog) end() {
 	}
 }
 
-// rollback undoes everything and ends the recording.
+// rollback undoes all recorded changes in reverse order, and ends the recording.
 func (u *rollbackLog) rollback() {
 	u.stop()
 	for _, s := range slices.Backward(u.strings) {
@@ -116,7 +117,7 @@ func (u *rollbackLog) rollback() {
 			s.d.delete(s.was.hash, s.now.keyBytes(), u.epoch)
 		default:
 			if now := s.d.keys.get(s.was.hash, s.was.keyBytes()); !now.missing() {
-				s.was.used, s.was.uses = now.used, now.uses // other steps undo them
+				s.was.used, s.was.uses = now.used, now.uses // separate useOnly steps restore the access statistics
 			}
 			s.d.put(s.was, u.epoch)
 		}
@@ -124,7 +125,7 @@ func (u *rollbackLog) rollback() {
 	u.end()
 }
 
-// add records how to undo a change.
+// add records a function that undoes a change. It does nothing if u is nil or not recording.
 func (u *rollbackLog) add(rollback func()) {
 	if u != nil && u.recording {
 		u.steps = append(u.steps, rollbackStep{run: rollback})
@@ -134,8 +135,8 @@ func (u *rollbackLog) add(rollback func()) {
 // Record implements container.UndoLog.
 func (u *rollbackLog) Record(undo func()) { u.add(undo) }
 
-// replaced records that a slot now has the place of another one. Either may be empty. The object of the old one must
-// not be changed any more, unless both have the same.
+// replaced records that the slot now has replaced the slot old. Either may be empty. The object of old must not be
+// changed afterwards, unless both slots have the same object.
 func (u *rollbackLog) replaced(d *database, old, now slot) {
 	if u == nil || !u.recording || old.object == nil && now.object == nil {
 		return
@@ -147,14 +148,14 @@ func (u *rollbackLog) replaced(d *database, old, now slot) {
 	}
 }
 
-// useChanges records when and how often a key was used.
+// useChanges records a key's access statistics before they are changed.
 func (u *rollbackLog) useChanges(d *database, was slot) {
 	if u != nil && u.recording {
 		u.steps = append(u.steps, rollbackStep{d: d, was: was, useOnly: true})
 	}
 }
 
-const fewFresh = 16 // a search in a list is faster than in a map
+const fewFresh = 16 // up to this many fresh objects, a linear search is faster than a map
 
 func (u *rollbackLog) addFresh(d *database, o *object) {
 	u.fresh = append(u.fresh, freshObject{d, o})
@@ -177,8 +178,8 @@ func (u *rollbackLog) isFresh(o *object) bool {
 	return slices.ContainsFunc(u.fresh, func(f freshObject) bool { return f.o == o })
 }
 
-// mayChange reports whether the value of an object may be changed in place, and makes sure that this
-// can be undone. Otherwise the object has to be copied first.
+// mayChange reports whether the value in s may be changed in place, and if so records what is needed to undo that. If
+// it returns false, the caller must copy the object first.
 func (u *rollbackLog) mayChange(d *database, s slot) bool {
 	if u == nil || !u.recording {
 		return true
@@ -237,7 +238,7 @@ func (u *rollbackLog) mayChange(d *database, s slot) bool {
 	return true
 }
 
-// bytesInPlace returns the bytes of a small collection, which change in place.
+// bytesInPlace returns the packed bytes of a small collection, which commands change in place.
 func bytesInPlace(v value) []byte {
 	switch v := v.(type) {
 	case *set:
@@ -258,14 +259,14 @@ func (u *rollbackLog) watch(o *container.Owner) {
 	u.owners = append(u.owners, o)
 }
 
-// saveString records a string before it changes, with those of its bytes that change in place. Bytes
-// behind its end do not matter.
+// saveString records a long string before it changes, including its bytes in the range from:to, which are about to be
+// overwritten. Bytes beyond the string's end need no saving.
 func (u *rollbackLog) saveString(s *str, from, to int) {
 	if u != nil && u.recording {
 		from, to = min(from, len(s.b)), min(to, len(s.b))
 		u.strings = append(u.strings, savedString{s, *s, from, to, len(u.bytes)})
 		if to-from > cap(u.bytes)-len(u.bytes) {
-			u.bytes = pieces.Grow(u.bytes, len(u.bytes)+to-from) // append would copy a long log five times over
+			u.bytes = pieces.Grow(u.bytes, len(u.bytes)+to-from) // append's growth would copy a long buffer five times over
 		}
 		u.bytes = pieces.Append(u.bytes, s.b[from:to])
 	}

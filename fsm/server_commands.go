@@ -1,8 +1,8 @@
 package fsm
 
 var serverCommands = []Command{
-	// CONFIG lets a connection replicate settings that it has checked. Clients use the CONFIG
-	// of the connection's own table.
+	// With this internal CONFIG, a connection replicates settings that it has validated. The CONFIG that clients call
+	// is in package resp.
 	{Name: "CONFIG", Arity: -4, Flags: Write | Admin | Internal, Group: "server", Since: "2.0.0",
 		Summary: "Stores settings of the cluster.", Syntax: "SET parameter value [parameter value ...] | REPLACE parameter old value",
 		Cost: "O(N) where N is the number of settings", Run: configCommand, OptionsVersion: configVersion},
@@ -18,8 +18,9 @@ var serverCommands = []Command{
 		Summary: "Swaps two databases.", Syntax: "index1 index2", Cost: "O(1)", Run: swapdbCommand},
 }
 
-// configCommand stores settings. REPLACE does so only if the setting still has the old value, and otherwise answers null. An empty
-// old value also stands for a setting that was never stored.
+// configCommand handles the internal CONFIG, which stores settings. CONFIG REPLACE is a compare-and-set: it replies
+// with a null, and stores nothing, unless the setting still has the old value. An empty old value also matches a
+// setting that was never stored.
 func configCommand(tx *Tx, args [][]byte) (Reply, error) {
 	switch {
 	case is(args[1], "SET") && len(args)%2 == 0:
@@ -34,7 +35,7 @@ func configCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return storeSettings(tx, [][]byte{name, value})
 }
 
-// storeSettings stores all pairs of a name and a value, or none.
+// storeSettings stores settings that are given as alternating names and values: all of them, or none if one is invalid.
 func storeSettings(tx *Tx, pairs [][]byte) (Reply, error) {
 	for i := 0; i < len(pairs); i += 2 {
 		if is(pairs[i], "DATABASES") && tx.since(VersionDatabases) {
@@ -52,8 +53,8 @@ func storeSettings(tx *Tx, pairs [][]byte) (Reply, error) {
 
 func dbsizeCommand(tx *Tx, args [][]byte) (Reply, error) { return Int(int64(tx.size())), nil }
 
-// checkFlush accepts ASYNC and SYNC. They make no difference: the garbage collector frees the
-// memory.
+// checkFlush validates the arguments of FLUSHDB and FLUSHALL. ASYNC and SYNC are accepted but make no difference,
+// because the garbage collector frees the memory.
 func checkFlush(args [][]byte) error {
 	if len(args) > 2 || len(args) == 2 && !is(args[1], "ASYNC") && !is(args[1], "SYNC") {
 		return ErrSyntax

@@ -5,39 +5,42 @@ import (
 	"holdfast/fsm/session/preset"
 )
 
-// PolicyAudit is what the presets of this release have to say about a session policy. Since they change without a cluster
-// version, no reply to a command contains it.
+// PolicyAudit is the result of checking one session policy against this release's framework presets. Presets change
+// without a cluster version, so no command's reply may contain it.
 type PolicyAudit struct {
 	PrefixStats
 
-	// Missed has the prefixes of sessions under no policy. It is filled only if this one matches no session.
+	// Missed lists the prefixes of sessions that are under no policy. It is filled only if the audited policy matches
+	// no session.
 	Missed []string
 
-	// Guest is an id that commonly stands for guests and has most of the sessions, or "". Guests is their number.
+	// Guest is a user id that commonly stands for guests and owns most of the policy's sessions, or "" if there is
+	// none. Guests is the number of its sessions.
 	Guest  string
 	Guests int
 
-	Exempt bool // as in session.Rule
+	Exempt bool // the operator leaves these sessions unprotected on purpose: see session.Rule.Exempt
 }
 
 // SessionAudit says how well the session policies cover the sessions.
 type SessionAudit struct {
 	Policies []PolicyAudit
-	Gaps     []preset.Gap // in a sample of the keys
+	Gaps     []preset.Gap // the coverage gaps found in a sample of the keys
 }
 
 // AuditPolicies returns the Policies of AuditSessions.
 func (m *Machine) AuditPolicies() []PolicyAudit { return m.AuditSessions("").Policies }
 
-// AuditSessions examines the session policies in this copy of the state. user is as for preset.Gaps. The result is empty
-// without such a policy, and before cluster version 4.
+// AuditSessions checks how well the session policies cover the sessions in this copy of the state. If user is not "",
+// it also looks for that user id in sessions that a revoke would miss. The result is empty if there is no session
+// policy, and before cluster version 4.
 func (m *Machine) AuditSessions(user string) SessionAudit {
 	audits, rules, samples := m.gatherAudits()
 	if len(audits) == 0 {
 		return SessionAudit{}
 	}
-	gaps := preset.Gaps(samples, rules, user) // without the lock
-	matched := map[string]int{}               // by application
+	gaps := preset.Gaps(samples, rules, user) // runs without the machine's lock
+	matched := map[string]int{}               // number of sessions of each application, by Rule.App
 	for _, audit := range audits {
 		matched[rules.Of(audit.Prefix).App] += audit.Keys - audit.Foreign
 	}

@@ -15,7 +15,8 @@ const (
 	sessionsCost = "O(N) where N is the number of the user's sessions"
 )
 
-// foundKeys makes connections send the client's ACL user along, for Tx.mayUse.
+// foundKeys is the KeySpec of commands that find their keys in the session index. It makes connections send the
+// client's ACL user with the request, for Tx.mayUse.
 var foundKeys = KeySpec{Derived: true}
 
 var sessionCommands = []Command{
@@ -62,15 +63,15 @@ var sessionCommands = []Command{
 		}},
 }
 
-// sessionFilter selects sessions.
+// sessionFilter holds the parsed options by which SESSION commands select sessions.
 type sessionFilter struct {
-	user           session.User // Nobody selects by the other fields alone
+	user           session.User // the sessions' user; Nobody means any user
 	handle, except *session.Handle
 	prefix         *string
-	db             int   // -1 means all
-	before         int64 // 0 means any time
+	db             int   // option DB; -1 means all databases
+	before         int64 // option BEFORE, in Unix milliseconds; 0 means any time
 	step           *session.Handle
-	block          int64 // for how long; 0 means not at all
+	block          int64 // option BLOCK: for how many milliseconds to block the user; 0 means no block
 }
 
 var (
@@ -82,11 +83,12 @@ var (
 	errSessionBlock    = NewError("ERR", "BLOCK takes a duration from 1ms to 10m, such as 30s")
 )
 
-// maxBlock keeps a mistake from locking a user out for long.
+// maxBlock is the longest duration of SESSION REVOKE ... BLOCK, in milliseconds. It keeps a mistake from locking a user
+// out for long.
 const maxBlock = 10 * 60_000
 
-// parseSessionFilter reads pairs of an option and its value. Each of the allowed options may occur once. Errors repeat no
-// argument, since it may be a key.
+// parseSessionFilter parses option-value pairs. Each of the allowed options may occur once. Errors quote no argument,
+// because it may be a session's key.
 func (tx *Tx) parseSessionFilter(args [][]byte, allowed ...string) (f sessionFilter, err error) {
 	f.db = -1
 	handle := func(arg []byte) *session.Handle {
@@ -134,7 +136,8 @@ func (tx *Tx) parseSessionFilter(args [][]byte, allowed ...string) (f sessionFil
 	return f, err
 }
 
-// answerable returns an error if an answer for a filter could silently lack sessions.
+// answerable returns an error if a query with this filter could silently miss sessions, because there is no matching
+// policy or existing keys are still being indexed.
 func (tx *Tx) answerable(f *sessionFilter) error {
 	switch rules := tx.m.sessionRules(); {
 	case rules.Empty():
@@ -151,14 +154,16 @@ func (tx *Tx) answerable(f *sessionFilter) error {
 	return nil
 }
 
-// mayUse reports whether the client's ACL rules allow a use of a key in the present command.
+// mayUse reports whether the client's ACL rules let the current command use a key in the given ways, such as "access"
+// and "delete".
 func (tx *Tx) mayUse(args [][]byte, key []byte, use ...string) bool {
 	return tx.user == nil || tx.user.Unrestricted() || slices.ContainsFunc(tx.user.Selectors, func(s Selector) bool {
 		return allowsCommand(&s, tx.command, args) && (s.AllKeys || s.AllowsKey(key, use))
 	})
 }
 
-// selects appends a record to found if it passes the filter and the client may read its key.
+// selects appends the session of record r to found if it is live, passes the filter, and has a key that the client may
+// read.
 func (tx *Tx) selects(found []liveSession, f *sessionFilter, args [][]byte, db int, r session.Record) []liveSession {
 	switch {
 	case r.Has(session.Foreign),
@@ -175,7 +180,7 @@ func (tx *Tx) selects(found []liveSession, f *sessionFilter, args [][]byte, db i
 	return found
 }
 
-// findSessions returns the sessions of a filter that has a user or a handle.
+// findSessions returns the sessions that pass a filter, which must name a user or a handle.
 func (tx *Tx) findSessions(f sessionFilter, args [][]byte) (found []liveSession, err error) {
 	if err := tx.answerable(&f); err != nil {
 		return nil, err
@@ -234,10 +239,11 @@ func sessionListCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return b.Reply(), nil
 }
 
-// sessionTimes is the number of pairs that the method of that name adds.
+// sessionTimes is the number of map pairs that Builder.sessionTimes adds.
 const sessionTimes = 5
 
-// sessionTimes adds when a session began and when it ends. Unless it exists, all values are nil.
+// sessionTimes adds the map pairs that say when a session began, was last used and ends. If exists is false, the values
+// are nil.
 func (b *Builder) sessionTimes(m *Machine, s liveSession, exists bool) {
 	seen, deadline := max(s.Began, int64(s.slot.used)*1000-int64(m.setBack)), int64(s.slot.deadline)
 	idleEnd := deadline
@@ -251,13 +257,13 @@ func (b *Builder) sessionTimes(m *Machine, s liveSession, exists bool) {
 	b.namedInt("idle-end", exists && s.rule.Idle != 0, idleEnd)
 }
 
-// namedInt adds a pair to a map, whose value is nil unless it is there.
+// namedInt adds a map pair with an integer value, or with nil if there is false.
 func (b *Builder) namedInt(name string, there bool, n int64) {
 	b.BulkString(name)
 	b.known(n, there)
 }
 
-// namedText is like namedInt.
+// namedText adds a map pair with a string value, or with nil if there is false.
 func (b *Builder) namedText(name string, there bool, text string) {
 	b.BulkString(name)
 	if there {
@@ -297,7 +303,7 @@ func sessionSetUserCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	tx.nextRecord(k, nil, 0)
 	k.next.Name(user, int64(tx.now))
-	if tx.since(classifiedSessions) { // the name can decide whether the key is a session
+	if tx.since(classifiedSessions) { // naming a user can decide whether the key counts as a session
 		found := findUser(&tx.m.sessions.scanner, k.rule, &k.now)
 		tx.charge(found.Work / scanShare)
 		k.next.Classify(k.rule, found, int64(tx.now))

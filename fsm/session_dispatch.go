@@ -2,26 +2,28 @@ package fsm
 
 import "cmp"
 
-// keyUse is what a command may do to its keys.
+// keyUse is a bit set of what a command may do to its keys, as far as session policies are concerned.
 type keyUse uint8
 
 const (
-	readsKey   keyUse = 1 << iota // which ends a probation
-	changesKey                    // its value, so that it has to be scanned
-	movesKey                      // from the first key to the second, record and all
-	copiesKey                     // to the second key
-	loadsKey                      // with a value that was stored elsewhere
-	timesKey                      // only its deadline
-	managesKey                    // as a session, so its handler applies the rules itself
+	readsKey   keyUse = 1 << iota // reads the value, which ends a session's probation
+	changesKey                    // changes the value, which must then be scanned for its user
+	movesKey                      // moves the first key to the second, with its index record
+	copiesKey                     // copies the first key to the second
+	loadsKey                      // stores a value that was serialized elsewhere, as RESTORE does
+	timesKey                      // changes only the key's deadline
+	managesKey                    // treats the key as a session, and applies the session rules itself
 )
 
-// mayLogIn reports whether a write can be that of a login. One that brings a stored value, as imports do, cannot.
+// mayLogIn reports whether a write of this kind can be an application's login. A write that moves, copies or loads a
+// stored value, as imports do, cannot.
 func (u keyUse) mayLogIn() bool { return u&(movesKey|copiesKey|loadsKey) == 0 }
 
-// bypassesSessions reports whether a command is none of an application's, so that session rules do not follow it.
+// bypassesSessions reports whether a command is internal or manages sessions itself, so that followSessions does not
+// apply the session rules to its keys.
 func (c *Command) bypassesSessions() bool { return c.Flags&Internal != 0 || c.use == managesKey }
 
-// reads reports whether a command line reads its keys, whether it changes them or not.
+// reads reports whether a command line reads its keys' values, whether or not it also changes them.
 func (c *Command) reads(args [][]byte) bool {
 	if c.returnsValue != nil {
 		return c.returnsValue(args)
@@ -29,8 +31,9 @@ func (c *Command) reads(args [][]byte) bool {
 	return c.use&readsKey != 0 || c.onlyReads(args)
 }
 
-// followSessions makes a row's handlers keep the index, the fences and the limits of the keys in its command lines. No
-// handler knows of sessions, and every way of running one is covered: requests, scripts and blocked clients.
+// followSessions wraps a row's handlers so that they maintain the session index, fences and limits for the keys in
+// their arguments. Handlers therefore need not know about sessions, and every way of running one is covered: requests,
+// scripts and the serving of blocked clients.
 func (c *Command) followSessions() {
 	onlyPeeks := c.Flags&(NoTouch|Write) == NoTouch
 	if c.Keys == (KeySpec{}) || c.Group == "scripting" || c.bypassesSessions() || onlyPeeks {
@@ -54,8 +57,9 @@ func (c *Command) followSessions() {
 	}
 }
 
-// runOnSessions runs a handler while there are session policies. A read only notes its sessions, in session_reads.go. A write is
-// checked afterwards, and perhaps taken back, in session_writes.go.
+// runOnSessions runs a handler while session policies exist. A read outside the log only notes which sessions it has
+// used: see session_reads.go. A command in the log is checked after it has run, and reverted if a fence drops it: see
+// session_writes.go.
 func (tx *Tx) runOnSessions(c *Command, use keyUse, run Handler, args [][]byte) (Reply, error) {
 	if tx.readOnly {
 		if tx.m.wouldPassForRead(c, tx.db, args) {
@@ -92,7 +96,8 @@ func (tx *Tx) runOnSessions(c *Command, use keyUse, run Handler, args [][]byte) 
 	return reply, err
 }
 
-// destination returns the key that RENAME, RENAMENX, MOVE or COPY writes. The handler reports errors in the arguments.
+// destination returns the database and the key that RENAME, RENAMENX, MOVE or COPY writes to. It ignores invalid
+// arguments, which the handler reports.
 func (tx *Tx) destination(c *Command, args [][]byte) (db int, key []byte) {
 	if c.Name == "MOVE" {
 		db, _ = tx.databaseArg(args[2])

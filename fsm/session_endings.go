@@ -6,10 +6,12 @@ import (
 	"holdfast/fsm/session"
 )
 
-// leastFence is the fence after an ending by the store if the rule has none.
+// fallbackFenceMillis is the duration of the fence for a session that the store itself ends, if the rule has no FENCE.
+// It also caps a fence that cannot tell a new login from a late write: see Machine.fence.
 const leastFence = 60_000
 
-// endSession ends a session on the store's own account, which always fences it.
+// endSession ends a session on the store's initiative, as for a revoke or the cap. It sets a fence even if the rule has
+// no FENCE.
 func (m *Machine) endSession(db int, rule *session.Rule, r session.Record, s slot) {
 	duration := cmp.Or(rule.Fence, leastFence)
 	m.fence(db, rule, r, duration, true)
@@ -27,7 +29,7 @@ func (m *Machine) endSession(db int, rule *session.Rule, r session.Record, s slo
 	m.deleteKey(db, r.ID, s)
 }
 
-// deleteKey deletes a key with its record, and tells clients as DEL does. It sets no fence.
+// deleteKey deletes a key and its index record, and notifies clients as DEL does. It sets no fence.
 func (m *Machine) deleteKey(db int, id session.ID, s slot) {
 	m.dbs[db].delete(s.hash, s.keyBytes(), m.epoch)
 	m.dbs[db].sessions.Delete(id, m.rollback.add)
@@ -35,8 +37,9 @@ func (m *Machine) deleteKey(db int, id session.ID, s slot) {
 	m.emit(db, genericEvent, "del", s.key())
 }
 
-// sessionLost follows a key that has expired or was evicted. Only the end of a lifetime or an idle time sets a fence:
-// after the application's own TTL, a request under way may rightly save the session again.
+// sessionLost updates the session index after a key has expired or was evicted. It sets a fence only if a LIFETIME or
+// IDLE limit has ended the session. After the application's own TTL, an in-flight request may legitimately save the
+// session again.
 func (m *Machine) sessionLost(db int, s slot) {
 	if !m.sessions.on {
 		return
@@ -57,7 +60,8 @@ func (m *Machine) sessionLost(db int, s slot) {
 	}
 }
 
-// fieldsLost follows a hash of which some fields have expired.
+// fieldsLost updates the session index after some fields of a hash have expired, since one of them may have named the
+// user.
 func (m *Machine) fieldsLost(db int, s slot) {
 	if !m.sessions.on || m.dbs[db].sessions.Pass.Pending(s.hash) {
 		return

@@ -13,11 +13,12 @@ type PrefixStats struct {
 	Prefix string
 	session.Census
 	session.Tally
-	Indexing bool   // a change of the policies has not reached every key yet
-	Warning  string // why the policy does not seem to fit the keys, as the end of a sentence about it; "" if it does
+	Indexing bool   // the reindexing pass after a policy change has not reached every key yet
+	Warning  string // why the policy seems not to fit the keys, worded to follow "the policy"; "" if it fits
 }
 
-// prefixStats returns nil before version 4, whose index does not count by prefix.
+// prefixStats returns the statistics of each session rule. It returns nil before cluster version 4, whose index does
+// not count by prefix.
 func (m *Machine) prefixStats() (all []PrefixStats) {
 	if !m.since(sessionEvidence) {
 		return nil
@@ -35,7 +36,7 @@ func (m *Machine) prefixStats() (all []PrefixStats) {
 	return all
 }
 
-// fewKeys are too few to judge a policy by.
+// fewKeys is the number of keys up to which a policy gets no warning, because they are too few to be conclusive.
 const fewKeys = 2
 
 func (s *PrefixStats) misfit() string {
@@ -48,7 +49,8 @@ func (s *PrefixStats) misfit() string {
 	return ""
 }
 
-// errNoEvidence takes the place of an empty reply, which would say that there is no policy or that nothing was dropped.
+// errNoDiagnostics answers SESSION STATS and SESSION DROPPED before cluster version 4. An empty reply would wrongly say
+// that there is no policy, or that nothing was dropped.
 var errNoEvidence = NewError("ERR", "sessions and dropped writes are counted from cluster version 4 on: see INFO raft")
 
 func sessionStatsCommand(tx *Tx, _ [][]byte) (Reply, error) {
@@ -79,7 +81,7 @@ func sessionStatsCommand(tx *Tx, _ [][]byte) (Reply, error) {
 	return b.Reply(), nil
 }
 
-// mapWithCaveat begins a map that has some pairs, and ends with trialCaveat.
+// mapWithCaveat writes the header of a map with the given number of pairs, plus one for trialCaveat if applies is set.
 func (b *Builder) mapWithCaveat(pairs int, applies bool) {
 	if applies {
 		pairs++
@@ -87,7 +89,8 @@ func (b *Builder) mapWithCaveat(pairs int, applies bool) {
 	b.Map(pairs)
 }
 
-// trialCaveat adds to a map what a trial cannot tell, if that applies.
+// trialCaveat, if applies is set, adds a map pair with a note that a trial (dry run) of a fence cannot tell a late
+// write from a new login.
 func (b *Builder) trialCaveat(applies bool) {
 	if applies {
 		b.namedText("note", true, "a trial writes no marks, so it cannot tell a late write from a new login of the same user on the same id")
@@ -156,7 +159,7 @@ func sessionExplainCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return b.Reply(), nil
 }
 
-// explainUser returns the state of a key under a rule, and unless its value names a user, why not.
+// explainUser returns a key's state for SESSION EXPLAIN and, unless the value names a user, the reason for that state.
 func explainUser(s liveSession, found scan.Result) (state, reason string) {
 	switch {
 	case found.Outcome == scan.User:
@@ -185,7 +188,7 @@ func explainUser(s liveSession, found scan.Result) (state, reason string) {
 	return "unreadable", reason
 }
 
-// fences adds a list of a key's fences that are in force.
+// fences adds an array, for SESSION EXPLAIN, that describes the fences in force on a key.
 func (b *Builder) fences(tx *Tx, rule *session.Rule, id session.ID) {
 	all := tx.m.sessions.fences.Of(tx.db, id, int64(tx.m.steady(tx.now)))
 	tx.charge(sessionWork * len(all))

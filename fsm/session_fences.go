@@ -8,7 +8,7 @@ import (
 	"holdfast/fsm/session/scan"
 )
 
-// fenceClock returns the present time on the clock of fences and blocks.
+// fenceClock returns the current time on the steady clock (see state.steady), on which fences and user blocks expire.
 func (m *Machine) fenceClock() int64 { return int64(m.steady(m.clock)) }
 
 func (m *Machine) fencesOf(db int, id session.ID) []session.Fence {
@@ -23,8 +23,9 @@ func (m *Machine) newFence(db int, r session.Record, duration int64) session.Fen
 	return f
 }
 
-// fence keeps late writes from bringing back the session of a record, or an earlier user of its key. gone means that its
-// key is.
+// fence sets a fence for duration milliseconds, so that late writes cannot bring back the session of record r: see
+// session.Fence. It also activates the key's dormant fences, which cover its earlier users. gone means that the key was
+// deleted rather than overwritten.
 func (m *Machine) fence(db int, rule *session.Rule, r session.Record, duration int64, gone bool) {
 	all := gone && rule.FenceAll
 	if duration == 0 || r.Has(session.Foreign) || r.User == session.Nobody && !all {
@@ -33,7 +34,7 @@ func (m *Machine) fence(db int, rule *session.Rule, r session.Record, duration i
 	lacksMark := gone && !all && rule.Marks == session.MarkLogin && !r.Has(session.Marked) && !r.Named
 	blind := m.withholdsMarks(rule) && (lacksMark || !gone)
 	if lacksMark && !blind {
-		duration = min(duration, leastFence) // a login on the id would be dropped too, with no key to delete
+		duration = min(duration, leastFence) // keep it short: it also drops real logins, and no key is left to delete
 	}
 	f := m.newFence(db, r, duration)
 	f.Blind = blind
@@ -53,11 +54,12 @@ func (m *Machine) fence(db int, rule *session.Rule, r session.Record, duration i
 	}
 }
 
-// maxDormant is how many replaced users a key remembers, since each write to it visits them.
+// maxDormant limits the dormant fences of one key, because each write to the key visits all of them.
 const maxDormant = 16
 
-// fenceLater remembers a user whom another one has replaced. The first may come back while the second is logged in, but
-// a request from before the switch must not undo the second's logout.
+// addDormantFence sets a dormant fence against the user of record r, whom another user has replaced on the same key.
+// The first user may come back while the second is logged in, as after an impersonation. But once the second has logged
+// out, a late write from before the switch must not log the first in again.
 func (m *Machine) fenceLater(db int, rule *session.Rule, r session.Record) {
 	if rule.Fence == 0 {
 		return
@@ -73,7 +75,8 @@ func (m *Machine) fenceLater(db int, rule *session.Rule, r session.Record) {
 	m.sessions.fences.Add(f, m.rollback.add)
 }
 
-// admit follows a login that no fence has dropped: the key's fence against that user has served its purpose.
+// admitLogin records a login that no fence has dropped. It lifts the key's fence against that user, which has served
+// its purpose.
 func (m *Machine) admit(k *sessionKey) {
 	if !m.since(dormantFences) {
 		return
@@ -86,7 +89,8 @@ func (m *Machine) admit(k *sessionKey) {
 	}
 }
 
-// A block is a fence against a user on all keys: its ID stands for a prefix or for all, and its DB may be session.AnyDatabase.
+// blockScope returns the session.ID under which a user block is stored. Such a block is a fence against one user on all
+// keys, so its ID stands for a prefix, or for all prefixes if prefix is nil, and its DB may be session.AnyDatabase.
 func blockScope(prefix *string) session.ID {
 	if prefix == nil {
 		return session.ID{}
@@ -94,7 +98,8 @@ func blockScope(prefix *string) session.ID {
 	return session.ID{Handle: session.HandleOf([]byte(*prefix)), Hash: 1}
 }
 
-// block keeps keys from beginning to name the user of a filter. A block that lasts longer stays.
+// block blocks the filter's user for f.block milliseconds: writes that would make a key begin to name that user are
+// dropped. An existing block that lasts longer is kept.
 func (m *Machine) block(f *sessionFilter) {
 	db := f.db
 	if db < 0 {
@@ -120,12 +125,14 @@ func (m *Machine) isBlocked(k *sessionKey) bool {
 	return false
 }
 
-// mayDrop reports whether a change of a key may have to be taken back.
+// mayDrop reports whether a fence or a user block could drop a write to the key, so that the write may have to be
+// reverted.
 func (m *Machine) mayDrop(k *sessionKey) bool {
 	return m.sessions.blocks.Len() > 0 || m.sessions.fences.Len() > 0 && m.sessions.fences.Any(k.db, k.identify())
 }
 
-// drops reports whether the change from k.old to k.next has to be taken back, and records why.
+// drops reports whether a fence or a user block drops the write that changes k.old into k.next, so that the caller must
+// revert it. It sets k.cause, and records the write for SESSION DROPPED, also if a trial (dry run) lets it pass.
 func (tx *Tx) drops(k *sessionKey, use keyUse) bool {
 	m, user := tx.m, string(k.found.User)
 	observed := !tx.wouldDrop(k, use)
@@ -142,7 +149,7 @@ func (tx *Tx) drops(k *sessionKey, use keyUse) bool {
 	return !observed
 }
 
-// wouldDrop is drops for a read: it sets k.cause, and records nothing.
+// wouldDrop is like drops, but only sets k.cause and records nothing, so a read may call it.
 func (tx *Tx) wouldDrop(k *sessionKey, use keyUse) bool {
 	if tx.m.isBlocked(k) {
 		k.cause = session.Blocked
@@ -152,7 +159,7 @@ func (tx *Tx) wouldDrop(k *sessionKey, use keyUse) bool {
 	return k.cause != session.Passes && !k.rule.Observes
 }
 
-// fenced returns why the fences of a key object to its change.
+// fenced returns the cause for which one of the key's fences stops the write in k, or session.Passes if none does.
 func (tx *Tx) fenced(k *sessionKey, use keyUse) session.Cause {
 	fences := tx.m.fencesOf(k.db, k.id)
 	if len(fences) == 0 {
@@ -176,13 +183,14 @@ func (tx *Tx) fenced(k *sessionKey, use keyUse) session.Cause {
 	return session.Passes
 }
 
-// isInForce reports whether a fence drops or observes writes. A blind one ends with its trial.
+// isInForce reports whether a fence applies to writes, by dropping them or, in a trial (dry run), by recording them. A
+// dormant fence does not, and a Blind one does only while the trial lasts.
 func isInForce(rule *session.Rule, f session.Fence) bool {
 	return !f.Dormant && (!f.Blind || rule.Observes)
 }
 
-// mayBeSession reports whether a key has one of the types in which frameworks store sessions. No fence drops a write to
-// another, so LMOVE and its like never lose the element that they have taken.
+// mayBeSession reports whether a key is a string or a hash, the types in which frameworks store sessions. Fences never
+// drop writes to other types, so LMOVE and similar commands cannot lose an element that they have popped.
 func mayBeSession(s *slot) bool {
 	_, isString := bytesOf(s.value())
 	_, isHash := s.value().(*hash)

@@ -7,8 +7,8 @@ import (
 	"holdfast/fsm/session/scan"
 )
 
-// nextMark returns a number above all earlier ones. It is no less than the time, so it also exceeds the marks in sessions
-// that were imported from another cluster.
+// nextFencingToken returns a fencing token (the manual's "mark"; see session.Fence) that is greater than all earlier
+// ones. It is at least the log's clock, so it also exceeds the tokens in sessions imported from another cluster.
 func (m *Machine) nextMark() uint64 {
 	old := m.sessions.lastMark
 	m.sessions.lastMark = max(old+1, uint64(m.clock))
@@ -16,12 +16,14 @@ func (m *Machine) nextMark() uint64 {
 	return m.sessions.lastMark
 }
 
-// withholdsMarks reports whether a rule would write marks, were it not in a trial.
+// withholdsFencingTokens reports whether a rule has a MARK policy but writes no fencing tokens, because its fence is in
+// a trial (dry run).
 func (m *Machine) withholdsMarks(rule *session.Rule) bool {
 	return rule.Observes && rule.Marks != session.NoMarks && m.since(unmarkedTrials)
 }
 
-// readMark returns the mark of a key's value. One that this cluster cannot have given counts as the oldest.
+// readFencingToken returns the fencing token in a key's value. A number above the last one that this cluster has issued
+// was forged or imported, and is replaced by foreignFencingToken, which counts as the oldest.
 func (m *Machine) readMark(scanner *scan.Scanner, rule *session.Rule, s *slot) scan.Mark {
 	value, isString := bytesOf(s.value())
 	if rule.Marks == session.NoMarks || !isString {
@@ -35,8 +37,8 @@ func (m *Machine) readMark(scanner *scan.Scanner, rule *session.Rule, s *slot) s
 }
 
 const (
-	foreignMark = 1 // stands for any mark of another cluster
-	firstMark   = 2 // is the lowest that counts as this cluster's
+	foreignMark = 1 // stands for any token that this cluster cannot have issued
+	firstMark   = 2 // the lowest token that counts as issued by this cluster
 )
 
 func (tx *Tx) markOf(rule *session.Rule, s *slot) scan.Mark {
@@ -45,19 +47,21 @@ func (tx *Tx) markOf(rule *session.Rule, s *slot) scan.Mark {
 	return mark
 }
 
-// writeMark gives a string a new mark, if its format can take one.
+// writeFencingToken stores a new fencing token in a string value, if the value's format can take one. It reports
+// whether it did, and returns the work in instructions.
 func (m *Machine) writeMark(db int, rule *session.Rule, s slot) (written bool, work int) {
 	value, _ := bytesOf(s.value())
 	marked, work := m.sessions.scanner.WithMark(rule.Path, value, m.nextMark())
 	if marked != nil {
-		m.noteChange(s.keyBytes()) // the command may have changed nothing, as a failed SETNX
+		m.noteChange(s.keyBytes()) // invalidate caches: the command itself may have changed nothing, like a failed SETNX
 		m.dbs[db].put(slot{hash: s.hash, object: newObject(s.keyBytes(), &str{b: marked}), deadline: s.deadline}, m.epoch)
 	}
 	return marked != nil, work / scanShare
 }
 
-// keepMark gives a value that was just written the mark with which the next login on its key passes the fences, and a
-// late write does not. It reports whether the key still exists.
+// updateFencingToken runs after a write that no fence has dropped. Where needed, it stores a fresh fencing token in the
+// value, so that the next login on the key passes the fences and a late write does not. It deletes an anonymous session
+// that holds nothing but a token, and reports whether the key still exists.
 func (tx *Tx) keepMark(k *sessionKey) bool {
 	if tx.m.withholdsMarks(k.rule) {
 		tx.m.withholdMark(k)
@@ -67,7 +71,7 @@ func (tx *Tx) keepMark(k *sessionKey) bool {
 	anonymous := k.next.User == session.Nobody
 	marksUser := k.rule.Marks == session.MarkLogin && !anonymous && !k.next.Named
 	needed := marksUser
-	least := uint64(firstMark) // a mark below it was given before one of the fences
+	least := uint64(firstMark) // the lowest token that passes all of the key's fences
 	for _, f := range tx.m.fencesOf(k.db, k.id) {
 		if !f.Dormant && f.User != session.Nobody {
 			needed = needed || !f.Marked || k.rule.Marks != session.MarkLogin
@@ -103,20 +107,22 @@ func (tx *Tx) keepMark(k *sessionKey) bool {
 	return true
 }
 
-// withholdMark is keepMark during a trial.
+// withholdFencingToken replaces updateFencingToken during a trial (dry run). It writes no token, and makes the key's
+// fences Blind if the next login would have needed one.
 func (m *Machine) withholdMark(k *sessionKey) {
-	k.next.Set(session.Marked, false) // the pass at the end of the trial looks again
+	k.next.Set(session.Marked, false) // the reindexing pass at the end of the trial checks the value again
 	if k.rule.Marks != session.MarkLogout || !k.was.missing() || k.next.User != session.Nobody {
 		return
 	}
-	for _, f := range m.fencesOf(k.db, k.id) { // the id is in use again, without the mark that the next login needs
+	for _, f := range m.fencesOf(k.db, k.id) { // the session id is in use again, but lacks the token that the next login needs
 		f.Blind = f.User != session.Nobody && f.Since != 0
 		m.sessions.fences.Add(f, m.rollback.add)
 	}
 }
 
-// markAdopted gives a session that is older than MARK login its mark, and returns its work. PHP saves a session only when
-// it changes, so waiting for a write would leave the next login on its id to be taken for a late write.
+// backfillFencingToken gives a fencing token to a logged-in session that predates the policy MARK login, and returns
+// the work in instructions. It cannot wait for the next write: PHP saves a session only when it changes, so the next
+// login on the session's id would be mistaken for a late write.
 func (m *Machine) markAdopted(db int, rule *session.Rule, s slot) (work int) {
 	index := &m.dbs[db].sessions
 	r, _ := index.Get(idOf(&s))
@@ -136,15 +142,16 @@ func (m *Machine) markAdopted(db int, rule *session.Rule, s slot) (work int) {
 	return work + sessionWork + mark.Work/scanShare
 }
 
-// freeForLogin follows a dropped write that may have been a login, because its application discards marks or its value
-// cannot take one. It ends the session that the key holds, so that the next attempt gets a new id.
+// releaseIDForLogin handles a dropped write that may have been a real login, because its application discards fencing
+// tokens or its value cannot take one. It ends the session that the key holds, so that the user's next attempt gets a
+// new session id. It does so only if that session is anonymous or has the trait session.Unmarked.
 func (tx *Tx) freeForLogin(k *sessionKey) {
 	fenced := k.cause == session.Late || k.cause == session.Unreadable
 	if !fenced || k.rule.Marks == session.NoMarks || k.was.missing() {
 		return
 	}
 	if k.mark != 0 && k.mark != tx.markOf(k.rule, &k.was).Number {
-		return // it has a mark that the key has not, so it was late
+		return // the write carries a token other than the stored one, so it really was late
 	}
 	held := findUser(&tx.m.sessions.scanner, k.rule, &k.was)
 	tx.charge(held.Work / scanShare)

@@ -7,29 +7,31 @@ import (
 	"holdfast/fsm/session"
 )
 
-// Reads are not in the log, so the internal command SEEN stands in for them, in two ways:
+// This file records reads of sessions. Most reads bypass the log, so the internal command SEEN replicates them, in two
+// ways:
 //
-//   - A read that postpones the end of a session waits for its SEEN, so that no crash loses it: see Machine.Unseen.
-//   - Any other read only updates the time that SESSION LIST shows and the cap goes by. It is noted and sent later, as for
-//     eviction: see Machine.TakeReads.
+//   - A read that postpones the end of a session waits until its SEEN is committed, so that no crash loses it: see
+//     Machine.Unseen.
+//   - Any other read only updates the time of last use, which SESSION LIST shows and by which CAP chooses the sessions
+//     to end. Such a read is noted and sent later, as for eviction: see Machine.TakeReads.
 
-// seenSeconds is how far slot.used of a session may lag behind its last read.
+// seenSeconds is how many seconds a session's slot.used may lag behind its last read.
 const seenSeconds = 30
 
-// markSeen sets a session's last use to the present.
+// recordLastUse sets the session's time of last use, slot.used, to the current time.
 func (m *Machine) markSeen(d *database, s slot) {
 	now := m.steady(m.clock).seconds()
 	if s.used == now {
 		return
 	}
 	if s.used == 0 || m.memory.eviction.first == leastFrequent {
-		s.uses = uint8(max(m.memory.frequency(&s, now), 1)) // the decay so far counts from s.used
+		s.uses = uint8(max(m.memory.frequency(&s, now), 1)) // apply the LFU decay so far, which counts from the old s.used
 	}
 	s.used = now
 	d.setUse(&s, m.epoch)
 }
 
-// needsSeen reports whether a session would end too early unless the log learns of a read at now.
+// needsSeen reports whether a session would end too early unless a read at the time now is recorded in the log.
 func (d *database) needsSeen(rule *session.Rule, s *slot, now Millis) bool {
 	if rule.Probation == 0 && (rule.Idle == 0 || s.deadline >= now+Millis(rule.Idle)) {
 		return false
@@ -38,8 +40,9 @@ func (d *database) needsSeen(rule *session.Rule, s *slot, now Millis) bool {
 	return rule.NeedsRead(record, int64(s.deadline), int64(now))
 }
 
-// wouldPassForRead reports whether a command line is a touch that does not read its session, which is on probation. SEEN cannot
-// stand in for it, because that would end the probation.
+// touchNeedsLog reports whether a command line is a touch, such as EXPIRE, that does not read its session while that
+// session is on probation. Such a touch must go through the log: recording it with SEEN would count as a read and end
+// the probation.
 func (m *Machine) wouldPassForRead(c *Command, db int, args [][]byte) bool {
 	if c.Touch == nil || !m.CountsReads() {
 		return false
@@ -57,7 +60,8 @@ func (m *Machine) wouldPassForRead(c *Command, db int, args [][]byte) bool {
 	return record.Unread
 }
 
-// notesSession notes a read of a key if it is a session and the read makes a difference.
+// notesSession notes a read of a key for a later SEEN, if the key is a session whose last use is older than seenSeconds
+// or whose end the read postpones.
 func (tx *Tx) notesSession(key []byte) {
 	rule := tx.m.ruleOf(view(key))
 	if rule == nil || tx.ignoresUse {
@@ -70,7 +74,9 @@ func (tx *Tx) notesSession(key []byte) {
 	}
 }
 
-// stillUnseen drops the noted reads that a write has overtaken, as most are: frameworks extend a session after reading it.
+// stillUnseen filters out the noted session reads whose keys have a recent last use in the state anyway. That is true
+// of most, because frameworks extend a session after reading it. If a policy IDLE or PROBATION exists, it keeps all
+// reads.
 func (m *Machine) stillUnseen(noted keyHashes) keyHashes {
 	if m.CountsReads() {
 		return noted
@@ -78,7 +84,7 @@ func (m *Machine) stillUnseen(noted keyHashes) keyHashes {
 	read := m.sessions.lastRead.Load()
 	for db, hashes := range noted {
 		noted[db] = hashes[:0]
-		for piece := range slices.Chunk(hashes, 256*8) { // writes get the lock in between
+		for piece := range slices.Chunk(hashes, 256*8) { // release the lock after every 256 hashes, so that Apply can run
 			m.mu.RLock()
 			for hash := range slices.Chunk(piece, 8) {
 				slots := m.lookInto(db).keys.withHash(binary.BigEndian.Uint64(hash))
@@ -92,11 +98,13 @@ func (m *Machine) stillUnseen(noted keyHashes) keyHashes {
 	return noted
 }
 
-// CountsReads reports whether there is a policy idle or probation. It takes no lock.
+// CountsReads reports whether any session rule has the policy IDLE or PROBATION, under which a read can postpone a
+// session's end. It takes no lock.
 func (m *Machine) CountsReads() bool { return m.sessionRules().CountsReads() }
 
-// Unseen returns the requests that have to be committed before calls are answered without the log, because those postpone
-// the end of sessions. stale means that this copy of the state is far behind: then every session counts.
+// Unseen returns the SEEN requests that must be committed before calls are answered without the log, because those
+// calls postpone the end of sessions. stale means that this copy of the state is too far behind to tell, so every key
+// under a policy IDLE or PROBATION is included.
 func (m *Machine) Unseen(now Millis, calls []Call, stale bool) (requests []Request) {
 	if !stale {
 		m.mu.RLock()
@@ -135,7 +143,7 @@ func (m *Machine) Unseen(now Millis, calls []Call, stale bool) (requests []Reque
 	return requests
 }
 
-// seenCommand counts reads of the sessions with some hashes.
+// seenCommand handles SEEN: it records a read of each session whose key hash is in the argument.
 func seenCommand(tx *Tx, args [][]byte) (Reply, error) {
 	defer tx.m.sessions.endCommand()
 	var keys [][]byte
@@ -152,7 +160,8 @@ func seenCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return OK, nil
 }
 
-// wanted returns the deadline that the application has asked for, which a session policy may have brought forward.
+// requestedDeadline returns the deadline that the application has asked for. The key's actual deadline may be earlier,
+// because of a session limit.
 func (tx *Tx) wanted(s *slot) Millis {
 	if tx.m.sessions.on && !s.missing() {
 		if rule := tx.m.ruleOf(s.key()); rule != nil && rule.Limits() {

@@ -7,7 +7,7 @@ import (
 	"holdfast/fsm/session"
 )
 
-// returning is a key as SESSION RESTORE gets it.
+// restoreArgs holds the parsed arguments of SESSION RESTORE.
 type returning struct {
 	key, content []byte
 	deadline     Millis
@@ -53,10 +53,12 @@ func (tx *Tx) parseSessionRestore(args [][]byte) (r returning, err error) {
 	return r, nil
 }
 
-// sessionRestoreCommand stores a key of an earlier state. It is neither a login nor a use, so the session keeps its past. A dry
-// run is a read, and gives the same reply: OK, EXISTS, EXPIRED, or FENCED or BLOCKED with the time by which that has ended.
+// sessionRestoreCommand handles SESSION RESTORE, which stores a key from a backup. That counts as neither a login nor a
+// use, so the session keeps its login time and last use. The reply is OK, EXISTS, EXPIRED, or FENCED or BLOCKED
+// followed by a time at which the fence or block will have ended. With DRYRUN the command is a read, and gives the same
+// reply.
 func sessionRestoreCommand(tx *Tx, args [][]byte) (Reply, error) {
-	if !tx.since(restoredSessions) { // only a write is refused before it runs
+	if !tx.since(restoredSessions) { // CheckRequest guards only the log, so a DRYRUN has not been checked yet
 		return nil, errNeedsVersion("session|restore", restoredSessions, tx.m.version)
 	}
 	r, err := tx.parseSessionRestore(args)
@@ -90,7 +92,8 @@ func sessionRestoreCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return OK, nil
 }
 
-// returningKey returns the change that would bring a key back, with the record and the deadline of the present rules.
+// restoredKey describes the write that would restore a key, with the index record and the deadline that the current
+// session rules give it. It stores nothing.
 func (tx *Tx) returningKey(r *returning, v value) *sessionKey {
 	m, now := tx.m, int64(tx.now)
 	k := &sessionKey{db: tx.db, key: r.key, hash: hashOf(r.key), rule: m.ruleOf(view(r.key)), was: tx.peek(tx.db, r.key)}
@@ -112,7 +115,8 @@ func (tx *Tx) returningKey(r *returning, v value) *sessionKey {
 	return k
 }
 
-// refuseReturn returns the reply for a session that a limit, a fence or a block keeps from coming back, or nil.
+// refuseRestore returns the reply for a session that a limit, a fence or a user block keeps from being restored, or nil
+// if it may be restored.
 func (tx *Tx) refuseReturn(k *sessionKey, dryRun bool) Reply {
 	if k.rule == nil {
 		return nil
@@ -137,7 +141,7 @@ func (tx *Tx) refuseReturn(k *sessionKey, dryRun bool) Reply {
 	return Status(fmt.Sprint("FENCED ", Millis(until)-tx.m.setBack))
 }
 
-// storeReturning makes the change of returningKey. seen is the session's last use.
+// storeRestored performs the write that restoredKey has described. seen is the session's last use.
 func (tx *Tx) storeReturning(k *sessionKey, seen Millis) {
 	m, d := tx.m, tx.m.dbs[k.db]
 	tx.del(k.key)
@@ -150,7 +154,7 @@ func (tx *Tx) storeReturning(k *sessionKey, seen Millis) {
 	k.now.used = max(1, m.steady(min(seen, tx.now)).seconds())
 	k.now.uses = firstUses
 	d.setUse(&k.now, m.epoch)
-	k.carried = true // so it counts as no login
+	k.carried = true // a restored session does not count as a login
 	if tx.followValue(k, changesKey) {
 		d.sessions.Put(k.next, m.rollback.add)
 	}

@@ -46,10 +46,10 @@ func sessionRevokeCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Int(int64(len(found))), nil
 }
 
-// maxBlocks bounds their memory, since a revoke also runs at maxmemory.
+// maxBlocks limits the number of user blocks. It bounds their memory, because SESSION REVOKE runs even at maxmemory.
 const maxBlocks = 100_000
 
-// checkBlock returns why the client cannot have the block that a filter asks for, or nil.
+// checkBlock returns an error if the filter has the option BLOCK and the client may not set that block.
 func (tx *Tx) checkBlock(f *sessionFilter, args [][]byte) error {
 	if f.block == 0 {
 		return nil
@@ -69,7 +69,7 @@ func (tx *Tx) checkBlock(f *sessionFilter, args [][]byte) error {
 	return nil
 }
 
-// revoke ends all of the sessions, or none if the client may not delete one.
+// revoke ends all the given sessions. If the client lacks permission to delete one of them, it ends none.
 func (tx *Tx) revoke(sessions []liveSession, args [][]byte) error {
 	for _, s := range sessions {
 		if !tx.mayUse(args, s.slot.keyBytes(), "access", "delete") {
@@ -83,13 +83,17 @@ func (tx *Tx) revoke(sessions []liveSession, args [][]byte) error {
 	return nil
 }
 
-// revokeStep is how many records of each database a step of REVOKEALL visits. Where work has no limit, it visits all: the shadow of
-// an Undo gets only the one step that an empty database needed.
+// revokeStep is how many index records of each database one step of SESSION REVOKEALL visits. If the Tx has no work
+// limit, a step visits all records, because the shadow machine of an Undo gets only the single step that the flushed
+// database needed.
 const revokeStep = 1024
 
-// sessionRevokeAllCommand also ends unreadable sessions, since somebody may be logged in. Connections send it in steps,
-// with the option STEP and a handle to begin at; the reply is then "ended before next", where next is - at the end, and
-// before is the value of BEFORE for the further steps.
+// sessionRevokeAllCommand handles SESSION REVOKEALL. It also ends unreadable sessions, because somebody may be logged
+// in.
+//
+// Connections send the command in steps, with the option STEP and the handle to begin at. The reply to a step is three
+// words: the number of sessions ended, the value of BEFORE for the following steps, and the next handle, which is -
+// after the last step.
 func sessionRevokeAllCommand(tx *Tx, args [][]byte) (Reply, error) {
 	f, err := tx.parseSessionFilter(args[2:], "STEP", "EXCEPT", "BEFORE", "PREFIX", "DB")
 	if err == nil {
@@ -102,7 +106,7 @@ func sessionRevokeAllCommand(tx *Tx, args [][]byte) (Reply, error) {
 		f.before = now + 1
 	}
 	var found []liveSession
-	var next *session.Handle // one range for all databases, so that a SWAPDB between steps hides nothing
+	var next *session.Handle // where the next step begins; shared by all databases, so that a SWAPDB between steps hides nothing
 	for db, d := range tx.m.dbs {
 		visited := 0
 		for r := range d.sessions.From(*cmp.Or(f.step, new(session.Handle))) {
@@ -133,9 +137,10 @@ func sessionRevokeAllCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Status(strings.Join(words, " ")), nil
 }
 
-// mayBeLoggedIn reports whether REVOKEALL ends the session of a record.
+// mayBeLoggedIn reports whether a record has a user or an unreadable value. These are the sessions that SESSION
+// REVOKEALL ends.
 func (tx *Tx) mayBeLoggedIn(db int, r session.Record) bool {
-	if r.Unreadable && tx.since(classifiedSessions) && tx.m.dbs[db].sessions.Pass.Pending(r.Hash) { // version 3 may have written it
+	if r.Unreadable && tx.since(classifiedSessions) && tx.m.dbs[db].sessions.Pass.Pending(r.Hash) { // the record may predate version 4
 		if s, ok := tx.live(db, r); ok {
 			found := findUser(&tx.m.sessions.scanner, s.rule, &s.slot)
 			tx.charge(found.Work / scanShare)

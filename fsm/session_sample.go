@@ -8,35 +8,36 @@ import (
 	"holdfast/fsm/session/preset"
 )
 
-// These bound how long an audit keeps entries from being applied. The first two hold for the keys under policies and again for the
-// others, and the databases with keys share them.
+// Limits on the sample of AuditSessions, which bound how long the audit keeps entries from being applied. visitedKeys
+// and auditedBytes apply once to the keys under session policies and again to all other keys, and are divided among the
+// non-empty databases.
 const (
 	visitedKeys       = 10_000
 	auditedBytes      = 2 << 20
-	leastAuditedBytes = 1 << 10 // what a shorter value counts as
+	leastAuditedBytes = 1 << 10 // a shorter value counts as this many bytes against auditedBytes
 	auditedValueBytes = 64 << 10
 )
 
-// keySample is a stratified sample of one database. Each kind of key gets only a part of it, so that a large cache or a busy
-// application leaves room for the sessions of a small one.
+// keySample builds a stratified sample of the keys, one database at a time. Each keyKind gets only a share of the byte
+// budget, so that a large cache or a busy application leaves room for the sessions of a small one.
 type keySample struct {
 	samples      []preset.Sample
 	fields       []string
-	visits, room int             // that are left
-	taken        map[keyKind]int // bytes
+	visits, room int             // remaining budget: keys to visit, and bytes to sample
+	taken        map[keyKind]int // bytes sampled so far of each kind
 }
 
-// keyKind is what the sessions of one application have in common.
+// keyKind is a stratum of a keySample: the properties that the sessions of one application have in common.
 type keyKind struct {
-	namespace string // of a key under no policy: its name up to the first colon
-	length    int    // of that key
+	namespace string // for a key under no policy: its name through the first colon
+	length    int    // for a key under no policy: the length of its name
 
 	group   session.Group
 	hasUser bool
 }
 
-// sampleKeys copies some keys of each database. They are the first in the order of their hashes, so a finding lasts as long as
-// its cause.
+// sampleKeys copies some keys of each database for an audit. It takes the first keys in hash order rather than random
+// ones, so a finding persists as long as its cause.
 func (m *Machine) sampleKeys() []preset.Sample {
 	var used []*database
 	for _, d := range m.dbs {
@@ -58,7 +59,8 @@ func (k *keySample) begin(databases int) {
 	k.visits, k.room, k.taken = visitedKeys/databases, auditedBytes/databases, map[keyKind]int{}
 }
 
-// addIndexed leaves out the sessions whose user SESSION SETUSER has named, because a revoke finds them whatever they hold.
+// addIndexed samples the keys in a database's session index. It skips sessions whose user SESSION SETUSER has named,
+// because a revoke finds those whatever their values hold.
 func (k *keySample) addIndexed(d *database) {
 	share := k.room / 3
 	for r := range d.sessions.From(0) {
@@ -87,7 +89,7 @@ func (k *keySample) addUnruled(d *database, rules *session.Rules) {
 	})
 }
 
-// visit counts a key, and reports whether the next may be visited.
+// visit counts one visited key, and reports whether the budget allows visiting another.
 func (k *keySample) visit() bool {
 	k.visits--
 	return k.visits > 0 && k.room > 0
@@ -106,7 +108,8 @@ func (k *keySample) add(kind keyKind, s *slot) {
 	}
 }
 
-// sampleOf copies a string, or some fields of a hash, and returns their size. It leaves out long values.
+// sampleOf copies a key with its string value, or with the given fields of its hash, and returns the value bytes
+// copied. It omits values longer than auditedValueBytes.
 func sampleOf(s *slot, fields []string) (sample preset.Sample, size int) {
 	take := func(value []byte) []byte {
 		if len(value) > auditedValueBytes {

@@ -8,18 +8,19 @@ import (
 	"holdfast/fsm/session"
 )
 
-// Spring Session's indexed repository has two more keys for a session NS:sessions:ID. The deletion or expiry of
-// NS:sessions:expires:ID tells the application that the session has ended; it then loads the session to remove ID from the
-// principal's set, which has no TTL. So deleting only the session would leave its id in that set for ever.
+// Names in Spring Session's indexed repository, which has two more keys for a session NS:sessions:ID. The deletion or
+// expiry of NS:sessions:expires:ID tells the application that the session has ended. The application then loads the
+// session to remove ID from the principal's index set, which has no TTL. Deleting only the session would therefore
+// leave its id in that set forever.
 const (
 	springSessions = "sessions:"
 	springExpires  = "expires:"
 	springIndex    = "index:org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME:"
 
-	springGrace Millis = 5 * 60_000 // for which Spring keeps a session that has ended
+	springGrace Millis = 5 * 60_000 // how long Spring keeps a session after it has ended
 )
 
-// plainKey returns a key that is under no session policy, or an empty slot.
+// plainKey returns the slot of the named key, or an empty slot if the key is missing or under a session policy.
 func (m *Machine) plainKey(db int, name string) slot {
 	if m.ruleOf(name) != nil {
 		return slot{}
@@ -39,8 +40,8 @@ func (m *Machine) isIndexedBySpring(db int, rule *session.Rule, s slot) bool {
 	return !shadow.missing()
 }
 
-// leaveSpringIndex deletes a session's second key, and takes its id out of the set of the user whom its value names. That
-// needs no application to be listening.
+// leaveSpringIndex deletes a Spring session's expires: key, and removes the session's id from the index set of its
+// user. This works even if no application is listening for keyspace events.
 func (m *Machine) leaveSpringIndex(db int, rule *session.Rule, s slot) {
 	d, shadow := m.dbs[db], m.springShadow(db, rule, s)
 	m.deleteKey(db, idOf(&shadow), shadow)
@@ -67,9 +68,10 @@ func (m *Machine) leaveSpringIndex(db int, rule *session.Rule, s slot) {
 	m.emit(db, setEvent, "srem", index.key())
 }
 
-// endAsSpringDoes keeps a session for a while with an inactivity timeout of 0, so that the application can load it: it
-// then publishes its event, and cleans an index that goes by another name than the policy's user. It reports false if the
-// timeout is no serialized Java integer.
+// endAsSpringDoes ends a Spring session by setting its inactivity timeout to 0 and keeping it for up to springGrace, so
+// that the application can still load it. The application then publishes its event, and cleans up an index that uses
+// another name than the policy's user. The result is false, and nothing changes, if the timeout is not a serialized
+// Java integer.
 func (m *Machine) endAsSpringDoes(db int, rule *session.Rule, s slot) bool {
 	h, isHash := s.value().(*hash)
 	if !isHash {

@@ -11,53 +11,54 @@ import (
 	"holdfast/fsm/session/scan"
 )
 
-// sessionState is the replicated state of sessions beside each database's index.
+// sessionState is the replicated state of session policies, apart from the session index, which each database holds.
 type sessionState struct {
-	fences session.Fences // on the steady clock
-	tick   Millis         // in which the pass has last taken a step; it means nothing while no pass runs
+	fences session.Fences // the fences of all keys, with times on the steady clock
+	tick   Millis         // the passTick interval of the reindexing pass's last step; meaningless while no pass runs
 
-	blocks   session.Fences // of users: see Machine.block
+	blocks session.Fences // blocked users: see Machine.block
+	// lastFencingToken is the highest fencing token issued so far: see session.Fence.
 	lastMark uint64
 	history  session.History
 
 	sessionTools
 }
 
-// sessionTools is derived from the state, or local to the node.
+// sessionTools holds the session data that is not replicated: it is derived from the state, or local to the node.
 type sessionTools struct {
-	rules   replaceable[session.Rules] // compiled from policyList; nil before the first
-	on      bool                       // false while there has been no rule and no index: commands then skip everything
+	rules   replaceable[session.Rules] // compiled from state.policyList; nil until they are first compiled
+	on      bool                       // false until there has been a rule or an index, so commands skip all session work
 	scanner scan.Scanner
-	keys    []sessionKey // of the present command
-	holds   bool         // the present command has a fenced key, so its notifications wait in held
+	keys    []sessionKey // the current command's keys that session policies concern
+	holds   bool         // a fence may drop the current write, so its notifications are queued in held
 	held    []notification
 	reads   readNotes
 	totals  SessionTotals
 
-	lastRead atomic.Uint32 // the time of the newest of reads, as slot.used counts it
+	lastRead atomic.Uint32 // time of the newest read noted in reads, in the unit of slot.used
 }
 
 var noRules = session.Compile(nil)
 
-// sessionRules needs no lock.
+// sessionRules returns the current session rules, never nil. It takes no lock.
 func (m *Machine) sessionRules() *session.Rules { return cmp.Or(m.sessions.rules.Load(), noRules) }
 
 // SessionTotals count events since the process started.
 type SessionTotals struct {
-	Logins  uint64 // keys that began to name a user
-	Endings uint64 // keys that ceased to, except by a flush
-	Dropped uint64 // late writes that met a fence
+	Logins  uint64 // how often a key began to name a user
+	Endings uint64 // how often a key ceased to name a user, not counting flushes
+	Dropped uint64 // writes that a fence or a user block has dropped
 }
 
 // SessionCounts describe the keys under session policies.
 type SessionCounts struct {
 	Keys       int
 	Sessions   int // keys with a user
-	Users      int // distinct in each database
+	Users      int // distinct users, counted separately in each database
 	Unreadable int
 	Fences     int
-	Bytes      int // of the indexes and the fences
-	Indexing   int // databases in which a change of the policies has not reached every key yet
+	Bytes      int // accounted memory of the session indexes, fences and user blocks
+	Indexing   int // databases in which the reindexing pass after a policy change is still running
 	SessionTotals
 }
 
@@ -76,7 +77,7 @@ func (m *Machine) sessionCounts() SessionCounts {
 	return c
 }
 
-// tally increments one of the totals.
+// tally increments a counter of SessionTotals, and records the inverse in the rollback log.
 func (m *Machine) tally(total *uint64) {
 	*total++
 	m.rollback.add(func() { *total-- })
@@ -94,8 +95,9 @@ func (m *Machine) sessionBytes() (bytes int) {
 
 const sessionsAux = "holdfast-sessions:"
 
-// sessionsPart has the fields "tick", "mark", "history", "fences", "blocks", and the number of each database with an index.
-// The last three kinds occur many times.
+// sessionsPart is the row of parts for sessionState and the session indexes. Its AUX fields have the suffixes "tick",
+// "mark" (the last fencing token), "history", "fences", "blocks", and the number of each database that has an index.
+// Fences, blocks and indexes are written in pieces, so their fields can repeat.
 var sessionsPart = part{
 	aux: sessionsAux,
 	freeze: func(s *state) frozenPart {
@@ -162,7 +164,7 @@ var sessionsPart = part{
 		to.sessions.blocks = from.sessions.blocks
 		to.sessions.rules.set(nil, rules)
 		to.sessions.on = !rules.Empty() || to.sessions.fences.Len() > 0 || to.passRuns() ||
-			slices.ContainsFunc(to.dbs, func(d *database) bool { return d.sessions.Bytes() > 0 }) // checks outlive their policy
+			slices.ContainsFunc(to.dbs, func(d *database) bool { return d.sessions.Bytes() > 0 }) // cap checks outlive their policy
 	},
 }
 
@@ -172,7 +174,8 @@ func idOf(s *slot) session.ID {
 	return session.ID{Handle: session.HandleOf(s.keyBytes()), Hash: s.hash}
 }
 
-// withHash returns the slots with a hash: nearly always one or none. They are valid until the keyspace changes.
+// withHash returns the slots whose keys have the given hash: nearly always one or none. They are valid until the
+// keyspace changes.
 func (k *keyspace) withHash(hash uint64) []slot {
 	b := k.directory[k.index(hash)]
 	first := b.first(hash)
@@ -183,7 +186,7 @@ func (k *keyspace) withHash(hash uint64) []slot {
 	return b.slots[first:end]
 }
 
-// slotOf returns the key of a record in the index.
+// slotOf returns the slot of the key that a session.ID identifies, or an empty slot if there is none.
 func (d *database) slotOf(id session.ID) slot {
 	slots := d.keys.withHash(id.Hash)
 	for i := range slots {
@@ -194,7 +197,8 @@ func (d *database) slotOf(id session.ID) slot {
 	return slot{}
 }
 
-// scanner returns the machine's scanner, or a new one for a read, since reads run concurrently.
+// scanner returns a scanner for session values: the machine's own, or a new one in a read, because reads run
+// concurrently.
 func (tx *Tx) scanner() *scan.Scanner {
 	if tx.readOnly {
 		return new(scan.Scanner)
@@ -202,7 +206,8 @@ func (tx *Tx) scanner() *scan.Scanner {
 	return &tx.m.sessions.scanner
 }
 
-// findUser scans a key's value. It ignores the deadlines of fields: the index follows when they are reaped.
+// findUser scans a key's value for the user at the rule's path. It ignores the deadlines of hash fields, because the
+// index is updated only when expired fields are reaped.
 func findUser(scanner *scan.Scanner, rule *session.Rule, s *slot) scan.Result {
 	value, isString := bytesOf(s.value())
 	h, isHash := s.value().(*hash)
@@ -227,7 +232,8 @@ func findUser(scanner *scan.Scanner, rule *session.Rule, s *slot) scan.Result {
 	return rule.WithoutGuest(found)
 }
 
-// see updates a record with what its key's value says.
+// updateRecord updates an index record with the result of scanning its key's value, by the rules of the current cluster
+// version.
 func (m *Machine) see(r *session.Record, rule *session.Rule, found scan.Result, now int64) {
 	if m.since(classifiedSessions) {
 		r.Classify(rule, found, now)
@@ -236,13 +242,14 @@ func (m *Machine) see(r *session.Record, rule *session.Rule, found scan.Result, 
 	}
 }
 
-// In instructions: see Tx.charge.
+// Charges for session bookkeeping: see Tx.charge.
 const (
-	sessionWork = 100 // to find or change a record
-	scanShare   = 3   // units of scan.Result.Work for one instruction
+	sessionWork = 100 // instructions for finding or changing an index record
+	scanShare   = 3   // units of scan.Result.Work that count as one instruction
 )
 
-// checkSessions compares the indexes with a scan of every key that no pass has yet to reach.
+// checkSessions verifies the session indexes against a scan of all keys, for SESSION CHECK, and returns how many keys
+// it has compared. It skips keys that a running reindexing pass has not reached yet.
 func (tx *Tx) checkSessions() (checked int, err error) {
 	var scanner scan.Scanner
 	for db, d := range tx.m.dbs {
@@ -289,9 +296,9 @@ func (m *Machine) mismatch(rule *session.Rule, record session.Record, found scan
 		return "has another user than its value names"
 	}
 	if deadline != 0 && deadline <= m.clock {
-		return "" // it waits for the reaper
+		return "" // the key has expired, and is waiting to be reaped
 	}
-	idleEnd := rule.IdleEnd(int64(m.steady(m.clock))) // no use was later
+	idleEnd := rule.IdleEnd(int64(m.steady(m.clock))) // an upper bound, because no use can be later than now
 	if end := Millis(rule.Deadline(&scanned, record.Wanted(int64(deadline)), idleEnd)); end != 0 && (deadline == 0 || deadline > end) {
 		return "outlasts its lifetime, idle time or probation"
 	}

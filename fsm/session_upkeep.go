@@ -8,17 +8,18 @@ import (
 	"holdfast/fsm/session/scan"
 )
 
-// The pass that applies changed policies to existing keys takes one step in the first entry of each tick of the log's
-// clock, so it leaves most of the time to clients however many entries they cause.
+// passTick is the interval between steps of the reindexing pass, the background scan that applies changed session
+// policies to existing keys. The pass takes one step in the first entry of each such interval of the log's clock, so it
+// leaves most of the time to clients, however many entries they cause.
 const passTick Millis = 8
 
 const (
-	stepWork  = 200_000 // instructions, for a step of the pass and for the caps of one entry
-	visitWork = 10      // for a key that is no session
+	stepWork  = 200_000 // instructions allowed for one step of the reindexing pass, and for one entry's cap checks
+	visitWork = 10      // instructions charged for visiting a key, record or fence without further work
 )
 
-// capDelay is how long a new session does not count for the cap: frameworks that rotate the id may write the new key
-// before they delete the old one.
+// capDelay is for how many milliseconds a new session does not count against the policy CAP, because frameworks that
+// rotate the session id may write the new key before they delete the old one.
 const capDelay = 5000
 
 func (p policies) ofSessions() (all []session.Policy) {
@@ -30,8 +31,9 @@ func (p policies) ofSessions() (all []session.Policy) {
 	return all
 }
 
-// setPolicies replaces the policies. If those of sessions differ, it starts the pass and takes its first step, which is
-// the only one for a small keyspace. The fences go with the last of them.
+// setPolicies replaces all policies. If the session policies change, it starts the reindexing pass and takes its first
+// step, which is the only one for a small keyspace. Deleting the last session policy also deletes all fences and user
+// blocks.
 func (tx *Tx) setPolicies(changed policies) {
 	m := tx.m
 	same := slices.Equal(m.policies().ofSessions(), changed.ofSessions())
@@ -68,14 +70,15 @@ func (m *Machine) passRuns() bool {
 	return slices.ContainsFunc(m.dbs, func(d *database) bool { return d.sessions.Pass.Running })
 }
 
-// stepPass adopts the next keys, and returns its work.
+// stepPass takes one step of the reindexing pass: it reindexes the next keys until it has done about stepWork
+// instructions, and returns that work.
 func (m *Machine) stepPass() (work int) {
 	old := m.sessions.tick
 	m.sessions.tick = m.clock / passTick
 	m.rollback.add(func() { m.sessions.tick = old })
 	for db, d := range m.dbs {
 		for pass := d.sessions.Pass; pass.Running && (work < stepWork || d.keys.keys == 0); pass = d.sessions.Pass {
-			var slots []slot // of one hash, because adoptSession may move them
+			var slots []slot // copies of the slots with the next hash, because reindexKey may move the originals
 			next := session.Pass{}
 			d.keys.walk(pass.Cursor, func(s *slot) bool {
 				if len(slots) > 0 && s.hash != slots[0].hash {
@@ -97,8 +100,8 @@ func (m *Machine) stepPass() (work int) {
 	return work
 }
 
-// adoptSession makes a key's record and deadline those of the present rules, and returns its work. Nobody has logged out,
-// so it sets no fence. It is idempotent.
+// reindexKey brings a key's index record and deadline in line with the current session rules, and returns the work in
+// instructions. Nobody has logged out, so it sets no fence. It is idempotent.
 func (m *Machine) adoptSession(db int, s slot) (work int) {
 	d, rule, now := m.dbs[db], m.ruleOf(s.key()), int64(m.clock)
 	if keys, _, _, _ := d.sessions.Counts(); rule == nil && keys == 0 {
@@ -132,14 +135,15 @@ func (m *Machine) adoptSession(db int, s slot) (work int) {
 		}
 		work = sessionWork + found.Work/scanShare
 	}
-	if Millis(deadline) != s.deadline && (s.deadline == 0 || s.deadline > m.clock) { // what has ended stays so
+	if Millis(deadline) != s.deadline && (s.deadline == 0 || s.deadline > m.clock) { // an expired key stays expired
 		m.noteEdit(s.keyBytes())
 		d.setDeadline(s.hash, s.keyBytes(), Millis(deadline), m.epoch)
 	}
 	return work + sessionWork
 }
 
-// adoptRecord is see for a record of other rules. A user that only these rules find has logged in at an unknown time.
+// reindexRecord is updateRecord for a record that was made under other rules. If the current rules find a different
+// user, that user's login time is unknown, so the record is flagged as Adopted.
 func (m *Machine) adoptRecord(r *session.Record, rule *session.Rule, found scan.Result, now int64) {
 	user := r.User
 	m.see(r, rule, found, now)
@@ -149,8 +153,8 @@ func (m *Machine) adoptRecord(r *session.Record, rule *session.Rule, found scan.
 	r.Set(session.Marked, r.Has(session.Marked) && rule.Marks == session.MarkLogin)
 }
 
-// scheduleCap makes an appointment to count a user's sessions. Rounding allows a user one a second, however many logins
-// there are.
+// scheduleCap schedules a check of a user's sessions against the policy CAP, capDelay from now. The time is rounded up
+// to a whole second, so a user gets at most one check per second, however many logins there are.
 func (m *Machine) scheduleCap(d *database, rule *session.Rule, user session.User) {
 	if rule.Cap != 0 {
 		at := (int64(m.steady(m.clock)) + capDelay + 999) / 1000 * 1000
@@ -158,7 +162,7 @@ func (m *Machine) scheduleCap(d *database, rule *session.Rule, user session.User
 	}
 }
 
-// liveSession is a record with its key.
+// liveSession is an index record together with its key's database, slot and rule.
 type liveSession struct {
 	session.Record
 	db   int
@@ -166,7 +170,8 @@ type liveSession struct {
 	rule *session.Rule
 }
 
-// live returns a record with its key, or false if that has expired or is under no rule any more.
+// live looks up the key and the rule of an index record. It returns false if the key is missing, has expired, or is
+// under no rule.
 func (tx *Tx) live(db int, r session.Record) (liveSession, bool) {
 	tx.charge(sessionWork)
 	s := tx.m.dbs[db].slotOf(r.ID)
@@ -177,7 +182,8 @@ func (tx *Tx) live(db int, r session.Record) (liveSession, bool) {
 	return liveSession{r, db, s, rule}, rule != nil
 }
 
-// enforceCap ends the least recently used of a user's sessions in each application until the others fit.
+// enforceCap ends a user's least recently used sessions until each application has at most CAP of them. Sessions
+// younger than capDelay are neither counted nor ended.
 func (tx *Tx) enforceCap(db int, user session.User) {
 	var counted []liveSession
 	for r := range tx.m.dbs[db].sessions.Of(user) {
@@ -200,7 +206,8 @@ func (tx *Tx) enforceCap(db int, user session.User) {
 	}
 }
 
-// tendSessions does what is due at the beginning of an entry.
+// maintainSessions does the session work that is due at the start of an entry: it reaps expired fences and user blocks,
+// steps the reindexing pass, and runs cap checks.
 func (m *Machine) tendSessions() {
 	if !m.sessions.on {
 		return
@@ -221,7 +228,7 @@ func (m *Machine) tendSessions() {
 	}
 }
 
-// nextTending returns when tendSessions has something to do, or 0.
+// nextMaintenance returns when, on the log's clock, maintainSessions next has work to do, or 0 if nothing is scheduled.
 func (m *Machine) nextTending() (next Millis) {
 	if !m.sessions.on {
 		return 0

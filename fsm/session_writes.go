@@ -9,24 +9,25 @@ import (
 	"holdfast/fsm/session/scan"
 )
 
-// sessionKey is a key of the present command.
+// sessionKey tracks one key of the current command under session policies, from before the handler runs (trackSession)
+// until its result is accepted or dropped (settleSessions).
 type sessionKey struct {
 	db      int
 	key     []byte
 	hash    uint64
-	rule    *session.Rule // nil only for the source of a move
-	was     slot          // before the command
-	source  bool          // of a move
+	rule    *session.Rule // the key's session rule; nil only for the source of a move
+	was     slot          // the key's slot before the command
+	source  bool          // the key is the source of a RENAME or MOVE
 	dropped bool
-	cause   session.Cause // why a fence or a block objects to the write
-	mark    uint64        // of the written value, if the key has a fence
+	cause   session.Cause // why a fence or a user block stops the write; session.Passes if none does
+	mark    uint64        // the fencing token in the written value; read only if the key has a fence
 
-	id        session.ID // computed on demand
-	now       slot       // after the command
+	id        session.ID // computed on demand by identify
+	now       slot       // the key's slot after the command
 	old, next session.Record
-	found     scan.Result // in the new value; its User is valid until the next scan
-	indexed   bool        // old is in the index
-	carried   bool        // next comes from the source of a move, or has gone to its destination
+	found     scan.Result // result of scanning the new value; its User is valid until the next scan
+	indexed   bool        // the key had an index record before the command, which is in old
+	carried   bool        // the record moves to or from another key, so this is neither a login nor a logout
 }
 
 func (k *sessionKey) identify() session.ID {
@@ -45,8 +46,9 @@ func (t *sessionTools) endCommand() {
 	}
 }
 
-// watchSession prepares a key for a command, and reports whether it is a session. It brings the key up to date first:
-// a late write must find the fence of a lifetime that has ended, and a logout the user of a key that is not indexed yet.
+// trackSession registers a key of the current command before its handler runs, and reports whether the key is under a
+// session rule. It first brings the key up to date: a late write must meet the fence of a session whose lifetime has
+// just ended, and a logout must find the user of a key that the reindexing pass has not reached yet.
 func (tx *Tx) watchSession(db int, key []byte, use keyUse) bool {
 	m, d := tx.m, tx.m.dbs[db]
 	rule := m.ruleOf(view(key))
@@ -69,13 +71,13 @@ func (tx *Tx) watchSession(db int, key []byte, use keyUse) bool {
 	m.sessions.keys = append(m.sessions.keys, sessionKey{db: db, key: key, hash: hash, rule: rule, was: s})
 	if k := &m.sessions.keys[len(m.sessions.keys)-1]; use&changesKey != 0 && m.mayDrop(k) {
 		m.sessions.holds = true
-		d.share(s, m.epoch) // so that k.was keeps the value
+		d.share(s, m.epoch) // make the value copy-on-write, so that k.was keeps the old one
 	}
 	return true
 }
 
-// watchSource is watchSession for the source of a move. It is needed even if only the destination is a session: it stays
-// if that is fenced.
+// trackSource is trackSession for the source of a RENAME or MOVE. It tracks the source even if only the destination is
+// a session, because the source must be put back if a fence drops the write.
 func (tx *Tx) watchSource(key []byte, use keyUse) {
 	t := &tx.m.sessions
 	if !tx.watchSession(tx.db, key, use) {
@@ -87,7 +89,8 @@ func (tx *Tx) watchSource(key []byte, use keyUse) {
 	t.keys[len(t.keys)-1].source = true
 }
 
-// settleSessions follows what a command has done to its keys, or takes that back for those that are fenced.
+// settleSessions runs after a handler. For each tracked key, it either reverts the write because a fence or user block
+// drops it, or updates the index, fences and limits to match.
 func (tx *Tx) settleSessions(use keyUse) {
 	m, keys := tx.m, tx.m.sessions.keys
 	if len(keys) > 1 {
@@ -95,7 +98,7 @@ func (tx *Tx) settleSessions(use keyUse) {
 		slices.SortStableFunc(keys, order)
 		keys = slices.CompactFunc(keys, func(a, b sessionKey) bool { return order(a, b) == 0 })
 	}
-	var source *sessionKey // if it has moved
+	var source *sessionKey // the source key of a move that has happened, or nil
 	for i := range keys {
 		k := &keys[i]
 		k.now = m.dbs[k.db].keys.get(k.hash, k.key)
@@ -133,7 +136,8 @@ func (tx *Tx) settleSessions(use keyUse) {
 	}
 }
 
-// nextRecord computes k.next, and leaves in its Asked the deadline that the application wants.
+// nextRecord computes k.next, the key's index record after the command, and sets its Asked to the deadline that the
+// application wants. source is the key from which the value was moved, or nil.
 func (tx *Tx) nextRecord(k, source *sessionKey, use keyUse) {
 	was, now := k.was, int64(tx.now)
 	switch {
@@ -146,7 +150,7 @@ func (tx *Tx) nextRecord(k, source *sessionKey, use keyUse) {
 	default:
 		k.next = session.Record{Began: now, Unread: true}
 	}
-	k.next.ID, k.next.Began = k.id, min(k.next.Began, now) // the clock may have been set back
+	k.next.ID, k.next.Began = k.id, min(k.next.Began, now) // the clock may have been set back since the session began
 	k.next.Asked = k.next.Wanted(int64(k.now.deadline))
 	if k.now.deadline != was.deadline {
 		k.next.Asked = int64(k.now.deadline)
@@ -161,7 +165,8 @@ func (tx *Tx) nextRecord(k, source *sessionKey, use keyUse) {
 	}
 }
 
-// notification is a call of Tx.changedIn, or without touches of Machine.emit, that waits for the verdict of a fence.
+// notification is a held-back call of Tx.changedIn or, if signals is false, of Machine.emit. It waits until
+// settleSessions knows whether a fence drops the write.
 type notification struct {
 	db        int
 	class     EventClass
@@ -169,7 +174,8 @@ type notification struct {
 	touches   bool
 }
 
-// releaseNotifications sends what was held, except for the keys whose writes are dropped. keys are sorted.
+// releaseNotifications sends the held-back notifications, except those for keys whose writes are dropped. keys must be
+// sorted by database and name.
 func (tx *Tx) releaseNotifications(keys []sessionKey) {
 	t := &tx.m.sessions
 	t.holds = false
@@ -187,7 +193,8 @@ func (tx *Tx) releaseNotifications(keys []sessionKey) {
 	}
 }
 
-// sessionDeleted follows the application's deletion of a key.
+// sessionDeleted removes the index record of a key that the application has deleted, and sets a fence if the rule has
+// FENCE.
 func (tx *Tx) sessionDeleted(k *sessionKey) {
 	if !k.indexed {
 		return
@@ -200,7 +207,8 @@ func (tx *Tx) sessionDeleted(k *sessionKey) {
 	}
 }
 
-// sessionUsed stores k.next, if nextRecord has computed it, and applies the rule's marks and limits to the key.
+// sessionUsed records a use of a key that exists after the command. If nextRecord has computed k.next, it also applies
+// the rule's fencing tokens and limits to the key, and stores that record.
 func (tx *Tx) sessionUsed(k *sessionKey, use keyUse) {
 	m, d := tx.m, tx.m.dbs[k.db]
 	m.markSeen(d, k.now)
@@ -217,7 +225,8 @@ func (tx *Tx) sessionUsed(k *sessionKey, use keyUse) {
 	}
 }
 
-// followValue does what a new user and the rule's marks call for, and reports whether the key still exists.
+// followValue handles a change of the key's user, and then updates the value's fencing token if the rule has a MARK
+// policy. It reports whether the key still exists.
 func (tx *Tx) followValue(k *sessionKey, use keyUse) bool {
 	if k.next.User != k.old.User && !tx.userChanged(k) {
 		return false
@@ -225,7 +234,8 @@ func (tx *Tx) followValue(k *sessionKey, use keyUse) bool {
 	return use&changesKey == 0 || k.rule.Marks == session.NoMarks || tx.keepMark(k)
 }
 
-// userChanged follows a login, a logout or a switch of users, and reports whether the key still exists.
+// userChanged updates the fences, cap checks and counters after a login, a logout or a switch of users on a key. It
+// reports whether the key still exists.
 func (tx *Tx) userChanged(k *sessionKey) bool {
 	m, logsIn := tx.m, k.next.User != session.Nobody
 	if k.old.User != session.Nobody {

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// settings are the values of CONFIG SET, sorted by name. A change makes a new slice, because a
-// snapshot may hold the old one.
+// settings holds the replicated values of CONFIG SET, sorted by name. A change builds a new slice, because a snapshot
+// may hold the old one.
 type settings []setting
 
 type setting struct{ name, value string }
@@ -16,7 +16,7 @@ func (s settings) find(name string) (int, bool) {
 	return slices.BinarySearchFunc(s, name, func(s setting, name string) int { return strings.Compare(s.name, name) })
 }
 
-// get returns a setting, whose name may be in any case.
+// get returns a setting's value, or false if it is not set. The name is case-insensitive.
 func (s settings) get(name string) (string, bool) {
 	if i, found := s.find(strings.ToLower(name)); found {
 		return s[i].value, true
@@ -24,7 +24,8 @@ func (s settings) get(name string) (string, bool) {
 	return "", false
 }
 
-// number returns a setting that is a number of at least 0.
+// number returns a setting as a non-negative integer, or the default otherwise if the setting is missing or is no such
+// number.
 func (s settings) number(name string, otherwise int) int {
 	if i, found := s.find(name); found {
 		if n, err := strconv.Atoi(s[i].value); err == nil && n >= 0 {
@@ -54,7 +55,7 @@ func (s *settings) set(name, value string) {
 	*s = changed
 }
 
-// set stores a setting.
+// set stores a setting, records the inverse in the rollback log, and applies the new value.
 func (tx *Tx) set(name, value string) {
 	m, old := tx.m, tx.m.settings
 	m.rollback.add(func() { m.settings = old })
@@ -66,7 +67,8 @@ func (tx *Tx) set(name, value string) {
 	m.applySettings()
 }
 
-// applySettings must be called after the settings have changed.
+// applySettings recomputes the Machine fields that are derived from the settings. It must be called after every change
+// of the settings.
 func (m *Machine) applySettings() {
 	m.wantedEvents = m.settings.wantedEvents()
 	m.memory = m.settings.memoryRules()

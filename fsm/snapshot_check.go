@@ -7,10 +7,10 @@ import (
 	"holdfast/fsm/internal/rdbenc"
 )
 
-// SnapshotCheck finds out whether what is written to it is a whole snapshot, by the checksum at its end.
+// SnapshotCheck is an io.Writer that verifies a snapshot file against the checksum at the file's end.
 type SnapshotCheck struct {
-	crc  uint64 // of everything before tail
-	tail []byte // the last bytes: up to 8, which may be the checksum
+	crc  uint64 // CRC-64 of all bytes before tail
+	tail []byte // the last bytes written, up to 8, which may turn out to be the checksum
 }
 
 func (c *SnapshotCheck) Write(p []byte) (int, error) {
@@ -27,7 +27,7 @@ func (c *SnapshotCheck) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Err returns why the snapshot is not whole, or nil. Call it at the end.
+// Err returns an error if the snapshot is truncated or corrupt. Call it after writing the whole file.
 func (c *SnapshotCheck) Err() error {
 	if len(c.tail) < 8 || binary.LittleEndian.Uint64(c.tail) != c.crc {
 		return errors.New("the snapshot is truncated or corrupt: checksum mismatch")

@@ -6,33 +6,34 @@ import (
 	"sync"
 )
 
-// loader fills an empty database with keys that come in the order of their hashes, as those of a snapshot do. It needs
-// no lookups and no splits, and other goroutines can allocate the objects while the file is read.
+// loader bulk-loads an empty database from keys that arrive in hash order, as those of a snapshot do. It needs no
+// lookups and no bucket splits, and worker goroutines can allocate the objects while the file is being read.
 type loader struct {
 	db      *database
-	last    uint64    // the hash of the last key
-	batches [][]slot  // complete once the workers are idle
-	batch   loadBatch // being filled
+	last    uint64    // the hash of the last key added
+	batches [][]slot  // slots of the full batches; their objects are all set only once the workers are idle
+	batch   loadBatch // the batch that is being filled
 	workers *loadWorkers
 }
 
-// loadBatch has keys whose short strings have no objects yet.
+// loadBatch is a run of loaded keys in which the objects of short strings have not been allocated yet.
 type loadBatch struct {
 	slots  []slot
 	shorts []loadedShort
-	text   []byte // their keys and values, in turn
+	text   []byte // the key and then the value of each element of shorts, concatenated
 }
 
 type loadedShort struct{ slot, keyLen, textLen uint16 }
 
 const loadBatchKeys = 1024
 
-// follows reports whether add accepts a key with a hash. Such a key is no duplicate.
+// follows reports whether a key with this hash may be added next, because the hashes would still ascend strictly. Such
+// a key cannot be a duplicate.
 func (l *loader) follows(hash uint64) bool {
 	return hash > l.last || len(l.batches)+len(l.batch.slots) == 0
 }
 
-// add adds a key, whose slot has no object yet.
+// add appends a key and its value. s is the key's slot, still without an object.
 func (l *loader) add(s slot, key []byte, v value) {
 	b := &l.batch
 	if text, ok := bytesOf(v); ok && len(key)+len(text) <= maxShort {
@@ -49,7 +50,7 @@ func (l *loader) add(s slot, key []byte, v value) {
 	}
 }
 
-// allocate creates the missing objects, and returns an empty batch with the same buffers.
+// allocate creates the objects of the batch's short strings, and returns an empty batch that reuses its buffers.
 func (b loadBatch) allocate() loadBatch {
 	text := b.text
 	for _, s := range b.shorts {
@@ -59,7 +60,7 @@ func (b loadBatch) allocate() loadBatch {
 	return loadBatch{shorts: b.shorts[:0], text: b.text[:0]}
 }
 
-// finish stores the keys in the database.
+// finish waits for the workers, and stores all added keys in the database.
 func (l *loader) finish() {
 	l.batch.allocate()
 	l.workers.busy.Wait()
@@ -80,8 +81,8 @@ func (l *loader) finish() {
 	}
 }
 
-// keyspaceOf returns a table of slots with ascending hashes, which are not counted yet. It returns nil if the
-// directory would be longer than the number of keys: see keyspace.split.
+// keyspaceOf builds a keyspace from slots with ascending hashes, and leaves its counters for the caller to update. It
+// returns nil if the directory would be longer than the number of keys: see keyspace.split.
 func keyspaceOf(batches [][]slot) *keyspace {
 	keys := 0
 	for _, batch := range batches {
@@ -95,7 +96,8 @@ func keyspaceOf(batches [][]slot) *keyspace {
 		for ; len(pending) <= bucketSlots && len(batches) > 0; batches = batches[1:] {
 			pending = slices.Concat(pending, batches[0])
 		}
-		// The widest range that is aligned at from and leaves out the first key that does not fit.
+		// Give the bucket the widest hash range that is aligned at from and excludes the first pending key that would
+		// overfill it.
 		depth := 64 - bits.TrailingZeros64(from)
 		if len(pending) > bucketSlots {
 			depth = max(depth, bits.LeadingZeros64(from^pending[bucketSlots].hash)+1)
@@ -124,10 +126,11 @@ func keyspaceOf(batches [][]slot) *keyspace {
 	return k
 }
 
-// loadWorkers allocate the objects of batches. With none, the reader does it all.
+// loadWorkers is a pool of goroutines that allocate the objects of loadBatches. If the pool is empty, the goroutine
+// that reads the file does it all.
 type loadWorkers struct {
 	full, empty chan loadBatch
-	busy        sync.WaitGroup // counts batches
+	busy        sync.WaitGroup // counts the batches that are queued or being allocated
 	running     sync.WaitGroup
 }
 
@@ -137,7 +140,7 @@ func startLoadWorkers(count int, run func(work func())) *loadWorkers {
 		w.running.Go(func() {
 			run(func() {
 				for b := range w.full {
-					w.empty <- b.allocate() // there is room for all batches that exchange can have handed out
+					w.empty <- b.allocate() // never blocks: the channel has room for all batches that exchange can hand out
 					w.busy.Done()
 				}
 			})
@@ -146,7 +149,8 @@ func startLoadWorkers(count int, run func(work func())) *loadWorkers {
 	return w
 }
 
-// exchange has the objects of a batch allocated, and returns an empty one. If the workers lag, the caller helps.
+// exchange hands a full batch to the workers, and returns an empty one. If their queue is full, it allocates the
+// batch's objects itself.
 func (w *loadWorkers) exchange(b loadBatch) loadBatch {
 	w.busy.Add(1)
 	select {

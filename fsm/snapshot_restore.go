@@ -7,21 +7,21 @@ import (
 	"strings"
 )
 
-// restorer reads a file into a new machine.
+// restorer reads an RDB file into a new machine.
 type restorer struct {
 	*Machine
-	reader     functionReader // of the file's functions
-	checksOnly bool           // the machine will not be used
-	loader     *loader        // has the latest keys, as long as they come in order
-	workers    *loadWorkers   // nil: no loader is used; otherwise finishLoading must follow the last key
+	reader     functionReader // collects the file's function libraries
+	checksOnly bool           // the file is only being checked, and the machine will be discarded
+	loader     *loader        // holds the current database's keys as long as they arrive in hash order; else nil
+	workers    *loadWorkers   // if nil, no loader is used; otherwise call finishLoading after the last key
 }
 
-// Restore replaces the state by that of a file that WriteTo or Redis has written. Keys that
-// have expired are kept until an entry reaps them. If there is an error, it names the offset,
-// and the machine keeps its state.
+// Restore replaces the state with that of an RDB file that WriteTo or Redis has written. Expired keys are kept until an
+// entry reaps them. On failure, the error names the offset in the file, and the machine keeps its old state.
 func (m *Machine) Restore(r io.Reader) error { return m.RestoreWith(r, 0, nil) }
 
-// RestoreWith is Restore with the help of further goroutines. Each calls run, which must call work once.
+// RestoreWith is like Restore, but uses the given number of helper goroutines. Each helper calls run, which must call
+// work once.
 func (m *Machine) RestoreWith(r io.Reader, helpers int, run func(work func())) error {
 	s := &restorer{Machine: New(), workers: startLoadWorkers(helpers, run)}
 	defer s.workers.stop()
@@ -35,7 +35,7 @@ func (m *Machine) RestoreWith(r io.Reader, helpers int, run func(work func())) e
 	return nil
 }
 
-// finish completes the state after the end of the file.
+// finish completes and validates the restored state once the whole file has been read.
 func (s *restorer) finish() error {
 	s.finishLoading()
 	if db, what := s.lastInUse(); db >= s.wantedDatabases() {
@@ -49,8 +49,8 @@ func (s *restorer) finish() error {
 	return err
 }
 
-// CheckSnapshot returns an error, ErrUnsupported, if Restore would refuse a file because a later release has written
-// it. It reads only up to the first key, and ignores damage.
+// CheckSnapshot returns an error that wraps ErrUnsupported if Restore would refuse a file because a later release has
+// written it. It reads only up to the first key, and ignores damage.
 func CheckSnapshot(r io.Reader) error {
 	s := &restorer{Machine: New(), checksOnly: true}
 	stop := func(rdbKey) error { return io.EOF }
@@ -60,7 +60,7 @@ func CheckSnapshot(r io.Reader) error {
 	return nil
 }
 
-// key adds a key from the file.
+// key adds a key that was read from the file to the new machine.
 func (s *restorer) key(k rdbKey) error {
 	if k.foreign != "" {
 		return fmt.Errorf("it is a %s, which Holdfast does not support", k.foreign)
@@ -98,7 +98,8 @@ func (s *restorer) finishLoading() {
 	}
 }
 
-// aux reads an AUX field. It ignores those that are not Holdfast's.
+// aux restores one AUX field. It ignores fields whose names lack auxPrefix, and returns ErrUnsupported for an unknown
+// field that has it.
 func (s *restorer) aux(name string, data []byte) (err error) {
 	if p, suffix := partOf(name); p != nil {
 		err = p.decode(s, suffix, data)
@@ -111,6 +112,6 @@ func (s *restorer) aux(name string, data []byte) (err error) {
 	if s.version > LatestVersion {
 		return fmt.Errorf("cluster version %d: %w", s.version, ErrUnsupported)
 	}
-	s.resize(max(len(s.dbs), s.wantedDatabases())) // the version and the settings precede all that is in a database
+	s.resize(max(len(s.dbs), s.wantedDatabases())) // the version and the settings precede all content of databases
 	return nil
 }

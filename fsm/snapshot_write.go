@@ -10,9 +10,9 @@ import (
 	"holdfast/fsm/internal/rdbenc"
 )
 
-// WriteTo writes the snapshot as an RDB file for redis-server 7.0, or for 7.4 if a hash field
-// has a deadline. Equal states are written as equal bytes. Afterwards the snapshot has no keys any more: it holds old
-// values in memory while clients write new ones, so it forgets what is written.
+// WriteTo writes the snapshot as an RDB file for redis-server 7.0, or for 7.4 if a hash field has a deadline. Equal
+// states are written as equal bytes. The snapshot pins old values while clients write new ones, so WriteTo releases
+// each key once it is written, and the snapshot has no keys afterwards.
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	return s.write(w, true, func(out *rdbenc.Writer) {
 		for i, frozen := range s.parts {
@@ -24,14 +24,14 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	})
 }
 
-// WriteKeys writes only the keys and the function libraries, for other programs. It leaves out what only Holdfast needs,
-// such as the passwords of users. The snapshot stays as it is.
+// WriteKeys writes an RDB file with only the keys and the function libraries, for other software. It omits what only
+// Holdfast needs, such as the passwords of users. Unlike WriteTo, it leaves the snapshot intact.
 func (s *Snapshot) WriteKeys(w io.Writer) (int64, error) {
 	return s.write(w, false, func(*rdbenc.Writer) {})
 }
 
-// pieceBytes is how much is written at a time. This takes half a millisecond, so a writer that
-// pauses between two pieces disturbs nobody.
+// pieceBytes is the size of the buffer in which a snapshot is written. Producing that much takes about half a
+// millisecond, so a writer that pauses between two pieces does not disturb clients.
 const pieceBytes = 64 << 10
 
 func (s *Snapshot) write(w io.Writer, forget bool, fields func(*rdbenc.Writer)) (int64, error) {
@@ -67,7 +67,7 @@ func writeDatabase(w *rdbenc.Writer, db int, keys *keyspace, clock Millis, forge
 		if s.deadline != 0 {
 			w.Buf = binary.LittleEndian.AppendUint64(append(w.Buf, rdbenc.OpExpireMillis), uint64(s.deadline))
 		}
-		if s.used != 0 { // otherwise nobody knows it
+		if s.used != 0 { // 0 means that the access time is unknown
 			w.Buf = rdbenc.AppendLength(append(w.Buf, rdbenc.OpIdle), uint64(clock.seconds()-s.used))
 			if s.uses != 0 {
 				w.Buf = append(w.Buf, rdbenc.OpFreq, s.uses)

@@ -7,15 +7,16 @@ import (
 	"sync/atomic"
 )
 
-// state is what the log replicates. Every field but dbs has a row in parts, which is all that snapshots, restores, repairs
-// and digests know of it. The row of sessions also covers the index of each database. A command that changes a field records
-// the inverse in the rollback log, as replaceable does. TestParts checks all of this for every field.
+// state is what the log replicates. Every field but dbs has a row in parts, and snapshots, restores, repairs and
+// digests see the field only through that row. The row for sessions also covers each database's session index. A
+// command that changes a field must record the inverse in the rollback log, as replaceable does. TestParts checks all
+// of this for every field.
 type state struct {
-	dbs        []*database // as many as Machine.wantedDatabases says
+	dbs        []*database // the databases; their number is Machine.wantedDatabases
 	version    Version
 	index      uint64
 	clock      Millis
-	setBack    Millis // the sum of all corrections of clock: see AppendClockCorrection
+	setBack    Millis // the total by which clock has been set back: see AppendClockCorrection
 	formed     string
 	settings   settings
 	dedup      *dedupTable
@@ -34,31 +35,34 @@ type replaceable[T any] struct{ p atomic.Pointer[T] }
 
 func (r *replaceable[T]) Load() *T { return r.p.Load() }
 
-// set replaces the value. rollback is nil outside commands.
+// set replaces the value, and records the inverse in rollback, which is nil outside commands.
 func (r *replaceable[T]) set(rollback *rollbackLog, v *T) {
 	old := r.p.Swap(v)
 	rollback.add(func() { r.p.Store(old) })
 }
 
-// part is a part of the state beside the keys. A snapshot holds it in AUX fields.
+// part describes how to snapshot and restore one part of the state other than the keys. A snapshot holds each part in
+// AUX fields of the RDB file.
 type part struct {
-	// aux is the name of its fields. If it ends with a colon, it is their prefix.
+	// aux is the name of the part's AUX fields. If it ends with a colon, it is the prefix of their names.
 	aux string
 
-	// freeze captures the part, under the machine's lock. The result may be called at any later time.
+	// freeze captures the part, and runs under the machine's lock. The result may be called at any later time, without
+	// the lock.
 	freeze func(s *state) frozenPart
 
-	// decode reads one field into a new machine. suffix is what follows a prefix.
+	// decode restores one AUX field into a new machine. If aux is a prefix, suffix is the rest of the field's name.
 	decode func(r *restorer, suffix string, data []byte) error
 
 	// adopt moves the part to another machine, and connects it to that machine's rollback log.
 	adopt func(to *Machine, from *state)
 }
 
-// frozenPart writes any number of fields. Equal parts write equal fields.
+// frozenPart is a captured part of the state. Calling it writes the part as any number of AUX fields. Equal parts write
+// equal fields.
 type frozenPart func(write func(suffix, value string))
 
-// oneField is a frozenPart of one field. If wanted is false, it writes none.
+// oneField returns a frozenPart that writes one AUX field with the result of encode, or nothing if wanted is false.
 func oneField(wanted bool, encode func() []byte) frozenPart {
 	return func(write func(suffix, value string)) {
 		if wanted {
@@ -69,7 +73,8 @@ func oneField(wanted bool, encode func() []byte) frozenPart {
 
 func encoded(value []byte) frozenPart { return oneField(true, func() []byte { return value }) }
 
-// numberPart is a part that is one non-negative number. It is left out while it is below least.
+// numberPart returns a part that consists of one non-negative number, to which at returns a pointer. Snapshots omit the
+// number while it is below least.
 func numberPart[T Version | Millis | uint64](aux string, least T, at func(*state) *T) part {
 	return part{
 		aux: aux,
@@ -94,8 +99,8 @@ const (
 	settingAux = "holdfast-setting:"
 )
 
-// parts are in the order of the file. Nodes of different releases compare digests of these bytes, so a new part must
-// write nothing before the cluster version that introduces it.
+// parts lists the parts of the state other than keys, in the order of the snapshot file. Nodes of different releases
+// compare digests of the file's bytes, so a new part must write nothing before the cluster version that introduces it.
 var parts = []part{
 	numberPart("holdfast-version", VersionRecorded, func(s *state) *Version { return &s.version }),
 	numberPart("holdfast-index", 0, func(s *state) *uint64 { return &s.index }),
@@ -173,7 +178,7 @@ var parts = []part{
 		},
 	},
 	{
-		aux: "holdfast-user", // one field for each user: its line in ACL LIST
+		aux: "holdfast-user", // one field for each user, with the user's line in ACL LIST
 		freeze: func(s *state) frozenPart {
 			users := s.users.Load()
 			return func(write func(suffix, value string)) {
@@ -205,7 +210,7 @@ var parts = []part{
 		adopt: func(to *Machine, from *state) { to.policyList.set(nil, from.policyList.Load()) },
 	},
 	{
-		aux: "holdfast-functions", // what the libraries have registered; their sources are where Redis has them
+		aux: "holdfast-functions", // the functions that the libraries have registered; sources are stored as in Redis
 		freeze: func(s *state) frozenPart {
 			all := s.functions.Load()
 			return oneField(len(all.libraries) > 0, all.encode)
@@ -220,7 +225,7 @@ var parts = []part{
 	stagedParts,
 }
 
-// partOf returns the part that an AUX field belongs to, or nil.
+// partOf returns the part that an AUX field belongs to, or nil, and the rest of the field's name after part.aux.
 func partOf(name string) (p *part, suffix string) {
 	for i := range parts {
 		p := &parts[i]

@@ -1,54 +1,54 @@
 package fsm
 
-// Tx is what a command works with: the keyspace, the time and random numbers. They are the
-// same on every node.
+// Tx is the context in which commands run: the keyspace, the time and random numbers, which are the same on every node.
+// One Tx serves all requests of an entry, or all calls of a read.
 //
-// A helper that takes a hash, a set or a stream is a method of that type and not of Tx, because every importer of this package
-// would otherwise compile that type's trees again: see package container.
+// A helper that takes a hash, a set or a stream is a method of that type and not of Tx, because every importer of this
+// package would otherwise compile that type's trees again: see package container.
 type Tx struct {
 	m          *Machine
-	db         int // the database of the command
+	db         int // the current command's database
 	now        Millis
 	rand       Rand
-	user       *User      // whose permissions limit scripts and SORT; nil if the user may do everything
-	origin     uint64     // the incarnation of the node that received the command
-	command    *Command   // the command, or the one that the script has called last; nil before the first
-	holder     uint64     // whose quota it counts against: see originQuota
-	script     *scriptRun // the script that has called the command, or nil
-	full       bool       // the request came when memory was full
-	multi      bool       // the command is one of a transaction
-	atomic     bool       // and one rollback spans all of them: see exec
-	ignoresUse bool       // the command does not count as a use of its keys
-	noTouch    bool       // see Call.NoTouch
-	fate       Fate       // of the last command that a client has sent
-	usedKey    uint64     // hash of the key that the command has used last
-	noVictims  bool       // no key was found that may be deleted to make room
-	evictions  int        // keys deleted to make room, for the whole entry
-	readOnly   bool       // called by Machine.Read: now may be later than the machine's clock
-	replaying  bool       // nothing expires: see Replay
-	touches    bool       // a read that answers touches, or gives them no reply: see Command.Touch
-	version    Version    // of the entry whose requests run; 0 otherwise: see since
-	limited    bool       // the work of the entry is limited: see maxEntryWork
-	defers     bool       // the rest of the section is deferred
-	work       int        // so far, in instructions
-	workBefore int        // before the present request
-	scriptWork int        // of the scripts of the present request
-	kept       int        // bytes, by the present request: see keeps
-	compiled   compiled   // by the present request: see compileWork
-	replied    int        // bytes of the replies to commands of the entry
-	hits       uint64     // keys that reads have found
+	user       *User      // the ACL user whose permissions limit scripts and SORT; nil if unrestricted
+	origin     uint64     // incarnation of the node or agent that sent the current request
+	command    *Command   // the current command, or the last that its script has called; nil before the first
+	holder     uint64     // whose quota the current request counts against: see holderQuota
+	script     *scriptRun // the script that has called the current command, or nil
+	full       bool       // memory is full, so commands with the flag DenyOOM are refused
+	multi      bool       // the current command is part of a transaction
+	atomic     bool       // one rollback spans all commands of the current transaction: see exec
+	ignoresUse bool       // the current command does not count as an access to its keys
+	noTouch    bool       // Call.NoTouch of the current command
+	fate       Fate       // outcome of the last command that Tx.run has run
+	usedKey    uint64     // hash of the last key for which the current command has recorded an access
+	noVictims  bool       // eviction has found no evictable key, and is not tried again in this entry
+	evictions  int        // keys evicted so far in this entry
+	readOnly   bool       // the Tx serves a read outside the log, so now may be later than the log's clock
+	replaying  bool       // the Tx belongs to a Replay, in which nothing expires
+	touches    bool       // the read answers touches, or gives a nil reply if one needs the log: see Command.Touch
+	version    Version    // cluster version of the entry whose requests are running; otherwise 0: see since
+	limited    bool       // the entry's cluster version limits its work: see maxEntryWork
+	defers     bool       // the remaining requests of the current section are deferred
+	work       int        // work done so far by the entry or read, in instructions
+	workBefore int        // the value of work when the current request began
+	scriptWork int        // instructions that the current request's scripts have used
+	kept       int        // bytes that the current request holds for a rollback: see keeps
+	compiled   compiled   // scripts that the current request has paid to compile: see compileWork
+	replied    int        // bytes of the replies so far, as counted against Machine.maxReplies
+	hits       uint64     // lookups that have found their key
 	misses     uint64
-	touched    uint64 // touches that were answered
-	due        Millis // the latest deadline found that has passed at now, but not by the clock of the log
+	touched    uint64 // touches answered without the log
+	due        Millis // the latest deadline met that has passed at now, but not by the log's clock; 0 if none
 
-	replyMemory *ReplyMemory // see Call.Memory
+	replyMemory *ReplyMemory // Call.Memory of the current command
 }
 
-// Now returns the time of the command: the stamp of the entry or, for a read, the time that
-// was passed to Machine.Read.
+// Now returns the time of the command: the log's clock as of its entry or, for a read, the time that was passed to
+// Machine.Read if that is later.
 func (tx *Tx) Now() Millis { return tx.now }
 
-// horizon returns the latest deadline that has passed.
+// horizon returns the time up to which deadlines count as passed: now, or 0 in a Replay, where nothing expires.
 func (tx *Tx) horizon() Millis {
 	if tx.replaying {
 		return 0
@@ -86,7 +86,7 @@ func getString(tx *Tx, key []byte) (b []byte, ok bool, err error) {
 	return b, true, nil
 }
 
-// edit is like get, but the caller may change the value in place: no snapshot holds it.
+// edit is like get, but the caller may change the value in place. It first copies a value that a snapshot may hold.
 func edit[T value](tx *Tx, key []byte) (v T, ok bool, err error) {
 	v, ok, err = get[T](tx, key)
 	if !ok {
@@ -95,7 +95,7 @@ func edit[T value](tx *Tx, key []byte) (v T, ok bool, err error) {
 	return tx.own(key).value().(T), true, nil
 }
 
-// own returns the slot of an existing key whose object may be changed.
+// own returns the slot of an existing key, with an object that the caller may change in place: see database.own.
 func (tx *Tx) own(key []byte) *slot {
 	tx.m.noteEdit(key)
 	return tx.m.dbs[tx.db].own(hashOf(key), key, tx.m.epoch)
@@ -113,20 +113,20 @@ func getOrCreate[T value](tx *Tx, key []byte, empty func() T) (v T, err error) {
 	return v, nil
 }
 
-// copyValue returns a copy of the value at an existing key. Both may be changed.
+// copyValue returns a copy of the value at an existing key. The copy and the original may be changed independently.
 func (tx *Tx) copyValue(key []byte) value {
 	d, s := tx.m.dbs[tx.db], *tx.own(key)
 	original := s.value()
 	if _, isShort := original.(short); isShort {
-		return original // put copies it
+		return original // no copy is needed, because put copies a short string
 	}
 	tx.m.rollback.add(func() { d.restoreValue(s, original) })
 	s.object.box().value = original.clone()
 	return original.clone()
 }
 
-// lookup returns the slot of a key, or an empty one if it does not exist or has expired. The object
-// must not be changed.
+// lookup returns the slot of a key, or an empty slot if the key does not exist or has expired. It charges for the
+// lookup, and counts as an access to the key. The object must not be changed.
 func (tx *Tx) lookup(key []byte) slot { return tx.lookupIn(tx.db, key) }
 
 func (tx *Tx) exists(key []byte) bool { s := tx.lookup(key); return !s.missing() }
@@ -150,7 +150,7 @@ func (tx *Tx) lookupIn(db int, key []byte) slot {
 	return s
 }
 
-// peek is like lookupIn, but does not count as a use of the key.
+// peek is like lookupIn, but is not charged and does not count as an access to the key.
 func (tx *Tx) peek(db int, key []byte) slot {
 	if s := tx.m.dbs[db].keys.get(hashOf(key), key); !s.missing() && tx.alive(&s) {
 		return s
@@ -163,8 +163,8 @@ func (tx *Tx) existsIn(db int, key []byte) bool { s := tx.peek(db, key); return 
 // alive reports whether a key has not expired.
 func (tx *Tx) alive(s *slot) bool { return !tx.passed(s.expiry()) }
 
-// passed reports whether a deadline has passed. 0 never passes. If it has passed at the
-// leader's clock but not yet by the clock of the log, passed sets tx.due: see Machine.Read.
+// passed reports whether a deadline has passed; 0 never passes. If, in a read, the deadline has passed at now but not
+// yet by the log's clock, passed records it in tx.due: see Machine.Read.
 func (tx *Tx) passed(deadline Millis) bool {
 	if deadline == 0 || deadline > tx.horizon() {
 		return false
@@ -291,7 +291,7 @@ func (tx *Tx) deleteIfEmpty(key []byte, left int) {
 	}
 }
 
-// delAndNotify is del for a handler: if the key existed, it also sends the event.
+// delAndNotify is like del, but if the key existed it also calls changed with the event "del".
 func (tx *Tx) delAndNotify(key []byte) (existed bool) {
 	existed = tx.del(key)
 	if existed {

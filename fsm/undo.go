@@ -9,22 +9,24 @@ import (
 	"holdfast/fsm/session"
 )
 
-// Undo knows the keys of one state, and what has become of them since the next flush. It watches a machine that replays the log.
+// Undo recovers the keys that a FLUSHALL or FLUSHDB has deleted. It holds a snapshot from before the flush, and
+// observes a machine that replays the log, to learn what has become of each key since.
 //
-// A logout or a revoke after the flush found nothing to end, so that machine does not show what it meant. The Undo therefore
-// keeps the strings and hashes in a second machine, the shadow, which is never flushed, and runs the commands for them there as
-// well. Other types stay as they were, because a pop that found nothing must not take an element from them.
+// A logout or a revoke after the flush found nothing to end, so the replaying machine does not show its effect. The
+// Undo therefore keeps the strings and hashes in a second machine, the shadow, which is never flushed, and runs the
+// commands for those keys there too. Keys of other types stay as they were, because a pop that found nothing must not
+// take an element from them.
 type Undo struct {
 	m        *Machine
 	empty    func() *Machine // set to New: a direct call would be an initialization cycle
 	point    *Snapshot
-	indexes  []session.Index // of point
-	policies *policies       // of point
+	indexes  []session.Index // each database's session index as of the snapshot
+	policies *policies       // the policies as of the snapshot
 
 	entry   uint64
-	pending []mirrored // the commands of that entry, which count if a flush follows in it
+	pending []mirrored // commands of the log entry at index entry, for the shadow in case a flush follows in that entry
 
-	shadow  *Machine // nil until the flush
+	shadow  *Machine // the machine without the flush; nil until the flush
 	changed map[dbKey]bool
 }
 
@@ -33,13 +35,14 @@ type dbKey struct {
 	key string
 }
 
-// mirrored is a command for the shadow.
+// mirrored is a command, with its context, that is to be repeated in an Undo's shadow machine.
 type mirrored struct {
 	tx   Tx
 	args [][]byte
 }
 
-// BeginUndo returns an Undo for the present state. From then on the machine is only good for applying entries, and its OnChange is taken.
+// BeginUndo returns an Undo that starts from the current state. It replaces the machine's OnChange, and from then on
+// the machine must be used only for applying entries.
 func (m *Machine) BeginUndo() *Undo {
 	u := &Undo{m: m, empty: New, point: m.Snapshot(), policies: m.policyList.Load()}
 	for _, d := range m.dbs {
@@ -54,7 +57,8 @@ func (m *Machine) BeginUndo() *Undo {
 	return u
 }
 
-// reportToUndo makes a row's handler tell an Undo of each run, if the command can change a session.
+// reportToUndo wraps a row's handler so that it reports each run to the machine's Undo, if there is one. It wraps only
+// commands that can change a session.
 func (c *Command) reportToUndo() {
 	forKeys := c.Flags&Internal == 0 && slices.Contains([]string{"string", "hash", "generic"}, c.Group) && c.Keys != KeySpec{}
 	forSessions := c.Name == "SEEN" || c.Flags&Write != 0 && (c.Container == "SESSION" || c.Container == "POLICY")
@@ -88,7 +92,7 @@ func (u *Undo) noteCommand(tx *Tx, c *Command, args [][]byte) {
 	u.pending = append(u.pending, call)
 }
 
-// noteFlush begins the shadow, unless it exists.
+// noteFlush creates the shadow machine at the first flush, and repeats in it the earlier commands of the same entry.
 func (u *Undo) noteFlush() {
 	if u.shadow != nil {
 		return
@@ -102,7 +106,8 @@ func (u *Undo) noteFlush() {
 	}
 }
 
-// newShadow returns a machine with the keys of the point, and the policies and fences of the flush.
+// newShadow returns a machine with the shadowed keys of the Undo's snapshot, and with the policies and fences as of the
+// flush.
 func (u *Undo) newShadow() *Machine {
 	m, s := u.m, u.empty()
 	s.version, s.clock, s.setBack = m.version, u.point.clock, m.setBack
@@ -127,19 +132,21 @@ func (u *Undo) newShadow() *Machine {
 	return s
 }
 
-// isShadowed reports whether a key can be a session, or can change when one ends.
+// isShadowed reports whether a key belongs in an Undo's shadow machine: it can be a session, or is a Spring index set,
+// which changes when a session ends.
 func isShadowed(s *slot) bool { return mayBeSession(s) || strings.Contains(s.key(), springIndex) }
 
-// sharedCopy returns a slot of a snapshot for another machine.
+// sharedCopy returns a copy of a snapshot's slot that can be stored in another machine.
 func sharedCopy(s slot) slot {
 	s.shared = true
-	if s.object.isBoxed { // a box notes its size and its place in a heap for one machine
+	if s.object.isBoxed { // a boxed object records its counted size and heap position in one machine only
 		s.object = s.object.clone()
 	}
 	return s
 }
 
-// concerns reports whether a command is for a session or for a key of the shadow, which thus does not grow with a cache.
+// concerns reports whether a command must be repeated in the shadow machine, because it is about sessions or names a
+// key that the shadow holds. Skipping other commands keeps the shadow from growing with a cache.
 func (u *Undo) concerns(call mirrored) bool {
 	s, db := u.shadow, call.tx.db
 	concerned := call.tx.command.Group == "server"
@@ -150,14 +157,16 @@ func (u *Undo) concerns(call mirrored) bool {
 	return concerned
 }
 
-// mirror runs a command in the shadow, without limits of work: it had none to speak of where it found nothing.
+// mirror runs a command in the shadow machine. It applies no work limits, because the original found no keys, and so
+// never came near them.
 func (u *Undo) mirror(call mirrored) {
 	u.advance()
 	call.tx.m = u.shadow
 	call.tx.handle(call.tx.command, call.args)
 }
 
-// advance takes the shadow to the machine's time, with all that falls due on the way. No entry of the log is there for that.
+// advance moves the shadow machine's clock to that of the replaying machine, and does the expiries and session
+// maintenance that fall due in between. The log has no entries that would trigger them.
 func (u *Undo) advance() {
 	m, s := u.m, u.shadow
 	s.version = m.version
@@ -172,7 +181,7 @@ func (u *Undo) advance() {
 	s.clock, s.setBack = m.clock, m.setBack
 }
 
-// Superseded reports whether a key must not come back, because it was written, deleted or revoked since the flush.
+// Superseded reports whether a key must not be restored, because it was written, deleted or revoked since the flush.
 func (u *Undo) Superseded(db int, key []byte) bool {
 	if u.shadow == nil {
 		return false
@@ -185,7 +194,8 @@ func (u *Undo) Superseded(db int, key []byte) bool {
 	return !was.missing() && is.missing() && !expired
 }
 
-// slots returns a key as of the point, and as it would be without the flush. The shadow must exist.
+// slots returns a key's slot in the Undo's snapshot, and its slot as it would be now without the flush. The shadow
+// machine must exist.
 func (u *Undo) slots(db int, key []byte) (was, is slot) {
 	hash := hashOf(key)
 	if db < len(u.point.dbs) {
@@ -197,8 +207,9 @@ func (u *Undo) slots(db int, key []byte) (was, is slot) {
 	return was, u.shadow.dbs[db].keys.get(hash, key)
 }
 
-// All returns the libraries and the keys of the state, superseded ones too. Each key is as it would be without the flush, and a
-// session has its record. All and Superseded are for the end of the replay.
+// All iterates over the function libraries and the keys of the state at BeginUndo, including superseded keys. Each key
+// is as it would be without the flush, and a session comes with its index record. Call All and Superseded only after
+// the replay has ended.
 func (u *Undo) All() iter.Seq[DumpedKey] {
 	return func(yield func(DumpedKey) bool) {
 		more := u.point.libraries(yield)
@@ -214,7 +225,7 @@ func (u *Undo) All() iter.Seq[DumpedKey] {
 		if u.shadow == nil {
 			return
 		}
-		for db, d := range u.shadow.dbs { // what was written just before the flush, in its entry, or renamed in vain after it
+		for db, d := range u.shadow.dbs { // keys written in the flush's entry before the flush, or by a RENAME that failed after it
 			d.keys.walk(0, func(s *slot) bool {
 				if was, _ := u.slots(db, s.keyBytes()); was.missing() && !u.Superseded(db, s.keyBytes()) {
 					more = more && yield(dumpSession(db, s, &d.sessions, u.shadow.setBack))
@@ -225,7 +236,7 @@ func (u *Undo) All() iter.Seq[DumpedKey] {
 	}
 }
 
-// latest returns the shadow's version of a key of the point, if it has one.
+// latest returns a key of the Undo's snapshot for export: the shadow machine's version if it has one, and otherwise s.
 func (u *Undo) latest(db int, s *slot) DumpedKey {
 	if u.shadow != nil && isShadowed(s) {
 		if _, is := u.slots(db, s.keyBytes()); !is.missing() {
@@ -235,7 +246,8 @@ func (u *Undo) latest(db int, s *slot) DumpedKey {
 	return dumpSession(db, s, &u.indexes[db], u.point.steady-u.point.clock)
 }
 
-// dumpSession returns a key with its record, if the index has one. setBack is that of the clock which slot.used follows.
+// dumpSession returns a key for export, with its index record if it has one. setBack converts slot.used from the steady
+// clock to the log's clock: see state.steady.
 func dumpSession(db int, s *slot, index *session.Index, setBack Millis) DumpedKey {
 	key := dumpSlot(db, s)
 	if records, _, _, _ := index.Counts(); records == 0 {

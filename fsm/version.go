@@ -13,26 +13,26 @@ type Version uint64
 
 const (
 	Version1 Version = iota + 1 // the first release
-	Version2                    // streams, functions, blocking commands, policies, maxmemory, limits of work
-	Version3                    // the version is recorded in the state; directory identities; clock corrections; sessions; Stage
-	Version4                    // marks and evidence for sessions; local touches; more databases; the way back of a migration
-	Version5                    // fates beside replies; NO-TOUCH in the log; sessions return with their records
-	Version6                    // ids for administrative requests; exact authors; a seeded math.random; no events for unchanged bits
+	Version2                    // streams, functions, blocking commands, policies, maxmemory, work limits
+	Version3                    // version recorded in the state; directory identities; clock corrections; sessions; Stage
+	Version4                    // fencing tokens and diagnostics for sessions; local touches; more databases; migrating back
+	Version5                    // outcomes (Fate) beside replies; NO-TOUCH in the log; SESSION RESTORE
+	Version6                    // ids for administrative requests; exact Authors; a seeded math.random; no events for unchanged bits
 
-	// LatestVersion is the highest version that this program can run.
+	// LatestVersion is the highest cluster version that this release can run.
 	LatestVersion = Version6
 )
 
-// ErrUnsupported is wrapped by errors about an entry or a snapshot that a later release has written. A node must stop at
-// it: skipping what it does not know would make it silently different from the others.
+// ErrUnsupported is wrapped by errors about an entry or a snapshot that a later release has written. A node must stop
+// on this error, because skipping what it does not know would make it silently diverge from the other nodes.
 var ErrUnsupported = errors.New("this release does not know it: start a newer one on the same data directory")
 
-// Version returns the highest version that an applied entry or a restored snapshot has named. It is 0 if none has:
-// below version 3, snapshots and entries without requests name none.
+// Version returns the highest cluster version that an applied entry or a restored snapshot has named, or 0 if none has.
+// Below version 3, snapshots and entries without requests name no version.
 func (m *Machine) Version() Version { return Version(m.progress.version.Load()) }
 
-// Stamp marks an encoded entry as written under a version, and returns it. Below version 3 it changes nothing: see
-// Marks.
+// Stamp writes the cluster version v into an encoded entry, and returns the entry. Below version 3 it changes nothing,
+// because version 2 is identified by a marker section instead: see Marks.
 func Stamp(entry []byte, v Version) []byte {
 	if v >= VersionRecorded {
 		entry[0] = byte(v)
@@ -40,7 +40,7 @@ func Stamp(entry []byte, v Version) []byte {
 	return entry
 }
 
-// StampOf returns the version that Stamp has written into an entry, or 0.
+// StampOf returns the version that Stamp has written into an entry, or 0 for an entry of version 1 or 2.
 func StampOf(entry []byte) Version {
 	if len(entry) == 0 || entry[0] == unstamped {
 		return 0
@@ -48,7 +48,8 @@ func StampOf(entry []byte) Version {
 	return Version(entry[0])
 }
 
-// Marks returns the sections that an entry of requests begins with under a version. Only version 2 has one.
+// Marks returns the marker sections with which an entry of requests must begin under version v. Only version 2 has one,
+// which distinguishes its entries from those of version 1.
 func Marks(v Version) []Section {
 	if v == VersionEntryMarks {
 		return []Section{KeysAreNoFields}
@@ -56,8 +57,8 @@ func Marks(v Version) []Section {
 	return nil
 }
 
-// A mark is a section without an incarnation and without requests. It distinguishes an entry of version 2 from one of
-// version 1. Releases write only KeysAreNoFields; the other two mean the same.
+// The marker sections, which have no incarnation and no requests. Any of them identifies an entry as one of version 2
+// rather than version 1. Releases write only KeysAreNoFields; the other two mean the same.
 var (
 	LimitsWork      = Section{LowWater: 1}
 	ExpiresAtZero   = Section{LowWater: 2}
@@ -68,7 +69,8 @@ func knownStamp(b byte) bool {
 	return b == unstamped || VersionRecorded <= Version(b) && Version(b) <= LatestVersion
 }
 
-// versionOfRequests returns the version of the requests in the present entry, which may have a mark. A recorded version overrides that.
+// versionOfRequests returns the version by whose rules the current entry's requests run. That is the version in the
+// state from version 3 on. Before, it is version 2 if the entry has a marker section, and otherwise version 1.
 func (m *Machine) versionOfRequests(marked bool) Version {
 	switch {
 	case m.since(VersionRecorded):
@@ -79,14 +81,14 @@ func (m *Machine) versionOfRequests(marked bool) Version {
 	return Version1
 }
 
-// follow sets the version whose rules the requests of an entry follow.
+// setVersion sets the cluster version by whose rules the requests of an entry run.
 func (tx *Tx) follow(v Version) {
 	tx.version = v
 	tx.limited = v >= workLimits
 }
 
-// since reports whether a rule of version_rules.go holds. Reads and
-// blocked clients follow the version of the state, and never version 1.
+// since reports whether the current command runs under version v or later. v is normally a rule from version_rules.go.
+// Outside an entry's requests, as in reads, the state's version counts, but at least version 2.
 func (tx *Tx) since(v Version) bool {
 	if tx.version != 0 {
 		return tx.version >= v
@@ -94,13 +96,15 @@ func (tx *Tx) since(v Version) bool {
 	return max(tx.m.version, Version2) >= v
 }
 
-// since is Tx.since for version 3 or later, which the state records, and so also holds outside commands.
+// since reports whether the state's version is at least v. Unlike Tx.since it works outside commands, but only for
+// version 3 or later, which the state records.
 func (m *Machine) since(v Version) bool { return m.version >= v }
 
-// rise follows the version of an entry, before anything else of the entry happens.
+// raiseVersion raises the state's version to an entry's stamp v, if that is higher. Apply calls it before anything else
+// in the entry takes effect.
 func (m *Machine) rise(v Version) {
 	if v >= classifiedSessions && !m.since(classifiedSessions) && !m.sessionRules().Empty() {
-		m.startPass(false) // the pass sorts the records into groups, and sessions from other keys
+		m.startPass(false) // reindex, to assign the records their groups and tell sessions from other keys
 	}
 	if v > m.version {
 		m.version = v
@@ -108,7 +112,7 @@ func (m *Machine) rise(v Version) {
 	}
 }
 
-// from raises the column Version of rows and their subcommands.
+// sinceVersion returns the given rows with their Command.Version, and that of their subcommands, raised to at least v.
 func from(v Version, rows ...[]Command) []Command {
 	all := slices.Concat(rows...)
 	for i := range all {
@@ -118,7 +122,7 @@ func from(v Version, rows ...[]Command) []Command {
 	return all
 }
 
-// needs returns the first version that has a command line.
+// needs returns the first cluster version that supports a command line, including its options.
 func (c *Command) needs(args [][]byte) Version {
 	if c.OptionsVersion != nil {
 		return max(c.Version, c.OptionsVersion(args))
@@ -126,7 +130,7 @@ func (c *Command) needs(args [][]byte) Version {
 	return c.Version
 }
 
-// CheckRequest returns why a request must not enter the log of a cluster at a version, or nil.
+// CheckRequest returns an error if a request must not enter the log of a cluster at version v.
 func CheckRequest(r Request, v Version) error {
 	if r.Stage.Number != 0 && v < stagedTransactions {
 		return NewError("ERR", fmt.Sprintf("a transaction of this size needs cluster version %d, and the cluster runs version %d", stagedTransactions, v))
@@ -162,7 +166,7 @@ func checkCall(call Call, v Version) error {
 		return err
 	case v < LatestVersion && cmd.needs(args) > v:
 		return errNeedsVersion(cmd.FullName(), cmd.needs(args), v)
-	case v < VersionDatabases && call.DB >= Databases: // earlier releases cannot decode it
+	case v < VersionDatabases && call.DB >= Databases: // earlier releases cannot decode a higher database number
 		return ErrDBIndex
 	}
 	return nil
@@ -173,10 +177,11 @@ func errNeedsVersion(command string, needed, present Version) error {
 		command, needed, present))
 }
 
-// wraps reports whether a command runs another one, which follows its first argument.
+// wraps reports whether a command runs another command, whose line follows the wrapper's first argument.
 func (c *Command) wraps() bool { return c.Name == "AWAIT" || c.Name == "FENCED" }
 
-// lookupCommand is Lookup without the commands of later versions, for a command that another one runs.
+// lookupCommand is like Lookup, but treats commands of later cluster versions as unknown. It is for commands that a
+// script or a wrapper runs.
 func (tx *Tx) lookupCommand(args [][]byte) (*Command, error) {
 	cmd, err := tx.m.lookupCommand(args)
 	switch {

@@ -1,80 +1,87 @@
 package fsm
 
-// Every difference between cluster versions has a name here, whose value is the first version that follows the rule. Only new
-// commands need none, because they have the column Version. Other packages check the exported ones. What a rule has replaced
-// is in the legacy file of the last version that had it, and TestEntriesKeepTheirRules shows what each rule changes here.
+// Every difference between cluster versions has a name here, whose value is the first version that follows the rule.
+// Only new commands need no name, because they have Command.Version. Other packages check the exported names. The
+// behaviour that a rule has replaced is in the legacy_ file of the last version that had it, and
+// TestEntriesKeepTheirRules shows what each rule changes in this package.
 const (
 	ownInterpreter     = Version2 // scripts run in package lua, and not in luav1
-	scriptOverheads    = Version2 // the script cache counts scriptOverhead
-	workLimits         = Version2 // requests are deferred or refused for their work
-	watchQuotas        = Version2 // the keys that an origin watches have a share of the memory
-	setConditions      = Version2 // SET has IFEQ and its like
+	scriptOverheads    = Version2 // each script counts scriptOverhead against the script cache's limit
+	workLimits         = Version2 // requests are deferred or refused for doing too much work
+	watchQuotas        = Version2 // watched keys count against their holder's memory quota: see holderQuota
+	setConditions      = Version2 // SET has IFEQ and the related conditions
 	ranksWithScores    = Version2 // ZRANK and ZREVRANK have WITHSCORE
-	streamPayloads     = Version2 // RESTORE takes streams
-	fieldsExpireAtZero = Version2 // a field's deadline of 0 has passed, and does not mean never
+	streamPayloads     = Version2 // RESTORE accepts streams
+	fieldsExpireAtZero = Version2 // a hash field's deadline of 0 counts as passed, and does not mean never
 	listpackNames      = Version2 // OBJECT ENCODING calls small lists and sets listpacks
 	mergedUnions       = Version2 // a union merges many sets first, which changes the order of its members
-	keyPolicies        = Version2 // there are the policies in policyKinds
-	VersionBlocking    = Version2 // clients can block
-	VersionEntryMarks  = Version2 // an entry shows that it is not of version 1: see Marks
+	keyPolicies        = Version2 // the kinds of policy in policyKinds exist
+	VersionBlocking    = Version2 // clients can block, as in BLPOP
+	VersionEntryMarks  = Version2 // an entry has a marker section that tells it from one of version 1: see Marks
 	VersionMaxMemory   = Version2 // nodes may store the settings about memory and encodings
-	VersionFullBus     = Version2 // a peer runs GroupReads, tells its users, and takes numbered broadcasts and a connection for entries
+	VersionFullBus     = Version2 // nodes run GroupReads, report ACL users, and accept numbered broadcasts and a connection for entries
 
 	knownCommands           = Version3 // an unknown command in the log stops a node, instead of getting an error
-	atomicTransactions      = Version3 // a limit undoes a whole transaction
-	roomForTransactions     = Version3 // a transaction is deferred if the replies of its entry are long already
-	stagedTransactions      = Version3 // a transaction can come in parts: see Stage
-	boundedCallReplies      = Version3 // the replies to the commands of a script have a limit of their own
+	atomicTransactions      = Version3 // an exceeded limit rolls back the whole transaction
+	roomForTransactions     = Version3 // a transaction is deferred if its entry's replies are already at their limit
+	stagedTransactions      = Version3 // a transaction can be replicated in parts: see Stage
+	boundedCallReplies      = Version3 // the replies to a script's commands have their own size limit
 	freeMoves               = Version3 // moving a large value is not charged as a copy
-	compiledOnce            = Version3 // a transaction that repeats a script is charged once for compiling it
-	currentPayloads         = Version3 // RESTORE and FUNCTION RESTORE take those of isCurrentDump, and one that unpacks too far is OOM
-	policyLists             = Version3 // POLICY SET takes several policies
-	sessionPolicies         = Version3 // there are the policies of package session
-	VersionLimitSettings    = Version3 // the limits of a request are settings, which errors name: see requestLimits and Tx.surcharge
+	compiledOnce            = Version3 // a transaction that repeats a script is charged only once for compiling it
+	currentPayloads         = Version3 // RESTORE and FUNCTION RESTORE accept isCurrentDump payloads; one that unpacks too far gets OOM
+	policyLists             = Version3 // POLICY SET accepts several kind-value pairs
+	sessionPolicies         = Version3 // the kinds of policy in package session exist
+	VersionLimitSettings    = Version3 // a request's limits are settings, which errors name: see requestLimits and Tx.surcharge
 	VersionRecorded         = Version3 // entries, snapshots and data directories name their version: see Stamp
-	VersionClockCorrections = Version3 // an entry can set the clock back
-	VersionDirectories      = Version3 // the state has the identities of data directories
-	VersionHistory          = Version3 // a peer takes the events of the cluster's history
+	VersionClockCorrections = Version3 // an entry can set the log's clock back: see AppendClockCorrection
+	VersionDirectories      = Version3 // the state records the identities of data directories
+	VersionHistory          = Version3 // a node accepts events of the cluster's history from its peers
 
-	exactACL             = Version4 // ACL keeps and loads exactly what it is told: see acl.Dialect
+	exactACL             = Version4 // ACL rules are stored and loaded exactly as given: see acl.Dialect
 	stagingShares        = Version4 // each ACL user has a share of the memory for staged transactions
 	scriptSupplements    = Version4 // scripts are charged for large data, rare numbers and searches: see Tx.supplement
 	chargedConversions   = Version4 // a command is charged for converting a collection to another form
-	narrowedIntsets      = Version4 // the memory of a set of integers does not depend on a restore
-	watchesByQuota       = Version4 // nor does the work of a flush
+	narrowedIntsets      = Version4 // the accounted memory of a set of integers is the same after a snapshot restore
+	watchesByQuota       = Version4 // the work that a flush is charged for watched keys is the same after a snapshot restore
 	lcsBulkLimit         = Version4 // LCS answers as Redis does if its table would exceed proto-max-bulk-len
-	checkedPolicies      = Version4 // POLICY SET refuses patterns and prefixes that miss the sessions, and names a wrong option
-	classifiedSessions   = Version4 // the index tells sessions from other keys under their prefix
-	sessionEvidence      = Version4 // the state counts sessions by prefix, and has a history of dropped writes
-	dormantFences        = Version4 // a switch of users fences the first one only from the next logout, and a login lifts its fence
-	fenceTrials          = Version4 // FENCE has OBSERVE
-	userBlocks           = Version4 // SESSION REVOKE has BLOCK
-	springIndexes        = Version4 // a session that ends leaves the index of Spring Session
-	readingWrites        = Version4 // a write that always returns the value ends a probation, as GETSET does
-	VersionSessionMarks  = Version4 // there is the policy MARK, and a fence judges the written value
-	VersionLocalTouches  = Version4 // a touch policy can be local: see Grant
-	VersionStaleCopies   = Version4 // a keyspace that a migration has made a copy refuses clients, so there is a way back
-	VersionDatabases     = Version4 // DatabasesSetting gives the number of databases
+	checkedPolicies      = Version4 // POLICY SET refuses patterns, and prefixes that miss the sessions; errors name a wrong option
+	classifiedSessions   = Version4 // the session index tells sessions from other keys under the same prefix
+	sessionEvidence      = Version4 // the state counts sessions by prefix, and keeps a history of dropped writes
+	dormantFences        = Version4 // a user who is replaced on a key is fenced only from the next logout; a login lifts its user's fence
+	fenceTrials          = Version4 // FENCE has the option ,observe, which starts a trial (dry run)
+	userBlocks           = Version4 // SESSION REVOKE has the option BLOCK
+	springIndexes        = Version4 // a session that the store ends is removed from Spring Session's index
+	readingWrites        = Version4 // a write that always returns the value, such as GETSET, ends a session's probation
+	VersionSessionMarks  = Version4 // the policy MARK (fencing tokens) exists, and a fence inspects the written value
+	VersionLocalTouches  = Version4 // a touch policy can have the option ,local: see Grant
+	VersionStaleCopies   = Version4 // a keyspace that a migration has made a copy refuses clients, which allows migrating back
+	VersionDatabases     = Version4 // DatabasesSetting sets the number of databases
 	VersionConfigReplace = Version4 // CONFIG REPLACE stores a setting only if it has not changed since it was read
-	VersionReadOrIndex   = Version4 // a peer answers a follower's reads with a read index if that suffices
+	VersionReadOrIndex   = Version4 // the leader answers a follower's forwarded reads with a read index if that suffices
 
-	savedFates           = Version5 // a saved reply has its Fate, so no text of a script defers a request
-	typedLimits          = Version5 // no text of a script fails its transaction
-	readsByOptions       = Version5 // a write whose options make it a read ends a probation, as SET with GET does
-	oneLineCodes         = Version5 // line breaks in the first word of an error that a script raises become spaces
-	restoredSessions     = Version5 // there is SESSION RESTORE, also as a read
-	VersionGuests        = Version5 // there is the policy GUEST
-	plainUnits           = Version5 // BLOCK refuses the unit M
-	unmarkedTrials       = Version5 // a trial of a fence writes no marks, and says what it cannot tell without them
-	VersionLastingTrials = Version5 // a trial ends only on purpose, and a preset keeps what was set by hand for it: see PresetOption
-	VersionNoTouch       = Version5 // the log holds Request.NoTouch
-	roomForReads         = Version5 // a read in the log is deferred, and does not lose its reply, if the entry has many long ones
-	VersionChains        = Version5 // the log holds Request.Behind
-	VersionCommitOffers  = Version5 // a follower takes offers to commit an entry before the leader does
-	VersionTrials        = Version5 // nodes accept side links, and time trials for each other and for agents
+	savedFates       = Version5 // a retained reply has its Fate, so no reply text of a script can defer a request
+	typedLimits      = Version5 // a Fate decides whether a limit fails a transaction, so no reply text of a script can
+	readsByOptions   = Version5 // a write whose options make it read the value, such as SET with GET, ends a session's probation
+	oneLineCodes     = Version5 // line breaks in the first word of an error that a script raises become spaces
+	restoredSessions = Version5 // SESSION RESTORE exists, also as a read with DRYRUN
+	VersionGuests    = Version5 // the policy GUEST exists
+	plainUnits       = Version5 // SESSION REVOKE ... BLOCK refuses the ambiguous unit M
+	unmarkedTrials   = Version5 // a trial (dry run) of a fence writes no fencing tokens, and its reports say so
+	// VersionLastingTrials concerns dry runs of a session fence (OBSERVE), and not the probes of VersionTrials. From
+	// this version on, a dry run ends only on purpose, and a preset keeps the policies that were set by hand for it:
+	// see PresetOption.
+	VersionLastingTrials = Version5
+	VersionNoTouch       = Version5 // the log encodes Request.NoTouch
+	roomForReads         = Version5 // a read in the log is deferred, instead of losing its reply, if its entry has many long replies
+	VersionChains        = Version5 // the log encodes Request.Behind, which links the requests of a chain
+	VersionCommitOffers  = Version5 // a follower accepts offers to commit an entry before the leader does
+	// VersionTrials concerns the probes that detect degraded nodes and links, and not the dry runs of
+	// VersionLastingTrials. From this version on, nodes accept side links, and time probes for each other and for
+	// agents.
+	VersionTrials = Version5
 
 	VersionAgentRequests = Version6 // an agent's administrative commands have request ids, and the log holds Request.Refusal
-	VersionExactAuthors  = Version6 // no node tells an agent that a request is the author of a session's end: see Machine.Authors
-	seededScripts        = Version6 // each run of a script seeds math.random from Tx.Rand, and not with 0
+	VersionExactAuthors  = Version6 // no node tells an agent that a request made the change that ends a session: see Machine.Authors
+	seededScripts        = Version6 // each run of a script seeds math.random from Tx.Rand instead of with 0
 	unchangedBits        = Version6 // a SETBIT or BITFIELD that changes nothing sends no event or invalidation, and aborts no transaction
 )

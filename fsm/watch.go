@@ -8,19 +8,18 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// watches are the keys that clients watch for a transaction (WATCH). They are part of the
-// state, so every node decides a transaction in the same way, also after a change of leader. A
-// change of a key marks the clients that watch it as touched. EXEC runs only if its client is
-// not touched.
+// watches holds the keys that clients watch for a transaction (WATCH). They are replicated state, so every node decides
+// a transaction alike, even across a leader change. A change of a key flags its watchers as dirty, and EXEC runs only
+// if its client is not dirty.
 type watches struct {
 	byID     map[watchID]*watcher
-	byKey    map[watchedKey]map[*watcher]struct{} // perhaps without those that are touched
+	byKey    map[watchedKey]map[*watcher]struct{} // each key's watchers; dirty watchers may be missing
 	quota    originQuota
-	rollback *rollbackLog // of the machine
+	rollback *rollbackLog // the machine's rollback log
 }
 
-// watchID identifies a client: by the incarnation of its node, and by a number that the node
-// chose.
+// clientID identifies a watching or blocked client, by the incarnation of its node or agent and a number that the node
+// or agent has chosen.
 type watchID struct{ origin, number uint64 }
 
 type watchedKey struct {
@@ -30,21 +29,21 @@ type watchedKey struct {
 
 type watcher struct {
 	id      watchID
-	holder  uint64 // see originQuota
+	holder  uint64 // whose quota the watcher's memory counts against: see holderQuota
 	keys    []watched
 	touched bool
 }
 
 type watched struct {
 	watchedKey
-	existed bool // when the client began to watch it: if it has expired since then, it counts as changed
+	existed bool // the key existed at the time of WATCH, so its expiry counts as a change
 }
 
-// maxWatched is the largest number of keys that a client may watch. All clients together may use as much memory for it as
-// the replies of an entry take: an agent may have any number of clients.
+// maxWatched is the maximum number of keys that one client may watch. An agent may have any number of clients, so the
+// watches of all clients together are also limited, to Machine.maxReplies bytes.
 const maxWatched = 1 << 16
 
-// What a client that watches takes, and each of its keys beside its bytes.
+// Bytes counted against the quota for each watching client, and for each watched key in addition to its name.
 const (
 	watcherMemory = 256
 	watchedMemory = 256
@@ -56,7 +55,7 @@ func newWatches(rollback *rollbackLog) *watches {
 	return &watches{byID: map[watchID]*watcher{}, byKey: map[watchedKey]map[*watcher]struct{}{}, rollback: rollback}
 }
 
-// touch marks the clients that watch a key.
+// keyModified flags the clients that watch a key as dirty.
 func (w *watches) touch(db int, key []byte) {
 	if len(w.byKey) == 0 {
 		return
@@ -64,7 +63,8 @@ func (w *watches) touch(db int, key []byte) {
 	w.mark(watchedKey{db, string(key)})
 }
 
-// mark marks the clients that watch a key. They need not be found again.
+// setDirty flags the watchers of a key as dirty. It also removes the key from byKey, because further changes need not
+// visit them again.
 func (w *watches) mark(k watchedKey) {
 	watchers := w.byKey[k]
 	if watchers == nil {
@@ -80,7 +80,7 @@ func (w *watches) mark(k watchedKey) {
 	}
 }
 
-// touchAll marks the clients that watch a key of a database for which fits is true.
+// keysModified is keyModified for every watched key of a database for which fits returns true.
 func (w *watches) touchAll(db int, fits func(key string) bool) {
 	for k := range w.byKey {
 		if k.db == db && fits(k.key) {
@@ -100,7 +100,7 @@ func (w *watches) add(id watchID, holder uint64, k watchedKey, existed bool) err
 			w.quota.add(holder, -watcherMemory)
 		})
 	}
-	if _, there := w.byKey[k][entry]; there || entry.touched { // its transaction fails anyway
+	if _, there := w.byKey[k][entry]; there || entry.touched { // already watched, or the transaction will fail anyway
 		return nil
 	}
 	if len(entry.keys) >= maxWatched {
@@ -124,7 +124,7 @@ func (w *watches) link(k watchedKey, entry *watcher) {
 	w.byKey[k][entry] = struct{}{}
 }
 
-// unlink removes a client from those that watch a key.
+// unlink removes a client from a key's set of watchers in byKey.
 func (w *watches) unlink(k watchedKey, entry *watcher) {
 	delete(w.byKey[k], entry)
 	if len(w.byKey[k]) == 0 {
@@ -140,7 +140,7 @@ func (w *watcher) bytes() int {
 	return bytes
 }
 
-// remove ends the watching of a client. It returns what the client was watching, or nil.
+// remove clears all watches of a client. It returns the client's watcher, or nil if the client was watching nothing.
 func (w *watches) remove(id watchID) *watcher {
 	entry := w.byID[id]
 	if entry == nil {
@@ -161,7 +161,7 @@ func (w *watches) remove(id watchID) *watcher {
 	return entry
 }
 
-// drop ends the watching of all clients of a node's incarnation.
+// drop clears the watches of all clients of an incarnation.
 func (w *watches) drop(origin uint64) {
 	for id := range w.byID {
 		if id.origin == origin {
@@ -170,16 +170,16 @@ func (w *watches) drop(origin uint64) {
 	}
 }
 
-// sorted returns the watchers by id.
+// sorted returns the watchers, sorted by id.
 func (w *watches) sorted() []*watcher {
 	return slices.SortedFunc(maps.Values(w.byID), func(a, b *watcher) int {
 		return cmp.Or(cmp.Compare(a.id.origin, b.id.origin), cmp.Compare(a.id.number, b.id.number))
 	})
 }
 
-// encode writes the watches for an AUX field of the snapshot:
+// encode serializes the watches for an AUX field of the snapshot:
 //
-//	count | { origin | number | touched u8 | count | { db | existed u8 | key } }
+//	count | { incarnation | number | dirty u8 | count | { db | existed u8 | key } }
 func (w *watches) encode() []byte {
 	var e wire.Encoder
 	e.Uint(uint64(len(w.byID)))
@@ -220,8 +220,9 @@ func decodeWatches(data []byte) (*watches, error) {
 	return w, d.Err
 }
 
-// watchedKeys returns about how many keys are watched, for the work of visiting them. The size of byKey, which entries before
-// version 4 go by, is greater on a node that has restored a snapshot.
+// watchedKeys estimates the number of watched keys, in order to charge for visiting them. From version 4 on it derives
+// the number from the quota. Earlier entries use the size of byKey, which is greater on a node that has restored a
+// snapshot.
 func (tx *Tx) watchedKeys() int {
 	if !tx.since(watchesByQuota) {
 		return len(tx.m.watches.byKey)
@@ -229,7 +230,8 @@ func (tx *Tx) watchedKeys() int {
 	return int(tx.m.watches.quota.Total() / watchedMemory)
 }
 
-// watchedUnchanged ends the watching of a client and reports whether its transaction may run.
+// watchedUnchanged clears the watches of a client, and reports whether its transaction may run because no watched key
+// has changed or expired.
 func (tx *Tx) watchedUnchanged(number uint64) bool {
 	watcher := tx.m.watches.remove(watchID{tx.origin, number})
 	if watcher == nil || watcher.touched {
@@ -241,10 +243,10 @@ func (tx *Tx) watchedUnchanged(number uint64) bool {
 		}
 		s := tx.peek(k.db, []byte(k.key))
 		if s.missing() {
-			return false // it has expired, but is not reaped yet
+			return false // the key has expired, but is not reaped yet
 		}
 		if t := fieldDeadlinesOf(s.object); t != nil && t.earliest <= tx.now {
-			return false // one of its fields has
+			return false // a field of the hash has expired, but is not reaped yet
 		}
 	}
 	return true

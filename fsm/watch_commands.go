@@ -2,8 +2,8 @@ package fsm
 
 import "strconv"
 
-// watchCommands let a connection pass on the WATCH and UNWATCH of its client. number is the
-// connection's own number for the client. Clients use the commands of the connection's table.
+// watchCommands are the internal commands with which a connection replicates its client's WATCH and UNWATCH. Their
+// argument number identifies the client within its incarnation. The commands that clients call are in package resp.
 var watchCommands = []Command{
 	{Name: "UNWATCH", Arity: 2, Flags: Write | Internal, Group: "transactions", Since: "2.2.0",
 		Summary: "Clears a client's watched keys.", Syntax: "number", Cost: "O(1)", Run: unwatchCommand},
