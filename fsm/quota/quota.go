@@ -1,5 +1,6 @@
 // Package quota divides a pool of memory that clients can hold indefinitely, such as that of blocked commands, among
-// its holders. A holder may take no more than it leaves free, so none gets more than half of the pool, whoever comes first.
+// its holders. A holder may take no more than it leaves free, so no holder gets more than half of the pool, even if it
+// comes first.
 package quota
 
 // Table counts the bytes of each holder. The zero value is empty. It is not safe for concurrent use.
@@ -14,7 +15,7 @@ func (t *Table[Holder]) Total() int64 { return t.total }
 // Of returns the bytes of one holder.
 func (t *Table[Holder]) Of(h Holder) int64 { return t.of[h] }
 
-// Fits reports whether h may take bytes more from a pool of the given size.
+// Fits reports whether h may take the given number of additional bytes from a pool of the given size.
 func (t *Table[Holder]) Fits(h Holder, bytes, pool int64) bool {
 	return t.of[h]+bytes <= pool-t.total-bytes
 }

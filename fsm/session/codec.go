@@ -6,8 +6,9 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// An index and the fences are encoded in pieces of some 50 KB, so that neither side needs a copy of the whole. Equal
-// content gives equal pieces, and none if it is empty. Hashes take 8 bytes each.
+// Constants of the snapshot encoding. An Index and Fences are encoded in pieces of about 50 KB, so that neither the
+// writer nor the reader needs a copy of the whole. Equal content gives equal pieces, and empty content gives none.
+// Hashes take 8 bytes each.
 //
 //	piece   { pass | record | check }, or { fence }
 //	pass    'p' | incomplete | cursor
@@ -17,7 +18,8 @@ import (
 //	fence   id | user | until | database
 //	        id | user | until | database + extended | dormant + blind | readable | marked | since
 //
-// A fence's database is one byte: its number, or anyDatabase. From wideDatabase on it is that byte, followed by the number.
+// A fence's database is one byte: its number, or anyDatabase. A number of wideDatabase or more is written as the byte
+// wideDatabase, followed by a byte with the number.
 const (
 	pieceBytes   = 48 << 10
 	extended     = 0x80
@@ -94,7 +96,7 @@ func (e *encoder) database(db uint16, flag byte) {
 	}
 }
 
-// flush writes the piece if it is longer than so many bytes.
+// flush writes the buffer as one piece if it holds more than the given number of bytes.
 func (e *encoder) flush(bytes int) {
 	if len(e.Buf) > bytes {
 		e.write(e.Buf)
@@ -155,8 +157,8 @@ func (d *decoder) fence() Fence {
 	return f
 }
 
-// Freeze captures the index without copying its records. The result writes the pieces, at any later time and concurrently
-// with changes; a piece is valid during the call.
+// Freeze captures the index for a snapshot without copying its records. The returned function encodes it, and may run
+// at any later time, concurrently with changes to the index. Each piece is valid only during the call of write.
 func (x *Index) Freeze() func(write func(piece []byte)) {
 	pass, records, checks := x.Pass, asSet(&x.records).frozen(), asSet(&x.checks).frozen()
 	return func(write func([]byte)) {
@@ -180,7 +182,7 @@ func (x *Index) Freeze() func(write func(piece []byte)) {
 	}
 }
 
-// Decode adds the content of a piece.
+// Decode adds the content of a piece that Freeze has written to the index.
 func (x *Index) Decode(piece []byte) error {
 	d := decoder{wire.Decoder{Buf: piece}}
 	for d.Left() > 0 && d.Err == nil {
@@ -198,19 +200,19 @@ func (x *Index) Decode(piece []byte) error {
 	return d.Err
 }
 
-// Clone returns an index with the same content.
+// Clone returns an independent copy of the index.
 func (x *Index) Clone() (clone Index) {
 	x.Freeze()(func(piece []byte) { _ = clone.Decode(piece) })
 	return clone
 }
 
-// Clone returns the same fences.
+// Clone returns an independent copy of the fences.
 func (f *Fences) Clone() (clone Fences) {
 	f.Freeze()(func(piece []byte) { _ = clone.Decode(piece) })
 	return clone
 }
 
-// Freeze is like Index.Freeze.
+// Freeze captures the fences for a snapshot, as Index.Freeze does for an index.
 func (f *Fences) Freeze() func(write func(piece []byte)) {
 	fences := asSet(&f.byKey).frozen()
 	return func(write func([]byte)) {
@@ -223,7 +225,7 @@ func (f *Fences) Freeze() func(write func(piece []byte)) {
 	}
 }
 
-// Decode adds the content of a piece.
+// Decode adds the fences in a piece that Freeze has written.
 func (f *Fences) Decode(piece []byte) error {
 	d := decoder{wire.Decoder{Buf: piece}}
 	for d.Left() > 0 && d.Err == nil {

@@ -7,52 +7,83 @@ import (
 	"holdfast/fsm/session/scan"
 )
 
-// Fence drops late writes to a key that name a user. With Nobody, it drops every write that would create the key.
+// Fence is a tombstone for an ended session: until the time Until, it drops late writes that would make the key name
+// User again. If User is Nobody, it drops every write that would create the key.
+//
+// A web framework reads a session when an HTTP request starts, and saves all of it when the request ends. A request
+// that is in flight during a logout or a revoke would therefore log the user back in. Package fsm prevents that by
+// setting a fence when a key stops naming a user. It lets a write to a fenced key run on a copy-on-write value, scans
+// the result for its user, and asks Stops. If the write is late, it puts the old value back.
+//
+// A real new login on the same session id names that user too. To tell the two apart, the store adds a fencing token to
+// session values: a number from one replicated counter, which the manual and this package's API call a "mark".
+// Frameworks save unknown entries back unchanged, so a write carries the token of the value that its request has read.
+// Under MarkLogout, values written to a fenced key get a token. Under MarkLogin, all values that name a user get one,
+// so a write without a token must come from a fresh session. The invariants are:
+//
+//  1. A fence is set by the same log entry that ends the session, and is replicated state. No write can slip in
+//     between, and the fence survives a failover. The application's own TTL, eviction and flushes set no fence.
+//  2. A fence takes the next token as its Since, and every later token is greater, even while the clock stands still. A
+//     write whose token is at least Since was read after the session ended, and passes. A token above the counter was
+//     forged or imported, and counts as the oldest.
+//  3. When an accepted write has a token older than one of the key's fences, the token is replaced. Otherwise the next
+//     login would inherit it and be dropped.
+//  4. A dropped write gets its usual reply, but its value is not stored, and no keyspace event or WATCH reports it.
+//  5. An unreadable value never counts as a logout, and is dropped if it may name the fenced user (Readable).
+//  6. If a dropped write may have been a login that lost its token, and the key holds an anonymous session, fsm ends
+//     that session. The next attempt then gets a new id, instead of failing until the fence expires.
+//  7. When one user replaces another, the first gets a Dormant fence, which takes effect when the second's session
+//     ends. Switching back is allowed, but a write from before the switch cannot undo the logout.
+//
+// A trial (dry run, Rule.Observes) only records what its fences would drop, and writes no tokens: see Blind. The fsm
+// side is in session_writes.go, session_fences.go and session_fencing_tokens.go, and its tests TestFlowsWithRaces,
+// TestSessionModel and TestLateWriteLeavesNoTrace guard these rules. See docs/internals/keyspace.md#fences.
 type Fence struct {
 	ID
 	User  User
 	Until int64
-	DB    uint16 // 0 to 255, or AnyDatabase
+	DB    uint16 // the key's database: 0 to 255, or AnyDatabase
 
-	// Fences from before cluster version 4 have none of the following.
+	// The remaining fields are zero in fences that were set before cluster version 4.
 
-	Dormant  bool   // User was replaced by another user, so it drops nothing until that one's session ends
-	Readable bool   // the session's value named User, so a value that cannot be read may do so too
-	Marked   bool   // the session's value had a mark, which a late write has too
-	Blind    bool   // a trial has withheld the marks that tell a login from a late write, so it never drops one
-	Since    uint64 // marks from this one on were given after the session had ended
+	Dormant  bool   // another user has replaced User, and the fence drops nothing until that user's session ends
+	Readable bool   // the session's value named User, so an unreadable value may name User too
+	Marked   bool   // the session's value had a fencing token, so a late write carries one too
+	Blind    bool   // a trial (dry run) withheld the fencing tokens that the fence needs, so it never drops a write
+	Since    uint64 // the fence's own fencing token; tokens from this one on were issued after the session ended
 }
 
-// AnyDatabase is the DB of a Fence that holds in all databases.
+// AnyDatabase is the DB of a Fence that applies in all databases.
 const AnyDatabase = 256
 
-// Write is a change of a key, as a fence sees it.
+// Write describes a write to a key, with the facts that Fence.Stops needs.
 type Write struct {
-	Was, User  User // before and after
+	Was, User  User // the key's user before and after the write
 	Creates    bool
 	Unreadable bool
-	Stray      bool      // the value is of a kind that is no session unless the application names its user
-	Mark       scan.Mark // the zero value under NoMarks
-	MayLogIn   bool      // the rule is MarkLogin, and the command is one with which frameworks save
+	Stray      bool      // the written value is of a kind that is not a session unless the application names its user
+	Mark       scan.Mark // the fencing token in the written value; the zero value under NoMarks
+	MayLogIn   bool      // the rule is MarkLogin, and the command is one with which frameworks save sessions
 }
 
-// Cause says why a write is dropped.
+// Cause says why a write is dropped, or is Passes if it is not.
 type Cause uint8
 
 const (
 	Passes     Cause = iota
-	Late             // it names a user who has left the key
-	Unreadable       // it may do so
-	Recreates        // it creates a key that a fence against Nobody guards
-	Blocked          // it names a user whose new sessions are blocked
+	Late             // the write names a user whose session on the key has ended
+	Unreadable       // the written value is unreadable, and may name a user whose session has ended
+	Recreates        // the write creates a key that has a fence against Nobody
+	Blocked          // the write names a user whose new sessions are blocked
 )
 
 func (c Cause) String() string {
 	return [...]string{"passes", "late", "unreadable", "recreates", "blocked"}[c]
 }
 
-// Stops returns why the fence drops a write. A request saves what it has read, so the mark tells whether it began before
-// or after the session ended: an older mark is late, and a newer one is not. No mark is late unless the session had one.
+// Stops returns why the fence drops a write, or Passes. An application saves the fencing token that it has read, so a
+// token of at least Since shows that the write is not late. A write without a token also passes if w.MayLogIn is set
+// and the ended session had a token, because a late write would carry that token.
 func (f Fence) Stops(w Write) Cause {
 	switch {
 	case w.Stray && f.Readable:
@@ -91,25 +122,25 @@ func (f timedFence) compare(b timedFence) int {
 	return Fence(f).compare(Fence(b))
 }
 
-// Fences holds the fences of all databases. They belong to a database's number, as late writers do, and so outlast
-// FLUSHDB and SWAPDB. The zero value is empty.
+// Fences holds the fences of all databases. A fence belongs to a database number, which is what a late write addresses,
+// and so outlasts FLUSHDB and SWAPDB. The zero value is empty.
 type Fences struct {
 	byKey  setData[Fence]
-	byTime setData[timedFence] // derived
+	byTime setData[timedFence] // the same fences as byKey, ordered by Until
 
-	dormant, extended int // how many are dormant, and how many have a Since
+	dormant, extended int // number of dormant fences, and of fences with a Since
 }
 
-// Len counts the fences, including those that Reap has yet to remove.
+// Len returns the number of fences, including expired ones that Reap has yet to remove.
 func (f *Fences) Len() int { return f.byKey.len }
 
-// Active is Len without the dormant ones.
+// Active is like Len, but does not count dormant fences.
 func (f *Fences) Active() int { return f.Len() - f.dormant }
 
-// Bytes estimates their memory.
+// Bytes returns the memory that the fences count for against maxmemory.
 func (f *Fences) Bytes() int { return f.Len()*fenceBytes + f.extended*extensionBytes }
 
-// Add sets a fence, or renews it.
+// Add sets a fence. It replaces any fence with the same key, database and user.
 func (f *Fences) Add(added Fence, undo Undo) {
 	old, replaced := f.put(added)
 	undo(func() {
@@ -152,12 +183,13 @@ func (f *Fences) count(one Fence, n int) {
 	}
 }
 
-// From visits the fences in the order of their handles. They must not change meanwhile.
+// From iterates over the fences in the order of their handles, starting at h. The fences must not change during the
+// iteration.
 func (f *Fences) From(h Handle) iter.Seq[Fence] {
 	return asSet(&f.byKey).from(Fence{ID: ID{Handle: h}})
 }
 
-// Of returns the fences of a key that have not ended, in the order of their users.
+// Of returns the fences of a key that have not expired at now, in the order of their users.
 func (f *Fences) Of(db int, id ID, now int64) (all []Fence) {
 	for found := range asSet(&f.byKey).from(Fence{ID: id, DB: uint16(db)}) {
 		if found.ID != id || int(found.DB) != db {
@@ -170,7 +202,7 @@ func (f *Fences) Of(db int, id ID, now int64) (all []Fence) {
 	return all
 }
 
-// Any reports whether a key may have a fence that holds.
+// Any reports whether a key has any fence, even one that is dormant or has expired.
 func (f *Fences) Any(db int, id ID) bool {
 	for found := range asSet(&f.byKey).from(Fence{ID: id, DB: uint16(db)}) {
 		return found.ID == id && int(found.DB) == db
@@ -178,19 +210,19 @@ func (f *Fences) Any(db int, id ID) bool {
 	return false
 }
 
-// Holds reports whether a key has a fence against a user.
+// Holds reports whether a key has a fence against a user that has not expired at now.
 func (f *Fences) Holds(db int, id ID, user User, now int64) bool {
 	found, ok := asSet(&f.byKey).get(Fence{ID: id, DB: uint16(db), User: user})
 	return ok && found.Until > now
 }
 
-// Next returns when the first fence ends.
+// Next returns the earliest Until of all fences, or false if there are none.
 func (f *Fences) Next() (at int64, ok bool) {
 	first, ok := asSet(&f.byTime).first()
 	return first.Until, ok
 }
 
-// Reap removes at most so many fences that have ended. It cannot be undone.
+// Reap removes up to limit fences that have expired at now. It cannot be rolled back.
 func (f *Fences) Reap(now int64, most int) {
 	for range most {
 		first, ok := asSet(&f.byTime).first()

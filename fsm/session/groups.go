@@ -1,12 +1,13 @@
 package session
 
-// Group stands for a rule in the records of the index, which have no room for a prefix. 0 is that of records from before
-// cluster version 4.
+// Group is a small number that identifies a rule in index records, which have no room for the rule's prefix. Records
+// from before cluster version 4 have group 0.
 type Group uint16
 
-const groupMask = 1<<10 - 1 // there are fewer policies than that
+const groupMask = 1<<10 - 1 // the bits of a Group; there are fewer policies than that allows for
 
-// assignGroups derives each rule's group from its prefix, so that it nearly always stays when other policies change.
+// assignGroups gives each rule a distinct Group. It derives the number from a hash of the rule's prefix, so the number
+// nearly always stays the same when other policies change.
 func assignGroups(rules []*Rule) {
 	taken := [groupMask + 1]bool{0: true}
 	for _, rule := range rules {
@@ -18,24 +19,24 @@ func assignGroups(rules []*Rule) {
 	}
 }
 
-// Census counts the keys of a group by what their values say. An unreadable value that has a user from an earlier one is
-// among Sessions too.
+// Census counts the keys of one Group by what their values say. An unreadable value that keeps the user of an earlier
+// value counts under both Unreadable and Sessions.
 type Census struct {
 	Keys       int
-	Sessions   int // with a user
-	Users      int // distinct
+	Sessions   int // keys that have a user
+	Users      int // distinct users
 	Anonymous  int
-	Unreadable int // whose user the application has not named
+	Unreadable int // unreadable values, except those whose user SESSION SETUSER has named
 	Foreign    int
 }
 
-// Plus returns the sum of two.
+// Plus returns the field-by-field sum of c and d.
 func (c Census) Plus(d Census) Census {
 	return Census{c.Keys + d.Keys, c.Sessions + d.Sessions, c.Users + d.Users,
 		c.Anonymous + d.Anonymous, c.Unreadable + d.Unreadable, c.Foreign + d.Foreign}
 }
 
-// count adds a record n times, except to Users.
+// count adds n, which is 1 or -1, to each counter that the record belongs to. It does not update Users.
 func (c *Census) count(r Record, n int) {
 	c.Keys += n
 	if r.User != Nobody {

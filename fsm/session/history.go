@@ -7,38 +7,39 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// History is the evidence of what policies have done. It is replicated, so every node gives the same answer and a restart
-// loses nothing. The zero value is empty.
+// History records what session policies have done: the latest dropped writes, and counters for each rule. It is
+// replicated, so every node gives the same answer and a restart loses nothing. The zero value is empty.
 type History struct {
-	drops   []Drop // oldest first; its elements never change
+	drops   []Drop // the latest drops, oldest first; elements are never modified
 	tallies map[string]Tally
 }
 
-// KeptDrops is how many drops a History lists.
+// KeptDrops is how many of the latest drops a History keeps.
 const KeptDrops = 128
 
-// Drop is a write that a fence or a block has dropped.
+// Drop describes a write that a fence or a user block has dropped, or would have dropped but for a trial (dry run).
 type Drop struct {
 	At       int64
 	Handle   Handle
 	DB       uint8
 	Prefix   string
 	Command  string
-	User     string // that the value names; "" if it names none or cannot be read
+	User     string // the user id that the written value names; "" if it names none or is unreadable
 	Cause    Cause
-	Observed bool // the rule only observes, so the write took effect
+	Observed bool // the fence was in a trial (dry run), so the write took effect
 }
 
-// Tally is the history of one rule.
+// Tally holds the counters of one rule: how many writes were dropped, and how many were only observed in a trial (dry
+// run).
 type Tally struct {
 	Dropped, Observed uint64
-	HadUser           bool // a key has had a user since the rule's Source was set
+	HadUser           bool // some key has had a user since the rule's Source was last changed
 }
 
-// Drops returns the latest drops, oldest first. They must not be changed.
+// Drops returns the latest drops, oldest first. The caller must not modify them.
 func (h *History) Drops() []Drop { return h.drops }
 
-// Tally returns the history of the rule with a prefix.
+// Tally returns the counters of the rule with the given prefix.
 func (h *History) Tally(prefix string) Tally { return h.tallies[prefix] }
 
 func (h *History) set(prefix string, t Tally, undo Undo) {
@@ -60,7 +61,7 @@ func (h *History) put(prefix string, t Tally) {
 	h.tallies[prefix] = t
 }
 
-// Add lists and counts a drop.
+// Add appends a drop to the list, which keeps the latest KeptDrops, and counts it in its rule's Tally.
 func (h *History) Add(d Drop, undo Undo) {
 	old := h.drops
 	h.drops = append(old[max(0, len(old)+1-KeptDrops):], d)
@@ -74,14 +75,15 @@ func (h *History) Add(d Drop, undo Undo) {
 	h.set(d.Prefix, t, undo)
 }
 
-// SawUser notes that a key under the rule with a prefix has a user.
+// SawUser sets Tally.HadUser for the rule with the given prefix.
 func (h *History) SawUser(prefix string, undo Undo) {
 	t := h.tallies[prefix]
 	t.HadUser = true
 	h.set(prefix, t, undo)
 }
 
-// Follow forgets what no longer describes a rule. The drops go with the last one.
+// Follow updates the history after the rules have changed. It deletes the Tally of a removed rule, resets HadUser if a
+// rule's Source has changed, and clears the drops if no rule is left.
 func (h *History) Follow(before, after *Rules, undo Undo) {
 	for _, old := range before.all {
 		t := h.tallies[old.Prefix]
@@ -98,7 +100,7 @@ func (h *History) Follow(before, after *Rules, undo Undo) {
 	}
 }
 
-// Encode returns nil if the history is empty.
+// Encode serializes the history for a snapshot, or returns nil if it is empty:
 //
 //	count | { prefix | dropped | observed | had user } | { at | handle | database | prefix | command | user | cause | observed }
 func (h *History) Encode() []byte {
@@ -127,7 +129,7 @@ func (h *History) Encode() []byte {
 	return e.Buf
 }
 
-// Decode adds what Encode has returned.
+// Decode adds the content of data, which Encode has returned, to the history.
 func (h *History) Decode(data []byte) error {
 	d := decoder{wire.Decoder{Buf: data}}
 	for range d.Count() {

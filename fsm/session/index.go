@@ -6,34 +6,37 @@ import (
 	"slices"
 )
 
-// Undo receives the inverse of each change.
+// Undo is a callback that receives the inverse of each change, so that the caller can roll the change back.
 type Undo func(inverse func())
 
-// Index holds the records of one database. The zero value is empty.
+// Index is the session index of one database. It has a Record for each key under a rule, and finds records by key and
+// by user. The zero value is empty.
 type Index struct {
 	Pass Pass
 
 	records setData[Record]
-	members setData[member] // derived from the records with a user
+	members setData[member] // the index by user, derived from the records that have a user
 	checks  setData[Check]
 
 	all    Census
 	groups map[Group]*Census
 }
 
-// Pass is the progress of the walk over all keys that follows a change of the policies.
+// Pass is the progress of the reindexing pass: the incremental scan of all keys that follows a change of the session
+// policies.
 type Pass struct {
 	Running    bool
-	Incomplete bool   // the change may affect who owns which session
-	Cursor     uint64 // keys with lower hashes are done
+	Incomplete bool   // the change may affect who owns which session, so lookups can miss some until the pass ends
+	Cursor     uint64 // keys whose hashes are lower than this have been reindexed
 }
 
-// Pending reports whether the pass has yet to reach a key's hash.
+// Pending reports whether a running pass has yet to reach the key with the given hash.
 func (p *Pass) Pending(hash uint64) bool { return p.Running && hash >= p.Cursor }
 
-// member leads from the start of a user's hash to the records with a handle. Those have the rest of both hashes.
+// member is an entry of the index by user. It maps the leading bits of a user's hash to the handle of one of that
+// user's sessions. The record with that handle has the user's full hash and the key's full ID.
 type member struct {
-	user   uint64 // with the record's group in the bits of groupMask
+	user   uint64 // the first 54 bits of the user's hash, with the record's Group in the bits of groupMask
 	handle Handle
 }
 
@@ -47,7 +50,7 @@ func (m member) compare(b member) int {
 	return cmp.Compare(m.handle, b.handle)
 }
 
-// Check is an appointment to count a user's sessions against the cap.
+// Check is a scheduled count of a user's sessions against the policy CAP, due at the time At.
 type Check struct {
 	At   int64
 	User User
@@ -56,23 +59,25 @@ type Check struct {
 func (c Check) lead() uint64        { return uint64(c.At) }
 func (c Check) compare(b Check) int { return cmp.Or(cmp.Compare(c.At, b.At), c.User.compare(b.User)) }
 
-// What items count for against the memory limit, with the free room in their chunks. These belong to the cluster version.
+// Bytes that each item counts for against maxmemory, including the spare capacity of its chunk. Changing these numbers
+// needs a new cluster version.
 const (
 	recordBytes = 64
 	memberBytes = 20
 	checkBytes  = 28
 	fenceBytes  = 110
 
-	extensionBytes = 18 // more for a fence with a Since
+	extensionBytes = 18 // added to fenceBytes for a fence with a Since
 )
 
-// Bytes estimates the index's memory from its content alone.
+// Bytes returns the memory that the index counts for against maxmemory. It depends only on the content, so it is the
+// same on every node.
 func (x *Index) Bytes() int {
 	return x.records.len*recordBytes + x.members.len*memberBytes + x.checks.len*checkBytes
 }
 
-// Counts returns the number of records, of those with a user, of distinct users (by 54 bits of their hash), and of
-// unreadable values whose user the application has not named.
+// Counts returns the number of records, of records with a user, of distinct users (told apart by 54 bits of their
+// hash), and of unreadable values whose user the application has not named.
 func (x *Index) Counts() (keys, sessions, users, unreadable int) {
 	return x.all.Keys, x.all.Sessions, x.all.Users, x.all.Unreadable
 }
@@ -83,12 +88,14 @@ func (x *Index) Census(g Group) Census { return *cmp.Or(x.groups[g], new(Census)
 // Get returns a key's record.
 func (x *Index) Get(id ID) (Record, bool) { return asSet(&x.records).get(Record{ID: id}) }
 
-// From visits the records in the order of their handles. The index must not change meanwhile.
+// From iterates over the records in the order of their handles, starting at h. The index must not change during the
+// iteration.
 func (x *Index) From(h Handle) iter.Seq[Record] {
 	return asSet(&x.records).from(Record{ID: ID{Handle: h}})
 }
 
-// Of visits a user's records in the order of their groups and handles. The index must not change meanwhile.
+// Of iterates over a user's records in the order of their groups and handles. The index must not change during the
+// iteration.
 func (x *Index) Of(user User) iter.Seq[Record] {
 	return func(yield func(Record) bool) {
 		for m := range asSet(&x.members).from(member{user: user[0] &^ groupMask}) {
@@ -104,7 +111,7 @@ func (x *Index) Of(user User) iter.Seq[Record] {
 	}
 }
 
-// Count returns how many sessions a user has in a group, going by 54 bits of the user's hash.
+// Count returns how many sessions a user has in a group. It compares only 54 bits of the user's hash.
 func (x *Index) Count(user User, g Group) (n int) {
 	first := Record{User: user, Group: g}.member()
 	for m := range asSet(&x.members).from(first) {
@@ -116,7 +123,7 @@ func (x *Index) Count(user User, g Group) (n int) {
 	return n
 }
 
-// behind visits the records that a member stands for: one, unless hashes collide.
+// recordsOf iterates over the records that a member stands for: one, unless hashes collide.
 func (x *Index) behind(m member) iter.Seq[Record] {
 	return func(yield func(Record) bool) {
 		for r := range x.From(m.handle) {
@@ -181,7 +188,8 @@ func (x *Index) group(g Group) *Census {
 	return x.groups[g]
 }
 
-// derive follows a record's change in members and the counts of users. The zero Record stands for none.
+// derive updates members and the counts of users after the record old has been replaced by now. The zero Record stands
+// for no record.
 func (x *Index) derive(old, now Record) {
 	if old.User == now.User && old.Group == now.Group {
 		return
@@ -195,7 +203,7 @@ func (x *Index) derive(old, now Record) {
 	}
 }
 
-// release removes a member unless another record needs it.
+// release removes a member unless it still stands for some record.
 func (x *Index) release(m member) {
 	for range x.behind(m) {
 		return
@@ -204,7 +212,8 @@ func (x *Index) release(m member) {
 	x.countUser(m, -1)
 }
 
-// countUser adds n to those counts of users in which no member stands for the user of m.
+// countUser adds n to the number of distinct users in m's group, and in the whole index, wherever the user of m has no
+// other member. Call it while m itself is not in members.
 func (x *Index) countUser(m member, n int) {
 	if x.has(m.user, 0) {
 		return
@@ -215,7 +224,7 @@ func (x *Index) countUser(m member, n int) {
 	}
 }
 
-// has reports whether a member has a value of user, whatever its ignored bits are.
+// has reports whether some member's field user equals the given value, apart from the bits in ignored.
 func (x *Index) has(user, ignored uint64) bool {
 	for m := range asSet(&x.members).from(member{user: user &^ ignored}) {
 		return (m.user^user)&^ignored == 0
@@ -223,7 +232,7 @@ func (x *Index) has(user, ignored uint64) bool {
 	return false
 }
 
-// Schedule adds a check, unless it is there already.
+// Schedule adds a cap check, unless the same check is already scheduled.
 func (x *Index) Schedule(c Check, undo Undo) {
 	_, there := asSet(&x.checks).put(c)
 	if !there {
@@ -231,13 +240,13 @@ func (x *Index) Schedule(c Check, undo Undo) {
 	}
 }
 
-// NextCheck returns the earliest check.
+// NextCheck returns the earliest scheduled cap check, or false if there is none.
 func (x *Index) NextCheck() (Check, bool) { return asSet(&x.checks).first() }
 
-// Checked removes a check. It cannot be undone.
+// Checked removes a cap check from the schedule. It cannot be rolled back.
 func (x *Index) Checked(c Check) { asSet(&x.checks).delete(c) }
 
-// Equal reports whether two indexes have the same records, and derive the same from them.
+// Equal reports whether two indexes have the same records, and the same counts and index by user derived from them.
 func (x *Index) Equal(other *Index) bool {
 	for g := range Group(groupMask + 1) {
 		if x.Census(g) != other.Census(g) {

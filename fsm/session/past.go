@@ -2,13 +2,13 @@ package session
 
 import "holdfast/fsm/wire"
 
-// Past is what a session takes along when it returns from a backup.
+// Past is the history that a session keeps when it is restored from a backup: its index record and its last use.
 type Past struct {
-	Record       // without its ID and Group, which follow from where it arrives
-	Seen   int64 // the last use
+	Record       // without ID and Group, which depend on where the session is restored
+	Seen   int64 // time of the session's last use, in Unix milliseconds
 }
 
-// Encode returns record | seen, with the record as in an index.
+// Encode serializes p as record | seen, with the record encoded as in an Index.
 func (p Past) Encode() []byte {
 	p.ID, p.Group = ID{}, 0
 	var e encoder
@@ -17,7 +17,7 @@ func (p Past) Encode() []byte {
 	return e.Buf
 }
 
-// Decode reads what Encode has returned, and reports whether it is a past that a session can have.
+// Decode parses what Encode has returned, and reports whether data is well-formed and describes a possible session.
 func (p *Past) Decode(data []byte) bool {
 	d := decoder{wire.Decoder{Buf: data}}
 	tag := d.Byte()

@@ -9,7 +9,8 @@ import (
 	"holdfast/fsm/session/scan"
 )
 
-// Handle names a session to clients: the first 64 bits of the SHA-256 of its key, which is often the cookie.
+// Handle identifies a session to clients without revealing its key, which often contains the cookie. It is the first 64
+// bits of the key's SHA-256.
 type Handle uint64
 
 // HandleOf returns the handle of a key.
@@ -18,12 +19,12 @@ func HandleOf(key []byte) Handle {
 	return Handle(binary.BigEndian.Uint64(sum[:]))
 }
 
-// String returns 16 hexadecimal digits.
+// String returns the handle as 16 hexadecimal digits.
 func (h Handle) String() string {
 	return hex.EncodeToString(binary.BigEndian.AppendUint64(nil, uint64(h)))
 }
 
-// ParseHandle is the inverse of String.
+// ParseHandle is the inverse of Handle.String. It returns false if text is not 16 hexadecimal digits.
 func ParseHandle(text []byte) (Handle, bool) {
 	var b [8]byte
 	if len(text) != 2*len(b) {
@@ -33,10 +34,10 @@ func ParseHandle(text []byte) (Handle, bool) {
 	return Handle(binary.BigEndian.Uint64(b[:])), err == nil
 }
 
-// ID identifies a key without holding it.
+// ID identifies a key by two hashes, without storing its name.
 type ID struct {
 	Handle Handle
-	Hash   uint64 // locates the key in the keyspace; it is not one-way, so clients never see it
+	Hash   uint64 // locates the key in the keyspace; not a one-way hash, so clients never see it
 }
 
 func (a ID) compare(b ID) int {
@@ -46,13 +47,14 @@ func (a ID) compare(b ID) int {
 	return cmp.Compare(a.Hash, b.Hash)
 }
 
-// User is the first 128 bits of the SHA-256 of a user's id, so that nobody can choose a name that shares another's sessions.
+// User identifies an application's user by the first 128 bits of the SHA-256 of the user id. With that many bits,
+// nobody can choose an id that shares another user's sessions.
 type User [2]uint64
 
 // Nobody is the user of an anonymous session.
 var Nobody User
 
-// UserOf returns the user with an id, and Nobody for an empty one.
+// UserOf returns the User for a user id, or Nobody if the id is empty.
 func UserOf(id []byte) User {
 	if len(id) == 0 {
 		return Nobody
@@ -68,7 +70,7 @@ func (a User) compare(b User) int {
 	return cmp.Compare(a[1], b[1])
 }
 
-// Limit is a policy that has brought a key's deadline forward.
+// Limit names the session policy, if any, that has made a key's deadline earlier than the application asked for.
 type Limit uint8
 
 const (
@@ -78,36 +80,36 @@ const (
 	Probation
 )
 
-// Record is what the index knows of a key under a rule.
+// Record is the session index's entry for one key under a rule.
 type Record struct {
 	ID
 	User  User
-	Began int64 // when the key began to name User, or to name nobody
-	Asked int64 // unless Limit is NoLimit: the deadline that the application asked for, 0 for none
+	Began int64 // when the key began to name User, or became anonymous, in Unix milliseconds
+	Asked int64 // unless Limit is NoLimit: the deadline that the application asked for, or 0 for none
 	Limit Limit
 
-	Named      bool // the application has named User, rather than the value
-	Unreadable bool // the value; User is the last one known
-	Adopted    bool // the key is older than its policy, so the login may be earlier than Began
-	Unread     bool // on probation
+	Named      bool // User was set by SESSION SETUSER rather than found in the value
+	Unreadable bool // the value cannot be decoded, and User is the last known user
+	Adopted    bool // the key predates its policy, so the real login may be earlier than Began
+	Unread     bool // the session is on probation: it has not been read since it was created
 
 	Traits Traits
 	Group  Group
 }
 
-// Traits are further flags of a record, which has only one byte left for them.
+// Traits is a bit set of further flags of a Record, which has only one byte left for them.
 type Traits uint8
 
 const (
-	Foreign  Traits = 1 << iota // the key is no session, so limits and revokes spare it
-	Marked                      // the value has a mark, as it should under MarkLogin
-	Unmarked                    // the login has discarded the mark that a fence needs, so another login would too
+	Foreign  Traits = 1 << iota // the key is not a session, so limits and revokes ignore it
+	Marked                      // the value has a fencing token, as it should under MarkLogin
+	Unmarked                    // the login lost the fencing token that a fence needs, so the next login would too
 )
 
 // Has reports whether the record has a trait.
 func (r *Record) Has(t Traits) bool { return r.Traits&t != 0 }
 
-// Set gives the record a trait, or takes it.
+// Set sets the trait t if has is true, and clears it otherwise.
 func (r *Record) Set(t Traits, has bool) {
 	r.Traits &^= t
 	if has {
@@ -118,7 +120,8 @@ func (r *Record) Set(t Traits, has bool) {
 func (r Record) lead() uint64         { return uint64(r.Handle) }
 func (r Record) compare(b Record) int { return r.ID.compare(b.ID) }
 
-// See updates the record with what the key's value says.
+// See updates the record with the result of scanning the key's value, by the rules of cluster version 3. An unreadable
+// value keeps the record's user.
 func (r *Record) See(found scan.Result, now int64) {
 	r.Unreadable = found.Outcome == scan.Unreadable
 	switch {
@@ -126,13 +129,14 @@ func (r *Record) See(found scan.Result, now int64) {
 		r.Named = false
 		r.become(UserOf(found.User), now)
 	case r.Unreadable:
-		r.Unread = false // somebody may be logged in
+		r.Unread = false // end the probation, because somebody may be logged in
 	case !r.Named:
 		r.become(Nobody, now)
 	}
 }
 
-// Classify is See as of cluster version 4, which also tells sessions from other keys.
+// Classify is See for cluster version 4 and later. It also sets the record's Group, and the trait Foreign if the key is
+// not a session.
 func (r *Record) Classify(rule *Rule, found scan.Result, now int64) {
 	foreign := found.Reason == scan.Stray
 	if foreign || rule.User == "" {
@@ -140,22 +144,22 @@ func (r *Record) Classify(rule *Rule, found scan.Result, now int64) {
 	}
 	r.See(found, now)
 	if guest := []byte(rule.Guest); (r.Named || r.Unreadable) && rule.IsGuest(guest) && r.User == UserOf(guest) {
-		r.Name(Nobody, now) // the record is older than GUEST
+		r.Name(Nobody, now) // the record predates the policy GUEST, which makes its user anonymous
 	}
 	if rule.User == "" {
-		r.Unread = false // somebody may be logged in
+		r.Unread = false // end the probation: without USER, nobody can tell whether somebody is logged in
 	} else if rule.Prefix == "" && found.Reason != scan.Unfit {
 		foreign = true // without a prefix, only a user shows that a key is a session
 	}
 	foreign = foreign && r.User == Nobody
 	if r.Has(Foreign) && !foreign {
-		r.Began = now // its limits count from when it became a session
+		r.Began = now // the key's limits count from when it became a session
 	}
 	r.Set(Foreign, foreign)
 	r.Group, r.Unreadable = rule.Group, r.Unreadable && !foreign
 }
 
-// Name sets the user on the application's word.
+// Name sets the record's user as SESSION SETUSER does, whatever the value says.
 func (r *Record) Name(user User, now int64) {
 	r.become(user, now)
 	r.Named = user != Nobody
@@ -169,7 +173,7 @@ func (r *Record) become(user User, now int64) {
 	}
 }
 
-// Wanted returns the deadline that the application asked for, given the key's actual one.
+// Wanted returns the deadline that the application asked for, given the key's actual deadline.
 func (r *Record) Wanted(deadline int64) int64 {
 	if r.Limit != NoLimit {
 		return r.Asked
@@ -177,6 +181,6 @@ func (r *Record) Wanted(deadline int64) int64 {
 	return deadline
 }
 
-// BeganBefore reports whether the login may have been before a time. A Began after now is from a clock that has since
-// been set back, and says nothing.
+// BeganBefore reports whether the login may have happened before the time at. A Began later than now comes from a clock
+// that has since been set back, so the login may have happened at any time.
 func (r *Record) BeganBefore(at, now int64) bool { return r.Adopted || r.Began < at || r.Began > now }

@@ -12,19 +12,20 @@ import (
 	"holdfast/fsm/session/scan"
 )
 
-// Policy is one plain policy, as POLICY SET takes it. Kind is in lower case.
+// Policy is one uncompiled session policy, as POLICY SET takes it. Kind is in lower case.
 type Policy struct{ Prefix, Kind, Value string }
 
-// Rule is what all policies together say about the keys with a prefix and a shape. A duration of 0 means none.
+// Rule is the combination of all session policies for the keys with one prefix and shape. Durations are in
+// milliseconds, and 0 means that the policy is off.
 type Rule struct {
 	Prefix string
-	App    string // the prefix of the outermost rule that this one inherits from: users belong to it
+	App    string // identifies the application: the prefix of the outermost rule inherited from, or else Prefix
 	Source
 
 	Fence    int64
-	FenceAll bool // a key that is gone must not be created at all
-	Deletes  bool // a key is deleted when its user leaves it
-	Observes bool // fences record what they would drop, and drop nothing
+	FenceAll bool // FENCE ...,all: a fence drops every write that would recreate a deleted key
+	Deletes  bool // FENCE ...,delete: a key is deleted when its user logs out
+	Observes bool // FENCE ...,observe: a trial (dry run), in which fences only record what they would drop
 	Marks    Marks
 
 	// Exempt means FENCE off on a prefix without USER: the operator leaves its sessions unprotected on purpose.
@@ -35,33 +36,34 @@ type Rule struct {
 	Cap                       int
 
 	Path  scan.Path
-	Group Group // under which the index counts the rule's keys
+	Group Group // the number under which the index counts the rule's keys
 }
 
-// Marks says which values get a mark, by which a fence tells a new login from a late write: see Fence.Stops.
+// Marks is the policy MARK. It says which session values get a fencing token (a "mark"), by which a fence tells a new
+// login from a late write: see Fence.
 type Marks uint8
 
 const (
 	NoMarks    Marks = iota
-	MarkLogout       // those that are written to a key after its user has left it
-	MarkLogin        // those that name a user
+	MarkLogout       // values that are written to a key while it has a fence get a token
+	MarkLogin        // all values that name a user get a token
 )
 
-// Source says which keys are sessions and where their user stands.
+// Source says which keys under a prefix are sessions, and where their values name the user.
 type Source struct {
 	Shape scan.Shape
-	User  string // the text of Rule.Path; "" if there is none, and every value is unreadable
+	User  string // the text of Rule.Path; "" if there is no path, in which case every value is unreadable
 	Field string // if not "", sessions are hashes, and the path applies to this field
-	Ended string // a session has no user while this field holds Java's zero
-	Guest string // the id that the application stores while nobody is logged in; "" or off if there is none
+	Ended string // name of a hash field; a session has no user while that field holds a serialized Java 0
+	Guest string // the user id that the application stores while nobody is logged in; "" or "off" if none
 }
 
-// IsGuest reports whether an id stands for nobody.
+// IsGuest reports whether a user id is the Guest id, which stands for nobody.
 func (s *Source) IsGuest(id []byte) bool {
 	return s.Guest != "" && string(id) == s.Guest && !strings.EqualFold(s.Guest, "off")
 }
 
-// WithoutGuest returns the result of a scan, in which a guest is no user.
+// WithoutGuest returns found unchanged, unless its user is the Guest id. Then it returns a result without a user.
 func (s *Source) WithoutGuest(found scan.Result) scan.Result {
 	if s.IsGuest(found.User) {
 		return scan.Result{Outcome: scan.None, Work: found.Work}
@@ -69,7 +71,8 @@ func (s *Source) WithoutGuest(found scan.Result) scan.Result {
 	return found
 }
 
-// kinds apply the value of a policy to a rule. What they accept belongs to the cluster version.
+// kinds maps each kind of session policy to a function that parses a value into a rule. Changing what these functions
+// accept needs a new cluster version.
 var kinds = map[string]func(r *Rule, value string) error{
 	"shape": func(r *Rule, value string) (err error) { r.Shape, err = scan.ParseShape(value); return err },
 	"user": func(r *Rule, value string) (err error) {
@@ -93,7 +96,7 @@ func IsKind(kind string) bool { return kinds[kind] != nil }
 
 const maxValueBytes = 1024
 
-// CheckValue returns why a kind for which IsKind holds cannot have a value, or nil.
+// CheckValue returns an error if value is invalid for a kind of policy. IsKind must be true for the kind.
 func CheckValue(kind, value string) error {
 	if len(value) > maxValueBytes {
 		return fmt.Errorf("the value is longer than %d bytes", maxValueBytes)
@@ -101,15 +104,17 @@ func CheckValue(kind, value string) error {
 	return kinds[kind](new(Rule), value)
 }
 
-// ErrFenceMode refuses what follows the duration of a fence.
+// ErrFenceMode is the error for an invalid option after the duration of a FENCE policy.
 var ErrFenceMode = errors.New("only ,all or ,delete and then ,observe may follow the duration, as in 10m,all")
 
-// CutObserve returns the value of a fence in lower case and without ,observe, and reports whether it had that.
+// CutObserve returns the value of a FENCE policy in lower case and without the option ,observe, and reports whether it
+// had that option.
 func CutObserve(value string) (rest string, observes bool) {
 	return strings.CutSuffix(strings.ToLower(value), ",observe")
 }
 
-// WithObserve returns the value of a fence with or without ,observe.
+// WithObserve returns the value of a FENCE policy with the option ,observe if observes is true, and otherwise without
+// it.
 func WithObserve(value string, observes bool) string {
 	value, _ = CutObserve(value)
 	if observes {
@@ -134,7 +139,7 @@ func setFence(r *Rule, value string) (err error) {
 		return ErrFenceMode
 	}
 	r.Fence, err = ParseDuration(duration)
-	r.Exempt = r.Fence == 0 && r.User == "" && r.Field == "" // Compile has applied those kinds already
+	r.Exempt = r.Fence == 0 && r.User == "" && r.Field == "" // Compile applies USER and FIELD before FENCE
 	return err
 }
 
@@ -156,7 +161,7 @@ func setCap(r *Rule, value string) error {
 	return nil
 }
 
-// ParseDuration reads a duration such as 90s, or off for 0.
+// ParseDuration parses a duration such as 90s, and returns it in milliseconds. The text "off" gives 0.
 func ParseDuration(text string) (int64, error) {
 	const day = 24 * 3600_000
 	text = strings.ToLower(text)
@@ -172,8 +177,8 @@ func ParseDuration(text string) (int64, error) {
 	return 0, errors.New("the value is neither a duration from 1ms to 3650d, such as 90s, 30m, 12h or 14d, nor off")
 }
 
-// CheckUnit refuses a new duration with the unit M, which ParseDuration takes for minutes because stored ones mean that.
-// The modes of a fence may follow it.
+// CheckUnit refuses a new duration with the ambiguous unit M. ParseDuration still reads M as minutes, because stored
+// policies mean that. value may have the options of a FENCE policy after the duration.
 func CheckUnit(value string) error {
 	duration, _, _ := strings.Cut(value, ",")
 	if strings.HasSuffix(duration, "M") {
@@ -182,15 +187,16 @@ func CheckUnit(value string) error {
 	return nil
 }
 
-// Rules are the compiled policies. They never change.
+// Rules holds all compiled session policies. It is immutable.
 type Rules struct {
-	all         []*Rule      // by prefix
-	byFirstByte [256][]*Rule // longest prefix first
+	all         []*Rule      // sorted by prefix
+	byFirstByte [256][]*Rule // the rules that can match a key with this first byte, longest prefix first
 	countsReads bool
 }
 
-// Compile combines policies whose values have passed CheckValue. A prefix inherits the policies of the next shorter one
-// unless it has its own user or that one has a shape: then it is another application.
+// Compile combines policies, whose values must have passed CheckValue, into one rule per prefix. A rule inherits from
+// the rule of the next shorter prefix, unless it has its own USER or the shorter one has a SHAPE. In those cases it
+// belongs to another application.
 func Compile(policies []Policy) *Rules {
 	policies = slices.Clone(policies)
 	slices.SortFunc(policies, func(a, b Policy) int { return cmp.Or(cmp.Compare(a.Prefix, b.Prefix), cmp.Compare(b.Kind, a.Kind)) })
@@ -199,7 +205,7 @@ func Compile(policies []Policy) *Rules {
 	for _, p := range policies {
 		if rule == nil || rule.Prefix != p.Prefix {
 			rule = &Rule{App: p.Prefix}
-			hasUser := p.Kind == "user" // that kind sorts first
+			hasUser := p.Kind == "user" // if the prefix has a USER policy, that sorts first
 			if outer := rules.outer(p.Prefix); outer != nil && outer.Shape == (scan.Shape{}) && !hasUser {
 				*rule = *outer
 			}
@@ -232,8 +238,8 @@ func (r *Rules) outer(prefix string) *Rule {
 	return nil
 }
 
-// Match returns the rule for a key: of those whose prefix and shape fit, that with the longest prefix. It returns nil if
-// the key is no session.
+// Match returns the rule for a key: among the rules whose prefix and shape fit, the one with the longest prefix. It
+// returns nil if no rule fits.
 func (r *Rules) Match(key string) *Rule {
 	if key == "" {
 		return nil
@@ -249,7 +255,7 @@ func (r *Rules) Match(key string) *Rule {
 // All returns the rules in the order of their prefixes.
 func (r *Rules) All() []*Rule { return r.all }
 
-// Empty reports whether no key is a session.
+// Empty reports whether there are no rules, so that no key is a session.
 func (r *Rules) Empty() bool { return len(r.all) == 0 }
 
 // Has reports whether there is a rule with exactly this prefix.
@@ -267,21 +273,25 @@ func (r *Rules) Of(prefix string) *Rule {
 // CountsReads reports whether Rule.CountsReads holds for any rule.
 func (r *Rules) CountsReads() bool { return r.countsReads }
 
-// SameSources reports whether both find the same users in the same keys.
+// SameSources reports whether both sets of rules have the same prefixes and Sources, and so find the same users in the
+// same keys.
 func (r *Rules) SameSources(other *Rules) bool {
 	return slices.EqualFunc(r.all, other.all, func(a, b *Rule) bool { return a.Prefix == b.Prefix && a.Source == b.Source })
 }
 
-// CountsReads reports whether a read can postpone the end of a session.
+// CountsReads reports whether the rule has IDLE or PROBATION, under which a read can postpone the end of a session.
 func (r *Rule) CountsReads() bool { return r.Idle != 0 || r.Probation != 0 }
 
-// Limits reports whether the rule can bring a deadline forward.
+// Limits reports whether the rule has LIFETIME, IDLE or PROBATION, which can make a key's deadline earlier.
 func (r *Rule) Limits() bool { return r.Lifetime != 0 || r.CountsReads() }
 
-// IdleEnd returns the idle deadline after a use. It includes some slack, during which further reads need no log entry.
+// IdleEnd returns the idle deadline of a session that was last used at the time used. It includes some slack, during
+// which further reads need no log entry.
 func (r *Rule) IdleEnd(used int64) int64 { return used + r.Idle + max(r.Idle/16, 250) }
 
-// Deadline returns the deadline of a key for which the application asked for one (0: none), and records why they differ.
+// Deadline returns a key's effective deadline: the earliest of asked, which is the application's deadline or 0 for
+// none, and the rule's limits. idleEnd is the deadline under IDLE. If a limit wins, Deadline stores that limit and
+// asked in record.
 func (r *Rule) Deadline(record *Record, asked, idleEnd int64) int64 {
 	deadline := asked
 	record.Limit, record.Asked = NoLimit, 0
@@ -297,7 +307,8 @@ func (r *Rule) Deadline(record *Record, asked, idleEnd int64) int64 {
 	return deadline
 }
 
-// AdoptedDeadline is Deadline for a key whose record and deadline are from other rules. That is no use, so an idle time runs on.
+// AdoptedDeadline is Deadline for a key whose record and deadline were set under other rules. Reindexing is not a use
+// of the session, so an idle time that is already running is not restarted.
 func (r *Rule) AdoptedDeadline(record *Record, deadline, now int64) int64 {
 	idleEnd := r.IdleEnd(now)
 	if record.Limit == Idle {
@@ -306,12 +317,13 @@ func (r *Rule) AdoptedDeadline(record *Record, deadline, now int64) int64 {
 	return r.Deadline(record, record.Wanted(deadline), idleEnd)
 }
 
-// NeedsRead reports whether a key with a deadline would end too early unless the log learns of a read at now.
+// NeedsRead reports whether a session with the given deadline would end too early unless a read at the time now is
+// recorded in the log.
 func (r *Rule) NeedsRead(record Record, deadline, now int64) bool {
 	return now >= r.NeedsReadFrom(record, deadline)
 }
 
-// NeedsReadFrom returns the earliest time at which NeedsRead holds.
+// NeedsReadFrom returns the earliest time at which NeedsRead is true, or math.MaxInt64 if it never is.
 func (r *Rule) NeedsReadFrom(record Record, deadline int64) int64 {
 	switch {
 	case record.Unread && r.Probation != 0:

@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// CheckChange returns why new policies would not do what an operator must have meant, or nil. It objects only to what the
-// change brings, so policies that are stored already never stand in the way of another change.
+// CheckChange returns an error if a change of policies would not do what the operator must have meant, such as a limit
+// on a prefix that misses the sessions. It reports only conflicts that the change introduces, so policies that are
+// already stored never block another change.
 func CheckChange(before, after []Policy) error {
 	known := map[conflict]bool{}
 	for _, c := range conflicts(before) {
@@ -36,7 +37,8 @@ func conflicts(policies []Policy) (all []conflict) {
 	return all
 }
 
-// objection says what is wrong with one of the policies that the rules were compiled from, or returns "".
+// objection says why p, one of the policies that the rules were compiled from, conflicts with the rest. It returns ""
+// if p does not.
 func (r *Rules) objection(p Policy) string {
 	if r.Of(p.Prefix).User != "" {
 		return ""

@@ -6,16 +6,17 @@ import (
 	"sort"
 )
 
-// item is totally ordered, first by lead. Items that compare as 0 are the same item.
+// item is the constraint for the elements of a set. compare is a total order, in which items that compare as 0 are the
+// same item. lead returns the leading 64 bits of the sort key.
 type item[T any] interface {
 	lead() uint64
 	compare(T) int
 }
 
-// set is an ordered set: sorted chunks below one directory. Its items hold no pointers, so the garbage collector skips
-// them, and a frozen copy shares every chunk. The zero value is empty.
+// set is an ordered set, stored as a slice of sorted chunks. Its items hold no pointers, so the garbage collector skips
+// them. Chunks are copy-on-write, so a frozen copy shares all of them. The zero value is empty.
 type set[T item[T]] struct {
-	chunks []chunk[T] // none is empty
+	chunks []chunk[T] // in ascending order; no chunk is empty
 	len    int
 	epoch  uint32
 }
@@ -27,17 +28,17 @@ type setData[T item[T]] set[T]
 func asSet[T item[T]](data *setData[T]) *set[T] { return (*set[T])(data) }
 
 type chunk[T any] struct {
-	lead  uint64 // of items[0]
-	epoch uint32 // Invariant: a frozen copy may hold items iff epoch differs from the set's.
+	lead  uint64 // caches items[0].lead()
+	epoch uint32 // Invariant: a frozen copy may share the slice items iff epoch differs from the set's.
 	items []T
 }
 
 const (
 	chunkItems = 128
-	chunkStep  = 8 // chunks grow by this many items rather than doubling
+	chunkStep  = 8 // a chunk's capacity grows by this many items rather than doubling
 )
 
-// find returns where an item is or belongs. The set must not be empty.
+// find returns the chunk c and the index i at which key is or belongs. The set must not be empty.
 func (s *set[T]) find(key T) (c, i int, found bool) {
 	lead := key.lead()
 	c = max(0, sort.Search(len(s.chunks), func(c int) bool {
@@ -45,7 +46,8 @@ func (s *set[T]) find(key T) (c, i int, found bool) {
 		return next.lead > lead || next.lead == lead && next.items[0].compare(key) > 0
 	})-1)
 	items := s.chunks[c].items
-	// Most leads are hashes, so interpolation saves the cache misses of a binary search. It affects only the speed.
+	// Most leads are hashes, so interpolating the position saves the cache misses of a binary search. The result does
+	// not depend on it.
 	low := s.chunks[c].lead
 	if c+1 == len(s.chunks) || s.chunks[c+1].lead == low {
 		i, found = slices.BinarySearchFunc(items, key, T.compare)
@@ -79,7 +81,7 @@ func (s *set[T]) first() (first T, ok bool) {
 	return s.chunks[0].items[0], true
 }
 
-// from visits the items that are not before key. The set must not change meanwhile.
+// from iterates in order over the items that are not before key. The set must not change during the iteration.
 func (s *set[T]) from(key T) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		if s.len == 0 {
@@ -99,7 +101,8 @@ func (s *set[T]) newChunk(items []T) chunk[T] {
 	return chunk[T]{items[0].lead(), s.epoch, append(slices.Grow([]T(nil), len(items)+chunkStep), items...)}
 }
 
-// own returns a chunk that may be changed and has room for more items.
+// own returns chunk c, after copying it if a frozen copy may share it or if it lacks the capacity for more further
+// items.
 func (s *set[T]) own(c, more int) *chunk[T] {
 	if k := &s.chunks[c]; k.epoch != s.epoch || len(k.items)+more > cap(k.items) {
 		*k = s.newChunk(k.items)
@@ -107,7 +110,7 @@ func (s *set[T]) own(c, more int) *chunk[T] {
 	return &s.chunks[c]
 }
 
-// put adds an item, or replaces its equal.
+// put adds an item, or replaces and returns the item that compares as equal.
 func (s *set[T]) put(item T) (old T, replaced bool) {
 	if s.len == 0 {
 		s.chunks, s.len = []chunk[T]{s.newChunk([]T{item})}, 1
@@ -119,7 +122,8 @@ func (s *set[T]) put(item T) (old T, replaced bool) {
 		old, k.items[i] = k.items[i], item
 		return old, true
 	}
-	// Ascending items, as a snapshot has them, get whole chunks. Growing each by steps would leave many times its size as garbage.
+	// When items arrive in ascending order, as from a snapshot, allocate each chunk at full size. Growing it by
+	// chunkStep would leave many times its size as garbage.
 	if c+1 == len(s.chunks) && i == chunkItems {
 		s.chunks = append(s.chunks, chunk[T]{item.lead(), s.epoch, append(make([]T, 0, chunkItems), item)})
 		s.len++
@@ -161,7 +165,7 @@ func (s *set[T]) delete(key T) (old T, found bool) {
 	return old, true
 }
 
-// frozen returns a copy that must not be changed, and that later changes of s do not affect.
+// frozen returns a read-only copy of the set, which later changes of s do not affect.
 func (s *set[T]) frozen() set[T] {
 	s.epoch++
 	return set[T]{chunks: slices.Clone(s.chunks), len: s.len}

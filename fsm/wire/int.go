@@ -1,7 +1,6 @@
 package wire
 
-// ParseInt reads a number as Redis does: decimal, within 64 bits, without a plus sign, leading
-// zeros or blanks.
+// ParseInt parses an integer as Redis does: decimal, within 64 bits, and without a plus sign, leading zeros or blanks.
 func ParseInt(b []byte) (int64, bool) {
 	if len(b) == 1 && b[0] >= '0' && b[0] <= '9' {
 		return int64(b[0] - '0'), true

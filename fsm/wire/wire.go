@@ -44,7 +44,7 @@ func (d *Decoder) Uint() uint64 {
 	if d.Err != nil {
 		return 0
 	}
-	if d.At < len(d.Buf) && d.Buf[d.At] < 0x80 { // the common case
+	if d.At < len(d.Buf) && d.Buf[d.At] < 0x80 { // the common case: a number that fits into one byte
 		d.At++
 		return uint64(d.Buf[d.At-1])
 	}
@@ -57,7 +57,7 @@ func (d *Decoder) Uint() uint64 {
 	return v
 }
 
-// Bytes returns a part of the message, not a copy.
+// Bytes reads a length-prefixed byte string. The result aliases Buf; it is not a copy.
 func (d *Decoder) Bytes() []byte {
 	n := d.Uint()
 	if d.Err != nil || n > uint64(d.Left()) {
@@ -105,7 +105,7 @@ func (d *Decoder) Count() int {
 	return int(n)
 }
 
-// Left returns the number of bytes that were not read yet.
+// Left returns the number of bytes that have not been read yet.
 func (d *Decoder) Left() int { return len(d.Buf) - d.At }
 
 // Fail marks the message as malformed, for callers that find an impossible value.

@@ -1,10 +1,10 @@
 package wire
 
-// SplitWords appends the words of a line to args: of an inline command, or of the line "#!" of a script. It returns
-// false if a quote is not closed, or if something other than a space follows it. The rules are those of Redis:
+// SplitWords splits a line into words and appends them to args. The line is an inline command, or the "#!" line of a
+// script. It returns false if a quote is not closed, or if a closing quote is followed by something other than a space.
+// The rules are those of Redis:
 //   - Spaces separate words.
-//   - In "double quotes", \n \r \t \b \a and \xHH are escapes. A backslash before any other
-//     character is dropped.
+//   - In "double quotes", \n \r \t \b \a and \xHH are escapes. A backslash before any other character is dropped.
 //   - In 'single quotes', \' is the only escape.
 //   - A quoted part may begin inside a word.
 //   - A NUL ends the line.
@@ -26,7 +26,7 @@ func SplitWords(line []byte, args [][]byte) ([][]byte, bool) {
 	}
 }
 
-// nextWord returns the first word of line, and the number of bytes that it takes there.
+// nextWord returns the first word of line, and the number of bytes of line that it has consumed.
 func nextWord(line []byte) (word []byte, n int, ok bool) {
 	for n < len(line) && !endsWord(line[n]) && line[n] != '"' && line[n] != '\'' {
 		n++
@@ -50,7 +50,7 @@ func nextWord(line []byte) (word []byte, n int, ok bool) {
 	return word, n, true
 }
 
-// quoted decodes s up to the closing quote, and returns the number of bytes that this takes.
+// quoted decodes s up to the closing quote, and returns the number of bytes consumed, including that quote.
 func quoted(s []byte, quote byte) (part []byte, n int, closed bool) {
 	for n < len(s) && s[n] != 0 {
 		c := s[n]
@@ -103,5 +103,5 @@ func hexDigit(c byte) int {
 
 func isSpace(c byte) bool { return c == ' ' || c >= '\t' && c <= '\r' }
 
-// endsWord differs from isSpace, as in Redis: \v and \f are part of a word.
+// endsWord reports whether c ends an unquoted word. As in Redis, it differs from isSpace: \v and \f are part of a word.
 func endsWord(c byte) bool { return c == ' ' || c == '\n' || c == '\r' || c == '\t' || c == 0 }

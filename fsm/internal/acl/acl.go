@@ -8,24 +8,23 @@ import (
 	"holdfast/fsm/internal/glob"
 )
 
-// User is what a client may do (Redis, "ACL"): which commands it may run, on which keys and
-// channels. Users are part of the state, so a change holds on every node. A User is never
-// changed after others can see it.
+// User describes what a client may do (Redis, "ACL"): which commands it may run, on which keys and channels. Users are
+// replicated state, so a change applies on every node. A User is immutable once it has been published.
 type User struct {
 	Name      string
 	Enabled   bool
 	NoPass    bool     // any password is accepted
-	Sanitize  string   // "sanitize-payload", "skip-sanitize-payload" or ""; only stored and shown
-	Passwords []string // SHA-256 in hexadecimal digits
+	Sanitize  string   // "sanitize-payload", "skip-sanitize-payload" or ""; stored and shown, but without effect
+	Passwords []string // the SHA-256 of each password, in hexadecimal digits
 	Selectors []Selector
 
-	unrestricted bool // may do everything, so nothing has to be checked
+	unrestricted bool // the user may do everything, so no command has to be checked
 }
 
-// Selector is a set of permissions. The first one of a user holds its own rules. A command is
-// allowed if one selector allows it with all its keys and channels.
+// Selector is a set of permissions. A user's first selector holds the rules that are outside parentheses. A command is
+// allowed if one selector allows it together with all its keys and channels.
 type Selector struct {
-	Commands    []string // rules; the last one that matches decides: "-@all" or "+@all" first, "+get", "-config|set"
+	Commands    []string // rules such as "+get" and "-config|set", after "-@all" or "+@all"; the last match decides
 	AllKeys     bool
 	Keys        []KeyPattern
 	AllChannels bool
@@ -48,15 +47,15 @@ func (k KeyPattern) String() string {
 	return "%W~" + k.Pattern
 }
 
-// NewUser returns a user that may do nothing and cannot log in.
+// NewUser returns a user that has no permissions and cannot log in.
 func NewUser(name string) *User {
 	return &User{Name: name, Selectors: []Selector{newSelector()}}
 }
 
 func newSelector() Selector { return Selector{Commands: []string{"-@all"}} }
 
-// DefaultUser returns the user of clients that name none, as it is before ACL SETUSER changes
-// it. It may do everything. It needs the password with the given hash, or none if hash is "".
+// DefaultUser returns the user "default", as it is before ACL SETUSER changes it. It may do everything, and requires
+// the password with the given hash, or no password if hash is "".
 func DefaultUser(hash string) *User {
 	u := NewUser("default")
 	u.Enabled, u.NoPass, u.unrestricted = true, hash == "", true
@@ -99,8 +98,8 @@ func (s *Selector) AllowsKey(key []byte, use []string) bool {
 	return false
 }
 
-// AllowsChannel reports whether a channel may be used. A pattern of channels may be used only
-// if the same pattern is in the rules.
+// AllowsChannel reports whether a channel may be used. If pattern is set, channel is a pattern of PSUBSCRIBE, which is
+// allowed only if the rules contain the very same pattern.
 func (s *Selector) AllowsChannel(channel string, pattern bool) bool {
 	if s.AllChannels {
 		return true

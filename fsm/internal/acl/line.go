@@ -69,13 +69,14 @@ func (s *Selector) ChannelList() string {
 
 func (s *Selector) CommandList() string { return strings.Join(s.Commands, " ") }
 
-// Read returns the user for which String has written a line, or nil if String cannot have written it.
+// Read parses a line that User.String has written. It returns nil if String cannot have written the line.
 //
-// The words of such a line must not be applied as rules. A name or a pattern may contain what Unicode calls white space, a
-// pattern may end in a parenthesis that closes no selector, and version 3 may have left everyKey before other patterns.
+// Such a line cannot simply be split into words and applied as rules: a name or a pattern may contain Unicode white
+// space, a pattern may end in a parenthesis that closes no selector, and cluster version 3 may have left everyKey
+// before other patterns.
 func Read(line string) *User {
 	name, rest, _ := strings.Cut(strings.TrimPrefix(line, "user "), " ")
-	texts := strings.Split(rest, " (") // no rule begins with a parenthesis
+	texts := strings.Split(rest, " (") // this splits only at selectors, because no other rule begins with "("
 	u := NewUser(name)
 	keys := readWords(texts[0], u.apply)
 	u.Selectors[0].setKeys(keys)
@@ -92,7 +93,8 @@ func Read(line string) *User {
 	return u
 }
 
-// readWords returns the key patterns of a text, and applies its other words. It drops wrong words, which Read then misses.
+// readWords returns the key patterns in text, and passes its other words to apply. It ignores invalid words; Read
+// notices those because the resulting user prints differently.
 func readWords(text string, apply func(rule string, d Dialect) error) (keys []KeyPattern) {
 	for word := range strings.SplitSeq(text, " ") {
 		if !isKeyRule(word) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// ruleError says what is wrong with an ACL rule, in the words of Redis.
+// ruleError says what is wrong with an ACL rule, in Redis's wording.
 type ruleError string
 
 func (e ruleError) Error() string { return string(e) }
@@ -28,20 +28,20 @@ const (
 
 // CommandNames knows the commands and categories that rules may name.
 type CommandNames interface {
-	HasCommand(name string) bool // full names: "get", "config|get"
+	HasCommand(name string) bool // name is a full name: "get", "config|get"
 	HasCategory(name string) bool
 }
 
-// Dialect says how rules are read. The zero value is the present dialect, in which rules may name any command.
+// Dialect says how ACL rules are parsed. The zero value is the current dialect, in which rules may name any command.
 type Dialect struct {
 	Names CommandNames // the commands that rules may name; nil allows any
 
-	// Version3 keeps two faults of cluster versions 1 to 3, whose log entries must replay as they were first applied: see
-	// parseKeys and addKeys.
+	// Version3 reproduces two bugs of cluster versions 1 to 3, whose log entries must replay as they were first
+	// applied: see parseKeys and addKeys.
 	Version3 bool
 }
 
-// With returns a copy of the user, changed by rules. If err is not nil, bad is the rule that is wrong.
+// With returns a copy of the user with the given rules applied. If err is not nil, bad is the offending rule.
 func (u *User) With(rules []string, d Dialect) (changed *User, bad string, err error) {
 	changed = u.clone()
 	for _, rule := range rules {
@@ -73,7 +73,7 @@ func PasswordRule(rule string) string {
 	return prefix + PasswordHash(rule[1:])
 }
 
-// PasswordHash returns the form in which passwords are stored.
+// PasswordHash returns the form in which a password is stored: its SHA-256 in hexadecimal digits.
 func PasswordHash(password string) string {
 	sum := sha256.Sum256([]byte(password))
 	return hex.EncodeToString(sum[:])
@@ -153,7 +153,7 @@ func (u *User) addSelector(rule string, d Dialect) error {
 
 func (s *Selector) apply(rule string, d Dialect) error {
 	switch word := strings.ToLower(rule); {
-	case rule == "": // Redis accepts it
+	case rule == "": // Redis accepts an empty rule
 	case !IsWord(rule):
 		return ErrSyntax
 	case word == "allkeys" || rule == "~*":
@@ -191,7 +191,7 @@ func (s *Selector) apply(rule string, d Dialect) error {
 
 func isKeyRule(rule string) bool { return strings.HasPrefix(rule, "~") || strings.HasPrefix(rule, "%") }
 
-// parseKeys reads a rule such as ~a:* or %R~a:*.
+// parseKeys parses a key rule such as ~a:* or %R~a:*.
 func parseKeys(rule string, d Dialect) (KeyPattern, error) {
 	if rule[0] == '~' {
 		return KeyPattern{rule[1:], true, true}, nil
@@ -201,7 +201,7 @@ func parseKeys(rule string, d Dialect) (KeyPattern, error) {
 	if !found || uses == "" || strings.Trim(uses, "rw") != "" {
 		return KeyPattern{}, ErrSyntax
 	}
-	if d.Version3 { // it measures the pattern in lower case, where some letters and all invalid bytes have another length
+	if d.Version3 { // version 3 measures the lower-cased pattern, in which some letters and invalid bytes change length
 		start := len(rule) - len(strings.ToLower(pattern))
 		if start < 0 {
 			return KeyPattern{}, ErrSyntax
@@ -214,8 +214,9 @@ func parseKeys(rule string, d Dialect) (KeyPattern, error) {
 // everyKey is the pattern that Selector.AllKeys stands for.
 var everyKey = KeyPattern{"*", true, true}
 
-// addKeys adds a pattern, or widens the use of one that is there. Version 3 leaves everyKey in the list if it arises from %R~*
-// and %W~*. ACL LIST shows such a list like AllKeys, so the present dialect treats both alike.
+// addKeys adds a key pattern, or widens the permissions of an equal pattern in the list. Version 3 leaves everyKey in
+// the list if it results from %R~* plus %W~*. ACL LIST shows such a list as it shows AllKeys, so the current dialect
+// treats both alike.
 func (s *Selector) addKeys(k KeyPattern, d Dialect) error {
 	if s.AllKeys || !d.Version3 && slices.Contains(s.Keys, everyKey) {
 		return errRuleKeys
@@ -237,7 +238,7 @@ func (s *Selector) addKeys(k KeyPattern, d Dialect) error {
 	return nil
 }
 
-// addCommand appends a rule and drops earlier ones that it overrides.
+// addCommand appends a command rule, and drops the earlier rules that it overrides.
 func (s *Selector) addCommand(rule string, names CommandNames) error {
 	name := rule[1:]
 	if name == "" {
@@ -252,8 +253,8 @@ func (s *Selector) addCommand(rule string, names CommandNames) error {
 			return errRuleCommand
 		}
 	} else if names != nil && !names.HasCommand(name) {
-		// As in older versions of Redis, a rule may allow a command with only one first
-		// argument, if the command has no subcommands.
+		// As in older Redis versions, a rule such as +select|0 may allow a command with one specific first argument, if
+		// the command has no subcommands.
 		command, argument, found := strings.Cut(name, "|")
 		if !found || argument == "" || rule[0] == '-' || !names.HasCommand(command) || names.HasCommand(command+"|help") {
 			return errRuleCommand
