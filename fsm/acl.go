@@ -55,7 +55,8 @@ func ErrRule(rule string, err error) error {
 	return NewError("ERR", "Error in ACL SETUSER modifier '"+rule+"': "+err.Error())
 }
 
-// ParseUser is the inverse of User.String. It also reads any other line of "user", a name and rules.
+// ParseUser is the inverse of User.String. It also parses any other line that consists of the word "user", a name and
+// ACL rules.
 func ParseUser(line string) (*User, error) { return parseUser(line, acl.Dialect{}) }
 
 func parseUser(line string, d acl.Dialect) (*User, error) {

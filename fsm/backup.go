@@ -41,6 +41,7 @@ var backupParts = []string{"holdfast-version", "holdfast-index", "holdfast-clock
 // clusterSettings are the settings that describe the cluster rather than its data, so a full backup omits them.
 var clusterSettings = []string{NodeMemorySetting, BackupRecordSetting, BackupRequestSetting, RestoreNoteSetting, MigrationSetting}
 
+// inBackup reports whether a full backup contains the AUX field with the name aux+suffix.
 func inBackup(aux, suffix string) bool {
 	if aux == settingAux && slices.Contains(clusterSettings, suffix) {
 		return false
@@ -143,6 +144,8 @@ func (s *restorer) finishBackup() (*Machine, error) {
 	return m, nil
 }
 
+// isStray reports whether a key under a session rule is not a session, because of its type or its kind of value: see
+// scan.Stray.
 func isStray(scanner *scan.Scanner, rule *session.Rule, k rdbKey) bool {
 	return k.foreign == "" && findUser(scanner, rule, &slot{object: newObject(k.key, k.value)}).Reason == scan.Stray
 }

@@ -165,6 +165,7 @@ func (w *waiters) touch(db int, key []byte) {
 	}
 }
 
+// enqueueChanged appends a key to the queue of changed keys, unless it is queued already or has no waiters.
 func (w *waiters) note(k awaitedKey) {
 	if _, noted := w.changedSet[k]; noted || w.byKey[k] == nil {
 		return

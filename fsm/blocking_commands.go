@@ -48,7 +48,7 @@ var blockingCommands = []Command{
 
 var (
 	allButLast = KeySpec{First: 1, Last: -2, Step: 1}
-	timedKeys  = KeySpec{NumKeys: 2} // BLMPOP timeout numkeys key ...
+	timedKeys  = KeySpec{NumKeys: 2} // as in BLMPOP timeout numkeys key ...
 )
 
 // afterTimeout adapts the handler of LMPOP or ZMPOP for BLMPOP or BZMPOP, whose timeout precedes the keys. ends are the

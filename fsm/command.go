@@ -8,7 +8,7 @@ type Command struct {
 	Name    string  // upper case, as clients spell it; for a subcommand, without the container's name
 	Arity   int     // number of arguments including the name (and the container's); -n means at least n
 	Flags   Flags   // Write, ReadOnly, Fast, ...: named as in Redis's COMMAND
-	Keys    KeySpec // which arguments are keys
+	Keys    KeySpec // the positions of the key arguments
 	Group   string  // "string", "generic", "server", "connection", ...: as in COMMAND DOCS
 	Since   string  // the Redis version that introduced the command, or notInRedis
 	Summary string  // one sentence, shown by COMMAND DOCS
@@ -36,7 +36,7 @@ type Command struct {
 	// called.
 	Subcommands []Command
 
-	Run Handler // nil in containers, and in commands that a connection answers itself
+	Run Handler // the command's handler; nil in containers, and in commands that a connection answers itself
 
 	// Touch tries to answer the command without a log entry. That is possible if the key's deadline is already as late
 	// as the command asks (see touchPolicy), or if PFCOUNT finds a cached estimate. Otherwise Touch returns a nil
@@ -152,14 +152,14 @@ const (
 	PubSub                            // belongs to publish/subscribe
 	NoScript                          // scripts must not call the command
 	Blocking                          // may block its client
-	Loading                           // answered while a node is loading
-	Stale                             // answered while a node's copy is stale
-	NoAuth                            // answered before AUTH
+	Loading                           // allowed while a node is loading its data
+	Stale                             // allowed while a node's copy of the state is stale
+	NoAuth                            // allowed before the client has authenticated
 	Fast                              // constant or logarithmic time
 	NoMulti                           // not allowed inside MULTI
 	Dangerous                         // ACL category @dangerous
 	MayReplicate                      // may go through the log although it is not a Write
-	AllowBusy                         // answered while a script runs
+	AllowBusy                         // allowed while a script is running
 	SkipSlowlog                       // left out of the slow log, unlike the commands that it runs
 	SkipMonitor                       // not shown to MONITOR, unlike the commands that it runs
 	NoMandatoryKeys                   // can have keys, but does not need any

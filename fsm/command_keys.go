@@ -23,7 +23,7 @@ type KeySpec struct {
 
 var (
 	firstKey   = KeySpec{First: 1, Last: 1, Step: 1}
-	secondKey  = KeySpec{First: 2, Last: 2, Step: 1} // the first argument of a subcommand
+	secondKey  = KeySpec{First: 2, Last: 2, Step: 1} // the key is the first argument of a subcommand
 	twoKeys    = KeySpec{First: 1, Last: 2, Step: 1}
 	allKeys    = KeySpec{First: 1, Last: -1, Step: 1}
 	keyPairs   = KeySpec{First: 1, Last: -1, Step: 2} // MSET key value key value ...
@@ -38,7 +38,7 @@ type KeyRange struct {
 	Streams           int // if not 0, the keys follow the word STREAMS
 	Derived           bool
 	Store             bool
-	Word              string // with Store: the keyword before the key, if the command has several such keywords; otherwise ""
+	Word              string // the keyword before a Store key, if the command has several such keywords; otherwise ""
 	From              int    // the lowest argument index at which Word can appear
 
 	// Use holds the flags of a Redis key specification: first RO, RW, OW or RM, then access, update, insert or delete.

@@ -176,16 +176,16 @@ const (
 )
 
 // compiled lists the scripts that the current request has most recently been charged for compiling, but no more than
-// the program cache is sure to hold.
+// the cache of compiled scripts is sure to hold.
 type compiled struct {
 	hashes []string
 	bytes  int
 }
 
 // compileWork returns the charge for compiling a script. allBytes is the size of all stored scripts. The charge cannot
-// depend on the program cache, whose content differs between nodes. It is 0 if all scripts fit into that cache
-// together, because then hardly any is compiled twice. From version 3 on, a transaction that repeats a few scripts pays
-// for each only once.
+// depend on the cache of compiled scripts, whose content differs between nodes. It is 0 if all scripts fit into that
+// cache together, because then hardly any is compiled twice. From version 3 on, a transaction that repeats a few
+// scripts pays for each only once.
 func (tx *Tx) compileWork(allBytes int, hash, source string) int {
 	const few = 16
 	c := &tx.compiled

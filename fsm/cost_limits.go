@@ -22,14 +22,14 @@ type LimitSetting struct {
 }
 
 const (
-	minWorkLimit = 100_000       // enough for the CONFIG SET that raises a limit again
-	maxWorkLimit = 2_000_000_000 // about twenty seconds, which the entry takes again at every replay
+	minWorkLimit = 100_000       // lowest work limit: enough for the CONFIG SET that raises the limit again
+	maxWorkLimit = 2_000_000_000 // highest work limit: about 20 s, which an entry takes again at every replay
 )
 
 var (
 	scriptWorkLimit   = LimitSetting{ScriptWorkSetting, 250_000_000, minWorkLimit, maxWorkLimit}
 	scriptMemoryLimit = LimitSetting{ScriptMemorySetting, 768 << 20, 1 << 20, 1 << 30}
-	// covers scripts at their limit, and their calls
+	// The default of writeWorkLimit covers scripts that run up to their own limit, plus the commands that call them.
 	writeWorkLimit = LimitSetting{WriteWorkSetting, 330_000_000, minWorkLimit, maxWorkLimit}
 	readWorkLimit  = LimitSetting{ReadWorkSetting, maxReadingWork, minWorkLimit, maxWorkLimit}
 )

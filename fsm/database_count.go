@@ -11,7 +11,7 @@ import (
 const (
 	Databases        = 16
 	MaxDatabases     = 256
-	DatabasesSetting = "databases" // has an effect from cluster version 4 on
+	DatabasesSetting = "databases" // name of the setting with the number of databases; from cluster version 4 on
 )
 
 // Databases returns the current number of databases.
@@ -50,14 +50,15 @@ func (m *Machine) resize(n int) {
 		return
 	}
 	m.rollback.add(func() { m.dbs = old })
-	m.allChanged = m.allChanged || n < len(old) // so that clients blocked on a stream in a dropped database get an error
+	m.allChanged = m.allChanged || n < len(old) // makes clients blocked on a stream in a dropped database get an error
 	m.dbs = slices.Clone(old[:min(n, len(old))])
 	for len(m.dbs) < n {
 		m.dbs = append(m.dbs, newDatabase(&m.rollback))
 	}
 }
 
-// configVersion is the OptionsVersion of CONFIG.
+// configVersion is the Command.OptionsVersion of CONFIG: it returns the first cluster version that supports the command
+// line.
 func configVersion(args [][]byte) Version {
 	if len(args) > 1 && is(args[1], "REPLACE") {
 		return VersionConfigReplace

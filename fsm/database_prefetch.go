@@ -115,7 +115,7 @@ func likelyKey(args [][]byte) []byte {
 	}
 	at := 1
 	if name := args[0]; len(name) > 1 && name[0]|0x20 == 'e' && name[1]|0x20 == 'v' {
-		at = 3 // EVAL script numkeys key
+		at = 3 // in EVAL and EVALSHA, the first key follows the script and numkeys
 	}
 	if at >= len(args) {
 		return nil

@@ -49,6 +49,6 @@ func isHousekeeping(args [][]byte) bool {
 	case is(args[0], "SET"):
 		return len(args) == 5 && slices.EqualFunc(args, Probe().Args, bytes.Equal)
 	}
-	// but not SEEN, which extends sessions
+	// SEEN is internal too, but is not housekeeping, because it extends sessions.
 	return is(args[0], "USED") || is(args[0], "UNAWAIT") || is(args[0], "UNWATCH") || is(args[0], "REFUSE")
 }

@@ -148,6 +148,8 @@ func (tx *Tx) notesRead(db int, s *slot) {
 	tx.m.reads.add(db, s.hash, tx.m.reads.noted)
 }
 
+// add notes a key's hash and signals noted. The array seen filters out most repeats since the last take, without the
+// lock.
 func (n *readNotes) add(db int, hash uint64, noted chan<- struct{}) {
 	mark := hash ^ n.round.Load()<<8 ^ uint64(db)
 	if n.seen[hash%uint64(len(n.seen))].Swap(mark) == mark {

@@ -8,8 +8,8 @@ import (
 	"holdfast/fsm/session"
 )
 
-// aclVersion is the OptionsVersion of ACL. A user name or a rule needs version 4 if a release of an earlier version
-// would misread it, in the entry or in its own snapshot.
+// aclVersion is the Command.OptionsVersion of ACL. A user name or a rule needs version 4 if a release of an earlier
+// version would misread it, in the entry or in its own snapshot.
 func aclVersion(args [][]byte) Version {
 	misread := false
 	switch {

@@ -99,7 +99,7 @@ func lineBytes(args [][]byte) (bytes int) {
 
 // valueBytes estimates how many bytes of stored values the reply to a call would contain.
 func (m *Machine) valueBytes(cmd *Command, call Call) (bytes int) {
-	const few = 16 // fewer arguments may be a script's hash fields; more would be too slow to look up in many hashes
+	const few = 16 // a script with fewer arguments may name hash fields; more are too slow to look up in many hashes
 	selected := selection{args: call.Args, hasFields: cmd.Group == "hash" || len(call.Args) < few}
 	cmd.KeysIn(call.Args, func(key []byte, _ KeyRange) {
 		if s := m.lookInto(int(call.DB)).keys.get(hashOf(key), key); !s.missing() {

@@ -38,6 +38,8 @@ func (m *Machine) ReadOrRefuse(now Millis, seed uint64, calls []Call, limit int,
 	return replies
 }
 
+// read implements Read and its variants. If refusal is not nil, it is the reply to each call that would have to wait
+// for the log's clock.
 func (m *Machine) read(now Millis, seed uint64, calls []Call, scope ReadScope, refusal Reply) (replies []Reply, index uint64, due Millis) {
 	replies = make([]Reply, 0, len(calls))
 	if slices.ContainsFunc(calls, isScript) {

@@ -28,7 +28,7 @@ func (m *Machine) Setting(name string) (string, bool) {
 func (m *Machine) TrackChanges(on bool) {
 	was := m.tracksChanges.Swap(on)
 	if on && !was {
-		m.mu.RLock() // wait for the entry that is being applied, which may have missed some changes
+		m.mu.RLock() // wait for the entry that is being applied, whose changes may not all be recorded
 		defer m.mu.RUnlock()
 	}
 }

@@ -22,7 +22,7 @@ const (
 // compute the same figure from the content, so every node refuses the same commands and evicts the same keys.
 type Memory struct {
 	Used    int64
-	Limit   int64 // in bytes; 0 if there is no limit
+	Limit   int64 // the memory limit in bytes; 0 if there is none
 	Policy  string
 	Evicted uint64 // keys evicted since this node started
 

@@ -7,8 +7,8 @@ import "strings"
 type EventClass uint16
 
 const (
-	KeyspaceEvents EventClass = 1 << iota // K: on the channel of the key
-	KeyeventEvents                        // E: on the channel of the event
+	KeyspaceEvents EventClass = 1 << iota // K: publish on the key's channel, __keyspace@DB__:KEY
+	KeyeventEvents                        // E: publish on the event's channel, __keyevent@DB__:EVENT
 	genericEvent                          // g: commands for any type, such as DEL and EXPIRE
 	stringEvent                           // $: string commands
 	listEvent                             // l: list commands

@@ -12,8 +12,8 @@ import (
 // any other value, the object is the first field of a boxed.
 type object struct {
 	isBoxed      bool
-	keyLen, text uint16 // for a short string: the lengths of the key and of the string, in bytes
-	room         uint16 // for a short string: the longest string that fits into the allocation
+	keyLen, text uint16 // lengths in bytes of a short string's key and text; unused if isBoxed
+	room         uint16 // length of the longest text that fits into a short string's allocation
 }
 
 // boxed is an object whose value is a collection or a long string.

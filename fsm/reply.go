@@ -23,7 +23,7 @@ import (
 // redcon, which has none of the others.
 type Reply []byte
 
-// Replies without data.
+// Constant replies, which may be shared.
 var (
 	OK         = constant(redcon.AppendOK(nil))
 	Nil        = constant(redcon.AppendNull(nil))      // a null that is a null bulk string in RESP2
@@ -34,12 +34,12 @@ var (
 // constant returns a reply that may be shared. It has no spare capacity, so appending to it makes a copy.
 func constant(encoded []byte) Reply { return slices.Clip(encoded) }
 
-// Status is a simple string: +text. Line breaks become spaces.
+// Status returns a simple string reply: +text. Line breaks in text become spaces.
 func Status(text string) Reply {
 	return redcon.AppendString(make(Reply, 0, len(text)+lineFraming), text)
 }
 
-// Int is an integer: :n.
+// Int returns an integer reply: :n.
 func Int(n int64) Reply {
 	if n >= 0 && n < int64(len(smallInts)) {
 		return smallInts[n]
@@ -47,7 +47,7 @@ func Int(n int64) Reply {
 	return redcon.AppendInt(make(Reply, 0, 24), n)
 }
 
-// Bool is the integer 1 or 0, the answer of most Redis commands to a question.
+// Bool returns the integer reply 1 or 0, with which most Redis commands answer a yes-or-no question.
 func Bool(b bool) Reply {
 	if b {
 		return smallInts[1]
@@ -55,13 +55,13 @@ func Bool(b bool) Reply {
 	return smallInts[0]
 }
 
-// Bulk is a binary-safe string. It copies b.
+// Bulk returns a bulk (binary-safe) string reply. It copies b.
 func Bulk(b []byte) Reply { return BulkString(view(b)) }
 
 // BulkString is like Bulk, for a string.
 func BulkString(s string) Reply { return appendBulk(make(Reply, 0, len(s)+bulkFraming), s) }
 
-// Double is a RESP3 double. RESP2 clients get a bulk string.
+// Double returns a RESP3 double reply. RESP2 clients get a bulk string.
 func Double(f float64) Reply { var b Builder; b.Double(f); return b.Reply() }
 
 // ErrorReply returns the reply for an error. The code is that of err's method Code, or ERR.

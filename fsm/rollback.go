@@ -47,8 +47,8 @@ type rollbackStep struct {
 	now        *object
 	useOnly    bool  // restore only the slot's access statistics, used and uses
 	inPlace    bool  // restore the value of an object that was changed in place
-	value      value // with inPlace: shallow copy of the earlier collection, or nil for a short string
-	start, end int   // with inPlace: the range of the value's old bytes in rollbackLog.bytes
+	value      value // shallow copy of the earlier collection, if inPlace is set; nil for a short string
+	start, end int   // the range of the value's old bytes in rollbackLog.bytes, if inPlace is set
 }
 
 func (u *rollbackLog) begin(epoch uint32) { u.recording, u.epoch = true, epoch }

@@ -70,8 +70,10 @@ type sessionFilter struct {
 	prefix         *string
 	db             int   // option DB; -1 means all databases
 	before         int64 // option BEFORE, in Unix milliseconds; 0 means any time
-	step           *session.Handle
-	block          int64 // option BLOCK: for how many milliseconds to block the user; 0 means no block
+	// step is the option STEP of SESSION REVOKEALL: the handle at which this step begins. It is nil without that
+	// option.
+	step  *session.Handle
+	block int64 // option BLOCK: for how many milliseconds to block the user; 0 means no block
 }
 
 var (
@@ -242,8 +244,8 @@ func sessionListCommand(tx *Tx, args [][]byte) (Reply, error) {
 // sessionTimes is the number of map pairs that Builder.sessionTimes adds.
 const sessionTimes = 5
 
-// sessionTimes adds the map pairs that say when a session began, was last used and ends. If exists is false, the values
-// are nil.
+// sessionTimes adds the map pairs that say when a session began, was last used and ends. If exists is false, all values
+// but the key's own deadline are nil.
 func (b *Builder) sessionTimes(m *Machine, s liveSession, exists bool) {
 	seen, deadline := max(s.Began, int64(s.slot.used)*1000-int64(m.setBack)), int64(s.slot.deadline)
 	idleEnd := deadline
@@ -257,13 +259,13 @@ func (b *Builder) sessionTimes(m *Machine, s liveSession, exists bool) {
 	b.namedInt("idle-end", exists && s.rule.Idle != 0, idleEnd)
 }
 
-// namedInt adds a map pair with an integer value, or with nil if there is false.
+// namedInt adds a map pair whose value is n, or nil if the parameter there is false.
 func (b *Builder) namedInt(name string, there bool, n int64) {
 	b.BulkString(name)
 	b.known(n, there)
 }
 
-// namedText adds a map pair with a string value, or with nil if there is false.
+// namedText adds a map pair whose value is text, or nil if the parameter there is false.
 func (b *Builder) namedText(name string, there bool, text string) {
 	b.BulkString(name)
 	if there {

@@ -39,6 +39,8 @@ func (m *Machine) prefixStats() (all []PrefixStats) {
 // fewKeys is the number of keys up to which a policy gets no warning, because they are too few to be conclusive.
 const fewKeys = 2
 
+// misfit returns the text for Warning if the policy cannot read most of its sessions or has never found a user, and
+// otherwise "".
 func (s *PrefixStats) misfit() string {
 	switch sessions := s.Keys - s.Foreign; {
 	case s.Unreadable > fewKeys && s.Unreadable > sessions/2:

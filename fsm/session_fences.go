@@ -11,10 +11,13 @@ import (
 // fenceClock returns the current time on the steady clock (see state.steady), on which fences and user blocks expire.
 func (m *Machine) fenceClock() int64 { return int64(m.steady(m.clock)) }
 
+// fencesOf returns the unexpired fences of a key, including dormant ones.
 func (m *Machine) fencesOf(db int, id session.ID) []session.Fence {
 	return m.sessions.fences.Of(db, id, m.fenceClock())
 }
 
+// newFence returns a fence of duration milliseconds against the user of record r. From cluster version 4 on, it takes
+// the next fencing token as the fence's Since.
 func (m *Machine) newFence(db int, r session.Record, duration int64) session.Fence {
 	f := session.Fence{ID: r.ID, User: r.User, DB: uint16(db), Until: m.fenceClock() + duration}
 	if m.since(VersionSessionMarks) {
@@ -34,7 +37,7 @@ func (m *Machine) fence(db int, rule *session.Rule, r session.Record, duration i
 	lacksMark := gone && !all && rule.Marks == session.MarkLogin && !r.Has(session.Marked) && !r.Named
 	blind := m.withholdsMarks(rule) && (lacksMark || !gone)
 	if lacksMark && !blind {
-		duration = min(duration, leastFence) // keep it short: it also drops real logins, and no key is left to delete
+		duration = min(duration, leastFence) // a short fence, because it also drops real logins, and no key is left to delete
 	}
 	f := m.newFence(db, r, duration)
 	f.Blind = blind
@@ -111,6 +114,8 @@ func (m *Machine) block(f *sessionFilter) {
 	}
 }
 
+// isBlocked reports whether the write in k makes its key begin to name a blocked user. Moving an existing session does
+// not count.
 func (m *Machine) isBlocked(k *sessionKey) bool {
 	if m.sessions.blocks.Len() == 0 || k.next.User == k.old.User || k.carried {
 		return false

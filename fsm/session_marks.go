@@ -41,6 +41,7 @@ const (
 	firstMark   = 2 // the lowest token that counts as issued by this cluster
 )
 
+// fencingTokenOf is readFencingToken for a command, which it charges for the scan.
 func (tx *Tx) markOf(rule *session.Rule, s *slot) scan.Mark {
 	mark := tx.m.readMark(tx.scanner(), rule, s)
 	tx.charge(mark.Work / scanShare)

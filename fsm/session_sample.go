@@ -29,8 +29,8 @@ type keySample struct {
 
 // keyKind is a stratum of a keySample: the properties that the sessions of one application have in common.
 type keyKind struct {
-	namespace string // for a key under no policy: its name through the first colon
-	length    int    // for a key under no policy: the length of its name
+	namespace string // the key's name through the first colon, if the key is under no policy
+	length    int    // the length of the key's name, if the key is under no policy
 
 	group   session.Group
 	hasUser bool

@@ -32,6 +32,8 @@ func (m *Machine) springShadow(db int, rule *session.Rule, s slot) slot {
 	return m.plainKey(db, rule.App+springExpires+strings.TrimPrefix(s.key(), rule.App))
 }
 
+// isIndexedBySpring reports whether a session belongs to Spring Session's indexed repository, which its expires: key
+// shows.
 func (m *Machine) isIndexedBySpring(db int, rule *session.Rule, s slot) bool {
 	if !m.since(springIndexes) || rule.Ended == "" || !strings.HasSuffix(rule.App, springSessions) {
 		return false

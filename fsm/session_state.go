@@ -53,7 +53,7 @@ type SessionTotals struct {
 // SessionCounts describe the keys under session policies.
 type SessionCounts struct {
 	Keys       int
-	Sessions   int // keys with a user
+	Sessions   int // number of keys that name a user
 	Users      int // distinct users, counted separately in each database
 	Unreadable int
 	Fences     int

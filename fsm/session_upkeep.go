@@ -54,6 +54,8 @@ func (tx *Tx) setPolicies(changed policies) {
 	tx.charge(m.stepPass())
 }
 
+// startPass restarts the reindexing pass in every database. incomplete means that the index may have wrong users until
+// the pass ends: see session.Pass.
 func (m *Machine) startPass(incomplete bool) {
 	for _, d := range m.dbs {
 		m.setPass(d, session.Pass{Running: true, Incomplete: incomplete || d.sessions.Pass.Incomplete})

@@ -22,8 +22,9 @@ type sessionKey struct {
 	cause   session.Cause // why a fence or a user block stops the write; session.Passes if none does
 	mark    uint64        // the fencing token in the written value; read only if the key has a fence
 
-	id        session.ID // computed on demand by identify
-	now       slot       // the key's slot after the command
+	id  session.ID // computed on demand by identify
+	now slot       // the key's slot after the command
+	// old and next are the key's index record before and after the command.
 	old, next session.Record
 	found     scan.Result // result of scanning the new value; its User is valid until the next scan
 	indexed   bool        // the key had an index record before the command, which is in old
@@ -37,6 +38,7 @@ func (k *sessionKey) identify() session.ID {
 	return k.id
 }
 
+// endCommand forgets the tracked keys and the held-back notifications of the command that has just run.
 func (t *sessionTools) endCommand() {
 	clear(t.keys)
 	clear(t.held)

@@ -68,16 +68,16 @@ const (
 	plainUnits       = Version5 // SESSION REVOKE ... BLOCK refuses the ambiguous unit M
 	unmarkedTrials   = Version5 // a trial (dry run) of a fence writes no fencing tokens, and its reports say so
 	// VersionLastingTrials concerns dry runs of a session fence (OBSERVE), and not the probes of VersionTrials. From
-	// this version on, a dry run ends only on purpose, and a preset keeps the policies that were set by hand for it:
-	// see PresetOption.
+	// this version on, a dry run ends only on purpose, and a preset keeps the policies that were set by hand for the
+	// dry run: see PresetOption.
 	VersionLastingTrials = Version5
 	VersionNoTouch       = Version5 // the log encodes Request.NoTouch
 	roomForReads         = Version5 // a read in the log is deferred, instead of losing its reply, if its entry has many long replies
 	VersionChains        = Version5 // the log encodes Request.Behind, which links the requests of a chain
 	VersionCommitOffers  = Version5 // a follower accepts offers to commit an entry before the leader does
 	// VersionTrials concerns the probes that detect degraded nodes and links, and not the dry runs of
-	// VersionLastingTrials. From this version on, nodes accept side links, and time probes for each other and for
-	// agents.
+	// VersionLastingTrials. From this version on, nodes accept the extra connections for probes, and time probes for
+	// each other and for agents.
 	VersionTrials = Version5
 
 	VersionAgentRequests = Version6 // an agent's administrative commands have request ids, and the log holds Request.Refusal

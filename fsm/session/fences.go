@@ -11,15 +11,16 @@ import (
 // User again. If User is Nobody, it drops every write that would create the key.
 //
 // A web framework reads a session when an HTTP request starts, and saves all of it when the request ends. A request
-// that is in flight during a logout or a revoke would therefore log the user back in. Package fsm prevents that by
-// setting a fence when a key stops naming a user. It lets a write to a fenced key run on a copy-on-write value, scans
-// the result for its user, and asks Stops. If the write is late, it puts the old value back.
+// that is in flight during a logout or a revoke would therefore log the user back in. Under the policy FENCE, package
+// fsm prevents that by setting a fence when a key stops naming a user. It lets a write to a fenced key run on a
+// copy-on-write value, scans the result for its user, and asks Stops. If the write is late, it puts the old value back.
 //
 // A real new login on the same session id names that user too. To tell the two apart, the store adds a fencing token to
 // session values: a number from one replicated counter, which the manual and this package's API call a "mark".
 // Frameworks save unknown entries back unchanged, so a write carries the token of the value that its request has read.
 // Under MarkLogout, values written to a fenced key get a token. Under MarkLogin, all values that name a user get one,
-// so a write without a token must come from a fresh session. The invariants are:
+// and a write without a token is taken for a login that has emptied the session first. A late write that empties the
+// session therefore passes too. The invariants are:
 //
 //  1. A fence is set by the same log entry that ends the session, and is replicated state. No write can slip in
 //     between, and the fence survives a failover. The application's own TTL, eviction and flushes set no fence.
@@ -30,8 +31,8 @@ import (
 //     login would inherit it and be dropped.
 //  4. A dropped write gets its usual reply, but its value is not stored, and no keyspace event or WATCH reports it.
 //  5. An unreadable value never counts as a logout, and is dropped if it may name the fenced user (Readable).
-//  6. If a dropped write may have been a login that lost its token, and the key holds an anonymous session, fsm ends
-//     that session. The next attempt then gets a new id, instead of failing until the fence expires.
+//  6. If a dropped write may have been a login that lost its token, fsm ends the session that the key holds, if that is
+//     anonymous or Unmarked. The next attempt then gets a new id, instead of failing until the fence expires.
 //  7. When one user replaces another, the first gets a Dormant fence, which takes effect when the second's session
 //     ends. Switching back is allowed, but a write from before the switch cannot undo the logout.
 //

@@ -16,7 +16,7 @@ type item[T any] interface {
 // set is an ordered set, stored as a slice of sorted chunks. Its items hold no pointers, so the garbage collector skips
 // them. Chunks are copy-on-write, so a frozen copy shares all of them. The zero value is empty.
 type set[T item[T]] struct {
-	chunks []chunk[T] // in ascending order; no chunk is empty
+	chunks []chunk[T] // the chunks in ascending order; none is empty
 	len    int
 	epoch  uint32
 }

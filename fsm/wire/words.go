@@ -31,7 +31,7 @@ func nextWord(line []byte) (word []byte, n int, ok bool) {
 	for n < len(line) && !endsWord(line[n]) && line[n] != '"' && line[n] != '\'' {
 		n++
 	}
-	word = line[:n:n] // points into line; copied below if there is a quote
+	word = line[:n:n] // word aliases line, and is copied below if it contains a quote
 	for n < len(line) && !endsWord(line[n]) {
 		c := line[n]
 		n++

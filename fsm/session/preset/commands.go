@@ -2,7 +2,8 @@ package preset
 
 import "slices"
 
-// Commands returns the commands that set the session policies of a finding: the preset, and then any SHAPE.
+// Commands returns the commands that set the session policies for a finding: POLICY PRESET, followed by a POLICY SET if
+// the finding has a Shape.
 func (f Finding) Commands() [][]string {
 	words := []string{"POLICY", "PRESET", f.Preset.Name}
 	if f.Prefix != f.Preset.Prefix {
@@ -20,8 +21,8 @@ func (f Finding) Commands() [][]string {
 	return [][]string{words, {"POLICY", "SET", f.Prefix, "SHAPE", f.Shape}}
 }
 
-// Command returns one POLICY SET with the result of Commands, for a finding with a Shape and from cluster version 5 on. Between two
-// commands, the preset would apply to every key under the prefix.
+// Command returns a single POLICY SET with the same effect as Commands. It is for a finding with a Shape, and needs
+// cluster version 5. With two commands, the preset would apply to every key under the prefix until the second had run.
 func (f Finding) Command() ([]string, error) {
 	policies, err := f.Preset.MarkedPolicies(f.Guess)
 	words := []string{"POLICY", "SET", f.Prefix, "shape", f.Shape}

@@ -10,7 +10,8 @@ import (
 	"holdfast/fsm/session/scan"
 )
 
-// IsExempt reports whether the operator leaves the sessions unprotected on purpose.
+// IsExempt reports whether the operator leaves all of the finding's sessions unprotected on purpose: see
+// session.Rule.Exempt.
 func (f Finding) IsExempt(rules *session.Rules) bool {
 	return !slices.ContainsFunc(f.sessions, func(s Sample) bool {
 		rule := rules.Match(s.Key)
@@ -18,13 +19,13 @@ func (f Finding) IsExempt(rules *session.Rules) bool {
 	})
 }
 
-// coverage is what the policies in force make of the sessions of a finding.
+// coverage describes how the policies in force treat the sessions of a Finding.
 type coverage struct {
 	users
-	rule        *session.Rule // of the last session that has one
-	ruled       map[int]bool  // by the position of the session: it is neither exempt nor outside every policy
+	rule        *session.Rule // the rule of the last session that has a non-exempt rule; nil if none has
+	ruled       map[int]bool  // the sessions, by index in Finding.sessions, that are under a non-exempt rule
 	outside     bool
-	byFramework bool // the policy reads the framework's own entry
+	byFramework bool // the rule's path includes the entry in which the framework itself stores the user
 }
 
 func (f Finding) coverage(rules *session.Rules) coverage {
@@ -46,10 +47,11 @@ func (f Finding) coverage(rules *session.Rules) coverage {
 	return c
 }
 
-// Gaps is the function Gaps for the sessions of one finding.
+// Gaps compares the finding's sessions with the rules, and returns the gaps in their coverage. user is as for the
+// function Gaps.
 func (f Finding) Gaps(rules *session.Rules, user string) (all []Gap) {
 	if f.Recognized == 0 && f.Prefix == "" && f.Doubt != "" {
-		return nil // nothing tells these keys from other data
+		return nil // nothing distinguishes these keys from other data
 	}
 	c := f.coverage(rules)
 	if c.outside {
@@ -78,21 +80,23 @@ func (f Finding) Gaps(rules *session.Rules, user string) (all []Gap) {
 	return all
 }
 
-// canContradict reports whether different values at r show that one value at read stands for several people. The less certain read
-// is, the more entries count, but never an account, because one person may have several.
+// canContradict reports whether differing values at the entry r show that one user id at the entry read stands for
+// several people. The less certain it is that read names the user, the more kinds of entry count. An account never
+// counts, because one person may have several.
 func canContradict(r, read *Reading) bool {
 	switch {
 	case r.meaning <= userName:
 		return true
 	case strings.HasPrefix(r.Path, "account"):
 		return false
-	case read.meaning == userName: // it may be a name for display
+	case read.meaning == userName: // the policy may be reading a display name, which is not unique
 		return r.meaning == roleUser || r.meaning <= possibleUser && r.object() == ""
 	}
 	return r.isName() && !read.isPlain()
 }
 
-// problemAt returns a value for Gap.Problem, with %s for the path of r, or "". read is the entry that the policy reads.
+// problemAt returns the Gap.Problem that the entry r reveals, with %s in place of r's path, or "" if it reveals none.
+// read is the entry that the policy reads, and user is as for Gaps.
 func (c coverage) problemAt(r, read *Reading, user string) string {
 	isRuled := func(at int) bool { return c.ruled[at] }
 	isUnread := func(at int, id string) bool {

@@ -9,15 +9,15 @@ import (
 	"holdfast/fsm/session/scan"
 )
 
-// Sample is a key with its value.
+// Sample is a sampled key with its value, as input for detecting sessions.
 type Sample struct {
 	Key    string
-	Value  []byte            // of a string
-	Fields map[string][]byte // of a hash; nil for a string
+	Value  []byte            // the value, if the key is a string
+	Fields map[string][]byte // the fields named by the function Fields, if the key is a hash; nil for a string
 	DB     int
 }
 
-// Fields returns the fields that the Sample of a hash needs.
+// Fields returns the names of the hash fields that a Sample must include for detection to work.
 func Fields() (names []string) {
 	for _, p := range All() {
 		if p.Field != "" {
@@ -27,44 +27,46 @@ func Fields() (names []string) {
 	return names
 }
 
-// Finding is a framework whose sessions are among the samples.
+// Finding describes the sessions of one framework that were detected under one prefix.
 type Finding struct {
 	Preset Preset
-	Prefix string // as found, which need not be the preset's
-	Guess  string // the most likely path to the user; "" if that is the preset's own, or there is none
-	Shape  string // the SHAPE that keeps other keys under the prefix out; "" if the preset's will do
+	Prefix string // the detected prefix, which may differ from the preset's
+	Guess  string // the most likely path to the user; "" if that is the preset's own path, or none was found
+	Shape  string // a SHAPE that excludes other keys under the prefix; "" if the preset's suffices
 
-	Users, None, Unreadable int // samples by outcome
-	Unfit                   int // of Unreadable: the format is right, but the path leads to no id
-	Recognized              int // samples whose values show the framework
+	Users, None, Unreadable int // number of samples with each scan.Outcome
+	Unfit                   int // how many of Unreadable have the right format, but no valid id at the path
+	Recognized              int // number of samples that have the framework's signature
 
-	Guest  string // the most frequent of GuestIDs; "" if no sample has one
-	Guests int    // of Users: those with that id
+	Guest  string // the most frequent of GuestIDs among the samples; "" if no sample has one
+	Guests int    // how many of Users have the id Guest
 
-	// Doubt says why a person should look at the finding before its policies are set, as the end of a sentence. It is "" if
-	// the samples leave none.
+	// Doubt says why a person should review the finding before its policies are set, as a lower-case clause that ends a
+	// sentence. It is "" if the samples leave no doubt.
 	Doubt string
 
-	// Choices are the paths between which that person has to choose, beginning with Guess. They are nil unless the path is in doubt.
+	// Choices are the candidate paths to the user among which the operator must choose, beginning with Guess. It is nil
+	// unless the path is in doubt.
 	Choices []*Reading
 
-	// Flag is the path of an entry such as loggedIn beside a guessed user, or "". No policy sees a logout that clears only that.
+	// Flag is the path of a boolean entry such as loggedIn that accompanies a guessed user, or "". No policy notices a
+	// logout that clears only this flag.
 	Flag string
 
-	prefixDoubt string     // the part of Doubt that concerns the prefix
-	surePrefix  bool       // it is known or shared by several sessions, and so holds no id
-	samples     []Sample   // those that belong to the prefix
-	ids         []string   // the user of each, or ""
-	sessions    []Sample   // those that any framework's signs show, or if there are none, all with the preset's shape
-	readings    []*Reading // of sessions
+	prefixDoubt string     // Doubt, if that concerns the prefix; otherwise ""
+	surePrefix  bool       // the prefix is known or shared by several sessions, so it contains no session id
+	samples     []Sample   // the samples that belong to the prefix
+	ids         []string   // the user id in each element of samples, or ""
+	sessions    []Sample   // the samples that any framework recognizes or, failing that, all with the preset's shape
+	readings    []*Reading // the entries of sessions that may name the user, the most likely first
 }
 
 // Detect is DetectWith without hints.
 func Detect(samples []Sample) []Finding { return DetectWith(samples, Hints{}) }
 
-// DetectWith returns a finding for each prefix that holds sessions, those with most users first. It recognizes sessions by their
-// values under any prefix, and tries other values under the default prefixes and the hints. Without a login by Passport, a
-// release of Fastify before 11.2 passes for Express.
+// DetectWith returns a finding for each prefix that holds sessions, sorted by descending number of users. It recognizes
+// sessions by their values under any prefix, and tries unrecognized values only under the presets' default prefixes and
+// the hinted ones. Sessions of Fastify before 11.2 are taken for Express's, unless Passport has logged a user in.
 func DetectWith(samples []Sample, hints Hints) (all []Finding) {
 	var readers []*reader
 	scanner := new(scan.Scanner)
@@ -72,7 +74,7 @@ func DetectWith(samples []Sample, hints Hints) (all []Finding) {
 		readers = append(readers, p.reader(scanner, ""))
 	}
 	places := sortByPrefix(samples, readers, hints)
-	prefixes := map[string]int{} // of each framework
+	prefixes := map[string]int{} // number of detected prefixes of each framework, by preset name
 	prefixesOfID := map[string][]string{}
 	for prefix, place := range places {
 		for _, s := range place.samples[:place.sessions] {
@@ -99,13 +101,14 @@ func DetectWith(samples []Sample, hints Hints) (all []Finding) {
 	return all
 }
 
-// rank orders the findings for one prefix, the best last.
+// rank returns a sort key for comparing the candidate findings of one prefix. The best candidate has the greatest key.
 func (f Finding) rank() []int {
 	guessed := min(len(f.Guess), 1)
 	return []int{min(f.Users, 1), min(f.Recognized, 1), -guessed, f.Users, f.Recognized, f.None + f.Unfit}
 }
 
-// examine returns what a preset finds at a place, and whether anything suggests it.
+// examine applies the reader's preset to the samples under one prefix. ok reports whether anything suggests that they
+// are sessions of that framework.
 func (r *reader) examine(prefix string, place *place) (_ Finding, ok bool) {
 	sessions := place.samples[:place.sessions]
 	recognized := slices.DeleteFunc(slices.Clone(sessions), func(s Sample) bool { return !r.recognizes(s) })
@@ -120,7 +123,7 @@ func (r *reader) examine(prefix string, place *place) (_ Finding, ok bool) {
 	if len(readings) > 0 && readings[0].meaning <= possibleUser {
 		best = readings[0]
 	}
-	certain := slices.Clone(recognized) // or else only a user shows that a key is a session
+	certain := slices.Clone(recognized) // the sure sessions: those recognized, plus those that name a user
 	for at := range best.values {
 		certain = append(certain, sessions[at])
 	}
@@ -133,7 +136,7 @@ func (r *reader) examine(prefix string, place *place) (_ Finding, ok bool) {
 	f.findGuest()
 	pathDoubt, flagDoubt := f.weighReadings(best), f.weighFlags(best)
 	f.Doubt = cmp.Or(f.doubtAboutValues(), f.doubtAboutRecords(r), pathDoubt, flagDoubt, shapeDoubt, f.doubtAboutGuest(), f.doubtAboutDatabases())
-	// Only under a framework's own prefix does an unreadable value suggest a session.
+	// An unreadable value suggests a session only under the framework's own default prefix.
 	return f, f.Recognized+f.Users+f.None > 0 || f.Unreadable > 0 && usual && prefix != ""
 }
 
@@ -141,7 +144,7 @@ func (p *Preset) isDefault(prefix string) bool {
 	return prefix == p.Prefix || prefix == cmp.Or(p.OtherPrefix, p.Prefix)
 }
 
-// Databases returns those in which the policy of the finding would apply to a sampled key.
+// Databases returns the databases in which the finding's policy would apply to a sampled key.
 func (f Finding) Databases() (all []int) {
 	shape, _ := scan.ParseShape(cmp.Or(f.Shape, f.Preset.Shape))
 	for _, s := range f.samples {
@@ -152,7 +155,8 @@ func (f Finding) Databases() (all []int) {
 	return all
 }
 
-// CachedDB counts the sessions of Django's cached_db engine, which no policy can end: Django reads them from its database again.
+// CachedDB counts the samples that are sessions of Django's cached_db engine. No policy can end those, because Django
+// reloads them from its database.
 func CachedDB(samples []Sample) (n int) {
 	for _, s := range samples {
 		if strings.Contains(s.Key, djangoCache+"d_db") {
@@ -162,15 +166,16 @@ func CachedDB(samples []Sample) (n int) {
 	return n
 }
 
-// Try counts the samples as a rule in force would, but with guests among the users. Its Preset has no name.
+// Try returns the counts of users, anonymous and unreadable values that an existing rule finds in the samples. Unlike
+// the rule, it counts guests as users. The result's Preset has no name.
 func Try(rule *session.Rule, samples []Sample) Finding {
 	f := readerOf(rule, new(scan.Scanner)).count(rule.Prefix, samples)
 	f.findGuest()
 	return f
 }
 
-// InForce returns the rule that is meant for the sessions of a finding, or nil, and what Try says about them. That is the rule
-// of its prefix, or that of a shorter one which finds users in them.
+// InForce returns the existing rule that is meant for the finding's sessions, or nil, and the result of Try for that
+// rule. It is the rule of the finding's prefix, or else that of a shorter prefix if it finds users in the samples.
 func (f Finding) InForce(rules *session.Rules) (*session.Rule, Finding) {
 	for _, rule := range slices.Backward(rules.All()) {
 		if !strings.HasPrefix(f.Prefix, rule.Prefix) {

@@ -7,9 +7,10 @@ import (
 	"strings"
 )
 
-// Each doubt here is a value for Finding.Doubt.
+// The doubtAbout and weigh methods in this file return a text for Finding.Doubt, or "" if they have no objection.
 
-// doubtAboutPrefix is given how many prefixes the framework seems to have.
+// doubtAboutPrefix returns a doubt if the detected prefix may be wrong or is shared by two frameworks. prefixes is the
+// number of prefixes that were detected for the same framework.
 func (f Finding) doubtAboutPrefix(place *place, prefixes int) string {
 	parts := strings.FieldsFunc(f.Prefix, func(r rune) bool { return strings.ContainsRune(":{}_/", r) })
 	users := slices.Compact(slices.DeleteFunc(slices.Clone(f.ids), func(id string) bool { return id == "" }))
@@ -31,8 +32,9 @@ func (f Finding) doubtAboutPrefix(place *place, prefixes int) string {
 	return ""
 }
 
-// doubtAboutIDs is given the prefixes of the sessions by the end of their ids. An application may store other records under its
-// sessions' ids, and where the values have no signs, those pass for sessions too.
+// doubtAboutIDs returns a doubt if another prefix has keys with the same session ids. prefixes maps the end of each id
+// (Sample.endOfID) to the prefixes that have it. An application may store other records under its session ids, and
+// those are mistaken for sessions if the framework's values have no signature.
 func (f Finding) doubtAboutIDs(prefixes map[string][]string) string {
 	for _, s := range f.sessions {
 		lacksSigns := f.Preset.isKnownByKey() || s.begins("a:")
@@ -46,7 +48,7 @@ func (f Finding) doubtAboutIDs(prefixes map[string][]string) string {
 
 func (s Sample) endOfID() string { return s.Key[max(0, len(s.Key)-leastID):] }
 
-// doubtAboutRecords looks for values in which a guess finds a user although they are no sessions of the framework.
+// doubtAboutRecords returns a doubt if the guessed path finds a user in values that are not sessions of the framework.
 func (f Finding) doubtAboutRecords(r *reader) string {
 	for i, s := range f.samples {
 		if f.Guess != "" && f.ids[i] != "" && !r.recognizes(s) {
@@ -56,7 +58,8 @@ func (f Finding) doubtAboutRecords(r *reader) string {
 	return ""
 }
 
-// IsFaint reports whether nothing but a default prefix suggests sessions: neither the values nor the ids do.
+// IsFaint reports whether only a preset's default prefix suggests that the keys are sessions, while neither their
+// values nor their ids do.
 func (f Finding) IsFaint() bool {
 	hasID := func(s Sample) bool { return len(s.Key) >= len(f.Prefix)+leastID }
 	return f.Recognized == 0 && f.Doubt != "" && (f.Prefix == "" || !slices.ContainsFunc(f.samples, hasID))
@@ -76,7 +79,8 @@ func (f Finding) doubtAboutValues() string {
 	return ""
 }
 
-// weighReadings sets Choices and returns a doubt, unless the framework or the name of its entry establishes the best reading.
+// weighReadings sets Choices and returns a doubt, unless best is clearly the entry with the user: it has no rival, and
+// is the framework's own entry or has an unambiguous name.
 func (f *Finding) weighReadings(best *Reading) string {
 	if best.Sessions == 0 {
 		return ""
@@ -94,7 +98,8 @@ func (f *Finding) weighReadings(best *Reading) string {
 	return fmt.Sprintf("the user may be at %s or at %s. Choose the PATH, or give both with | between them", path, others[0].Path)
 }
 
-// weighFlags sets Flag, and returns a doubt if a flag disagrees with the best reading about who is logged in.
+// weighFlags sets Flag, and returns a doubt if an entry such as loggedIn disagrees with the reading best about which
+// sessions are logged in.
 func (f *Finding) weighFlags(best *Reading) string {
 	u := users{ids: best.values, readings: f.readings}
 	for _, r := range f.readings {
@@ -116,7 +121,7 @@ func (f *Finding) weighFlags(best *Reading) string {
 }
 
 func (f Finding) doubtAboutDatabases() string {
-	databases := map[string]int{} // by user
+	databases := map[string]int{} // the database in which each user id was last seen
 	for i, id := range f.ids {
 		db, seen := databases[id]
 		if seen && db != f.samples[i].DB && id != "" && !isGuest(id) {

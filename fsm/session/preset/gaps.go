@@ -11,26 +11,27 @@ import (
 	"holdfast/fsm/session/scan"
 )
 
-// Gap is a reason why a revoke may not end exactly the sessions of its user. Its texts contain no session id and no value.
+// Gap is a flaw in the coverage of session policies: a reason why a revoke may not end exactly its user's sessions. Its
+// texts contain no session id and no value.
 type Gap struct {
 	Prefix  string
-	Problem string // the end of a sentence about some sessions under the prefix
-	Remedy  string // whole sentences
-	Outside bool   // no policy applies to those sessions
-	Excess  bool   // the policy misses nothing, but takes other keys for sessions
+	Problem string // what is wrong, worded to follow "sessions under the prefix ..."
+	Remedy  string // what the operator can do about it, in whole sentences
+	Outside bool   // the affected sessions are under no policy
+	Excess  bool   // the policy misses no session, but mistakes other keys for sessions
 }
 
-// String returns the gap as a clause.
+// String describes the gap in a lower-case clause: the prefix and the Problem.
 func (g Gap) String() string {
 	return fmt.Sprintf("sessions under the prefix %q %s", g.Prefix, g.Problem)
 }
 
-// Gaps compares the sessions among the samples with the policies. Unless user is "", it also looks for that id in the sessions
-// that a revoke would spare.
+// Gaps detects the sessions among the samples, and returns the gaps in their coverage by the rules. If user is not "",
+// it also looks for that user id in the sessions that a revoke of the user would miss.
 func Gaps(samples []Sample, rules *session.Rules, user string) (all []Gap) {
 	for _, f := range DetectWith(samples, Hints{Rules: rules}) {
 		excess := f.excess(rules)
-		if f.prefixDoubt != "" { // it may hold a part of an id
+		if f.prefixDoubt != "" { // shorten a doubtful prefix, because it may contain part of a session id
 			f.Prefix = f.Prefix[:strings.Index(f.Prefix[:min(len(f.Prefix), leastID)], ":")+1]
 		}
 		for _, g := range append(f.Gaps(rules, user), excess...) {
@@ -51,7 +52,9 @@ func Gaps(samples []Sample, rules *session.Rules, user string) (all []Gap) {
 
 var randomID, beginsWithWord = regexp.MustCompile(`^[\w,+/=-]{16,}$`), regexp.MustCompile(`^[a-z]{3,7}[_-]`)
 
-// otherIDs returns a gap if only the SHAPE keeps users from a rule, in a framework whose sessions are not recognized under new ids.
+// otherIDs returns a gap if some keys with a user are outside a rule only because their ids do not fit its SHAPE. It
+// covers the frameworks that are recognized by their keys, whose sessions DetectWith misses once the form of their ids
+// changes.
 func otherIDs(samples []Sample, rules *session.Rules, rule *session.Rule) []Gap {
 	r := readerOf(rule, new(scan.Scanner))
 	isMissed := func(s Sample) bool {
@@ -67,7 +70,7 @@ func otherIDs(samples []Sample, rules *session.Rules, rule *session.Rule) []Gap 
 	return nil
 }
 
-// excess returns a gap if a policy without SHAPE finds users in keys that are no sessions.
+// excess returns a gap if a policy without SHAPE finds users in keys that are not sessions.
 func (f Finding) excess(rules *session.Rules) []Gap {
 	rule := rules.Of(f.Prefix)
 	if rule == nil || rule.Shape.String() != "" || f.Shape == "" || f.Recognized == 0 {
@@ -82,12 +85,13 @@ func (f Finding) excess(rules *session.Rules) []Gap {
 	return []Gap{{Prefix: f.Prefix, Problem: "share their policy with other records, which can lose writes", Remedy: remedy, Excess: true}}
 }
 
-// leadingFormats matches the beginning of a path up to the application's data. Another root would change what is unreadable, and where
-// marks go.
+// leadingFormats matches the beginning of a path, up to the application's data. An alternative that acceptance adds
+// must begin alike, because another root would change which values are unreadable, and where fencing tokens are stored.
 var leadingFormats = regexp.MustCompile(`(@\w+|\(@[@\w|]+\))(\.(@\w+|\(@[@\w|]+\)|Values))*`)
 
-// acceptance says how an operator accepts the gap with a name, and whether they have. They add an alternative to the path that
-// leads nowhere, so it changes the outcome of no log entry.
+// acceptance returns the instruction by which an operator accepts the gap with the given name, and whether that has
+// been done. The operator adds an alternative ending in ignore.NAME to the USER path. It leads nowhere, so it changes
+// the outcome of no log entry.
 func acceptance(rule *session.Rule, name string) (how string, accepted bool) {
 	option := "FENCE off"
 	if rule.User != "" {
@@ -96,13 +100,13 @@ func acceptance(rule *session.Rule, name string) (how string, accepted bool) {
 	return fmt.Sprintf("To accept this, run POLICY SET %s %s.", Quote(rule.App), option), names(rule.User, "ignore."+name)
 }
 
-// names reports whether an alternative of a path ends with some steps.
+// names reports whether any alternative of a path ends with the given dot-separated steps.
 func names(path, steps string) bool {
 	parts := strings.FieldsFunc(path, func(r rune) bool { return strings.ContainsRune("(|)", r) })
 	return steps != "" && slices.ContainsFunc(parts, func(part string) bool { return strings.HasSuffix("."+part, "."+steps) })
 }
 
-// outside returns the gap of sessions under no policy, unless the operator has accepted it.
+// outside returns the gap for sessions that are under no policy, or nil if the operator has accepted that gap.
 func (f Finding) outside(rules *session.Rules) []Gap {
 	remedy := "To protect them, log in there and run holdfast sessions detect --apply. To leave them unprotected, "
 	rule, shape := rules.Of(f.Prefix), cmp.Or(f.Shape, f.Preset.Shape)
@@ -113,7 +117,7 @@ func (f Finding) outside(rules *session.Rules) []Gap {
 			return nil
 		}
 		remedy = "Their ids lack the SHAPE of that prefix: widen it, or give them another prefix. " + how
-	case f.prefixDoubt != "" || f.Prefix+shape == "": // FENCE off there would exempt other applications
+	case f.prefixDoubt != "" || f.Prefix+shape == "": // FENCE off on this prefix would exempt other applications too
 		remedy += "set FENCE off on the whole prefix of their keys."
 	default:
 		remedy += fmt.Sprintf("run POLICY SET %s FENCE off SHAPE %s.", Quote(f.Prefix), Quote(shape))

@@ -2,12 +2,14 @@ package preset
 
 import "fmt"
 
-// GuestIDs returns the ids that applications commonly store while nobody is logged in. Each can also be a real user.
+// GuestIDs returns the user ids that applications commonly store while nobody is logged in. Each of them can also be a
+// real user.
 func GuestIDs() []string {
 	return []string{"0", "-1", "guest", "Guest", "anonymous", "Anonymous", "anonymousUser", "00000000-0000-0000-0000-000000000000"}
 }
 
-// AreGuests reports whether one of GuestIDs has so many of the sessions with a user that it can hardly be a person.
+// AreGuests reports whether one of GuestIDs owns so many sessions that it can hardly be a person. own is its number of
+// sessions, and all is the number of sessions with any user.
 func AreGuests(own, all int) bool { return own > 2 && own > all/2 }
 
 func (f *Finding) findGuest() {

@@ -5,23 +5,24 @@ import (
 	"strings"
 )
 
-// meaning is what the name of a session's entry says about its value. The better evidence of a user comes first.
+// meaning classifies an entry of a session by what its name says about its value. Lower values are stronger evidence
+// that the entry names the user.
 type meaning uint8
 
 const (
-	frameworkUser meaning = iota // the preset's own path
-	guardUser                    // the user of another guard, scope or firewall of the framework
-	userID                       // userId, user.id
-	userName                     // username, user.email: what no two users share
-	roleUser                     // adminId, customer.email: another kind of user
-	sharedUser                   // account.id, sellerId, user.name: a user, or what several users and visitors share
-	possibleUser                 // email, pendingUserId: also what a visitor has typed
-	otherID                      // cartId, or the id of a role that is not known here
-	loginFlag                    // loggedIn
+	frameworkUser meaning = iota // the entry at the preset's own path
+	guardUser                    // the user of another login of the framework: see guards
+	userID                       // a user's id: userId, user.id
+	userName                     // a name that no two users share: username, user.email
+	roleUser                     // another kind of user: adminId, customer.email
+	sharedUser                   // a user, or something that several people share: account.id, sellerId, user.name
+	possibleUser                 // a user, or something that a visitor has typed: email, pendingUserId
+	otherID                      // another id, such as cartId, or that of an unknown role
+	loginFlag                    // a flag that says whether somebody is logged in: loggedIn
 	unrelated
 )
 
-// These parts of patterns match paths in lower case, without _ and -.
+// Fragments of the regular expressions in patterns. They match paths that are in lower case, and have no _ or -.
 const (
 	qualifiers = `^((current|o?auth\d?|oidc|sso|authenticated|loggedin|logged|login|signedin|sess|session|active|app|data)\.?)*`
 	userWord   = `(user(info|data|profile|details)?\.?)+`
@@ -63,10 +64,11 @@ func (p *Preset) meaningOf(path string) meaning {
 	return unrelated
 }
 
-// guards describes the entries in which a framework keeps one login for each kind of user.
+// guards describes the entries in which a framework keeps a separate login for each kind of user: Laravel's guards,
+// Devise's scopes and Symfony's firewalls.
 type guards struct {
-	entry *regexp.Regexp // its first group is the name of the guard
-	path  string         // to the user, with $1 for that name
+	entry *regexp.Regexp // matches the name of such an entry; its first capture group is the guard's name
+	path  string         // the path to the guard's user, with $1 for the guard's name
 }
 
 var (

@@ -8,13 +8,14 @@ import (
 	"holdfast/fsm/session"
 )
 
-// Hints are the prefixes that an operator has chosen. They take precedence over what the keys suggest.
+// Hints holds prefixes that an operator has chosen, directly or through existing rules. They take precedence over the
+// prefixes that the keys suggest.
 type Hints struct {
 	Prefix string
-	Rules  *session.Rules // may be nil
+	Rules  *session.Rules // the session rules in force; may be nil
 }
 
-// of returns the hints that may concern a key.
+// of returns the hinted prefixes that may apply to a key.
 func (h Hints) of(key string) []string {
 	if h.Rules != nil {
 		if rule := h.Rules.Match(key); rule != nil && rule.User != "" {
@@ -24,22 +25,24 @@ func (h Hints) of(key string) []string {
 	return []string{h.Prefix}
 }
 
-// place is a prefix with the samples that belong to no longer one.
+// place holds the samples that were assigned to one prefix. Each sample belongs to only one place.
 type place struct {
 	samples  []Sample
-	sessions int // how many of them some reader recognizes
+	sessions int // number of samples that some preset recognizes as sessions; they come first in samples
 	hinted   bool
-	unclear  bool // it has sessions whose keys do not show where the id begins
+	unclear  bool // the keys of some sessions do not show where the prefix ends and the id begins
 }
 
-// family is the recognized sessions whose keys may differ only in their ids, or in the end of their prefixes.
+// family identifies a set of recognized sessions with the same framework, head and key length. Their keys can differ
+// only in their ids, or in the end of their prefixes.
 type family struct {
 	*reader
-	head   string // see headOf
-	length int    // of the key
+	head   string // the keys' common beginning: see headOf
+	length int    // the keys' common length
 }
 
-// headOf returns a key up to the colon before its id: the last part that is long enough for one, or else the last part.
+// headOf returns a key up to and including the colon before its session id. The id is taken to be the last
+// colon-separated part that has at least minIDLength bytes, or else the last part.
 func headOf(key string) string {
 	parts := strings.SplitAfter(key, ":")
 	for i, part := range slices.Backward(parts) {
@@ -50,13 +53,14 @@ func headOf(key string) string {
 	return strings.Join(parts[:len(parts)-1], "")
 }
 
-// sorter gives each sample one prefix.
+// sorter assigns each sample to one prefix, for sortByPrefix.
 type sorter struct {
 	hints  Hints
 	places map[string]*place
 }
 
-// sortByPrefix lets the sessions that a reader recognizes show their prefixes, and then adds the other samples.
+// sortByPrefix groups the samples by prefix. It first infers prefixes from the sessions that the readers recognize, and
+// then assigns each other sample to the longest known prefix that matches it.
 func sortByPrefix(samples []Sample, readers []*reader, hints Hints) map[string]*place {
 	o := sorter{hints, map[string]*place{}}
 	var known []string
@@ -94,7 +98,9 @@ func (o sorter) add(prefix string, s Sample) *place {
 	return p
 }
 
-// addSessions prefers the known prefixes. But sess:admin: is another application than sess:, unless there are too many of its kind.
+// addSessions assigns the sessions that r has recognized to prefixes, and prefers hinted and default prefixes. A longer
+// prefix such as sess:admin: counts as another application than sess:, unless there are more than maxApplications of
+// them.
 func (o sorter) addSessions(r *reader, sessions []Sample) {
 	heads := map[string]bool{}
 	for _, s := range sessions {
@@ -122,7 +128,7 @@ func (o sorter) addSessions(r *reader, sessions []Sample) {
 	}
 }
 
-// longest returns the longest of the prefixes that fit, or "".
+// longest returns the longest prefix for which fits is true, or "" if there is none.
 func longest(prefixes []string, fits func(prefix string) bool) (best string) {
 	for _, prefix := range prefixes {
 		if len(prefix) > len(best) && fits(prefix) {
@@ -135,17 +141,20 @@ func longest(prefixes []string, fits func(prefix string) bool) (best string) {
 var (
 	endsWithUUID = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
-	// chosenEnd matches the end of a prefix that is unlikely to be the beginning of a random id.
+	// chosenEnd matches a prefix ending that a programmer has probably chosen, and that is unlikely to be the beginning
+	// of a random id.
 	chosenEnd = regexp.MustCompile(`^$|[^\w+/,-]$|^([a-z][a-z0-9_./-]+|[A-Z][A-Z0-9_]+)[_/-]$`)
 )
 
 const uuidLength = 36
 
-// maxApplications is how many prefixes of one framework pass for as many applications. More suggest that a part of the prefix varies.
+// maxApplications is the number of prefixes of one framework up to which each is taken for a separate application. More
+// prefixes suggest that a part of the prefix varies.
 const maxApplications = 8
 
-// prefixLength returns where the ids begin. A wrong answer would print a part of an id, and protect only the sampled sessions, so
-// if the ids do not have a usual length, the prefix is the head.
+// prefixLength returns the offset at which the session ids begin in the members' keys, and whether that offset is
+// certain. A wrong offset would print part of an id, and protect only the sampled sessions. So unless the ids have a
+// length that the framework uses, the prefix is the family's head.
 func (f family) prefixLength(members []Sample) (length int, clear bool) {
 	all := func(holds func(key string) bool) bool {
 		return !slices.ContainsFunc(members, func(s Sample) bool { return !holds(s.Key) })

@@ -1,6 +1,6 @@
-// Package preset knows how web frameworks store their sessions: under which keys, where the user
-// stands, and which fence is safe. It is plain data, expanded to policies before anything enters
-// the log, so it may change without a cluster version.
+// Package preset knows how web frameworks store their sessions: under which keys, where the values name the user, and
+// which fence is safe. It also detects sessions in a sample of keys. A preset is expanded to policies before anything
+// enters the log, so presets may change without a cluster version.
 package preset
 
 import (
@@ -16,54 +16,56 @@ import (
 type Fence uint8
 
 const (
-	FenceUser Fence = iota // those that name the user who left
-	FenceAll               // all; safe only where the framework replaces an unknown id
+	FenceUser Fence = iota // drop the writes that name the user whose session has ended
+	FenceAll               // drop all writes that recreate the key; safe only if the framework replaces unknown ids
 )
 
-// Preset describes the default configuration of a framework.
+// Preset describes how a framework stores sessions in its default configuration.
 type Preset struct {
 	Name        string
 	Prefix      string
-	OtherPrefix string // of a second common store, which Detect also tries
-	Shape       string // of the id, for scan.ParseShape; "" where the prefix suffices
-	idLengths   []int  // of the ids that the framework makes, unless they are UUIDs
+	OtherPrefix string // the prefix of a second common session store, which Detect also tries
+	Shape       string // the shape of session ids, for scan.ParseShape; "" if the prefix suffices
+	idLengths   []int  // the lengths of the framework's session ids, unless they are UUIDs
 
 	Root    string   // the path to the application's data, beginning with the format
-	User    string   // the path from Root to the user; "" if it must be given
-	Guesses []string // usual paths, where User is ""
+	User    string   // the path from Root to the user; "" if the operator must give it
+	Guesses []string // common paths to the user, if User is ""
 	Objects []string // the framework's own entries that may hold the user as an object
-	data    string   // the path to the application's data, if Root leads further
-	guards  *guards  // nil if the framework has only one kind of login
-	logsIn  bool     // the framework itself logs users in, so a name in another entry is rather from a form
+	data    string   // the path to the application's data, if Root descends further than that
+	guards  *guards  // the framework's further logins; nil if it has only one kind
+	logsIn  bool     // the framework itself logs users in, so a name in another entry is probably form input
 
 	Field      string // if not "", sessions are hashes and the path applies to this field
-	EndedField string // a session has no user while scan.Scanner.JavaZero holds for this field
+	EndedField string // name of a hash field; a session has no user while scan.Scanner.JavaZero is true for it
 
 	Fence Fence
 
-	// MarksLogins means that a correct application may log in on an id whose session it has emptied or ended, so that
-	// nothing of the logout is left in the value. It selects MARK login rather than MARK logout.
+	// MarksLogins selects the policy MARK login rather than MARK logout. It is set if a correct application may log in
+	// on a session id whose session it has emptied or ended, which loses the fencing token written at the logout.
 	MarksLogins bool
 
 	// Touches means that an ordinary request extends the session or saves it unchanged, so that the policy TOUCH saves a write.
 	Touches bool
-	// LockSuffix follows the id in the key of a session's lock. TOUCH does not affect a lock that is never extended.
+	// LockSuffix follows the session id in the key of a session's lock. Such locks are never extended, so the policy
+	// TOUCH does not affect them.
 	LockSuffix string
 
-	// Cluster version 3 has no marks, and gets by with these.
-	ShortFence bool // ids are reused, so the fence also keeps the same user from logging in again
-	Deletes    bool // a key is deleted when its user leaves it, so that the framework takes a new id
+	// ShortFence and Deletes are workarounds for cluster version 3, which has no fencing tokens.
+	ShortFence bool // use a 60 s fence, because ids are reused and the fence also drops the same user's next login
+	Deletes    bool // delete a key when its user logs out, so that the framework takes a new id
 }
 
 const djangoCache = "django.contrib.sessions.cache"
 
 const (
-	phpAlphabet = "[A-Za-z0-9,-]" // has no _, and so leaves out phpredis's ID_LOCK
+	phpAlphabet = "[A-Za-z0-9,-]" // has no _, and so excludes phpredis's lock keys, ID_LOCK
 	phpID       = phpAlphabet + "{22,256}"
 )
 
-// A token of Symfony nests its parent class's data, which begins with the user: at 2 for passwords and remember-me, at 1 for other
-// authenticators, and once more for an impersonation.
+// symfonyData is the path to the attributes of a Symfony session, and symfonyUser the path from a security token to its
+// user. A token nests its parent class's data, which begins with the user: at index 2 for passwords and remember-me, at
+// 1 for other authenticators, and one level deeper for an impersonation.
 const symfonyData, symfonyUser = "@phpsession._sf2_attributes", ".@php.(2.0|1.0|2.2.0)"
 
 // All returns the presets.
@@ -72,7 +74,8 @@ func All() []Preset {
 	const passport = "passport.user|passport.user.id|passport.user._id"
 	return []Preset{
 		{Name: "express", idLengths: []int{32}, Prefix: "sess:", Root: "@json", User: passport, Objects: objects, Touches: true},
-		// From @fastify/session 11.2 on, regenerate empties the session and keeps its key.
+		// From @fastify/session 11.2 on, regenerate empties the session and keeps its key, so this preset needs
+		// MarksLogins.
 		{Name: "fastify", idLengths: []int{32}, Prefix: "sess:", Root: "@json", User: "passport|passport.id|passport._id",
 			Objects: []string{"passport"}, MarksLogins: true, Touches: true},
 		{Name: "koa", Shape: "uuid", Root: "@json", User: passport, Objects: objects, MarksLogins: true},
@@ -86,7 +89,7 @@ func All() []Preset {
 		{Name: "symfony", idLengths: []int{26, 32}, Prefix: "sf_s",
 			Root: symfonyData + "._security_main" + symfonyUser, data: symfonyData, guards: symfonyFirewalls,
 			Guesses: []string{"id", "email", "username"}, logsIn: true},
-		// The shape leaves out cached_db, whose keys have the same prefix.
+		// The shape excludes the keys of Django's cached_db engine, which have the same prefix.
 		{Name: "django", idLengths: []int{32}, Prefix: ":1:" + djangoCache, Shape: "[a-z0-9]{32}",
 			Root: "(@pickle|@json)", User: "_auth_user_id", logsIn: true},
 		{Name: "flask", idLengths: []int{43}, Prefix: "session:", Root: "(@msgpack|@json|@pickle)", User: "_user_id",
@@ -96,7 +99,7 @@ func All() []Preset {
 		{Name: "scs", idLengths: []int{43}, Prefix: "scs:session:", Root: "@gob.Values", Guesses: common},
 		{Name: "gorilla", idLengths: []int{52}, Prefix: "session_", Root: "@gob", Guesses: common,
 			MarksLogins: true, ShortFence: true},
-		// A UserDetails of the application's own has the name in a field, or in an entity that it wraps.
+		// An application's own UserDetails class has the user's name in a field, or in an entity that it wraps.
 		{Name: "spring", Prefix: "spring:session:sessions:", Shape: "uuid", Root: "@java.authentication",
 			User:    "principal.(username|userName|email|login|(user|account|member).(username|userName|email))|principal",
 			Objects: []string{"principal", "principal.user", "principal.account", "principal.member"},
@@ -104,7 +107,7 @@ func All() []Preset {
 	}
 }
 
-// Lookup returns the preset of a name, in any case.
+// Lookup returns the preset with the given name, which is case-insensitive.
 func Lookup(name string) (Preset, bool) {
 	all := All()
 	i := slices.IndexFunc(all, func(p Preset) bool { return strings.EqualFold(p.Name, name) })
@@ -114,8 +117,8 @@ func Lookup(name string) (Preset, bool) {
 	return all[i], true
 }
 
-// Path returns the whole path to the user, given what an operator typed: a path from Root, a
-// whole path that begins with @, or "" for the default.
+// Path returns the full path to the user. user is what the operator has typed: a path relative to Root, a full path
+// that begins with @, or "" for the preset's default.
 func (p Preset) Path(user string) (scan.Path, error) {
 	if user == "" {
 		user = p.User
@@ -131,8 +134,9 @@ func (p Preset) Path(user string) (scan.Path, error) {
 	return scan.ParsePath(p.Root + "." + user)
 }
 
-// MarkedPolicies returns the preset as pairs of a kind and a value for POLICY SET, from cluster version 4 on. user is as for
-// Path. An empty value deletes what an earlier preset has set for the prefix.
+// MarkedPolicies returns the preset as kind-value pairs for POLICY SET, including the policy MARK (fencing tokens),
+// which needs cluster version 4. user is as for Path. An empty value deletes what an earlier preset has set for the
+// prefix.
 func (p Preset) MarkedPolicies(user string) ([]string, error) {
 	p.ShortFence, p.Deletes = false, false
 	policies, err := p.Policies(user)
@@ -145,7 +149,7 @@ func (p Preset) MarkedPolicies(user string) ([]string, error) {
 	return append(policies, "mark", "logout"), nil
 }
 
-// Policies is MarkedPolicies for cluster version 3.
+// Policies is like MarkedPolicies, but for cluster version 3, which has no policy MARK.
 func (p Preset) Policies(user string) ([]string, error) {
 	path, err := p.Path(user)
 	if err != nil {
@@ -165,7 +169,7 @@ func (p Preset) Policies(user string) ([]string, error) {
 
 var plainWord = regexp.MustCompile(`^[\w:.%,-]+$`)
 
-// Quote quotes any bytes as one argument for redis-cli's prompt, in printable ASCII.
+// Quote quotes arbitrary bytes as one argument for redis-cli's prompt, using only printable ASCII.
 func Quote(word string) string {
 	if plainWord.MatchString(word) {
 		return word

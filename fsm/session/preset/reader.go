@@ -8,7 +8,7 @@ import (
 	"holdfast/fsm/session/scan"
 )
 
-// reader reads samples as a policy would.
+// reader finds the user in samples as a policy made from its Preset would.
 type reader struct {
 	Preset
 	path    scan.Path
@@ -16,7 +16,8 @@ type reader struct {
 	scanner *scan.Scanner
 }
 
-// reader takes a guess, or "" for the default path. Without such a path, the first guess tells as much about the format as any.
+// reader returns a reader for the preset, with guess as the path to the user, or the preset's default if guess is "".
+// If the preset has no default, it uses the first of Guesses, which reveals the format as well as any path.
 func (p Preset) reader(scanner *scan.Scanner, guess string) *reader {
 	if guess == "" && p.User == "" {
 		guess = p.Guesses[0]
@@ -29,12 +30,12 @@ func (p Preset) reader(scanner *scan.Scanner, guess string) *reader {
 	return &reader{p, path, shape, scanner}
 }
 
-// readerOf returns a reader for a rule in force. Its Preset has no name.
+// readerOf returns a reader that behaves like an existing rule. The reader's Preset has no name.
 func readerOf(rule *session.Rule, scanner *scan.Scanner) *reader {
 	return &reader{Preset{Shape: rule.Shape.String(), Field: rule.Field, EndedField: rule.Ended}, rule.Path, rule.Shape, scanner}
 }
 
-// covers reports whether a policy on a prefix would apply to a key.
+// covers reports whether a policy with the given prefix and the reader's shape would apply to a key.
 func (r *reader) covers(prefix, key string) bool {
 	id, ok := strings.CutPrefix(key, prefix)
 	return ok && r.shape.Match(id)
@@ -51,7 +52,8 @@ func (r *reader) find(s Sample) scan.Result {
 	return r.scanner.Find(r.path, value)
 }
 
-// valueOf returns what the path applies to. That is nil in a hash whose session has ended.
+// valueOf returns the bytes that the path applies to: the sample's string, or the preset's field of its hash. It
+// returns nil for a hash whose EndedField says that the session has ended.
 func (r *reader) valueOf(s Sample) []byte {
 	if r.Field == "" {
 		return s.Value
@@ -63,7 +65,8 @@ func (r *reader) valueOf(s Sample) []byte {
 	return s.Fields[r.Field]
 }
 
-// count returns what a policy on a prefix would find in the samples.
+// count returns a Finding with the users, anonymous and unreadable values that a policy on prefix would find in the
+// samples.
 func (r *reader) count(prefix string, samples []Sample) Finding {
 	f := Finding{Preset: r.Preset, Prefix: prefix, samples: samples, ids: make([]string, len(samples))}
 	for i, s := range samples {

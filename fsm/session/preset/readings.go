@@ -10,34 +10,35 @@ import (
 	"holdfast/fsm/session/scan"
 )
 
-// Reading is an entry of some sessions that may name their user, or say whether they have one.
+// Reading is a candidate for the user's path: an entry, found in some of an application's sessions, that may name the
+// user or say whether somebody is logged in.
 type Reading struct {
-	Path     string // as POLICY PRESET takes it; "" for the preset's own
-	Sessions int    // how many have a value there
-	User     string // the first of those values, or "" if it may be a secret
+	Path     string // the entry's path as POLICY PRESET takes it; "" for the preset's own path
+	Sessions int    // number of sessions that have a value at Path
+	User     string // the first value found at Path, as an example; "" if it may be a secret
 
 	meaning meaning
 	guard   string         // the name of the guard, if the meaning is guardUser
-	values  map[int]string // by the position of the session; a flag has "on" or "off"
+	values  map[int]string // the value at Path, by the session's index; "on" or "off" for a flag
 }
 
-// These bound the time that a survey takes.
+// Limits that bound the time that a survey takes.
 const (
-	maxObjects  = 24   // of a session; each takes a pass over the value
-	maxMembers  = 100  // of a nested object; one with more is a table of data
-	maxReadings = 2000 // distinct entries of an application
+	maxObjects  = 24   // objects examined per session; each takes a pass over the value
+	maxMembers  = 100  // members of a nested object; an object with more is skipped as a table of data
+	maxReadings = 2000 // distinct entries per application
 )
 
 // survey collects the readings of one application's sessions.
 type survey struct {
 	*reader
 	readings map[string]*Reading
-	paths    map[string]scan.Path // those that have been parsed
-	at       int                  // the position of the present session
+	paths    map[string]scan.Path // cache of parsed paths, by their text
+	at       int                  // index of the session that is being examined
 	session  Sample
 }
 
-// read returns the readings of some sessions, the most likely place of the user first.
+// read returns the readings of the given sessions, sorted so that the entry most likely to name the user comes first.
 func (r *reader) read(sessions []Sample) []*Reading {
 	s := survey{reader: r, readings: map[string]*Reading{}, paths: map[string]scan.Path{}}
 	for s.at, s.session = range sessions {
@@ -51,7 +52,7 @@ func (r *reader) read(sessions []Sample) []*Reading {
 	}
 	all := slices.DeleteFunc(slices.Collect(maps.Values(s.readings)), func(r *Reading) bool { return r.Sessions == 0 })
 	mentions := func(r *Reading) int { return strings.Count(strings.ToLower(r.Path), "user") }
-	if r.User != "" { // its entry has also been found by name
+	if r.User != "" { // drop duplicates of the preset's own entry, which the survey has also found by name
 		own := s.readings[""]
 		all = slices.DeleteFunc(all, func(other *Reading) bool {
 			return other.guard == "" && other != own && maps.Equal(other.values, own.values)
@@ -64,7 +65,8 @@ func (r *reader) read(sessions []Sample) []*Reading {
 	return all
 }
 
-// parsed returns the zero Path, which leads nowhere, if the names in a session have made the text too long.
+// parsed returns the cached scan.Path for a text. If long names in a session make the text invalid, it returns the zero
+// Path, which leads nowhere.
 func (s *survey) parsed(text string) scan.Path {
 	path, ok := s.paths[text]
 	if !ok {
@@ -83,7 +85,8 @@ func (s *survey) addUser(path string, m meaning) *Reading {
 	return s.readings[path]
 }
 
-// encoded matches a record or a token in a string. Nobody would revoke by it, and it may hold a secret.
+// encoded matches a string that holds a serialized record or a token. Nobody would revoke sessions by such a value, and
+// it may contain a secret.
 var encoded = regexp.MustCompile(`^[{\[]|^[aO]:\d+:|^eyJ|^.{100}`)
 
 func (s *survey) add(r *Reading, value string) {
@@ -101,9 +104,9 @@ func (s *survey) add(r *Reading, value string) {
 	r.Sessions = len(r.values)
 }
 
-// addEntries adds the entries of the present session down to the third level, the upper levels first.
+// addEntries adds the current session's entries to the readings, breadth first and down to the third level.
 func (s *survey) addEntries() {
-	objects := []string{""} // each but the first ends with a dot
+	objects := []string{""} // queue of the paths of objects to examine; each but the root ends with a dot
 	for i := 0; i < min(len(objects), maxObjects); i++ {
 		whole := strings.TrimSuffix(cmp.Or(s.data, s.Root)+"."+objects[i], ".")
 		members := s.scanner.Members(s.parsed(whole), s.valueOf(s.session))
@@ -128,8 +131,8 @@ func (s *survey) addEntries() {
 
 const digits, capitals = "0123456789", "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
-// isIdentifier reports whether a programmer has probably chosen a name: it is short, and has at most one digit. Such a name is no
-// token, and needs no quotes in a path.
+// isIdentifier reports whether a programmer has probably chosen an entry's name: it is short, and has at most one
+// digit. Such a name is not a secret token, and needs no quoting in a path.
 func isIdentifier(name string) bool {
 	rest := strings.Trim(name, capitals+"abcdefghijklmnopqrstuvwxyz_-")
 	return len(name) <= 24 && len(rest) <= 1 && rest != name && strings.Contains(digits, rest)
@@ -156,7 +159,7 @@ func (s *survey) addEntry(entry string, m scan.Member) {
 		s.add(r, m.ID)
 	case m.Empty || slices.Contains([]string{"0", "false", "no", "n"}, strings.ToLower(m.ID)):
 		s.add(r, "off")
-	case len(m.ID) <= len("true"): // a boolean has no ID
+	case len(m.ID) <= len("true"): // a short value, or true, whose ID is empty
 		s.add(r, "on")
 	}
 }

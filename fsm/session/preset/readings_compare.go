@@ -5,20 +5,22 @@ import (
 	"strings"
 )
 
-// users are what a policy finds, or would find, in the sessions of an application.
+// users holds the user ids that a policy finds, or would find, in an application's sessions, for comparing them with
+// other entries.
 type users struct {
-	ids      map[int]string // by the position of the session, with guests
-	readings []*Reading     // of the same sessions
+	ids      map[int]string // the user id, by the session's index; guest ids are included
+	readings []*Reading     // all readings of the same sessions
 }
 
 func isGuest(id string) bool { return slices.Contains(GuestIDs(), id) }
 
-// missedBy returns the positions of the sessions that have no user, and seem logged in by a reading.
+// missedBy returns the indexes of the sessions in which u has no user although the entry r suggests that somebody is
+// logged in.
 func (u users) missedBy(r *Reading) (missed []int) {
 	if r.meaning == possibleUser || r.meaning == otherID {
 		return nil
 	}
-	companies := map[string]bool{} // the id of a user's company may outlast a logout
+	companies := map[string]bool{} // shared ids, such as a company's, that occur beside a user; they may outlast a logout
 	for at, value := range r.values {
 		if r.meaning == sharedUser && u.ids[at] != "" {
 			companies[value] = true
@@ -35,7 +37,7 @@ func (u users) missedBy(r *Reading) (missed []int) {
 }
 
 func (u users) isFlaggedOut(at int) bool {
-	for _, r := range slices.Backward(u.readings) { // the flags sort last
+	for _, r := range slices.Backward(u.readings) { // readings are sorted by meaning, so the flags come last
 		if r.meaning != loginFlag {
 			break
 		}
@@ -46,17 +48,17 @@ func (u users) isFlaggedOut(at int) bool {
 	return false
 }
 
-// accompany reports whether a session has both a user and a value at a reading.
+// coOccurWith reports whether any session has both a user in u and a value at the entry r.
 func (u users) accompany(r *Reading) bool {
 	return r.holdsFor(func(at int, _ string) bool { return u.ids[at] != "" })
 }
 
-// differFrom reports whether a session has a user, and somebody else at a reading.
+// differFrom reports whether any session has a user in u, and a different id, other than a guest's, at the entry r.
 func (u users) differFrom(r *Reading) bool {
 	return r.holdsFor(func(at int, value string) bool { return u.ids[at] != "" && u.ids[at] != value && !isGuest(value) })
 }
 
-// holdsFor reports whether a condition holds for any value of the reading.
+// holdsFor reports whether condition is true for any value of the reading. at is the index of the value's session.
 func (r *Reading) holdsFor(condition func(at int, value string) bool) bool {
 	for at, value := range r.values {
 		if condition(at, value) {
@@ -73,16 +75,18 @@ func (r *Reading) endsWith(ends ...string) bool {
 	return slices.ContainsFunc(ends, func(end string) bool { return strings.HasSuffix(strings.ToLower(r.Path), end) })
 }
 
-// isName reports whether the entry holds a name or an address.
+// isName reports whether the entry holds a name or an email address.
 func (r *Reading) isName() bool {
 	return r.meaning == userName || r.meaning >= sharedUser && r.endsWith("name", "mail")
 }
 
-// isPlain reports whether the entry says that it holds the user. A uid may also be a visitor's.
+// isPlain reports whether the entry's name clearly says that it holds the user. A plain uid does not, because it may
+// identify a visitor.
 func (r *Reading) isPlain() bool { return r.meaning <= userName && r.Path != "uid" }
 
-// areShared reports whether sessions with the same id have different names, as the people of one company do. Since a person may
-// also change their name, that must be so for a tenth of the ids that have several sessions.
+// areShared reports whether sessions with the same id have different names, as the people of one company do. Both maps
+// are by the session's index. A person may also change their name, so this must be true for at least a tenth of the ids
+// that have several sessions.
 func areShared(ids, names map[int]string) bool {
 	seen, several, mixed := map[string]string{}, map[string]bool{}, map[string]bool{}
 	for at, name := range names {
@@ -101,8 +105,9 @@ func areShared(ids, names map[int]string) bool {
 	return len(mixed) > 0 && 10*len(mixed) >= len(several)
 }
 
-// rivals returns the readings that fit the sessions as well as the first, and would find other users. A name beside an id is
-// no rival, nor is a second id in the same object, as long as both tell the same people apart.
+// rivals returns the readings that compete with readings[0]: they are plausible places for the user, and would find
+// other users. A name beside an id is not a rival, nor is a second id in the same object, as long as both tell the same
+// people apart.
 func rivals(readings []*Reading) (all []*Reading) {
 	best := readings[0]
 	u := users{best.values, readings}
@@ -110,13 +115,13 @@ func rivals(readings []*Reading) (all []*Reading) {
 		isProperty := r.isName() && best.meaning <= userName || r.object() != "" && r.object() == best.object()
 		var contradicts bool
 		switch {
-		case r.Path == "id" && best.meaning == userName: // which may then be a name for display
+		case r.Path == "id" && best.meaning == userName: // beside an id, the name may be only a display name
 			contradicts = true
 		case r.meaning > possibleUser, r.meaning == possibleUser && best.isPlain():
 			continue
 		case r.meaning == guardUser:
 			contradicts = true
-		case best.meaning <= guardUser: // nothing beside the framework's own entry contradicts it
+		case best.meaning <= guardUser: // no ordinary entry contradicts the framework's own
 		case isProperty:
 			contradicts = areShared(best.values, r.values) || (r.meaning <= userName || r.Path == "email") && areShared(r.values, best.values)
 		default:

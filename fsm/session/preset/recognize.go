@@ -8,26 +8,27 @@ import (
 	"holdfast/fsm/session/scan"
 )
 
-// fastifyMetadata is in every session of @fastify/session from 11.2 on.
+// fastifyMetadata is a JSON key that every session of @fastify/session has from version 11.2 on.
 const fastifyMetadata = `"__fastifySessionMetadata"`
 
-// The ends of keys that tell sessions from cached data, where the value alone does not.
+// Key endings that tell a framework's sessions from its cached data, for frameworks whose values alone do not.
 var (
 	railsKey   = regexp.MustCompile(`2::[0-9a-f]{64}$`)
 	djangoKey  = regexp.MustCompile(regexp.QuoteMeta(djangoCache) + `[a-z0-9]{32}$`)
 	gorillaKey = regexp.MustCompile(`[A-Z2-7]{52}$`)
 )
 
-var phpEntry = regexp.MustCompile(`^[^|:;"]+\|[A-Za-z][:;]`) // of PHP's default serializer, which only sessions use
+var phpEntry = regexp.MustCompile(`^[^|:;"]+\|[A-Za-z][:;]`) // matches PHP's default session serializer, which only sessions use
 
 func (s Sample) has(text string) bool    { return bytes.Contains(s.Value, []byte(text)) }
 func (s Sample) begins(text string) bool { return bytes.HasPrefix(s.Value, []byte(text)) }
 
-// recognizes reports whether a sample is a session of the framework, whatever its prefix is.
+// recognizes reports whether a sample is a session of the reader's framework, whatever its prefix.
 func (r *reader) recognizes(s Sample) bool {
-	const encrypted = `:"eyJpdiI6` // a string that begins with the base64 of {"iv":
+	const encrypted = `:"eyJpdiI6` // a serialized PHP string that begins with the base64 of {"iv":
 	if r.Name == "laravel" && s.begins("s:") && s.has(encrypted) {
-		return r.shape.Match(s.Key[max(0, len(s.Key)-r.idLengths[0]):]) // its cache can hold encrypted values too
+		// Check the shape of the id, because Laravel's cache can hold encrypted values too.
+		return r.shape.Match(s.Key[max(0, len(s.Key)-r.idLengths[0]):])
 	}
 	if !r.hasSigns(s) {
 		return false
@@ -36,7 +37,8 @@ func (r *reader) recognizes(s Sample) bool {
 	return found.Outcome != scan.Unreadable || found.Reason == scan.Unfit || r.Name == "django" || r.Name == "spring"
 }
 
-// hasSigns reports whether a sample has what the framework adds to every session, or to every login.
+// hasSignature reports whether a sample has the framework's signature: something that it adds to every session, or to
+// every login.
 func (p *Preset) hasSigns(s Sample) bool {
 	switch p.Name {
 	case "express":
@@ -77,13 +79,15 @@ func (s Sample) isKoas() bool {
 	return s.has(`"_expire":`) && s.has(`"_maxAge":`) || s.has(`"_session":true`)
 }
 
-// hasEntry reports whether the value has a whole short string as JSON, pickle or MessagePack write it.
+// hasEntry reports whether the value contains name as a complete short string, encoded as in JSON, pickle or
+// MessagePack.
 func (s Sample) hasEntry(name string) bool {
 	length := byte(len(name))
 	return s.has(`"`+name+`"`) || s.has(string([]byte{length})+name) || s.has(string([]byte{0xa0 | length})+name)
 }
 
-// hasPHPID reports whether a key ends with an id of PHP and is not that of a cache, which often ends with a hexadecimal hash.
+// hasPHPID reports whether a key ends with a PHP session id and does not look like a cache key, which often ends with a
+// hexadecimal hash.
 func hasPHPID(key string) bool {
 	id := key[max(0, len(key)-26):]
 	if len(id) < 26 || strings.Trim(id, "0123456789abcdefghijklmnopqrstuv") != "" {
@@ -94,16 +98,17 @@ func hasPHPID(key string) bool {
 }
 
 var (
-	recordPrefix  = regexp.MustCompile(`(?i)(cache|cart|basket)s?[:_./-][a-z0-9]+$`) // applications key these by the session's id
+	recordPrefix  = regexp.MustCompile(`(?i)(cache|cart|basket)s?[:_./-][a-z0-9]+$`) // other records that applications key by session id
 	phpSessionKey = regexp.MustCompile(`(?i:sess(ions?)?(id)?)[:_./-]*[0-9a-v]{26,32}$`)
 )
 
-// isKnownByKey reports whether nothing but the form of its keys tells a session of the framework from other data.
+// isKnownByKey reports whether only the form of their keys tells the framework's sessions from other data.
 func (p *Preset) isKnownByKey() bool {
 	return p.Name == "django" || p.Name == "rails" || p.Name == "gorilla"
 }
 
-// sessionWord matches a whole word, so that a prefix such as assessment: does not count.
+// sessionWord matches "sess", "session" and their variants as a whole word, so that a prefix such as assessment: does
+// not count.
 var sessionWord = regexp.MustCompile(`((^|[^A-Za-z])(?i:(php)?sess)|[a-z]Sess)(?i:ions?)?(?i:id)?($|[^a-z])`)
 
 func speaksOfSessions(key string) bool { return sessionWord.MatchString(key) }

@@ -8,15 +8,15 @@ import (
 	"holdfast/fsm/session/scan"
 )
 
-// leastID is the length below which an id is not random enough for a session.
+// minIDLength is the length in bytes below which an id is not random enough to be a session id.
 const leastID = 16
 
-// alphabets are those of session ids, the narrowest first. A few ids cannot show that a character never occurs, unless they are
-// hexadecimal.
+// alphabets lists the character classes that shapeOf tries for session ids, the narrowest first. They are coarse,
+// because a few sampled ids cannot show that a character never occurs, unless the ids are hexadecimal.
 var alphabets = []string{"[0-9a-f]", "[A-Za-z0-9_,-]", "[A-Za-z0-9_,+/=-]", "[A-Za-z0-9_,+/=.-]"}
 
-// shapeOf returns the SHAPE that tells some sessions from all other keys that their prefix has or will have. It is "" if the
-// preset's will do.
+// shapeOf returns a SHAPE that tells the given sessions from other keys that their prefix has or may get, and a text
+// for Finding.Doubt if that is uncertain. The shape is "" if the preset's own suffices, or if no shape fits.
 func (p *Preset) shapeOf(prefix string, sessions []Sample) (shape, doubt string) {
 	if len(sessions) == 0 {
 		return "", ""
@@ -28,7 +28,7 @@ func (p *Preset) shapeOf(prefix string, sessions []Sample) (shape, doubt string)
 	byLength := func(a, b Sample) int { return len(a.Key) - len(b.Key) }
 	least := len(slices.MinFunc(sessions, byLength).Key) - len(prefix)
 	most := len(slices.MaxFunc(sessions, byLength).Key) - len(prefix)
-	if p.Shape != "" && p.Shape != phpID && fits(p.Shape) { // any long name fits PHP's
+	if p.Shape != "" && p.Shape != phpID && fits(p.Shape) { // PHP's shape is too wide to keep, since any long name fits it
 		return "", ""
 	}
 	if fits("uuid") {
@@ -41,7 +41,7 @@ func (p *Preset) shapeOf(prefix string, sessions []Sample) (shape, doubt string)
 	}
 	candidates := alphabets
 	if slices.Contains(p.idLengths, least) {
-		candidates = alphabets[1:] // the framework's own ids must fit
+		candidates = alphabets[1:] // skip hexadecimal: all ids that the framework can generate must fit
 	}
 	if p.Shape == phpID {
 		candidates = append([]string{phpAlphabet}, candidates...)
@@ -54,7 +54,7 @@ func (p *Preset) shapeOf(prefix string, sessions []Sample) (shape, doubt string)
 	return "", "the ids of the sessions are too short or too irregular for a SHAPE, so other keys under the prefix would count as sessions"
 }
 
-// HasNeighbours reports whether the preset would apply to sampled keys that the finding's Shape leaves out.
+// HasNeighbours reports whether the preset's own shape would match sampled keys that the finding's Shape excludes.
 func (f Finding) HasNeighbours(samples []Sample) bool {
 	wide, _ := scan.ParseShape(f.Preset.Shape)
 	shape, _ := scan.ParseShape(f.Shape)

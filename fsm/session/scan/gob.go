@@ -12,7 +12,8 @@ const (
 	gobInterface
 )
 
-// The kinds of defined types: the fields of gob's wireType. The last three marshal themselves.
+// The kinds of type that a gob stream can define, numbered as the fields of gob's wireType. Kinds 5 to 7 are types that
+// marshal themselves.
 const (
 	gobArray = 1 + iota
 	gobSlice
@@ -23,8 +24,8 @@ const (
 
 const maxGobTypes = 128
 
-// gob reads a stream of one value. The definition of a type within an interface interrupts the
-// message around it, so byte counts delimit nothing reliably and the stream is read flat.
+// gob indexes a gob stream that holds one value. A type definition inside an interface value interrupts the enclosing
+// message, so the byte counts of messages are unreliable, and the stream is read without regard to them.
 func (s *Scanner) gob() ref {
 	s.gobCount()
 	return s.gobTop(s.gobTypeID())
@@ -44,7 +45,7 @@ func (s *Scanner) gobInt() int64 {
 	return int64(n>>1) ^ -int64(n&1)
 }
 
-// gobCount reads a count of things that each take at least a byte.
+// gobCount reads a count of elements that each take at least one byte, and fails if it exceeds the remaining input.
 func (s *Scanner) gobCount() uint64 {
 	n := s.gobUint()
 	if !s.require(n <= uint64(len(s.in)-s.at)) {
@@ -53,7 +54,7 @@ func (s *Scanner) gobCount() uint64 {
 	return n
 }
 
-// gobTypeID reads type definitions up to the id of a value.
+// gobTypeID reads any type definitions that precede a value, and returns the value's type id.
 func (s *Scanner) gobTypeID() int64 {
 	id := s.gobInt()
 	for ; id < 0 && s.require(len(s.types) < maxGobTypes); id = s.gobInt() {
@@ -63,7 +64,8 @@ func (s *Scanner) gobTypeID() int64 {
 	return id
 }
 
-// gobField advances *n, which counts from 1, to the next field of a struct that has count of them.
+// gobField reads a field delta, and advances *n to the number of a struct's next field, counting from 1. count is the
+// struct's number of fields. It returns false at the end of the struct.
 func (s *Scanner) gobField(n *int, count int) bool {
 	delta := s.gobUint()
 	if delta == 0 || !s.require(delta <= uint64(count-*n)) {
@@ -73,7 +75,7 @@ func (s *Scanner) gobField(n *int, count int) bool {
 	return true
 }
 
-// gobNamed reads a struct of a name and a type id: CommonType or fieldType.
+// gobNamed reads one of gob's structs that consist of a name and a type id: CommonType or fieldType.
 func (s *Scanner) gobNamed() (f field) {
 	for n := 0; s.gobField(&n, 2); {
 		if n == 1 {
@@ -102,7 +104,7 @@ func (s *Scanner) gobDefine(id int64) {
 		case kind == gobMap || n == 2:
 			t.elem = s.gobInt()
 		default:
-			s.gobInt() // an array's length, which each value repeats
+			s.gobInt() // skip an array type's length, which each value repeats
 		}
 	}
 	s.expect("\x00")
@@ -120,7 +122,8 @@ func (s *Scanner) gobType(id int64) typeDef {
 	return typeDef{}
 }
 
-// gobTop reads a value that stands alone: unless it is a struct, a zero precedes it.
+// gobTop reads a top-level value, or the content of an interface. Unless the value is a struct, a zero byte precedes
+// it.
 func (s *Scanner) gobTop(id int64) ref {
 	if id <= gobInterface || s.gobType(id).flags != gobStruct {
 		s.expect("\x00")

@@ -2,19 +2,19 @@ package scan
 
 import "hash/adler32"
 
-// This is zlib (RFC 1950) and DEFLATE (RFC 1951) written out, because which damaged streams
-// compress/flate accepts, and how far it reads, may change with a Go release.
+// This file implements zlib (RFC 1950) and DEFLATE (RFC 1951) decompression. compress/flate would not be deterministic
+// enough: which damaged streams it accepts, and how far it reads, may change with a Go release.
 
 const (
 	maxBlocks = 1024
-	blockWork = 1024 // for building a block's codes
+	blockWork = 1024 // work charged for building the Huffman codes of one block
 )
 
-// inflate replaces the input by what a zlib stream inflates to.
+// inflate decompresses a zlib stream, and makes the result the scanner's input.
 func (s *Scanner) inflate(stream []byte) {
 	z := inflater{reader: reader{in: stream}, out: s.made, start: len(s.made)}
 	header := z.bigEndian(2)
-	z.require(header&0x8f20 == 0x0800 && header%31 == 0) // deflate, no dictionary
+	z.require(header&0x8f20 == 0x0800 && header%31 == 0) // method deflate, no preset dictionary, valid check bits
 	for blocks, final := 0, false; !final && z.require(blocks < maxBlocks); blocks++ {
 		s.work += blockWork
 		final = z.bits(1) == 1
@@ -22,7 +22,7 @@ func (s *Scanner) inflate(stream []byte) {
 	}
 	s.made = z.out
 	out := z.out[z.start:]
-	s.work += 8*z.at + len(out) // codes are read bit by bit
+	s.work += 8*z.at + len(out) // input counts 8 per byte, because codes are read bit by bit
 	z.require(z.bigEndian(4) == uint64(adler32.Checksum(out)))
 	if s.require(z.finished()) {
 		s.reset(out)
@@ -33,7 +33,7 @@ type inflater struct {
 	reader
 	out         []byte
 	start       int // where this stream's output begins in out
-	held, count int // bits that were read and not yet used: fewer than 8
+	held, count int // input bits that were read but not yet used, and their number, which is below 8
 }
 
 func (z *inflater) bits(n int) int {
@@ -51,7 +51,7 @@ func (z *inflater) block() {
 	var lengths [288 + 32]uint8
 	literals, distances := 288, 32
 	switch z.bits(2) {
-	case 0: // stored
+	case 0: // a stored (uncompressed) block
 		z.held, z.count = 0, 0
 		n := z.littleEndian(2)
 		complement := z.littleEndian(2)
@@ -59,7 +59,7 @@ func (z *inflater) block() {
 			z.out = append(z.out, z.bytes(z.take(n))...)
 		}
 		return
-	case 1: // fixed codes
+	case 1: // a block with the fixed Huffman codes
 		i := 0
 		for _, run := range [...]struct{ end, bits int }{{144, 8}, {256, 9}, {280, 7}, {288, 8}, {320, 5}} {
 			for ; i < run.end; i++ {
@@ -86,8 +86,8 @@ func (z *inflater) block() {
 	}
 }
 
-// match copies earlier output. Both of the RFC's tables are regular: the extra bits grow by one
-// every four length codes, and every two distance codes.
+// match decodes a length-distance pair, and copies that much earlier output. It computes the RFC's two tables, which
+// are regular: the number of extra bits grows by one every four length codes, and every two distance codes.
 func (z *inflater) match(code int, distances *huffman) {
 	length := code + 3
 	if code >= 28 {
@@ -134,13 +134,14 @@ func (z *inflater) codeLengths(lengths []uint8) {
 	}
 }
 
-// huffman is a canonical code: how many codes each length has, and the symbols in code order.
+// huffman is a canonical Huffman code: the number of codes of each length, and the symbols in code order.
 type huffman struct {
 	counts  [16]uint16
 	symbols [288]uint16
 }
 
-// build refuses an oversubscribed code. An incomplete one fails only when a gap is read.
+// build constructs the code from each symbol's code length, and returns false if it is oversubscribed. An incomplete
+// code is accepted, and fails only when an unassigned code is read.
 func (h *huffman) build(lengths []uint8) bool {
 	for _, n := range lengths {
 		h.counts[n]++
@@ -161,7 +162,7 @@ func (h *huffman) build(lengths []uint8) bool {
 }
 
 func (z *inflater) symbol(h *huffman) int {
-	rank, shorter := 0, 0 // the code's rank among those of its length, and how many are shorter
+	rank, shorter := 0, 0 // the code's rank among the codes of its length, and the number of shorter codes
 	for _, count := range h.counts[1:] {
 		rank = rank<<1 | z.bits(1)
 		if rank < int(count) {

@@ -26,13 +26,13 @@ const (
 	scBlockData      = 0x08
 
 	baseWireHandle = 0x7e0000
-	maxJavaClasses = 16 // in one chain of inheritance
+	maxJavaClasses = 16 // maximum depth of a class hierarchy
 )
 
-// java reads a stream of one object. An object's members are its fields, a subclass's hiding its
-// superclass's; a HashMap also has its entries, and a list its elements.
+// java indexes a Java serialization stream that holds one object. An object's members are its fields, where those of a
+// subclass hide those of its superclass. A HashMap also has its entries as members, and a list its elements.
 func (s *Scanner) java() ref {
-	if len(s.in) == 0 { // Spring's null, which it writes for a removed attribute
+	if len(s.in) == 0 { // an empty value is Spring's null, which it writes for a removed attribute
 		return s.addKind(null)
 	}
 	s.expect("\xac\xed\x00\x05")
@@ -80,7 +80,8 @@ func (s *Scanner) javaClass(r ref) typeDef {
 	return s.types[s.items[r].number]
 }
 
-// javaDescriptor's item becomes a class only when it is complete, so no class extends itself.
+// javaDescriptor reads a class descriptor. Its item gets the kind javaClass only once the descriptor is complete, so
+// that no class can extend itself.
 func (s *Scanner) javaDescriptor(proxy bool) ref {
 	r := s.remember(s.addKind(opaque))
 	t := typeDef{from: len(s.fields)}
@@ -90,7 +91,7 @@ func (s *Scanner) javaDescriptor(proxy bool) ref {
 		}
 	} else {
 		t.name = s.javaUTF()
-		s.take(8) // serialVersionUID
+		s.take(8) // skip the serialVersionUID
 		t.flags = s.next()
 		for n := s.bigEndian(2); n > 0 && s.room(len(s.fields)); n-- {
 			f := field{typ: int64(s.next()), name: s.addText(str, s.javaUTF())}
@@ -113,7 +114,8 @@ func (s *Scanner) javaDescriptor(proxy bool) ref {
 	return r
 }
 
-// javaAnnotation reads what a class writes itself. Its objects go into a container, unless that is 0.
+// javaAnnotation reads the custom data that a class writes itself, as in writeObject. It adds the objects in that data
+// to the container into, unless into is 0. If pairs is set, they are alternating keys and values.
 func (s *Scanner) javaAnnotation(into ref, pairs bool) {
 	for !s.bad && !s.accept(tcEndBlockData) {
 		switch {
@@ -134,7 +136,7 @@ func (s *Scanner) javaAnnotation(into ref, pairs bool) {
 func (s *Scanner) javaObject() ref {
 	t := s.javaClass(s.javaValue())
 	if t.flags&scExternalizable != 0 {
-		s.require(t.flags&scBlockData != 0) // otherwise only the class knows where its data ends
+		s.require(t.flags&scBlockData != 0) // without block data, only the class knows where its data ends
 		s.remember(0)
 		s.javaAnnotation(0, false)
 		return 0
@@ -198,8 +200,8 @@ func (s *Scanner) javaArray() ref {
 	return array
 }
 
-// appendJavaString converts modified UTF-8, which has two bytes for NUL and encodes each half of
-// a surrogate pair on its own.
+// appendJavaString appends text to out, converted from Java's modified UTF-8, which uses two bytes for NUL and encodes
+// each half of a surrogate pair separately.
 func appendJavaString(out, text []byte) []byte {
 	surrogate := func(b []byte) rune {
 		if len(b) < 3 || b[0] != 0xed {

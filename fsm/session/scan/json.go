@@ -8,9 +8,9 @@ import (
 	"unicode/utf8"
 )
 
-// The JSON scanner accepts RFC 8259, and does not check UTF-8. It is the hot one, so it keeps no
-// outline and passes offsets: each function takes the offset of a token and returns the one after
-// it, or -1 if the input is malformed.
+// The JSON scanner accepts RFC 8259, and does not validate UTF-8. JSON is the hot path, so the scanner builds no
+// outline and passes offsets instead: each function takes the offset of a token and returns the offset after it, or -1
+// if the input is malformed.
 
 func (s *Scanner) json(steps []step) leaf {
 	end, l := s.jsonValue(jsonSpace(s.in, 0), steps, 0)
@@ -20,7 +20,8 @@ func (s *Scanner) json(steps []step) leaf {
 	return l
 }
 
-// jsonValue reads a value that is on the path, and returns what the remaining steps lead to.
+// jsonValue reads the value at offset i, which lies on the path. It returns the offset after the value, and the leaf
+// that the remaining steps lead to.
 func (s *Scanner) jsonValue(i int, steps []step, depth int) (int, leaf) {
 	b := s.in
 	if len(steps) == 0 || i >= len(b) || b[i] != '{' && b[i] != '[' {
@@ -35,7 +36,7 @@ func (s *Scanner) jsonValue(i int, steps []step, depth int) (int, leaf) {
 		}
 		return end, l
 	}
-	closer, l := b[i]+2, leaf{kind: absent} // ']' and '}' follow their openers by 2
+	closer, l := b[i]+2, leaf{kind: absent} // in ASCII, ']' is '['+2 and '}' is '{'+2
 	i, more := jsonOpen(b, i, depth)
 	for n := 0; more; n++ {
 		onPath := n == steps[0].index
@@ -53,7 +54,7 @@ func (s *Scanner) jsonValue(i int, steps []step, depth int) (int, leaf) {
 		if i < 0 {
 			break
 		}
-		if onPath { // of equal keys the last wins, as in JSON.parse and json_decode
+		if onPath { // among duplicate keys the last wins, as in JSON.parse and json_decode
 			i, l = s.jsonValue(i, steps[1:], depth+1)
 		} else {
 			i = jsonSkip(b, i, depth+1)
@@ -80,7 +81,7 @@ func (s *Scanner) jsonLeaf(token []byte) leaf {
 	return leaf{kind: unfit}
 }
 
-// isInteger reports whether text is an integer in its only decimal spelling.
+// isInteger reports whether text is an integer in canonical decimal form: without leading zeros, and not -0.
 func isInteger(text []byte) bool {
 	i := 0
 	if len(text) > 1 && text[0] == '-' {
@@ -89,7 +90,7 @@ func isInteger(text []byte) bool {
 	return digits(text, i) == len(text) && (text[i] != '0' || len(text) == 1)
 }
 
-// digits skips one or more digits.
+// digits returns the offset after the run of decimal digits that starts at from, or -1 if there is no digit there.
 func digits(b []byte, from int) int {
 	i := from
 	for i < len(b) && b[i]-'0' < 10 {
@@ -138,7 +139,8 @@ func jsonSpace(b []byte, i int) int {
 
 func has(b []byte, i int, c byte) bool { return uint(i) < uint(len(b)) && b[i] == c }
 
-// jsonOpen enters a container, and reports whether it has a member.
+// jsonOpen reads the opening bracket of an object or array at offset i. It returns the next offset, and whether the
+// container has a member.
 func jsonOpen(b []byte, i, depth int) (int, bool) {
 	if depth >= MaxDepth {
 		return -1, false
@@ -150,7 +152,8 @@ func jsonOpen(b []byte, i, depth int) (int, bool) {
 	return next, true
 }
 
-// jsonComma reads what follows a member, and reports whether there is another.
+// jsonComma reads the comma or closing bracket after a member. It returns the next offset, and whether another member
+// follows.
 func jsonComma(b []byte, i int, closer byte) (int, bool) {
 	i = jsonSpace(b, i)
 	switch {
@@ -204,7 +207,7 @@ func jsonString(b []byte, i int) (end int, escaped bool) {
 		return -1, false
 	}
 	for i++; i < len(b); i++ {
-		// Eight bytes at a time, to the first quote, backslash or control character.
+		// Skip eight bytes at a time, up to the first quote, backslash or control character.
 		for ; i+8 < len(b); i += 8 {
 			const ones, highs = 0x0101010101010101, 0x8080808080808080
 			w := binary.LittleEndian.Uint64(b[i:])
@@ -230,7 +233,7 @@ func jsonString(b []byte, i int) (end int, escaped bool) {
 
 var jsonEscapes = [256]byte{'"': '"', '\\': '\\', '/': '/', 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t'}
 
-// jsonUnit returns the code unit of the \uXXXX that b begins with, or -1.
+// jsonUnit returns the UTF-16 code unit of the \uXXXX escape that b begins with, or -1 if there is no such escape.
 func jsonUnit(b []byte) (unit rune) {
 	if len(b) < 6 || b[0] != '\\' || b[1] != 'u' {
 		return -1
@@ -248,8 +251,8 @@ func jsonUnit(b []byte) (unit rune) {
 	return unit
 }
 
-// jsonUnescape decodes the inside of a valid string. A lone surrogate keeps its own three bytes
-// (WTF-8): U+FFFD would merge distinct users.
+// jsonUnescape decodes the content of a valid JSON string. A lone surrogate is encoded in its own three bytes (WTF-8),
+// because replacing it with U+FFFD would merge distinct users.
 func (s *Scanner) jsonUnescape(text []byte) []byte {
 	from := len(s.made)
 	s.work += len(text)

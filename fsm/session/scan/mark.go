@@ -7,30 +7,32 @@ import (
 	"slices"
 )
 
-// MarkName is the name of a session's mark: an entry that the store adds beside the application's
-// own, and that frameworks save back unchanged. Its value is a number in 16 hexadecimal digits, so
-// a later mark overwrites it in place. The name has no leading underscore, because koa-session
-// drops such entries.
+// MarkName is the name of the entry that holds a session's fencing token (the manual's "mark"). The store adds this
+// entry beside the application's own, and frameworks save it back unchanged. Its value is a number in 16 hexadecimal
+// digits, so a later token can overwrite it in place. The name has no leading underscore, because koa-session drops
+// such entries.
 const MarkName = "holdfast_mark"
 
 const markDigits = 16
 
-// Mark is what a value says about its mark.
+// Mark is the result of reading the fencing token in a session value: see MarkName.
 type Mark struct {
-	Readable bool   // the value is a session in a format of the path
-	Number   uint64 // 0 if it has no mark
-	Alone    bool   // the session would be empty without the mark
-	Work     int    // as in Result
+	Readable bool   // the value can be decoded in one of the path's formats
+	Number   uint64 // the fencing token; 0 if the value has none
+	Alone    bool   // the session would be empty without the token
+	Work     int    // the effort of the scan, as in Result.Work
 }
 
-// root is the map in which a framework keeps the application's entries.
+// root locates the top-level map in which a framework keeps the application's entries, and in which the fencing token
+// is stored.
 type root struct {
-	mark      []stage // the way to the mark
-	permanent []stage // the way to _permanent, which Flask leaves in a session that it calls empty
+	mark      []stage // the path to the entry MarkName
+	permanent []stage // the path to the entry _permanent, which Flask leaves in a session that it considers empty
 }
 
-// withRootOf adds the root of an alternative, unless it has none or roots has it already. The root is
-// the container in which the first step looks, except that scs wraps it in a struct.
+// withRootOf appends the root of one alternative of a path to roots, unless the alternative has none or roots already
+// contains it. The root is the container in which the last stage with steps takes its first step. For scs it is one
+// level deeper, because scs wraps its map in a struct.
 func withRootOf(stages []stage, roots []root) []root {
 	last := slices.IndexFunc(stages, func(s stage) bool { return len(s.steps) > 0 })
 	if last < 0 {
@@ -52,7 +54,7 @@ func withRootOf(stages []stage, roots []root) []root {
 	return append(roots, added)
 }
 
-// Mark reads the mark of a value.
+// Mark reads the fencing token in a session value. path is the path to the user, which tells the value's format.
 func (s *Scanner) Mark(path Path, value []byte) Mark {
 	r, l := s.findMark(path, value)
 	mark := Mark{Readable: l.kind != malformed, Number: markNumber(l.text)}
@@ -65,7 +67,7 @@ func (s *Scanner) Mark(path Path, value []byte) Mark {
 	return mark
 }
 
-// findMark looks for the mark in the first root that can be decoded.
+// findFencingToken looks up the entry MarkName in the first of the path's roots under which the value can be decoded.
 func (s *Scanner) findMark(path Path, value []byte) (root, leaf) {
 	s.work = 1
 	if len(value) > MaxValueBytes {
@@ -90,7 +92,8 @@ func markNumber(text []byte) uint64 {
 	return binary.BigEndian.Uint64(number[:])
 }
 
-// siblings counts the members of the container in which the last step has looked, up to 3.
+// siblings returns the number of members of the container in which the last step has looked. Except in JSON, it stops
+// counting at 3.
 func (s *Scanner) siblings(f format) (n int) {
 	if f == formatJSON {
 		return s.jsonMembers
@@ -101,9 +104,9 @@ func (s *Scanner) siblings(f format) (n int) {
 	return n
 }
 
-// WithMark returns a copy of a value that has a mark with a number other than 0, and the work done.
-// The copy is nil if the value cannot take one: its root is no map, it is compressed or Java's, or
-// the application has an entry of its own with the name.
+// WithMark returns a copy of a session value with its fencing token set to number, which must not be 0, and the work
+// done. The copy is nil if the value cannot take a token: its root is not a map, it is compressed or in Java's format,
+// or the application has its own entry named MarkName.
 func (s *Scanner) WithMark(path Path, value []byte, number uint64) (marked []byte, work int) {
 	text := hex.AppendEncode(nil, binary.BigEndian.AppendUint64(nil, number))
 	r, l := s.findMark(path, value)
@@ -114,15 +117,15 @@ func (s *Scanner) WithMark(path Path, value []byte, number uint64) (marked []byt
 		marked = overwritten(value, l.text, text)
 	}
 	work = s.work + len(marked)
-	check := s.Mark(path, marked) // whatever the encoders have assumed, the result reads back
+	check := s.Mark(path, marked) // verify that the token reads back, whatever the encoders have assumed
 	if check.Number != number {
 		marked = nil
 	}
 	return marked, work + check.Work
 }
 
-// overwritten returns a copy of value with text in the place of old, or nil if old is no part of
-// value but was unescaped or inflated.
+// overwritten returns a copy of value with text in place of the subslice old. It returns nil if old does not point into
+// value, because it was unescaped or inflated.
 func overwritten(value, old, text []byte) []byte {
 	for at := 0; ; at++ {
 		next := bytes.Index(value[at:], old)

@@ -8,8 +8,9 @@ import (
 	"slices"
 )
 
-// insertMark returns a copy of a well-formed value with one more entry, or nil. Formats with
-// back-references get it after the application's entries, so that their numbering stays.
+// insertFencingToken returns a copy of a well-formed value with an added entry MarkName that holds text, or nil if the
+// format cannot take one. In formats with back-references, the entry goes after the application's entries, so that
+// their numbering is unchanged.
 func (s *Scanner) insertMark(stages []stage, value, text []byte) []byte {
 	if len(stages) > 1 {
 		if stages[0].format != formatPHP || !has(value, 0, 's') {
@@ -84,14 +85,14 @@ func (s *Scanner) phpWithMark(f format, text []byte) []byte {
 	return phpString(slices.Concat(s.in, []byte(MarkName+"|")), text)
 }
 
-// pickleWithMark puts MARK, two BINUNICODE and SETITEMS before the STOP. MARK takes the STOP's place
-// as the last byte of the last frame, and the rest needs no frame.
+// pickleWithToken inserts the opcodes MARK, BINUNICODE twice and SETITEMS before the STOP. The opcode MARK takes the
+// STOP's place as the last byte of the last frame, and the rest needs no frame.
 func (s *Scanner) pickleWithMark(value, text []byte) []byte {
-	start := 2 // after PROTO
+	start := 2 // skip the opcode PROTO and its argument
 	if has(value, start, 0x95) {
-		start += 9 // and FRAME
+		start += 9 // skip the opcode FRAME and its length
 	}
-	if !has(value, start, '}') || s.pickle() != 1 { // the root is not the plain dict that comes first
+	if !has(value, start, '}') || s.pickle() != 1 { // the root must be a plain dict, and the first item built
 		return nil
 	}
 	marked := slices.Concat(value[:len(value)-1], []byte("("))
@@ -102,10 +103,11 @@ func (s *Scanner) pickleWithMark(value, text []byte) []byte {
 	return append(marked, "u."...)
 }
 
-// marshalWithMark adds strings without an encoding, which would be a symbol and renumber later ones.
+// marshalWithToken appends the token's entry to a Ruby Hash. It writes both strings without an encoding, because an
+// encoding would add a symbol and renumber the later symbols.
 func (s *Scanner) marshalWithMark(hash ref, value, text []byte) []byte {
 	pairs := s.items[hash].pairs
-	if pairs.to == 0 || &s.in[0] != &value[0] { // no Hash, or an inflated one
+	if pairs.to == 0 || &s.in[0] != &value[0] { // the root is not a Hash, or the value was compressed
 		return nil
 	}
 	s.at = int(pairs.from)
@@ -118,11 +120,11 @@ func (s *Scanner) marshalWithMark(hash ref, value, text []byte) []byte {
 	return slices.Concat(value[:pairs.from], head, value[s.at:pairs.to], entry, value[pairs.to:])
 }
 
-// gobValues is the field in which scs keeps the application's entries.
+// gobValues is the struct field in which the Go framework scs keeps the application's entries.
 const gobValues = "Values"
 
-// gobWithMark adds the entry first, since the definition of a type in a later one ends the message
-// whose length has to grow.
+// gobWithToken inserts the token as the first entry of a gob map. A later position would not do, because a type
+// definition inside an entry ends the message whose length has to be increased.
 func (s *Scanner) gobWithMark(text []byte) []byte {
 	var message, body, length int
 	id := int64(-1)
@@ -148,7 +150,8 @@ func (s *Scanner) gobWithMark(text []byte) []byte {
 	return slices.Concat(s.in[:message], appendGobUint(nil, uint64(length)), s.in[body:head], added, s.in[s.at:])
 }
 
-// gobEnterMap advances from the start of a value to its entries, and returns their container's type.
+// gobEnterMap advances from the start of a value of type t to the map with the application's entries, and returns that
+// map's type. In a struct, the map is the field gobValues.
 func (s *Scanner) gobEnterMap(t typeDef) typeDef {
 	if t.flags != gobStruct {
 		s.expect("\x00")

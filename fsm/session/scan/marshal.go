@@ -1,12 +1,14 @@
 package scan
 
-// marshal reads Ruby's Marshal 4.8. Instance variables keep their @, so a path writes [@name].
+// marshal indexes a value in Ruby's Marshal format 4.8. The names of instance variables keep their @, so a path writes
+// them as [@name].
 func (s *Scanner) marshal() ref {
 	s.expect("\x04\x08")
 	return s.marshalValue(false)
 }
 
-// marshalValue reads a value, and then the instance variables that an I before it announced.
+// marshalValue reads one Marshal value. ivars means that a tag I has preceded the value, so that its instance variables
+// follow it.
 func (s *Scanner) marshalValue(ivars bool) (value ref) {
 	defer s.leave()
 	if !s.enter() {
@@ -16,10 +18,10 @@ func (s *Scanner) marshalValue(ivars bool) (value ref) {
 	case 'I':
 		s.require(!ivars)
 		return s.marshalValue(true)
-	case 'e', 'C': // extended by a module; a subclass of String, Array, Hash or Regexp
+	case 'e', 'C': // a value extended by a module, or a subclass of String, Array, Hash or Regexp
 		s.marshalValue(false)
 		return s.marshalValue(ivars)
-	case 'u': // _dump: unlike all others, it is numbered after its instance variables
+	case 'u': // _dump: unlike other objects, it gets its reference number after its instance variables
 		s.marshalValue(false)
 		s.marshalBytes()
 		if ivars {
@@ -54,7 +56,7 @@ func (s *Scanner) marshalBare(tag byte) (value ref) {
 		return s.recall(s.targets, uint64(s.marshalLong()))
 	case '"':
 		return s.remember(s.addText(str, s.marshalBytes()))
-	case 'f', 'c', 'm', 'M', '/': // float, class, module, either, regexp
+	case 'f', 'c', 'm', 'M', '/': // a float, class, module, old-style class or module, or regexp
 		s.marshalBytes()
 		if tag == '/' {
 			s.next()
@@ -73,16 +75,16 @@ func (s *Scanner) marshalBare(tag byte) (value ref) {
 			s.items[value].pairs = span{int32(from), int32(s.at)}
 		}
 		if tag == '}' {
-			s.marshalValue(false) // the default
+			s.marshalValue(false) // skip the Hash's default value
 		}
-	case 'o', 'S': // object, struct
+	case 'o', 'S': // an object or a Struct: a class name and pairs
 		value = s.remember(s.addKind(container))
 		class := s.marshalValue(false)
 		if !s.bad {
 			s.items[value].text = s.items[class].text
 		}
 		s.marshalPairs(value)
-	case 'U', 'd': // marshal_dump, _dump_data: a class and a value
+	case 'U', 'd': // an object serialized by marshal_dump or _dump_data: a class name and a value
 		s.remember(0)
 		s.marshalValue(false)
 		s.marshalValue(false)
@@ -92,7 +94,8 @@ func (s *Scanner) marshalBare(tag byte) (value ref) {
 	return value
 }
 
-// marshalPairs reads counted pairs into a container, or skips them if it is 0.
+// marshalPairs reads a count and that many key-value pairs. It adds them to the container into, or skips them if into
+// is 0.
 func (s *Scanner) marshalPairs(into ref) {
 	for n := uint64(s.marshalLong()); n > 0 && !s.bad; n-- {
 		s.work += itemWork
@@ -119,7 +122,8 @@ func (s *Scanner) marshalLong() int64 {
 	}
 }
 
-// marshalBignum reads what Ruby writes for integers from 2^30 on. Beyond 64 bits it is opaque.
+// marshalBignum reads a Bignum, which Ruby writes for integers from 2^30 on. A number beyond 64 bits becomes an opaque
+// item.
 func (s *Scanner) marshalBignum() ref {
 	sign, size := s.next(), 2*uint64(s.marshalLong())
 	if size > 8 {

@@ -3,12 +3,13 @@ package scan
 // Member is an entry of a map, or a property of an object.
 type Member struct {
 	Name   string
-	ID     string // what Find would take for the user there, or ""
-	Empty  bool   // it is null, false or ""
-	Nested bool   // it may have members of its own
+	ID     string // the user id that Find would return for this member, or ""
+	Empty  bool   // the member's value is null, false or ""
+	Nested bool   // the member's value may have members of its own
 }
 
-// Members returns the members of the map or object at a path, in no particular order. No log entry depends on it.
+// Members returns the members of the map or object at a path, in no particular order. No log entry depends on the
+// result.
 func (s *Scanner) Members(path Path, value []byte) []Member {
 	if len(value) > MaxValueBytes {
 		return nil
@@ -33,7 +34,8 @@ func newMember(name string, l leaf, nested bool) Member {
 	return m
 }
 
-// maxNameBytes keeps many back-references to one long key from being copied.
+// maxNameBytes is the longest member name that Members returns. The limit keeps it from copying one long key for each
+// of many back-references.
 const maxNameBytes = 128
 
 func (s *Scanner) list(of ref) (all []Member) {

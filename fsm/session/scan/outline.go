@@ -2,67 +2,70 @@ package scan
 
 import "strconv"
 
-// itemWork is the charge for an item or a member.
+// itemWork is the Result.Work charged for indexing one item or member.
 const itemWork = 8
 
-// outline is a flat index of the input: where each value lies, and which container holds it. A
-// back-reference is an item's number, so it is never expanded, and cycles are harmless: a walk
-// takes only as many hops as its path has steps.
+// outline is a flat index of a serialized value: where each item lies in the input, and which container holds it. A
+// back-reference is stored as an item's number and never expanded. Cycles are harmless, because a walk takes only as
+// many hops as its path has steps.
 type outline struct {
 	reader
 	work    int
 	items   []item
 	members []member
-	targets []ref // what back-references count: slots, memo, objects or handles
+	targets []ref // targets of back-references, by number: PHP's slots, pickle's memo, Marshal's objects, Java's handles
 
-	symbols []ref     // Marshal
-	stack   []ref     // pickle
-	marks   []int     // pickle
-	types   []typeDef // gob and Java
-	fields  []field   // gob and Java
-	phpSure uint64    // PHP: the number of slots whose numbering is certain
+	symbols []ref     // Marshal's symbol table
+	stack   []ref     // pickle's value stack
+	marks   []int     // the height of stack at each open MARK opcode of pickle
+	types   []typeDef // the types that a gob stream defines, or the classes of a Java stream
+	fields  []field   // the fields of all elements of types
+	phpSure uint64    // number of PHP reference slots whose numbering is certain: see phpSerializable
 }
 
-// ref is an index of items. 0 is an opaque item that never changes.
+// ref is an index into outline.items. Index 0 is a shared opaque item that never changes.
 type ref int32
 
 type itemKind uint8
 
 const (
-	opaque    itemKind = iota // true, floats, and whatever cannot be looked into
-	null                      // also false
-	str                       // text
-	symbol                    // text that, as a key, yields to a string of the same name
-	javaStr                   // text in modified UTF-8
-	positive                  // number
-	negative                  // -number
-	container                 // list, map or object; text may be its class
-	javaClass                 // number indexes types
+	opaque    itemKind = iota // true, floats, and any value that cannot be looked into
+	null                      // null or false
+	str                       // a string, in item.text
+	symbol                    // a symbol or byte string; as a key, it yields to a str of the same name
+	javaStr                   // a string in Java's modified UTF-8
+	positive                  // the integer item.number
+	negative                  // the integer -item.number
+	container                 // a list, map or object; item.text may be its class name
+	javaClass                 // a Java class descriptor; item.number is its index in outline.types
 )
 
+// item is one value in an outline. Its kind says which of the other fields are used.
 type item struct {
 	number uint64
 	text   span
-	pairs  span  // of a Hash of Marshal: its count and its pairs
-	last   int32 // the last member; 0 if there is none
-	length int32 // how many members have an index
+	pairs  span  // the input range with the count and the pairs of a Marshal Hash; empty for other items
+	last   int32 // index in outline.members of a container's last member; 0 if it has none
+	length int32 // number of a container's members that have a list index rather than a key
 	kind   itemKind
 }
 
+// member links an item into a container. The members of one container form a list, from item.last back through
+// previous.
 type member struct {
 	key, value ref
-	index      int32 // -1 if it has a key
+	index      int32 // the member's list index, or -1 if it has a key
 	previous   int32
 }
 
-// typeDef is a gob type or a Java class.
+// typeDef is a type that a gob stream defines, or a Java class.
 type typeDef struct {
 	name      span
-	from, to  int   // of fields
-	id        int64 // gob
-	key, elem int64 // gob
-	super     ref   // Java
-	flags     byte  // gob's kind of type, or Java's flags
+	from, to  int   // the range of the type's fields in outline.fields
+	id        int64 // gob's type id
+	key, elem int64 // gob's type ids of the keys and the elements
+	super     ref   // Java's superclass descriptor; 0 if there is none
+	flags     byte  // gob's kind of type, such as gobStruct, or Java's class descriptor flags
 }
 
 type field struct {
@@ -78,7 +81,7 @@ func (o *outline) reset(in []byte) {
 	o.types, o.fields, o.phpSure = o.types[:0], o.fields[:0], MaxItems
 }
 
-// room charges for one more entry in a table of n, and reports whether it may be added.
+// room charges for adding an entry to a table that has n entries, and reports whether MaxItems allows it.
 func (o *outline) room(n int) bool {
 	o.work += itemWork
 	return o.require(n < MaxItems)
@@ -128,7 +131,7 @@ func (o *outline) push(to, value ref) {
 	}
 }
 
-// remember makes r the target of the next back-reference number.
+// remember assigns the next back-reference number to r, and returns r.
 func (o *outline) remember(r ref) ref {
 	if o.room(len(o.targets)) {
 		o.targets = append(o.targets, r)
@@ -143,8 +146,8 @@ func (o *outline) recall(table []ref, n uint64) ref {
 	return table[n]
 }
 
-// child returns the member that a step names. Of equal keys the last wins, as in the decoder of
-// each format; a symbol or an integer counts only if no string matches.
+// child returns the member of a container that a step names. Among duplicate keys the last wins, as in each format's
+// own decoder. A symbol or an integer key counts only if no string key matches.
 func (s *Scanner) child(of ref, step *step) (value ref, ok bool) {
 	for at := s.items[of].last; at != 0; at = s.members[at].previous {
 		s.work++
@@ -187,7 +190,8 @@ func (s *Scanner) walk(at ref, steps []step) leaf {
 	return s.leaf(at)
 }
 
-// within returns the result of a step into something that is no container.
+// within returns the result of taking a step into the leaf l, which is not a container: absent if l is absent, and
+// otherwise unfit.
 func within(l leaf) leaf { return leaf{kind: min(l.kind, unfit)} }
 
 func (s *Scanner) leaf(at ref) leaf {

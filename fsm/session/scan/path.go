@@ -31,14 +31,14 @@ const (
 
 var formatNames = []string{"text", "json", "php", "phpsession", "pickle", "msgpack", "marshal", "rails", "gob", "java"}
 
-// Path says where a session names its user. It is immutable.
+// Path says where a session value names its user: see ParsePath. It is immutable.
 type Path struct {
 	text         string
 	alternatives [][]stage
-	roots        []root // of the alternatives, each once
+	roots        []root // the distinct roots of the alternatives, where a fencing token can be stored
 }
 
-// stage decodes a string and descends into the result.
+// stage is one part of a path: it decodes a string in one format, and follows its steps into the result.
 type stage struct {
 	format format
 	steps  []step
@@ -46,9 +46,9 @@ type stage struct {
 
 type step struct {
 	name     string
-	index    int  // name as a list index, or -1
-	wildcard bool // name is a prefix
-	decode   bool // name is a format; only while parsing
+	index    int  // name parsed as a list index, or -1 if it is not one
+	wildcard bool // name ended in *, and matches any key that begins with it
+	decode   bool // name began with @, and names a format; used only while parsing
 }
 
 func (s *step) matches(key []byte) bool {
@@ -65,7 +65,7 @@ func (s *step) matches(key []byte) bool {
 //	           cache envelope, or none), gob or java
 //	user       a key, property or field; digits are also a list index
 //	[a.b]      a name with punctuation; the dot before it is optional, as in key[0][0]
-//	login_*    the last key that begins so
+//	login_*    the last key that begins with login_
 //	(a.b|c)    alternatives; the parentheses are optional around a whole path
 //
 // A backslash makes the next byte literal.
@@ -120,7 +120,8 @@ func stagesOf(steps []step) ([]stage, error) {
 	return stages, nil
 }
 
-// pathParser expands groups as it goes: each method returns a list of alternatives.
+// pathParser is a recursive-descent parser for paths. It expands parenthesized groups while it parses, so each grammar
+// method returns a list of alternatives.
 type pathParser struct {
 	text string
 	at   int

@@ -2,8 +2,8 @@ package scan
 
 import "bytes"
 
-// phpSession reads what session.serialize_handler writes: one array for php_serialize, or
-// name|value pairs for php, whose references count across variables.
+// phpSession indexes a session as PHP's session.serialize_handler writes it: one array for the handler php_serialize,
+// or name|value pairs for the handler php, whose back-references are numbered across all variables.
 func (s *Scanner) phpSession() ref {
 	if bytes.HasPrefix(s.in, []byte("a:")) && has(s.in, digits(s.in, 2), ':') {
 		return s.php()
@@ -16,7 +16,8 @@ func (s *Scanner) phpSession() ref {
 	return session
 }
 
-// php reads a value of serialize(). Every value takes a slot, except keys and R: references.
+// php indexes a value written by PHP's serialize(). Every value takes a slot (a back-reference number), except array
+// keys and R: references.
 func (s *Scanner) php() ref {
 	defer s.leave()
 	if !s.enter() {
@@ -74,7 +75,8 @@ func (s *Scanner) phpQuoted(end string) span {
 	return text
 }
 
-// phpScalar keeps an integer as text, since 7 and "7" are also one array key in PHP.
+// phpScalar reads a string or an integer. It keeps an integer as text, since 7 and "7" are the same array key in PHP
+// too.
 func (s *Scanner) phpScalar(tag byte) ref {
 	if tag == 's' {
 		return s.addText(str, s.phpQuoted(";"))
@@ -92,7 +94,7 @@ func (s *Scanner) phpMembers(object bool) ref {
 		tag := s.next()
 		s.expect(":")
 		key := s.phpScalar(tag)
-		// A private name is "\0Class\0name", a protected one "\0*\0name".
+		// Strip the visibility prefix: a private property is named "\0Class\0name", and a protected one "\0*\0name".
 		if name := s.bytes(s.items[key].text); object && has(name, 0, 0) {
 			s.items[key].text.from += int32(bytes.LastIndexByte(name, 0) + 1)
 		}
@@ -102,9 +104,9 @@ func (s *Scanner) phpMembers(object bool) ref {
 	return c
 }
 
-// phpSerializable reads the payload of a Serializable. By convention it is one serialize() call,
-// which shares our slots and stands for the object. Anything else is opaque, and may have taken
-// any number of slots.
+// phpSerializable reads the payload of a PHP Serializable object. By convention the payload is the result of one
+// serialize() call, which shares the enclosing value's back-reference slots and stands for the object. Any other
+// payload is opaque, and may have taken any number of slots, so later references cannot be resolved.
 func (s *Scanner) phpSerializable() ref {
 	slot := len(s.targets)
 	s.remember(0)

@@ -1,7 +1,7 @@
 package scan
 
-// pickle follows the stack machine of protocols 2 to 5 without calling anything: the result of a
-// call is opaque until it is given items or state. The opcodes have the names of pickletools.
+// pickle indexes a Python pickle of protocol 2 to 5. It runs pickle's stack machine without calling anything, so the
+// result of a call is opaque until it is given items or state. Comments name the opcodes as pickletools does.
 func (s *Scanner) pickle() ref {
 	s.expect("\x80")
 	protocol := s.next()
@@ -19,7 +19,7 @@ func (s *Scanner) pickle() ref {
 	return 0
 }
 
-// pickleOp runs an opcode, and returns what it pushes.
+// pickleOp runs one opcode, and returns the value that it pushes, if any.
 func (s *Scanner) pickleOp(op byte) (value ref, pushes bool) {
 	switch op {
 	case 0x95: // FRAME
@@ -130,7 +130,7 @@ func (s *Scanner) pickleLong(size uint64) ref {
 
 func (s *Scanner) pickleTop() ref { return s.recall(s.stack, uint64(len(s.stack))-1) }
 
-// picklePop returns the top n values, which stay valid until the next push.
+// picklePop pops and returns the top n values of pickle's stack. They are valid until the next push.
 func (s *Scanner) picklePop(n int) []ref {
 	if !s.require(0 <= n && n <= len(s.stack)) {
 		return nil
@@ -150,7 +150,8 @@ func (s *Scanner) pickleMarked() []ref {
 	return s.picklePop(len(s.stack) - mark)
 }
 
-// picklePut relies on picklers numbering the memo in order, from 0 or, in Python 2, from 1.
+// picklePut stores the top of the stack in the memo at index n. It relies on picklers numbering the memo consecutively,
+// from 0 or, in Python 2, from 1.
 func (s *Scanner) picklePut(n uint64) {
 	if n == 1 && len(s.targets) == 0 {
 		s.remember(0)
@@ -172,7 +173,7 @@ func (s *Scanner) pickleTuple(values []ref) ref {
 
 func (s *Scanner) pickleFill(values []ref, pairs bool) {
 	c := s.pickleTop()
-	if c != 0 && s.items[c].kind == opaque { // a subclass, such as OrderedDict
+	if c != 0 && s.items[c].kind == opaque { // a call's result that receives items is a container subclass, such as OrderedDict
 		s.items[c].kind = container
 	}
 	s.require(!pairs || len(values)%2 == 0)

@@ -2,8 +2,8 @@ package scan
 
 import "bytes"
 
-// reader is a cursor with a sticky error: after a failure every read yields zeros, so a scanner
-// checks bad only in its loops. Lengths stay uint64 until they are known to fit the input.
+// reader is a cursor over the input, with a sticky error flag, bad. After a failure every read yields zeros, so a
+// scanner needs to check the flag only in its loops. Lengths stay uint64 until they are known to fit the input.
 type reader struct {
 	in    []byte
 	at    int
@@ -11,7 +11,7 @@ type reader struct {
 	bad   bool
 }
 
-// span is a range of the input.
+// span is a range of byte offsets in a reader's input.
 type span struct{ from, to int32 }
 
 func (r *reader) bytes(s span) []byte { return r.in[s.from:s.to] }
@@ -27,7 +27,7 @@ func (r *reader) require(ok bool) bool {
 
 func (r *reader) finished() bool { return r.require(r.at == len(r.in)) }
 
-// enter must be paired with leave, whatever it returns.
+// enter increments the nesting depth, and fails beyond MaxDepth. It must be paired with leave, whatever it returns.
 func (r *reader) enter() bool {
 	r.depth++
 	return r.require(r.depth <= MaxDepth)
@@ -52,7 +52,7 @@ func (r *reader) next() byte {
 	return r.in[r.at-1]
 }
 
-// accept consumes text if it comes next.
+// accept consumes text if the input continues with it, and reports whether it did.
 func (r *reader) accept(text string) bool {
 	if r.bad || len(r.in)-r.at < len(text) || string(r.in[r.at:r.at+len(text)]) != text {
 		return false
@@ -88,5 +88,5 @@ func (r *reader) littleEndian(size uint64) (n uint64) {
 	return n
 }
 
-// signed extends the sign of a number of at most 8 bytes.
+// signed sign-extends n, a two's-complement number of size bytes, at most 8.
 func signed(n, size uint64) int64 { return int64(n<<(64-8*size)) >> (64 - 8*size) }

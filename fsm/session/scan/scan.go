@@ -2,19 +2,19 @@ package scan
 
 // A value beyond one of these limits is Unreadable.
 const (
-	MaxUserBytes  = 256     // a user id
-	MaxValueBytes = 1 << 20 // a value, and what it inflates to
-	MaxDepth      = 128     // nested containers
-	MaxItems      = 1 << 17 // values, members and reference targets, each; JSON has no such limit
+	MaxUserBytes  = 256     // length of a user id
+	MaxValueBytes = 1 << 20 // length of a value, before and after decompression
+	MaxDepth      = 128     // nesting depth of containers
+	MaxItems      = 1 << 17 // number of values, of members and of back-reference targets; JSON has no such limit
 )
 
-// Outcome is what a session says about its user.
+// Outcome is what a session value says about its user.
 type Outcome uint8
 
 const (
 	None       Outcome = iota // the path leads to nothing, null, false or ""
-	User                      // it leads to a string or an integer
-	Unreadable                // anything else; this must never count as a logout
+	User                      // the path leads to a string or an integer, which is the user id
+	Unreadable                // the value is malformed, or the path leads to anything else; must never count as a logout
 )
 
 func (o Outcome) String() string { return [...]string{"none", "user", "unreadable"}[o] }
@@ -23,51 +23,52 @@ func (o Outcome) String() string { return [...]string{"none", "user", "unreadabl
 type Reason uint8
 
 const (
-	Malformed Reason = iota + 1 // it is in none of the path's formats, or beyond a limit
-	Unfit                       // the path leads to something that is no id
-	Stray                       // no framework would store it as a session: see Scanner.Find
+	Malformed Reason = iota + 1 // the value is in none of the path's formats, or exceeds a limit
+	Unfit                       // the path leads to something that is not a user id
+	Stray                       // no framework would store such a value as a session: see Scanner.Find
 )
 
-// Result is the outcome of a scan.
+// Result is what Scanner.Find has found in a session value.
 type Result struct {
 	Outcome Outcome
 	Reason  Reason // 0 unless the Outcome is Unreadable
-	// User is the id, an integer in decimal. It aliases the value or the Scanner: copy it before
-	// either changes.
+	// User is the user id; an integer id is in decimal. It aliases the scanned value or the Scanner's memory, so copy
+	// it before either changes.
 	User []byte
-	// Work is the effort, in units of about one byte read: each decoding pass counts its input,
-	// and each indexed item itemWork more.
+	// Work is the effort of the scan, in units of about one byte read. Each decoding pass counts the length of its
+	// input, plus itemWork for each item that it indexes.
 	Work int
 }
 
-// Scanner holds scratch memory, so that scans do not allocate once it has grown. The zero value
-// is ready. It is not safe for concurrent use, and no result depends on earlier scans.
+// Scanner scans session values. It holds scratch memory, so that scans do not allocate once that has grown. The zero
+// value is ready to use. It is not safe for concurrent use, and no result depends on earlier scans.
 type Scanner struct {
 	outline
-	made []byte // unescaped, inflated and formatted text; only appended to within an alternative
+	made []byte // buffer for unescaped, inflated and formatted text; append-only within one alternative of a path
 
 	parent      ref // the container in which the last step of a walk has looked
-	jsonMembers int // how many members that container has, in JSON
+	jsonMembers int // number of members of the JSON container in which the last step has looked
 
-	reached     ref // where the last walk has ended
-	jsonReached int // the same in JSON, as an offset
+	reached     ref // the item at which the last walk has ended
+	jsonReached int // offset of the JSON value at which the last walk has ended
 }
 
-// leaf is where a run of steps ends.
+// leaf is the result of following the steps of a path: the kind of value found at their end, and its text if it has
+// one.
 type leaf struct {
 	kind leafKind
 	text []byte
 }
 
-// leafKind is ordered by precedence among alternatives: a malformed value may only be in another
-// alternative's format, whereas an unfit one shows that somebody may be logged in.
+// leafKind classifies a leaf. Among a path's alternatives the greatest kind wins, because a malformed value may merely
+// be in another alternative's format, whereas an unfit one shows that somebody may be logged in.
 type leafKind uint8
 
 const (
-	malformed leafKind = iota // not in the format, or beyond a limit
+	malformed leafKind = iota // the value is not in the format, or exceeds a limit
 	absent
-	unfit // neither an id nor, before the last step, a container
-	stray // unfit, and the whole value, where the path expects a string in a second format
+	unfit // the path leads to something that is not an id, or through a non-container
+	stray // the path expects a string that wraps a second format, and the whole value is something else
 	found
 )
 
@@ -78,13 +79,13 @@ func textLeaf(text []byte) leaf {
 	return leaf{found, text}
 }
 
-// Find returns the user that value names at path. The first alternative to yield a user wins.
-// Failing that, the value is Unreadable if no alternative could decode it or if one met something
-// that is no id. With the zero Path, everything is Unreadable.
+// Find returns the user that value names at path. The first alternative to yield a user wins. Failing that, the value
+// is Unreadable if no alternative could decode it, or if one has found something that is not a user id. With the zero
+// Path, every value is Unreadable.
 //
-// An unreadable value is Stray if it is a bare number, as counters are, or if the path expects a
-// string that wraps a second format and the value is another kind of thing, as Laravel's cache
-// entries are. Any other may be a session that is encrypted or compressed.
+// An unreadable value is Stray if it is a bare number, as counters are, or if the path expects a string that wraps a
+// second format and the value is of another type, as Laravel's cache entries are. Any other unreadable value may be an
+// encrypted or compressed session.
 func (s *Scanner) Find(path Path, value []byte) Result {
 	if len(value) > MaxValueBytes {
 		return Result{Outcome: Unreadable, Reason: Malformed, Work: 1}
@@ -99,7 +100,7 @@ func (s *Scanner) Find(path Path, value []byte) Result {
 			}
 		}
 	}
-	s.in = nil // do not pin the value
+	s.in = nil // do not keep the caller's value alive
 	reason := Malformed
 	switch {
 	case best.kind == found:
@@ -114,8 +115,8 @@ func (s *Scanner) Find(path Path, value []byte) Result {
 	return Result{Outcome: Unreadable, Reason: reason, Work: s.work}
 }
 
-// JavaZero reports whether value is a serialized Java 0, and the work done. Spring Session marks
-// a logged-out session so, in the field maxInactiveInterval.
+// JavaZero reports whether value is a serialized Java 0, and returns the work done. Spring Session stores such a 0 in
+// the field maxInactiveInterval of a session that is logged out.
 func (s *Scanner) JavaZero(value []byte) (zero bool, work int) {
 	r := s.Find(javaRoot, value)
 	return string(r.User) == "0", r.Work

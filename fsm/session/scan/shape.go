@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Shape describes the ids of sessions, to tell them from other keys under the same prefix. The
-// zero Shape matches every id. Shapes are comparable.
+// Shape describes the form of session ids, to tell sessions from other keys under the same prefix. The zero Shape
+// matches every id. Shapes can be compared with ==.
 type Shape struct {
 	text     string
 	alphabet [4]uint64
