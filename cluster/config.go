@@ -19,8 +19,8 @@ import (
 	"holdfast/fsm"
 )
 
-// Config has the settings of a node. Every field has a default, except where its comment says that
-// it is required or optional.
+// Config holds the settings of a node. Every field has a default, except where its comment says that it is required or
+// optional.
 type Config struct {
 	// ID is the node's name in its cluster, and never changes: 1 to 64 letters, digits,
 	// '.', '_' or '-'. Default: the id stored in Dir, or a random one, which is then stored.
@@ -33,120 +33,118 @@ type Config struct {
 	// every address. Required.
 	Bus string
 
-	// Advertise is the host:port that the other nodes dial to reach this one. A name is
-	// resolved at every dial. Default: the entry of Join that leads to this node; else Bus; if
-	// Bus has no host, the address of the interface that reaches the other nodes.
+	// Advertise is the host:port that the other nodes dial to reach this one. A name is resolved at every dial.
+	// Default: the entry of Join that leads to this node; otherwise Bus; or, if Bus has no host, the address of the
+	// interface that reaches the other nodes.
 	Advertise string
 
 	// Client is the host:port where this node listens for clients. An empty host means every
 	// address. Optional.
 	Client string
 
-	// ClientTLS is like Client for a second port with TLS. Agents that use TLS are told this one, unless there is Announce.
+	// ClientTLS is like Client, for a second client port that uses TLS. Agents that use TLS are given this address,
+	// unless Announce is set.
 	ClientTLS string
 
-	// DataListeners and SentinelListeners become status.Member.Ports at every node. Optional: without DataListeners, clients are told
-	// Client or ClientTLS.
+	// DataListeners and SentinelListeners are the addresses of this node's Redis and Sentinel ports, which every node
+	// reports in status.Member.Ports. Optional: without DataListeners, clients are given Client or ClientTLS.
 	DataListeners, SentinelListeners status.Listeners
 
-	// Announce is the host:port that clients dial to reach this node. All nodes tell it to their
-	// clients. Default: Client; if Client has no host, the host is that of Advertise.
+	// Announce is the host:port that clients dial to reach this node, and that all nodes report to their clients.
+	// Default: Client; if Client has no host, the host is that of Advertise.
 	Announce string
 
-	// Join has bus addresses, host:port, of nodes of the cluster. This node's own may be among
-	// them, and a name may resolve to several addresses. If Join is empty, the node forms a
-	// cluster of one at its first start.
+	// Join lists bus addresses, host:port, of nodes of the cluster. This node's own may be among them, and a name may
+	// resolve to several addresses. If Join is empty, the node bootstraps a cluster of one at its first start.
 	Join []string
 
-	// BootstrapExpect is how many new nodes must reach each other before they form a
-	// cluster. Default 1 without Join, else 3; 1 to 9.
+	// BootstrapExpect is how many new nodes must reach each other before they bootstrap a cluster. Default 1 without
+	// Join, else 3; 1 to 9.
 	BootstrapExpect int
 
-	// FirstUsers become the users of a cluster that this node helps to form. Optional.
+	// FirstUsers become the initial ACL users of a cluster that this node helps to bootstrap. Optional.
 	FirstUsers *fsm.Users
 
-	// Seed returns the first state of a cluster that this node founds: see fsm.LoadBackup. It is not called at a
-	// node that has data or finds a cluster. Its error ends the node. Optional.
+	// Seed returns the initial state of a cluster that this node bootstraps: see fsm.LoadBackup. It is not called if
+	// the node has data or finds an existing cluster. An error from it shuts the node down. Optional.
 	Seed func(context.Context) (*fsm.Machine, error)
 
-	// SeedSettings has the flags that decide what Seed returns, by name. No cluster forms while a flag differs among the
-	// nodes that have it here. Their logs and Ready show the values, so none may be a secret. Optional.
+	// SeedSettings holds, by name, the flags that determine what Seed returns. No cluster is bootstrapped while the
+	// nodes that list a flag here disagree on its value. The values appear in logs and in the error of Ready, so none
+	// may be a secret. Optional.
 	SeedSettings map[string]string
 
-	// SeedSettingsOf returns the SeedSettings of the founder that has begun a state. No cluster forms while its nodes have
-	// others, as after a restart in the middle of a restore. Optional.
+	// SeedSettingsOf returns the SeedSettings with which the bootstrapping node created the given state. Bootstrap does
+	// not finish while the nodes have different settings, as after a restart in the middle of a restore. Optional.
 	SeedSettingsOf func(*fsm.Machine) map[string]string
 
-	// BootstrapForce lets new nodes form a cluster although an address of Join hangs or fails the
-	// handshake. Default false: a member of an existing cluster may be behind that address.
+	// BootstrapForce lets new nodes bootstrap a cluster even if an address of Join hangs or fails the handshake.
+	// Default false, because a member of an existing cluster may be behind that address.
 	BootstrapForce bool
 
-	// Replicas returns how many nodes an orchestrator is to run, whose ids are SET-0, SET-1 and so on.
-	// The members then follow that count: see package membership. Optional.
+	// Replicas returns how many nodes an orchestrator is meant to run, with the ids SET-0, SET-1 and so on, as in a
+	// Kubernetes StatefulSet. The cluster's membership then follows that count: see package membership. Optional.
 	Replicas func(context.Context) (int, error)
 
-	// MaxClusterVersion keeps the cluster version from rising above it, so that the nodes can be
-	// rolled back to the release of that version. Default 0: no limit.
+	// MaxClusterVersion keeps the cluster version from rising above this value, so that the nodes can be rolled back to
+	// the release of that version. Default 0: no limit.
 	MaxClusterVersion int
 
-	// CommitTimeout is the longest wait for the outcome of a write, or for a current answer to
-	// a read. Default 10 s; 100 ms to 10 min.
+	// CommitTimeout is the longest wait for the outcome of a write, or for a linearizable read. Default 10 s; 100 ms to
+	// 10 min.
 	CommitTimeout time.Duration
 
-	// ElectionTimeout is how long a follower hears nothing from its leader before raft stands
-	// for election. The actual wait is random, between one and two times as long. Default
-	// 500 ms; 50 ms to 1 min.
+	// ElectionTimeout is how long a follower hears nothing from its leader before raft stands for election. Raft's
+	// actual wait is random, between one and two times as long, but the failure detectors of package leadership usually
+	// act sooner. Default 500 ms; 50 ms to 1 min.
 	ElectionTimeout time.Duration
 
-	// MaxClockSkew is how early or late a deadline may be because clocks are wrong. The
-	// cluster's time is the leader's clock, limited to the median of the voters' clocks plus or
-	// minus half of MaxClockSkew. A leader whose own clock is further off hands over. Default
-	// 1 s; 20 ms to 1 h.
+	// MaxClockSkew is how early or late a key may expire because clocks are wrong. The cluster's time is the leader's
+	// clock, clamped to the median of the voters' clocks plus or minus half of MaxClockSkew. A leader whose own clock
+	// is further off transfers leadership. Default 1 s; 20 ms to 1 h.
 	MaxClockSkew time.Duration
 
-	// SnapshotBytes is how many bytes of log entries are applied before the node takes a
-	// snapshot by itself. After a large snapshot it waits for more: see package snapshot. Default
-	// 64 MiB; at least 4 KiB.
+	// SnapshotBytes is how many bytes of log entries are applied before the node takes a snapshot automatically. After
+	// a large snapshot it waits for more: see package snapshot. Default 64 MiB; at least 4 KiB.
 	SnapshotBytes int64
 
-	// TrailingLogs is how many entries a snapshot leaves in the log. A follower that was away
-	// briefly needs no snapshot then. Default 4096; at least 0.
+	// TrailingLogs is how many entries a snapshot leaves in the log, so that a follower that was briefly away can catch
+	// up without a snapshot. Default 4096; at least 0.
 	TrailingLogs uint64
 
 	// SnapshotRetain is how many snapshots are kept on disk. Default 2; at least 1.
 	SnapshotRetain int
 
-	// DigestInterval is how often the nodes compare their states. They do it less often if
-	// hashing the state would take more than a hundredth of a core. Default 1 min; 100 ms to
-	// 24 h, or 0 for never.
+	// DigestInterval is how often the nodes compare hashes of their states to detect divergence. They do so less often
+	// if hashing would take more than a hundredth of a core. Default 1 min; 100 ms to 24 h, or 0 for never.
 	DigestInterval time.Duration
 
-	// MaxEntryBytes limits the size of the requests that are packed into one log entry. The
-	// replies that they are expected to get count as well, with a sixteenth of their size. A
-	// single group of requests may exceed the limit. Default 480 KiB; 4 KiB to 48 MiB.
+	// MaxEntryBytes limits the size of the requests that are packed into one log entry. Their expected replies count as
+	// well, with a sixteenth of their size. The requests that one connection submits together may exceed the limit.
+	// Default 480 KiB; 4 KiB to 48 MiB.
 	MaxEntryBytes int
 
-	// MaxPendingBytes limits the size of all requests that wait for an answer on this node.
-	// Write blocks when it is reached. Default 256 MiB; at least MaxEntryBytes.
+	// MaxPendingBytes limits the total size of the unanswered requests at this node. Write blocks when it is reached.
+	// Default 256 MiB; at least MaxEntryBytes.
 	MaxPendingBytes int64
 
-	// MaxHandshakes limits the bus connections that have not authenticated yet; one more closes the
-	// oldest, so a node can always connect. Default 256, which 0 selects too.
+	// MaxHandshakes limits the bus connections that have not authenticated yet. A further connection closes the oldest,
+	// so a real node can always connect. Default 256, which 0 also selects.
 	MaxHandshakes int
 
-	// Memory is the memory that this node can use. The node with the least memory decides how much
-	// the keys of the cluster may take. Default: not known. Memory.Keys is 0 or at least 1 MiB.
+	// Memory is the memory that this node can use. The node with the least memory determines the cluster's maxmemory.
+	// Default: unknown. Memory.Keys is 0 or at least 1 MiB.
 	Memory Memory
 
-	// MemoryShare is called with this node's part of Memory.Bytes: at the start, and when it
-	// changes because of other nodes on the same host. Default: does nothing.
+	// MemoryShare is called with this node's share of Memory.Bytes: at the start, and whenever the share changes
+	// because of other nodes on the same host. Default: does nothing.
 	MemoryShare func(bytes int64)
 
-	// UnsafeLocalReads answers reads without asking a quorum whether this node still leads. It
-	// is for a test, which shows that reads are not linearizable without that RPC.
+	// UnsafeLocalReads makes the leader answer reads without confirming its leadership with a quorum. It exists for a
+	// test, which shows that reads are not linearizable without that confirmation.
 	UnsafeLocalReads bool
 
-	// Logger receives the node's messages. Default slog.Default().
+	// Logger receives the node's log messages. Default slog.Default().
 	Logger *slog.Logger
 
 	// Listen opens the listener of this node's bus. Dial connects to the bus of another node;
@@ -155,30 +153,32 @@ type Config struct {
 	Listen func(address string) (net.Listener, error)
 	Dial   func(address string, timeout time.Duration) (net.Conn, error)
 
-	// Credentials returns what this node shows to the other nodes, and what it accepts from them. It
-	// is called twice a second. New ones count for open connections as well. Default: connections
-	// between nodes are not encrypted.
+	// Credentials returns the TLS credentials that this node presents to the other nodes, and those that it accepts
+	// from them. It is called twice a second, and changed credentials also apply to open connections. Default:
+	// connections between nodes are not encrypted.
 	Credentials func() *peertls.Credentials
 
 	// FS is the file system where the node keeps its files. Default: the operating system's.
 	FS storage.FS
 
-	// SegmentBytes is the size of each file of the log. The node reserves a whole file at a time:
-	// with large files, writes visibly stall meanwhile. Default 16 MiB; 64 KiB to 1 GiB.
+	// SegmentBytes is the size of each file of the log. The node preallocates a whole file at a time, which stalls
+	// writes noticeably if files are large. Default 16 MiB; 64 KiB to 1 GiB.
 	SegmentBytes int
 
-	// Clock is the node's own clock in Unix milliseconds. Default: the system's.
+	// Clock returns the node's own time in Unix milliseconds. Default: the system clock.
 	Clock func() int64
 
-	// MemoryShort reports whether this process needs nearly all memory that it may take. Default: it never does.
+	// MemoryShort reports whether this process is close to its memory limit. Default: always false.
 	MemoryShort func() bool
 
-	// ProcessorUse returns the part of its processors, from 0 to 1, that this process has used since the last call. It keeps a
-	// leader that is merely busy from counting as slow. Calls do not overlap. Default: nil, which stands for 0.
+	// ProcessorUse returns the fraction of its processors, from 0 to 1, that this process has used since the last call.
+	// It keeps a leader that is merely busy from counting as degraded. Calls are never concurrent. Default: nil, which
+	// stands for 0.
 	ProcessorUse func() float64
 
-	// Wakeups returns how often this process's threads have got a processor since the last call, and how long they have used it and
-	// waited for it in all. That decides how many messages overlap. If it is nil or counts none, a usual machine is assumed.
+	// Wakeups returns how often this process's threads have been scheduled since the last call, and the total time that
+	// they ran and waited for a processor. These figures help to decide how many messages are in flight: see package
+	// overlap. If it is nil or returns a count of 0, typical values are assumed.
 	Wakeups func() (count int, run, wait time.Duration)
 
 	// Restoring is called before the node restores a snapshot. The function that it returns is
@@ -186,14 +186,14 @@ type Config struct {
 	Restoring func() (ended func())
 }
 
-// Memory is the memory that a node can use.
+// Memory describes the memory that a node can use.
 type Memory struct {
-	Bytes int64  // of its container, or else of its machine; 0: not known
-	Host  string // names this container or machine: nodes with the same Host share its memory
-	Keys  int64  // what the keys may take of it; 0: half of what the program leaves
+	Bytes int64  // memory of the node's container, or else of its machine; 0 if unknown
+	Host  string // identifies the container or machine; nodes with the same Host share its memory
+	Keys  int64  // bytes that the keys may use (maxmemory); 0 means half of what the process itself leaves
 }
 
-// DefaultConfig returns the defaults. Only Dir and Bus have to be added.
+// DefaultConfig returns a Config with all defaults. The caller must still set Dir and Bus.
 func DefaultConfig() Config {
 	return Config{
 		CommitTimeout:   10 * time.Second,
@@ -297,7 +297,7 @@ func validateAddress(name, address string) error {
 	return nil
 }
 
-// storage returns the part of the settings that package storage needs.
+// storage returns the subset of the settings that package storage needs.
 func (c *Config) storage() storage.Config {
 	return storage.Config{
 		Dir: c.Dir, FS: c.FS, SegmentBytes: c.SegmentBytes, SnapshotRetain: c.SnapshotRetain,
@@ -305,7 +305,8 @@ func (c *Config) storage() storage.Config {
 	}
 }
 
-// scale returns the rules for a node's set, or the zero value without an orchestrator.
+// scale returns the scaling rules for the set of replicas that nodeID belongs to, or the zero value if no orchestrator
+// is configured (see Replicas).
 func (c *Config) scale(nodeID string) member.Scale {
 	if c.Replicas == nil {
 		return member.Scale{}

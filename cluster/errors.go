@@ -8,26 +8,26 @@ import (
 	"holdfast/cluster/outbox"
 )
 
-// What happened to a request that gets no reply. The client receives code and text of the error.
+// These errors tell a client what happened to a request that got no reply. They are sent with their code and text.
 var (
 	ErrNoLeader  = outbox.ErrNoLeader
 	ErrDiskFull  = outbox.ErrDiskFull
 	ErrUncertain = outbox.ErrUncertain
 	ErrClosed    = outbox.ErrClosed
-	ErrNotFormed = base.ErrNotFormed   // it did not run, because the cluster has never been complete
-	ErrForgotten = agents.ErrForgotten // it did not run, because the keyspace does not know its agent
+	ErrNotFormed = base.ErrNotFormed   // the request did not run, because the cluster has not finished bootstrapping
+	ErrForgotten = agents.ErrForgotten // the request did not run, because its agent is not registered
 )
 
-// Why a node refuses Lead or Forget.
+// These errors are the reasons for which a node refuses Lead or Forget.
 var (
-	ErrLeads      = leadership.ErrLeads      // it is the leader
-	ErrNotVoter   = leadership.ErrNotVoter   // it is not a voter, or not yet
-	ErrUnfit      = leadership.ErrUnfit      // its disk is full or has stalled
-	ErrForgetSelf = membership.ErrForgetSelf // it is asked to forget itself
+	ErrLeads      = leadership.ErrLeads      // the node is the leader
+	ErrNotVoter   = leadership.ErrNotVoter   // the node is not a voter, or not yet
+	ErrUnfit      = leadership.ErrUnfit      // the node's disk is full or has stalled
+	ErrForgetSelf = membership.ErrForgetSelf // the node was asked to remove itself
 )
 
-// Why a node has ended that can be opened again at once.
+// These errors are reasons for a shutdown (see Node.Err) after which the node can be opened again at once.
 var (
-	ErrRejoin        = base.ErrRejoin              // its directory was superseded or is an old copy, so it rejoins as a new node would
-	ErrTransferStuck = leadership.ErrTransferStuck // raft has not finished a leadership transfer
+	ErrRejoin        = base.ErrRejoin              // the data directory was superseded or is an old copy; the node rejoins as new
+	ErrTransferStuck = leadership.ErrTransferStuck // raft did not finish a leadership transfer
 )

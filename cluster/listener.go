@@ -8,45 +8,48 @@ import (
 	"holdfast/fsm"
 )
 
-// Listener hears what a node has to report besides replies. Other goroutines wait for its methods,
-// so they must not wait for clients, disks or the network.
+// Listener receives what a node reports apart from replies: broadcasts, keyspace events, key changes and latencies.
+// Other goroutines wait for its methods, so these must not block on clients, disks or the network.
 type Listener interface {
-	// Receive answers a message that a node, perhaps this one, has broadcast.
+	// Receive handles and answers a message that a node, possibly this one, has broadcast. at is the message's source
+	// and sequence number.
 	Receive(message []byte, at status.Position) (answer []byte)
 
-	// Events reports what the entry at an index has done to keys. After a restart, the events of the last
-	// entries in the log are reported again.
+	// Events reports the keyspace events of the log entry at index. After a restart, the events of the last entries in
+	// the log are reported again.
 	Events(index uint64, events []fsm.Event)
 
-	// Changed reports the names of the keys that the entry at an index has changed; all means every key. See
-	// TrackChanges.
+	// Changed reports the names of the keys that the log entry at index has changed; all means every key. It must be
+	// enabled with Node.TrackChanges.
 	Changed(index uint64, keys []string, all bool)
 
 	// WatchScript returns a watcher for a script that a client of this node has sent.
 	WatchScript() fsm.ScriptWatcher
 
-	// Skipped says that this node does not know the events up to an index, because it has restored a
+	// Skipped reports that this node will never see the events of the entries up to index, because it has restored a
 	// snapshot.
 	Skipped(index uint64)
 
-	// Took reports how long commands had to wait for something: for the log's way to the disk
-	// ("aof-fsync-always"), or for the beginning of a snapshot ("rdb-snapshot").
+	// Took reports a latency that commands were exposed to: a write to the log's disk (event "aof-fsync-always"), or
+	// the start of a snapshot ("rdb-snapshot").
 	Took(event string, took time.Duration)
 }
 
-// authorListener is a Listener that also wants to know which request has made each change. ChangedBy is called in place of Changed.
+// authorListener is implemented by a Listener that also wants to know which request has made each change. ChangedBy is
+// then called in place of Changed.
 type authorListener interface {
 	ChangedBy(index uint64, keys []string, authors fsm.Authors, all bool)
 }
 
-// Listen sets the listener. Nothing is reported before that.
+// Listen sets the node's Listener. Reports from before the call are dropped.
 func (n *Node) Listen(l Listener) { n.listener.to.Store(&l) }
 
-// TrackChanges makes the node report changes of keys to its listener, or not any more.
+// TrackChanges turns the reporting of changed keys to Listener.Changed on or off.
 func (n *Node) TrackChanges(on bool) { n.machine.TrackChanges(on) }
 
-// watchScript returns the watcher of a script that this node or one of its agents has received.
-// One that only reads has no origin.
+// watchScript returns the Listener's watcher for a script that this node or one of its agents has received, and nil for
+// any other script. origin is the incarnation that identifies the script's sender, or 0 for a read-only script, which
+// runs outside the log.
 func (n *Node) watchScript(origin uint64) fsm.ScriptWatcher {
 	l := n.listener.to.Load()
 	if l == nil || origin != 0 && !n.receivedHere(origin) {
@@ -55,12 +58,13 @@ func (n *Node) watchScript(origin uint64) fsm.ScriptWatcher {
 	return (*l).WatchScript()
 }
 
-// receivedHere reports whether the requests of an incarnation come from this node or one of its agents.
+// receivedHere reports whether the sender with this incarnation is this node, or an agent that has recently written
+// through it.
 func (n *Node) receivedHere(incarnation uint64) bool {
 	return incarnation == n.outbox.Incarnation() || n.agents.WritesHere(incarnation)
 }
 
-// relay passes the parts' reports on to the Listener, and drops them until there is one.
+// listenerProxy forwards the reports of the node's parts to the Listener, and drops them until one is set.
 type relay struct{ to atomic.Pointer[Listener] }
 
 func (r *relay) Receive(message []byte, at status.Position) []byte {

@@ -16,35 +16,35 @@ import (
 	"holdfast/fsm"
 )
 
-// Remains is what a stopped node has of a cluster that has lost its majority for good. It can become
-// a new cluster of only this node: see Recover.
+// Remains is the data that a stopped node holds of a cluster that has permanently lost its majority. Recover turns it
+// into a new cluster with only this node.
 type Remains struct {
 	NodeID    string
-	ClusterID string // of the lost cluster
+	ClusterID string // id of the lost cluster
 
-	// Interrupted is true if an earlier Recover did not finish. Then only Recover is possible, and the
-	// fields below are empty.
+	// Interrupted is true if an earlier Recover did not finish. The only thing to do then is to call Recover again, and
+	// the fields below are empty.
 	Interrupted bool
 
 	Members   []raft.Server
-	Term      uint64 // of the last entry in the log
+	Term      uint64 // term of the last entry in the log
 	Index     uint64
-	LastWrite time.Time // by the clock of the cluster
+	LastWrite time.Time // time of the last entry, by the cluster's clock
 	Keys      int
-	Diverged  bool // the node had found that its data was not that of the majority
+	Diverged  bool // whether the node had found its data to differ from the majority's
 
-	// Superseded says why the cluster has told this directory not to vote again, or is "".
+	// Superseded is the reason for which the cluster has barred this data directory from voting again, or "" if it has
+	// not.
 	Superseded string
 
 	directory string
 	committed epoch.Position
-	peers     []string // bus addresses that the mark of a superseded directory has
+	peers     []string // the members' bus addresses, as recorded when the directory was superseded
 	recovery  *storage.Recovery
 	machine   *fsm.Machine
 }
 
-// OpenRemains reads the data directory of a stopped node, and changes nothing in it. The caller
-// closes the result.
+// OpenRemains reads the data directory of a stopped node without changing it. The caller must close the result.
 func OpenRemains(dir string, log *slog.Logger) (*Remains, error) {
 	config := DefaultConfig()
 	config.Dir, config.Logger = dir, log
@@ -83,7 +83,7 @@ func openRemains(config *Config) (*Remains, error) {
 // Setting returns a replicated setting, and false if it was never set.
 func (r *Remains) Setting(name string) (string, bool) { return r.machine.Setting(name) }
 
-// Close lets the node start again.
+// Close releases the data directory, so that the node can start again.
 func (r *Remains) Close() error { return r.recovery.Close() }
 
 // Voters returns the ids of the members that could vote, sorted.
@@ -97,7 +97,8 @@ func (r *Remains) Voters() (ids []string) {
 	return ids
 }
 
-// Bus returns the address that the cluster has on record for this node, or its id if there is none.
+// Bus returns the bus address that the cluster's configuration records for this node, or the node's id if there is
+// none.
 func (r *Remains) Bus() string {
 	for _, server := range r.Members {
 		if string(server.ID) == r.NodeID {
@@ -107,7 +108,8 @@ func (r *Remains) Bus() string {
 	return r.NodeID
 }
 
-// NeedsOthers reports whether the node cannot lead by itself. If it can, there is nothing to recover.
+// NeedsOthers reports whether the node needs other nodes to become the leader. If it does not, there is nothing to
+// recover.
 func (r *Remains) NeedsOthers() bool {
 	voters := r.Voters()
 	return r.Superseded != "" || len(voters) != 1 || voters[0] != r.NodeID
@@ -158,8 +160,8 @@ func (r *Remains) readSnapshot(snapshots raft.SnapshotStore) error {
 	return nil
 }
 
-// readLog applies all entries that the log has after the snapshot. Nobody can tell any more which of
-// the last ones were committed.
+// readLog applies all log entries after the snapshot, including the last ones, since nobody can tell any more which of
+// those were committed.
 func (r *Remains) readLog(log raft.LogStore) error {
 	last, err := log.LastIndex()
 	if err != nil {
@@ -184,9 +186,9 @@ func (r *Remains) readLog(log raft.LogStore) error {
 	return nil
 }
 
-// Recover makes this node the only member of a new cluster, which has all of its data, and returns
-// the new cluster's id. replaceSecret is called while the node cannot start. If Recover is
-// interrupted, it can be called again, and replaceSecret as well.
+// Recover makes this node the only member of a new cluster that has all of its data, and returns the new cluster's id.
+// It calls replaceSecret at a point at which the node cannot start yet. An interrupted Recover can be called again,
+// which may call replaceSecret again too.
 func (r *Remains) Recover(replaceSecret func() error) (clusterID string, err error) {
 	if !r.Interrupted {
 		clusterID = successorID(r.ClusterID)
@@ -202,10 +204,11 @@ func (r *Remains) Recover(replaceSecret func() error) (clusterID string, err err
 	return r.recovery.Identity.ClusterID, r.recovery.Finish(replaceSecret)
 }
 
-// OldDir returns where Recover leaves the old files.
+// OldDir returns the directory to which Recover moves the lost cluster's files.
 func (r *Remains) OldDir() string { return r.recovery.OldDir(r.ClusterID) }
 
-// leaveCluster changes what the state says of the cluster, as entries of its log would.
+// leaveCluster records the new cluster id in the recovered state, and removes the registrations of all nodes and
+// agents, by applying synthetic log entries.
 func (r *Remains) leaveCluster(clusterID string) {
 	at := r.machine.Clock()
 	entries := [][]byte{fsm.AppendFormed(nil, at, clusterID)}
@@ -219,10 +222,10 @@ func (r *Remains) leaveCluster(clusterID string) {
 }
 
 func (r *Remains) writeSnapshot(disk *storage.Storage) error {
-	// The address may be an old one, and lacks the identity of the new files. The node corrects it when it leads.
+	// The address may be outdated, and lacks the id of the new data directory. The node corrects it once it leads.
 	self := raft.Server{ID: raft.ServerID(r.NodeID), Address: consensus.MemberAddress(r.Bus(), "")}
 	alone := raft.Configuration{Servers: []raft.Server{self}}
-	_, transport := raft.NewInmemTransport(self.Address) // only encodes the address
+	_, transport := raft.NewInmemTransport(self.Address) // raft needs a transport here only to encode the address
 	defer transport.Close()
 	sink, err := disk.Snapshots.Create(raft.SnapshotVersionMax, r.Index, r.Term, alone, 1, transport)
 	if err != nil {

@@ -20,16 +20,16 @@ import (
 	"holdfast/fsm"
 )
 
-// Survey says whom CheckLost asks beside the recorded members, and how.
+// Survey configures how Remains.CheckLost looks for surviving nodes, in addition to asking the recorded members.
 type Survey struct {
-	Join        []string             // more bus addresses, as in Config.Join
-	Ignore      []string             // addresses not to ask
-	Credentials *peertls.Credentials // nil: the bus is not encrypted
+	Join        []string             // further bus addresses to ask, as in Config.Join
+	Ignore      []string             // addresses that must not be asked
+	Credentials *peertls.Credentials // TLS credentials for the bus; nil if it is not encrypted
 }
 
-// CheckLost asks the old members whether the cluster really is lost. It returns an error if a majority
-// lives, if another survivor has been recovered, or if a node answers that cannot be asked and so may be
-// either. An address that stays silent is no obstacle.
+// CheckLost asks the former members whether the cluster really is lost. It returns an error if a leader or a majority
+// is alive, if another survivor has already been recovered, or if a node refuses the TLS handshake and so might be
+// either. Addresses that do not respond are ignored.
 func (r *Remains) CheckLost(ctx context.Context, s Survey) error {
 	names := slices.Concat(s.Join, r.peers)
 	for _, server := range r.Members {
@@ -66,12 +66,14 @@ func (r *Remains) CheckLost(ctx context.Context, s Survey) error {
 	return errors.Join(refusals...)
 }
 
-// votesAs reports whether a node is this voter.
+// votesAs reports whether the node that sent hello h is the voter server, with the data directory that the
+// configuration records.
 func votesAs(server raft.Server, h bus.Hello) bool {
 	return server.Suffrage == raft.Voter && string(server.ID) == h.NodeID && consensus.AllowsDirectory(server, h.Directory)
 }
 
-// ask returns the hellos of the nodes behind these names, and an error for each that refuses the handshake.
+// ask resolves the names and returns the hellos of the nodes behind them, and an error for each node that refuses the
+// TLS handshake.
 func (s Survey) ask(ctx context.Context, names []string) (answers []bus.Hello, refusals []error) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -101,10 +103,11 @@ func (s Survey) ask(ctx context.Context, names []string) (answers []bus.Hello, r
 	return answers, refusals
 }
 
-// surveyTimeout is longer than bus.HelloTimeout: a member that is only slow must not count as lost, and nobody asks it again.
+// surveyTimeout bounds the dial, and then the exchange of hellos, with each surveyed node. It is longer than
+// bus.HelloTimeout because each node is asked only once, and one that is merely slow must not count as lost.
 const surveyTimeout = 3 * bus.HelloTimeout
 
-// greet introduces itself as a new node, which changes nothing at the other one.
+// greet returns the hello of the node at address. It poses as a new node, which changes nothing at the other side.
 func (s Survey) greet(ctx context.Context, address string) (bus.Hello, error) {
 	conn, err := socket.DialContext(ctx, address, surveyTimeout)
 	if err != nil {

@@ -6,55 +6,62 @@ import (
 	"holdfast/fsm"
 )
 
-// RegisterAgent enters the incarnation of a user's agent in the log. See [agents.Service.RegisterAgent].
+// RegisterAgent registers the agent name, which is logged in as the ACL user user, in the log. It returns the
+// incarnation, the number with which the agent's request ids begin. See [agents.Service.RegisterAgent].
 func (n *Node) RegisterAgent(ctx context.Context, name, user string) (incarnation uint64, err error) {
 	return n.agents.RegisterAgent(ctx, name, user)
 }
 
-// CheckAgent checks that an incarnation belongs to the agent with a name.
+// CheckAgent returns nil if incarnation is the present registration of the agent name. See [agents.Service.CheckAgent].
 func (n *Node) CheckAgent(ctx context.Context, name string, incarnation uint64) error {
 	return n.agents.CheckAgent(ctx, name, incarnation)
 }
 
-// ForgetAgent removes an agent's incarnation.
+// ForgetAgent removes the registration of the agent name, and with it the agent's saved replies.
 func (n *Node) ForgetAgent(ctx context.Context, name string) error {
 	return n.agents.ForgetAgent(ctx, name)
 }
 
-// WriteForAgent is like Write for requests that have the ids of an agent. See [agents.Service.WriteForAgent].
+// WriteForAgent is like Write for a batch of requests that already carry an agent's ids. See
+// [agents.Service.WriteForAgent].
 func (n *Node) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit int) (replies []fsm.Reply, err error) {
 	return n.agents.WriteForAgent(ctx, group, limit)
 }
 
-// RenewTicket prolongs the ticket of an agent with a name for a user, and returns its number, or 0 if it has none. See
-// [agents.Service.RenewTicket].
+// RenewTicket extends the ticket with which the agent name may reconnect as an ACL user after a change of password. It
+// returns the ticket's number, or 0 if the agent has none. See [agents.Service.RenewTicket].
 func (n *Node) RenewTicket(ctx context.Context, name, user string, issue bool) (ticket uint64, err error) {
 	return n.agents.RenewTicket(ctx, name, user, issue)
 }
 
-// HasTicket reports whether this node's state has the ticket of an agent for a user.
+// HasTicket reports whether, in this node's copy of the state, ticket is the valid reconnection ticket of the agent
+// name for the ACL user user.
 func (n *Node) HasTicket(name, user string, ticket uint64) bool {
 	return n.agents.HasTicket(name, user, ticket)
 }
 
-// RevokeTickets ends the ticket of an agent for a user, or those of all agents if name is "". See
-// [agents.Service.RevokeTickets].
+// RevokeTickets revokes the reconnection ticket of the agent name for an ACL user, or that user's tickets of all agents
+// if name is "". See [agents.Service.RevokeTickets].
 func (n *Node) RevokeTickets(ctx context.Context, name, user string) error {
 	return n.agents.RevokeTickets(ctx, name, user)
 }
 
-// RevokeAppliedTickets is RevokeTickets for the tickets in this node's state. See [agents.Service.RevokeAppliedTickets].
+// RevokeAppliedTickets is like RevokeTickets, but revokes only the tickets that this node has already applied. See
+// [agents.Service.RevokeAppliedTickets].
 func (n *Node) RevokeAppliedTickets(ctx context.Context, name, user string) error {
 	return n.agents.RevokeAppliedTickets(ctx, name, user)
 }
 
-// AnswersFor calls hear with the answers to the clients of an agent's incarnation that have waited: first with those of
-// the last seconds, and then with each new one, perhaps twice. See [blocking.Waiters.AnswersFor].
+// AnswersFor subscribes onReply to the replies for the blocked clients of the agent with this incarnation, until stop
+// is called. It first replays the replies of the last seconds, and then delivers each new one, possibly twice. See
+// [blocking.Waiters.AnswersFor].
 func (n *Node) AnswersFor(incarnation uint64, hear func(number uint64, reply fsm.Reply)) (stop func()) {
 	return n.waiters.AnswersFor(incarnation, hear)
 }
 
-// TryPath sends a message to the leader and back, for an agent that compares its nodes. See [trial.Runner.TryPath].
+// TryPath probes the path that a command takes from this node to the leader and back, for an agent that compares the
+// latency of its nodes. padded enlarges the message, and onlyNode says that the agent can reach no other node. See
+// [probe.Runner.ProbePath].
 func (n *Node) TryPath(ctx context.Context, ballast, onlyNode bool) error {
 	return n.trials.TryPath(ctx, ballast, onlyNode)
 }

@@ -6,25 +6,27 @@ import (
 	"holdfast/cluster/health"
 )
 
-// TransferLeadership hands leadership to the voter that is the best successor, if this node leads. See
+// TransferLeadership transfers leadership to the voter that is the best successor, if this node leads. See
 // [leadership.Transfer.ToBest].
 func (n *Node) TransferLeadership(ctx context.Context) error {
 	return n.leadership.Transfer.ToBest(ctx)
 }
 
-// Lead makes the leader hand over to this node. See [leadership.Transfer.Lead].
+// Lead asks the leader to transfer leadership to this node. See [leadership.Transfer.Lead].
 func (n *Node) Lead(ctx context.Context) error { return n.leadership.Transfer.Lead(ctx) }
 
-// Forget removes a node from the cluster that does not run. See [membership.Manager.Forget].
+// Forget removes the member id, which must not be running, from the cluster. See [membership.Manager.Forget].
 func (n *Node) Forget(ctx context.Context, id string) error { return n.membership.Forget(ctx, id) }
 
-// Health tries the cluster out, and returns the facts for package health: it commits a write as a client of this node
-// would, waits until each member has stored it, and collects the members' reports. See [checkup.Checker.Health].
+// Health runs an active check of the cluster, and returns the facts that package health evaluates. It commits a write
+// as a client of this node would, waits until each member has stored it, and collects the members' reports. See
+// [healthcheck.Checker.Health].
 func (n *Node) Health(ctx context.Context) *health.Facts { return n.checker.Health(ctx) }
 
-// Describe sets the function that adds to this node's health report what only the program around it knows. See
-// [checkup.Checker.Describe].
+// Describe sets a callback that adds to this node's health report what only the embedding process knows. See
+// [healthcheck.Checker.Describe].
 func (n *Node) Describe(add func(*health.Report)) { n.checker.Describe(add) }
 
-// Ready returns nil when this node serves clients and is a voter. See [checkup.Checker.Ready].
+// Ready returns nil if this node serves clients and is a voter, and otherwise what it is waiting for. See
+// [healthcheck.Checker.Ready].
 func (n *Node) Ready() error { return n.checker.Ready() }

@@ -41,8 +41,9 @@ import (
 	"holdfast/fsm"
 )
 
-// newNode creates the parts of a node from the lowest to the highest. Each is given only parts that come before it. Two
-// callbacks lead upwards: the outbox wakes the writer, and the checker asks for the Status, to which most parts contribute.
+// newNode creates the parts of a node from the lowest layer to the highest, so each depends only on parts created
+// before it. Two callbacks point upwards: the outbox wakes the writer, and the health checker calls Status, to which
+// most parts contribute.
 func newNode(config Config, dir *datadir.Dir, socket net.Listener) *Node {
 	ctx, cancel := context.WithCancel(context.Background())
 	n := &Node{
@@ -67,7 +68,8 @@ func newNode(config Config, dir *datadir.Dir, socket net.Listener) *Node {
 	return n
 }
 
-// wireReplication creates the connections, what this node knows of itself and of the others, and raft's transport.
+// wireReplication creates the parts for connections between nodes, those that track the state of this node and its
+// peers, and raft's transport.
 func (n *Node) wireReplication(socket net.Listener) {
 	n.address = bus.NewAddress(bus.AddressDeps{
 		Env: n.env, Listening: socket.Addr(), Bus: n.config.Bus, Announce: n.config.Announce, Listen: n.config.Client,
@@ -116,7 +118,7 @@ func (n *Node) wireReplication(socket net.Listener) {
 	})
 }
 
-// wireRequests creates the parts that carry out what clients and agents ask for.
+// wireRequests creates the parts that carry out the requests of clients and agents.
 func (n *Node) wireRequests() {
 	n.proposer = propose.New(propose.Deps{
 		Env: n.env, Dir: n.dir, Bus: n.bus, Group: n.group, Leader: n.leader, Distance: n.distance, Replica: n.replica,
@@ -151,7 +153,8 @@ func (n *Node) wireRequests() {
 	n.clocks.CorrectLogWith(n.proposer.ProposeAndWait)
 }
 
-// wireControl creates the parts that keep the cluster in order, and last the FSM, which reports to most others.
+// wireControl creates the parts that manage leadership, membership and health, and finally raft's FSM, which notifies
+// most other parts.
 func (n *Node) wireControl() {
 	n.limiter = maxmemory.New(maxmemory.Deps{
 		Env: n.env, Peers: n.peers, Group: n.group, Leader: n.leader, Replica: n.replica, Versions: n.versions,
@@ -217,7 +220,8 @@ func (n *Node) startParts() {
 	n.formation.Start()
 }
 
-// setMemoryShare is called with this node's part of its host's memory.
+// setMemoryShare passes this node's share of its host's memory, in bytes, to the snapshot scheduler and to
+// Config.MemoryShare.
 func (n *Node) setMemoryShare(bytes int64) {
 	n.snapshots.SetMemory(bytes)
 	n.config.MemoryShare(bytes)

@@ -9,14 +9,15 @@ import (
 	"holdfast/cluster/internal/snapshot"
 )
 
-// bootstrap gives the founder's empty storage its first configuration, and the seed if there is one.
+// bootstrapStorage initializes the empty storage of the node that bootstraps a cluster, with a Raft configuration of
+// only this node. If first is not nil, it stores that initial state as the first snapshot.
 func (n *Node) bootstrap(config *raft.Config, first *formation.Seed) error {
 	disk := n.dir.Storage
 	alone := raft.Configuration{Servers: []raft.Server{{ID: config.LocalID, Address: raft.ServerAddress(n.address.Advertised())}}}
 	if first == nil {
 		return raft.BootstrapCluster(config, disk.Log, disk.Stable, disk.Snapshots, n.transport, alone)
 	}
-	// The log stays empty: with an entry 1, raft would replicate that in the place of the snapshot.
+	// The log must stay empty: if it had an entry 1, raft would replicate that entry instead of the snapshot.
 	const term = 1
 	if err := disk.Stable.SetUint64([]byte("CurrentTerm"), term); err != nil {
 		return err
@@ -29,7 +30,7 @@ func (n *Node) bootstrap(config *raft.Config, first *formation.Seed) error {
 		return err
 	}
 	first.Release()
-	debug.FreeOSMemory() // raft loads the snapshot next
+	debug.FreeOSMemory() // return the initial state's memory before raft loads the snapshot again
 	n.env.Log.Info("backup stored as the first snapshot", "keys", first.Keys)
 	return nil
 }

@@ -11,7 +11,8 @@ import (
 	"holdfast/cluster/internal/transport"
 )
 
-// form joins a new node to a cluster, or forms one with other new nodes, and starts its raft.
+// joinOrBootstrap joins a new node to an existing cluster, or bootstraps one with other new nodes, and then starts
+// raft.
 func (n *Node) form() {
 	clusterID, founder, first, err := n.formation.Enter(n.env.Ctx)
 	if err == nil {
@@ -27,7 +28,8 @@ func (n *Node) form() {
 	}
 }
 
-// unlessClosing runs a step of the start. Close waits for it, so that it closes what the step opens.
+// unlessClosing runs the startup step start, or returns ErrClosed if the node is closing. Close waits for a running
+// step, so that it closes whatever the step opens.
 func (n *Node) unlessClosing(start func() error) error {
 	select {
 	case n.lifecycle.starting <- struct{}{}:
@@ -38,8 +40,8 @@ func (n *Node) unlessClosing(start func() error) error {
 	}
 }
 
-// startRaft starts raft on the open storage. founder is true for the first node of a new cluster, which begins with
-// first if that is not nil.
+// startRaft starts raft on the open storage, and then the node's other parts. bootstrapper is true for the first node
+// of a new cluster, whose initial state is first unless that is nil.
 func (n *Node) startRaft(founder bool, first *formation.Seed) error {
 	disk := n.dir.Storage
 	disk.SyncLate(func() bool {
@@ -86,12 +88,13 @@ func (n *Node) raftConfig() *raft.Config {
 	c.LocalID = raft.ServerID(n.env.NodeID)
 	c.HeartbeatTimeout = n.config.ElectionTimeout
 	c.ElectionTimeout = n.config.ElectionTimeout
-	// No read relies on the leader's lease. With a shorter one, leaders on busy machines step down.
+	// The lease can be long, because no read relies on it. With a shorter one, healthy leaders on busy machines step
+	// down.
 	c.LeaderLeaseTimeout = n.config.ElectionTimeout
 	c.MaxAppendEntries = transport.MaxAppendEntries
 	c.TrailingLogs = n.config.TrailingLogs
-	// Raft must take no snapshots by itself: see package snapshot. The threshold alone does not prevent
-	// that, since raft's count of new entries underflows when the log is empty.
+	// Raft must not take snapshots on its own, because package snapshot schedules them. The threshold alone does not
+	// prevent that, since raft's count of new entries underflows when the log is empty.
 	c.SnapshotThreshold = 1 << 62
 	c.SnapshotInterval = math.MaxInt64 / 2
 	c.ShutdownOnRemove = false

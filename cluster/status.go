@@ -61,7 +61,8 @@ func (n *Node) Status() status.Status {
 	return s
 }
 
-// Measures returns what only monitoring needs. Unlike Status, it makes a system call.
+// Measures returns the metrics that only monitoring needs, such as latency histograms and free disk space. Unlike
+// Status, it makes a system call.
 func (n *Node) Measures() status.Measures {
 	m := status.Measures{Commit: n.proposer.CommitTimes(), Fsync: n.fsyncs.Histogram(), Elections: n.history.Won()}
 	m.Routes = n.env.Routes.Totals(routes.TouchRead, routes.StaleRead)
@@ -69,14 +70,14 @@ func (n *Node) Measures() status.Measures {
 	return m
 }
 
-// synced is called after each write to the log.
+// synced records the latency of a write to the log that began at since, and reports it to the Listener.
 func (n *Node) synced(event string, since time.Time) {
 	n.fsyncs.Add(time.Since(since))
 	n.listener.TookSince(event, since)
 }
 
-// Membership returns the part of Status that says which nodes there are, and which one leads. It does not wait for the
-// keyspace, which a script can hold for half a second.
+// Membership returns the part of Status that lists the members and names the leader. It does not wait for the state
+// machine's lock, which a script can hold for half a second.
 func (n *Node) Membership() status.Status {
 	leader, _ := n.leader.Current()
 	consistency, diverged := n.quarantine.Status()
@@ -116,11 +117,12 @@ func (n *Node) memberStatus(server raft.Server) status.Member {
 	return m
 }
 
-// PrefixStats returns what SESSION STATS shows, from this node's copy.
+// PrefixStats returns the statistics that SESSION STATS shows, from this node's copy of the keyspace.
 func (n *Node) PrefixStats() []fsm.PrefixStats { return n.machine.PrefixStats() }
 
-// AuditPolicies examines the session policies in this node's copy.
+// AuditPolicies examines the session policies in this node's copy of the keyspace: see [fsm.Machine.AuditPolicies].
 func (n *Node) AuditPolicies() []fsm.PolicyAudit { return n.machine.AuditPolicies() }
 
-// AuditSessions is fsm.Machine.AuditSessions on this node's copy.
+// AuditSessions examines how well the session policies in this node's copy of the keyspace protect its sessions: see
+// [fsm.Machine.AuditSessions].
 func (n *Node) AuditSessions(user string) fsm.SessionAudit { return n.machine.AuditSessions(user) }

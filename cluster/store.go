@@ -7,8 +7,8 @@ import (
 	"holdfast/fsm"
 )
 
-// Snapshot returns a snapshot of this node's keyspace. It has every write acknowledged before the
-// call. Writes go on meanwhile. The caller releases it.
+// Snapshot returns a snapshot of this node's keyspace that includes every write acknowledged before the call. Writes
+// continue while it is held. The caller must release it.
 func (n *Node) Snapshot(ctx context.Context) (*fsm.Snapshot, error) {
 	if n.replica.Quarantined() {
 		return nil, base.ErrDiverged
@@ -23,7 +23,7 @@ func (n *Node) freeze(ctx context.Context) (*fsm.Snapshot, error) {
 	return n.replica.Frozen(), nil
 }
 
-// Digest returns a hash of this node's keyspace, with every write acknowledged before the call.
+// Digest returns a hash of this node's keyspace, including every write acknowledged before the call.
 func (n *Node) Digest(ctx context.Context) (string, error) {
 	snapshot, err := n.freeze(ctx)
 	if err != nil {
@@ -39,11 +39,12 @@ func (n *Node) Setting(name string) (string, bool) { return n.machine.Setting(na
 // CheckScript returns the error that a command would get because its script cannot be compiled.
 func (n *Node) CheckScript(args [][]byte) error { return n.machine.CheckScript(args) }
 
-// ScriptWrites reports whether EVAL, EVALSHA or FCALL may write, as far as this node's copy tells.
+// ScriptWrites reports whether the EVAL, EVALSHA or FCALL command in args may write, judging by this node's copy of the
+// state.
 func (n *Node) ScriptWrites(args [][]byte) bool { return n.machine.ScriptWrites(args) }
 
-// Save writes a snapshot and returns when it is on disk. The snapshot has every write acknowledged
-// before the call. Without a leader it has what this node knows.
+// Save writes a snapshot and returns when it is on disk. The snapshot includes every write acknowledged before the
+// call; if no leader is reachable, it has only what this node has applied.
 func (n *Node) Save(ctx context.Context) error {
 	bounded, cancel := context.WithTimeout(ctx, n.config.CommitTimeout)
 	defer cancel()

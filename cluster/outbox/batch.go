@@ -43,7 +43,7 @@ type Answer struct {
 	Replies []fsm.Reply   // one reply per request, in batch order
 	Fates   fsm.Fates     // typed outcome of each request, parallel to Replies
 	Index   uint64        // log index of the entry that holds the batch; 0 from a leader of cluster version 1
-	Reads   [][]fsm.Reply // for each element of Batch.Reads, the replies to its first reads (usually to all)
+	Reads   [][]fsm.Reply // replies to each element of Batch.Reads: to its first reads, usually to all
 }
 
 // Fate returns the typed outcome of the i-th request. If the sender of the answer stated none, it is derived from the

@@ -106,7 +106,7 @@ func (o *Outbox) Expire(now time.Time) (sent bool) {
 		}
 	}
 	o.trim()
-	if len(o.waiting) > len(o.groups) { // Ended groups would pile up in the send queue while nobody calls Take.
+	if len(o.waiting) > len(o.groups) { // ended groups would pile up in the send queue while nobody calls Take
 		o.collectWaiting()
 	}
 	return sent

@@ -2,7 +2,8 @@ package overlap
 
 import "time"
 
-// Encoder and Decoder are those of package fsm/wire, which shared code does not import.
+// Encoder and Decoder are the methods of the types in package fsm/wire that this package needs. Shared packages may not
+// import that one.
 type (
 	Encoder interface {
 		Bool(bool)
@@ -14,7 +15,8 @@ type (
 	}
 )
 
-// Encode appends distant | pipelined | rate | nanoseconds of trip, fsync, run and wait. That is how a node tells its agents.
+// Encode appends the plan to e, in the form in which a node sends it to its agents: distant | pipelined | rate | trip |
+// fsync | wakeup run | wakeup wait, with durations in nanoseconds.
 func (p Plan) Encode(e Encoder) {
 	e.Bool(p.Distant)
 	e.Bool(p.Pipelined)
@@ -24,7 +26,8 @@ func (p Plan) Encode(e Encoder) {
 	}
 }
 
-// DecodePlan reads what Encode has appended. It bounds the durations, so that the rule's products cannot overflow.
+// DecodePlan decodes what Plan.Encode has written. It caps the durations at an hour, so that the products in the rule
+// cannot overflow.
 func DecodePlan(d Decoder) (p Plan) {
 	p.Distant = d.Bool()
 	p.Pipelined = d.Bool()

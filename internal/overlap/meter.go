@@ -2,33 +2,35 @@ package overlap
 
 import "time"
 
-// Wakeup is what it costs a node to wake one of its threads. It is the rule's unit of processor time.
+// Wakeup is the average cost of waking one of a node's threads. It is the unit in which the overlap rule measures
+// processor time.
 type Wakeup struct {
-	Run  time.Duration // until the thread sleeps again, which tells how fast the processors are
-	Wait time.Duration // until it gets a processor, which tells how scarce they are
+	Run  time.Duration // time that the thread runs before it sleeps again; reflects processor speed
+	Wait time.Duration // time until the thread gets a processor; reflects contention for processors
 }
 
-// UsualWakeup is assumed where it cannot be measured.
+// UsualWakeup returns the cost of a wakeup that is assumed where it cannot be measured.
 func UsualWakeup() Wakeup { return Wakeup{Run: 40 * time.Microsecond, Wait: 40 * time.Microsecond} }
 
-// Longer wakeups come from work such as a snapshot or a script, which fewer messages would not shorten.
+// These constants cap the measured cost of a wakeup. Longer ones come from work such as a snapshot or a script, which
+// sending fewer messages would not shorten.
 const (
 	longestRun  = 50 * time.Microsecond
 	longestWait = 200 * time.Microsecond
 )
 
-// Meter smooths what a node measures of its processors and its load.
+// Meter keeps moving averages of a node's wakeup cost and request rate. It is not safe for concurrent use.
 type Meter struct {
-	wakeups time.Duration // their number; it and sum are halved with each sample
+	wakeups time.Duration // decaying count of wakeups, typed for division; it and sum are halved at each sample
 	sum     Wakeup
 
-	requests int // since the last sample of the rate
+	requests int // requests counted since the last sample of the rate
 	sampled  time.Time
 	rate     float64
 }
 
-// Wakeup takes the times of some wakeups together, and returns the moving average. A sample counts with its number of them, so a
-// load shows at once, and a break in it changes little.
+// Wakeup adds a sample of count wakeups, with their total run and wait times, and returns the moving average per
+// wakeup. Samples are weighted by count, so a new load shows at once, and a pause in the load changes little.
 func (m *Meter) Wakeup(count int, run, wait time.Duration) Wakeup {
 	if n := time.Duration(count); n > 0 {
 		m.wakeups = m.wakeups/2 + n
@@ -41,7 +43,8 @@ func (m *Meter) Wakeup(count int, run, wait time.Duration) Wakeup {
 	return Wakeup{Run: m.sum.Run / m.wakeups, Wait: m.sum.Wait / m.wakeups}
 }
 
-// Rate counts requests, and returns their moving average in a second. That follows a burst of load before long queues have formed.
+// Rate counts the given number of requests, and returns the moving average in requests per second. The average reacts
+// fast enough to follow a burst of load before long queues have formed.
 func (m *Meter) Rate(requests int, now time.Time) float64 {
 	const interval, memory = 50 * time.Millisecond, 200 * time.Millisecond
 	m.requests += requests

@@ -1,7 +1,34 @@
-// Package overlap has the overlap rule, which decides for nodes and agents how many messages are in flight at a time.
+// Package overlap implements the overlap rule, which decides for nodes and agents how many messages may be in flight at
+// a time.
 //
-// The rule is to send a further message only if it costs less, in processor and disk time, than the wait that it saves. It only
-// affects speed, so processes need not agree on it. See docs/internals/replication.md#the-overlap-rule.
+// Between zones, waiting for the previous message adds about half a round trip at each step of a request. But every
+// further message costs processor time, and every further log entry an fsync on each node, so on a fast network or
+// under heavy load it is quicker to wait and batch. The rule is to send a further message only if it costs less, in
+// processor and disk time, than the wait that it saves.
+//
+// A process measures its Path. Processor time is counted in thread wakeups: about 9 for a message, and 30 for an entry.
+// Plan.Next derives one of three modes, and Plan.Reads, Plan.Batches and Plan.Entries give the limits that follow:
+//
+//   - nearby: a round trip takes no longer than processing a message. Each sender has one batch in flight, and the
+//     leader one entry.
+//   - batched: the nodes are distant, but few entries fit into a round trip, and requests arrive faster than entries
+//     could be made. Batches and entries still go one at a time, but reads overlap, and commit offers and chains save
+//     round trips.
+//   - pipelined: the nodes are distant otherwise. Batches and entries overlap too.
+//
+// The rule has these properties:
+//
+//  1. It affects only speed, never correctness, so processes need not agree on a mode, and may change it at any time.
+//  2. A decision stands until its comparison is clearly reversed, by a factor of 1.5 for distance and 2 for pipelining.
+//     Otherwise measurement noise would flip the mode.
+//  3. The mode ignores the time that threads wait for a processor. Overlapping itself lengthens that wait, so the mode
+//     would oscillate.
+//  4. At most MaxReads and MaxWrites messages are in flight, which bounds memory and an agent's connections.
+//  5. Overlapping entries are spaced by at least an fsync and their processor time (see Spacer). Otherwise they would
+//     only queue at a disk or a processor, and a burst would use up the window.
+//
+// TestModes, TestRuleDoesNotOscillate and TestModeFollowsLoad guard the choice of mode. See
+// docs/internals/replication.md#the-overlap-rule.
 package overlap
 
 import (
@@ -9,45 +36,52 @@ import (
 	"time"
 )
 
-// Path is what has been measured of the way that requests take. A value is 0 while it is unknown.
+// Path holds the measurements of the path that requests take. A field is 0 while it is unknown.
 type Path struct {
-	Trip   time.Duration // the shortest recent round trip
-	Fsync  time.Duration // of the log
+	Trip   time.Duration // shortest recent round-trip time
+	Fsync  time.Duration // typical duration of a write to the log, with its fsync
 	Wakeup Wakeup
-	Rate   float64 // requests that enter the log in a second
+	Rate   float64 // requests per second that enter the log
 }
 
-// Plan is the rule's decision for a path. The zero Plan overlaps nothing.
+// Plan is the overlap rule's decision for a measured Path. The zero Plan allows only one message of each kind in
+// flight.
 type Plan struct {
 	Path
 
-	// Distant says that a round trip takes longer than the processors need for a message, so that it pays to save one with commit
-	// offers, chains and overlapping reads. Otherwise the round trip is itself mostly processor time, as on loopback.
+	// Distant is true if a round trip takes longer than the processors need for a message. It then pays to save round
+	// trips with commit offers, chains and overlapping reads. Otherwise the round trip is itself mostly processor time,
+	// as on loopback.
 	Distant bool
 
-	// Pipelined says that batches and entries overlap too. Otherwise each waits for the one before it, and takes all that has
-	// arrived meanwhile. That is faster if requests come more often than entries could, and few entries fit into a round trip.
+	// Pipelined is true if several write batches and log entries may be in flight too. Otherwise each waits for the
+	// previous one, and takes all that has arrived meanwhile. That is faster if requests arrive more often than entries
+	// could be made, and few entries fit into a round trip.
 	Pipelined bool
 }
 
-// A small message costs mostly the wakeups of the threads that pass it on. These are their numbers, in all processes together.
+// These constants are the thread wakeups that a message or a log entry causes, in all processes together. The wakeups
+// are most of what a small message costs.
 const (
-	messageWakeups = 9 // a read or a batch, and its answer
+	messageWakeups = 9 // wakeups for a read or a batch, including its answer
 	entryWakeups   = 30
-	leaderWakeups  = entryWakeups / 2 // the followers do the rest beside it
+	leaderWakeups  = entryWakeups / 2 // the leader's share of an entry; the followers do the rest in parallel
 )
 
-// The most that may be in flight, which bounds memory and an agent's connections.
+// MaxReads and MaxWrites are the most read messages, and the most batches or entries, that one sender may have in
+// flight. They bound memory and an agent's connections.
 const (
 	MaxReads  = 8
 	MaxWrites = 16
 )
 
-// spare is added to the messages that fit into a round trip, for those that merely coincide.
+// extraInFlight is added to the number of messages that fit into a round trip, as headroom for messages that happen to
+// coincide.
 const spare = 2
 
-// Next returns the plan that follows p on a path. Two things keep it from oscillating. Each decision stands until its comparison
-// is clearly the other way, and neither looks at the wait for processors, which overlapping itself lengthens.
+// Next returns the plan for a newly measured path, given the previous plan p. Two things keep it from oscillating: each
+// decision stands until its comparison is clearly reversed, and neither depends on the wait for processors, which
+// overlapping itself lengthens.
 func (p Plan) Next(path Path) Plan {
 	message := messageWakeups * path.Wakeup.Run
 	entry := entryWakeups * path.Wakeup.Run
@@ -63,7 +97,7 @@ func (p Plan) Next(path Path) Plan {
 	return Plan{Path: path, Distant: distant, Pipelined: distant && (manyFit || keepsUp)}
 }
 
-// Mode names the two decisions.
+// Mode returns the name of the plan's mode, as INFO raft shows it: "nearby", "batched" (Distant only) or "pipelined".
 func (p Plan) Mode() string {
 	switch {
 	case p.Pipelined:
@@ -74,15 +108,15 @@ func (p Plan) Mode() string {
 	return "nearby"
 }
 
-// Limit bounds the messages of one kind.
+// Limit says how a sender may overlap its messages of one kind, such as batches or log entries.
 type Limit struct {
-	Window int           // how many may be in flight, at least 1
-	Gap    time.Duration // the mean time between two that overlap: see Spacer
-	Burst  time.Duration // how much unused time may be saved up, so that messages that merely coincide do not wait
-	Linger time.Duration // how long one that overlaps nothing may wait for more senders: see outbox.Delay
+	Window int           // maximum number of messages in flight; at least 1
+	Gap    time.Duration // minimum mean time between overlapping messages: see Spacer
+	Burst  time.Duration // how much unused Gap time may accumulate, so that coinciding messages need not wait
+	Linger time.Duration // how long a message may wait for more senders when none overlap: see outbox.Delay
 }
 
-// Reads returns how many messages with reads may be in flight.
+// Reads returns how many read messages a sender may have in flight.
 func (p Plan) Reads() int {
 	if !p.Distant {
 		return 1
@@ -90,7 +124,8 @@ func (p Plan) Reads() int {
 	return int(min(spare+p.Trip/max(p.cost(messageWakeups), 1), MaxReads))
 }
 
-// Batches limits the writes that a follower or an agent sends to the leader. They need no gap, because the leader joins them.
+// Batches returns the limit for the write batches that a follower or an agent sends to the leader. They need no gap,
+// because the leader combines them into entries.
 func (p Plan) Batches() Limit {
 	if !p.Pipelined {
 		return p.oneAtATime(messageWakeups)
@@ -98,20 +133,22 @@ func (p Plan) Batches() Limit {
 	return Limit{Window: MaxWrites}
 }
 
-// Entries limits the leader's log entries. Any that followed each other more closely would only queue at a disk or a processor.
+// Entries returns the limit for the leader's log entries. Entries that followed each other more closely than its Gap
+// would only queue at a disk or a processor.
 func (p Plan) Entries() Limit {
 	if !p.Pipelined {
 		return p.oneAtATime(leaderWakeups)
 	}
-	const share = MaxWrites * 3 / 4 // so that a steady load does not use up the window
+	const share = MaxWrites * 3 / 4 // entries in flight under steady load; below MaxWrites, to leave headroom
 	inFlight := p.Trip + p.Fsync
 	gap := max(p.cost(leaderWakeups), p.Fsync, inFlight/share, 1)
-	window := int(inFlight*3/2/gap) + spare // most round trips are longer than the shortest
+	window := int(inFlight*3/2/gap) + spare // half as many again, since most round trips exceed the shortest
 	return Limit{Window: min(window, MaxWrites), Gap: gap, Burst: spare * (gap - p.Fsync)}
 }
 
-// oneAtATime lets a message wait for more senders for as long as a second one would take. On a short path the wait has no such
-// bound, because the senders need the same processors.
+// oneAtATime returns a Limit of one message in flight, for messages that cost the given number of wakeups. Between
+// distant nodes, a message may wait for more senders for as long as a second message would cost. Between nearby nodes
+// the wait has no such bound, because the senders compete for the same processors.
 func (p Plan) oneAtATime(wakeups time.Duration) Limit {
 	if !p.Distant {
 		return Limit{Window: 1, Linger: math.MaxInt64}
@@ -119,14 +156,16 @@ func (p Plan) oneAtATime(wakeups time.Duration) Limit {
 	return Limit{Window: 1, Linger: p.cost(wakeups)}
 }
 
-// cost returns how long some wakeups take at present.
+// cost returns how long the given number of thread wakeups takes at present, including the wait for a processor.
 func (p Plan) cost(wakeups time.Duration) time.Duration {
 	return wakeups * (p.Wakeup.Run + p.Wakeup.Wait)
 }
 
-// LogIsFaster reports whether a connection is served sooner in a chain, where every batch waits for an entry, than under its touch
-// policy, where batches wait for each other. That adds a quarter of a round trip to a command if others are always on their way, and
-// saves nothing for a batch that has a write anyway. commands and writes are the connection's rates in a second.
+// LogIsFaster reports whether a connection is served sooner by sending everything through the log in a chain (see
+// outbox.Chain) than by answering redundant TTL extensions without the log, under a touch policy. In a chain, every
+// command batch waits for a log entry. Under the policy, command batches wait for each other, which adds a quarter of a
+// round trip to a command if others are always in flight, and saves nothing for a batch that has a write anyway.
+// commands and writes are the connection's rates per second.
 func (p Plan) LogIsFaster(commands, writes float64) bool {
 	entry := (p.Fsync + p.cost(leaderWakeups)).Seconds()
 	trip := p.Trip.Seconds()

@@ -1,12 +1,14 @@
-// Package routes counts requests by the route that they take. docs/internals/architecture.md#routes has the condition for each.
+// Package routes counts requests by the route (code path) that they take, for the metrics.
+// docs/internals/architecture.md#routes gives the condition for each route.
 package routes
 
 import "sync/atomic"
 
-// Route is one way through a connection, an agent or a node.
+// Route is one of the code paths that a request can take through a connection, an agent or a node.
 type Route int
 
-// A command takes one of a connection's routes, and then those of the nodes.
+// These are the routes. A command takes one of the first four at its connection, and then one or more of the others at
+// the nodes.
 const (
 	Batch Route = iota
 	Chain
@@ -35,12 +37,14 @@ func (r Route) String() string {
 	}[r]
 }
 
-// Counter is safe for concurrent use.
+// Counter counts, for each route, the requests that it has answered and those that fell back to another route. It is
+// safe for concurrent use.
 type Counter struct {
 	answered, turnedBack [count]atomic.Int64
 }
 
-// Add counts requests that have tried a route. Those that were not answered have turned back.
+// Add records that tried requests have taken route r, which has answered answered of them. The rest count as having
+// fallen back.
 func (c *Counter) Add(r Route, tried, answered int) {
 	c.answered[r].Add(int64(answered))
 	if tried > answered {
@@ -48,18 +52,19 @@ func (c *Counter) Add(r Route, tried, answered int) {
 	}
 }
 
-// Total is what a Counter has counted for a route.
+// Total holds a route's counts: the requests that it has answered, and those that fell back to another route
+// (TurnedBack).
 type Total struct {
 	Answered, TurnedBack int64
 }
 
-// Total returns that of one route.
+// Total returns the counts of route r.
 func (c *Counter) Total(r Route) Total { return Total{c.answered[r].Load(), c.turnedBack[r].Load()} }
 
-// Totals has those of some routes.
+// Totals maps routes to their counts.
 type Totals map[Route]Total
 
-// Totals returns those of the routes from first to last.
+// Totals returns the counts of the routes from first to last, inclusive.
 func (c *Counter) Totals(first, last Route) Totals {
 	totals := Totals{}
 	for r := first; r <= last; r++ {

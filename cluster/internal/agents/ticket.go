@@ -84,7 +84,7 @@ func (a *Service) RevokeAppliedTickets(ctx context.Context, name, user string) e
 	if err := all.Wait(); err != nil {
 		return outbox.ErrUncertain
 	}
-	if !found || name != "" { // No need to wait for other nodes: an agent that revokes its own ticket will not use it again.
+	if !found || name != "" { // no need to wait for other nodes: an agent that revokes its own ticket will not use it again
 		return nil
 	}
 	return a.Reader.Settle(ctx)

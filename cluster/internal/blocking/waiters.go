@@ -33,8 +33,8 @@ type Waiters struct {
 
 	mu        sync.Mutex
 	listeners map[uint64]*listener // reply callbacks of the connected agents, by incarnation
-	heard     map[uint64]time.Time // at the leader: when each node or agent with blocked clients was last seen, by incarnation
-	asked     time.Time            // at the leader: when it last sent the Listening RPC to the other nodes
+	heard     map[uint64]time.Time // when the leader last saw each node or agent that has blocked clients, by incarnation
+	asked     time.Time            // when the leader last sent the Listening RPC to the other nodes
 }
 
 // Deps holds the dependencies of a Waiters.

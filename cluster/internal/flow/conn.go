@@ -1,5 +1,5 @@
-// Package flow tells a slow connection from a dead one. A deadline for a whole transfer cannot do that: whatever does not fit into
-// it would be started again for ever.
+// Package idletimeout distinguishes a slow connection from a dead one, with timeouts that expire only without progress.
+// A deadline for a whole transfer cannot do that: a transfer that does not fit into it would be restarted forever.
 package flow
 
 import (
@@ -10,24 +10,28 @@ import (
 	"time"
 )
 
-// Conn fails a read or write when no byte has moved for a while. It belongs below TLS, which cannot continue after a timeout.
+// Conn fails a read or write when no bytes have moved for its idle timeout. It must be layered below TLS, which cannot
+// continue after the intermediate timeouts that Conn uses to check for progress.
 type Conn struct {
 	net.Conn
-	patience atomic.Int64 // a time.Duration
+	patience atomic.Int64 // a time.Duration; 0 until SetIdleTimeout is called
 	written  atomic.Int64
 }
 
-// Expect sets how long the connection may stand still. Before the first call, its ordinary deadlines apply.
+// SetIdleTimeout sets how long a read or write may make no progress. Until the first call, the connection's ordinary
+// deadlines apply.
 func (c *Conn) Expect(within time.Duration) { c.patience.Store(int64(max(within, lastLook))) }
 
 const (
-	looks = 4 // at the send queue, within the patience
+	looks = 4 // how many times per idle timeout the socket's send queue is checked for progress
 
-	// lastLook is for one more attempt after a timeout. If this process was paused, the answer may have been there for long.
+	// finalPollTimeout is the time for one more attempt after the idle timeout has expired. If this process was paused,
+	// the data may have been waiting for long.
 	lastLook = 2 * time.Millisecond
 )
 
-// Read also waits while earlier writes drain, because the answer cannot come before the request has arrived.
+// Read reads with the idle timeout. Earlier writes that are still being delivered count as progress, because a response
+// cannot come before its request has arrived.
 func (c *Conn) Read(p []byte) (int, error) {
 	if c.patience.Load() == 0 {
 		return c.Conn.Read(p)
@@ -56,11 +60,11 @@ func (c *Conn) Write(p []byte) (written int, err error) {
 	}
 }
 
-// standstill is one wait for a connection.
+// idleWait tracks the progress of the connection during one Read or Write.
 type standstill struct {
 	conn      *Conn
-	looks     int   // since bytes have moved
-	delivered int64 // at the last look
+	looks     int   // number of polls since bytes last moved
+	delivered int64 // total bytes that the other host had acknowledged at the last poll
 	looked    bool
 }
 
@@ -71,7 +75,8 @@ func (s *standstill) nextLook() time.Time {
 	return time.Now().Add(time.Duration(s.conn.patience.Load()) / looks)
 }
 
-// endsWith reports whether the outcome of an attempt is final.
+// isFinal reports whether the result err of an attempt should be returned to the caller. That is so for anything but a
+// timeout, and for a timeout once the idle timeout has passed without progress.
 func (s *standstill) endsWith(err error) bool {
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return true
@@ -85,16 +90,18 @@ func (s *standstill) endsWith(err error) bool {
 	return s.looks > looks
 }
 
-// segmentBytes is the least that counts as progress. The kernel of a frozen process still acknowledges pings.
+// segmentBytes is the minimum number of delivered bytes that counts as progress. Fewer prove nothing, because the
+// kernel of a frozen process still acknowledges small pings.
 const segmentBytes = 1024
 
-// simulated is a connection without a socket.
+// simulated is implemented by the in-memory connections of tests, which have no socket to query or configure.
 type simulated interface {
 	Undelivered() int
 	SetDeliveryTimeout(within time.Duration)
 }
 
-// undelivered returns the written bytes that the other host has not acknowledged, or 0 if the system does not say.
+// undelivered returns the number of written bytes that the other host has not acknowledged, or 0 if the operating
+// system does not report it.
 func undelivered(conn net.Conn) int {
 	if s, ok := conn.(simulated); ok {
 		return s.Undelivered()
@@ -102,8 +109,9 @@ func undelivered(conn net.Conn) int {
 	return sendQueue(conn)
 }
 
-// SetDeliveryTimeout ends a connection whose data is not acknowledged in time. The kernel sends again at growing intervals.
-// Without this limit, a node that was cut off would wait about as long again after the network is back.
+// SetDeliveryTimeout makes the kernel close a connection whose data is not acknowledged in time (TCP_USER_TIMEOUT, on
+// Linux only). TCP retransmits with exponential backoff, so without this limit a node that was partitioned would stay
+// isolated for about as long again after the network is back.
 func SetDeliveryTimeout(conn net.Conn, within time.Duration) {
 	if s, ok := conn.(simulated); ok {
 		s.SetDeliveryTimeout(within)

@@ -19,7 +19,7 @@ func sendQueue(conn net.Conn) (bytes int) {
 	return bytes
 }
 
-// control calls do with the socket of a connection, if it has one.
+// control calls do with the file descriptor of the connection's socket, if it has one.
 func control(conn net.Conn, do func(fd uintptr)) {
 	if c, ok := conn.(syscall.Conn); ok {
 		if raw, err := c.SyscallConn(); err == nil {

@@ -18,13 +18,13 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// Peer is another node. It has a bus, and answers only what the test has told it to.
+// Peer is a scripted node in a Rig. It has a real bus, but answers only the RPCs that the test has set up.
 type Peer struct {
 	Bus   *bus.Bus
-	Says  bus.Hello // a test may change it before Rig.Start
-	Crash func()    // ends the process, so that its connections break and new ones are refused
+	Says  bus.Hello // the hello that the peer sends; a test may change it before Rig.Start
+	Crash func()    // simulates the peer's exit: its connections break, and new ones are refused
 
-	asked [256]atomic.Int32 // by kind of RPC
+	asked [256]atomic.Int32 // number of RPCs received, indexed by kind
 }
 
 func (r *Rig) newVoter(number int) *Peer {
@@ -58,7 +58,8 @@ func (r *Rig) newVoter(number int) *Peer {
 	return p
 }
 
-// Handle sets how the node answers a kind of RPC. It must precede Rig.Start. Other kinds get an error.
+// Handle sets the function with which the peer answers a kind of RPC. It must be called before Rig.Start. RPCs without
+// a handler get an error.
 func (p *Peer) Handle(kind byte, answer func(request *wire.Decoder) []byte) {
 	p.Bus.Register(kind, bus.Waits, func(fields *wire.Decoder) bus.RespondFunc {
 		p.asked[kind].Add(1)
@@ -66,15 +67,16 @@ func (p *Peer) Handle(kind byte, answer func(request *wire.Decoder) []byte) {
 	})
 }
 
-// Answer is Handle for an answer that is always the same.
+// Answer makes the peer answer every RPC of a kind with the same payload. It must be called before Rig.Start.
 func (p *Peer) Answer(kind byte, answer []byte) {
 	p.Handle(kind, func(*wire.Decoder) []byte { return answer })
 }
 
-// Asked returns how many RPCs of a kind of Handle the node has got.
+// Asked returns how many RPCs of a kind the peer has received. It counts only kinds that were set up with Handle or
+// Answer.
 func (p *Peer) Asked(kind byte) int { return int(p.asked[kind].Load()) }
 
-// Numbers encodes a message that has only numbers.
+// Numbers encodes an RPC payload that consists only of unsigned integers.
 func Numbers(numbers ...uint64) []byte {
 	var e wire.Encoder
 	for _, number := range numbers {
@@ -83,7 +85,7 @@ func Numbers(numbers ...uint64) []byte {
 	return e.Buf
 }
 
-// openGate lets everybody in.
+// openFilter is a bus.PeerFilter that accepts every node.
 type openGate struct{ own *Peer }
 
 func (g openGate) Hello(string) bus.Hello                    { return g.own.Says }

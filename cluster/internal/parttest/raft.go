@@ -11,7 +11,8 @@ import (
 	"holdfast/cluster/internal/consensus"
 )
 
-// Raft reports what the test has set, and records what a part asks of it. The methods that no test needs panic.
+// Raft is a scripted consensus.Raft. It reports the state that the test has set, and records what the code under test
+// asks of it. Methods that no test needs panic.
 type Raft struct {
 	consensus.Raft
 
@@ -19,24 +20,24 @@ type Raft struct {
 	state RaftState
 }
 
-// RaftState is what a Raft reports.
+// RaftState is the state that a scripted Raft reports.
 type RaftState struct {
 	Role    raft.RaftState
 	Term    uint64
 	Leader  string
-	Contact time.Time // with the leader
-	Last    uint64    // the index of the last entry, which is committed
+	Contact time.Time // time of the last contact with the leader
+	Last    uint64    // index of the last entry, which is also the commit index
 	Servers []raft.Server
-	Err     error // the outcome of every request
+	Err     error // the error that every returned future reports
 
 	requests []string
 }
 
-// Change changes the state.
+// Change lets the test modify the scripted state, under the Raft's lock.
 func (r *Raft) Change(change func(*RaftState)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.state.Servers = slices.Clone(r.state.Servers) // a part may be reading them
+	r.state.Servers = slices.Clone(r.state.Servers) // copy, because the code under test may still be reading the old slice
 	change(&r.state)
 }
 
@@ -46,7 +47,7 @@ func (r *Raft) now() RaftState {
 	return r.state
 }
 
-// Requests returns what raft was asked to do, such as "demote n2, add n2".
+// Requests returns the operations that were requested of this Raft so far, such as "demote n2, add n2".
 func (r *Raft) Requests() string { return strings.Join(r.now().requests, ", ") }
 
 func (r *Raft) request(what string) future {
@@ -54,7 +55,7 @@ func (r *Raft) request(what string) future {
 	return future{r.now()}
 }
 
-// replace puts a server, or none, in the place of a member.
+// replace removes the member id from the configuration, adds the servers in with, and records the request as what.
 func (r *Raft) replace(what string, id raft.ServerID, with ...raft.Server) future {
 	r.Change(func(s *RaftState) {
 		s.Servers = slices.DeleteFunc(s.Servers, func(server raft.Server) bool { return server.ID == id })

@@ -1,5 +1,6 @@
-// Package parttest lets a test run one part without a cluster. The lowest parts are real, on a virtual network and disk. Raft and
-// the other nodes do only what the test tells them, so it decides every term, answer and silence.
+// Package parttest lets a test run one part of a node (a package in cluster/internal) without a cluster. The lowest
+// parts are real, and run on a virtual network and disk. Raft and the other nodes are scripted, so the test decides
+// every term, response and silence.
 package parttest
 
 import (
@@ -30,7 +31,7 @@ import (
 	"holdfast/test/kit/wait"
 )
 
-// Rig has the lowest parts of the node n1.
+// Rig holds the real lower-level parts of the node under test, n1, together with its scripted Raft and peers.
 type Rig struct {
 	Env       *base.Env
 	Dir       *datadir.Dir
@@ -49,24 +50,25 @@ type Rig struct {
 	Offers    *offer.Ledger
 
 	Raft     *Raft
-	Others   map[string]*Peer // n2, n3 and so on
-	Failures chan error       // has the first argument of Env.Fail
+	Others   map[string]*Peer // the scripted peers, by id: n2, n3 and so on
+	Failures chan error       // receives the first error passed to Env.Fail
 
 	t    *testing.T
 	lan  *virtual.Network
 	self *Peer
 }
 
-// ClusterID and Term are those of every node of a rig, until the test says otherwise.
+// ClusterID and Term are the cluster id and Raft term of every node in a Rig, unless the test changes them.
 const (
 	ClusterID        = "c"
 	Term      uint64 = 5
 )
 
-// Run runs a test in virtual time, with a rig of so many voters. The test creates its part, and then calls Start.
+// Run runs a test in virtual time, with a Rig of the given number of voters. The test creates the part under test, and
+// then calls Rig.Start.
 func Run(t *testing.T, voters int, test func(*testing.T, *Rig)) {
 	synctest.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { time.Sleep(time.Minute) }) // until the last timers have ended
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // let the remaining timers expire
 		test(t, newRig(t, voters))
 	})
 }
@@ -132,7 +134,8 @@ func (r *Rig) openDir() {
 	r.Dir = dir
 }
 
-// Start makes a node the leader of Term, and returns when n1 has a link to each other node. The cluster has formed with entry 1.
+// Start makes the node leader the leader of Term, and returns when n1 has a link to each other node. It commits and
+// applies entry 1, which marks the cluster as bootstrapped.
 func (r *Rig) Start(leader string) {
 	r.t.Helper()
 	formed := fsm.Stamp(fsm.AppendFormed(nil, 1, ClusterID), fsm.LatestVersion)
@@ -147,7 +150,7 @@ func (r *Rig) Start(leader string) {
 	wait.Until(r.t, "all links", func() bool { return len(r.Peers.AllLinks()) == len(r.Others) })
 }
 
-// Elect tells n1 and its raft who leads a term.
+// Elect tells n1 and its scripted Raft that the node leader leads the given term.
 func (r *Rig) Elect(leader string, term uint64) {
 	r.Raft.Change(func(s *RaftState) {
 		s.Role, s.Leader, s.Term = raft.Follower, leader, term
@@ -167,21 +170,22 @@ func (r *Rig) Commit(kind raft.LogType, data []byte) uint64 {
 	return index
 }
 
-// Distant moves the other nodes away, and returns a request for them with a command of the present term.
+// Distant makes the other nodes count as far away (5 ms), which enables commit offers. It returns an AppendEntries
+// request with one command entry of the current term at index.
 func (r *Rig) Distant(index uint64) *raft.AppendEntriesRequest {
 	r.Distance.Set(5 * time.Millisecond)
 	term := r.Raft.CurrentTerm()
 	return &raft.AppendEntriesRequest{Term: term, PrevLogEntry: index - 1, Entries: []*raft.Log{{Index: index, Term: term}}}
 }
 
-// Clock always tells the same time.
+// Clock is a fake cluster clock that always reports the same time.
 type Clock fsm.Millis
 
-// Now returns that time.
+// Now returns the clock's fixed time.
 func (c Clock) Now() fsm.Millis { return fsm.Millis(c) }
 
-// NoPacing is a transport that delays nobody.
+// NoPacing is a fake transport that delays no follower.
 type NoPacing struct{}
 
-// Hurry does nothing.
+// Hurry does nothing, because NoPacing has no delays to end.
 func (NoPacing) Hurry(...string) {}

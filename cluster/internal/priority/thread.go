@@ -3,15 +3,15 @@ package priority
 
 import "runtime"
 
-// Thread runs work on a thread of low priority. It is for work that no client waits for,
-// except one that has asked for it (SAVE). Other nodes and programs on the same machine come first;
-// if there are none, the work gets the whole machine. Only one goroutine may call the methods.
+// Thread runs functions on an OS thread of low priority. It is for work that no client waits for, except one that has
+// asked for it, as with SAVE. Other nodes and processes on the same machine take precedence; if there are none, the
+// work runs at full speed. Only one goroutine may call the methods.
 type Thread struct {
-	jobs chan func() // nil while there is no thread
+	jobs chan func() // passes functions to the OS thread; nil while no thread is running
 	done chan struct{}
 }
 
-// Run calls f on the thread, and returns when f has ended.
+// Run calls f on the low-priority thread, starting that if necessary, and returns when f has returned.
 func (t *Thread) Run(f func()) {
 	if t.jobs == nil {
 		t.jobs, t.done = make(chan func()), make(chan struct{})
@@ -21,15 +21,15 @@ func (t *Thread) Run(f func()) {
 	<-t.done
 }
 
-// Low calls f on a Thread of its own.
+// Low calls f on a new low-priority thread, and returns when f has returned.
 func Low(f func()) {
 	var thread Thread
 	defer thread.End()
 	thread.Run(f)
 }
 
-// runJobs never unlocks its thread, so the thread ends with the goroutine: raising a priority again
-// takes a privilege.
+// runJobs lowers the priority of its OS thread, and runs jobs until the channel is closed. It never unlocks the thread,
+// so that the thread exits with the goroutine, because raising the priority again would need a privilege.
 func runJobs(jobs <-chan func(), done chan<- struct{}) {
 	runtime.LockOSThread()
 	lowerPriority()
@@ -39,7 +39,7 @@ func runJobs(jobs <-chan func(), done chan<- struct{}) {
 	}
 }
 
-// End ends the thread. The next run starts another one.
+// End stops the low-priority thread, if one is running. The next Run starts another.
 func (t *Thread) End() {
 	if t.jobs != nil {
 		close(t.jobs)

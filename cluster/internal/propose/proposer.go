@@ -48,20 +48,21 @@ import (
 // One goroutine, run, waits briefly for the senders that were just answered (outbox.Delay), takes one batch from the
 // leader's own outbox and the batches queued by Submit, and proposes them as one entry. When the entry has been
 // applied, it gives each batch its share of the results. Package overlap decides whether several smaller entries may be
-// in flight. Control entries, which hold no client requests, wait until no other entry is in flight. The proposer keeps
-// these rules:
+// in flight. Control entries, such as registrations, hold no client requests and never overlap with entries that do.
+// The proposer keeps these rules:
 //
-//  1. A batch in an entry is answered with results only after this node has applied the entry. Otherwise it gets an
-//     error, which does not mean that it did not run. The sender resends it, and the request ids prevent a second
-//     application.
+//  1. A batch gets its results only after this node has applied its entry. If the entry fails, the batch gets
+//     base.ErrNotLeader, although it may still be applied. Its sender resends it, and the request ids keep it from
+//     being applied twice.
 //  2. The batches of one sender enter the log in the order of their submission. Otherwise the state machine would defer
 //     requests that name a predecessor (outbox.Chain), which costs a round trip.
 //  3. Nothing is proposed behind an entry that may be slow, such as one with a script, until it is applied. Otherwise
 //     one client could queue many slow entries ahead of all others.
-//  4. Every node must be able to read and apply an entry. Batches from other nodes are therefore validated, and an
-//     entry's requests never exceed maxRequestsBytes.
-//  5. Whoever was left out of an entry, or had a whole batch deferred by the state machine's work limit, goes first in
-//     the next one, and control entries alternate with requests. Otherwise a busy sender could starve the others.
+//  4. Every node must be able to read and apply an entry. Batches from other nodes are therefore validated, and batches
+//     are never combined beyond maxRequestsBytes.
+//  5. A sender that was left out of a full entry, or whose whole batch the state machine has deferred (put off without
+//     running it), goes first in the next entry. Control entries alternate with requests. Otherwise a busy sender could
+//     starve the others.
 //
 // In package cluster, TestCountersThroughLeaderChanges, TestScriptsDoNotOverlap and TestLongCommandsTogetherNoRace
 // guard rules 1, 3 and 4. See docs/internals/replication.md#writes.

@@ -20,7 +20,7 @@ func (r *Reader) readFollowing(ctx context.Context, leader string, changed <-cha
 	var got outcome
 	var ran bool
 	switch {
-	case r.Distance.Plan().Distant: // Send the commands with the index request, which is cheaper than a second round trip.
+	case r.Distance.Plan().Distant: // sending the commands with the index request is cheaper than a second round trip
 		answer, err := r.readAtLeader(ctx, leader, changed, calls, scope, true)
 		if err != nil || answer.runAt == (readindex.Point{}) {
 			r.Routes.Add(routes.ForwardedRead, len(calls), len(answer.replies))

@@ -135,7 +135,7 @@ func (r *Reader) ReadIndexed(ctx context.Context, calls []fsm.Call, scope fsm.Re
 // ReadLocal runs read-only commands on this node's copy, which may be stale, without asking another node. A node that
 // is quarantined because its state has diverged does a linearizable Read instead.
 func (r *Reader) ReadLocal(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope) ([]fsm.Reply, error) {
-	if r.awaitsSeed() { // Fail instead of waiting, because the caller may have checked permissions without the backup's ACL users.
+	if r.awaitsSeed() { // fail instead of waiting, because the caller may have checked permissions without the backup's ACL users
 		return nil, base.ErrNotFormed
 	}
 	if r.Replica.Quarantined() {

@@ -27,7 +27,7 @@ type Replica struct {
 	wasFormed     atomic.Bool    // caches a true result of Formed
 	term          base.HighWater // latest term of which an entry or a barrier has been applied
 	leaderCommit  atomic.Uint64  // commit index that a leader has most recently sent
-	answeredIndex base.HighWater // index of the latest entry whose replies a leader has sent; may exceed the applied index
+	answeredIndex base.HighWater // index of the latest entry that answered this node's outbox; may exceed the applied index
 }
 
 // Deps holds the dependencies of a Replica.
@@ -89,12 +89,12 @@ func (c *Replica) AppliedTerm() uint64 { return c.term.Load() }
 // NoteTerm records that an entry of the given term has been applied.
 func (c *Replica) NoteTerm(term uint64) { c.term.Raise(term) }
 
-// Answered returns the log index of the latest entry whose replies this node has received from a leader. This node may
-// not have applied it yet.
+// Answered returns the log index of the latest entry with which a leader has answered a batch from this node's own
+// outbox. This node may not have applied it yet.
 func (c *Replica) Answered() uint64 { return c.answeredIndex.Load() }
 
-// NoteAnswered records that this node has received the replies of the entry at index. It keeps the highest index,
-// because a former leader's answer may arrive after its successor's.
+// NoteAnswered records that a leader has answered a batch from this node's outbox with the entry at index. It keeps the
+// highest index, because a former leader's answer may arrive after its successor's.
 func (c *Replica) NoteAnswered(index uint64) { c.answeredIndex.Raise(index) }
 
 // NoteLeaderCommit records the commit index from a leader's AppendEntries request, for Behind.

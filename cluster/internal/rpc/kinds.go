@@ -44,7 +44,7 @@ const (
 	Resign                             // ask for a resigning leader's replacement: leader, term -> nothing, once a voter campaigns
 )
 
-// These are the kinds of bus connections other than links, which carry the RPCs.
+// These are the kinds of bus connections that carry something other than RPCs.
 const (
 	RaftConn    byte = 'R' // hashicorp/raft's protocol; it follows the dialler's hello at once, saving elections a round trip
 	StateConn   byte = 'S' // transfers the leader's state as an RDB file after the hellos, and then closes

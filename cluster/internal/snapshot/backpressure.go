@@ -2,20 +2,20 @@ package snapshot
 
 import "time"
 
-// A snapshot keeps old values in memory while it is written. If clients overwrite most keys meanwhile, the old values
-// take as much memory as the keys.
+// While a snapshot is written, it keeps the old values of changed keys in memory. If clients overwrite most keys
+// meanwhile, memory use doubles. This file therefore pauses the applying of entries when memory is short.
 
 const (
 	pauseCheck = 10 * time.Millisecond
 
-	// longestPause is for how long a node applies nothing because of one snapshot. If the disk is that slow, clients
-	// cannot wait for it.
+	// maxApplyPause limits the total time for which one snapshot may keep a node from applying entries. Clients cannot
+	// wait for a disk that is slower than that.
 	longestPause = 3 * time.Second
 )
 
-// AwaitMemory is called before an entry is applied. If this node is short of memory and writes a snapshot, it waits: the
-// entry is safe in the log, and the snapshot gives memory back with each key that is written. Clients of other nodes
-// notice it only if this node leads.
+// AwaitMemory must be called before each entry is applied. It blocks while this node is short of memory and writing a
+// snapshot, for at most maxApplyPause per snapshot. The entry is safe in the log meanwhile, and the snapshot frees
+// memory with each key that it writes. Clients of other nodes notice the pause only if this node leads.
 func (s *Scheduler) AwaitMemory() {
 	if !s.holdsSnapshot.Load() {
 		s.pauseLeft = longestPause

@@ -8,16 +8,17 @@ import (
 	"holdfast/fsm"
 )
 
-// Begin returns a snapshot of the machine for raft. The caller holds the replica's lock.
+// Begin returns a snapshot of the state machine for raft to persist. The caller holds the lock of the replica.Replica.
 func (s *Scheduler) Begin() raft.FSMSnapshot {
 	s.holdsSnapshot.Store(true)
 	return heldSnapshot{File{s.Machine.Snapshot()}, s}
 }
 
-// File is the raft.FSMSnapshot that writes a fsm.Snapshot.
+// File adapts an fsm.Snapshot to the interface raft.FSMSnapshot.
 type File struct{ *fsm.Snapshot }
 
-// Persist writes with low priority, and closes or cancels the sink.
+// Persist writes the snapshot to sink on a low-priority thread. It closes the sink after success, and cancels it after
+// an error.
 func (s File) Persist(sink raft.SnapshotSink) (err error) {
 	priority.Low(func() { _, err = s.WriteTo(sink) })
 	if err != nil {
@@ -27,13 +28,14 @@ func (s File) Persist(sink raft.SnapshotSink) (err error) {
 	return sink.Close()
 }
 
-// heldSnapshot tells the scheduler when raft no longer needs the snapshot.
+// heldSnapshot is a File that tells the Scheduler when raft has released it.
 type heldSnapshot struct {
 	File
 	owner *Scheduler
 }
 
-// Persist also counts the entries of KeepLog again, since the log has grown meanwhile.
+// Persist writes the snapshot with pauses for the log's disk (see Scheduler.pace). It then recomputes how many entries
+// must stay in the log for KeepLog, because the log has grown meanwhile.
 func (s heldSnapshot) Persist(sink raft.SnapshotSink) error {
 	storage.Pace(sink, s.owner.pace)
 	if err := s.File.Persist(sink); err != nil {
@@ -45,7 +47,8 @@ func (s heldSnapshot) Persist(sink raft.SnapshotSink) error {
 	return s.owner.setTrailing(s.owner.Group.Raft())
 }
 
-// Release is called by raft when the snapshot is written, or has failed.
+// Release frees the snapshot, and ends any pause in AwaitMemory. Raft calls it when the snapshot has been written or
+// has failed.
 func (s heldSnapshot) Release() {
 	s.File.Release()
 	s.owner.holdsSnapshot.Store(false)

@@ -1,5 +1,5 @@
-// Package snapshot decides when raft takes a snapshot and how much of the log stays, and writes the snapshot without
-// holding clients up.
+// Package snapshot decides when raft takes a snapshot and how much of the log it keeps, and writes the snapshot without
+// delaying clients.
 package snapshot
 
 import (
@@ -27,34 +27,34 @@ import (
 type Scheduler struct {
 	Deps
 
-	turn          base.Mutex                    // held while a snapshot is taken or installed: one at a time
-	keepFrom      atomic.Pointer[func() uint64] // see KeepLog
-	claimed       atomic.Bool                   // see claimTurn
-	effort        atomic.Int64                  // of all entries applied since the start, in bytes; it only grows
-	memoryShare   atomic.Int64                  // this node's part of its host's memory; 0 if that is not known
-	holdsSnapshot atomic.Bool                   // a snapshot is being written, and keeps old values in memory
-	pauseLeft     time.Duration                 // of longestPause; only the goroutine that applies entries uses it
+	turn          base.Mutex                    // held while a snapshot is taken or installed, so that only one runs at a time
+	keepFrom      atomic.Pointer[func() uint64] // callback set by KeepLog; nil if there is none
+	claimed       atomic.Bool                   // whether this node has announced its next snapshot to the others: see claimTurn
+	effort        atomic.Int64                  // total replay cost, in bytes, of the entries applied since the start
+	memoryShare   atomic.Int64                  // bytes of its host's memory that this node may use; 0 if unknown
+	holdsSnapshot atomic.Bool                   // whether a snapshot is being written, and keeps old values in memory
+	pauseLeft     time.Duration                 // unused part of maxApplyPause; only the goroutine that applies entries uses it
 
 	mu sync.Mutex
 
-	// The newest snapshot.
-	last       time.Time // when it was taken
-	index      uint64    // the last entry in it
-	size       int64     // bytes
-	effortThen int64     // effort when it was taken
+	// The next four fields describe the newest snapshot, and are guarded by mu.
+	last       time.Time // when the newest snapshot was taken
+	index      uint64    // index of the last entry in the newest snapshot
+	size       int64     // size of the newest snapshot in bytes
+	effortThen int64     // value of effort when the newest snapshot was taken
 
-	// The last try to take one.
+	// The next four fields describe the latest attempt to take a snapshot, and are guarded by mu.
 	saving  bool
 	began   time.Time
 	took    time.Duration
 	lastErr error
 
-	saves int // snapshots taken since the start
+	saves int // number of snapshots taken since the node started
 
-	places []place // in the log, the oldest first: see trailing
+	places []place // samples of the log's growth, oldest first: see trailing
 }
 
-// Deps is what a Scheduler is given.
+// Deps holds the dependencies and settings of a Scheduler.
 type Deps struct {
 	*base.Env
 	Dir     *datadir.Dir
@@ -64,33 +64,34 @@ type Deps struct {
 	Replica *replica.Replica
 	Machine *fsm.Machine
 
-	// Settings, which cluster.Config describes.
+	// The fields below are settings that cluster.Config documents.
 	SnapshotBytes int64
 	MemoryShort   func() bool
 	TrailingLogs  uint64
 }
 
-// New returns a Scheduler, and registers its messages with the bus.
+// New returns a Scheduler, and registers its RPC handler with the bus.
 func New(deps Deps) *Scheduler {
 	s := &Scheduler{Deps: deps, turn: base.NewMutex()}
 	s.Bus.Register(rpc.Snapshotting, bus.Inline, s.handleSnapshotting)
 	return s
 }
 
-// Start begins to take snapshots.
+// Start starts the goroutine that takes a snapshot whenever one is due.
 func (s *Scheduler) Start() {
 	s.load()
 	go s.run()
 }
 
-// NoteApplied counts an entry towards the next snapshot. effort is what a start would spend on it, in bytes.
+// NoteApplied counts an applied entry toward the next snapshot. effort is the cost of replaying the entry after a
+// restart, expressed in bytes of log.
 func (s *Scheduler) NoteApplied(effort int) { s.effort.Add(int64(effort)) }
 
 // SetMemory records how many bytes of memory this node may use.
 func (s *Scheduler) SetMemory(bytes int64) { s.memoryShare.Store(bytes) }
 
-// Installing calls install while this node takes no snapshot itself, unless the node closes first. install calls
-// stored once the leader's snapshot is on disk.
+// Installing calls install, which installs the leader's snapshot, while this node takes no snapshot itself. It does
+// nothing if the node closes first. install must call stored once the leader's snapshot is on disk.
 func (s *Scheduler) Installing(install func(stored func())) {
 	select {
 	case s.turn <- struct{}{}:
@@ -100,11 +101,11 @@ func (s *Scheduler) Installing(install func(stored func())) {
 	}
 }
 
-// Report describes the newest snapshot, and the last try to take one.
+// Report describes the newest snapshot, and the latest attempt to take one.
 type Report struct {
 	Index uint64
 	Taken time.Time
-	Saves int // since the start
+	Saves int // number of snapshots taken since the node started
 
 	Saving bool
 	Began  time.Time
@@ -112,7 +113,7 @@ type Report struct {
 	Err    error
 }
 
-// Report does not wait for a snapshot.
+// Report returns the current status of snapshots, without waiting for one that is in progress.
 func (s *Scheduler) Report() Report {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -142,7 +143,7 @@ func (s *Scheduler) run() {
 		s.claimed.Store(false)
 		if err != nil {
 			s.Log.Error("snapshot", "error", err)
-			wait = 10 * time.Second // trying again soon does not help on a full disk
+			wait = 10 * time.Second // back off, since an early retry does not help on a full disk
 			continue
 		}
 		s.mu.Lock()
@@ -151,9 +152,9 @@ func (s *Scheduler) run() {
 	}
 }
 
-// due reports whether it is time for a snapshot. A node that is behind catches up first, unless its
-// log becomes twice as long by that. If a snapshot is damaged, another one is due at once: the
-// damaged one cannot be sent to other nodes.
+// due reports whether it is time for a snapshot. A node that is behind catches up first, unless its log would grow to
+// twice the usual size. If a snapshot is damaged, a new one is due at once, because the damaged one cannot be sent to
+// other nodes.
 func (s *Scheduler) due() bool {
 	if s.Dir.Storage.SnapshotDamaged() {
 		return true
@@ -167,18 +168,21 @@ func (s *Scheduler) due() bool {
 	return applied >= enough
 }
 
-// logFactor is how many times as long as a snapshot the log after it should be. Then snapshots are a fifth of what the disk
-// has to write (Ongaro, "Consensus: Bridging Theory and Practice", section 5.1.2).
+// logFactor is the intended ratio of the log written between two snapshots to the size of a snapshot. With it,
+// snapshots are a fifth of what the disk has to write (Ongaro, "Consensus: Bridging Theory and Practice", section
+// 5.1.2).
 const logFactor = 4
 
-// enough returns after how many bytes of log the next snapshot is due. Of a large snapshot only SnapshotBytes count
-// for logFactor, because a start has to apply that log.
+// dueAfterBytes returns after how many bytes of log the next snapshot is due: at least SnapshotBytes and the size of
+// the last snapshot, if memory allows. logFactor applies to at most SnapshotBytes of a large snapshot, because a
+// restart has to replay that log.
 func (s *Scheduler) enough() int64 {
 	least := s.SnapshotBytes
 	return s.withinMemory(max(least, s.size, logFactor*min(s.size, least)))
 }
 
-// withinMemory limits a length of the log. After a restart, what is in the log may be in memory beside the keys.
+// withinMemory caps a size of the log, in bytes, at an eighth of this node's memory. After a restart, the log's entries
+// may be in memory in addition to the keys.
 func (s *Scheduler) withinMemory(bytes int64) int64 {
 	if share := s.memoryShare.Load(); share > 0 {
 		return min(bytes, share/8)
@@ -218,15 +222,16 @@ func (s *Scheduler) Save() error {
 	return err
 }
 
-// takeSnapshot makes raft take a snapshot. It succeeds if the newest one already has everything.
+// takeSnapshot makes raft take a snapshot. It also succeeds if the newest snapshot already contains every applied
+// entry.
 func takeSnapshot(r consensus.Raft) error {
 	for tries := 1; ; tries++ {
 		err := r.Snapshot().Error()
 		if errors.Is(err, raft.ErrNothingNewToSnapshot) {
 			return nil
 		}
-		// Raft does not export this error. It lasts only until the state machine has heard of a
-		// change of members that was just committed.
+		// Match the error's text, because raft does not export it. The condition lasts only until the state machine has
+		// seen a membership change that was just committed.
 		if err == nil || !strings.HasPrefix(err.Error(), "cannot take snapshot now") || tries > 100 {
 			return err
 		}
@@ -234,7 +239,7 @@ func takeSnapshot(r consensus.Raft) error {
 	}
 }
 
-// load reads index and size of the newest snapshot from the disk.
+// load reads the index and size of the newest snapshot from the disk, and its time if that is not known yet.
 func (s *Scheduler) load() {
 	list, err := s.Dir.Storage.Snapshots.List()
 	if err != nil || len(list) == 0 {
@@ -244,7 +249,7 @@ func (s *Scheduler) load() {
 	defer s.mu.Unlock()
 	s.index, s.size = list[0].Index, list[0].Size
 	if s.last.IsZero() {
-		// The id is term-index-milliseconds.
+		// A snapshot's id has the form term-index-milliseconds, which gives its time.
 		if parts := strings.Split(list[0].ID, "-"); len(parts) == 3 {
 			if ms, err := strconv.ParseInt(parts[2], 10, 64); err == nil {
 				s.last = time.UnixMilli(ms)

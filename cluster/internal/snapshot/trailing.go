@@ -2,22 +2,24 @@ package snapshot
 
 import "holdfast/cluster/internal/consensus"
 
-// KeepLog sets the function that tells from which index on a snapshot should leave the entries in the log; 0 means none. The
-// limit on the log's bytes holds all the same, so a reader that falls too far behind finds its entries gone.
+// KeepLog sets a callback that returns the first log index that snapshots should leave in the log, or 0 for none. The
+// limit on the log's size still applies, so a reader that falls too far behind finds its entries gone.
 func (s *Scheduler) KeepLog(from func() uint64) { s.keepFrom.Store(&from) }
 
-// place is how far the node was when it had applied so many bytes.
+// logPosition pairs an applied log index with the total bytes of entries applied up to it, so that a size of log can be
+// converted to a number of entries.
 type place struct {
 	index uint64
 	bytes int64
 }
 
-// trailingBytes returns about how many bytes of log a snapshot leaves.
+// trailingBytes returns the approximate limit on the bytes of log that remain after a snapshot.
 func (s *Scheduler) trailingBytes() int64 {
 	return 2 * s.withinMemory(max(s.SnapshotBytes, s.size))
 }
 
-// notePlace notes how far the node is, if it has applied much since the last time.
+// notePosition samples the applied index and byte count, if the log has grown by a sixteenth of trailingBytes since the
+// last sample.
 func (s *Scheduler) notePlace() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -27,10 +29,11 @@ func (s *Scheduler) notePlace() {
 	}
 }
 
-// keepSlack covers the entries that arrive between the choice of a number of trailing entries and raft's use of it.
+// keepSlack is a margin of trailing entries, for those that are appended after their number is chosen and before raft
+// truncates the log.
 const keepSlack = 4096
 
-// kept returns the index of KeepLog, or 0.
+// kept returns the first log index that the KeepLog callback wants to keep, or 0 if there is none.
 func (s *Scheduler) kept() uint64 {
 	if from := s.keepFrom.Load(); from != nil {
 		return (*from)()
@@ -38,8 +41,9 @@ func (s *Scheduler) kept() uint64 {
 	return 0
 }
 
-// trailing returns how many entries a snapshot leaves in the log: TrailingLogs for nodes that were away, or those of KeepLog,
-// but not much more than trailingBytes. A few thousand long entries would fill the disk.
+// trailing returns how many entries a snapshot should leave in a log that ends at index last: TrailingLogs, for
+// followers that were briefly away, or more if KeepLog needs them. It caps the result at about trailingBytes, because a
+// few thousand long entries would fill the disk.
 func (s *Scheduler) trailing(last uint64) uint64 {
 	wanted := s.TrailingLogs
 	if kept := s.kept(); kept > 0 {
@@ -57,7 +61,8 @@ func (s *Scheduler) trailing(last uint64) uint64 {
 	return min(wanted, last-s.places[0].index)
 }
 
-// setTrailing tells raft the result of trailing. Raft counts them from the end of the log once the snapshot is written.
+// setTrailing sets raft's TrailingLogs to the result of trailing. Raft counts those entries from the end of the log
+// once the snapshot is written.
 func (s *Scheduler) setTrailing(r consensus.Raft) error {
 	c := r.ReloadableConfig()
 	c.TrailingLogs = s.trailing(r.LastIndex())

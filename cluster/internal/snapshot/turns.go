@@ -10,14 +10,16 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// All nodes apply the same log, so their snapshots would be due at the same moment, and no quorum would have a quiet disk. Nodes
-// therefore take turns with large snapshots, and each leaves its disk to the log for half of the time.
+// All nodes apply the same log, so their snapshots would be due at the same moment, and no quorum would have an idle
+// disk. Nodes therefore take turns with large snapshots, and each pauses its writing so that the log has the disk for
+// half of the time.
 
-// largeSnapshot is the size from which that is worth the delay. A smaller one is written within a fraction of a second.
+// largeSnapshot is the size in bytes from which nodes take turns with snapshots, and pause while writing them. A
+// smaller snapshot is written within a fraction of a second.
 const largeSnapshot = 32 << 20
 
-// needsTurn reports whether a snapshot that is due has to wait for those of other nodes. It waits no longer than one of a node that
-// is behind, so a peer whose disk hangs cannot make this node's log grow.
+// needsTurn reports whether a snapshot that is due must wait until no other node is taking one. It turns false once the
+// log has grown to twice its usual size, so a peer whose disk hangs cannot make this node's log grow without bound.
 func (s *Scheduler) needsTurn() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -25,10 +27,11 @@ func (s *Scheduler) needsTurn() bool {
 	return s.size >= largeSnapshot && applied < 2*s.enough()
 }
 
-// claimTurn reports whether no other node that answers takes a snapshot now. A node claims before it asks, so of two that ask at
-// the same time at least one sees the other. After true, the caller ends the claim.
+// claimTurn reports whether this node may take a snapshot now, because no other voter that responds is taking one. A
+// node sets its claim before it asks, so of two that ask at the same time at least one sees the other. After a true
+// result, the caller must clear claimed.
 func (s *Scheduler) claimTurn() bool {
-	time.Sleep(rand.N(snapshotInterval)) // two that have seen each other must not meet again
+	time.Sleep(rand.N(snapshotInterval)) // random delay, so that two nodes that have collided do not collide again
 	s.claimed.Store(true)
 	ctx, cancel := context.WithTimeout(s.Ctx, s.Scaled(bus.ProbeTimeout))
 	defer cancel()
@@ -51,11 +54,12 @@ func (s *Scheduler) handleSnapshotting(*wire.Decoder) bus.RespondFunc {
 	}
 }
 
-// longestPace bounds a pause, since an fsync that has stalled says little about the next.
+// maxSyncPause bounds the pause after one fsync of a snapshot, since a stalled fsync says little about the next.
 const longestPace = time.Second
 
-// pace is called after each fsync of a snapshot that has written so many bytes. It pauses for as long as that has taken, so a slow
-// disk gets longer pauses. A node that is short of memory hurries instead, because the snapshot keeps old values alive.
+// pace is called after each fsync of a snapshot, with the bytes written so far and the duration of the fsync. Beyond
+// largeSnapshot, it pauses for that duration, so a slow disk gets longer pauses. A node that is short of memory does
+// not pause, because the snapshot keeps old values alive.
 func (s *Scheduler) pace(written int64, fsync time.Duration) {
 	if written > largeSnapshot && !s.MemoryShort() && !s.IsClosing() {
 		time.Sleep(min(fsync, longestPace))

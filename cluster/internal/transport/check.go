@@ -10,14 +10,14 @@ import (
 	"holdfast/fsm"
 )
 
-// maxNumber is far from every real term and index. Raft believes any later term. After the last one
-// that a number can hold no election is possible, and after the last index no entry.
+// maxNumber is the largest term or index accepted from a peer, far above any real one. Raft adopts any later term that
+// it sees, and after the largest uint64 no further election would be possible. The same holds for indexes and entries.
 const maxNumber = 1 << 62
 
 var errNumber = errors.New("impossible: a term or an index that no cluster can have reached")
 
-// checkRequest returns why a request must not reach raft: this node would store what it could not
-// recover from, or panic. Requests of healthy nodes pass, except the last ones of a deposed leader:
+// checkRequest returns an error if a peer's request must not reach raft, because this node would panic or store
+// something that it could not recover from. Requests of healthy nodes pass, except the last ones of a deposed leader:
 // raft fills those from a log that may already have the successor's entries.
 func checkRequest(command any) error {
 	switch r := command.(type) {
@@ -54,7 +54,8 @@ func checkNumbers(numbers ...uint64) error {
 	return nil
 }
 
-// checkEntry checks an entry that a leader sends in a term. Its index has to be the next one, and terms never fall within a log.
+// checkEntry validates one entry of an AppendEntries request from the leader of term. The entry must have the given
+// index, a term between previousTerm and term, and contents that this node can apply.
 func checkEntry(entry *raft.Log, index, previousTerm, term uint64) error {
 	if entry == nil || entry.Index != index || entry.Term > term {
 		return errors.New("impossible: index out of sequence, or term later than the leader's")
@@ -73,7 +74,7 @@ func checkEntry(entry *raft.Log, index, previousTerm, term uint64) error {
 	return fmt.Errorf("impossible: type %d", entry.Type)
 }
 
-// checkMembers makes the checks that raft makes only at the leader.
+// checkMembers validates an encoded Raft configuration, with the checks that raft itself makes only at the leader.
 func checkMembers(encoded []byte) (err error) {
 	defer func() {
 		if problem := recover(); problem != nil {
@@ -97,7 +98,7 @@ func checkMembers(encoded []byte) (err error) {
 	return nil
 }
 
-// checkTerm returns an error for an answer whose term raft must not believe.
+// checkTerm returns err, or else an error if the term in a response exceeds maxNumber, so that raft does not adopt it.
 func checkTerm(err error, term uint64) error {
 	if err != nil {
 		return err
@@ -105,8 +106,8 @@ func checkTerm(err error, term uint64) error {
 	return checkNumbers(term)
 }
 
-// checkedSnapshot passes a snapshot of the leader on to raft. If it is not whole, it ends with the reason
-// in place of io.EOF. Raft would otherwise keep the snapshot, delete the older ones, and never start
+// checkedSnapshot validates the leader's snapshot while raft reads it. If the snapshot is incomplete or damaged, Read
+// returns the reason in place of io.EOF. Raft would otherwise keep the snapshot, delete the older ones, and never start
 // again.
 type checkedSnapshot struct {
 	io.Reader

@@ -7,14 +7,16 @@ import (
 	"holdfast/cluster/internal/bus"
 )
 
-// requestConn is a connection on which raft sends requests. Raft's deadline counts only while no bytes move. A long request gets
-// more time after its last byte, because the other node has to store it.
+// requestConn is a connection on which raft sends requests. It turns raft's deadline into an idle timeout, which
+// expires only while no bytes move. A large request extends the timeout, because the other node has to store it after
+// its last byte has arrived.
 type requestConn struct {
 	*bus.Conn
 	patience time.Duration
 }
 
-// slowestDisk is for how many bytes a second there is time.
+// minWriteRate, in bytes per second, is the slowest disk speed allowed for when the timeout of a large request is
+// extended.
 const slowestDisk = 4 << 20
 
 func (c *requestConn) SetDeadline(t time.Time) error {
@@ -31,7 +33,7 @@ func (c *requestConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// hookedConn is a connection with another Close.
+// hookedConn is a connection whose Close method is replaced by the function close.
 type hookedConn struct {
 	net.Conn
 	close func() error

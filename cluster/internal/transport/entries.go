@@ -19,31 +19,35 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// entrySender sends raft's AppendEntries to one node, on a connection of its own. Raft's transport would encode them by
-// reflection, and copy each entry several times. It is still used for heartbeats and long requests, for nodes of older
-// versions, and whenever this connection is not open. So nothing ever waits for a handshake here.
+// entrySender holds a dedicated connection for raft's AppendEntries requests to one node. It exists because raft's own
+// transport encodes by reflection, and copies each entry several times. That transport is still used for heartbeats and
+// large requests, for nodes of older versions, and whenever the dedicated connection is not open, so no request waits
+// for its handshake.
 //
-// The frames are those of a link, and are answered in their order. The sender belongs to the link to the node, and ends with it.
+// The connection uses the frames of a bus link, but responses come in request order. An entrySender is attached to the
+// link to its node, and is closed with it.
 type entrySender struct {
 	mu     sync.Mutex
 	idle   *entryConn
-	exists bool // a connection is idle, in use, or about to be opened
+	exists bool // whether a connection is idle, in use, or being dialled
 	closed bool
 }
 
-// entrySenderOf returns the sender of a link. It is closed from the start if the node accepts no such connection.
+// entrySenderOf returns the entrySender attached to a link. It is closed from the start if the node's release accepts
+// no such connection.
 func entrySenderOf(l *bus.Link) *entrySender {
 	return bus.Slot(&l.Slots, func(s *entrySender) { s.closed = l.Peer.Supports() < fsm.VersionFullBus })
 }
 
 const (
-	askAppend byte = 1 // the only RPC on such a connection
-	tellOffer byte = 2 // has the same payload, and gets no answer: see package offer
+	askAppend byte = 1 // an AppendEntries request; the only frame that gets a response
+	tellOffer byte = 2 // a commit offer (see package offer): the same payload, but no response
 
-	maxAppendBytes = 2 << 20 // of its payload
+	maxAppendBytes = 2 << 20 // maximum payload size of a frame on an entrySender's connection
 )
 
-// appendEntries sends a request with the entrySender of a node. sent is false if raft's transport has to do it.
+// appendEntries sends a request on the node's entrySender connection, and waits for the response. sent is false if that
+// connection is unavailable or unsuitable, and the caller must use raft's own transport.
 func (t *Transport) appendEntries(to *bus.Process, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) (sent bool, err error) {
 	if !fitsEntryConn(request) {
 		return false, nil
@@ -64,8 +68,8 @@ func (t *Transport) appendEntries(to *bus.Process, request *raft.AppendEntriesRe
 	return true, err
 }
 
-// offerCommit sends a commit offer behind a request, if one may be made. It goes only to the member's verified process, and only
-// once that has accepted this term's history.
+// offerCommit sends a commit offer (see package offer) directly after the request sent, if one may be made. An offer
+// goes only to the member's verified process, and only once that has accepted this term's log history.
 func (t *Transport) offerCommit(conn *entryConn, to *bus.Process, sent *raft.AppendEntriesRequest) {
 	if conn.boot != to.Boot || followedTerm(to).Load() != sent.Term {
 		return
@@ -75,12 +79,12 @@ func (t *Transport) offerCommit(conn *entryConn, to *bus.Process, sent *raft.App
 		return
 	}
 	if err := conn.write(tellOffer, offer, t.DeliveryTimeout()); err != nil {
-		conn.Close() // the next read or write reports it
+		conn.Close() // the next read or write on the connection reports the failure
 	}
 }
 
-// takeEntryConn returns the connection to a node, which has to go back to the link's entrySender. If there is none, it returns nil
-// and opens one in the background.
+// takeEntryConn borrows the entry connection to the node id, which the caller must return to the link's entrySender
+// with put. If none is available it returns a nil connection, and dials one in the background if needed.
 func (t *Transport) takeEntryConn(id string) (*bus.Link, *entryConn) {
 	l := t.Peers.Link(id)
 	if l == nil {
@@ -93,27 +97,30 @@ func (t *Transport) takeEntryConn(id string) (*bus.Link, *entryConn) {
 	return l, conn
 }
 
+// fitsEntryConn reports whether a request may use an entrySender's connection, which excludes large requests and
+// heartbeats.
 func fitsEntryConn(request *raft.AppendEntriesRequest) bool {
-	const numbers = 128 // more than those of a request or of an entry take
+	const numbers = 128 // upper bound on the bytes of the numeric fields of a request or an entry
 	bytes := numbers + len(request.ID) + len(request.Addr) + len(*fork.OfferField(request))
 	for _, entry := range request.Entries {
 		bytes += numbers + len(entry.Data) + len(entry.Extensions)
 	}
-	return bytes <= maxAppendBytes && request.PrevLogEntry > 0 // that of a heartbeat is 0
+	return bytes <= maxAppendBytes && request.PrevLogEntry > 0 // a heartbeat has PrevLogEntry 0
 }
 
-// dialEntries returns nil if it fails.
+// dialEntries opens an entry connection to the process at the other end of link l, after handshakeDelay. It returns nil
+// on failure.
 func (t *Transport) dialEntries(l *bus.Link) *entryConn {
 	if !ctxtime.Sleep(t.Ctx, handshakeDelay) {
 		return nil
 	}
 	conn, theirs, err := t.Bus.Dial(rpc.EntriesConn, l.Address(), l.Peer.NodeID, t.Scaled(bus.DialTimeout))
-	if err == nil && theirs.Boot != l.Peer.Boot { // only the link's process is known to be the member
+	if err == nil && theirs.Boot != l.Peer.Boot { // only the link's own process is verified to be the member
 		conn.Close()
 		return nil
 	}
 	if err != nil {
-		ctxtime.Sleep(t.Ctx, bus.MaxRedialWait) // until then, nobody else dials
+		ctxtime.Sleep(t.Ctx, bus.MaxRedialWait) // back off; no other dial starts until this function returns
 		return nil
 	}
 	entries := newEntryConn(&requestConn{Conn: conn})
@@ -121,7 +128,8 @@ func (t *Transport) dialEntries(l *bus.Link) *entryConn {
 	return entries
 }
 
-// take returns the connection if it is idle, or whether the caller has to open one. In both cases put must follow.
+// take removes and returns the idle connection, if there is one. dial reports that no connection exists and the caller
+// must open one. A caller that gets a connection or dial must call put afterwards.
 func (s *entrySender) take() (conn *entryConn, dial bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -130,7 +138,7 @@ func (s *entrySender) take() (conn *entryConn, dial bool) {
 	return conn, dial
 }
 
-// put takes the connection back, or nil if there is none any more.
+// put returns a connection to the entrySender. nil means that the connection has broken, or could not be opened.
 func (s *entrySender) put(conn *entryConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -141,7 +149,7 @@ func (s *entrySender) put(conn *entryConn) {
 	s.idle, s.exists = conn, conn != nil
 }
 
-// close closes an idle connection. If the connection is in use, put closes it.
+// close shuts the entrySender down. It closes an idle connection at once; one that is in use is closed by put.
 func (s *entrySender) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -151,7 +159,7 @@ func (s *entrySender) close() {
 	s.idle, s.closed = nil, true
 }
 
-// acceptEntries passes requests on to raft until the connection breaks.
+// acceptEntries serves an accepted entry connection, passing its AppendEntries requests to raft until it breaks.
 func (t *Transport) acceptEntries(accepted *bus.Conn, theirs bus.Hello, refused error) error {
 	conn := t.streams.countRaft(accepted, theirs.Boot)
 	defer conn.Close()
@@ -165,20 +173,21 @@ func (t *Transport) acceptEntries(accepted *bus.Conn, theirs bus.Hello, refused 
 	return newEntryConn(conn).serve(t.Ctx, t.filter.direct)
 }
 
-// entryConn is either end of the connection.
+// entryConn is either end of the dedicated connection for AppendEntries requests: see entrySender.
 type entryConn struct {
 	net.Conn
 	reader  *bufio.Reader
-	in, out []byte // memory for a payload that is read, and for a frame that is written
-	boot    uint64 // of the process that was dialled
-	broken  bool   // see pipeline
+	in, out []byte // reusable buffers for the payload being read and the frame being written
+	boot    uint64 // boot id of the process that was dialled
+	broken  bool   // set by a pipeline after a failure, so that the connection is not reused
 }
 
 func newEntryConn(conn net.Conn) *entryConn {
 	return &entryConn{Conn: conn, reader: bufio.NewReader(conn)}
 }
 
-// ask sends a request. It and all earlier ones have to be answered within the timeout.
+// ask sends an AppendEntries request without waiting for the response. It resets the connection's timeout, which
+// applies to this request and all earlier unanswered ones.
 func (c *entryConn) ask(request *raft.AppendEntriesRequest, timeout time.Duration) error {
 	return c.write(askAppend, request, timeout)
 }
@@ -188,7 +197,7 @@ func (c *entryConn) write(kind byte, request *raft.AppendEntriesRequest, timeout
 	return c.send(appendEntriesRequest(c.header(kind), request))
 }
 
-// response reads the answer to the oldest request. It may run beside ask.
+// response reads the response to the oldest unanswered request. It may run concurrently with ask.
 func (c *entryConn) response() (none raft.AppendEntriesResponse, err error) {
 	if _, err := c.receive(bus.ResponseOK); err != nil {
 		return none, err
@@ -233,7 +242,7 @@ func (c *entryConn) answer(r raft.RPCResponse) error {
 	return c.send(appendEntriesResponse(c.header(bus.ResponseOK), r.Response.(*raft.AppendEntriesResponse)))
 }
 
-// header begins a frame. send fills in its length.
+// header starts a frame of the given kind in the output buffer. send fills in its length.
 func (c *entryConn) header(kind byte) []byte { return bus.AppendFrame(c.out[:0], kind, 0, nil) }
 
 func (c *entryConn) send(frame []byte) error {
@@ -243,7 +252,7 @@ func (c *entryConn) send(frame []byte) error {
 	return err
 }
 
-// receive reads the payload of a frame of a wanted kind into c.in.
+// receive reads one frame, stores its payload in c.in, and returns its kind. It fails if the kind is not among wanted.
 func (c *entryConn) receive(wanted ...byte) (kind byte, err error) {
 	kind, _, c.in, err = bus.ReadFrame(c.reader, c.in, func(byte) uint32 { return maxAppendBytes })
 	switch {

@@ -9,7 +9,8 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// appendEntriesRequest appends the payload of askAppend.
+// appendEntriesRequest appends the encoding of an AppendEntries request to buf, as the payload of an appendFrame or an
+// offerFrame.
 func appendEntriesRequest(buf []byte, r *raft.AppendEntriesRequest) []byte {
 	e := wire.Encoder{Buf: buf}
 	encodeHeader(&e, r.RPCHeader)
@@ -27,13 +28,13 @@ func appendEntriesRequest(buf []byte, r *raft.AppendEntriesRequest) []byte {
 		e.Uint(uint64(entry.AppendedAt.Unix()))
 		e.Uint(uint64(entry.AppendedAt.Nanosecond()))
 	}
-	if field := *fork.OfferField(r); fork.IsOffer(field) { // last, where earlier releases ignore it
+	if field := *fork.OfferField(r); fork.IsOffer(field) { // the log history goes last, where earlier releases ignore it
 		e.Bytes(field)
 	}
 	return e.Buf
 }
 
-// decodeEntriesRequest returns a request that shares no memory with the payload.
+// decodeEntriesRequest decodes what appendEntriesRequest has written. The result shares no memory with payload.
 func decodeEntriesRequest(payload []byte) (*raft.AppendEntriesRequest, error) {
 	d := wire.Decoder{Buf: payload}
 	r := &raft.AppendEntriesRequest{
@@ -51,7 +52,7 @@ func decodeEntriesRequest(payload []byte) (*raft.AppendEntriesRequest, error) {
 	return r, d.Err
 }
 
-// appendEntriesResponse appends the answer to askAppend.
+// appendEntriesResponse appends the encoding of an AppendEntries response to buf.
 func appendEntriesResponse(buf []byte, r *raft.AppendEntriesResponse) []byte {
 	e := wire.Encoder{Buf: buf}
 	encodeHeader(&e, r.RPCHeader)

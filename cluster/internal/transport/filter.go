@@ -10,24 +10,25 @@ import (
 	"holdfast/cluster/internal/standing"
 )
 
-// filter stands between other nodes' requests and raft.
+// filter inspects the Raft requests of other nodes before raft sees them, and corrects or refuses those that
+// hashicorp/raft would mishandle: see run.
 type filter struct {
 	*Deps
 
-	direct   chan raft.RPC // from acceptEntries and Deliver
-	requests chan raft.RPC // to raft
+	direct   chan raft.RPC // requests that bypass raft's network transport: from acceptEntries and Transport.Deliver
+	requests chan raft.RPC // filtered requests, which raft consumes
 }
 
-// run passes requests of other nodes on to raft. Some are changed, delayed or answered here,
+// run passes the requests of other nodes on to raft, until the node closes. It changes, delays or answers some itself,
 // because hashicorp/raft mishandles them:
 //
-//   - a leader that lacks committed entries: raft would overwrite them (fork.Guard.CheckLeader);
-//   - a commit index beyond the entries of the request: raft would apply entries that were never
-//     committed (boundCommit);
-//   - a commit index far ahead of what is applied: raft would answer nothing meanwhile
+//   - a leader that lacks committed entries: raft would overwrite them (forkguard.Guard.CheckLeader);
+//   - a commit index beyond the entries of the request: raft would apply entries that were never committed
+//     (boundCommit);
+//   - a commit index far ahead of what is applied: raft would answer nothing while it applies the backlog
 //     (commitInSteps);
-//   - entries that directly follow a snapshot: raft would refuse them for ever (skipSnapshotted);
-//   - a delayed snapshot: raft would go back to it (hasSnapshot);
+//   - entries that directly follow a snapshot: raft would refuse them forever (skipSnapshotted);
+//   - a delayed snapshot: raft would roll its state back to it (hasSnapshot);
 //   - a snapshot that arrives while this node takes one: raft would keep the wrong one (install);
 //   - a candidate whose promotion this node has missed: raft would never vote for it (missedPromotion).
 func (f *filter) run(from <-chan raft.RPC) {
@@ -44,8 +45,8 @@ func (f *filter) run(from <-chan raft.RPC) {
 			f.refuseRPC(rpc, err)
 			continue
 		}
-		// The answer may confirm entries that this node has written as the leader. What it writes
-		// from now on did not exist when the request was sent.
+		// Wait for a pending fsync, because the response may acknowledge entries that this node wrote while it was the
+		// leader. Entries that it writes later did not exist when the request was sent.
 		if err := f.Dir.Storage.WaitDurable(math.MaxUint64); err != nil {
 			f.refuseRPC(rpc, err)
 			continue
@@ -56,7 +57,7 @@ func (f *filter) run(from <-chan raft.RPC) {
 		}
 		switch request := rpc.Command.(type) {
 		case *raft.AppendEntriesRequest:
-			if request.LeaderCommitIndex > 0 { // a heartbeat has none
+			if request.LeaderCommitIndex > 0 { // a heartbeat carries no commit index
 				f.Replica.NoteLeaderCommit(request.LeaderCommitIndex)
 			}
 			boundCommit(request)
@@ -64,18 +65,18 @@ func (f *filter) run(from <-chan raft.RPC) {
 			f.skipSnapshotted(request)
 		case *raft.RequestVoteRequest:
 			if f.missedPromotion(request.ID, request.LastLogTerm, request.LastLogIndex) {
-				request.ID = nil // raft checks no membership then, and remembers the vote by address
+				request.ID = nil // without an id, raft skips its membership check and records the vote by address
 			}
 		case *raft.RequestPreVoteRequest:
 			if voters, _ := f.Group.OtherVoters(); len(voters) > 0 && f.missedPromotion(request.ID, request.LastLogTerm, request.LastLogIndex) {
-				request.ID = []byte(voters[0]) // raft uses the id only to check membership
+				request.ID = []byte(voters[0]) // substitute a known voter; raft uses the id only to check membership
 			}
 		case *raft.InstallSnapshotRequest:
 			if !f.awaitEarlier() {
 				return
 			}
 			if f.hasSnapshot(request) {
-				io.Copy(io.Discard, rpc.Reader) // the next request follows on the same connection
+				io.Copy(io.Discard, rpc.Reader) // skip the snapshot, since the next request follows on the same connection
 				rpc.Respond(&raft.InstallSnapshotResponse{Term: f.Group.Raft().CurrentTerm(), Success: true}, nil)
 				continue
 			}
@@ -88,7 +89,7 @@ func (f *filter) run(from <-chan raft.RPC) {
 	}
 }
 
-// pass gives raft a request. It returns false if the node stops first.
+// pass hands a request to raft. It returns false if the node closes first.
 func (f *filter) pass(rpc raft.RPC) bool {
 	select {
 	case f.requests <- rpc:
@@ -98,8 +99,9 @@ func (f *filter) pass(rpc raft.RPC) bool {
 	}
 }
 
-// awaitEarlier waits until raft has handled all requests so far. Raft takes them one after the other, and silently refuses an
-// empty one. A future of raft would not do, because it may get no answer during a shutdown.
+// awaitEarlier waits until raft has handled all requests passed to it so far, and returns false if the node closes
+// first. It passes an empty request, which raft takes only after the earlier ones and silently refuses. A raft future
+// would not do, because it may never complete during a shutdown.
 func (f *filter) awaitEarlier() bool {
 	return f.pass(raft.RPC{RespChan: make(chan raft.RPCResponse, 1)})
 }
@@ -111,13 +113,13 @@ func (f *filter) refuseRPC(rpc raft.RPC, err error) {
 
 func respondWithError(rpc raft.RPC, err error) {
 	if rpc.Reader != nil {
-		io.Copy(io.Discard, rpc.Reader) // the next request follows on the same connection
+		io.Copy(io.Discard, rpc.Reader) // skip the snapshot, since the next request follows on the same connection
 	}
 	rpc.Respond(nil, err)
 }
 
-// install passes the leader's snapshot on to raft, and returns when raft has installed it. This node must take no snapshot
-// meanwhile: raft would do both at once, and continue from the one that it finished last.
+// install passes the leader's snapshot to raft, calls stored if it was installed, and returns when raft has finished.
+// This node must take no snapshot meanwhile: raft would do both at once, and continue from whichever it finished last.
 func (f *filter) install(rpc raft.RPC, stored func()) {
 	rpc.Reader = &checkedSnapshot{Reader: rpc.Reader}
 	installed := make(chan raft.RPCResponse, 1)
@@ -139,9 +141,10 @@ func (f *filter) install(rpc raft.RPC, stored func()) {
 	}
 }
 
-// missedPromotion reports whether a candidate that is no voter here has entries that this node lacks, which can have made it
-// one. It may then need this node's vote (Ongaro, "Consensus: Bridging Theory and Practice", section 4.1): if the leader
-// is lost right after a promotion, the new voter and this node are the majority, and only the new voter can win.
+// missedPromotion reports whether a candidate is not a voter in this node's configuration, but has entries that this
+// node lacks and that may have promoted it. It may then need this node's vote (Ongaro, "Consensus: Bridging Theory and
+// Practice", section 4.1): if the leader is lost right after a promotion, the new voter and this node are the majority,
+// and only the new voter can win.
 func (f *filter) missedPromotion(candidate []byte, lastTerm, lastIndex uint64) bool {
 	if server, member := f.Group.Member(string(candidate)); member && server.Suffrage == raft.Voter {
 		return false
@@ -150,52 +153,50 @@ func (f *filter) missedPromotion(candidate []byte, lastTerm, lastIndex uint64) b
 	return err == nil && own.Before(standing.LogState{LastTerm: lastTerm, LastIndex: lastIndex})
 }
 
-// boundCommit limits a request's commit index to the last entry that the request shows to be the
-// same as the leader's (Ongaro and Ousterhout, "In Search of an Understandable Consensus
-// Algorithm", figure 2). hashicorp/raft instead commits its own log up to the leader's commit
-// index. A node that led before may have entries there that were never committed, and would apply
-// them: after a lost contact, the leader first sends a request without entries, to find out how far
-// the logs agree.
+// boundCommit limits a request's commit index to the last entry that the request proves to match the leader's log
+// (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", figure 2). hashicorp/raft instead
+// commits its own log up to the leader's commit index. A former leader may have entries there that were never
+// committed, and would apply them, because after a loss of contact the leader first sends a request without entries to
+// find out how far the logs agree.
 func boundCommit(request *raft.AppendEntriesRequest) {
 	last := request.PrevLogEntry + uint64(len(request.Entries))
 	request.LeaderCommitIndex = min(request.LeaderCommitIndex, last)
 }
 
-// Raft may have passed on so many entries to the machine that are not applied yet, and so many bytes of them: it has
-// them in memory. Its queue has room for a few more entries. While it is full, raft waits.
+// These constants limit, by count and by bytes, the committed entries that raft has queued in memory for the state
+// machine: see commitInSteps. Raft's own queue has room for slightly more entries, and raft blocks while that is full.
 const (
 	maxUnapplied      = 6144
 	maxUnappliedBytes = 32 << 20
-	fewUnapplied      = 16 // need not be measured
+	fewUnapplied      = 16 // a backlog of at most this many entries is let through without measuring its bytes
 )
 
-// commitInSteps limits a request's commit index, so that raft never waits for the machine. After a
-// start, a node may have to apply a hundred thousand entries. The leader would get no answer before
-// they are applied, count each request as failed, and ask less and less often. The next request
-// brings the next step.
+// commitInSteps lowers a request's commit index so that raft never blocks on the state machine; later requests advance
+// it step by step. After a restart, a node may have a hundred thousand entries to apply. The leader would get no
+// response until they are applied, count each request as failed, and back off more and more.
 func (f *filter) commitInSteps(request *raft.AppendEntriesRequest) {
 	applied := f.Machine.Index()
 	if request.LeaderCommitIndex <= applied+fewUnapplied {
 		return
 	}
 	if r := f.Group.Raft(); r != nil && f.Replica.LastCommand(r) == applied {
-		applied = max(applied, r.CommitIndex()) // the entries in between are not for the machine
+		applied = max(applied, r.CommitIndex()) // the committed entries after applied are no commands, so they are no backlog
 	}
 	last := min(request.LeaderCommitIndex, applied+maxUnapplied)
 	request.LeaderCommitIndex = f.Dir.Storage.LastWithin(applied, last, maxUnappliedBytes)
 }
 
-// skipSnapshotted makes raft accept entries that follow a snapshot of this node. All entries in the
-// snapshot are committed, so the leader has the same ones (Raft's leader completeness property),
-// and raft need not compare them.
+// skipSnapshotted makes raft accept entries that follow a snapshot of this node, by removing the request's consistency
+// check and any entries that are already applied. All entries in the snapshot are committed, so the leader has the same
+// ones (Raft's leader completeness property), and raft need not compare them.
 //
-// Raft compares the entry before the new ones with its log. It refuses the request if a snapshot
-// has replaced that entry. It does so even if the snapshot ends with that entry, when the log has
-// uncommitted entries of an earlier leader after it. The leader then goes back entry by entry, and
-// at last sends a snapshot. That may be older than this node's own, and all begins again. Without a
-// third node, nothing would ever be committed.
+// Raft compares the entry before the new ones with its log, and refuses the request if a snapshot has replaced that
+// entry. It does so even if the snapshot ends with that entry, when the log has uncommitted entries of an earlier
+// leader after it. The leader then goes back entry by entry, and finally sends a snapshot. That may be older than this
+// node's own, and the cycle repeats. Without a third node, nothing would ever be committed.
 //
-// Before that, DropApplied clears what raft could not clear when it installed a snapshot.
+// skipSnapshotted first calls Storage.DropApplied, to remove the entries that raft could not remove when it installed a
+// snapshot.
 func (f *filter) skipSnapshotted(request *raft.AppendEntriesRequest) {
 	r := f.Group.Raft()
 	if r == nil || request.PrevLogEntry == 0 {
@@ -210,18 +211,16 @@ func (f *filter) skipSnapshotted(request *raft.AppendEntriesRequest) {
 	for len(request.Entries) > 0 && request.Entries[0].Index <= applied {
 		request.Entries = request.Entries[1:]
 	}
-	request.PrevLogEntry, request.PrevLogTerm = 0, 0 // raft compares nothing
+	request.PrevLogEntry, request.PrevLogTerm = 0, 0 // a previous index of 0 makes raft skip its consistency check
 }
 
-// isRoutine reports whether a heartbeat of a term changes neither the term nor the state of this
-// node's raft. Raft handles heartbeats in a goroutine beside its main one
-// (github.com/hashicorp/raft/issues/695). One that changes them would do so while the main
-// goroutine uses them:
+// isRoutine reports whether a heartbeat of the given term changes neither the term nor the role of this node's raft.
+// Raft handles heartbeats on a goroutine beside its main one (github.com/hashicorp/raft/issues/695). Any other
+// heartbeat would change term or role while the main goroutine uses them:
 //
-//   - A leader that waits for its next entry would write it with the new term, which belongs to
-//     another leader. Two different entries could then have the same index and term.
-//   - A voter that has just promised its vote in a still later term would go back to an earlier
-//     one.
+//   - A leader that is waiting for its next entry would write it with the new term, which belongs to another leader.
+//     Two different entries could then have the same index and term.
+//   - A voter that has just granted its vote in a still later term would go back to an earlier term.
 func (f *filter) isRoutine(term uint64) bool {
 	r := f.Group.Raft()
 	return r != nil && r.State() == raft.Follower && term <= r.CurrentTerm()
@@ -237,7 +236,7 @@ func (f *filter) isRoutine(term uint64) bool {
 func (f *filter) hasSnapshot(request *raft.InstallSnapshotRequest) bool {
 	r := f.Group.Raft()
 	if r == nil || request.Term < r.CurrentTerm() {
-		return false // raft refuses it
+		return false // let raft refuse the request, whose term is outdated
 	}
 	var last raft.Log
 	err := f.Dir.Storage.Log.GetLog(request.LastLogIndex, &last)

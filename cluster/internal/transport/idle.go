@@ -12,30 +12,32 @@ import (
 	"holdfast/cluster/tick"
 )
 
-// idling stops the empty AppendEntries with which raft repeats its commit index every 50 to 100 ms, beside its
-// heartbeats. Once a follower has applied the whole log, its answer to such a request is withheld until the log grows.
-// As with pacing, raft sees a slow network, so safety does not depend on it.
+// idling suppresses the empty AppendEntries requests with which raft repeats its commit index every 50 to 100 ms, in
+// addition to its heartbeats. Once a follower has applied the whole log, its response to such a request is withheld
+// from raft until the log grows. As with pacing, raft sees only a slow network, so safety does not depend on it.
 //
-// Raft takes an answer as proof of contact, and learns of a later term only from these requests. So an answer is
-// withheld only while the follower acknowledges heartbeats; otherwise the request is sent again.
+// Raft takes a response as proof of contact, and learns of a later term only from these requests. A response is
+// therefore withheld only while the follower acknowledges heartbeats; otherwise the request is sent again.
 type idling struct {
 	*Deps
 
-	last    atomic.Uint64                 // the index last appended to the log
-	changed atomic.Pointer[chan struct{}] // closed by wake; nil while nobody waits
+	last    atomic.Uint64                 // index of the last entry appended to this node's log
+	changed atomic.Pointer[chan struct{}] // closed by wake to release withheld responses; nil while nobody waits
 }
 
-// followerProgress is what idling knows of the process at the other end of a link.
+// followerProgress is the state that idling attaches to the link to a follower.
 type followerProgress struct {
-	heard atomic.Int64 // when it acknowledged the last heartbeat, in nanoseconds since Env.Started; 0 if it did not
+	heard atomic.Int64 // time of the last heartbeat acknowledgement, in nanoseconds since Env.Started; 0 if none or failed
 }
 
 func progressOf(l *bus.Link) *followerProgress { return bus.Slot[followerProgress](&l.Slots, nil) }
 
-// beat is raft's longest wait between the answer to a heartbeat and the next one. The shortest is half of it.
+// heartbeatInterval returns raft's longest pause between a heartbeat's response and the next heartbeat. The shortest
+// pause is half as long.
 func (i *idling) beat() time.Duration { return i.ElectionTimeout / 5 }
 
-// unheard returns how long ago a follower acknowledged its last heartbeat.
+// sinceHeartbeatAck returns how long ago the follower on link l acknowledged a heartbeat, or consensus.Never if it did
+// not acknowledge the latest one.
 func (i *idling) unheard(l *bus.Link) time.Duration {
 	if heard := progressOf(l).heard.Load(); heard != 0 {
 		return time.Since(i.Started) - time.Duration(heard)
@@ -43,8 +45,8 @@ func (i *idling) unheard(l *bus.Link) time.Duration {
 	return consensus.Never
 }
 
-// alignHeartbeat delays a heartbeat of an idle leader until the tick at which the node wakes anyway, but no longer than
-// raft itself could have waited.
+// alignHeartbeat delays an idle leader's heartbeat to the follower id until the shared timer tick at which the node
+// wakes anyway, but no longer than raft itself could have waited.
 func (i *idling) alignHeartbeat(id string) {
 	changed, l := i.changed.Load(), i.Peers.Link(id)
 	if changed == nil || l == nil {
@@ -59,7 +61,8 @@ func (i *idling) alignHeartbeat(id string) {
 	}
 }
 
-// heartbeat records the outcome of a heartbeat.
+// heartbeat records whether the follower id has acknowledged a heartbeat. A failure wakes the goroutines that withhold
+// responses.
 func (i *idling) heartbeat(id string, acknowledged bool) {
 	l := i.Peers.Link(id)
 	if l != nil && acknowledged {
@@ -72,8 +75,9 @@ func (i *idling) heartbeat(id string, acknowledged bool) {
 	i.wake()
 }
 
-// upToDate returns the link to a follower for which a request has nothing new but perhaps its commit index, or nil.
-// A follower with a backlog needs every repetition: see commitInSteps.
+// upToDate returns the link to the follower id if it has applied the whole log, and the request carries nothing new
+// except perhaps the commit index. Otherwise it returns nil. A follower with a backlog needs every repeated request:
+// see commitInSteps.
 func (i *idling) upToDate(id string, request *raft.AppendEntriesRequest) *bus.Link {
 	last := i.last.Load()
 	if len(request.Entries) > 0 || last == 0 || request.PrevLogEntry != last || request.LeaderCommitIndex != last {
@@ -85,8 +89,8 @@ func (i *idling) upToDate(id string, request *raft.AppendEntriesRequest) *bus.Li
 	return nil
 }
 
-// withhold returns when raft may have the answer to a request that upToDate has accepted. It reports whether that
-// answer is stale, and the request has to be sent again.
+// withhold blocks until raft may have the response to a request that upToDate has accepted: usually until the log
+// grows. stale reports that the follower has stopped acknowledging heartbeats, so the request must be sent again.
 func (i *idling) withhold(l *bus.Link, request *raft.AppendEntriesRequest) (stale bool) {
 	for r := i.Group.Raft(); r.State() == raft.Leader && r.CurrentTerm() == request.Term; {
 		changed := i.next()
@@ -106,7 +110,7 @@ func (i *idling) withhold(l *bus.Link, request *raft.AppendEntriesRequest) (stal
 	return false
 }
 
-// next returns a channel that the next wake closes.
+// next returns a channel that the next call of wake closes.
 func (i *idling) next() <-chan struct{} {
 	for {
 		if changed := i.changed.Load(); changed != nil {
@@ -123,7 +127,7 @@ func (i *idling) wake() {
 	}
 }
 
-// wakingLog is raft's log, which tells idling and the ledger of offers when it grows.
+// wakingLog wraps raft's log store, and notifies idling and the offer.Ledger before entries are appended.
 type wakingLog struct {
 	raft.LogStore
 	idling *idling

@@ -9,17 +9,17 @@ import (
 	"holdfast/cluster/internal/base"
 )
 
-// pacing sends entries less often to the followers that a majority does not need. A request costs a
-// follower an fsync, and both nodes some system calls, whether it has one short entry or ten.
+// pacing sends entries less often to the followers that a majority does not need. A request costs a follower an fsync,
+// and both nodes some system calls, whether it has one short entry or ten.
 //
-// If entries are committed already when a follower confirms them, raft gets this answer a little later. Its
-// next request to that follower then has all entries since. For raft this is a slow network, so safety
-// does not depend on it. The followers that have committed the latest entry are never delayed, and they
-// are a majority with the leader. If one of them stalls, a commit takes at most pacingDelay longer.
+// If entries are already committed when a follower acknowledges them, raft gets the response a little later. Its next
+// request to that follower then carries all entries appended meanwhile. Raft sees only a slow network, so safety does
+// not depend on it. The followers whose acknowledgements committed the latest entry are never delayed, and they form a
+// majority with the leader. If one of them stalls, a commit takes at most pacingDelay longer.
 type pacing struct {
 	mu      sync.Mutex
-	delayed map[string]base.Signal // by node id; the signal ends the delay
-	needed  map[string]time.Time   // by node id: until when it is not delayed
+	delayed map[string]base.Signal // followers whose response is being delayed, by node id; the signal ends the delay
+	needed  map[string]time.Time   // time until which each follower is exempt from pacing, by node id
 }
 
 func newPacing() *pacing {
@@ -30,12 +30,14 @@ const (
 	pacingDelay = 5 * time.Millisecond
 	neededFor   = 100 * time.Millisecond
 
-	// A longer request gains little from more entries, and its follower may be catching up.
+	// Requests above these limits are not delayed: they gain little from more entries, and their follower may be
+	// catching up.
 	maxPacedEntries = 48
 	maxPacedBytes   = 1 << 20
 )
 
-// delay is called when a follower has confirmed entries. It returns when raft may have the answer.
+// delay is called when the follower id has acknowledged entries. If they are already committed, it may block for up to
+// pacingDelay before raft gets the response.
 func (p *pacing) delay(id string, entries []*raft.Log, commitIndex uint64) {
 	if !isPaced(entries, commitIndex) {
 		return
@@ -67,7 +69,7 @@ func isPaced(entries []*raft.Log, commitIndex uint64) bool {
 	return len(entries) > 0 && len(entries) <= maxPacedEntries && bytes <= maxPacedBytes
 }
 
-// need lets members get each entry at once, from now on and for a short time.
+// need exempts the given followers from pacing for hurryDuration, and ends their current delays.
 func (p *pacing) need(ids ...string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -79,7 +81,8 @@ func (p *pacing) need(ids ...string) {
 	}
 }
 
-// endDelays is called when a request has failed. Another follower may have to take the place of that one.
+// endDelays ends the current delays of all followers. It is called when a request to one follower has failed, because
+// another may have to take its place in the majority.
 func (p *pacing) endDelays() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -13,29 +13,31 @@ import (
 	"holdfast/internal/overlap"
 )
 
-// pipeline sends entries to a distant follower without waiting for its answer to the previous ones. It uses the connection of the
-// entrySender. A request that does not fit there waits for the others, and then takes the transport's usual way.
+// pipeline sends entries to a distant follower without waiting for the responses to earlier ones. It borrows the
+// entrySender's connection. A request that cannot use that connection waits for all outstanding responses, and then
+// goes through Transport.AppendEntries.
 //
-// It takes the place of raft's own pipeline, which would bypass the transport's checks, and whose sender can wait for ever once a
+// It replaces raft's own pipeline, which would bypass the transport's checks, and whose sender can block forever once a
 // follower has answered with a later term (github.com/hashicorp/raft/issues/612).
 type pipeline struct {
 	transport *Transport
 	id        raft.ServerID
 	target    raft.ServerAddress
 
-	sent       chan *appendCall       // to receive, in the order of the answers
-	unanswered sync.WaitGroup         // counts those
-	taken      base.Signal            // receive has taken one of them
-	answers    chan raft.AppendFuture // to raft
-	ended      atomic.Bool            // raft has got an answer after which it takes no more
+	sent       chan *appendCall       // in-flight requests for the receive goroutine, in the order of their responses
+	unanswered sync.WaitGroup         // counts the requests whose response has not been handled yet
+	taken      base.Signal            // signalled when the receive goroutine takes a request from sent
+	answers    chan raft.AppendFuture // completed requests, which raft consumes
+	ended      atomic.Bool            // whether raft has been given a failed response, after which it reads no more
 	closed     chan struct{}
 
-	// Only raft's goroutine for this follower uses these.
-	link *bus.Link  // that conn belongs to
-	conn *entryConn // nil while the entrySender has it
+	// Only raft's replication goroutine for this follower uses the fields below.
+	link *bus.Link  // the link from whose entrySender conn is borrowed
+	conn *entryConn // the borrowed entry connection; nil while the entrySender has it
 }
 
-// appendCall is a request in a pipeline. Raft gets it only once it is answered, and a failure is a response without success.
+// appendCall is one request in a pipeline, and implements raft.AppendFuture. Raft consumes it only once it is complete;
+// a failure is reported as a response without Success.
 type appendCall struct {
 	request  *raft.AppendEntriesRequest
 	response *raft.AppendEntriesResponse
@@ -49,7 +51,8 @@ func (c *appendCall) Start() time.Time                      { return c.start }
 func (c *appendCall) Request() *raft.AppendEntriesRequest   { return c.request }
 func (c *appendCall) Response() *raft.AppendEntriesResponse { return c.response }
 
-// AppendEntriesPipeline is called by raft whenever a follower has caught up.
+// AppendEntriesPipeline implements raft.Transport. Raft calls it whenever a follower has caught up. It supports
+// pipelining only while the nodes are distant: see overlap.Plan.
 func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
 	if !t.Distance.Plan().Distant {
 		return nil, raft.ErrPipelineReplicationNotSupported
@@ -77,7 +80,8 @@ func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest, response *r
 	if err != nil {
 		return nil, err
 	}
-	// In a pipeline, raft sends a backlog no faster than new entries come.
+	// End the pipeline if the follower has a backlog, which raft would send through a pipeline no faster than new
+	// entries arrive.
 	backlog := offered >= MaxAppendEntries || len(request.Entries) < offered
 	last := backlog || !t.Distance.Plan().Distant
 	if !last && p.send(call) {
@@ -89,14 +93,16 @@ func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest, response *r
 	}
 	p.deliver(call)
 	if last || p.ended.Load() {
-		// An error makes raft leave the pipeline at once. Otherwise it could spend its signal for the next entry on a pipeline
-		// that takes no more, and send that entry only when its timer has run out.
+		// An error makes raft leave the pipeline at once. Otherwise it could consume the wakeup for the next entry on a
+		// pipeline that accepts no more, and would send that entry only when its timer fires.
 		return nil, consensus.ErrPipelineEnded
 	}
 	return call, nil
 }
 
-// send returns false if a request has to take the usual way: it is long, needs the log's history, or is for an idle follower.
+// send writes a request to the pipeline's connection, followed by a commit offer if one may be made. It returns false
+// if the request must go through Transport.AppendEntries instead: it is large, must carry the log's history, or is for
+// an idle follower, or there is no connection.
 func (p *pipeline) send(call *appendCall) bool {
 	id, request := string(p.id), call.request
 	if !fitsEntryConn(request) || followedTerm(call.to).Load() != request.Term || p.transport.idling.upToDate(id, request) != nil {
@@ -110,7 +116,7 @@ func (p *pipeline) send(call *appendCall) bool {
 	}
 	call.conn = p.conn
 	if p.conn.ask(request, p.transport.DeliveryTimeout()) != nil {
-		p.conn.Close() // receive reports it
+		p.conn.Close() // the receive goroutine then reports the failure to raft
 	}
 	p.unanswered.Add(1)
 	p.sent <- call
@@ -119,21 +125,21 @@ func (p *pipeline) send(call *appendCall) bool {
 	return true
 }
 
-// awaitRoom holds raft back while the follower owes more answers than entries may be in flight. One with a slower disk than the
-// quorum's then gets several entries for each fsync, and does not fall behind.
+// awaitRoom blocks raft while the follower owes more responses than entries may be in flight. A follower whose disk is
+// slower than the quorum's then gets several entries per fsync, and does not fall behind.
 func (p *pipeline) awaitRoom() {
 	for len(p.sent) >= p.transport.Distance.Plan().Entries().Window {
 		<-p.taken
 	}
 }
 
-// receive reads the answers until the pipeline is closed.
+// receive reads the follower's responses and delivers them to raft, until the pipeline is closed.
 func (p *pipeline) receive() {
 	for call := range p.sent {
 		p.taken.Send()
 		response, err := call.conn.response()
 		if err == nil {
-			err = checkTerm(call.to.Current.Err(), response.Term) // only the member's present process counts
+			err = checkTerm(call.to.Current.Err(), response.Term) // the response counts only if its process is still the member
 		}
 		if err == nil {
 			*call.response = response
@@ -149,7 +155,8 @@ func (p *pipeline) receive() {
 	}
 }
 
-// deliver gives raft an answer. After one without success, raft closes the pipeline and sends one request at a time.
+// deliver hands a completed request to raft. After an unsuccessful one, raft closes the pipeline and sends one request
+// at a time, so later ones are dropped.
 func (p *pipeline) deliver(call *appendCall) {
 	if p.ended.Load() {
 		return
@@ -161,7 +168,7 @@ func (p *pipeline) deliver(call *appendCall) {
 	}
 }
 
-// drain waits for all answers, and returns the connection to the entrySender.
+// drain waits for all outstanding responses, and returns the connection to the entrySender.
 func (p *pipeline) drain() {
 	p.unanswered.Wait()
 	if p.conn == nil {

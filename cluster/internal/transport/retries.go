@@ -10,8 +10,9 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// retries paces the attempts at a member that has failed a request. After each failure that raft sees, it waits twice as long, up to
-// ten seconds, so it would leave a node that is back without entries for as long. To raft, a repeated request is only a slow one.
+// retries paces the transport's own repeated attempts at a member after a failed request. Raft doubles its backoff
+// after each failure that it sees, up to ten seconds, so a node that has come back would get no entries for that long.
+// A request that the transport repeats looks to raft like a single slow one.
 type retries struct {
 	*Transport
 	id    string
@@ -23,17 +24,19 @@ func (t *Transport) retries(id string, term uint64) *retries {
 	return &retries{Transport: t, id: id, term: term}
 }
 
-// backsOff reports whether raft would count an outcome as a failure. A mismatch of the logs is none, but a full disk is.
+// backsOff reports whether raft would count this result of an AppendEntries request as a failure, and back off. A log
+// mismatch is not such a failure, but a full disk is.
 func backsOff(request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse, err error) bool {
 	return err != nil || !response.Success && !response.NoRetryBackoff && response.Term <= request.Term
 }
 
-// Each request to a stalled disk would leave a connection behind. A full one may still have room for a few entries.
+// canAppend reports whether entries should be sent again to a member with this disk. Each request to a stalled disk
+// would leave a connection behind, whereas a full disk may still have room for a few entries.
 func canAppend(d rpc.DiskReport) bool  { return !d.Stalled }
 func canInstall(d rpc.DiskReport) bool { return !d.Stalled && !d.Full }
 
-// await returns true when a message of some length has reached the member, and its disk is ready. It returns false when raft no
-// longer replicates to that member in this term.
+// await polls the member, with backoff, until an RPC padded to the given bytes gets through and ready accepts the
+// member's disk report. It returns false if raft stops replicating to that member in this term.
 func (r *retries) await(ready func(rpc.DiskReport) bool, bytes int) bool {
 	r.pacing.endDelays()
 	for {
@@ -54,7 +57,8 @@ func (r *retries) await(ready func(rpc.DiskReport) bool, bytes int) bool {
 	}
 }
 
-// probe takes a side link only for ballast, because dialling one can add a second to a member's return.
+// probe sends the Disk RPC to the member, padded to the given bytes. It uses a side link (see bus.SideLinks) only for a
+// padded RPC, because dialling one can delay a member's return by a second.
 func (r *retries) probe(l *bus.Link, bytes int) ([]byte, error) {
 	timeout := r.Scaled(bus.DialTimeout)
 	if bytes == 0 {

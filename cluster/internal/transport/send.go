@@ -15,8 +15,8 @@ import (
 	"holdfast/cluster/internal/pace"
 )
 
-// call makes a request to a member, and returns the process that has answered it. The answer does not
-// count if another process has taken its place meanwhile.
+// call runs request against the verified process of the member id, and returns that process. It fails if another
+// process has replaced it meanwhile, because the response then must not count.
 func (t *Transport) call(id raft.ServerID, request func(*bus.Process) error) (*bus.Process, error) {
 	process, err := t.streams.memberProcess(string(id))
 	if err != nil {
@@ -40,7 +40,7 @@ func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest,
 	resp *raft.RequestPreVoteResponse) error {
 	if err := t.Dir.Health.Unfit(); err != nil {
-		return err // without pre-votes raft does not stand for election
+		return err // an unfit node must not campaign, and without pre-votes raft does not
 	}
 	if t.defersElection() {
 		return raft.ErrLeadershipLost
@@ -51,11 +51,13 @@ func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, 
 	return checkTerm(err, resp.Term)
 }
 
-// deferredTimeouts is how many election timeouts a former leader leaves to the others. Raft's timers may need two rounds.
+// holdOffTimeouts is for how many election timeouts a former leader leaves the election to the other voters. Raft's
+// timers may need two rounds.
 const deferredTimeouts = 5
 
-// defersElection reports whether this node has just led, and the others may be a majority without it. A leader that has lost its
-// lease over lossy links has the longest log, so it would often win again, and its clients would keep waiting.
+// holdsOffElection reports whether this node should not campaign, because it led until recently and the other connected
+// voters are a majority without it. A leader that has lost its lease over lossy links has the longest log, so it would
+// often win again, and its clients would keep waiting.
 func (t *Transport) defersElection() bool {
 	others, need := t.Group.OtherVoters()
 	led := t.lastHeartbeat.Load()
@@ -97,28 +99,34 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	return checkTerm(err, resp.Term)
 }
 
-// prepare makes a request of raft fit to be sent. It may leave out the last entries.
+// prepare adjusts an AppendEntries request before it is sent: it caps the commit index at what is on this node's disk,
+// and loads the entries' data, dropping the last entries beyond maxRequestBytes. It fails if the request has entries
+// and its term has ended.
 func (t *Transport) prepare(args *raft.AppendEntriesRequest) (err error) {
 	args.LeaderCommitIndex = min(args.LeaderCommitIndex, t.Dir.Storage.Durable())
 	args.Entries, err = t.Dir.Storage.WithData(args.Entries, maxRequestBytes)
-	// Raft reads the entries one by one, and a successor may have replaced the log in between. The term rises before that.
+	// Raft reads the entries one by one, and a new leader may have overwritten the log in between. This node's term
+	// rises before that can happen, so checking the term is enough.
 	if r := t.Group.Raft(); r != nil && len(args.Entries) > 0 && r.CurrentTerm() > args.Term {
 		return raft.ErrLeadershipLost
 	}
 	return err
 }
 
-// acknowledged notes that a process has stored the entries of a request.
+// acknowledged records that a member's process has stored the entries of a request, so that an old copy of its data
+// directory can be recognized later.
 func (t *Transport) acknowledged(by *bus.Process, args *raft.AppendEntriesRequest) {
 	t.Witness.Saw(by.NodeID, by.Directory, member.Progress{Term: args.Term, Acked: args.PrevLogEntry + uint64(len(args.Entries))})
 }
 
-// acceptedHistory is the last term in which a process has accepted the history of this node's log: see fork.Offer.
+// acceptedHistory is the last term in which a follower's process has accepted the history of this node's log: see
+// forkguard.EncodeHistory.
 type acceptedHistory struct{ atomic.Uint64 }
 
 func followedTerm(p *bus.Process) *acceptedHistory { return bus.Slot[acceptedHistory](&p.Slots, nil) }
 
-// sendEntries adds the log's history to a request, unless the process has accepted that in this term.
+// sendEntries sends an AppendEntries request, on the entrySender's connection if possible. It attaches the history of
+// this node's log, unless the process has already accepted that in this term.
 func (t *Transport) sendEntries(id raft.ServerID, target raft.ServerAddress, to *bus.Process, args raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse) error {
 	complete := false
@@ -135,11 +143,11 @@ func (t *Transport) sendEntries(id raft.ServerID, target raft.ServerAddress, to 
 	return err
 }
 
-// MaxAppendEntries is how many entries raft puts into one request at most.
+// MaxAppendEntries is the maximum number of entries that raft puts into one AppendEntries request.
 const MaxAppendEntries = 64
 
-// maxRequestBytes is how long the entries of one request may be together, since each may have
-// 48 MB. Raft sends those that are left out in its next request.
+// maxRequestBytes limits the total size of the entries in one AppendEntries request, since a single entry may have 48
+// MB. Raft sends the entries that are left out in its next request.
 const maxRequestBytes = 32 << 20
 
 // InstallSnapshot implements raft.Transport.
@@ -149,16 +157,16 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	_, err := t.call(id, func(*bus.Process) error { return t.NetworkTransport.InstallSnapshot(id, target, args, resp, data) })
 	if err != nil {
 		if file, ok := data.(io.Closer); ok {
-			file.Close() // the wait may outlast the snapshot, and must not keep its disk space
+			file.Close() // release the snapshot's disk space, since the wait below may outlast the snapshot
 		}
 		t.retries(string(id), args.Term).await(canInstall, min(int(args.Size), pace.JumboBytes))
 	}
 	return checkTerm(err, resp.Term)
 }
 
-// retry repeats a call once for each idle connection, because any of them may be dead, and once
-// more on a new one. A dead connection fails at once, so the error of a call that took longer is
-// returned as it is. So is that of a new connection that was refused.
+// retry repeats a failed call once for each pooled connection, because any of them may be dead, and once more on a new
+// connection. A dead connection fails at once, so a call that fails after more than 50 ms is not repeated. Neither is
+// one whose new connection was refused.
 func retry(call func() error) (err error) {
 	for range maxPooled + 1 {
 		began := time.Now()

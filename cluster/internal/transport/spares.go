@@ -11,26 +11,26 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// spares holds a connection to each other node that raft has not used yet. Raft opens connections
-// when it needs them, and a follower needs one when it stands for election: at that moment it should
-// not wait for a handshake.
+// spares holds one pre-opened, unused raft connection to each other node. Raft opens connections on demand, and a
+// follower first needs one when it stands for election, which is when it should not wait for a TLS handshake.
 type spares struct {
 	mu     sync.Mutex
-	conns  map[string]*spare // by node id
+	conns  map[string]*spare // the spare connections, by node id
 	closed bool
 }
 
 // handshakeDelay is how long a node waits before it opens a connection that it does not need yet. A candidate and a new
-// leader have more urgent work, and so have the nodes that answer them.
+// leader have more urgent work than handshakes, and so do the nodes that answer them.
 const handshakeDelay = 100 * time.Millisecond
 
 type spare struct {
 	net.Conn
-	gone chan struct{} // closed when it was taken, or has ended
-	why  error         // says which of the two, after that
+	gone chan struct{} // closed when the connection has been taken or has broken
+	why  error         // valid once gone is closed: a deadline error if taken, otherwise why it broke
 }
 
-// take returns nil if there is no connection to a node, or if the other side has closed it.
+// take removes and returns the spare connection to the node id. It returns nil if there is none, or if the other side
+// has closed it.
 func (s *spares) take(id string) net.Conn {
 	s.mu.Lock()
 	conn := s.conns[id]
@@ -39,7 +39,7 @@ func (s *spares) take(id string) net.Conn {
 	if conn == nil {
 		return nil
 	}
-	conn.SetReadDeadline(time.Unix(1, 0)) // stops the goroutine of put
+	conn.SetReadDeadline(time.Unix(1, 0)) // interrupts the read with which put watches the connection
 	<-conn.gone
 	if !errors.Is(conn.why, os.ErrDeadlineExceeded) {
 		conn.Close()
@@ -49,11 +49,12 @@ func (s *spares) take(id string) net.Conn {
 	return conn.Conn
 }
 
-// put replaces the connection to a node. The result is closed when the connection is taken, or ends.
+// put stores conn as the spare connection to the node id, and closes the previous one. The returned channel is closed
+// when conn is taken or breaks.
 func (s *spares) put(id string, conn net.Conn) <-chan struct{} {
 	fresh := &spare{Conn: conn, gone: make(chan struct{})}
 	go func() {
-		_, fresh.why = conn.Read(make([]byte, 1)) // nothing comes before raft asks
+		_, fresh.why = conn.Read(make([]byte, 1)) // detects a close; no data arrives before raft sends a request
 		close(fresh.gone)
 	}()
 	s.mu.Lock()
@@ -72,7 +73,7 @@ func (s *spares) put(id string, conn net.Conn) <-chan struct{} {
 	return fresh.gone
 }
 
-// drop closes the connection to a node that has gone.
+// drop closes the spare connection to the node id, whose link has gone down.
 func (s *spares) drop(id string) {
 	if conn := s.take(id); conn != nil {
 		conn.Close()
@@ -89,11 +90,11 @@ func (s *spares) close() {
 	clear(s.conns)
 }
 
-// keepSpare opens a spare connection to the node of a link whenever there is none, as long as the link is in use. The first
-// attempts may fail: a link can be there before raft runs at both nodes.
+// keepSpare opens a spare connection to the node of link l whenever there is none, for as long as l is the current
+// link. The first attempts may fail, because a link can be up before raft runs at both nodes.
 func (s *streams) keepSpare(l *bus.Link) {
 	if !s.Bus.Encrypted() {
-		return // there are no handshakes
+		return // without TLS there is no handshake to save
 	}
 	for wait := handshakeDelay; ; wait = min(2*wait, bus.MaxRedialWait) {
 		if !ctxtime.Sleep(s.Ctx, wait) {

@@ -16,21 +16,21 @@ import (
 	"holdfast/cluster/internal/rpc"
 )
 
-// streams makes the bus the raft.StreamLayer of raft's transport. Raft knows a node only by its id
-// here, never by host and port: it pools connections and remembers votes by address, and an address
-// can pass from one member to another.
+// streams implements raft.StreamLayer on top of the bus. Raft addresses a node here only by its id, never by host and
+// port, because it pools connections and remembers votes by address, and a host and port can pass from one member to
+// another.
 type streams struct {
 	*Deps
 
-	accepted chan net.Conn // from acceptRaft to Accept
+	accepted chan net.Conn // passes accepted connections from acceptRaft to Accept
 	spares   spares
 
 	mu     sync.Mutex
-	raftOf map[uint64]*raftConns // by the boot id of the process that dialled; none is empty
+	raftOf map[uint64]*raftConns // open raft connections, by the boot id of the dialling process; no set is empty
 }
 
-// ServerAddr implements raft.ServerAddressProvider. This node's own address names the candidate in a
-// vote, so it has the directory as well.
+// ServerAddr implements raft.ServerAddressProvider, and uses a node's id as its address. This node's own address also
+// includes the id of its data directory, because voters record that address as the candidate's identity.
 func (s *streams) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	if string(id) == s.NodeID {
 		return consensus.MemberAddress(string(id), s.Dir.ID), nil
@@ -38,7 +38,7 @@ func (s *streams) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	return raft.ServerAddress(id), nil
 }
 
-// busAddr is the address at which other nodes dial this one.
+// busAddr is a net.Addr for the address at which other nodes dial this one.
 type busAddr string
 
 func (busAddr) Network() string  { return "tcp" }
@@ -55,21 +55,21 @@ func (s *streams) Accept() (net.Conn, error) {
 
 func (s *streams) Addr() net.Addr { return busAddr(s.Address.Advertised()) }
 
-// Close is called by raft's transport; the bus itself ends with the node.
+// Close does nothing. Raft's transport calls it, but the bus is closed by the node.
 func (s *streams) Close() error { return nil }
 
-// Dial takes a connection that is ready, if there is one.
+// Dial returns a raft connection to the node id: the spare one if there is one, and otherwise a new one.
 func (s *streams) Dial(id raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	if conn := s.spares.take(string(id)); conn != nil {
 		return conn, nil
 	}
-	// Raft passes the timeout of a whole request. While it waits for a connection, it does not ask
-	// again, although the node may be back, and it cannot stop. So it gets less time for a
-	// connection.
+	// Raft passes the timeout of a whole request, which is too long for a dial. While raft waits for a connection, it
+	// neither retries, although the node may be back, nor can it shut down.
 	return s.dialRaft(string(id), min(timeout, s.Scaled(bus.DialTimeout)))
 }
 
-// memberProcess returns the process whose answers count as those of a member.
+// memberProcess returns the verified process of the member id, the only one whose responses count for that member. It
+// fails if there is none, or if it runs on another data directory than the configuration records.
 func (s *streams) memberProcess(id string) (*bus.Process, error) {
 	if process := s.Peers.Verified(id); process != nil && s.Group.IsRecorded(&process.Hello) {
 		return process, nil
@@ -77,9 +77,9 @@ func (s *streams) memberProcess(id string) (*bus.Process, error) {
 	return nil, fmt.Errorf("node %q has not been reached", id)
 }
 
-// dialRaft connects to the process of a member. The hello names that process, and any other one closes
-// the connection unanswered, so the proof costs an election no round trip. The connection ends when
-// another process takes its place.
+// dialRaft opens a raft connection to the verified process of the member id. The hello names that process, and any
+// other process closes the connection unanswered, so verification costs an election no round trip. The connection is
+// closed when another process replaces that one.
 func (s *streams) dialRaft(id string, timeout time.Duration) (net.Conn, error) {
 	process, err := s.memberProcess(id)
 	if err != nil {
@@ -97,7 +97,8 @@ func (s *streams) dialRaft(id string, timeout time.Duration) (net.Conn, error) {
 	return &hookedConn{&requestConn{Conn: conn}, closeAndRelease}, nil
 }
 
-// refuseRaft returns an error unless both nodes are members. A node that has lost its votes must not vote.
+// refuseRaft returns an error unless this node and the dialling one are distinct members of the same cluster. A node
+// that has lost its data, and with it the record of its votes, must not vote.
 func (s *streams) refuseRaft(theirs bus.Hello) error {
 	if theirs.Boot == s.Boot {
 		return errors.New("this node has dialled itself")
@@ -108,7 +109,7 @@ func (s *streams) refuseRaft(theirs bus.Hello) error {
 	return nil
 }
 
-// acceptRaft hands a connection to raft's transport.
+// acceptRaft hands an accepted raft connection to raft's network transport, unless the dialling node is refused.
 func (s *streams) acceptRaft(accepted *bus.Conn, theirs bus.Hello, refused error) error {
 	if err := cmp.Or(refused, s.refuseRaft(theirs)); err != nil {
 		accepted.Close()
@@ -124,13 +125,14 @@ func (s *streams) acceptRaft(accepted *bus.Conn, theirs bus.Hello, refused error
 	}
 }
 
-// raftConns are raft's open connections from one process.
+// raftConns is the set of open raft connections that one process has dialled to this node.
 type raftConns struct {
 	open  map[net.Conn]struct{}
-	ended chan struct{} // closed when none is left
+	ended chan struct{} // closed when the last connection of the set has been closed
 }
 
-// countRaft adds a connection to raftConns. Raft closes it when everything that came on it is in the log.
+// trackRaftConn adds an accepted connection to the raftConns of the process boot, and returns a wrapper whose Close
+// removes it. Raft closes a connection only when everything that arrived on it is in the log.
 func (s *streams) countRaft(conn net.Conn, boot uint64) net.Conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -152,7 +154,8 @@ func (s *streams) countRaft(conn net.Conn, boot uint64) net.Conn {
 	})}
 }
 
-// Disconnect breaks raft's connections from a process. Each still counts for Drained until raft has handled what it has read.
+// Disconnect breaks the raft connections from the process with this boot id. Drained still waits for each until raft
+// has handled what it had already read.
 func (t *Transport) Disconnect(boot uint64) {
 	s := t.streams
 	s.mu.Lock()
@@ -164,8 +167,8 @@ func (t *Transport) Disconnect(boot uint64) {
 	}
 }
 
-// raftEnded returns a channel that is closed when raft has read all connections from a process to
-// their end.
+// raftEnded returns a channel that is closed when raft has read to their end all connections from the process with this
+// boot id.
 func (s *streams) raftEnded(boot uint64) <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()

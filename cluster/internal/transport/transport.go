@@ -1,5 +1,6 @@
-// Package transport carries raft's requests over the bus, and guards raft against those that it mishandles. Transport
-// sends, the filter receives, and streams holds the connections of both. See docs/internals/replication.md#transport.
+// Package transport carries raft's requests over the bus, and guards hashicorp/raft against requests that it
+// mishandles. The type Transport sends requests, filter receives them, and streams holds the connections of both. See
+// docs/internals/replication.md#transport.
 package transport
 
 import (
@@ -26,38 +27,38 @@ import (
 	"holdfast/fsm"
 )
 
-// Transport is raft's network transport, with these changes:
+// Transport wraps raft's network transport, with these changes:
 //
-//   - Only the answers of a member's verified process count: see memberProcess.
-//   - Requests of other nodes go through run.
-//   - A leader's first requests carry the history of its log: see fork.Offer.
-//   - A vote is asked for again if the connection was dead. The transport keeps idle connections,
-//     and notices only when it uses one that the process at the other end is gone. Raft asks each
-//     voter once, so an election right after a restart of the voter would be lost.
-//   - A node that is unfit to lead does not stand for election, and a former leader lets the others go first.
-//   - Answers with an impossible term are errors: see maxNumber.
-//   - A failed AppendEntries is repeated here, because raft would wait ever longer: see retries.
-//   - The leader tells the others of a commit only when the entry is on its own disk, too.
-//   - A request has a limited length, and fails only when it stands still: see requestConn.
+//   - Only the responses of a member's verified process count: see memberProcess.
+//   - Requests of other nodes are checked and corrected before raft sees them: see filter.run.
+//   - A leader's first requests carry the history of its log: see forkguard.EncodeHistory.
+//   - A vote request is repeated if its connection was dead. Raft pools idle connections, and notices only on use that
+//     the process at the other end is gone. It asks each voter once, so an election right after a voter's restart would
+//     be lost.
+//   - A node that is unfit to lead does not stand for election, and a former leader lets the other voters go first.
+//   - Responses with an impossible term are errors: see maxNumber.
+//   - A failed AppendEntries is repeated here, because raft would back off for up to ten seconds: see retries.
+//   - The leader announces a commit only when the entry is also on its own disk.
+//   - A request has a limited size, and times out only when it makes no progress: see requestConn.
 //   - Followers that a majority does not need get several entries at a time: see pacing.
 //   - Followers that have applied everything get only heartbeats: see idling.
-//   - Most entries go on a connection of their own: see entrySender.
-//   - Entries for distant followers overlap: see pipeline.
+//   - Most entries travel on a dedicated connection: see entrySender.
+//   - Distant followers have several requests in flight: see pipeline.
 //   - Distant followers may commit an entry before the leader: see package offer.
 type Transport struct {
 	Deps
 	streams *streams
 	filter  *filter
 	idling  *idling
-	probes  *bus.SideLinks // for retries
+	probes  *bus.SideLinks // side links on which retries sends its padded probes
 
-	lastHeartbeat atomic.Pointer[time.Time] // that this node has sent as the leader
+	lastHeartbeat atomic.Pointer[time.Time] // when this node last sent a heartbeat as the leader; nil if never
 
 	pacing *pacing
 	*raft.NetworkTransport
 }
 
-// Deps is what a Transport is given.
+// Deps holds the dependencies of a Transport.
 type Deps struct {
 	*base.Env
 	Dir       *datadir.Dir
@@ -77,12 +78,13 @@ type Deps struct {
 	Witness   *member.Witness
 }
 
-// Snapshots keeps the leader's snapshot and this node's own apart.
+// Snapshots keeps the installation of the leader's snapshot from overlapping with a snapshot that this node takes: see
+// snapshot.Scheduler.Installing.
 type Snapshots interface {
 	Installing(install func(stored func()))
 }
 
-// New returns a Transport, and registers its messages with the bus.
+// New returns a Transport, and registers its kinds of connections with the bus.
 func New(deps Deps) *Transport {
 	t := &Transport{Deps: deps, pacing: newPacing(), probes: deps.Peers.Side()}
 	t.streams = &streams{Deps: &t.Deps, accepted: make(chan net.Conn), raftOf: map[uint64]*raftConns{}}
@@ -102,12 +104,12 @@ func New(deps Deps) *Transport {
 	return t
 }
 
-// Start begins to pass requests on to raft. The storage must be open.
+// Start begins to pass the requests of other nodes on to raft. The storage must be open.
 func (t *Transport) Start() { go t.filter.run(t.NetworkTransport.Consumer()) }
 
-// Stop closes all connections, once raft has shut down.
+// Stop closes all of the transport's connections. It must be called after raft has shut down.
 func (t *Transport) Stop() {
-	t.CloseStreams() // an open one tells the other nodes that this one is alive
+	t.CloseStreams() // an open connection would make the other nodes think that this one is alive
 	t.Close()
 	t.streams.spares.close()
 }
@@ -120,21 +122,23 @@ func (t *Transport) linkUp(l *bus.Link) {
 	}()
 }
 
-// WatchLog returns the log that raft has to use, so that the transport learns when it grows.
+// WatchLog wraps a log store so that the transport learns of appended entries. Raft must be given the result.
 func (t *Transport) WatchLog(log raft.LogStore) raft.LogStore { return wakingLog{log, t.idling} }
 
-// Hurry lets members get each entry at once, from now on and for a short time: see pacing.
+// Hurry makes the leader send each entry at once to the given followers for a short time, even if a majority does not
+// need them: see pacing.
 func (t *Transport) Hurry(ids ...string) { t.pacing.need(ids...) }
 
-// Drained returns a channel that is closed when raft has read all connections from a process to their end.
+// Drained returns a channel that is closed when raft has read to their end all connections from the process with this
+// boot id.
 func (t *Transport) Drained(boot uint64) <-chan struct{} { return t.streams.raftEnded(boot) }
 
 // Consumer implements raft.Transport.
 func (t *Transport) Consumer() <-chan raft.RPC { return t.filter.requests }
 
-// SetHeartbeatHandler makes raft handle most heartbeats at once, even while its main goroutine
-// waits for the disk. These change only the time when the leader was last heard. All others have to
-// wait for the main goroutine: see isRoutine.
+// SetHeartbeatHandler implements raft.Transport. It lets raft handle routine heartbeats at once, even while its main
+// goroutine waits for the disk, because they change only the time of the last contact with the leader. All other
+// heartbeats go through the main goroutine: see isRoutine.
 func (t *Transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		if err := t.Forks.CheckLeader(rpc.Command); err != nil {
@@ -151,14 +155,16 @@ func (t *Transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 		}
 		select {
 		case t.filter.requests <- rpc:
-		case <-time.After(2 * t.DeliveryTimeout()): // the leader has given up, and a hung disk must not collect its connections
+		case <-time.After(2 * t.DeliveryTimeout()):
+			// The leader has given up by then, and its connections must not pile up behind a hung disk.
 			rpc.Respond(nil, os.ErrDeadlineExceeded)
 		case <-t.Ctx.Done():
 		}
 	})
 }
 
-// ForceElection gives raft a TimeoutNow, as if another node had sent it.
+// ForceElection makes this node stand for election at once, by giving raft a TimeoutNow request as if another node had
+// sent it.
 func (t *Transport) ForceElection() error {
 	ctx, cancel := context.WithTimeout(t.Ctx, t.DeliveryTimeout())
 	defer cancel()
@@ -184,5 +190,5 @@ func (t *Transport) Deliver(ctx context.Context, request any) raft.RPCResponse {
 	}
 }
 
-// maxPooled is how many idle connections to each node raft's transport keeps.
+// maxPooled is how many idle connections to each node raft's network transport keeps.
 const maxPooled = 3
