@@ -131,9 +131,9 @@ func (r *row) flagNames() []string {
 	return names
 }
 
-// commandList handles COMMAND LIST. It leaves out subcommands unless there is a filter.
+// commandList handles COMMAND LIST. As in Redis, the list includes subcommands, such as client|list.
 func commandList(c *conn, args [][]byte) (fsm.Reply, error) {
-	wanted := func(r *row) bool { return r.Container == "" }
+	wanted := func(*row) bool { return true }
 	if len(args) > 2 {
 		if len(args) != 5 || !strings.EqualFold(string(args[2]), "filterby") {
 			return nil, fsm.ErrSyntax
