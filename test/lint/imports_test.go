@@ -31,6 +31,7 @@ var forbidden = []struct{ from, to, why string }{
 	{"holdfast/cluster/outbox", "holdfast/cluster/storage", "agents have an outbox, but no log"},
 	{"holdfast/fsm", "holdfast/internal", "the shared helpers use clocks, files and the network"},
 	{"holdfast/internal", "holdfast", "code that several top-level folders share depends on none of them"},
+	{"holdfast/internal/agentproto", "net os", "it encodes messages, and the agent and the node transport them"},
 	{"holdfast/cmd", "holdfast/test", "the shipped program does not need its tests"},
 }
 
@@ -56,6 +57,9 @@ func placeOf(pkg string) int {
 // allowed are the exceptions.
 var allowed = []struct{ from, to, why string }{
 	{"holdfast/cluster/health", "holdfast/internal/timetext", "pure functions that word the findings"},
+	{"holdfast/internal/agentproto", "holdfast/fsm", "the messages carry its calls, requests and replies"},
+	{"holdfast/internal/agentproto", "holdfast/fsm/wire", "it encodes the fields"},
+	{"holdfast/internal/agentproto", "holdfast/cluster/status", "plain data that the messages carry"},
 	{"holdfast/resp", "holdfast/cluster/status", "plain data that cluster fills in and INFO prints"},
 	{"holdfast/resp", "holdfast/cluster/socket", "system calls that know nothing of clusters"},
 	{"holdfast/resp", "holdfast/cluster/tick", "a timer that knows nothing of clusters"},

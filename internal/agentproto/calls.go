@@ -1,0 +1,78 @@
+package agentproto
+
+import (
+	"holdfast/fsm"
+	"holdfast/fsm/wire"
+)
+
+// EncodeCalls returns a list of calls, without their NoTouch flags. The message of TOUCH is a concatenation of such lists, each with
+// the pipeline of one client.
+func EncodeCalls(calls []fsm.Call) []byte {
+	e := wire.Encoder{Buf: make([]byte, 0, 64*len(calls))}
+	fsm.AppendCalls(&e, calls)
+	return e.Buf
+}
+
+// CallsMemory estimates how many bytes a node needs to decode and run the first list of calls in a message of TOUCH or CALL.
+func CallsMemory(message []byte) int { return fsm.MemoryOfCalls(wire.Decoder{Buf: message}) }
+
+// DecodeCalls decodes the first list of calls in a message of TOUCH, and returns the rest of the message. An empty list is malformed.
+func DecodeCalls(message []byte) (calls []fsm.Call, rest []byte, err error) {
+	d := wire.Decoder{Buf: message}
+	calls = fsm.ReadCalls(&d)
+	if len(calls) == 0 {
+		d.Fail()
+	}
+	return calls, message[d.At:], d.Err
+}
+
+// EncodeCall returns the message of CALL, which has a node run one command about itself or the cluster.
+func EncodeCall(call fsm.Call) []byte { return EncodeCalls([]fsm.Call{call}) }
+
+// DecodeCall decodes the message of CALL, which is malformed unless it holds exactly one call.
+func DecodeCall(message []byte) (fsm.Call, error) {
+	calls, _, err := DecodeCalls(message)
+	if err != nil || len(calls) != 1 {
+		return fsm.Call{}, wire.ErrMalformed
+	}
+	return calls[0], nil
+}
+
+// Replies is the answer to PUBLISH, with a reply to each publication, and to TOUCH, with an encoded TouchAnswer for each of the first
+// pipelines.
+type Replies []fsm.Reply
+
+// Encode returns the answer to PUBLISH or TOUCH.
+func (m Replies) Encode() []byte {
+	var e wire.Encoder
+	fsm.AppendReplies(&e, m)
+	return e.Buf
+}
+
+// DecodeReplies decodes the answer to PUBLISH or TOUCH, which is malformed if it has fewer replies than least.
+func DecodeReplies(answer []byte, least int) (Replies, error) {
+	return decodeReplies(&wire.Decoder{Buf: answer}, least)
+}
+
+func decodeReplies(d *wire.Decoder, least int) (Replies, error) {
+	replies := fsm.ReadReplies(d)
+	if d.Err != nil || len(replies) < least {
+		return nil, wire.ErrMalformed
+	}
+	return replies, nil
+}
+
+// TouchAnswer is a node's answer to one client's pipeline in TOUCH: logged, {reply s}.
+type TouchAnswer struct {
+	Logged  int         // if Replies is empty, how many of the first commands have to go through the log
+	Replies []fsm.Reply // replies to the first commands, which needed no log entry
+}
+
+// Encode returns one element of the Replies that answer TOUCH.
+func (m TouchAnswer) Encode() []byte { return fsm.TouchAnswer(m.Logged, m.Replies) }
+
+// DecodeTouchAnswer decodes one element of the Replies that answer TOUCH.
+func DecodeTouchAnswer(element []byte) (m TouchAnswer, err error) {
+	m.Logged, m.Replies, err = fsm.ReadTouchAnswer(element)
+	return m, err
+}

@@ -1,0 +1,134 @@
+package agentproto
+
+import (
+	"math"
+	"time"
+
+	"holdfast/cluster/status"
+	"holdfast/fsm/wire"
+)
+
+// The kinds of a Subscription.
+const (
+	ToChannel = iota // SUBSCRIBE
+	ToPattern        // PSUBSCRIBE
+	ToShard          // SSUBSCRIBE
+	ToChanges        // changes of the named key, for XREAD, or of all keys if the name is "", for CLIENT TRACKING
+)
+
+// Subscription names what an agent listens to on behalf of its clients.
+type Subscription struct {
+	Kind uint64 // ToChannel, ToPattern, ToShard or ToChanges
+	Name string // the channel, pattern or key
+}
+
+func (s Subscription) encode(e *wire.Encoder) {
+	e.Uint(s.Kind)
+	e.String(s.Name)
+}
+
+// decodeSubscription treats an unknown kind as malformed, because both sides use the kind as an array index.
+func decodeSubscription(d *wire.Decoder) Subscription {
+	s := Subscription{Kind: d.Uint(), Name: d.String()}
+	if s.Kind > ToChanges {
+		d.Fail()
+	}
+	return s
+}
+
+// Update sets how many of an agent's clients have a subscription.
+type Update struct {
+	Subscription
+	Clients int // 0 ends the subscription
+}
+
+func (u Update) encode(e *wire.Encoder) {
+	u.Subscription.encode(e)
+	e.Uint(uint64(u.Clients))
+}
+
+// Size returns how many bytes the update adds to a message of LISTEN.
+func (u Update) Size() int {
+	e := wire.Encoder{Buf: make([]byte, 0, 64)}
+	u.encode(&e)
+	return len(e.Buf)
+}
+
+// Listen is the message of LISTEN, which changes an agent's subscriptions and turns the connection into a stream of Event. The node
+// confirms each message with an EventPositions, so a message without updates serves as a ping.
+type Listen struct {
+	Resumes  bool              // the node must first replay what the agent has missed; Away and Received are sent only then
+	Away     time.Duration     // time since the agent's previous stream was last known to be complete
+	Received []status.Position // for each source, the last message that the agent has received
+	Updates  []Update
+}
+
+// Encode returns the message of LISTEN.
+func (m Listen) Encode() []byte {
+	var e wire.Encoder
+	e.Bool(m.Resumes)
+	if m.Resumes {
+		e.Uint(uint64(m.Away.Milliseconds()))
+		encodePositions(&e, m.Received)
+	}
+	e.Uint(uint64(len(m.Updates)))
+	for _, update := range m.Updates {
+		update.encode(&e)
+	}
+	return e.Buf
+}
+
+// ListenMemory estimates how many bytes a node needs to decode the message of LISTEN.
+func ListenMemory(message []byte) int {
+	const elementBytes = 128 // for each position and each update
+	d := wire.Decoder{Buf: message}
+	sources := 0
+	if resumes := d.Bool(); resumes {
+		d.Uint()
+		sources = d.Count()
+	}
+	for range sources {
+		d.Bytes()
+		d.Uint()
+	}
+	return elementBytes * (sources + d.Count())
+}
+
+// DecodeListen decodes the message of LISTEN, which is malformed if it has more than maxUpdates updates.
+func DecodeListen(message []byte, maxUpdates int) (Listen, error) {
+	d := wire.Decoder{Buf: message}
+	m := Listen{Resumes: d.Bool()}
+	if m.Resumes {
+		m.Away = time.Duration(min(d.Uint(), math.MaxInt32)) * time.Millisecond // more could overflow, and no node retains that long
+		m.Received = decodePositions(&d)
+	}
+	m.Updates = decodeList(&d, func() Update {
+		to, clients := decodeSubscription(&d), d.Uint()
+		maxUpdates--
+		if clients > math.MaxInt32 || maxUpdates < 0 {
+			d.Fail()
+		}
+		return Update{to, int(clients)}
+	})
+	return m, d.Err
+}
+
+func encodePosition(e *wire.Encoder, at status.Position) {
+	e.String(at.Source)
+	e.Uint(at.Number)
+}
+
+func decodePosition(d *wire.Decoder) status.Position {
+	return status.Position{Source: d.String(), Number: d.Uint()}
+}
+
+func encodePositions(e *wire.Encoder, all []status.Position) {
+	e.Uint(uint64(len(all)))
+	for _, at := range all {
+		encodePosition(e, at)
+	}
+}
+
+func decodePositions(d *wire.Decoder) []status.Position {
+	return decodeList(d, func() status.Position { return decodePosition(d) })
+}
