@@ -13,6 +13,7 @@ import (
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 )
 
 func TestOpenChecksConfig(t *testing.T) {
@@ -87,10 +88,10 @@ func TestRefusedDumpEnds(t *testing.T) {
 
 // The server of the agent would index its subscriptions with the kind.
 func TestUnknownKindOfSubscription(t *testing.T) {
-	e := wire.Encoder{Buf: []byte{gotMessage}}
+	e := wire.Encoder{Buf: []byte{byte(agentproto.EventMessage)}}
 	e.String("source")
 	e.Uint(1)
-	e.Uint(changesKind + 1)
+	e.Uint(agentproto.ToChanges + 1)
 	e.String("news")
 	e.String("x")
 	l := &listener{User: &User{agent: &Agent{}}}

@@ -7,7 +7,7 @@ import (
 
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 	"holdfast/internal/ctxtime"
 )
 
@@ -122,16 +122,13 @@ func (u *User) hearAnswersAt(c *conn) error {
 		}
 		begun = true
 		defer b.awaiting.Again() // the connection before may have had an answer
-		e := wire.Encoder{Buf: u.identity()}
-		e.Uint(incarnation)
-		return c.tell("AWAIT", e.Buf)
+		return c.tell(agentproto.NameAwait, agentproto.Await{Secret: u.secret, Incarnation: incarnation}.Encode())
 	}
 	return u.stream(c, b.wake, tell, func(message []byte) error {
-		d := wire.Decoder{Buf: message}
-		number, reply := d.Uint(), d.Bytes()
-		if d.Err == nil {
-			b.awaiting.Hear(number, reply)
+		served, err := agentproto.DecodeUnblocked(message)
+		if err == nil {
+			b.awaiting.Hear(served.Client, served.Reply)
 		}
-		return d.Err
+		return err
 	})
 }

@@ -7,7 +7,7 @@ import (
 
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 )
 
 // Call has a node run a command that is about the node or the cluster. The command's Resend says what happens in a failover.
@@ -58,9 +58,7 @@ func (c *conn) call(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
 	if _, bounded := ctx.Deadline(); !bounded && !c.pulses {
 		c.patience = forever
 	}
-	var e wire.Encoder
-	fsm.AppendCalls(&e, []fsm.Call{call})
-	return c.ask("CALL", e.Buf)
+	return c.ask(agentproto.NameCall, agentproto.EncodeCall(call))
 }
 
 const forever = time.Duration(math.MaxInt64 / 2)

@@ -9,6 +9,7 @@ import (
 
 	"holdfast/cluster/internal/flow"
 	"holdfast/cluster/respconn"
+	"holdfast/internal/agentproto"
 	"holdfast/internal/errcode"
 )
 
@@ -100,10 +101,10 @@ func (c *conn) ask(kind string, message []byte) ([]byte, error) {
 
 // tell sends a message without waiting for an answer.
 func (c *conn) tell(kind string, message []byte) error {
-	if limit := c.welcome.maxMessage; limit > 0 && len(message) > limit {
+	if limit := c.welcome.MaxMessage; limit > 0 && len(message) > limit {
 		return errTooLong
 	}
-	c.resp.Add([]byte("AGENT"), []byte(kind), message)
+	c.resp.Add(agentproto.Args(kind, message)...)
 	return c.flush()
 }
 

@@ -12,34 +12,17 @@ import (
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/respconn"
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 	"holdfast/internal/errcode"
 	"holdfast/internal/infotext"
-	"holdfast/internal/overlap"
 )
 
-// welcome is what a node says of itself and of the user: see agentOpen in package resp.
+// welcome is a node's answer to OPEN, with what the agent derives from it.
 type welcome struct {
-	protocol       uint64 // see status.AgentProtocol
-	version        string // of Holdfast
-	user           *fsm.User
-	nodeID         string
-	hasLeader      bool
-	leads          bool        // false if the node is too old to say it
-	nodes          []string    // where clients reach them
-	members        int         // how many there are, including those that learn leaves out
-	commands       uint64      // see fsm.CountCommands; 0 if the node is too old to say it
-	clusterVersion fsm.Version // 0 if the node is too old to say it
-	maxStaged      int64       // see status.Status
-
-	cluster      string // "" if the node is no member yet
-	namesCluster bool   // false if the node is too old to say it
-
-	maxMessage int               // bytes; 0 if the node is too old to say it
-	settings   map[string]string // that the agent applies to its own clients
-	onward     overlap.Plan      // the node's own
-
-	roundTrip time.Duration // how long the agent has waited for this
+	agentproto.Welcome
+	user      *fsm.User     // parsed from ACLLine
+	members   int           // number of members, including those whose addresses nodes.learn drops
+	roundTrip time.Duration // how long the agent waited for this answer
 }
 
 // loginTimeout is for the answer to a password. A node answers a wrong one up to five seconds late, and a right one up to
@@ -99,14 +82,12 @@ func (a *Agent) reach(ctx context.Context, n *node, pulses bool, begin func(*con
 // greet sends the first message, which needs no password. Nodes before protocol 2 answer it with an error, which shows as well
 // that they are alive.
 func (c *conn) greet(pulses bool) error {
-	var e wire.Encoder
+	var keepalive agentproto.Keepalive
 	if pulses {
-		e.Uint(uint64(pulseInterval.Milliseconds()))
-	} else {
-		e.Uint(0)
+		keepalive.Interval = pulseInterval
 	}
 	begun := time.Now()
-	process, err := c.ask("PULSE", e.Buf)
+	process, err := c.ask(agentproto.NameKeepalive, keepalive.Encode())
 	c.greeted = time.Since(begun)
 	if err != errMaxClients && errcode.Has(err, "ERR", "NOAUTH") {
 		return nil
@@ -126,11 +107,7 @@ type login struct {
 func (a *Agent) logIn(c *conn, who login, patience time.Duration) error {
 	var resumed error
 	if who.ticket != 0 && c.process != "" {
-		var e wire.Encoder
-		e.String(who.name)
-		e.Bytes(who.secret)
-		e.Uint(who.ticket)
-		_, resumed = c.ask("RESUME", e.Buf)
+		_, resumed = c.ask(agentproto.NameResume, agentproto.Resume{User: who.name, Secret: who.secret, Ticket: who.ticket}.Encode())
 		if !errcode.Has(resumed, "FORGOTTEN", "CLUSTERDOWN") {
 			return resumed
 		}
@@ -178,7 +155,7 @@ func (a *Agent) open(c *conn, command ...string) (refused, err error) {
 		c.resp.AddWords(command...)
 	}
 	begun := time.Now()
-	answer, err := c.ask("OPEN", []byte(a.config.Source))
+	answer, err := c.ask(agentproto.NameOpen, []byte(a.config.Source))
 	if len(command) > 0 && !isBroken(err) {
 		refused = err
 		answer, err = c.receive()
@@ -197,55 +174,22 @@ func (a *Agent) open(c *conn, command ...string) (refused, err error) {
 }
 
 func readWelcome(answer []byte) (w welcome, err error) {
-	d := wire.Decoder{Buf: answer}
-	w = welcome{protocol: d.Uint(), version: d.String(), onward: legacyPlan(0)}
-	line := d.String()
-	w.nodeID, w.hasLeader = d.String(), d.Bool()
-	for range d.Count() {
-		w.nodes = append(w.nodes, d.String())
+	w.Welcome, err = agentproto.DecodeWelcome(answer)
+	if err != nil {
+		return w, err
 	}
-	w.members = len(w.nodes)
-	if d.Left() > 0 {
-		w.commands = d.Uint()
+	w.members = len(w.Addresses)
+	if !w.HasPlan {
+		w.Plan = legacyPlan(w.LeaderTrip)
 	}
-	w.namesCluster = d.Left() > 0
-	if w.namesCluster {
-		w.cluster = d.String()
-	}
-	if d.Left() > 0 {
-		w.leads = d.Bool()
-	}
-	if d.Left() > 0 {
-		w.maxStaged = int64(d.Uint())
-	}
-	if d.Left() > 0 {
-		w.maxMessage = int(d.Uint())
-		w.settings = map[string]string{}
-		for range d.Count() {
-			name := d.String()
-			w.settings[name] = d.String()
-		}
-	}
-	if d.Left() > 0 {
-		w.onward = legacyPlan(time.Duration(d.Uint()) * time.Microsecond)
-	}
-	if d.Left() > 0 {
-		w.clusterVersion = fsm.Version(d.Uint())
-	}
-	if d.Left() > 0 {
-		w.onward = overlap.DecodePlan(&d)
-	}
-	if d.Err != nil {
-		return w, d.Err
-	}
-	w.user, err = fsm.ParseUser(line)
+	w.user, err = fsm.ParseUser(w.ACLLine)
 	return w, err
 }
 
 // identify sets c.cluster, or leaves it empty if the node cannot say. Nodes before cluster version 3 report their cluster
 // only in CLUSTER INFO, which the user may lack the right to run.
 func (c *conn) identify() error {
-	id, named := c.welcome.cluster, c.welcome.namesCluster
+	id, named := c.welcome.ClusterID, c.welcome.HasClusterID
 	if !named {
 		c.patience = busyTimeout // CLUSTER INFO waits for a running script
 		info, err := c.do("CLUSTER", "INFO")

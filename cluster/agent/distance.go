@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"holdfast/cluster/outbox"
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 	"holdfast/internal/ctxtime"
 	"holdfast/internal/overlap"
 )
@@ -30,7 +30,7 @@ func (s *nodes) plan() overlap.Plan {
 	toNode := s.distance()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	plan := s.said.onward
+	plan := s.said.Plan
 	path := plan.Path
 	path.Trip = toNode - 2*slack(0) // the monitor's exchanges are few and do work, so they overstate it
 	s.toNode = s.toNode.Next(path)
@@ -45,7 +45,7 @@ func (s *nodes) notePlan(from *node, plan overlap.Plan) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if from == s.current {
-		s.said.onward = plan
+		s.said.Plan = plan
 	}
 }
 
@@ -127,9 +127,7 @@ func (s *nodes) measure(ctx context.Context, n *node) *reading {
 
 // ping returns the command that tells a node its distance: see agentPing in package resp.
 func ping(distance time.Duration) []string {
-	var e wire.Encoder
-	e.Uint(uint64(distance.Microseconds()))
-	return []string{"AGENT", "PING", string(e.Buf)}
+	return []string{agentproto.Command, agentproto.NamePing, string(agentproto.Ping{Distance: distance}.Encode())}
 }
 
 // distanceReport returns what the monitor sends before its question, for the console. A node before protocol 2 would count it

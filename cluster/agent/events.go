@@ -9,6 +9,7 @@ import (
 
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
+	"holdfast/internal/agentproto"
 )
 
 // Listener gets the messages of channels. Its methods must not block.
@@ -28,10 +29,6 @@ type Subscription struct {
 	Kind uint64
 	Name string
 }
-
-// changesKind is the subscription to the changes of a key, or of all keys if it has no name. What is missed is not
-// repeated.
-const changesKind = 3
 
 // events are the subscriptions of a user's clients. They share a stream: see listen.
 type events struct {
@@ -154,7 +151,7 @@ func (e *events) toChanges() (all []Subscription) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for to := range e.wanted {
-		if to.Kind == changesKind {
+		if to.Kind == agentproto.ToChanges {
 			all = append(all, to)
 		}
 	}

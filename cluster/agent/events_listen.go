@@ -1,11 +1,11 @@
 package agent
 
 import (
-	"slices"
 	"sync"
 	"time"
 
-	"holdfast/fsm/wire"
+	"holdfast/cluster/status"
+	"holdfast/internal/agentproto"
 	"holdfast/internal/ctxtime"
 	"holdfast/internal/errcode"
 )
@@ -98,7 +98,7 @@ func (l *listener) listenAt(c *conn) error {
 			}
 		}
 		for _, message := range l.update(first, ping) {
-			if err := c.tell("LISTEN", message); err != nil {
+			if err := c.tell(agentproto.NameListen, message); err != nil {
 				return err
 			}
 		}
@@ -123,92 +123,59 @@ func (l *listener) update(first, ping bool) (messages [][]byte) {
 		return nil
 	}
 	changes := l.events.take(first)
-	resumes := first && l.received != nil
-	var body wire.Encoder
-	count := 0
-	finish := func() {
-		var m wire.Encoder
-		m.Bool(resumes)
-		if resumes {
-			m.Uint(uint64(time.Since(l.heard).Milliseconds()))
-			l.received.encode(&m)
-		}
-		m.Uint(uint64(count))
-		messages = append(messages, append(m.Buf, body.Buf...))
-		body.Buf, count = nil, 0
+	m := agentproto.Listen{Resumes: first && l.received != nil}
+	if m.Resumes {
+		m.Away, m.Received = time.Since(l.heard), l.received.complete()
 	}
+	size := 0
 	for to, clients := range changes {
-		if count > 0 && !resumes && len(body.Buf)+len(to.Name) > l.agent.batchBytes() { // the node replays for one message only
-			finish()
+		if size > 0 && !m.Resumes && size+len(to.Name) > l.agent.batchBytes() { // the node replays for one message only
+			messages = append(messages, m.Encode())
+			m.Updates, size = nil, 0
 		}
-		body.Uint(to.Kind)
-		body.String(to.Name)
-		body.Uint(uint64(clients))
-		count++
+		update := agentproto.Update{Subscription: agentproto.Subscription(to), Clients: clients}
+		m.Updates = append(m.Updates, update)
+		size += update.Size()
 	}
-	if count > 0 || first || ping {
-		finish()
+	if size > 0 || first || ping {
+		messages = append(messages, m.Encode())
 	}
 	l.unanswered = len(messages)
 	return messages
 }
 
-// The kinds of messages from a node: see agentListen in package resp.
-const (
-	gotMessage byte = iota + 1
-	gotPositions
-	gotLoss
-	gotRefusal
-)
-
 // hear takes a message from the node.
 func (l *listener) hear(from *node, message []byte) error {
 	listener := l.agent.config.Listener
-	d := wire.Decoder{Buf: message}
-	switch kind := d.Byte(); kind {
-	case gotMessage, gotLoss:
-		source, number := d.String(), d.Uint()
-		to, reply := readSubscription(&d), d.Bytes()
-		if d.Err != nil {
-			return d.Err
-		}
-		if to.Kind == changesKind && d.Left() > 0 {
-			reply = slices.Concat(d.Bytes(), reply) // the authors: see changedUpstream in package resp
-		}
-		switch isNew := l.note(source, number, to); {
+	event, err := agentproto.DecodeEvent(message)
+	if err != nil {
+		return err
+	}
+	switch to := Subscription(event.To); event.Kind {
+	case agentproto.EventMessage, agentproto.EventLoss:
+		switch isNew := l.note(event.At.Source, event.At.Number, to); {
 		case !isNew:
-		case kind == gotMessage:
-			listener.Message(l.User, to, reply)
-		case to.Kind == changesKind:
-			listener.Message(l.User, Subscription{Kind: changesKind}, nil)
+		case event.Kind == agentproto.EventMessage:
+			listener.Message(l.User, to, event.Body())
+		case to.Kind == agentproto.ToChanges:
+			listener.Message(l.User, Subscription{Kind: agentproto.ToChanges}, nil)
 		default:
 			l.agent.limitedLog.Warn("disconnecting the subscribers of one channel: its messages exceed the node's client-output-buffer-limit",
 				"user", l.name)
 			listener.Ended(l.User, to)
 		}
-	case gotRefusal:
-		to, reply := readSubscription(&d), d.Bytes()
-		if d.Err == nil && len(reply) > 0 {
-			l.events.refuse(to, decodeError(reply))
+	case agentproto.EventRefusal:
+		if len(event.Payload) > 0 {
+			l.events.refuse(to, decodeError(event.Payload))
 			listener.Ended(l.User, to)
 		}
-	case gotPositions:
+	case agentproto.EventPositions:
 		if l.missedChanges(from) { // before the clients go on that wait for this answer
-			listener.Message(l.User, Subscription{Kind: changesKind}, nil)
+			listener.Message(l.User, Subscription{Kind: agentproto.ToChanges}, nil)
 		}
-		l.confirm(from, &d)
-	default:
-		d.Fail()
+		l.confirm(from, event.Positions)
 	}
-	return d.Err
-}
-
-func readSubscription(d *wire.Decoder) Subscription {
-	to := Subscription{Kind: d.Uint(), Name: d.String()}
-	if to.Kind > changesKind {
-		d.Fail()
-	}
-	return to
+	return nil
 }
 
 // missedChanges reports whether the answer that has come is the one that completes a change of the connection: a node does not say
@@ -221,13 +188,13 @@ func (l *listener) missedChanges(from *node) bool {
 }
 
 // confirm takes the answer to a message of update.
-func (l *listener) confirm(from *node, d *wire.Decoder) {
+func (l *listener) confirm(from *node, sent []status.Position) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.received == nil {
 		l.received = positions{}
 	}
-	l.received.merge(d)
+	l.received.merge(sent)
 	l.unanswered--
 	if l.unanswered > 0 {
 		return

@@ -1,6 +1,6 @@
 package agent
 
-import "holdfast/fsm/wire"
+import "holdfast/cluster/status"
 
 // positions says, by source, which messages have come.
 type positions map[string]*position
@@ -11,25 +11,23 @@ type position struct {
 	partly map[Subscription]struct{}
 }
 
-// encode writes the numbers after which a node has to repeat: count | { source | number }.
-func (all positions) encode(e *wire.Encoder) {
-	e.Uint(uint64(len(all)))
+// complete returns, for each source, the last message that has arrived for all subscriptions. A node replays the later ones.
+func (all positions) complete() (list []status.Position) {
 	for source, p := range all {
-		e.String(source)
+		at := status.Position{Source: source, Number: p.last}
 		if p.partly != nil {
-			e.Uint(p.last - 1)
-		} else {
-			e.Uint(p.last)
+			at.Number--
 		}
+		list = append(list, at)
 	}
+	return list
 }
 
 // merge takes the numbers up to which a node has sent everything.
-func (all positions) merge(d *wire.Decoder) {
-	for range d.Count() {
-		source, last := d.String(), d.Uint()
-		if p := all[source]; p == nil || p.last <= last {
-			all[source] = &position{last: last}
+func (all positions) merge(sent []status.Position) {
+	for _, at := range sent {
+		if p := all[at.Source]; p == nil || p.last <= at.Number {
+			all[at.Source] = &position{last: at.Number}
 		}
 	}
 }

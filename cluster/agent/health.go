@@ -33,7 +33,7 @@ func (a *Agent) Health() Health {
 	h.TouchReads = a.routes.Total(routes.TouchRead)
 	h.PasswordRefused = refused || a.rotated.Load() && !a.anonymous.Load()
 	if h.HasNode {
-		h.Node = s.said.nodeID
+		h.Node = s.said.NodeID
 	}
 	switch {
 	case !h.HasNode:
@@ -42,7 +42,7 @@ func (a *Agent) Health() Health {
 		h.Err = errors.New("the nodes refuse the agent's user or password")
 	case !s.accepted.Load() && a.LoggedIn():
 		h.Err = errors.New("the agent's node has not answered its login yet")
-	case s.accepted.Load() && !s.said.hasLeader:
+	case s.accepted.Load() && !s.said.HasLeader:
 		h.Err = errors.New("the agent's node knows no leader")
 	case s.current.starves():
 		h.Err = errors.New("the agent's node admits no connections; it may have reached maxclients")

@@ -61,7 +61,7 @@ func (s *nodes) adopt(cluster string) {
 		s.mu.Unlock()
 		return
 	}
-	s.cluster, s.said.nodes = cluster, nil
+	s.cluster, s.said.Addresses = cluster, nil
 	s.mu.Unlock()
 	switch {
 	case old == "":

@@ -6,7 +6,7 @@ import (
 
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 	"holdfast/internal/errcode"
 )
 
@@ -91,7 +91,7 @@ func (u *User) verifyAlone(ctx context.Context) error {
 		return err
 	}
 	if u.ticket.Load() != 0 && c.process != "" {
-		err = c.within(ctx, question("TICKET", u.identity(), new([]byte)))
+		err = c.within(ctx, question(agentproto.NameTicket, u.identity(), new([]byte)))
 	}
 	switch {
 	case err == nil:
@@ -139,9 +139,10 @@ func (u *User) renewTicket() error {
 		if c.process == "" {
 			return nil
 		}
-		answer, err := c.ask("TICKET", u.identity())
+		answer, err := c.ask(agentproto.NameTicket, u.identity())
 		if err == nil {
-			u.ticket.Store((&wire.Decoder{Buf: answer}).Uint())
+			ticket, _ := agentproto.DecodeNumber(answer) // a malformed answer counts as no ticket
+			u.ticket.Store(uint64(ticket))
 		}
 		return err
 	})
@@ -149,11 +150,7 @@ func (u *User) renewTicket() error {
 }
 
 // identity is the message that names this user's registration and ticket.
-func (u *User) identity() []byte {
-	var e wire.Encoder
-	e.Bytes(u.secret)
-	return e.Buf
-}
+func (u *User) identity() []byte { return agentproto.Identity{Secret: u.secret}.Encode() }
 
 const (
 	keepInterval  = 5 * time.Second  // between two uses of a quiet user's last connection, so that no middlebox forgets it

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"holdfast/internal/agentproto"
 	"holdfast/internal/ctxtime"
 )
 
@@ -135,7 +136,7 @@ func (u *User) follow(ctx context.Context) <-chan *conn {
 func (a *Agent) invalidateCopies() {
 	for _, u := range a.allUsers() {
 		if len(u.events.toChanges()) > 0 {
-			a.config.Listener.Message(u, Subscription{Kind: changesKind}, nil)
+			a.config.Listener.Message(u, Subscription{Kind: agentproto.ToChanges}, nil)
 		}
 	}
 }

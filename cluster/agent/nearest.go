@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"holdfast/internal/agentproto"
 )
 
 const (
@@ -61,7 +63,7 @@ func (s *nodes) hasten(d time.Duration) time.Duration {
 // if it ties with that. The agent logs in only where the distance would justify a move.
 func (s *nodes) survey(current *node) (best *reading) {
 	s.mu.Lock()
-	hasLeader, leads := s.said.hasLeader, s.said.leads
+	hasLeader, leads := s.said.HasLeader, s.said.Leads
 	s.mu.Unlock()
 	if !hasLeader || !s.accepted.Load() || leads && !current.isWorthLeaving(current.distance(), 0) {
 		return nil // the first two cases are for watch, and in the last no node can be better
@@ -140,7 +142,7 @@ func (s *nodes) isMember(n *node) bool {
 	case n.monitor.welcome.members == 1:
 		return false
 	case n.monitor.cluster == "":
-		return slices.Contains(s.said.nodes, n.address)
+		return slices.Contains(s.said.Addresses, n.address)
 	}
 	return n.monitor.cluster == s.cluster
 }
@@ -150,7 +152,7 @@ func isReady(monitor *conn) bool {
 	if monitor.process == "" {
 		return true
 	}
-	_, err := monitor.ask("READY", nil)
+	_, err := monitor.ask(agentproto.NameReady, nil)
 	return err == nil
 }
 

@@ -37,9 +37,9 @@ func newNode(address string) *node {
 		moved: make(chan struct{}), deposed: make(chan struct{}, 1), doubts: make(chan time.Duration), errands: make(chan func(*conn))}
 }
 
-func (n *node) hasLeader() bool { return n != nil && n.monitor != nil && n.monitor.welcome.hasLeader }
+func (n *node) hasLeader() bool { return n != nil && n.monitor != nil && n.monitor.welcome.HasLeader }
 
-func (n *node) leads() bool { return n.hasLeader() && n.monitor.welcome.leads }
+func (n *node) leads() bool { return n.hasLeader() && n.monitor.welcome.Leads }
 
 func (n *node) close() {
 	if n != nil && n.monitor != nil {

@@ -94,7 +94,7 @@ func (s *nodes) whyLate() error {
 	switch {
 	case s.current == nil:
 		return s.noNode.Load()
-	case s.accepted.Load() && !s.said.hasLeader:
+	case s.accepted.Load() && !s.said.HasLeader:
 		return outbox.ErrNoLeader
 	case time.Since(time.Unix(0, s.current.fullAt.Load())) < 4*dialPause:
 		return errNodeFull
@@ -199,9 +199,9 @@ func (s *nodes) compareVersions(n *node) {
 	if n.monitor == nil {
 		return
 	}
-	if w := &n.monitor.welcome; w.protocol > status.AgentProtocol || w.commands > uint64(fsm.CountCommands()) {
+	if w := &n.monitor.welcome; w.Protocol > status.AgentProtocol || w.Commands > uint64(fsm.CountCommands()) {
 		s.agent.limitedLog.Warn("this agent is older than the nodes and may lack their newer commands; upgrade it",
-			"node", n.address, "version", w.version)
+			"node", n.address, "version", w.Build)
 	}
 }
 
@@ -210,7 +210,7 @@ func (s *nodes) addresses() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all := slices.Clone(s.agent.config.Nodes)
-	for _, address := range s.said.nodes {
+	for _, address := range s.said.Addresses {
 		if !slices.Contains(all, address) {
 			all = append(all, address)
 		}
@@ -223,12 +223,12 @@ func (s *nodes) learn(from *node, said welcome) {
 	s.agent.learn(&said)
 	from.trips.add(said.roundTrip)
 	local := isLocal(from.address)
-	incomplete := slices.Contains(said.nodes, "") // a restarted node lacks the addresses of members that are down
-	said.nodes = slices.DeleteFunc(said.nodes, func(address string) bool { return address == "" || isLocal(address) && !local })
+	incomplete := slices.Contains(said.Addresses, "") // a restarted node lacks the addresses of members that are down
+	said.Addresses = slices.DeleteFunc(said.Addresses, func(address string) bool { return address == "" || isLocal(address) && !local })
 	s.mu.Lock()
-	for _, address := range s.said.nodes {
-		if incomplete && !slices.Contains(said.nodes, address) {
-			said.nodes = append(said.nodes, address)
+	for _, address := range s.said.Addresses {
+		if incomplete && !slices.Contains(said.Addresses, address) {
+			said.Addresses = append(said.Addresses, address)
 		}
 	}
 	s.said = said

@@ -8,7 +8,7 @@ import (
 
 	"holdfast/cluster/internal/pace"
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 	"holdfast/internal/ctxtime"
 	"holdfast/internal/errcode"
 )
@@ -103,7 +103,7 @@ func (p *path) try(ctx context.Context) {
 // tryOnMonitor times the path through a node that admits no further connection, as happens when clients pile up at one that limps.
 func (p *path) tryOnMonitor(ctx context.Context) {
 	err := p.gauge.Try(ctx, pace.Exchanges, pace.JumboBytes, func(ballast int) error {
-		return p.inUse.askMonitor(ctx, "TRIAL", p.message(ballast))
+		return p.inUse.askMonitor(ctx, agentproto.NameProbe, p.message(ballast))
 	})
 	p.serves.Store(err == nil)
 	p.declined.Store(false)
@@ -129,13 +129,10 @@ func (p *path) open(ctx context.Context) error {
 }
 
 func (p *path) exchange(ballast int) error {
-	_, err := p.node.monitor.ask("TRIAL", p.message(ballast))
+	_, err := p.node.monitor.ask(agentproto.NameProbe, p.message(ballast))
 	return err
 }
 
 func (p *path) message(ballast int) []byte {
-	var e wire.Encoder
-	e.Bool(p.onlyNode.Load())
-	e.Bytes(make([]byte, ballast))
-	return e.Buf
+	return agentproto.Probe{OnlyNode: p.onlyNode.Load(), Padding: make([]byte, ballast)}.Encode()
 }

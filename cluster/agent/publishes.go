@@ -6,7 +6,7 @@ import (
 
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 )
 
 // publishes numbers a user's messages. It has one lane, so every node gets them in their order, and can leave out those that it
@@ -20,29 +20,25 @@ type publishes struct {
 // Publish runs the first of some PUBLISH and SPUBLISH commands in their order, at least one, and returns a reply to each.
 func (u *User) Publish(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, error) {
 	calls = u.agent.fittingCalls(calls)
-	var e wire.Encoder
+	var encoded []byte
 	for _, call := range calls {
-		e.Bool(strings.EqualFold(string(call.Args[0]), "spublish"))
-		e.Bytes(call.Args[1])
-		e.Bytes(call.Args[2])
+		shard := strings.EqualFold(string(call.Args[0]), "spublish")
+		encoded = agentproto.Publication{Shard: shard, Channel: call.Args[1], Payload: call.Args[2]}.Append(encoded)
 	}
-	got, sent, err := u.publishes.do(ctx, len(calls), e.Buf)
+	got, sent, err := u.publishes.do(ctx, len(calls), encoded)
 	return got.replies, uncertain(sent, err)
 }
 
 func (u *User) sendPublishes(ctx context.Context, count int, encoded []byte) (outcome, error) {
 	p := &u.publishes
-	var e wire.Encoder
-	e.Bytes(p.secret)
-	e.Uint(p.last + 1)
-	e.Uint(uint64(count))
+	message := agentproto.Publish{Secret: p.secret, First: p.last + 1, Count: count, Publications: encoded}.Encode()
 	p.last += uint64(count)
 	var answer []byte
-	sent, err := u.retry(ctx, u.take, question("PUBLISH", append(e.Buf, encoded...), &answer))
+	sent, err := u.retry(ctx, u.take, question(agentproto.NamePublish, message, &answer))
 	if err != nil {
 		return outcome{}, uncertain(sent, err)
 	}
-	replies, err := decodeReplies(&wire.Decoder{Buf: answer}, count)
+	replies, err := agentproto.DecodeReplies(answer, count)
 	if sent {
 		doubtDenials(replies)
 	}

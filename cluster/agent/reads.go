@@ -2,12 +2,11 @@ package agent
 
 import (
 	"context"
-	"encoding/binary"
 	"time"
 
 	"holdfast/cluster/internal/base"
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 	"holdfast/internal/ctxtime"
 	"holdfast/internal/errcode"
 )
@@ -31,7 +30,7 @@ func (u *User) ReadIndexed(ctx context.Context, calls []fsm.Call, limit int) ([]
 		return got.replies, got.index, err
 	}
 	calls = u.agent.fittingCalls(calls)
-	got, _, err := u.reads.do(ctx, len(calls), encodeCalls(calls))
+	got, _, err := u.reads.do(ctx, len(calls), agentproto.ReadPart(calls))
 	return got.replies, got.index, err
 }
 
@@ -51,14 +50,6 @@ func isSlow(calls []fsm.Call) bool {
 	return false
 }
 
-// encodeCalls is fsm.AppendCalls without the count, so that the calls of several clients can be joined.
-func encodeCalls(calls []fsm.Call) []byte {
-	e := wire.Encoder{Buf: make([]byte, 0, 64*len(calls))}
-	fsm.AppendCalls(&e, calls)
-	_, header := binary.Uvarint(e.Buf)
-	return e.Buf[header:]
-}
-
 // readAlone sends reads in a message of their own.
 func (u *User) readAlone(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope, local bool) (outcome, error) {
 	if !scope.Transaction {
@@ -66,30 +57,28 @@ func (u *User) readAlone(ctx context.Context, calls []fsm.Call, scope fsm.ReadSc
 	}
 	ctx, cancel := context.WithTimeout(ctx, u.agent.config.Timeout)
 	defer cancel()
-	e := wire.Encoder{Buf: encodeCalls(calls)}
-	fsm.AppendNoTouch(&e, calls)
-	got, fates, err := u.askForReplies(ctx, "READ", readMessage(local, scope, len(calls), e.Buf))
+	got, fates, err := u.askRead(ctx, agentproto.Read{Local: local, Scope: scope, Calls: calls}.Encode())
 	fates.Tell(calls)
 	return got, err
 }
 
 func (u *User) sendReads(ctx context.Context, count int, encoded []byte) (outcome, error) {
-	got, _, err := u.askForReplies(ctx, "READ", readMessage(false, fsm.ReadScope{Bytes: maxReadBytes}, count, encoded))
+	got, _, err := u.askRead(ctx, agentproto.Read{Scope: fsm.ReadScope{Bytes: maxReadBytes}}.EncodeParts(count, encoded))
 	return got, err
 }
 
-func readMessage(local bool, scope fsm.ReadScope, count int, encoded []byte) []byte {
-	e := wire.Encoder{Buf: make([]byte, 0, 32+len(encoded))}
-	e.Bool(local)
-	e.Uint(uint64(scope.Limit()))
-	e.Uint(uint64(count))
-	return append(e.Buf, encoded...)
+func (u *User) askRead(ctx context.Context, message []byte) (outcome, fsm.Fates, error) {
+	answer, err := u.askUntilServed(ctx, agentproto.NameRead, message)
+	if err != nil {
+		return outcome{}, nil, err
+	}
+	got, err := agentproto.DecodeReadAnswer(answer)
+	return outcome{got.Replies, got.Index}, got.Outcomes, err
 }
 
-// askForReplies sends a message that changes nothing. It asks until ctx ends, because a node that sees no majority may give up
-// sooner than this agent, or than another node. Full disks are the same at every node. The answer is replies | [fates | index].
-func (u *User) askForReplies(ctx context.Context, kind string, message []byte) (got outcome, fates fsm.Fates, err error) {
-	var answer []byte
+// askUntilServed sends a message that changes nothing. It asks until ctx ends, because a node that sees no majority may give up
+// sooner than this agent, or than another node. Full disks are the same at every node.
+func (u *User) askUntilServed(ctx context.Context, kind string, message []byte) (answer []byte, err error) {
 	exchange := question(kind, message, &answer)
 	_, err = u.retry(ctx, u.take, exchange)
 	for errcode.Has(err, "CLUSTERDOWN") && !base.IsUnstorable(err) && u.ctx.Err() == nil {
@@ -99,23 +88,5 @@ func (u *User) askForReplies(ctx context.Context, kind string, message []byte) (
 		}
 		_, err = u.retry(ctx, u.take, exchange)
 	}
-	if err != nil {
-		return got, nil, err
-	}
-	d := wire.Decoder{Buf: answer}
-	got.replies, err = decodeReplies(&d, 1)
-	fates = fsm.ReadFates(&d)
-	if d.Left() > 0 {
-		got.index = d.Uint()
-	}
-	return got, fates, err
-}
-
-// decodeReplies fails if there are fewer replies than least.
-func decodeReplies(d *wire.Decoder, least int) ([]fsm.Reply, error) {
-	replies := fsm.ReadReplies(d)
-	if d.Err != nil || len(replies) < least {
-		return nil, wire.ErrMalformed
-	}
-	return replies, nil
+	return answer, err
 }

@@ -7,6 +7,7 @@ import (
 
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 	"holdfast/internal/errcode"
 	"holdfast/internal/routes"
 )
@@ -43,24 +44,26 @@ func (u *User) askTouches(ctx context.Context, group []fsm.Request) ([]fsm.Reply
 	for i, r := range group {
 		calls[i] = r.Calls[0]
 	}
-	e := wire.Encoder{Buf: make([]byte, 0, 64*len(calls))}
-	fsm.AppendCalls(&e, calls)
-	answers, _, err := u.touches.do(ctx, 1, e.Buf)
+	answers, _, err := u.touches.do(ctx, 1, agentproto.EncodeCalls(calls))
 	if errcode.Has(err, "ERR") { // the agent has just moved to a node that does not know the message
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	_, replies, err := fsm.ReadTouchAnswer(answers.replies[0])
-	if err != nil || len(replies) > len(group) {
+	answer, err := agentproto.DecodeTouchAnswer(answers.replies[0])
+	if err != nil || len(answer.Replies) > len(group) {
 		return nil, wire.ErrMalformed
 	}
-	return replies, nil
+	return answer.Replies, nil
 }
 
-// sendTouches returns an answer to each of the first pipelines of a message: see fsm.TouchAnswer.
+// sendTouches returns an answer to each of the first pipelines of a message: see agentproto.TouchAnswer.
 func (u *User) sendTouches(ctx context.Context, _ int, encoded []byte) (outcome, error) {
-	answers, _, err := u.askForReplies(ctx, "TOUCH", encoded)
-	return answers, err
+	answer, err := u.askUntilServed(ctx, agentproto.NameTouch, encoded)
+	if err != nil {
+		return outcome{}, err
+	}
+	answers, err := agentproto.DecodeReplies(answer, 1)
+	return outcome{replies: answers}, err
 }

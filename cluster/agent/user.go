@@ -8,6 +8,7 @@ import (
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/status"
 	"holdfast/fsm"
+	"holdfast/internal/agentproto"
 	"holdfast/internal/overlap"
 )
 
@@ -94,7 +95,7 @@ func (u *User) Status() status.Status {
 	defer nodes.mu.Unlock()
 	now.AgentMoves = nodes.moves
 	if nodes.current != nil {
-		now.NodeID, now.LeaderID = nodes.said.nodeID, nodes.said.nodeID
+		now.NodeID, now.LeaderID = nodes.said.NodeID, nodes.said.NodeID
 		now.PendingWrites = u.outbox.Pending()
 		now.KnowsMoves = true
 	}
@@ -105,7 +106,7 @@ func (u *User) Status() status.Status {
 func (u *User) close(ctx context.Context) {
 	u.outbox.Close()
 	if u.outbox.Registered() || u.ticket.Load() != 0 {
-		if _, err := u.ask(ctx, "END", u.identity()); err != nil {
+		if _, err := u.ask(ctx, agentproto.NameEnd, u.identity()); err != nil {
 			u.agent.config.Logger.Warn("deregistration failed; the cluster will expire this agent", "error", err)
 		}
 	}

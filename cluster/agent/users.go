@@ -109,7 +109,11 @@ func (a *Agent) watcher() *User {
 
 // learn takes what the node in use says of a user and of its own limits.
 func (a *Agent) learn(said *welcome) {
-	a.limits.Store(&limits{said.maxMessage, said.maxStaged, said.settings, said.clusterVersion})
+	settings := map[string]string{}
+	for _, setting := range said.Settings {
+		settings[setting.Name] = setting.Value
+	}
+	a.limits.Store(&limits{said.MaxMessage, said.MaxStaged, settings, said.Version})
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	known, user := a.rights.Load(), said.user

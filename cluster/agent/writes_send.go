@@ -10,9 +10,9 @@ import (
 	"holdfast/cluster/respconn"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 	"holdfast/internal/ctxtime"
 	"holdfast/internal/errcode"
-	"holdfast/internal/overlap"
 )
 
 // writes is the state of a user's writes beside the outbox.
@@ -69,12 +69,11 @@ func (u *User) sendWrites() {
 				u.put(c)
 				break
 			}
-			e := wire.Encoder{Buf: u.identity()}
-			fsm.AppendAgentGroup(&e, b.Again, b.Section)
+			message := agentproto.Write{Secret: u.secret, Again: b.Again, Section: b.Section}.Encode()
 			if room := b.Room(limit.Window); room > 0 {
 				w.flying++
 				u.agent.wg.Go(func() {
-					u.send(c, b, e.Buf)
+					u.send(c, b, message)
 					w.landed <- struct{}{}
 					notify(w.wake) // what a node has left out of the batch waits again
 				})
@@ -83,7 +82,7 @@ func (u *User) sendWrites() {
 			}
 			start := time.Now()
 			delay = outbox.Delay{}
-			ran := u.send(c, b, e.Buf)
+			ran := u.send(c, b, message)
 			waiting := u.outbox.WakeAt(1)
 			if ran && !isSaturated(b, waiting) {
 				delay.Answered(b.Senders()+waiting, start)
@@ -137,22 +136,21 @@ const refusalsByID = 4
 
 // send sends the message of a batch, and reports whether the requests have run. If not, they wait again or have an error.
 func (u *User) send(c *conn, b outbox.Batch, message []byte) bool {
-	isOld := c.welcome.protocol < refusalsByID
+	isOld := c.welcome.Protocol < refusalsByID
 	var answer []byte
-	err := u.use(u.ctx, c, question("WRITE", message, &answer))
+	err := u.use(u.ctx, c, question(agentproto.NameWrite, message, &answer))
 	switch {
 	case err == nil:
 		u.writes.pause.Store(0)
 		u.writes.stuck.Store(nil)
 		u.writes.answered.Store(time.Now().UnixNano())
-		d := wire.Decoder{Buf: answer}
-		replies := fsm.ReadReplies(&d)
+		got, _ := agentproto.DecodeWriteAnswer(answer) // the replies before a malformed field still count
 		if b.Again && isOld {
-			doubtDenials(replies)
+			doubtDenials(got.Replies)
 		}
-		u.outbox.Answered(b, outbox.Answer{Replies: replies, Fates: fsm.ReadFates(&d)})
-		if d.Left() > 0 {
-			u.agent.nodes.notePlan(c.node, overlap.DecodePlan(&d))
+		u.outbox.Answered(b, outbox.Answer{Replies: got.Replies, Fates: got.Outcomes})
+		if got.HasPlan {
+			u.agent.nodes.notePlan(c.node, got.Plan)
 		}
 		return true
 	case isBroken(err), errcode.Has(err, "UNCERTAIN"):
@@ -178,14 +176,14 @@ func (u *User) send(c *conn, b outbox.Batch, message []byte) bool {
 // answers with the same incarnation.
 func (u *User) register() {
 	begun := time.Now()
-	var incarnation uint64
 	_, err := u.pooled(u.ctx, func(c *conn) error {
-		answer, err := c.ask("REGISTER", u.identity())
+		answer, err := c.ask(agentproto.NameRegister, u.identity())
 		if err != nil {
 			return err
 		}
-		incarnation = (&wire.Decoder{Buf: answer}).Uint()
-		if incarnation == 0 {
+		number, err := agentproto.DecodeNumber(answer)
+		incarnation := uint64(number)
+		if err != nil || incarnation == 0 {
 			return wire.ErrMalformed
 		}
 		if incarnation != u.outbox.Incarnation() || c.cluster != u.writes.registeredIn {

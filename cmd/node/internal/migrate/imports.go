@@ -14,6 +14,7 @@ import (
 	"holdfast/cluster/status"
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/retry"
+	"holdfast/internal/agentproto"
 	"holdfast/internal/ctxtime"
 )
 
@@ -146,7 +147,7 @@ func readStanding(ctx context.Context, server keycopy.Server, dbs []int) (s stan
 		}
 		return text, err == nil
 	}
-	text, isCluster := ask("AGENT", "MIGRATION", "") // every user may run this, unlike MIGRATION GET
+	text, isCluster := ask(agentproto.Command, agentproto.NameMigration, "") // every user may run this, unlike MIGRATION GET
 	if failure != nil {
 		return s, failure
 	}

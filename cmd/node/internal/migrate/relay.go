@@ -18,6 +18,7 @@ import (
 	"holdfast/cluster/status"
 	"holdfast/cmd/node/internal/retry"
 	"holdfast/fsm"
+	"holdfast/internal/agentproto"
 	"holdfast/internal/ctxtime"
 	"holdfast/resp"
 )
@@ -136,7 +137,7 @@ func (r *Relay) ask(ctx context.Context, endHoldOf string) (status.Migration, er
 	if users := r.users(); len(users) > 0 { // the agent may have no login of its own, and then borrows a client's
 		user = users[0]
 	}
-	reply, err := user.Call(ctx, fsm.Call{Args: respconn.Args("AGENT", "MIGRATION", endHoldOf)})
+	reply, err := user.Call(ctx, fsm.Call{Args: agentproto.Args(agentproto.NameMigration, []byte(endHoldOf))})
 	if err == nil && reply.IsError() {
 		err = fmt.Errorf("%s", reply[1:len(reply)-2]) // not errorOf, which could mark the error as final; the agent must retry
 	}
