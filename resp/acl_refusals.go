@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 )
 
 // Refusal is a command that a node has denied to a user, and would still deny. It omits the arguments, because a key
@@ -103,28 +103,15 @@ func (s *Server) Refusals() (refusals []Refusal) {
 // ReportDenial tells an agent's node of a command line that the agent has denied by itself. The line is appended to an
 // empty client report (see agentReport), because a node of release 0.3.0 reads only that part of the message.
 func ReportDenial(ctx context.Context, upstream Upstream, args [][]byte, inMulti bool) {
-	e := encodeReport("", 0, 0, "")
-	e.Bool(inMulti)
-	for _, arg := range clipArgs(args) {
-		e.Bytes(arg)
-	}
-	callAgentCommand(ctx, upstream, "REPORT", e.Buf)
+	report := agentproto.Report{Denial: agentproto.Denial{InMulti: inMulti, Args: clipArgs(args)}}
+	callAgentCommand(ctx, upstream, agentproto.NameReport, report.Encode())
 }
 
-// noteDenial decodes the command line that an agent has sent with ReportDenial, and records it in the ACL log if this
-// node would deny it too. It never runs the command.
-func (a *agentLink) noteDenial(message *wire.Decoder) error {
-	where := aclContext(message.Bool())
-	var args [][]byte
-	for message.Left() > 0 && len(args) < maxRefusedArgs {
-		args = append(args, message.Bytes())
+// noteDenial records the command line that an agent has sent with ReportDenial in the ACL log, if this node would deny
+// it too. It never runs the command.
+func (a *agentLink) noteDenial(denial agentproto.Denial) {
+	r, err := a.env.table.lookup(denial.Args)
+	if err == nil && r.Accepts(len(denial.Args)) {
+		a.login.check(r, denial.Args, aclContext(denial.InMulti))
 	}
-	if message.Err != nil || len(args) == 0 {
-		return errAgentMessage
-	}
-	r, err := a.env.table.lookup(args)
-	if err == nil && r.Accepts(len(args)) {
-		a.login.check(r, args, where)
-	}
-	return nil
 }

@@ -1,10 +1,12 @@
 package resp
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
+
+	"holdfast/internal/agentproto"
 )
 
 func TestRefusalsAreBounded(t *testing.T) {
@@ -28,12 +30,8 @@ func TestReportedDenial(t *testing.T) {
 	admin.want("+OK\r\n", "ACL", "SETUSER", "shop", "on", ">pw", "~*", "+set", "+publish")
 	agent.want("+OK\r\n", "AUTH", "shop", "pw")
 	for _, line := range []string{"", "NOSUCH", "CONFIG", "KEYS", "SET k v", "CONFIG SET maxmemory 1"} {
-		e := encodeReport("", 0, 0, "")
-		e.Bool(true)
-		for arg := range strings.FieldsSeq(line) {
-			e.String(arg)
-		}
-		agent.do("AGENT", "REPORT", string(e.Buf))
+		denial := agentproto.Denial{InMulti: true, Args: bytes.Fields([]byte(line))}
+		agent.do("AGENT", "REPORT", string(agentproto.Report{Denial: denial}.Encode()))
 	}
 	admin.want(":0\r\n", "EXISTS", "k")
 	got := s.Refusals()

@@ -2,7 +2,7 @@ package resp
 
 import (
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 )
 
 // An administrative command such as ACL SETUSER changes the cluster in two steps. First a node validates it and
@@ -94,11 +94,11 @@ func (*agentRole) change(c *conn, _ *row, args [][]byte) (fsm.Reply, error) {
 }
 
 func (*agentRole) settle(c *conn) error {
-	reply, err := c.callUpstream(fsm.Call{Args: [][]byte{[]byte("AGENT"), []byte("SETTLE"), nil}})
+	reply, err := c.callUpstream(fsm.Call{Args: agentproto.Args(agentproto.NameSettle, nil)})
 	if err != nil {
 		return err
 	}
 	return replyError(reply)
 }
 
-func agentSettle(c *conn, _ *wire.Decoder) ([]byte, error) { return nil, c.server.role.settle(c) }
+func agentSettle(c *conn, _ []byte) ([]byte, error) { return nil, c.server.role.settle(c) }

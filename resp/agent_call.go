@@ -2,22 +2,22 @@ package resp
 
 import (
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 )
 
 // agentCall runs a command of this package as if the connection had sent it. It leaves the connection's database alone, because
 // nothing has checked the one in the message.
-func agentCall(c *conn, message *wire.Decoder) ([]byte, error) {
-	done, err := c.agent.reserveDecoded(fsm.MemoryOfCalls(*message))
+func agentCall(c *conn, message []byte) ([]byte, error) {
+	done, err := c.agent.reserveDecoded(agentproto.CallsMemory(message))
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	calls := fsm.ReadCalls(message)
-	if message.Err != nil || len(calls) != 1 {
+	call, err := agentproto.DecodeCall(message)
+	if err != nil {
 		return nil, errAgentMessage
 	}
-	args := calls[0].Args
+	args := call.Args
 	found, err := c.agent.checkCall(args)
 	if err != nil {
 		return errorReply(err), nil
@@ -32,7 +32,7 @@ func agentCall(c *conn, message *wire.Decoder) ([]byte, error) {
 	reply, took := c.call(found, args)
 	c.db = db // an agent sends SELECT only to learn whether a database exists
 	c.server.stats.commands.Add(1)
-	c.observe([]*row{found}, calls, took)
+	c.observe([]*row{found}, []fsm.Call{call}, took)
 	return reply, nil
 }
 

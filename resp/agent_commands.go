@@ -7,46 +7,47 @@ import (
 
 	"holdfast/cluster/status"
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 )
 
 // An agent serves the clients on its host, and sends what they want to a node: see package agent. It uses
 // the clients' port, and has the rights of the user that it has logged in as. Every message of an agent is
-// one of these commands with a single argument, and every answer is a single string. Package wire encodes
+// one of these commands with a single argument, and every answer is a single string. Package agentproto encodes
 // both.
 var agentCommands = []localCommand{{
-	Command: fsm.Command{Name: "AGENT", Arity: -2, Group: "connection", Since: "7.2.0",
+	Command: fsm.Command{Name: agentproto.Command, Arity: -2, Group: "connection", Since: "7.2.0",
 		Summary: "Carries the internal protocol of holdfast agent.", Cost: "Depends on subcommand."},
 	subs: []localCommand{
-		agentGreeting("PULSE", "Makes a node send signs of life while it works on an agent's request.", agentPulse),
-		agentGreeting("RESUME", "Logs an agent in with a ticket.", agentResume),
-		agentGreeting("PING", "Lets an agent measure its distance from a node.", agentPing),
-		agentCommand("READY", fsm.Stale, "Tells an agent whether it may move to a node.", agentReady),
-		agentCommand("TRIAL", fsm.Stale, "Lets an agent time its way through a node to the leader.", agentTrial),
-		agentCommand("TICKET", 0, "Gives an agent a ticket, which outlives a change of the password.", agentTicket),
-		agentCommand("OPEN", fsm.Stale, "Tells an agent about its user and the nodes.", agentOpen),
-		agentCommand("REGISTER", 0, "Gives an agent the number that the ids of its requests begin with.", agentRegister),
-		agentCommand("WRITE", 0, "Runs requests that count once, however often an agent sends them.", agentWrite),
-		agentCommand("READ", fsm.Stale, "Runs commands that only read.", agentRead),
-		agentCommand("TOUCH", 0, "Answers touches that need no log entry, or says that they need one.", agentTouch),
-		agentCommand("CALL", 0, "Runs a command about the node or the cluster.", agentCall),
-		agentCommand("SETTLE", 0, "Waits until all nodes have followed a change of users or settings.", agentSettle),
-		agentCommand("AWAIT", 0, "Tells an agent what its clients get that have waited.", agentAwait),
-		agentCommand("LISTEN", 0, "Changes the subscriptions of an agent.", agentListen),
-		agentCommand("PUBLISH", 0, "Sends messages that every client gets once, however often an agent sends them.", agentPublish),
-		agentCommand("REPORT", 0, "Takes the named clients of an agent.", agentReport),
-		agentCommand("CLIENTS", 0, "Lists the named clients of all nodes and of other agents.", agentClients),
-		agentCommand("MIGRATION", 0, "Tells an agent how far a migration from Redis has come.", agentMigration),
-		agentCommand("END", 0, "Forgets an agent.", agentEnd),
+		agentGreeting(agentproto.NameKeepalive, "Makes a node send signs of life while it works on an agent's request.", agentPulse),
+		agentGreeting(agentproto.NameResume, "Logs an agent in with a ticket.", agentResume),
+		agentGreeting(agentproto.NamePing, "Lets an agent measure its distance from a node.", agentPing),
+		agentCommand(agentproto.NameReady, fsm.Stale, "Tells an agent whether it may move to a node.", agentReady),
+		agentCommand(agentproto.NameProbe, fsm.Stale, "Lets an agent time its way through a node to the leader.", agentTrial),
+		agentCommand(agentproto.NameTicket, 0, "Gives an agent a ticket, which outlives a change of the password.", agentTicket),
+		agentCommand(agentproto.NameOpen, fsm.Stale, "Tells an agent about its user and the nodes.", agentOpen),
+		agentCommand(agentproto.NameRegister, 0, "Gives an agent the number that the ids of its requests begin with.", agentRegister),
+		agentCommand(agentproto.NameWrite, 0, "Runs requests that count once, however often an agent sends them.", agentWrite),
+		agentCommand(agentproto.NameRead, fsm.Stale, "Runs commands that only read.", agentRead),
+		agentCommand(agentproto.NameTouch, 0, "Answers touches that need no log entry, or says that they need one.", agentTouch),
+		agentCommand(agentproto.NameCall, 0, "Runs a command about the node or the cluster.", agentCall),
+		agentCommand(agentproto.NameSettle, 0, "Waits until all nodes have followed a change of users or settings.", agentSettle),
+		agentCommand(agentproto.NameAwait, 0, "Tells an agent what its clients get that have waited.", agentAwait),
+		agentCommand(agentproto.NameListen, 0, "Changes the subscriptions of an agent.", agentListen),
+		agentCommand(agentproto.NamePublish, 0,
+			"Sends messages that every client gets once, however often an agent sends them.", agentPublish),
+		agentCommand(agentproto.NameReport, 0, "Takes the named clients of an agent.", agentReport),
+		agentCommand(agentproto.NameClients, 0, "Lists the named clients of all nodes and of other agents.", agentClients),
+		agentCommand(agentproto.NameMigration, 0, "Tells an agent how far a migration from Redis has come.", agentMigration),
+		agentCommand(agentproto.NameEnd, 0, "Forgets an agent.", agentEnd),
 	},
 }}
 
 // agentHandler answers a message.
-type agentHandler func(c *conn, message *wire.Decoder) ([]byte, error)
+type agentHandler func(c *conn, message []byte) ([]byte, error)
 
 // agentCommand returns a row. Every user may send it, because what it contains is checked by itself.
 func agentCommand(name string, flags fsm.Flags, summary string, run agentHandler) localCommand {
-	return agentRow(name, flags, summary, func(c *conn, message *wire.Decoder) ([]byte, error) {
+	return agentRow(name, flags, summary, func(c *conn, message []byte) ([]byte, error) {
 		if !c.login.authenticated {
 			return nil, errNoAuth
 		}
@@ -65,7 +66,7 @@ func agentRow(name string, flags fsm.Flags, summary string, run agentHandler) lo
 			Group: "connection", Since: "7.2.0", Summary: summary, Syntax: "message", Cost: "Depends on the message."},
 		retry: atAgent,
 		run: func(c *conn, args [][]byte) (fsm.Reply, error) {
-			answer, err := run(c, &wire.Decoder{Buf: args[2]})
+			answer, err := run(c, args[2])
 			if err != nil || c.subs.sub != nil { // a subscriber gets its answers as messages
 				return nil, err
 			}
@@ -81,41 +82,26 @@ var (
 	errNotForAgents = fsm.NewError("ERR", "an agent cannot send this command")
 )
 
-// agentOpen answers with
-//
-//	protocol | Holdfast's version | user as in ACL LIST, without passwords | node id | has a leader | count | { address for clients } |
-//	number of commands | cluster id | leads | bytes of staged transactions | limits and settings: see appendForAgent |
-//	microseconds of Status.RoundTrip | cluster version | Status.Overlap
-//
-// Agents ignore fields after those that they know.
-func agentOpen(c *conn, message *wire.Decoder) ([]byte, error) {
-	noteSource(c, message.Buf)
+// agentOpen answers with an agentproto.Welcome.
+func agentOpen(c *conn, message []byte) ([]byte, error) {
+	noteSource(c, message)
 	now := c.server.node.Membership() // the agent leaves a node that does not answer soon
 	c.agent.opened = true
 	user := *c.login.user
 	user.Passwords = nil
-	var e wire.Encoder
-	e.Uint(status.AgentProtocol)
-	e.String(c.server.cfg.Build)
-	e.String(user.String())
-	e.String(now.NodeID)
-	e.Bool(followsLeader(&now))
-	e.Uint(uint64(len(now.Members)))
+	welcome := agentproto.Welcome{
+		Protocol: status.AgentProtocol, Build: c.server.cfg.Build, Commands: uint64(fsm.CountCommands()), ACLLine: user.String(),
+		NodeID: now.NodeID, ClusterID: now.ClusterID, HasLeader: followsLeader(&now), Leads: now.LeaderID == now.NodeID,
+		MaxStaged: now.MaxStaged, Version: now.Version, LeaderTrip: now.RoundTrip, Plan: now.Overlap,
+	}
+	welcome.MaxMessage, welcome.Settings = c.server.settings.Load().forAgent()
 	for _, m := range now.Members {
 		if m.ClientTLS != "" && c.isSecure() {
 			m.Client = m.ClientTLS
 		}
-		e.String(m.Client)
+		welcome.Addresses = append(welcome.Addresses, m.Client)
 	}
-	e.Uint(uint64(fsm.CountCommands()))
-	e.String(now.ClusterID)
-	e.Bool(now.LeaderID == now.NodeID)
-	e.Uint(uint64(now.MaxStaged))
-	c.server.settings.Load().appendForAgent(&e)
-	e.Uint(uint64(now.RoundTrip.Microseconds()))
-	e.Uint(uint64(now.Version))
-	now.Overlap.Encode(&e)
-	return e.Buf, nil
+	return welcome.Encode(), nil
 }
 
 // reserveDecoded accounts for the memory that a message takes when it is decoded, until done is called. The message
@@ -144,22 +130,21 @@ func agentName(secret []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-func agentRegister(c *conn, message *wire.Decoder) ([]byte, error) {
-	secret := message.Bytes()
-	if message.Err != nil || len(secret) < 16 {
+func agentRegister(c *conn, message []byte) ([]byte, error) {
+	m, err := agentproto.DecodeIdentity(message)
+	if err != nil || len(m.Secret) < agentproto.MinSecretBytes {
 		return nil, errAgentMessage
 	}
-	incarnation, err := c.server.node.RegisterAgent(c.ctx, agentName(secret), c.login.user.Name)
-	var e wire.Encoder
-	e.Uint(incarnation)
-	return e.Buf, err
+	incarnation, err := c.server.node.RegisterAgent(c.ctx, agentName(m.Secret), c.login.user.Name)
+	return agentproto.Number(incarnation).Encode(), err
 }
 
-func agentEnd(c *conn, message *wire.Decoder) ([]byte, error) {
-	name := agentName(message.Bytes())
-	if message.Err != nil {
+func agentEnd(c *conn, message []byte) ([]byte, error) {
+	m, err := agentproto.DecodeIdentity(message)
+	if err != nil {
 		return nil, errAgentMessage
 	}
+	name := agentName(m.Secret)
 	if err := c.server.node.ForgetAgent(c.ctx, name); err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package resp
 import (
 	"fmt"
 	"math"
+	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -310,6 +311,19 @@ func TestLongReplayForAgents(t *testing.T) {
 		})
 		if refused := strings.HasPrefix(got, "-MISSED "); refused != test.refused {
 			t.Errorf("%d patterns: got %.100q", test.patterns, got)
+		}
+	}
+}
+
+// A new subcommand of AGENT belongs in package agentproto, with golden bytes.
+func TestAgentCommandsHaveGoldenBytes(t *testing.T) {
+	golden, err := os.ReadFile("../internal/agentproto/testdata/golden.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, sub := range agentCommands[0].subs {
+		if !strings.Contains(string(golden), "\n"+sub.Name+" ") {
+			t.Errorf("AGENT %s has no golden bytes", sub.Name)
 		}
 	}
 }

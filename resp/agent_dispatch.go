@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
 	"holdfast/resp/internal/grant"
 )
 
@@ -113,17 +112,4 @@ func withRefusals(refusals, replies []fsm.Reply) []fsm.Reply {
 		all = append(all, reply)
 	}
 	return all
-}
-
-func encodeReplies(replies []fsm.Reply) []byte {
-	var e wire.Encoder
-	fsm.AppendReplies(&e, replies)
-	return e.Buf
-}
-
-// encodeOutcomes answers AGENT READ or AGENT WRITE: replies | fates. fates may go on beyond the replies.
-func encodeOutcomes(replies []fsm.Reply, fates fsm.Fates) []byte {
-	e := wire.Encoder{Buf: encodeReplies(replies)}
-	fsm.AppendFates(&e, fates[:len(replies)])
-	return e.Buf
 }

@@ -1,30 +1,13 @@
 package resp
 
 import (
-	"math"
 	"slices"
 	"time"
 
 	"holdfast/cluster/status"
 	"holdfast/fsm"
 	"holdfast/fsm/quota"
-	"holdfast/fsm/wire"
-)
-
-// What a connection gets after AGENT LISTEN, each as one string that begins with its kind:
-//
-//	message:    position | kind of subscription | name | what a client gets that has subscribed to the name | [authors of changes]
-//	positions:  the last message of each source that has sent one since the last positions, after every AGENT LISTEN
-//
-// An agent of protocol 2 also gets these, where an older one is disconnected with all its clients:
-//
-//	loss:       as message, with nothing for the client. The subscription has exceeded the output limit
-//	refusal:    kind of subscription | name | error. It gets no more messages
-const (
-	agentGotMessage byte = iota + 1
-	agentGotPositions
-	agentGotLoss
-	agentGotRefusal
+	"holdfast/internal/agentproto"
 )
 
 type subscription struct {
@@ -32,17 +15,8 @@ type subscription struct {
 	name string
 }
 
-func agentMessage(kind byte, at status.Position, to subscription, reply fsm.Reply, authors []byte) fsm.Reply {
-	e := wire.Encoder{Buf: []byte{kind}}
-	e.String(at.Source)
-	e.Uint(at.Number)
-	e.Uint(uint64(to.kind))
-	e.String(to.name)
-	e.Bytes(reply)
-	if authors != nil {
-		e.Bytes(authors)
-	}
-	return fsm.Bulk(e.Buf)
+func (s subscription) forAgent() agentproto.Subscription {
+	return agentproto.Subscription{Kind: uint64(s.kind), Name: s.name}
 }
 
 // sharedQueue divides the queue of an agent's connection among its subscriptions. Each may have the hard limit of one client,
@@ -56,7 +30,7 @@ func (q *sharedQueue) reset() { *q = sharedQueue{} }
 
 // pushToAgent queues a message for the clients of one subscription. Without a reply, the message is lost.
 func (q *pushQueue) pushToAgent(at status.Position, to subscription, reply fsm.Reply, authors []byte) {
-	m := agentMessage(agentGotMessage, at, to, reply, authors)
+	m := fsm.Bulk(agentproto.Event{Kind: agentproto.EventMessage, At: at, To: to.forAgent(), Payload: reply, Authors: authors}.Encode())
 	shared := q.shared
 	if shared == nil {
 		q.push(m)
@@ -74,7 +48,7 @@ func (q *pushQueue) pushToAgent(at status.Position, to subscription, reply fsm.R
 			shared.lost = map[subscription]bool{}
 		}
 		shared.lost[to] = true
-		q.queueLocked(agentMessage(agentGotLoss, at, to, nil, nil))
+		q.queueLocked(fsm.Bulk(agentproto.Event{Kind: agentproto.EventLoss, At: at, To: to.forAgent()}.Encode()))
 	}
 }
 
@@ -106,33 +80,27 @@ func (h *hub) refuseLocked(s *subscriber, to subscription, why error) {
 	if len(members) == 0 {
 		delete(h.byName(to.kind), to.name)
 	}
-	e := wire.Encoder{Buf: []byte{agentGotRefusal}}
-	e.Uint(uint64(to.kind))
-	e.String(to.name)
-	e.Bytes(errorReply(why))
-	s.tellAgent(e.Buf)
+	s.tellAgent(agentproto.Event{Kind: agentproto.EventRefusal, To: to.forAgent(), Payload: errorReply(why)}.Encode())
 }
 
 var errMissed = fsm.NewError("MISSED", "this node has not retained all messages since that position")
 
-// agentListen begins or changes the subscriptions of an agent. The message is
-//
-//	resumes u8 | [milliseconds without a node | count | { source | number }] | count | { kind | name | clients }
-//
-// 0 clients end a subscription. If the agent comes from another node, it first gets what it has missed. If it repeats its
+// agentListen begins or changes the subscriptions of an agent.
+// If the agent comes from another node, it first gets what it has missed. If it repeats its
 // subscription to all changes, it first gets those of the writes that this node has answered.
-func agentListen(c *conn, message *wire.Decoder) ([]byte, error) {
-	done, err := c.agent.reserveDecoded(memoryOfListen(*message))
+func agentListen(c *conn, message []byte) ([]byte, error) {
+	done, err := c.agent.reserveDecoded(agentproto.ListenMemory(message))
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	from := readResumption(message)
-	changes := readSubscriptions(message)
-	if message.Err != nil {
+	m, err := agentproto.DecodeListen(message, maxSubscriptions)
+	if err != nil {
 		return nil, errAgentMessage
 	}
-	for i := range changes {
+	changes := make([]agentSubscription, len(m.Updates))
+	for i, update := range m.Updates {
+		changes[i] = agentSubscription{subscription: subscription{subscriptionKind(update.Kind), update.Name}, clients: update.Clients}
 		changes[i].refusal = c.checkSubscription(changes[i])
 		if changes[i].refusal != nil && !c.agent.protocol2 { // an agent before protocol 2 knows no refusals
 			return nil, changes[i].refusal
@@ -151,7 +119,7 @@ func agentListen(c *conn, message *wire.Decoder) ([]byte, error) {
 	if subscriptions > maxSubscriptions {
 		return nil, errTooManySubscriptions
 	}
-	return nil, c.server.hub.listen(s, changes, from, c.agent.protocol2)
+	return nil, c.server.hub.listen(s, changes, resumptionOf(m), c.agent.protocol2)
 }
 
 // resumption is how far an agent has come at another node.
@@ -167,46 +135,16 @@ type agentSubscription struct {
 	refusal error // why the agent's user may not have it
 }
 
-// elementMemory is about what a source or a change takes when it is decoded.
-const elementMemory = 128
-
-// memoryOfListen returns about how much memory the message of AGENT LISTEN takes when it is decoded.
-func memoryOfListen(d wire.Decoder) int {
-	sources := 0
-	if resumes := d.Bool(); resumes {
-		d.Uint()
-		sources = d.Count()
-	}
-	for range sources {
-		d.Bytes()
-		d.Uint()
-	}
-	return elementMemory * (sources + d.Count())
-}
-
-// readResumption returns nil if the agent does not resume.
-func readResumption(d *wire.Decoder) *resumption {
-	if resumes := d.Bool(); !resumes {
+// resumptionOf returns nil if the agent does not resume.
+func resumptionOf(m agentproto.Listen) *resumption {
+	if !m.Resumes {
 		return nil
 	}
-	milliseconds := min(d.Uint(), math.MaxInt32) // more could overflow, and no node has such old messages
-	from := &resumption{away: time.Duration(milliseconds) * time.Millisecond, known: map[string]uint64{}}
-	for n := d.Count(); n > 0 && d.Err == nil; n-- {
-		source := d.String()
-		from.known[source] = d.Uint()
+	from := &resumption{away: m.Away, known: map[string]uint64{}}
+	for _, at := range m.Received {
+		from.known[at.Source] = at.Number
 	}
 	return from
-}
-
-func readSubscriptions(d *wire.Decoder) (changes []agentSubscription) {
-	for n := d.Count(); n > 0 && d.Err == nil; n-- {
-		kind, name, clients := d.Uint(), d.String(), d.Uint()
-		if kind > uint64(toChanges) || clients > math.MaxInt32 || len(changes) == maxSubscriptions {
-			d.Fail()
-		}
-		changes = append(changes, agentSubscription{subscription: subscription{subscriptionKind(kind), name}, clients: int(clients)})
-	}
-	return changes
 }
 
 // checkSubscription checks the user's right to a subscription that gains clients. As in Redis, one that exists needs only its
@@ -319,19 +257,14 @@ func (h *hub) changeLocked(s *subscriber, change agentSubscription) error {
 
 // positionsSince encodes the sources that have changed after a count of changes, which it brings up to date.
 func (r *recent) positionsSince(told *uint64) []byte {
-	var list wire.Encoder
-	count := uint64(0)
+	event := agentproto.Event{Kind: agentproto.EventPositions}
 	for name, source := range r.sources {
 		if source.changed > *told {
-			list.String(name)
-			list.Uint(source.last)
-			count++
+			event.Positions = append(event.Positions, status.Position{Source: name, Number: source.last})
 		}
 	}
 	*told = r.changes
-	e := wire.Encoder{Buf: []byte{agentGotPositions}}
-	e.Uint(count)
-	return append(e.Buf, list.Buf...)
+	return event.Encode()
 }
 
 // replay sends a message to one agent, for each of its subscriptions that fits. For patterns it takes steps: see maxMatching.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 )
 
 // ticket stands in for a password on further connections of an agent: see AgentStore.RenewTicket.
@@ -20,9 +20,9 @@ var (
 
 // agentTicket renews the ticket of the connection's user, and answers with its number, or 0. A new one takes a password that is
 // valid now, so whoever has lost both cannot get back in. The message is the agent's secret.
-func agentTicket(c *conn, message *wire.Decoder) ([]byte, error) {
-	secret := message.Bytes()
-	if message.Err != nil || len(secret) < 16 {
+func agentTicket(c *conn, message []byte) ([]byte, error) {
+	m, err := agentproto.DecodeIdentity(message)
+	if err != nil || len(m.Secret) < agentproto.MinSecretBytes {
 		return nil, errAgentMessage
 	}
 	// After a freeze, this node may get the message before it hears that the password is gone.
@@ -33,22 +33,17 @@ func agentTicket(c *conn, message *wire.Decoder) ([]byte, error) {
 	}
 	exists := c.login.refresh()
 	valid := exists && c.login.user.Enabled && !c.login.user.NoPass && hasPasswordHash(c.login.user, c.login.password)
-	number, err := c.server.node.RenewTicket(c.ctx, agentName(secret), c.login.user.Name, valid)
-	var e wire.Encoder
-	e.Uint(number)
-	return e.Buf, err
+	number, err := c.server.node.RenewTicket(c.ctx, agentName(m.Secret), c.login.user.Name, valid)
+	return agentproto.Number(number).Encode(), err
 }
 
-// agentResume logs in with a ticket. The message is
-//
-//	user | secret | ticket
-func agentResume(c *conn, message *wire.Decoder) ([]byte, error) {
-	name := message.String()
-	t := ticket{agentName(message.Bytes()), message.Uint()}
-	if message.Err != nil {
+// agentResume logs in with a ticket.
+func agentResume(c *conn, message []byte) ([]byte, error) {
+	m, err := agentproto.DecodeResume(message)
+	if err != nil {
 		return nil, errAgentMessage
 	}
-	return nil, c.login.byTicket(c.server.node, name, t)
+	return nil, c.login.byTicket(c.server.node, m.User, ticket{agentName(m.Secret), m.Ticket})
 }
 
 // admits reports whether a ticket lets a user in, who may be nil.

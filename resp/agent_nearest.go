@@ -2,20 +2,19 @@ package resp
 
 import (
 	"context"
-	"time"
 
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 )
 
 // agentPing is the exchange by which an agent measures its round trip to this node. It needs no login, so the measuring is
 // not throttled. The message has the microseconds that the agent has measured so far if it uses this node, and otherwise 0.
-func agentPing(c *conn, message *wire.Decoder) ([]byte, error) {
-	microseconds := message.Uint()
-	if message.Err != nil || microseconds > uint64(time.Hour.Microseconds()) {
+func agentPing(c *conn, message []byte) ([]byte, error) {
+	m, err := agentproto.DecodePing(message)
+	if err != nil {
 		return nil, errAgentMessage
 	}
-	c.profile.update(func(info *clientInfo) { info.distance = time.Duration(microseconds) * time.Microsecond })
+	c.profile.update(func(info *clientInfo) { info.distance = m.Distance })
 	return nil, nil
 }
 
@@ -25,7 +24,7 @@ var (
 )
 
 // agentReady answers with an error unless an agent may move here from a node that serves it well.
-func agentReady(c *conn, _ *wire.Decoder) ([]byte, error) {
+func agentReady(c *conn, _ []byte) ([]byte, error) {
 	switch s := c.server; {
 	case s.Leaving():
 		return nil, errAboutToStop
@@ -43,14 +42,12 @@ type pathTrier interface {
 	TryPath(ctx context.Context, ballast, onlyNode bool) error
 }
 
-// agentTrial answers with the ballast once a like message has been to the leader and back. The message is
-//
-//	whether the agent has no other node | ballast
-func agentTrial(c *conn, message *wire.Decoder) ([]byte, error) {
-	onlyNode, ballast := message.Bool(), message.Bytes()
+// agentTrial answers with the ballast once a like message has been to the leader and back.
+func agentTrial(c *conn, message []byte) ([]byte, error) {
+	m, err := agentproto.DecodeProbe(message)
 	node, ok := c.server.node.(pathTrier)
-	if message.Err != nil || !ok {
+	if err != nil || !ok {
 		return nil, errAgentMessage
 	}
-	return ballast, node.TryPath(c.ctx, len(ballast) > 0, onlyNode)
+	return m.Padding, node.TryPath(c.ctx, len(m.Padding) > 0, m.OnlyNode)
 }

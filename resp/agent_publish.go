@@ -7,38 +7,34 @@ import (
 
 	"holdfast/cluster/status"
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 )
-
-// maxPublished is how many messages an agent may send at a time. Package agent sends fewer.
-const maxPublished = 4096
 
 // agentPublish sends messages to all nodes. An agent numbers them, so that no client gets one twice if the agent
 // sends it again. The answer has the number of receivers of each.
-//
-//	secret | first number | count | { shard u8 | channel | message }
-func agentPublish(c *conn, message *wire.Decoder) ([]byte, error) {
-	first := status.Position{Source: agentName(message.Bytes()), Number: message.Uint()}
-	count := message.Count()
-	if message.Err != nil || count > maxPublished {
+func agentPublish(c *conn, message []byte) ([]byte, error) {
+	m, err := agentproto.DecodePublish(message)
+	if err != nil {
 		return nil, errAgentMessage
 	}
+	first := status.Position{Source: agentName(m.Secret), Number: m.First}
 	if !c.server.publishers.admit(c.login.user.Name, first.Source, time.Now()) {
 		return nil, errTooManySources
 	}
-	messages := make([][]byte, count)
-	replies := make([]fsm.Reply, count)
+	messages := make([][]byte, m.Count)
+	replies := make([]fsm.Reply, m.Count)
 	for i := range messages {
-		kind, name := askPublish, "PUBLISH"
-		if message.Bool() {
-			kind, name = askPublishShard, "SPUBLISH"
-		}
-		channel, payload := message.Bytes(), message.Bytes()
-		if message.Err != nil {
+		p, rest, err := agentproto.DecodePublication(m.Publications)
+		if err != nil {
 			return nil, errAgentMessage
 		}
-		messages[i] = encodeQuestion(kind, channel, payload)
-		if err := c.checkACL(c.server.table.rows[name], [][]byte{[]byte(name), channel, payload}); err != nil {
+		m.Publications = rest
+		kind, name := askPublish, "PUBLISH"
+		if p.Shard {
+			kind, name = askPublishShard, "SPUBLISH"
+		}
+		messages[i] = encodeQuestion(kind, p.Channel, p.Payload)
+		if err := c.checkACL(c.server.table.rows[name], [][]byte{[]byte(name), p.Channel, p.Payload}); err != nil {
 			replies[i] = errorReply(err)
 			messages[i] = nil // it keeps its number
 		}
@@ -51,7 +47,7 @@ func agentPublish(c *conn, message *wire.Decoder) ([]byte, error) {
 			replies[i] = fsm.Int(receivers(answers))
 		}
 	}
-	return encodeReplies(replies), nil
+	return agentproto.Replies(replies).Encode(), nil
 }
 
 // publishers has the sources of the last minute whose messages have come from agents at this node, by user. All nodes

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 )
 
 // pulse sends an agent a newline now and then while its request runs. So the agent can tell a slow request from a dead
@@ -28,14 +28,14 @@ const (
 
 // agentPulse is the first message of an agent of protocol 2, and needs no login. It has the milliseconds between two signs of
 // life, or 0. The answer is the node's run id.
-func agentPulse(c *conn, message *wire.Decoder) ([]byte, error) {
-	milliseconds := message.Uint()
-	if message.Err != nil || c.agent.protocol2 || milliseconds > uint64(time.Hour.Milliseconds()) {
+func agentPulse(c *conn, message []byte) ([]byte, error) {
+	m, err := agentproto.DecodeKeepalive(message)
+	if err != nil || c.agent.protocol2 {
 		return nil, errAgentMessage
 	}
 	c.agent.protocol2 = true
-	if milliseconds > 0 {
-		c.out.pulse = &pulse{sock: c.socket, interval: max(time.Duration(milliseconds)*time.Millisecond, shortestPulse)}
+	if m.Interval > 0 {
+		c.out.pulse = &pulse{sock: c.socket, interval: max(m.Interval, shortestPulse)}
 	}
 	return []byte(c.server.runID), nil
 }

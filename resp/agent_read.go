@@ -1,18 +1,16 @@
 package resp
 
 import (
-	"math"
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 )
 
 // agentRead answers with the replies to the first commands, at least to one. Those that the user may not send do not run. It
 // answers all commands of a transaction.
-func agentRead(c *conn, message *wire.Decoder) ([]byte, error) {
-	local := message.Bool()
-	scope := fsm.ScopeOf(int(min(message.Uint(), math.MaxInt)))
+func agentRead(c *conn, message []byte) ([]byte, error) {
+	local, needed := agentproto.PeekRead(message)
 	if c.login.provisional { // dispatch cannot see whether the reads may be stale
 		if err := c.confirmLogin(local); err != nil {
 			return nil, err
@@ -21,16 +19,16 @@ func agentRead(c *conn, message *wire.Decoder) ([]byte, error) {
 			return nil, errNoAuth
 		}
 	}
-	done, err := c.agent.reserveDecoded(fsm.MemoryOfCalls(*message))
+	done, err := c.agent.reserveDecoded(needed)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	sent := fsm.ReadCalls(message)
-	fsm.ReadNoTouch(message, sent)
-	if message.Err != nil || len(sent) == 0 {
+	m, err := agentproto.DecodeRead(message)
+	if err != nil {
 		return nil, errAgentMessage
 	}
+	sent, scope := m.Calls, m.Scope
 	if !scope.Transaction {
 		sent = sent[:min(len(sent), c.server.cfg.GroupCommands)]
 		scope.Bytes = min(scope.Bytes, int(c.server.cfg.QueryBufferBytes))
@@ -58,7 +56,7 @@ func agentRead(c *conn, message *wire.Decoder) ([]byte, error) {
 		rows, calls = append(rows, row), append(calls, call)
 	}
 	if len(calls) == 0 {
-		return encodeOutcomes(refusals, fates), nil
+		return agentproto.ReadAnswer{Replies: refusals, Outcomes: fates}.Encode(), nil
 	}
 	if !c.server.pause.wait(c.ctx, false) {
 		return nil, errNoReply
@@ -70,9 +68,8 @@ func agentRead(c *conn, message *wire.Decoder) ([]byte, error) {
 	}
 	c.agent.refuseIfStale(calls, replies)
 	c.agent.count(rows[:len(replies)], calls[:len(replies)], replies, time.Since(start))
-	e := wire.Encoder{Buf: encodeOutcomes(withRefusals(refusals, replies), fates)}
-	e.Uint(index)
-	return e.Buf, nil
+	replies = withRefusals(refusals, replies)
+	return agentproto.ReadAnswer{Replies: replies, Outcomes: fates[:len(replies)], Index: index, HasIndex: true}.Encode(), nil
 }
 
 // read runs commands that have been checked. index is that of the state that they have seen, or 0.

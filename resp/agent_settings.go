@@ -7,7 +7,7 @@ import (
 
 	"holdfast/cluster/status"
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 )
 
 // The limits that are flags at a node. Only the Store of an agent has them as settings.
@@ -21,11 +21,9 @@ const (
 // agentOverhead is more than an agent adds to a command.
 const agentOverhead = 256
 
-// appendForAgent writes what an agent needs in order to treat its clients as this node would. It has its own maxclients and
+// forAgent returns what an agent needs in order to treat its clients as this node would. It has its own maxclients and
 // protected mode.
-//
-//	bytes of a message | count | { name | value }
-func (set *settings) appendForAgent(e *wire.Encoder) {
+func (set *settings) forAgent() (maxMessage int, applied []agentproto.Setting) {
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
 	all := [][2]string{
 		{nodeQueryBuffer, number(set.queryBuffer - agentOverhead)},
@@ -48,10 +46,8 @@ func (set *settings) appendForAgent(e *wire.Encoder) {
 		{fsm.TouchSetting, set.touched},
 		{fsm.LocalTouchSetting, set.touchedLocally},
 	}
-	e.Uint(uint64(set.queryBuffer - 64)) // for AGENT, its subcommand and their lengths
-	e.Uint(uint64(len(all)))
 	for _, setting := range all {
-		e.String(setting[0])
-		e.String(setting[1])
+		applied = append(applied, agentproto.Setting{Name: setting[0], Value: setting[1]})
 	}
+	return int(set.queryBuffer - 64), applied // for AGENT, its subcommand and their lengths
 }

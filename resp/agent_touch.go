@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 )
 
 // touchPipeline is what one client of an agent has sent: reads, and writes that may be touches.
@@ -18,21 +18,22 @@ type touchPipeline struct {
 // agentTouch judges the pipeline of each client by itself, so that none waits for the log because of another. The message is a
 // sequence of pipelines, and the answer has a fsm.TouchAnswer for each of the first ones, at least for one. No more commands run
 // together than in a client's pipeline, because the node applies no entries meanwhile.
-func agentTouch(c *conn, message *wire.Decoder) ([]byte, error) {
+func agentTouch(c *conn, message []byte) ([]byte, error) {
 	var pipelines []touchPipeline
 	room, memory := c.server.cfg.GroupCommands, 0
-	for message.Left() > 0 && room > 0 && memory <= freeDecoded {
-		needed := fsm.MemoryOfCalls(*message)
+	for len(message) > 0 && room > 0 && memory <= freeDecoded {
+		needed := agentproto.CallsMemory(message)
 		memory += needed // many pipelines that are each too short to be accounted for must not add up
 		done, err := c.agent.reserveDecoded(needed)
 		if err != nil {
 			return nil, err
 		}
 		defer done()
-		calls := fsm.ReadCalls(message)
-		if len(calls) == 0 {
+		calls, rest, err := agentproto.DecodeCalls(message)
+		if err != nil {
 			return nil, errAgentMessage
 		}
+		message = rest
 		calls = calls[:min(len(calls), room)]
 		room -= len(calls)
 		pipelines = append(pipelines, c.agent.judgeTouches(calls))
@@ -44,11 +45,11 @@ func agentTouch(c *conn, message *wire.Decoder) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	answers := make([]fsm.Reply, answered)
+	answers := make(agentproto.Replies, answered)
 	for i, p := range pipelines[:answered] {
-		answers[i] = fsm.TouchAnswer(p.logged, p.replies)
+		answers[i] = agentproto.TouchAnswer{Logged: p.logged, Replies: p.replies}.Encode()
 	}
-	return encodeReplies(answers), nil
+	return answers.Encode(), nil
 }
 
 // judgeTouches finds the first commands of a pipeline that need no log. It leaves to agentWrite whatever has to be refused, or has

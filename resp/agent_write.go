@@ -5,23 +5,22 @@ import (
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 )
 
 // agentWrite answers with the replies to the first requests, at least to one. Those that the user may not
 // send do not run. The overlap rule's plan follows, because it changes with the load.
-func agentWrite(c *conn, message *wire.Decoder) ([]byte, error) {
-	name := agentName(message.Bytes())
-	done, err := c.agent.reserveDecoded(fsm.MemoryOfAgentGroup(*message))
+func agentWrite(c *conn, message []byte) ([]byte, error) {
+	done, err := c.agent.reserveDecoded(agentproto.WriteMemory(message))
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	sent := fsm.ReadAgentGroup(message)
-	if message.Err != nil || len(sent.Requests) == 0 {
+	secret, sent, err := agentproto.DecodeWrite(message)
+	if err != nil {
 		return nil, errAgentMessage
 	}
-	sent.Agent = name
+	sent.Agent = agentName(secret)
 	w := c.checkWrites(sent)
 	// A refusal needs no entry if no other copy of its request exists, and no request behind it runs.
 	isFinal := !sent.Again && len(w.refusals) == len(sent.Requests)
@@ -32,12 +31,12 @@ func agentWrite(c *conn, message *wire.Decoder) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := wire.Encoder{Buf: w.encode(replies)}
+	answer := w.answer(replies)
 	if store, ok := c.login.store.(overlapper); ok {
-		plan, _ := store.OverlapPlan()
-		plan.Encode(&e)
+		answer.Plan, _ = store.OverlapPlan()
+		answer.HasPlan = true
 	}
-	return e.Buf, nil
+	return answer.Encode(), nil
 }
 
 // agentWrites is a batch of an agent that has been checked.
@@ -115,8 +114,8 @@ func (w *agentWrites) answerRefusals() {
 	w.Requests, w.Numbers = w.Requests[:kept], w.Numbers[:kept]
 }
 
-// encode returns the answer to the message, given the replies to the first requests of the group.
-func (w *agentWrites) encode(replies []fsm.Reply) []byte {
+// answer returns the answer to the message, given the replies to the first requests of the group.
+func (w *agentWrites) answer(replies []fsm.Reply) agentproto.WriteAnswer {
 	replies = withRefusals(w.answered, replies)
 	for i := range replies {
 		if w.fates[i] != fsm.FateRefused {
@@ -128,7 +127,7 @@ func (w *agentWrites) encode(replies []fsm.Reply) []byte {
 			replies[i] = errorReply(err)
 		}
 	}
-	return encodeOutcomes(replies, w.fates)
+	return agentproto.WriteAnswer{Replies: replies, Outcomes: w.fates[:len(replies)]}
 }
 
 // checkRequest checks the commands of an agent's request, and appends their rows. It sets the request's User and Read anew, because

@@ -5,7 +5,7 @@ import (
 
 	"holdfast/cluster/status"
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 )
 
 // Changed notifies the server of the keys that the log entry at index has changed; all means every key. The server
@@ -62,14 +62,9 @@ func (s *Server) tellAgents(keys []string, authors fsm.Authors, all bool) {
 		if len(agents) == 0 {
 			return
 		}
-		var e wire.Encoder
-		e.Bool(all)
-		for _, key := range keys {
-			e.String(key)
-		}
-		by := encodeAuthors(authors)
+		payload, by := agentproto.KeyChanges{All: all, Keys: keys, Authors: authors}.Encode()
 		for agent := range agents {
-			agent.pushToAgent(status.Position{}, subscription{toChanges, name}, e.Buf, by)
+			agent.pushToAgent(status.Position{}, subscription{toChanges, name}, payload, by)
 		}
 	}
 	tell("", authors, keys...)
@@ -89,44 +84,8 @@ func (s *Server) tellAgents(keys []string, authors fsm.Authors, all bool) {
 }
 
 // changedUpstream handles, at an agent, a message that its node has sent with notifyAgents. An empty message means that
-// any key may have changed, because the agent has come from another node. The authors (the ids of the requests that
-// made the changes) travel in a field that agents of 0.2.0 ignore, and the agent puts them in front of the message:
-//
-//	[hasAuthors u8 | count | { incarnation | seq }] | all u8 | { key }
+// any key may have changed, because the agent has come from another node. For the format, see agentproto.KeyChanges.
 func (s *Server) changedUpstream(message []byte) {
-	d := wire.Decoder{Buf: message}
-	authors := decodeAuthors(&d)
-	all := len(message) == 0 || d.Bool()
-	var keys []string
-	for d.Left() > 0 && d.Err == nil {
-		keys = append(keys, d.String())
-	}
-	s.tellClients(math.MaxUint64, keys, authors, all || d.Err != nil)
-}
-
-const hasAuthors = 2 // first byte of a change message with authors; one without begins with the boolean "all", 0 or 1
-
-func encodeAuthors(authors fsm.Authors) []byte {
-	if len(authors) == 0 {
-		return nil
-	}
-	e := wire.Encoder{Buf: []byte{hasAuthors}}
-	e.Uint(uint64(len(authors)))
-	for _, id := range authors {
-		e.Uint(id.Incarnation)
-		e.Uint(id.Seq)
-	}
-	return e.Buf
-}
-
-func decodeAuthors(d *wire.Decoder) fsm.Authors {
-	if d.Left() == 0 || d.Buf[d.At] != hasAuthors {
-		return nil
-	}
-	d.Byte()
-	authors := make(fsm.Authors, d.Count())
-	for i := range authors {
-		authors[i] = fsm.RequestID{Incarnation: d.Uint(), Seq: d.Uint()}
-	}
-	return authors
+	changes := agentproto.DecodeKeyChanges(message)
+	s.tellClients(math.MaxUint64, changes.Keys, changes.Authors, changes.All)
 }

@@ -13,6 +13,7 @@ import (
 
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 )
 
 // CLIENT LIST includes the named clients of other nodes and of agents, because queue libraries find their workers
@@ -181,7 +182,7 @@ func (s *Server) gatherClients(ctx context.Context, except string) string {
 func callAgentCommand(ctx context.Context, upstream Upstream, name string, message []byte) string {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	reply, err := upstream.Call(ctx, fsm.Call{Args: [][]byte{[]byte("AGENT"), []byte(name), message}})
+	reply, err := upstream.Call(ctx, fsm.Call{Args: agentproto.Args(name, message)})
 	if err != nil {
 		return ""
 	}
@@ -214,8 +215,8 @@ func (r *agentRole) reportClients() {
 			via = user
 		}
 		if via != nil && via.LoggedIn() {
-			e := encodeReport(r.reportSecret, number, s.cfg.Port, lines)
-			callAgentCommand(s.background, via, "REPORT", e.Buf)
+			report := agentproto.Report{Secret: []byte(r.reportSecret), Number: number, Port: uint64(s.cfg.Port), Lines: []byte(lines)}
+			callAgentCommand(s.background, via, agentproto.NameReport, report.Encode())
 		}
 		due = time.After(reportInterval)
 		if lines == "" {
@@ -228,31 +229,21 @@ func (r *agentRole) reportClients() {
 	}
 }
 
-func encodeReport(secret string, number uint64, port int, lines string) (e wire.Encoder) {
-	e.String(secret)
-	e.Uint(number)
-	e.Uint(uint64(port))
-	e.String(lines)
-	return e
-}
-
 var errTooManyReports = fsm.NewError("ERR", "this user's agents have too many named clients")
 
-// agentReport handles AGENT REPORT, which stores an agent's named clients at its node. The message is
-//
-//	secret | number | the agent's port | lines of CLIENT LIST
-//
-// ReportDenial uses the same message with the number 0, and appends: is in a transaction | { argument }.
-func agentReport(c *conn, message *wire.Decoder) ([]byte, error) {
-	r := clientReport{source: agentName(message.Bytes()), number: message.Uint(), user: c.login.user.Name, received: time.Now()}
-	port, lines := message.Uint(), message.Bytes()
-	if message.Err != nil || len(lines) > maxListBytes {
+// agentReport handles AGENT REPORT, which stores an agent's named clients at its node, or logs the denial
+// that ReportDenial has sent: see agentproto.Report.
+func agentReport(c *conn, message []byte) ([]byte, error) {
+	m, err := agentproto.DecodeReport(message, maxRefusedArgs)
+	if err != nil || len(m.Lines) > maxListBytes {
 		return nil, errAgentMessage
 	}
-	if r.number == 0 {
-		return nil, c.agent.noteDenial(message)
+	if m.Number == 0 {
+		c.agent.noteDenial(m.Denial)
+		return nil, nil
 	}
-	r.lines = remoteLines(string(lines), "agent:"+net.JoinHostPort(c.clientHost(), fmt.Sprint(port)))
+	r := clientReport{source: agentName(m.Secret), number: m.Number, user: c.login.user.Name, received: time.Now()}
+	r.lines = remoteLines(string(m.Lines), "agent:"+net.JoinHostPort(c.clientHost(), fmt.Sprint(m.Port)))
 	if !c.server.reports.put(r) {
 		c.server.limitedLog.Warn("CLIENT LIST omits the clients of an agent", "client", c.address(), "user", r.user, "reason", errTooManyReports)
 		return nil, errTooManyReports
@@ -262,16 +253,16 @@ func agentReport(c *conn, message *wire.Decoder) ([]byte, error) {
 
 // agentClients handles AGENT CLIENTS. It answers with the named clients of all nodes and of all other agents. The
 // message is the asking agent's secret.
-func agentClients(c *conn, message *wire.Decoder) ([]byte, error) {
-	asker := agentName(message.Bytes())
-	if message.Err != nil {
+func agentClients(c *conn, message []byte) ([]byte, error) {
+	asker, err := agentproto.DecodeIdentity(message)
+	if err != nil {
 		return nil, errAgentMessage
 	}
 	line := [][]byte{[]byte("CLIENT"), []byte("LIST")}
 	if err := c.checkACL(c.server.table.byFullName([]byte("client|list")), line); err != nil {
 		return nil, err
 	}
-	return []byte(c.server.gatherClients(c.ctx, asker)), nil
+	return []byte(c.server.gatherClients(c.ctx, agentName(asker.Secret))), nil
 }
 
 // remoteKind returns the client type, "pubsub" or "normal", of a CLIENT LIST line from another process.

@@ -8,7 +8,6 @@ import (
 
 	"holdfast/cluster/status"
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
 )
 
 // migrationCommands are the nodes' part of a migration from Redis: see docs/internals/transfer.md#migration.
@@ -80,10 +79,10 @@ func setMigration(c *conn, condition string, record status.Migration) (fsm.Reply
 // agentMigration handles AGENT MIGRATION, and answers with the migration's record. If the record is in a hold, the
 // phase in which agents hold back commands for a switch, and the message names the record's owner, it first abandons
 // that hold. Any user may do so, because it is always safe.
-func agentMigration(c *conn, message *wire.Decoder) ([]byte, error) {
+func agentMigration(c *conn, message []byte) ([]byte, error) {
 	reply, err := migrationGet(c, nil)
 	now, _ := status.ParseMigration(replyText(reply))
-	if next, holds := now.GiveUpHold(time.Now().UnixMilli()); holds && now.Owner == string(message.Buf) {
+	if next, holds := now.GiveUpHold(time.Now().UnixMilli()); holds && now.Owner == string(message) {
 		reply, err = setMigration(c, now.Condition(), next)
 	}
 	return []byte(replyText(reply)), cmp.Or(replyError(reply), err)

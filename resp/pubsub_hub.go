@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"holdfast/fsm"
+	"holdfast/internal/agentproto"
 )
 
 // hub has the subscriptions of all clients of this node or agent, and delivers messages to them.
@@ -42,10 +43,10 @@ func newHub(trackChanges func(on bool)) *hub {
 type subscriptionKind int
 
 const (
-	toChannel subscriptionKind = iota
-	toPattern
-	toShard
-	toChanges // the changes of one key, or of all keys if the name is ""; agents use it for XREAD and CLIENT TRACKING
+	toChannel subscriptionKind = agentproto.ToChannel
+	toPattern subscriptionKind = agentproto.ToPattern
+	toShard   subscriptionKind = agentproto.ToShard
+	toChanges subscriptionKind = agentproto.ToChanges // the changes of one key, or of all keys if the name is ""
 )
 
 func (h *hub) byName(kind subscriptionKind) subscribers {

@@ -5,7 +5,7 @@ import (
 	"net"
 
 	"holdfast/cluster/status"
-	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 )
 
 // topologyRole is what a server tells its clients about itself and the other servers. A node names all nodes. An agent
@@ -113,9 +113,7 @@ func (r *agentRole) shard(client *socket) shard {
 func (*agentRole) announceLeaving() {}
 
 func (r *agentRole) remoteClients(c *conn) string {
-	var e wire.Encoder
-	e.String(r.reportSecret)
-	return callAgentCommand(c.ctx, c.login.upstream(), "CLIENTS", e.Buf)
+	return callAgentCommand(c.ctx, c.login.upstream(), agentproto.NameClients, agentproto.Identity{Secret: []byte(r.reportSecret)}.Encode())
 }
 
 func (r *agentRole) infoSections(c *conn, sections []section) (texts []string) {

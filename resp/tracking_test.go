@@ -13,6 +13,7 @@ import (
 
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
+	"holdfast/internal/agentproto"
 	"holdfast/test/kit/wait"
 )
 
@@ -317,7 +318,7 @@ func TestAgentAwaitsChanges(t *testing.T) {
 	agent := dialAgent(t, address, "", "")
 	agent.ask("LISTEN", listenToChanges)
 	store.late <- func() { server.Changed(1, []string{"a"}, false) }
-	if got := agent.ask("LISTEN", listenToChanges); got[0] != agentGotMessage {
+	if got := agent.ask("LISTEN", listenToChanges); got[0] != byte(agentproto.EventMessage) {
 		t.Errorf("got %q, want the changes first", got)
 	}
 }

@@ -24,7 +24,7 @@ var accessMutations = []mutation{
 		pkg: "resp", test: "TestRefusalsAreBounded",
 	}, {
 		name: "trust the arity of an agent's refused commands",
-		file: "resp/acl_refusals.go", old: " && r.Accepts(len(args))", new: "",
+		file: "resp/acl_refusals.go", old: " && r.Accepts(len(denial.Args))", new: "",
 		pkg: "resp", test: "TestReportedDenial",
 	}, {
 		name: "advise granting refused commands that are administrative",
