@@ -9,7 +9,8 @@
 //
 // whose message is one binary argument. The node answers in order, each request with one bulk string or one error reply. If PULSE has
 // asked for keepalives, the node also sends a bare "\n" at intervals while a request runs. After AWAIT or LISTEN the connection is a
-// stream: the node pushes each event as a bulk string, and an AGENT request that succeeds has no answer of its own.
+// stream: the node pushes each event as a bulk string, and an AGENT request that succeeds has no answer of its own. The agent pings a
+// stream twice a second, with HELLO after AWAIT and with an empty LISTEN after LISTEN, so that both ends notice a dead connection.
 //
 // # Login
 //

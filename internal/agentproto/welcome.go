@@ -19,7 +19,7 @@ type Welcome struct {
 	Build     string   // the node's release of Holdfast
 	ACLLine   string   // the connection's user as in ACL LIST, without passwords
 	NodeID    string   // id of the node that answers
-	HasLeader bool     // the node leads, or follows a leader
+	HasLeader bool     // the node leads, or follows a leader that it can reach and keep up with
 	Addresses []string // client address of each member; "" for a member whose address the node does not know
 
 	Commands   uint64        // the node's fsm.CountCommands, which shows an agent that it lacks newer commands
