@@ -12,10 +12,11 @@ import (
 	"holdfast/internal/overlap"
 )
 
-// A distance is the shortest of several round trips, because load at either end only ever adds to a round trip.
+// A node's distance is the shortest of several round trips, because load at either end only ever lengthens a round
+// trip.
 const (
 	samples     = 16
-	samplePause = 5 * time.Millisecond // so that one stall does not spoil all samples
+	samplePause = 5 * time.Millisecond // pause between samples, so that one stall does not spoil all of them
 )
 
 // distance returns the round trip to the node in use, or 0 if it is unknown.
@@ -24,15 +25,16 @@ func (s *nodes) distance() time.Duration {
 	return n.distance()
 }
 
-// plan returns the overlap rule's plan for the longer of the ways to the node and from there onwards, since their sum would make two
-// short ways a long one. The costs are the node's, which does most of the work.
+// plan returns how far messages may overlap. It uses the longer of two paths, from the agent to its node and from there
+// to the leader or quorum, because their sum would make two short paths look like a long one. The processing costs are
+// those of the node, which does most of the work.
 func (s *nodes) plan() overlap.Plan {
 	toNode := s.distance()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	plan := s.said.Plan
 	path := plan.Path
-	path.Trip = toNode - 2*slack(0) // the monitor's exchanges are few and do work, so they overstate it
+	path.Trip = toNode - 2*slack(0) // the monitor's round trips are few and include work, so they overstate the distance
 	s.toNode = s.toNode.Next(path)
 	plan.Trip = max(plan.Trip, toNode)
 	plan.Distant = plan.Distant || s.toNode.Distant
@@ -40,7 +42,7 @@ func (s *nodes) plan() overlap.Plan {
 	return plan
 }
 
-// notePlan takes the plan in a node's answer.
+// notePlan records the overlap plan from an answer to WRITE, if that came from the node in use.
 func (s *nodes) notePlan(from *node, plan overlap.Plan) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -49,7 +51,7 @@ func (s *nodes) notePlan(from *node, plan overlap.Plan) {
 	}
 }
 
-// legacyPlan returns how a node of release 0.3.0 overlaps, which tells only its round trip.
+// legacyPlan returns the overlap plan of a node of release 0.3.0, which reports only its round trip to the leader.
 func legacyPlan(trip time.Duration) overlap.Plan {
 	distant := outbox.Overlap(trip) > 1
 	return overlap.Plan{Path: overlap.Path{Trip: trip, Wakeup: overlap.UsualWakeup()}, Distant: distant, Pipelined: distant}
@@ -62,13 +64,14 @@ func (n *node) distance() time.Duration {
 	return time.Duration(n.trips.least.Load())
 }
 
-// leeway is what the agent adds to its timeouts at a node, so that it takes neither a far nor an erratic one for dead.
+// timeoutMargin returns what the agent adds to its timeouts at a node, so that neither distance nor jitter makes the
+// node look dead. It is twice the slowest recent round trip, within a bound.
 func (n *node) leeway() time.Duration {
 	slowest := time.Duration(n.trips.most.Load())
 	return 2 * min(slowest, n.distance()+answerTimeout)
 }
 
-// reachTimeout returns the time for each step of opening a connection. At a node of unknown distance, that is a share of
+// openTimeout returns the timeout for each step of opening a connection. For a node of unknown distance it grows with
 // Config.Timeout, which therefore decides how far away nodes may be.
 func (a *Agent) reachTimeout(n *node) time.Duration {
 	const share = 20
@@ -78,10 +81,11 @@ func (a *Agent) reachTimeout(n *node) time.Duration {
 	return dialTimeout + n.leeway()
 }
 
-// roundTrips has the monitor's latest exchanges with the node in use. Only the goroutine that watches the node adds any.
+// roundTrips holds the monitor's latest round trips to a node. Only one goroutine at a time calls add, and any may read
+// least and most.
 type roundTrips struct {
 	latest      []time.Duration
-	least, most atomic.Int64 // each a time.Duration
+	least, most atomic.Int64 // the shortest and the longest of latest, in nanoseconds
 }
 
 func (r *roundTrips) add(trip time.Duration) {
@@ -91,14 +95,14 @@ func (r *roundTrips) add(trip time.Duration) {
 	r.most.Store(int64(slices.Max(r.latest)))
 }
 
-// reading is the outcome of measuring one node.
+// measurement is the measured distance of one node.
 type reading struct {
 	node     *node
-	process  string // see conn
+	process  string // run id of the node's process; "" before protocol 2
 	distance time.Duration
 
-	// doubt is how far the quickest quarter of the samples are apart. If they do not agree, even the quickest has probably waited
-	// for a processor, and the node may be nearer by about as much.
+	// spread is the range of the fastest quarter of the samples. If those disagree, even the fastest has probably
+	// waited for a processor, and the node may be nearer by about as much.
 	doubt time.Duration
 }
 
@@ -110,7 +114,7 @@ func (s *nodes) measure(ctx context.Context, n *node) *reading {
 			ctxtime.Sleep(ctx, samplePause)
 			begun := time.Now()
 			_, err := c.do(ping(0)...)
-			if isBroken(err) { // the error reply of a node before protocol 2 takes a round trip as well
+			if isBroken(err) { // an error reply, as from a node of protocol 1, measures the round trip just as well
 				return err
 			}
 			trips = append(trips, time.Since(begun))
@@ -125,13 +129,13 @@ func (s *nodes) measure(ctx context.Context, n *node) *reading {
 	return &reading{node: n, process: c.process, distance: trips[0], doubt: trips[samples/4-1] - trips[0]}
 }
 
-// ping returns the command that tells a node its distance: see agentPing in package resp.
+// ping returns the command line of AGENT PING, which also reports a measured distance to the node.
 func ping(distance time.Duration) []string {
 	return []string{agentproto.Command, agentproto.NamePing, string(agentproto.Ping{Distance: distance}.Encode())}
 }
 
-// distanceReport returns what the monitor sends before its question, for the console. A node before protocol 2 would count it
-// as an error.
+// distanceReport returns the PING that the monitor sends before each check, so that the console can show the agent's
+// distance. It returns nil for a node of protocol 1, which would count an error.
 func (n *node) distanceReport() []string {
 	if n.monitor.process == "" {
 		return nil
@@ -139,15 +143,17 @@ func (n *node) distanceReport() []string {
 	return ping(n.distance())
 }
 
-// slack is by how much two measurements of a distance may differ. Twice that is less than the 0.3 ms between close zones.
+// tolerance returns how much two measurements of a distance may differ. Twice the least tolerance is below the 0.3 ms
+// between close zones.
 func slack(distance time.Duration) time.Duration { return max(100*time.Microsecond, distance/6) }
 
-// ties reports whether a node is about as near as another, or nearer.
+// ties reports whether distance is at most other, within the tolerance of a measurement.
 func ties(distance, other time.Duration) bool { return distance <= other+slack(other) }
 
-// isWorthLeaving reports whether another node is clearly nearer than this one. Once a survey has chosen this one, that takes twice
-// the difference that ties allows, so that a distance which wavers around a limit does not move the agent back and forth. A node
-// that merely answered first has no such advantage, or chance would decide where the agent stays.
+// isWorthLeaving reports whether another node, at distance there, is clearly nearer than n, at distance here. If the
+// agent has moved to n, the difference must be twice the tolerance, so that a distance near the limit does not make the
+// agent flap. A node that merely answered a search first has no such advantage, or chance would decide where the agent
+// stays.
 func (n *node) isWorthLeaving(here, there time.Duration) bool {
 	if n.isChosen {
 		return there+2*slack(there) < here

@@ -12,17 +12,19 @@ import (
 	"holdfast/internal/errcode"
 )
 
-// An attempt at a node fails in one of three ways, and the type of its error says who has to act:
-//   - linkError: the connection is lost. The request is sent again, and watch checks the node.
-//   - unfitError: the node has shown that the agent cannot use it. watch leaves it.
-//   - any other error is a node's refusal or a local failure. It goes to the client that caused it.
+// A request to a node fails in one of three ways, and the type of the error decides who acts:
+//
+//   - linkError: the connection is lost. The request is sent again, and the monitor checks the node.
+//   - unfitError: the node has shown that the agent cannot use it. The monitor fails over.
+//   - Any other error is a node's refusal or a local failure, and goes to the client that caused it.
 
-// linkError says that a connection has broken, gone silent or not come about. Whether its request ran is unknown.
+// linkError means that a connection has broken, timed out or could not be established. Whether its request ran is
+// unknown.
 type linkError struct{ error }
 
 func (e linkError) Unwrap() error { return e.error }
 
-// unfitError is evidence against a node that is alive.
+// unfitError means that a node is alive but unusable, for example because it belongs to another cluster.
 type unfitError struct{ error }
 
 func (e unfitError) Unwrap() error { return e.error }
@@ -53,7 +55,8 @@ var (
 	errNoSlot   = outbox.NewError("CLUSTERDOWN", "the agent has no file descriptor left for its node; the command did not run")
 )
 
-// decodeError turns an error reply into a typed error. The text is all that tells some replies of released nodes apart.
+// decodeError turns an error reply into a typed error, and into the sentinel value if there is one. It compares texts,
+// because some replies of released nodes differ in nothing else.
 func decodeError(reply fsm.Reply) error {
 	code, text := respconn.Refusal(reply)
 	if code == "ERR" && strings.HasPrefix(text, "unknown command") {
@@ -67,7 +70,8 @@ func decodeError(reply fsm.Reply) error {
 	return outbox.NewError(code, text)
 }
 
-// doubtDenials is for the replies to commands that were sent before, when their user may still have had the permission.
+// denialsToUncertain replaces NOPERM with UNCERTAIN in the replies to resent commands, because an earlier attempt may
+// have run while the user still had the permission.
 func doubtDenials(replies []fsm.Reply) {
 	for i, reply := range replies {
 		if errcode.InReply(reply, "NOPERM") {
@@ -76,7 +80,8 @@ func doubtDenials(replies []fsm.Reply) {
 	}
 }
 
-// dialError tells a failure of this host, which says nothing about the node, from one of the link.
+// dialError returns errNoSlot if a dial failed for lack of local resources, which says nothing about the node, and
+// otherwise a linkError.
 func dialError(err error) error {
 	for _, local := range []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM} {
 		if errors.Is(err, local) {

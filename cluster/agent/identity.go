@@ -11,15 +11,16 @@ import (
 	"holdfast/cluster/status"
 )
 
-// stranger is what a login has revealed of a node that is not in the agent's cluster. A search cannot find that out itself at a
-// node that refuses the agent's own user.
+// foreignNode records that a login has found a node outside the agent's cluster. A search cannot find that out by
+// itself if the node refuses the agent's own user.
 type stranger struct {
-	cluster string // "" if it has none
+	cluster string // id of the node's cluster; "" if it is not a member of any
 	at      time.Time
 }
 
-// admit checks the outcome of a login at the node in use. Every connection is checked, because the process behind an
-// address can change between two of them. An admitted connection carries the agent's cluster.
+// admit takes the result of a login at n, and fails with an unfitError if the node is not in the agent's cluster. Every
+// connection is checked, because the process behind an address can change at any time. On success, c.cluster is the
+// agent's cluster.
 func (s *nodes) admit(n *node, c *conn, err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -53,7 +54,8 @@ func (s *nodes) stranger(address string) stranger {
 	return s.strangers[address]
 }
 
-// adopt makes a cluster the agent's own. It is called while no node is in use.
+// adopt makes a cluster the agent's own, and fails the blocked clients of the previous one. It is called while no node
+// is in use.
 func (s *nodes) adopt(cluster string) {
 	s.mu.Lock()
 	old := s.cluster
@@ -72,11 +74,11 @@ func (s *nodes) adopt(cluster string) {
 		s.agent.config.Logger.Warn("all nodes belong to a new cluster; switching to it", "old", old, "new", cluster)
 	}
 	for _, u := range s.agent.allUsers() {
-		u.blocking.unblock(outbox.ErrUncertain) // the old cluster may have served them
+		u.blocking.unblock(outbox.ErrUncertain) // the old cluster may already have served these clients
 	}
 }
 
-// clusterOf returns the cluster of a node that has answered, or "" if it is unknown.
+// clusterOf returns the cluster id of a node that has answered the search, or "" if the id is unknown.
 func (f *search) clusterOf(n *node) string {
 	switch {
 	case n == nil:
@@ -87,14 +89,15 @@ func (f *search) clusterOf(n *node) string {
 	return n.monitor.cluster
 }
 
-// isOf reports whether a node has let the agent in and may belong to a cluster.
+// isOf reports whether a node has accepted the agent's login and may belong to the given cluster. An unknown id matches
+// any.
 func (f *search) isOf(n *node, cluster string) bool {
 	return n.monitor != nil && (cluster == "" || n.monitor.cluster == "" || n.monitor.cluster == cluster)
 }
 
-// mayBeOutgrown reports whether a node calls itself the only member of a cluster, while another node names more members or
-// has yet to answer. It may be a VM's snapshot from before the cluster grew, which leads, and which its peers cannot stop
-// if its bus is on loopback again.
+// mayBeStaleSingleton reports whether a node claims to be its cluster's only member, while another node reports more
+// members or has yet to answer. Such a node may run from a VM snapshot taken before the cluster grew. It then leads,
+// and its peers cannot stop it if its bus is back on loopback.
 func (f *search) mayBeOutgrown(n *node, cluster string) bool {
 	if n.monitor.welcome.members != 1 {
 		return false
@@ -109,11 +112,13 @@ func (f *search) mayBeOutgrown(n *node, cluster string) bool {
 	return !f.settled || f.current != nil && f.nodes.cluster == cluster && f.said.members > 1
 }
 
-// cluster returns the cluster whose nodes the agent may use:
-//   - the one that every address answers as;
-//   - else its own, or at the start the one that most addresses answer as; or the latest successor of that.
+// cluster returns the id of the cluster whose nodes the agent may use:
 //
-// The id is "" while no node has named one.
+//   - the cluster that every address reports, unless the agent's own has replaced that in a recovery;
+//   - otherwise the agent's own, or at startup the one that most addresses report, or the latest recovered successor of
+//     either.
+//
+// The id is "" while no node has reported one. decided is false while the answers so far allow no choice.
 func (f *search) cluster() (id string, decided bool) {
 	var named []string
 	for _, address := range f.addresses {
@@ -145,7 +150,8 @@ func (f *search) cluster() (id string, decided bool) {
 	return id, true
 }
 
-// mostNamed returns the most frequent cluster, or "" after a tie. A cluster and its successors count as one.
+// mostNamed returns the most frequent cluster id and its count, or "" after a tie. A cluster and its recovered
+// successors count as one.
 func mostNamed(clusters []string) (most string, votes int) {
 	counts := map[string]int{}
 	for _, id := range clusters {
@@ -161,7 +167,8 @@ func mostNamed(clusters []string) (most string, votes int) {
 	return most, votes
 }
 
-// reportStrangers says why the agent has no node although some answer.
+// reportForeignNodes tells the log and the clients that the agent has no node because those that answer belong to
+// another cluster.
 func (f *search) reportStrangers(cluster string) {
 	if !f.settled {
 		return
@@ -176,7 +183,7 @@ func (f *search) reportStrangers(cluster string) {
 	}
 }
 
-// describe lists each address with its cluster.
+// describe lists each address with its cluster id, for the log.
 func (f *search) describe() string {
 	var all []string
 	for _, address := range f.addresses {

@@ -11,17 +11,17 @@ import (
 )
 
 const (
-	stuckRequest  = 400 * time.Millisecond // after which the agent tries its path, however recently it has done so
-	slowPause     = 3 * time.Second        // between two trials because of requests that are merely slow
-	declinedPause = 2 * time.Second        // wrong passwords slow down all logins from this host
-	lookInterval  = pace.Round / 4         // at the gauges of a comparison
-	stalledLooks  = 3                      // in a row, because after an election the paths recover one after the other
+	stuckRequest  = 400 * time.Millisecond // wait of a request that triggers a probe even within slowPause of the last
+	slowPause     = 3 * time.Second        // least interval between probes for requests that are slow but not stuck
+	declinedPause = 2 * time.Second        // pause after a declined probe: wrong passwords slow all logins from this host
+	lookInterval  = pace.Round / 4         // interval at which comparePaths reads the latencies of the paths
+	stalledLooks  = 3                      // consecutive stalled samples before a failover: after an election, paths recover one by one
 )
 
-// slowMoves is shunned like an address, so that each further move away from a slow path waits longer.
+// slowMoves is a pseudo-address in nodes.holdDowns, so that each further move away from a slow path has to wait longer.
 const slowMoves = "slow"
 
-// doubt tells umpire that a request has waited for some time. It does not block.
+// reportSlow tells detectDegradation how long a request has waited. It drops the report instead of blocking.
 func (n *node) doubt(waited time.Duration) {
 	select {
 	case n.doubts <- waited:
@@ -29,14 +29,16 @@ func (n *node) doubt(waited time.Duration) {
 	}
 }
 
-// departure is a failover to a node that has been found already.
+// failoverPlan proposes to the monitor a failover to a node at which the agent has already logged in.
 type departure struct {
 	to  *node
 	why error
 }
 
-// umpire finds out why requests wait at a node that is alive, until the agent leaves it. A request may be slow by its nature, or at
-// every node. So umpire times a trial, and if that is slow too, compares the paths through all nodes. It hands the result to watch.
+// detectDegradation finds out why requests are slow at a node that is alive, until the agent leaves that node. A
+// request may be expensive by itself, or slow at every node. The function therefore times a probe through the node to
+// the leader, and if that is slow too, compares the paths through all nodes. It sends any resulting move or failover to
+// the monitor.
 func (s *nodes) umpire(current *node, moves chan<- *move, departures chan<- departure) {
 	var tried time.Time
 	var usual usualPace
@@ -64,11 +66,12 @@ func (s *nodes) umpire(current *node, moves chan<- *move, departures chan<- depa
 	}
 }
 
-// usualPace spares a cluster whose paths are all long most comparisons. It trusts a result only once that has held for a while,
-// because all paths are slow too until a limping leader is replaced.
+// latencyBaseline remembers the latency of the best path, which spares most comparisons in a cluster whose paths are
+// all long. It trusts a result only after that has held for baselineWindow, because all paths are also slow until a
+// degraded leader is replaced.
 type usualPace struct {
 	best        time.Duration
-	first, last time.Time // of the comparisons that have confirmed it
+	first, last time.Time // times of the first and the latest comparison that have confirmed best
 }
 
 const usualFor = 30 * time.Second
@@ -80,7 +83,7 @@ func (u *usualPace) add(best time.Duration, now time.Time) {
 	u.best, u.last = best, now
 }
 
-// at returns the time of the best path, or 0 if the agent has to find that out.
+// at returns the latency of the best path, or 0 if that is not yet confirmed or has expired.
 func (u *usualPace) at(now time.Time) time.Duration {
 	if u.last.Sub(u.first) < usualFor || now.Sub(u.last) > usualFor {
 		return 0
@@ -88,7 +91,9 @@ func (u *usualPace) at(now time.Time) time.Duration {
 	return u.best
 }
 
-// compare runs trials on all paths until the present one has proved good enough, or the agent leaves it. It returns the best time.
+// comparePaths probes the paths through all nodes. It proposes a failover if the current path stalls while another
+// works, and a move if the current path stays much slower than another. Once the current path has proved good enough,
+// it returns the best latency. It returns 0 if the agent leaves the node or the node declines probes.
 func (s *nodes) compare(current *node, moves chan<- *move, departures chan<- departure) time.Duration {
 	ctx, cancel := context.WithCancel(current.used)
 	defer cancel()
@@ -122,7 +127,7 @@ func (s *nodes) compare(current *node, moves chan<- *move, departures chan<- dep
 	return 0
 }
 
-// tryPaths begins trials through every node, which go on until ctx ends.
+// probePaths starts probing the path through every known node, until ctx ends.
 func (s *nodes) tryPaths(ctx context.Context, current *node) (own *path, others []*path) {
 	own = s.pathThrough(current)
 	for _, address := range s.addresses() {
@@ -136,7 +141,7 @@ func (s *nodes) tryPaths(ctx context.Context, current *node) (own *path, others 
 	return own, others
 }
 
-// fastest returns nil if no path serves.
+// fastest returns the working path with the lowest latency, or nil if no path works.
 func fastest(paths []*path) (best *path, takes time.Duration) {
 	for _, p := range paths {
 		if t := p.gauge.Read(); p.serves.Load() && (best == nil || t < takes) {
@@ -146,7 +151,8 @@ func fastest(paths []*path) (best *path, takes time.Duration) {
 	return best, takes
 }
 
-// moveOn offers a move to the fastest node that is ready, among those that are much faster than the present one.
+// moveToFaster proposes a move to the fastest node that is ready, among those whose paths are much faster than the
+// given latency.
 func (s *nodes) moveOn(current *node, paths []*path, takes time.Duration, moves chan<- *move) {
 	for p, could := fastest(paths); p != nil && pace.Slow(takes, could); p, could = fastest(paths) {
 		next := newNode(p.node.address)
@@ -172,7 +178,8 @@ func (s *nodes) depart(ctx context.Context, to *node, waited time.Duration, depa
 	}
 }
 
-// wouldLimp reports whether the path through a node is much slower than the present one. Its distance does not show that.
+// isSlowerPath reports whether the path to the leader through next is much slower than that through current, which the
+// nodes' distances from the agent do not show.
 func (s *nodes) wouldLimp(next, current *node) bool {
 	if !s.hasTrials() {
 		return false

@@ -8,14 +8,40 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// move is a voluntary change of the node. Unlike a failover it breaks nothing: connections to the next node are open before it,
-// and those to the last one stay open until they have done their work.
+// move is a prepared, voluntary change to a better node.
+//
+// A search takes a node in a hurry, and leadership and latencies change, so the node in use may cost every request
+// needless round trips. A failover would fix that, but it aborts in-flight requests. A move instead opens the new
+// connections first, and lets the old ones finish:
+//
+//   - Choose. seekNearerNode measures the round trip to every node, and picks a clearly nearer one, or the leader if
+//     that is about as near. detectDegradation picks a node whose path to the leader is much faster.
+//   - Prepare. proposeMove logs the users in at the new node, and hands the move to the monitor.
+//   - Switch. nodes.move makes the new node the one in use, and puts the new connections into the pools.
+//   - Drain. Each old connection closes when its request is answered, and each stream once its successor is open.
+//
+// These invariants keep a move harmless:
+//
+//  1. The new node is a member of the agent's cluster, knows a leader and does not refuse READY. Otherwise the agent
+//     could leave a working node for one that is about to stop or nearly full.
+//  2. Every user that has connections can log in at the new node, or the agent stays. Otherwise a move would cut off
+//     clients whose password was rotated.
+//  3. A move for distance needs two surveys that agree, and a node that the agent has left is held down with
+//     exponential backoff. Otherwise jitter or a node that keeps failing would make the agent flap.
+//  4. The old node is checked until it has drained, and its connections are closed if it stops serving. Their requests
+//     are then resent as in a failover, instead of waiting for their timeouts.
+//  5. Each answer from the old node invalidates all client-side caches (see invalidateCopies). Otherwise a client could
+//     get the reply to a write before the write's invalidation.
+//
+// TestMovesUnderLoad in test/sim, TestNoFlapping and TestUserThatCannotFollow guard this. See
+// docs/internals/replication.md#moving.
 type move struct {
 	to    *node
-	conns map[*conn]*User // for the pools
+	conns map[*conn]*User // logged-in connections to the new node, each with the user whose pool will get it
 }
 
-// offer prepares a move and hands it to watch.
+// proposeMove prepares a move to the best node and hands it to the monitor. If the preparation fails, that node is held
+// down.
 func (s *nodes) offer(current *node, best *reading, moves chan<- *move) {
 	m := &move{to: best.node, conns: map[*conn]*User{}}
 	m.to.isChosen = true
@@ -36,8 +62,8 @@ func (s *nodes) offer(current *node, best *reading, moves chan<- *move) {
 	}
 }
 
-// prepare logs in every user that has connections. So no request waits for a login after the move, and the agent stays if a user
-// could not follow, as after the rotation of a password without a ticket.
+// prepare opens connections to the new node for every user that has some in its pool. No request then waits for a login
+// after the move, and the agent stays if a user could not follow, as after the rotation of a password without a ticket.
 func (s *nodes) prepare(ctx context.Context, m *move) error {
 	a := s.agent
 	for _, u := range a.allUsers() {
@@ -45,7 +71,7 @@ func (s *nodes) prepare(ctx context.Context, m *move) error {
 			continue
 		}
 		for range min(u.pool.open.Load(), maxDials) {
-			if len(a.slots)+maxDials > cap(a.slots) { // the last ones are for clients
+			if len(a.slots)+maxDials > cap(a.slots) { // leave the last connections within MaxConns to clients' requests
 				return errNoSlot
 			}
 			c, err := a.connectTo(ctx, m.to, u.login())
@@ -58,7 +84,7 @@ func (s *nodes) prepare(ctx context.Context, m *move) error {
 	return nil
 }
 
-// move makes the next node the one in use.
+// move makes m.to the node in use, and drains the previous node in the background.
 func (s *nodes) move(from *node, m *move) {
 	s.loggedIn(m.to, m.to.found)
 	s.mu.Lock()
@@ -79,8 +105,8 @@ func (s *nodes) move(from *node, m *move) {
 	s.agent.wg.Go(func() { s.drain(from, m.to.cluster) })
 }
 
-// drain waits until a node that the agent has moved away from has no connections left, which a WAIT or a dump can delay for long. It
-// closes them earlier if the node stops serving, as a failover would.
+// drain waits until a node that the agent has moved away from has no connections left, which a WAIT or a dump can delay
+// for long. If the node stops answering or lacks a leader, drain closes the connections earlier, as a failover would.
 func (s *nodes) drain(n *node, cluster string) {
 	defer n.closeConns()
 	defer n.close()
@@ -101,7 +127,7 @@ func (s *nodes) drain(n *node, cluster string) {
 	}
 }
 
-// hasMoved reports whether the agent has moved away from the node.
+// hasMoved reports whether the agent has left the node by a move, not by a failover.
 func (n *node) hasMoved() bool {
 	select {
 	case <-n.moved:
@@ -111,7 +137,8 @@ func (n *node) hasMoved() bool {
 	}
 }
 
-// follow opens the connection that continues a stream at the present node. It tries until ctx ends, and the stream goes on meanwhile.
+// dialSuccessor opens, in the background, the connection on which a stream continues after a move. It retries until ctx
+// ends, while the stream stays on its old connection.
 func (u *User) follow(ctx context.Context) <-chan *conn {
 	successor := make(chan *conn)
 	u.agent.wg.Go(func() {
@@ -131,8 +158,9 @@ func (u *User) follow(ctx context.Context) <-chan *conn {
 	return successor
 }
 
-// invalidateCopies has all tracking clients drop their copies. The reply to a write has to follow its invalidations, and only the
-// node that has answered the write knows when it has sent them. During a move the subscriptions may be at the other node.
+// invalidateCopies makes all clients with CLIENT TRACKING drop their cached keys. The reply to a write must follow the
+// write's invalidations, and only the node that has answered the write knows when it has sent those. During a move, the
+// subscriptions may be at the other node.
 func (a *Agent) invalidateCopies() {
 	for _, u := range a.allUsers() {
 		if len(u.events.toChanges()) > 0 {

@@ -12,24 +12,27 @@ import (
 )
 
 const (
-	// The pause between two surveys doubles. A new node was chosen in a hurry, but distances rarely change, and nodes have many agents.
+	// The interval between surveys doubles from minSurveyInterval to maxSurveyInterval. A search chooses a node in a
+	// hurry, so the first survey comes soon, but distances rarely change, and nodes have many agents.
 	firstSurvey = time.Second
 	lastSurvey  = time.Minute
 
-	// secondOpinion is the time between the two surveys that have to agree on a move. By then the node has run for long enough to
-	// have what subscribers may miss: see recent in package resp.
+	// confirmDelay is the time between the two surveys that must agree on a move. By then the new node has run long
+	// enough to replay what subscribers may miss: see replayBuffer in package resp.
 	secondOpinion = 2 * time.Second
 
-	// The time for which the agent does not move to a node that it has left, or that has turned it down, doubles with each case.
+	// A hold-down keeps the agent from moving to a node that it has left or that has refused it. Each repetition
+	// doubles the duration, from minHoldDown to maxHoldDown.
 	shortestShun = 10 * time.Second
 	longestShun  = 5 * time.Minute
 )
 
-// scout looks for a better node than the one in use, until the agent leaves that. It hands a move that is ready to watch.
+// seekNearerNode surveys the nodes periodically until the agent leaves current. When two consecutive surveys choose the
+// same process, it proposes a move to the monitor.
 func (s *nodes) scout(current *node, moves chan<- *move) {
-	var proposed *reading // by the last survey
+	var proposed *reading // the previous survey's choice, which the next has to confirm
 	for pause := firstSurvey; ; {
-		wait := pause/2 + rand.N(pause/2) // agents that fail over together do not survey together
+		wait := pause/2 + rand.N(pause/2) // jitter, so that agents that fail over together do not survey together
 		if proposed != nil {
 			wait = secondOpinion
 		}
@@ -59,20 +62,21 @@ func (s *nodes) hasten(d time.Duration) time.Duration {
 	return d / time.Duration(max(1, s.agent.config.Haste))
 }
 
-// survey returns the node that the agent should move to, with a monitor, or nil. That is the nearest one that is fit, or the leader
-// if it ties with that. The agent logs in only where the distance would justify a move.
+// survey measures the round trip to all nodes, and returns the node that the agent should move to, with the monitor
+// logged in, or nil. It chooses the nearest suitable node, or the leader if that is about as near. It logs in only
+// where the distance would justify a move.
 func (s *nodes) survey(current *node) (best *reading) {
 	s.mu.Lock()
 	hasLeader, leads := s.said.HasLeader, s.said.Leads
 	s.mu.Unlock()
 	if !hasLeader || !s.accepted.Load() || leads && !current.isWorthLeaving(current.distance(), 0) {
-		return nil // the first two cases are for watch, and in the last no node can be better
+		return nil // the monitor handles a missing leader or login, and no node can beat a leader this near
 	}
 	here, others := s.measureAll(current)
 	if here == nil {
 		return nil
 	}
-	atLeast := min(here.distance-here.doubt, current.distance()) // a busy node must not look far
+	atLeast := min(here.distance-here.doubt, current.distance()) // a lower bound, so that a busy node does not look distant
 	here.distance = min(here.distance, current.distance())
 	for _, r := range others {
 		nearer := best == nil && current.isWorthLeaving(atLeast, r.distance)
@@ -98,8 +102,8 @@ func (s *nodes) survey(current *node) (best *reading) {
 	return best
 }
 
-// measureAll measures the node in use and those that are not shunned, at the same time and so under the same load. The nearest of
-// the others comes first.
+// measureAll measures the node in use and all others that are not held down, concurrently and thus under the same load.
+// It sorts the others by distance, and omits those that do not answer.
 func (s *nodes) measureAll(current *node) (here *reading, others []*reading) {
 	addresses := slices.DeleteFunc(s.addresses(), func(address string) bool { return address == current.address || s.isShunned(address) })
 	if len(addresses) == 0 {
@@ -117,8 +121,9 @@ func (s *nodes) measureAll(current *node) (here *reading, others []*reading) {
 	return here, others
 }
 
-// visit opens a monitor at a node, and reports whether that is a member of the agent's cluster that knows a leader. A node that
-// refuses the login is shunned, because wrong passwords slow down all logins from this host.
+// openCandidate logs the monitor in at n, and reports whether n is a member of the agent's cluster that knows a leader.
+// If the login fails or the node is no member, the node is held down, because wrong passwords slow down all logins from
+// this host.
 func (s *nodes) visit(ctx context.Context, n *node) bool {
 	n.found = s.openMonitor(ctx, n, loginTimeout)
 	n.monitor, n.cluster = n.found.monitor, s.clusterID()
@@ -133,8 +138,9 @@ func (s *nodes) visit(ctx context.Context, n *node) bool {
 	return false
 }
 
-// isMember is stricter than a search, because the agent has a node. One that cannot name its cluster has to be named by that node,
-// and one that calls itself the only member may be an old copy: see mayBeOutgrown.
+// isMember reports whether n is known to belong to the agent's cluster. It is stricter than a search, because the agent
+// still has a node. A node that cannot report its cluster id must be among the addresses that the node in use has
+// listed, and one that claims to be the only member may run from an old copy: see mayBeStaleSingleton.
 func (s *nodes) isMember(n *node) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -147,7 +153,8 @@ func (s *nodes) isMember(n *node) bool {
 	return n.monitor.cluster == s.cluster
 }
 
-// isReady asks a node whether it would serve well: see agentReady in package resp. One before protocol 2 cannot say.
+// isReady asks a node whether the agent may move there: see agentReady in package resp. A node of protocol 1 cannot
+// say, and counts as ready.
 func isReady(monitor *conn) bool {
 	if monitor.process == "" {
 		return true
@@ -156,13 +163,14 @@ func isReady(monitor *conn) bool {
 	return err == nil
 }
 
-// shunning keeps the agent from moving to an address. A failover ignores it.
+// holdDownTimer keeps the agent from moving to an address until a given time. A failover ignores it.
 type shunning struct {
 	until time.Time
 	span  time.Duration
 }
 
-// shun bounds how often any cause can take the agent to a node and away again, such as a near node that keeps failing.
+// holdDown forbids moves to an address for twice as long as the last time. That bounds how often any cause, such as a
+// near node that keeps failing, can take the agent to a node and away again.
 func (s *nodes) shun(address string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,28 +7,29 @@ import (
 	"time"
 )
 
-// node is a node for the time in which the agent uses it.
+// node is the agent's state for one period of using a node, or of considering it as a candidate. A node that the agent
+// returns to gets a new value.
 type node struct {
 	address  string
-	endpoint atomic.Pointer[string] // the IP address and port that address led to: see reach
-	cluster  string                 // that the agent has to adopt for this node
-	found    attempt                // of the search
-	isChosen bool                   // by a survey
-	used     context.Context        // ends when the agent does not use it any more
+	endpoint atomic.Pointer[string] // the IP address and port that address resolved to: see openConn
+	cluster  string                 // id of the cluster that the agent adopts when it uses this node
+	found    attempt                // result of the login with which a search or a survey found the node
+	isChosen bool                   // the agent came here by a move, not by a search: see isWorthLeaving
+	used     context.Context        // canceled by leave when the agent stops using the node
 	leave    context.CancelFunc
-	moved    chan struct{} // closed before used ends if the agent moves to a better node
-	deposed  chan struct{} // tells scout that the node has stopped leading
+	moved    chan struct{} // closed, before used is canceled, if the agent moves to a better node
+	deposed  chan struct{} // signals to seekNearerNode that the node has stopped leading
 	trips    roundTrips
-	reports  chan error               // see report
-	doubts   chan time.Duration       // see doubt
-	errands  chan func(monitor *conn) // that watch runs: see askMonitor
-	fullAt   atomic.Int64             // Unix nanoseconds: when it last refused a connection because of maxclients
-	monitor  *conn                    // only for the question whether the node is alive; nil if no user can log in
+	reports  chan error               // errors of requests, for the monitor: see report
+	doubts   chan time.Duration       // waiting times of slow requests, for detectDegradation: see reportSlow
+	errands  chan func(monitor *conn) // functions that the monitor runs on its connection: see askMonitor
+	fullAt   atomic.Int64             // Unix nanoseconds at which the node last refused a connection at maxclients
+	monitor  *conn                    // the monitor's own connection, never used for clients; nil unless it is logged in
 
 	mu    sync.Mutex
-	conns map[*conn]struct{} // nil after closeConns
+	conns map[*conn]struct{} // open connections other than the monitor's; nil after closeConns
 
-	firstDenied, lastDenied time.Time // of the connections that have failed in a row
+	firstDenied, lastDenied time.Time // times of the first and the latest of the consecutive failures to connect
 }
 
 func newNode(address string) *node {
@@ -47,8 +48,8 @@ func (n *node) close() {
 	}
 }
 
-// add registers a connection, so that it ends when the agent leaves the node. It returns false if that has
-// happened already.
+// add registers a connection, so that closeConns closes it in a failover. It returns false if the agent has already
+// left the node.
 func (n *node) add(c *conn) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -66,7 +67,7 @@ func (n *node) remove(c *conn) {
 	delete(n.conns, c)
 }
 
-// closeConns ends the use of the node and all its connections, except for the monitor.
+// closeConns cancels n.used and closes all connections to the node except the monitor's.
 func (n *node) closeConns() {
 	n.mu.Lock()
 	conns := n.conns
@@ -84,7 +85,7 @@ func (n *node) hasConns() bool {
 	return len(n.conns) > 0
 }
 
-// deny notes a connection that the node has turned down or that has not come about.
+// recordDenied records that a new connection was refused or could not be established.
 func (n *node) deny() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -94,7 +95,8 @@ func (n *node) deny() {
 	}
 }
 
-// starves reports whether the node has for a while given the agent nothing but its monitor. Then leaving it costs nobody anything.
+// deniesConns reports whether the agent has no connection for requests, and new ones have failed for longer than
+// silenceTimeout and until recently. Leaving such a node interrupts no client.
 func (n *node) starves() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -102,7 +104,7 @@ func (n *node) starves() bool {
 	return len(n.conns) == 0 && deniedForLong && time.Since(n.lastDenied) < loginInterval
 }
 
-// waits returns for how long the slowest question has been without an answer.
+// longestWait returns how long the oldest in-flight request at the node has waited, or 0 if there is none.
 func (n *node) waits() (longest time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -19,42 +19,76 @@ import (
 const (
 	dialTimeout   = 500 * time.Millisecond
 	checkInterval = 25 * time.Millisecond
-	slowAnswer    = 100 * time.Millisecond // after which the agent asks the node whether it is alive
-	answerTimeout = 250 * time.Millisecond // within which the node has to answer that
-	lateAnswer    = 500 * time.Millisecond // after which it counts as dead, and not as busy
-	busyTimeout   = 2 * time.Second        // takes the place of the other timeouts while nodes are busy
-	busyTime      = 10 * time.Second       // how long they count as busy after a late answer
-	idleInterval  = time.Second            // between such questions while nothing waits
-	quickLogin    = 200 * time.Millisecond // after which the agent uses a node that has not answered to its password yet
-	loginInterval = 5 * time.Second        // between two logins at a node that refuses the agent
-	leaderless    = 300 * time.Millisecond // after which the agent looks for a node that knows a leader
-	avoidedDelay  = 50 * time.Millisecond  // by which the agent asks a node later than the others if it lacked messages
-	avoidedTime   = time.Second            // for how long it does so
-	longestPause  = 500 * time.Millisecond // between two attempts to find a node
+	slowAnswer    = 100 * time.Millisecond // wait of a request after which the monitor checks the node at this interval
+	answerTimeout = 250 * time.Millisecond // timeout of the monitor's check, before the node's timeoutMargin is added
+	lateAnswer    = 500 * time.Millisecond // further wait for a timed-out check; an answer within it means busy, not dead
+	busyTimeout   = 2 * time.Second        // least timeout of checks, dials and requests while the nodes count as busy
+	busyTime      = 10 * time.Second       // how long the nodes count as busy after a late answer
+	idleInterval  = time.Second            // interval of the monitor's checks while no request is slow
+	quickLogin    = 200 * time.Millisecond // timeout of AUTH in a search or a redial; a node that misses it still counts as alive
+	loginInterval = 5 * time.Second        // interval between logins at a node that refuses the agent's user
+	leaderless    = 300 * time.Millisecond // how long a node may lack a leader before the agent looks for another
+	avoidedDelay  = 50 * time.Millisecond  // extra delay before a search contacts a node that could not replay missed messages
+	avoidedTime   = time.Second            // how long a search avoids such a node, or one that has turned out to be foreign
+	longestPause  = 500 * time.Millisecond // longest pause between a search's attempts at an unreachable address
 )
 
-// nodes knows the nodes of the cluster. The agent uses one of them at a time.
+// nodes chooses the one node that the agent uses, and fails over to another when that node stops serving.
+//
+// A node can crash, freeze, restart or lose its leader while requests are in flight, and the agent's clients must see
+// only a pause. A failover closes the connections of all clients, though, so a single slow or bad request must not
+// cause one. Requests therefore only retry and report. One goroutine, the monitor, decides, in this loop (see run):
+//
+//   - Detect. monitorNode sends OPEN on a connection of its own: every second, every 100 ms while a request is slow or
+//     the node has no leader, and at once when a request reports a broken connection. If that connection breaks, or
+//     stays silent for half of answerTimeout, check also opens a new one. The node has failed if the new connection
+//     fails or reaches a restarted process, or if neither answers in time. monitorNode lists the further reasons to
+//     leave a node that is alive.
+//   - Leave. replace closes all connections to the node, so every in-flight request fails at once with a linkError.
+//     Retries and new requests block in wait, each until its own deadline.
+//   - Find. find logs in at all known addresses in parallel. It prefers the leader, then a node that knows a leader.
+//   - Resume. use publishes the new node, and each blocked request takes a new connection and is sent again.
+//
+// These invariants make a failover safe, even if the old node was alive and still runs what it has received:
+//
+//  1. Only the monitor leaves a node, and only on evidence about the node. Otherwise one client's oversized command or
+//     wrong password would interrupt all clients.
+//  2. A write stays in the agent's outbox until the cluster has answered it, which happens only after the commit. The
+//     death of a node therefore loses neither an acknowledged write nor one in flight.
+//  3. Whatever is resent is idempotent. A write keeps its request id, which the keyspace applies at most once (see
+//     writes), and a PUBLISH keeps its number (see publishes). Reads change nothing, and subscriptions resume from
+//     their positions (see listener). A command that cannot be deduplicated is never resent, and fails with UNCERTAIN
+//     (see callOnce).
+//  4. A write or PUBLISH that times out fails with CLUSTERDOWN only if no node can have run it, and otherwise with
+//     UNCERTAIN. A client that retried after a wrong CLUSTERDOWN would apply it twice.
+//  5. The next node belongs to the same cluster, unless that was recovered or every address answers as a new one (see
+//     search.cluster). Otherwise a reused address could lead the clients to other data.
+//  6. If the abandoned node answers after all, every timeout grows for a while (see awaitLate). Otherwise an expensive
+//     request would move from node to node and never finish.
+//
+// TestPipelinesOfAgent and TestEveryCommandRunsOnce in test/sim, and TestBusyNodeIsNotDead, guard this. See
+// docs/internals/replication.md#failover.
 type nodes struct {
 	agent    *Agent
-	busy     atomic.Int64                 // Unix nanoseconds until when the nodes count as busy: see awaitLate
-	accepted atomic.Bool                  // the last login of a monitor was not refused
-	noNode   atomic.Pointer[outbox.Error] // what clients get while there is no node
+	busy     atomic.Int64                 // Unix nanoseconds until which the nodes count as busy: see awaitLate
+	accepted atomic.Bool                  // the monitor has logged in, and no node has refused its login since
+	noNode   atomic.Pointer[outbox.Error] // the error for commands that time out while there is no node
 
 	mu        sync.Mutex
-	said      welcome              // what a node has said last
-	toNode    overlap.Plan         // the last one for the way to the node: see plan
-	current   *node                // nil while there is none
-	left      int64                // how many nodes it has left by a failover
-	moves     int64                // and how many for a better one
-	changed   chan struct{}        // closed when current changes
-	avoided   map[string]time.Time // by address: until when
-	shunned   map[string]shunning  // by address
-	cluster   string               // the agent's own; "" until a node has named it
-	strangers map[string]stranger  // by address, since the last admitted connection
+	said      welcome              // the monitor's latest answer to OPEN, which outlives its node
+	toNode    overlap.Plan         // the latest overlap plan for the path from the agent to its node: see plan
+	current   *node                // the node in use; nil while there is none
+	left      int64                // number of failovers so far
+	moves     int64                // number of moves to a better node so far
+	changed   chan struct{}        // closed and replaced whenever current changes
+	avoided   map[string]time.Time // for each address, until when a search contacts it later than the others
+	shunned   map[string]shunning  // for each address, how long the agent must not move there
+	cluster   string               // id of the agent's cluster; "" until a node has reported it
+	strangers map[string]stranger  // nodes found outside the cluster since the last admitted connection, by address
 }
 
 func newNodes(a *Agent) *nodes {
-	rand.Shuffle(len(a.config.Nodes), func(i, j int) { // so agents spread over the nodes while none leads
+	rand.Shuffle(len(a.config.Nodes), func(i, j int) { // the order breaks ties, so agents spread over the nodes while none leads
 		a.config.Nodes[i], a.config.Nodes[j] = a.config.Nodes[j], a.config.Nodes[i]
 	})
 	s := &nodes{agent: a, changed: make(chan struct{}), avoided: map[string]time.Time{}, shunned: map[string]shunning{},
@@ -63,14 +97,14 @@ func newNodes(a *Agent) *nodes {
 	return s
 }
 
-// state returns the node in use, or nil, and a channel that is closed when that changes.
+// state returns the node in use, or nil, and a channel that is closed when the node in use changes.
 func (s *nodes) state() (current *node, changed <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.current, s.changed
 }
 
-// wait returns the node in use. It waits while there is none.
+// wait returns the node in use. While there is none, it blocks until ctx ends or the agent closes.
 func (s *nodes) wait(ctx context.Context) (*node, error) {
 	for {
 		current, changed := s.state()
@@ -87,7 +121,8 @@ func (s *nodes) wait(ctx context.Context) (*node, error) {
 	}
 }
 
-// whyLate returns the likely cause for a command that has had no answer in time, and did not run.
+// timeoutError returns the CLUSTERDOWN error that names the likely cause for a command that has timed out without
+// running.
 func (s *nodes) whyLate() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -102,14 +137,15 @@ func (s *nodes) whyLate() error {
 	return errNoAnswer
 }
 
-// explain adds a cause that an operator has to remove to the error of clients.
+// explain appends a cause that an operator has to fix to the error that clients get while the agent has no node.
 func (s *nodes) explain(cause string) {
 	if current, _ := s.state(); current == nil {
 		s.noNode.Store(outbox.NewError(errNoNode.Code(), errNoNode.Error()+": "+cause))
 	}
 }
 
-// replace makes n the node in use, if old has been that until now. It ends all connections to old.
+// replace makes n, which may be nil, the node in use, and closes the requests' connections to old. It does nothing and
+// returns false if old is not the node in use.
 func (s *nodes) replace(old, n *node) bool {
 	s.mu.Lock()
 	if s.current != old {
@@ -127,14 +163,15 @@ func (s *nodes) replace(old, n *node) bool {
 	return true
 }
 
-// setCurrent needs s.mu.
+// setCurrent sets the node in use and wakes the callers of wait. The caller must hold s.mu.
 func (s *nodes) setCurrent(n *node) {
 	s.current = n
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
 
-// delay returns when find asks the i-th address. If all nodes are equally near, their order decides.
+// delay returns how long find waits before it contacts the i-th address. The stagger lets the order of the addresses
+// decide among equally near nodes.
 func (s *nodes) delay(i int, address string) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,7 +183,8 @@ func (s *nodes) delay(i int, address string) time.Duration {
 	return delay
 }
 
-// run looks for a node whenever there is none, and watches the one in use.
+// run is the monitor's goroutine. Until the agent closes, it finds a node, uses that until it fails, and finds the
+// next.
 func (s *nodes) run() {
 	for n := s.find(s.agent.ctx, nil); n != nil; {
 		s.use(n)
@@ -157,7 +195,8 @@ func (s *nodes) run() {
 	}
 }
 
-// keep watches a node, and each that the agent moves to from there, until one fails. It returns the next node if watch has found one.
+// monitorUntilFailover monitors n, and each node that the agent moves to from there, until the agent has to fail over.
+// It returns the next node if the monitor has already found one, and otherwise nil.
 func (s *nodes) keep(n *node) *node {
 	for {
 		next, m, why := s.watch(n)
@@ -172,7 +211,8 @@ func (s *nodes) keep(n *node) *node {
 	}
 }
 
-// leave stops using a node. If that is alive, find prefers the others for a short time.
+// leave stops using a node. If the reason is that the node cannot replay missed messages, find prefers other nodes for
+// avoidedTime.
 func (s *nodes) leave(n *node, why error) {
 	if why == errLacksMessages {
 		s.mu.Lock()
@@ -184,7 +224,7 @@ func (s *nodes) leave(n *node, why error) {
 	}
 }
 
-// use makes a node that find has returned the one in use.
+// use makes n, which a search or the monitor has chosen, the node in use, and adopts its cluster.
 func (s *nodes) use(n *node) {
 	s.adopt(n.cluster)
 	s.loggedIn(n, n.found)
@@ -205,7 +245,7 @@ func (s *nodes) compareVersions(n *node) {
 	}
 }
 
-// addresses returns those of the settings and those that nodes have told.
+// addresses returns the addresses in Config.Nodes, followed by those that the nodes have reported.
 func (s *nodes) addresses() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -218,7 +258,8 @@ func (s *nodes) addresses() []string {
 	return all
 }
 
-// learn takes what a node has said. An address that means "this machine" is of no use on another one.
+// learn records the answer to OPEN that the monitor has got from a node. It drops loopback and unspecified addresses
+// that a remote node reports, because they would lead to the agent's own host.
 func (s *nodes) learn(from *node, said welcome) {
 	s.agent.learn(&said)
 	from.trips.add(said.roundTrip)
@@ -241,7 +282,7 @@ func isLocal(address string) bool {
 	return host == "" || host == "localhost" || err == nil && (ip.IsLoopback() || ip.IsUnspecified())
 }
 
-// timeout returns how long a node may take to answer, if it is usual when the nodes are not busy.
+// timeout returns usual, raised to busyTimeout while the nodes count as busy: see awaitLate.
 func (s *nodes) timeout(usual time.Duration) time.Duration {
 	if time.Now().UnixNano() < s.busy.Load() {
 		return max(usual, busyTimeout)

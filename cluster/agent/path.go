@@ -13,19 +13,20 @@ import (
 	"holdfast/internal/errcode"
 )
 
-// path is the way through one node to the leader, while the agent times it. It has a connection of its own, so that the trials on
-// all paths are alike. One goroutine uses it, and others may read its atomic fields and its gauge.
+// path is the route through one node to the leader, while the agent probes it. Each path has a connection of its own,
+// so that the probes of all paths are comparable. One goroutine runs the probes, and others may read the timer and the
+// atomic fields.
 type path struct {
 	nodes    *nodes
-	node     *node // with the path's connection as its monitor
-	inUse    *node // the same node, if the agent uses it
+	node     *node // a private copy of the node, whose monitorConn carries the probes
+	inUse    *node // the node in use if the path leads through it, and otherwise nil
 	gauge    pace.Gauge
-	serves   atomic.Bool // the last trial has succeeded at a node that follows a leader
-	declined atomic.Bool // the node has turned the last login or trial down, which says nothing about its pace
-	onlyNode atomic.Bool // no other path serves: see agentTrial in package resp
+	serves   atomic.Bool // the last probe succeeded, at a node that knows a leader
+	declined atomic.Bool // the node refused the last login or probe, which says nothing about its latency
+	onlyNode atomic.Bool // no path through another node works: see agentproto.Probe
 }
 
-// hasTrials reports whether the nodes would run trials for this agent.
+// canProbe reports whether the nodes accept the monitor's login and the cluster version supports probes.
 func (s *nodes) hasTrials() bool {
 	return s.accepted.Load() && s.agent.limits.Load().version >= fsm.VersionTrials
 }
@@ -39,7 +40,8 @@ func (s *nodes) pathThrough(n *node) *path {
 	return p
 }
 
-// timePath returns the result of a single trial, or the limit if it fails. It is 0 if the node declines.
+// timePath probes the path through n once and returns its latency. It returns limit if the probe fails or times out,
+// and 0 if the node declines it.
 func (s *nodes) timePath(ctx context.Context, n *node, limit time.Duration) time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -55,7 +57,8 @@ func (s *nodes) timePath(ctx context.Context, n *node, limit time.Duration) time
 	return limit
 }
 
-// keepTrying runs one trial after the other until ctx ends. It hurries after a setback, which may only have been an election.
+// keepProbing probes the path repeatedly until ctx ends. It repeats sooner after a failed or much slower probe, whose
+// cause may only have been an election.
 func (p *path) keepTrying(ctx context.Context) {
 	defer p.node.close()
 	var before time.Duration
@@ -100,7 +103,8 @@ func (p *path) try(ctx context.Context) {
 	}
 }
 
-// tryOnMonitor times the path through a node that admits no further connection, as happens when clients pile up at one that limps.
+// probeOnMonitorConn probes the node in use when that has reached maxclients, as happens when clients pile up at a
+// degraded node.
 func (p *path) tryOnMonitor(ctx context.Context) {
 	err := p.gauge.Try(ctx, pace.Exchanges, pace.JumboBytes, func(ballast int) error {
 		return p.inUse.askMonitor(ctx, agentproto.NameProbe, p.message(ballast))

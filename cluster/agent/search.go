@@ -11,22 +11,22 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// leaderWait is how long a search that has found a node waits for the leader to answer.
+// leaderWait is how long a search that has found a follower waits for the leader to answer too.
 const leaderWait = 20 * time.Millisecond
 
-// search looks for the next node. It probes each address on its own schedule, so a slow lookup or a black hole delays no
-// other address, and judges by the latest answer of each.
+// search is one run of find. It polls each address on its own schedule, so that a slow DNS lookup or a black hole
+// delays no other address, and decides by the latest result of each.
 type search struct {
 	*nodes
 	addresses []string
-	current   *node            // to improve on; nil if the agent has no node
-	answers   map[string]*node // by address; nil for one that is down
-	waited    bool             // leaderWait has passed
-	settled   bool             // every address has answered, or has had its time
+	current   *node            // the node in use, for which a better one is sought; nil if the agent has none
+	answers   map[string]*node // latest result for each address; nil for a node that is down or unusable
+	waited    bool             // leaderWait has passed since the first usable node answered
+	settled   bool             // every address has a result, or the dial timeout has passed since the first answer
 }
 
-// find returns the node to use next, or nil when ctx ends. With a current node, it returns only another
-// one that accepts the agent's user and knows a leader.
+// find returns the node to use next, or nil when ctx ends. If current is not nil, it returns only a different node that
+// accepts the agent's user and knows a leader.
 func (s *nodes) find(ctx context.Context, current *node) (found *node) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -54,7 +54,7 @@ func (s *nodes) find(ctx context.Context, current *node) (found *node) {
 			f.answers[a.address] = a.node
 			f.settled = f.settled || len(f.answers) == len(f.addresses)
 			if a.node != nil && settled == nil {
-				settled = time.Tick(s.timeout(dialTimeout)) // repeats, because a node that was set aside gets another turn
+				settled = time.Tick(s.timeout(dialTimeout)) // a ticker, because a node that choose has set aside may become eligible later
 			}
 			if a.node != nil && waited == nil && f.isOf(a.node, s.clusterID()) {
 				waited = time.After(leaderWait)
@@ -71,8 +71,9 @@ func (s *nodes) find(ctx context.Context, current *node) (found *node) {
 	return found
 }
 
-// choose prefers the leader, which saves every request two hops, then a node that knows a leader, then one that does not,
-// and last one that refuses the agent's user.
+// choose returns the best node so far, or nil if the search must continue. It prefers the leader, which saves every
+// request two hops, then a node that knows a leader, then one that does not, and last one that refuses the agent's
+// user.
 func (f *search) choose() (chosen *node) {
 	cluster, decided := f.cluster()
 	if !decided {
@@ -104,9 +105,9 @@ func (f *search) choose() (chosen *node) {
 	return chosen
 }
 
-// refusing returns a node that has not let the agent's own user in, for clients that log in themselves. If the password has
-// worked so far, such a node more likely belongs to another cluster, so it takes a majority of the addresses to believe that
-// the password has changed.
+// refusing returns a node that is alive but has not accepted the agent's own user, or nil. Such a node can still serve
+// clients that log in themselves. If the password has worked so far, the node more likely belongs to another cluster,
+// so a majority of the addresses must refuse before the agent assumes that the password has changed.
 func (f *search) refusing(cluster string) *node {
 	var refusing []*node
 	for _, address := range f.addresses {
@@ -127,14 +128,14 @@ func (f *search) refusing(cluster string) *node {
 	return n
 }
 
-// answer is the outcome of one attempt to reach an address.
+// pollResult is the result of one attempt to log in at an address. Its node is nil if no usable node answered.
 type answer struct {
 	address string
 	node    *node
 }
 
-// probe tries an address until ctx ends: often at first, because clients wait, and then less so, because there may be many
-// agents.
+// pollAddress tries to log in at an address until ctx ends, and sends each result to answers. It retries quickly at
+// first, because clients are waiting, and then backs off, because there may be many agents.
 func (s *nodes) probe(ctx context.Context, address string, delay time.Duration, answers chan<- answer) {
 	begun, patience := time.Now(), quickLogin
 	for {
@@ -159,7 +160,8 @@ func (s *nodes) probe(ctx context.Context, address string, delay time.Duration, 
 	}
 }
 
-// try connects to a node and logs in. It returns nil if no member of a cluster answers.
+// try connects to an address and logs in as the monitor. It returns nil if no member of a cluster answers, and a node
+// without a monitorConn if the login was refused or timed out.
 func (s *nodes) try(ctx context.Context, address string, patience time.Duration) *node {
 	n := newNode(address)
 	n.found = s.openMonitor(ctx, n, patience)
@@ -175,7 +177,7 @@ func (s *nodes) try(ctx context.Context, address string, patience time.Duration)
 		s.explain(address + " is " + err.Error())
 		s.agent.limitedLog.Error("an address in --nodes is "+err.Error(), "node", address)
 	default:
-		if errors.Is(err, io.EOF) { // also the answer of the bus port
+		if errors.Is(err, io.EOF) { // the bus port also closes the connection
 			err = fmt.Errorf("it closed the connection: is this its client port, and does that require TLS? (%w)", err)
 		}
 		s.agent.limitedLog.Warn("cannot use a node", "node", address, "error", err)
@@ -183,9 +185,10 @@ func (s *nodes) try(ctx context.Context, address string, patience time.Duration)
 	return nil
 }
 
-// lookout searches in the background for a better node than the one in use. The zero value is stopped.
+// backgroundSearch runs find for a better node while the monitor keeps checking the node in use. The zero value is
+// stopped.
 type lookout struct {
-	found  chan *node // nil while stopped
+	found  chan *node // delivers the better node; nil while the search is stopped
 	cancel context.CancelFunc
 }
 

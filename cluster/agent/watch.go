@@ -8,13 +8,16 @@ import (
 	"holdfast/cluster/internal/pace"
 )
 
-// watch alone decides that the agent leaves its node, and returns then. Others can only report what they have seen. It leaves
-//   - a node that answers neither its monitor nor a new connection in time,
-//   - one that has shown itself unfit,
-//   - one through which nothing reaches the leader: see umpire,
-//   - and one that has known no leader for a while, refuses the agent or gives it no connections, for a better one, which it returns.
+// monitorNode is the only place that decides to leave the node in use. It returns the reason for a failover if n
 //
-// It also returns a move that scout or umpire has prepared, unless the node has given a reason to fail over.
+//   - answers neither on the monitor's connection nor on a new one in time, or has restarted,
+//   - has shown itself unfit: see unfitError,
+//   - passes nothing on to the leader while another node does: see detectDegradation,
+//   - or has known no leader for a while, refuses the agent's user or denies all connections, and a search has found a
+//     better node.
+//
+// In the last two cases it also returns the next node. Instead of a failover, it may return a move that seekNearerNode
+// or detectDegradation has prepared.
 func (s *nodes) watch(n *node) (next *node, m *move, why error) {
 	moves, departures := make(chan *move), make(chan departure)
 	s.agent.wg.Go(func() { s.umpire(n, moves, departures) })
@@ -22,15 +25,15 @@ func (s *nodes) watch(n *node) (next *node, m *move, why error) {
 		s.agent.wg.Go(func() { s.scout(n, moves) })
 	}
 	asked, led, wasLeader := time.Now(), time.Now(), n.leads()
-	var logins <-chan attempt // nil unless one is under way
-	var tried time.Time       // when the last one began
+	var logins <-chan attempt // delivers the result of the monitor's login in progress; nil if there is none
+	var tried time.Time       // when the last such login began
 	var better lookout
 	defer better.stop()
 	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
 	for {
 		interval, offered := idleInterval, moves
-		if !n.hasLeader() { // drain needs a monitor, and a node that finishes its requests
+		if !n.hasLeader() { // no move now: drain needs the monitor's connection, and a node that can finish its requests
 			offered = nil
 		}
 		select {
@@ -56,7 +59,8 @@ func (s *nodes) watch(n *node) (next *node, m *move, why error) {
 			}
 			s.loggedIn(n, a)
 		case other := <-better.found:
-			if !other.leads() && !n.starves() && s.check(n) == nil && n.hasLeader() { // both have just learned of an election
+			if !other.leads() && !n.starves() && s.check(n) == nil && n.hasLeader() {
+				// both nodes have just learned of the election, so stay
 				other.close()
 				better.stop()
 				continue
@@ -95,14 +99,15 @@ func (s *nodes) watch(n *node) (next *node, m *move, why error) {
 			}
 			led, wasLeader = now, n.leads()
 			better.stop()
-		case n.monitor != nil && (wasLeader || now.Sub(led) > s.timeout(leaderless)), // a deposed leader may be cut off
+		case n.monitor != nil && (wasLeader || now.Sub(led) > s.timeout(leaderless)), // a deposed leader may be partitioned
 			now.Sub(led) > loginInterval && !s.accepted.Load():
 			better.start(s, n)
 		}
 	}
 }
 
-// report tells watch of a linkError or an unfitError. Whoever reports tries again, so a dropped report comes again.
+// report passes a linkError or an unfitError to the monitor without blocking. A report may be dropped, which is
+// harmless because the caller retries and then reports again.
 func (n *node) report(err error) {
 	select {
 	case n.reports <- err:
@@ -110,7 +115,8 @@ func (n *node) report(err error) {
 	}
 }
 
-// askMonitor has watch send a message on the monitor, which gives an agent a connection even at a full node.
+// askMonitor has the monitor send a request on its own connection, which exists even if the node has reached
+// maxclients. It returns only the request's error.
 func (n *node) askMonitor(ctx context.Context, kind string, message []byte) error {
 	outcome := make(chan error, 1)
 	errand := func(monitor *conn) {
@@ -138,8 +144,9 @@ func (n *node) askMonitor(ctx context.Context, kind string, message []byte) erro
 	}
 }
 
-// check asks a node whether it is alive, and what it knows. It returns the evidence if the node is gone. One connection is no
-// evidence, so a new one gives a second opinion as soon as the monitor is broken or half of its time is over.
+// check sends OPEN on the monitor's connection and records the answer. It returns an error only if the node has failed.
+// Since the connection itself may be at fault, check also opens a new one as soon as the first breaks or half of its
+// timeout has passed.
 func (s *nodes) check(n *node) error {
 	monitor := n.monitor
 	if monitor == nil {
@@ -181,8 +188,10 @@ func (s *nodes) check(n *node) error {
 	}
 }
 
-// judge takes the second opinion. Another process than the monitor's shows that the node has died. An old node does not name its
-// process, so its refusal may be that of a stranger at the same address, and a search has to decide.
+// evaluateRedial decides from a new connection whether the node has failed, after the monitor's connection has. A
+// different run id means that the node has restarted. A node of protocol 1 reports no run id, so a refused login may
+// come from a foreign node at the same address, and a search has to decide. If the node is alive, the new connection
+// becomes the monitor's.
 func (s *nodes) judge(n *node, monitor *conn, a attempt) error {
 	switch {
 	case isGone(a.err), isRefusal(a.err) && a.process == "":
@@ -195,11 +204,11 @@ func (s *nodes) judge(n *node, monitor *conn, a attempt) error {
 	return nil
 }
 
-// isGone reports whether the error of a new connection is evidence about the node. A slow answer to a password is none, since
-// nodes throttle those.
+// isGone reports whether the error of a new connection is evidence that the node is down or unfit. A timeout of AUTH is
+// not, because nodes throttle logins.
 func isGone(err error) bool { return isUnfit(err) || isBroken(err) && !errors.Is(err, errSlowLogin) }
 
-// knock is check without a monitor.
+// checkByDialing checks a node at which the monitor is not logged in, by opening a connection and greeting the node.
 func (s *nodes) knock(n *node) error {
 	c, err := s.agent.reach(s.agent.ctx, n, false, func(*conn) error { return nil })
 	if err == nil {
@@ -211,9 +220,9 @@ func (s *nodes) knock(n *node) error {
 	return nil
 }
 
-// awaitLate waits a little longer for an answer that has not come in time. If it comes, the node was only busy. The next one
-// will soon be as busy, because it gets the same requests. So all nodes get more time for a while: otherwise the agent would
-// take long requests from one to the next, and none would end.
+// awaitLate waits a little longer for the answer to a check that has timed out. If the answer arrives, the node was
+// only busy, and the next node will soon be as busy, because it gets the same requests. All nodes then get longer
+// timeouts for busyTime, or the agent would take expensive requests from node to node and none would finish.
 func (s *nodes) awaitLate(monitor *conn) {
 	defer monitor.Close()
 	monitor.socket.Expect(lateAnswer)
@@ -222,11 +231,11 @@ func (s *nodes) awaitLate(monitor *conn) {
 	}
 }
 
-// attempt is the outcome of the login of a monitor.
+// loginResult is the result of opening a connection for the monitor and logging in on it.
 type attempt struct {
-	monitor *conn // nil after an error
+	monitor *conn // the logged-in connection; nil after an error
 	user    *User
-	process string // that has answered: see conn
+	process string // run id of the process that has answered, even if the login failed; "" if unknown
 	err     error
 }
 
@@ -249,7 +258,8 @@ func (s *nodes) openMonitor(ctx context.Context, n *node, patience time.Duration
 	return a
 }
 
-// startLogin opens a monitor at the node in use, in the background. Its outcome is discarded when ctx ends.
+// startLogin opens a new connection for the monitor at the node in use, in the background. If ctx ends before the
+// result is received, the connection is closed.
 func (s *nodes) startLogin(ctx context.Context, n *node, patience time.Duration) <-chan attempt {
 	outcome := make(chan attempt)
 	s.agent.wg.Go(func() {
@@ -264,7 +274,8 @@ func (s *nodes) startLogin(ctx context.Context, n *node, patience time.Duration)
 	return outcome
 }
 
-// loggedIn takes the login of a monitor. A node that refuses it is alive, and other users may log in.
+// recordLogin makes a successful login the monitor's connection to n, or records that the node has refused the user. A
+// refusal is no reason to fail over: the node is alive, and other users may be able to log in.
 func (s *nodes) loggedIn(n *node, a attempt) {
 	switch {
 	case a.err == nil:
