@@ -21,23 +21,23 @@ import (
 	"holdfast/internal/routes"
 )
 
-// Config says where the nodes are, and who the agent is for them.
+// Config tells an agent where the nodes are, how to log in there, and what its limits are.
 type Config struct {
-	Nodes    []string                         // addresses for clients: at least one; the agent learns the others
-	User     string                           // Default "default"
-	Password func() (string, error)           // read for each connection, since it can change; "" if the nodes need none
-	TLS      func(address string) *tls.Config // nil without TLS
-	Name     string                           // of the connections, in CLIENT LIST
-	Source   string                           // of the migration that the agent takes part in, as for AGENT OPEN; "" if none
-	Timeout  time.Duration                    // how long a command waits for its outcome
-	MaxBytes int64                            // of requests that wait
-	MaxConns int                              // to the node in use, besides the one that watches it; 0 means no limit
+	Nodes    []string                         // the nodes' client addresses: at least one, and the agent learns the others
+	User     string                           // the agent's own ACL user; "" means "default"
+	Password func() (string, error)           // called for each connection, since it can change; returns "" for no password
+	TLS      func(address string) *tls.Config // returns the TLS settings for a node; nil disables TLS
+	Name     string                           // name of the agent's connections in a node's CLIENT LIST
+	Source   string                           // source of the migration that the agent takes part in, sent in OPEN; "" if none
+	Timeout  time.Duration                    // how long a command waits for its outcome, including any failover
+	MaxBytes int64                            // approximate limit on the bytes of each user's unanswered writes
+	MaxConns int                              // limit on connections to nodes, besides the monitor's; 0 means no limit
 	Stay     bool                             // keep a node until it fails, instead of moving to the nearest
-	Haste    int                              // divides the times between surveys and moves, for simulations; 0 means 1
+	Haste    int                              // divides the intervals of surveys and hold-downs, for simulations; 0 means 1
 	Listener Listener
 	Logger   *slog.Logger
 
-	Dial func(address string, timeout time.Duration) (net.Conn, error) // default: socket.Dial
+	Dial func(address string, timeout time.Duration) (net.Conn, error) // opens a connection to a node; nil means socket.Dial
 }
 
 func (c *Config) validate() error {
@@ -59,25 +59,26 @@ func (c *Config) validate() error {
 	return nil
 }
 
-// Agent is the keyspace as the agent's own user sees it.
+// Agent forwards commands to a cluster and fails over between its nodes. The embedded User is the agent's own, from
+// Config.User.
 type Agent struct {
 	*User
 	config     Config
 	limitedLog *slog.Logger
 	routes     routes.Counter
 	nodes      *nodes
-	slots      chan struct{}   // one element for each connection that counts against MaxConns
-	ctx        context.Context // ends when the agent closes
+	slots      chan struct{}   // semaphore with one element for each connection that counts against MaxConns
+	ctx        context.Context // canceled when the agent closes
 	cancel     context.CancelFunc
 	wg         sync.WaitGroup
 
 	mu    sync.Mutex
 	users map[credentials]*User
-	spare map[string][]*User // those without clients, by name; the one that has been so longest first
+	spare map[string][]*User // users without clients, by name, with the longest idle first
 
-	rights    atomic.Pointer[fsm.Users] // of all users
+	rights    atomic.Pointer[fsm.Users] // the ACL rules of every user that has logged in through this agent
 	limits    atomic.Pointer[limits]
-	anonymous atomic.Bool // the agent's own user is "default", without a password
+	anonymous atomic.Bool // the agent's own user is "default" and has no password
 }
 
 // Open starts an agent. It does not wait for the cluster.
@@ -103,7 +104,8 @@ func Open(config Config) (*Agent, error) {
 	return a, nil
 }
 
-// tick gives up requests that have waited too long, and closes connections that are not needed any more.
+// tick periodically expires timed-out writes, closes idle connections, forgets idle users and logs changes of
+// readiness.
 func (a *Agent) tick() {
 	ticker := time.NewTicker(50 * time.Millisecond)
 	defer ticker.Stop()
@@ -123,7 +125,8 @@ func (a *Agent) tick() {
 	}
 }
 
-// Close ends the agent. What waits gets an error, and the cluster forgets the agent.
+// Close stops the agent. Pending commands fail, and the agent spends up to a second on removing its registrations from
+// the cluster.
 func (a *Agent) Close() {
 	users := a.allUsers()
 	for _, u := range users {
@@ -148,7 +151,8 @@ func newSecret() []byte {
 	return secret
 }
 
-// notify wakes the goroutine that receives from a channel. While that is busy, several calls count as one.
+// notify wakes the goroutine that receives from wake, without blocking. Calls while that goroutine is busy coalesce
+// into one.
 func notify(wake chan struct{}) {
 	select {
 	case wake <- struct{}{}:

@@ -11,19 +11,19 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// blocking has a user's clients in Await.
+// blocking holds the state of a user's clients that are blocked in Await.
 type blocking struct {
 	awaiting outbox.Awaiting
-	wake     chan struct{} // the user has another incarnation
+	wake     chan struct{} // signals that the user has registered under a new incarnation
 
 	mu      sync.Mutex
-	clients map[uint64]context.CancelCauseFunc // by number
-	last    time.Time                          // when the last one left
-	hearing bool                               // hearAnswers runs
+	clients map[uint64]context.CancelCauseFunc // cancels the Await of each blocked client, by its number
+	last    time.Time                          // when a client last returned from Await
+	hearing bool                               // the goroutine streamAnswers is running
 }
 
-// Await runs a command such as BLPOP, for as long as its own timeout says: see outbox.Awaiting. The client keeps its place in the
-// line when the node of this agent dies, and gets its element once.
+// Await runs a blocking command such as BLPOP, bounded by the command's own timeout: see outbox.Awaiting. In a failover
+// the client keeps its place in the queue, and gets its element exactly once.
 func (u *User) Await(ctx context.Context, number uint64, call fsm.Call) (fsm.Reply, error) {
 	b := &u.blocking
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -48,7 +48,7 @@ func (u *User) Await(ctx context.Context, number uint64, call fsm.Call) (fsm.Rep
 	return reply, err
 }
 
-// unblock ends the commands of all blocked clients with an error.
+// unblock fails the commands of all blocked clients with the given error.
 func (b *blocking) unblock(why error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -57,7 +57,7 @@ func (b *blocking) unblock(why error) {
 	}
 }
 
-// isIdle reports whether no client has been blocked for a while.
+// isIdle reports whether no client has been blocked for idleConnTimeout.
 func (b *blocking) isIdle() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -66,7 +66,7 @@ func (b *blocking) isIdle() bool {
 
 func (b *blocking) isIdleLocked() bool { return len(b.clients) == 0 && time.Since(b.last) > idleTime }
 
-// retire reports whether hearAnswers has to end because it is idle. The next client then starts it again.
+// retire reports whether streamAnswers must return because no client needs it. If so, the next Await starts it again.
 func (b *blocking) retire() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -74,15 +74,15 @@ func (b *blocking) retire() bool {
 	return !b.hearing
 }
 
-// hearAnswers hears what blocked clients get, on a connection of its own. While it has none, the clients poll: the keyspace keeps
-// their answers, so none is lost or late.
+// streamAnswers receives the replies for blocked clients on a connection of its own, and reconnects after a failover.
+// While it cannot connect, the clients poll. The keyspace retains their replies, so none is lost or late.
 func (u *User) hearAnswers() {
 	b := &u.blocking
 	for pause := backoff(0); u.ctx.Err() == nil; {
 		if retired := b.retire(); retired {
 			return
 		}
-		if !u.outbox.Registered() { // the first client registers this agent
+		if !u.outbox.Registered() { // AWAIT needs an incarnation, which the first blocked client's write obtains
 			ctxtime.Sleep(u.ctx, checkInterval)
 			continue
 		}
@@ -113,15 +113,15 @@ func (u *User) hearAnswersAt(c *conn) error {
 		if u.outbox.Incarnation() != incarnation || b.isIdle() {
 			return errStreamOver
 		}
-		if c.successor != nil { // the next node repeats the answers of the last seconds
+		if c.successor != nil { // no reply is lost: the next node repeats those of the last seconds
 			return errMoved
 		}
 		if begun {
-			c.resp.AddWords("HELLO") // needs no permission, and its reply is no string
+			c.resp.AddWords("HELLO") // as a ping: HELLO needs no permission, and its reply cannot be taken for an event
 			return c.flush()
 		}
 		begun = true
-		defer b.awaiting.Again() // the connection before may have had an answer
+		defer b.awaiting.Again() // a reply may have been lost with the previous connection, so all clients ask again
 		return c.tell(agentproto.NameAwait, agentproto.Await{Secret: u.secret, Incarnation: incarnation}.Encode())
 	}
 	return u.stream(c, b.wake, tell, func(message []byte) error {

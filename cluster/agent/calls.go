@@ -10,14 +10,16 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// Call has a node run a command that is about the node or the cluster. The command's Resend says what happens in a failover.
+// Call has a node run a command about the node or the cluster. call.Resend decides whether and how it is resent in a
+// failover.
 func (u *User) Call(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, u.agent.config.Timeout)
 	defer cancel()
 	return u.call(ctx, u.take, call)
 }
 
-// CallLong is Call for a command that takes as long as it takes, such as WAIT. Config.Timeout only bounds each search for a node.
+// CallLong is Call for a command that may run indefinitely, such as WAIT. Config.Timeout bounds only each wait for a
+// connection.
 func (u *User) CallLong(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
 	return u.call(ctx, u.takeSpare, call)
 }
@@ -37,8 +39,8 @@ func (u *User) call(ctx context.Context, get func(context.Context) (*conn, error
 	return reply, err
 }
 
-// callOnce sends a command at most once. It probes the connection first, so that a node that has failed before the command causes a
-// pause and not an error.
+// callOnce sends a command at most once, and returns outbox.ErrUncertain if the connection breaks afterwards. It tests
+// the connection with OPEN first, so that a node that failed before the command causes a pause and not an error.
 func (u *User) callOnce(ctx context.Context, get func(context.Context) (*conn, error), call fsm.Call) (reply fsm.Reply, err error) {
 	_, err = u.retry(ctx, get, func(c *conn) (err error) {
 		if _, err := u.agent.open(c); err != nil {

@@ -14,37 +14,39 @@ import (
 )
 
 const (
-	pulseInterval = 250 * time.Millisecond // at which a node sends a sign of life while it works on a request
-	silence       = time.Second            // after which a connection that owes one is replaced
+	pulseInterval = 250 * time.Millisecond // interval at which a node sends keepalives while it works on a request
+	silence       = time.Second            // a connection that is silent this long during a request is replaced
 
-	// A node sends no sign of life before it has the whole request, which may still be in the buffers of a proxy before a slow link.
+	// A node sends no keepalive until it has the whole request, which may still be in the buffers of a proxy before a
+	// slow link. The timeout of a request therefore grows by its length divided by slowLink, up to longestDrain.
 	slowLink     = 256 << 10 // bytes per second
 	longestDrain = 3 * time.Second
 )
 
-// conn is a connection to a node. One goroutine at a time sends a message and waits for the answer, except on a stream. Any
-// goroutine may close it.
+// conn is a connection to a node. Except on a stream, one goroutine at a time sends a request and waits for the answer.
+// Any goroutine may close the connection.
 type conn struct {
 	resp   *respconn.Conn
 	socket *flow.Conn
 	node   *node
 
-	process  string        // run id of the node; "" if it is older than protocol 2
-	pulses   bool          // the node sends signs of life
-	patience time.Duration // how long it may be silent while an answer is due
-	greeted  time.Duration // how long its first answer took
+	process  string        // run id of the node's process; "" before protocol 2
+	pulses   bool          // the node sends keepalives on this connection
+	patience time.Duration // how long the node may be silent while an answer is due
+	greeted  time.Duration // round trip of the first request, PULSE
 	welcome  welcome
-	cluster  string // of the node; "" if unknown
+	cluster  string // id of the node's cluster; "" if unknown
 
-	since     atomic.Int64 // Unix nanoseconds since when it has waited for an answer; 0 if it does not wait
+	since     atomic.Int64 // Unix nanoseconds at which the in-flight request began; 0 if there is none
 	closed    atomic.Bool
-	onClose   func()               // nil for a monitor
-	pool      atomic.Pointer[pool] // that counts it; nil if none does
+	onClose   func()               // releases the connection's place in MaxConns; nil for a connection of the monitor
+	pool      atomic.Pointer[pool] // the pool whose count includes this connection; nil if there is none
 	idleSince time.Time
-	successor *conn // continues a stream after a move: see stream
+	successor *conn // the connection on which a stream continues after a move: see User.stream
 }
 
-// Close may be called several times. It bypasses TLS, whose goodbye could wait for the node.
+// Close closes the connection, and may be called several times. It bypasses TLS, whose closing alert could block on a
+// dead node.
 func (c *conn) Close() {
 	if c.closed.Swap(true) {
 		return
@@ -57,8 +59,9 @@ func (c *conn) Close() {
 	}
 }
 
-// within runs an exchange, and ends it by closing the connection if ctx ends first. When only its client has left, a quick
-// exchange may finish: the others need the connection, and a full node would allow no new one.
+// within runs an exchange, and aborts it by closing the connection if ctx ends first. If ctx was canceled and did not
+// time out, as when a client disconnects, the exchange still gets answerTimeout from its start: other clients need the
+// connection, and a node at maxclients would allow no new one.
 func (c *conn) within(ctx context.Context, exchange func(*conn) error) error {
 	begun := time.Now()
 	c.since.Store(begun.UnixNano())
@@ -81,7 +84,7 @@ func (c *conn) within(ctx context.Context, exchange func(*conn) error) error {
 	return err
 }
 
-// ask sends a message of the agent protocol, and returns the answer, which belongs to the caller.
+// ask sends a request of the agent protocol and returns the answer, whose memory belongs to the caller.
 func (c *conn) ask(kind string, message []byte) ([]byte, error) {
 	c.socket.Expect(c.patience + min(time.Duration(len(message))*time.Second/slowLink, longestDrain))
 	err := c.tell(kind, message)
@@ -91,7 +94,8 @@ func (c *conn) ask(kind string, message []byte) ([]byte, error) {
 	if !isBroken(err) {
 		return nil, err
 	}
-	// A node that rejects a message says why before it closes the connection.
+	// The write may have failed because the node rejected the message, in which case it sent the reason before it
+	// closed the connection.
 	c.socket.Expect(0)
 	if _, refusal := c.receive(); errcode.Has(refusal, "ERR") {
 		return nil, refusal
@@ -99,7 +103,8 @@ func (c *conn) ask(kind string, message []byte) ([]byte, error) {
 	return nil, err
 }
 
-// tell sends a message without waiting for an answer.
+// send sends a request of the agent protocol without waiting for an answer. It fails with errTooLong if the node would
+// reject the size.
 func (c *conn) tell(kind string, message []byte) error {
 	if limit := c.welcome.MaxMessage; limit > 0 && len(message) > limit {
 		return errTooLong
@@ -108,7 +113,7 @@ func (c *conn) tell(kind string, message []byte) error {
 	return c.flush()
 }
 
-// do runs a plain command.
+// do runs an ordinary Redis command, and returns its reply as receive does.
 func (c *conn) do(words ...string) ([]byte, error) {
 	c.socket.Expect(c.patience)
 	c.resp.AddWords(words...)
@@ -125,7 +130,8 @@ func (c *conn) flush() error {
 	return nil
 }
 
-// receive returns the next reply if it is a string, and nil for one of another type.
+// receive reads the next reply. It returns the content of a bulk string, an error for an error reply, and nil for any
+// other type.
 func (c *conn) receive() ([]byte, error) {
 	reply, err := c.resp.Receive()
 	switch {

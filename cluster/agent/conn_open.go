@@ -20,32 +20,34 @@ import (
 // welcome is a node's answer to OPEN, with what the agent derives from it.
 type welcome struct {
 	agentproto.Welcome
-	user      *fsm.User     // parsed from ACLLine
+	user      *fsm.User     // the connection's ACL user, parsed from ACLLine
 	members   int           // number of members, including those whose addresses nodes.learn drops
 	roundTrip time.Duration // how long the agent waited for this answer
 }
 
-// loginTimeout is for the answer to a password. A node answers a wrong one up to five seconds late, and a right one up to
-// a second late if many wrong ones have come from this host: see guesses in package resp.
+// loginTimeout is the timeout of AUTH. A node answers a wrong password up to five seconds late, and a right one up to a
+// second late if many wrong ones have come from this host: see package loginthrottle in resp.
 const loginTimeout = 6 * time.Second
 
-// dial connects to a node and logs in. A monitor gets no signs of life, because the agent judges the node by its answers there.
-// patience is how long a node without them may take to answer to the password.
+// dial connects to a node, logs in, and learns the node's cluster. A connection for the monitor gets no keepalives,
+// because the monitor measures how fast the node itself answers. authTimeout is the timeout of AUTH on a connection
+// without keepalives.
 func (a *Agent) dial(ctx context.Context, n *node, who login, monitor bool, patience time.Duration) (*conn, error) {
 	return a.reach(ctx, n, !monitor, func(c *conn) error {
 		if err := a.logIn(c, who, patience); err != nil {
 			return err
 		}
-		if _, err := a.open(c, "CLIENT", "SETNAME", a.config.Name); err != nil { // not every user may set a name
+		if _, err := a.open(c, "CLIENT", "SETNAME", a.config.Name); err != nil { // ignore a refusal: not every user may set a name
 			return err
 		}
 		return c.identify()
 	})
 }
 
-// reach connects to a node that is alive, and begins something there. It gives up when the agent leaves the node. Only the first
-// connection looks the name up: the others do not wait for a slow name server, and reach the same node if the name stands for
-// several. After an error it returns the closed connection, if there was one, for what the node has said so far.
+// openConn connects to a node, greets it, and runs begin on the connection. It gives up when the agent leaves the node.
+// Only the first connection resolves the node's name, so later ones do not wait for a slow DNS server, and reach the
+// same node if the name has several addresses. With an error it also returns the closed connection, if there was one,
+// which holds what the node has reported so far.
 func (a *Agent) reach(ctx context.Context, n *node, pulses bool, begin func(*conn) error) (*conn, error) {
 	timeout := a.reachTimeout(n)
 	nc, err := a.dialTCP(*cmp.Or(n.endpoint.Load(), &n.address), n.distance(), timeout)
@@ -79,8 +81,8 @@ func (a *Agent) reach(ctx context.Context, n *node, pulses bool, begin func(*con
 	return c, nil
 }
 
-// greet sends the first message, which needs no password. Nodes before protocol 2 answer it with an error, which shows as well
-// that they are alive.
+// greet sends PULSE, the first request, which needs no login. A node of protocol 1 answers with an error, which equally
+// shows that it is alive.
 func (c *conn) greet(pulses bool) error {
 	var keepalive agentproto.Keepalive
 	if pulses {
@@ -96,14 +98,15 @@ func (c *conn) greet(pulses bool) error {
 	return err
 }
 
-// login is what a connection logs in with.
+// login holds the credentials and the ticket with which a connection logs in.
 type login struct {
 	credentials
 	secret []byte
-	ticket uint64 // 0 if only the password counts: see User.renewTicket
+	ticket uint64 // 0 if the connection must use the password: see User.renewTicket
 }
 
-// logIn prefers the ticket. Unlike the password, it outlives a rotation, and the node does not throttle it.
+// logIn logs a connection in with the ticket, or else with the password. Unlike the password, the ticket survives a
+// rotation, and the node does not throttle it.
 func (a *Agent) logIn(c *conn, who login, patience time.Duration) error {
 	var resumed error
 	if who.ticket != 0 && c.process != "" {
@@ -131,7 +134,7 @@ func (a *Agent) logIn(c *conn, who login, patience time.Duration) error {
 	return err
 }
 
-// authCommand returns nil if there is nothing to send.
+// authCommand returns the AUTH command for a user, or nil if the agent's own user is "default" and has no password.
 func (a *Agent) authCommand(who credentials) ([]string, error) {
 	if !who.own {
 		return []string{"AUTH", who.name, who.password}, nil
@@ -148,8 +151,8 @@ func (a *Agent) authCommand(who credentials) ([]string, error) {
 	return []string{"AUTH", who.name, password}, nil
 }
 
-// open asks what the user may do, and what the node knows. A command may precede that in the same round trip, and refused is
-// its error reply.
+// open sends OPEN and stores the answer in c.welcome. If a command is given, it precedes OPEN in the same round trip,
+// and refused is its error reply.
 func (a *Agent) open(c *conn, command ...string) (refused, err error) {
 	if len(command) > 0 {
 		c.resp.AddWords(command...)
@@ -186,8 +189,8 @@ func readWelcome(answer []byte) (w welcome, err error) {
 	return w, err
 }
 
-// identify sets c.cluster, or leaves it empty if the node cannot say. Nodes before cluster version 3 report their cluster
-// only in CLUSTER INFO, which the user may lack the right to run.
+// identify sets c.cluster, or leaves it empty if the node cannot report it. Nodes before cluster version 3 report their
+// cluster only in CLUSTER INFO, which the user may lack the permission to run.
 func (c *conn) identify() error {
 	id, named := c.welcome.ClusterID, c.welcome.HasClusterID
 	if !named {
@@ -199,7 +202,7 @@ func (c *conn) identify() error {
 		id, named = infotext.Fields(string(info))["cluster_id"]
 	}
 	if named && id == "" {
-		return errNoMember // and may become a member of any
+		return errNoMember // the node could still join any cluster
 	}
 	c.cluster = id
 	return nil

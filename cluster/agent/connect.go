@@ -9,7 +9,8 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// connect logs a user in at the present node, and tries again for as long as connections break.
+// connect opens a logged-in connection to the node in use. It retries across broken connections and failovers until ctx
+// ends.
 func (a *Agent) connect(ctx context.Context, who login) (*conn, error) {
 	for pause := backoff(0); ; {
 		n, err := a.nodes.wait(ctx)
@@ -53,8 +54,8 @@ func (a *Agent) connectTo(ctx context.Context, n *node, who login) (*conn, error
 	return c, nil
 }
 
-// dialTCP soon repeats an unanswered attempt at a node of known distance. Linux can drop a SYN that arrives while the listener
-// of a dying process closes, and TCP would send it again only after a second.
+// dialTCP dials a node, and redials early if a node of known distance does not answer. Linux can drop a SYN that
+// arrives while the listener of a dying process closes, and TCP would retransmit it only after a second.
 func (a *Agent) dialTCP(address string, distance, timeout time.Duration) (net.Conn, error) {
 	if first := checkInterval + 2*distance; distance > 0 && 2*first < timeout {
 		if conn, err := a.config.Dial(address, first); !os.IsTimeout(err) {
@@ -65,7 +66,8 @@ func (a *Agent) dialTCP(address string, distance, timeout time.Duration) (net.Co
 	return a.config.Dial(address, timeout)
 }
 
-// takeSlot waits until another connection fits into Config.MaxConns, and closes idle ones to that end.
+// takeSlot reserves room for one more connection within Config.MaxConns, and closes idle connections if there is none.
+// It returns false if ctx ends first.
 func (a *Agent) takeSlot(ctx context.Context) bool {
 	for {
 		select {
@@ -85,8 +87,8 @@ func (a *Agent) takeSlot(ctx context.Context) bool {
 	}
 }
 
-// patience returns how long a connection may be silent while an answer is due. Without signs of life, a slow answer looks like
-// none, so it gets all the time that its command has.
+// idleTimeoutFor returns how long a connection may be silent while an answer is due. Without keepalives, a slow answer
+// looks like a dead connection, so the timeout is then the command's own.
 func (a *Agent) patience(c *conn) time.Duration {
 	if c.pulses {
 		return a.nodes.timeout(silence) + c.node.leeway()
@@ -94,10 +96,12 @@ func (a *Agent) patience(c *conn) time.Duration {
 	return a.config.Timeout
 }
 
-// backoff is the pause between attempts at one node. It grows from nothing, since most breaks do not repeat.
+// backoff is the pause between retries at one node. It starts at zero, since most broken connections do not recur, and
+// doubles up to slowAnswer.
 type backoff time.Duration
 
-// wait returns early when the agent leaves the node, so a failover costs no pause.
+// wait sleeps for the pause and doubles it. It returns early and resets the pause when the agent leaves n, so a
+// failover is not delayed.
 func (b *backoff) wait(ctx context.Context, n *node) {
 	timer := time.NewTimer(time.Duration(*b))
 	defer timer.Stop()

@@ -7,10 +7,12 @@ import (
 	"time"
 )
 
-// dumpSilence is how long a dump may stall. A node first measures a file that does not end with a mark, and sends nothing meanwhile.
+// dumpIdleTimeout is how long a dump may stall. Without an EOF marker, a node first computes the file's length, and
+// sends nothing meanwhile.
 const dumpSilence = 10 * time.Minute
 
-// Dump returns what a node answers to SYNC, or to PSYNC if position is set.
+// Dump streams a node's raw answer to SYNC, or to PSYNC if position is set. With eofMark, the file ends with a marker
+// instead of beginning with its length.
 func (u *User) Dump(ctx context.Context, position, eofMark bool) (io.ReadCloser, error) {
 	c, err := u.connectWithin(ctx, u.agent.config.Timeout)
 	if err != nil {
@@ -36,10 +38,11 @@ func (u *User) Dump(ctx context.Context, position, eofMark bool) (io.ReadCloser,
 	return &dump{c: c}, nil
 }
 
-// dump reads the answer to SYNC. A node closes the connection after a file, but not after an error reply, so that ends with its line.
+// dump reads the answer to SYNC. A node closes the connection after a file but not after an error reply, so dump
+// reports io.EOF at the end of an error's line.
 type dump struct {
 	c     *conn
-	first byte // of the answer, behind any signs of life; 0 until it has come
+	first byte // first byte of the answer after any keepalive newlines; 0 until it has arrived
 }
 
 func (d *dump) Read(p []byte) (int, error) {

@@ -12,46 +12,50 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// Listener gets the messages of channels. Its methods must not block.
+// Listener receives the pub/sub messages and key changes that an agent's clients have subscribed to. Its methods must
+// not block.
 type Listener interface {
-	// Message passes on what a node sends to clients of a user that have subscribed to a name.
+	// Message delivers a node's message to those clients of a user that have the subscription. For a subscription to
+	// key changes, a nil message means that any key may have changed.
 	Message(to *User, subscription Subscription, message fsm.Reply)
 
-	// Ended says that the clients of one subscription have lost a message, or their right to it.
+	// Ended reports that the clients of one subscription have lost a message, or their permission to subscribe.
 	Ended(to *User, subscription Subscription)
 
-	// Missed says that messages to the clients of a user were lost.
+	// Missed reports that any subscription of a user may have lost messages.
 	Missed(to *User)
 }
 
-// Subscription is a channel or a pattern. The kinds are those of package resp.
+// Subscription names a channel, a pattern, a shard channel or a key whose changes are wanted. Kind is 0 to 3, in that
+// order.
 type Subscription struct {
 	Kind uint64
 	Name string
 }
 
-// events are the subscriptions of a user's clients. They share a stream: see listen.
+// events holds the subscriptions of a user's clients, which share one stream from the node: see listener.
 type events struct {
 	wake chan struct{}
 
 	mu        sync.Mutex
-	wanted    map[Subscription]int      // for how many clients
-	changed   map[Subscription]struct{} // since the node was last told
-	ended     map[Subscription]error    // those of wanted that the node refuses
-	next      *round                    // of the changes that the node has not been told; nil without any
-	told      []*round                  // not confirmed yet
-	last      time.Time                 // of the last change
-	listening bool                      // listen runs
+	wanted    map[Subscription]int      // number of clients that have each subscription
+	changed   map[Subscription]struct{} // subscriptions whose number of clients has not been sent to the node yet
+	ended     map[Subscription]error    // the node's error for each wanted subscription that it refuses
+	next      *round                    // will confirm the subscriptions in changed; nil if there are none
+	told      []*round                  // confirmations of changes that were sent but not answered yet
+	last      time.Time                 // when a subscription last changed
+	listening bool                      // the goroutine listen is running
 }
 
-// round is the wait of some clients for a node's confirmation.
+// confirmation lets the callers of Subscribe wait until a node has confirmed or refused their changes.
 type round struct {
 	done chan struct{}
 	err  error
 }
 
-// Subscribe adds clients to a subscription, or removes some. Unless it removes some, it returns when a node has confirmed
-// the subscription. They count after an error too, until the caller removes them.
+// Subscribe adds clients to a subscription, or removes some if clients is negative. A removal returns at once, and any
+// other call when a node has confirmed the subscription. The clients count even after an error, until the caller
+// removes them.
 func (u *User) Subscribe(ctx context.Context, to Subscription, clients int) error {
 	e := &u.events
 	r := u.change(to, clients)
@@ -100,7 +104,8 @@ func (u *User) change(to Subscription, clients int) *round {
 	return e.next
 }
 
-// take returns the subscriptions that have changed, or all of them, with their numbers of clients.
+// take returns the changed subscriptions, or all of them, with their numbers of clients. The changes then count as
+// sent, until settle.
 func (e *events) take(all bool) map[Subscription]int {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -119,7 +124,7 @@ func (e *events) take(all bool) map[Subscription]int {
 	return changes
 }
 
-// settle ends the wait for the changes that were taken.
+// settle wakes the callers of Subscribe whose changes were sent, with err as their result.
 func (e *events) settle(err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -130,7 +135,8 @@ func (e *events) settle(err error) {
 	e.told = nil
 }
 
-// refuse notes that the node does not serve a subscription. That holds until its last client has left.
+// refuse records that the node does not serve a subscription. The refusal lasts until the subscription's last client
+// has left.
 func (e *events) refuse(to Subscription, why error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -158,14 +164,14 @@ func (e *events) toChanges() (all []Subscription) {
 	return all
 }
 
-// isIdle reports whether there has been no subscription for a while.
+// isIdle reports whether there has been no subscription for idleConnTimeout.
 func (e *events) isIdle() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return len(e.wanted) == 0 && time.Since(e.last) >= idleTime
 }
 
-// retire reports whether listen has to end because there is no subscription. The next change then starts it again.
+// retire reports whether listen must return because there is no subscription. If so, the next change starts it again.
 func (e *events) retire() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()

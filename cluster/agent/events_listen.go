@@ -10,27 +10,53 @@ import (
 	"holdfast/internal/errcode"
 )
 
-// maxMisses is how often in a row the agent tries to resume before it gives the missed messages up.
+// maxMisses is how many consecutive times the agent retries a failed resumption before it gives up the missed messages.
 const maxMisses = 3
 
-// retention is how long nodes keep messages: see recent in package resp.
+// retention is how long nodes retain messages for replay: see replayBuffer in package resp.
 const retention = 10 * time.Second
 
-// listener keeps a user's subscriptions at the present node. When its connection is lost, the next one first gets what was missed:
-// see recent in package resp.
+// listener keeps a user's subscriptions at the node in use, on one stream that survives failovers and moves.
+//
+// Messages that are published while the agent has no stream would be lost, and simply repeating recent ones would
+// deliver some twice. Therefore each message carries a position: its source, which is a node, an agent or the log, and
+// a number that rises within the source. Every node gets a source's messages in order, and retains them for a few
+// seconds. The listener records the positions that it has received, and presents them in the first LISTEN on a new
+// connection. The node then replays the later messages before any new one.
+//
+// These invariants give each subscriber every message once and in its source's order, or else disconnect the
+// subscriber:
+//
+//  1. Subscribe returns only after a node has confirmed the subscription. Otherwise a client could miss a message that
+//     was published after its SUBSCRIBE was answered.
+//  2. The LISTEN that resumes carries all subscriptions in one message, because the node replays only for those that it
+//     knows then.
+//  3. A message arrives once for each matching subscription, so a connection can break between its copies. The listener
+//     resumes before such a message, and drops the copies that it has had (see positions). Otherwise a pattern's
+//     subscribers would miss the message, or a channel's would get it twice.
+//  4. A gap is never silent. If a node lacks some of the messages, it answers MISSED, and the agent fails over to try
+//     another, up to maxMisses times. Then it disconnects all of the user's subscribers. If a node drops messages of
+//     one subscription at its output limit, only that subscription's clients are disconnected.
+//  5. Changes of keys have no positions and are not replayed, so a new stream invalidates all keys. Otherwise CLIENT
+//     TRACKING would leave stale values in client-side caches.
+//
+// The listener pings the node every pingInterval, and each confirmation advances the positions, so that little remains
+// to replay.
+//
+// TestMessagesOutliveNodes and TestSubscriberAvoidsNewNode in test/e2e, and TestMovesUnderLoad in test/sim, guard this.
 type listener struct {
 	*User
 	misses int
 
 	mu         sync.Mutex
-	received   positions // nil until a node has confirmed the subscriptions
-	heard      time.Time // when a connection that had all messages last got something
-	node       *node     // of that connection
-	complete   bool      // the present connection has all messages so far
-	unanswered int       // messages on the present connection
+	received   positions // what has arrived from each source; nil until a node has confirmed the subscriptions
+	heard      time.Time // when a connection without a gap last received a message or a confirmation
+	node       *node     // the node that last confirmed the subscriptions
+	complete   bool      // the current connection has been confirmed, so it has no gap
+	unanswered int       // number of LISTEN requests on the current connection that await their confirmation
 }
 
-// listen runs while the user has subscriptions.
+// listen runs a listener while the user has subscriptions, and reconnects whenever its stream breaks.
 func (u *User) listen() {
 	l := &listener{User: u}
 	for pause := backoff(0); u.ctx.Err() == nil; {
@@ -53,7 +79,8 @@ func (u *User) listen() {
 		case isBroken(err) && (c.pulses || l.complete || c.node.used.Err() != nil):
 			pause.wait(u.ctx, c.node)
 		case isBroken(err) && l.misses < maxMisses:
-			// A node before protocol 2 closes the connection over a long message, and again when it repeats that.
+			// A node of protocol 1 closes the connection because of a long message, and again when it replays that
+			// message, so the retries are bounded.
 			l.misses++
 			pause.wait(u.ctx, c.node)
 		case errcode.Has(err, "MISSED") && (c.pulses || c.node != l.node) && time.Since(l.heard) < retention && l.misses < maxMisses:
@@ -66,10 +93,12 @@ func (u *User) listen() {
 	}
 }
 
-// giveUp disconnects all subscribers, because messages are lost or the user may not listen any more.
+// giveUp disconnects all of the user's subscribers, because messages are lost or the user has lost the permission to
+// listen.
 func (l *listener) giveUp(why error) {
 	l.received, l.misses = nil, 0
-	if !errcode.Has(why, "MISSED") && !isBroken(why) { // otherwise the next connection starts afresh
+	if !errcode.Has(why, "MISSED") && !isBroken(why) {
+		// a refusal fails pending Subscribe calls; after a gap, the next connection serves them
 		l.events.take(false)
 		l.events.settle(why)
 		for _, to := range l.events.toChanges() {
@@ -88,12 +117,12 @@ func (l *listener) listenAt(c *conn) error {
 		if l.events.isIdle() {
 			return errStreamOver
 		}
-		if last && l.isAnswered() { // the positions are fresh, so the next node has little to repeat
+		if last && l.isAnswered() { // the old node has just confirmed the positions, so the next has little to replay
 			return errMoved
 		}
 		last = c.successor != nil
 		if ping {
-			for _, to := range l.events.refusals() { // a client may have been confirmed while the others were ended
+			for _, to := range l.events.refusals() { // again, since a client may have subscribed just as the others were disconnected
 				l.agent.config.Listener.Ended(l.User, to)
 			}
 		}
@@ -114,8 +143,9 @@ func (l *listener) isAnswered() bool {
 	return l.unanswered == 0
 }
 
-// update returns the messages with all that the node does not know yet: see agentListen in package resp. Changes that come while
-// some are unanswered share the next ones. A ping is a message without changes.
+// update returns the LISTEN messages with the changes that the node does not know yet, or with all subscriptions if
+// first is set. It returns none while earlier ones are unconfirmed, so that changes accumulate. A ping yields a message
+// even without changes.
 func (l *listener) update(first, ping bool) (messages [][]byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -129,7 +159,8 @@ func (l *listener) update(first, ping bool) (messages [][]byte) {
 	}
 	size := 0
 	for to, clients := range changes {
-		if size > 0 && !m.Resumes && size+len(to.Name) > l.agent.batchBytes() { // the node replays for one message only
+		if size > 0 && !m.Resumes && size+len(to.Name) > l.agent.batchBytes() {
+			// never split a resumption, which the node replays only once
 			messages = append(messages, m.Encode())
 			m.Updates, size = nil, 0
 		}
@@ -144,7 +175,7 @@ func (l *listener) update(first, ping bool) (messages [][]byte) {
 	return messages
 }
 
-// hear takes a message from the node.
+// handleEvent decodes an event that a node has pushed, and passes it to the Listener unless it is a duplicate.
 func (l *listener) hear(from *node, message []byte) error {
 	listener := l.agent.config.Listener
 	event, err := agentproto.DecodeEvent(message)
@@ -170,7 +201,7 @@ func (l *listener) hear(from *node, message []byte) error {
 			listener.Ended(l.User, to)
 		}
 	case agentproto.EventPositions:
-		if l.missedChanges(from) { // before the clients go on that wait for this answer
+		if l.missedChanges(from) { // invalidate first, because confirm releases the clients that wait for this answer
 			listener.Message(l.User, Subscription{Kind: agentproto.ToChanges}, nil)
 		}
 		l.confirm(from, event.Positions)
@@ -178,8 +209,9 @@ func (l *listener) hear(from *node, message []byte) error {
 	return nil
 }
 
-// missedChanges reports whether the answer that has come is the one that completes a change of the connection: a node does not say
-// which keys have changed until then. After a move, the last node does not vouch for the writes at the next: see invalidateCopies.
+// missedChanges reports whether a confirmation that has just arrived must invalidate all keys. That is so if it
+// completes a reconnection, because nodes do not replay changes of keys. It is also so if it comes from a node that the
+// agent has moved away from, which cannot vouch for writes at the new node: see invalidateCopies.
 func (l *listener) missedChanges(from *node) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -187,7 +219,8 @@ func (l *listener) missedChanges(from *node) bool {
 	return (completesChange || from.hasMoved()) && len(l.events.toChanges()) > 0
 }
 
-// confirm takes the answer to a message of update.
+// confirm handles a node's confirmation of one LISTEN. Once all are confirmed, it releases the waiting callers of
+// Subscribe.
 func (l *listener) confirm(from *node, sent []status.Position) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -206,7 +239,7 @@ func (l *listener) confirm(from *node, sent []status.Position) {
 	notify(l.events.wake)
 }
 
-// note counts a message as received, and reports whether it has not come before.
+// note records a message as received, and reports whether it is new and not a duplicate.
 func (l *listener) note(source string, number uint64, to Subscription) (isNew bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

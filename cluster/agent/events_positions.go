@@ -2,16 +2,18 @@ package agent
 
 import "holdfast/cluster/status"
 
-// positions says, by source, which messages have come.
+// positions records, for each source of pub/sub messages, how far a listener has received them.
 type positions map[string]*position
 
 type position struct {
-	last uint64 // number of the last message
-	// The last message may come once for each subscription that fits. These have come; nil means all.
+	last uint64 // number of the source's latest message that has arrived
+	// partly holds the subscriptions for which the latest message has arrived, since a node sends one copy for each
+	// that matches. It is nil once all copies are known to have arrived.
 	partly map[Subscription]struct{}
 }
 
-// complete returns, for each source, the last message that has arrived for all subscriptions. A node replays the later ones.
+// complete returns, for each source, the last message that is known to have arrived for all subscriptions. A node
+// replays the later ones.
 func (all positions) complete() (list []status.Position) {
 	for source, p := range all {
 		at := status.Position{Source: source, Number: p.last}
@@ -23,7 +25,7 @@ func (all positions) complete() (list []status.Position) {
 	return list
 }
 
-// merge takes the numbers up to which a node has sent everything.
+// merge advances to the positions up to which a node has confirmed that it has sent everything.
 func (all positions) merge(sent []status.Position) {
 	for _, at := range sent {
 		if p := all[at.Source]; p == nil || p.last <= at.Number {
@@ -32,8 +34,9 @@ func (all positions) merge(sent []status.Position) {
 	}
 }
 
-// note reports whether a message is new. All are before a node has sent positions, because it repeats none then. Changes of keys
-// have no source, nor do the messages of nodes of an older version.
+// note records a message for one subscription, and reports whether it is new. Every message is new until a node has
+// sent positions, because nothing is replayed before that. So is one without a source: a change of keys, or a message
+// from a node of an older release.
 func (all positions) note(source string, number uint64, to Subscription) bool {
 	if source == "" || all == nil {
 		return true

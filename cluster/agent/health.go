@@ -9,20 +9,20 @@ import (
 	"holdfast/internal/routes"
 )
 
-// Health is what probes and monitoring see of an agent.
+// Health is an agent's state for readiness probes and metrics.
 type Health struct {
 	HasNode         bool
 	Err             error         // why commands would wait or fail; nil if the agent is ready
-	Failovers       int64         // times that it has lost a node, or left one that did not serve it
-	Moves           int64         // times that it has left a working node for a better one
-	Node            string        // the id of the node in use; "" if unknown
-	Distance        time.Duration // the round trip to that node; 0 if unknown
-	PasswordRefused bool          // the agent may still serve on its ticket, but would not after a restart
-	TouchReads      routes.Total  // the one route that an agent adds to those of its connections
+	Failovers       int64         // how often the agent has lost its node, or left one that did not serve it
+	Moves           int64         // how often the agent has left a working node for a better one
+	Node            string        // id of the node in use; "" if unknown
+	Distance        time.Duration // round trip to the node in use; 0 if unknown
+	PasswordRefused bool          // the nodes refuse the agent's password; a ticket may keep it serving until a restart
+	TouchReads      routes.Total  // counts of the route touch_read, the only one that package resp does not count
 }
 
-// Health asks no node. An agent that was given no credentials counts as ready although the nodes refuse it, because it is meant
-// for clients that log in themselves.
+// Health returns the agent's state without contacting a node. An agent that was given no credentials counts as ready
+// even if the nodes refuse its user, because it is meant for clients that log in themselves.
 func (a *Agent) Health() Health {
 	refused := !a.LoggedIn() && !a.anonymous.Load()
 	stuck := a.watcher().writes.stuck.Load()
@@ -54,13 +54,13 @@ func (a *Agent) Health() Health {
 	return h
 }
 
-// unreadyAfter is how long an agent has to be unready before it logs that. A failover is shorter.
+// unreadyAfter is how long an agent must be unready before it logs a warning. An ordinary failover is shorter.
 const unreadyAfter = 2 * time.Second
 
 // healthLog logs the changes of an agent's readiness.
 type healthLog struct {
-	ready  time.Time // when it last was
-	reason string    // that was logged since then
+	ready  time.Time // when the agent was last ready
+	reason string    // the last cause of unreadiness that was logged; "" if none since the agent was ready
 }
 
 func (l *healthLog) update(a *Agent, now time.Time) {

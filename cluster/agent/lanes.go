@@ -10,35 +10,36 @@ import (
 	"holdfast/fsm"
 )
 
-// maxCalls is how many commands of several clients share a message.
+// maxCalls is the most commands of several clients that share one message.
 const maxCalls = 1024
 
-// lanes batches the commands of a user's clients: those that arrive while messages are on their way share the next one. No
-// client carries a batch itself, so each can leave at its own deadline.
+// batcher combines the commands of a user's clients: those that arrive while the window of in-flight messages is full
+// share the next message. Separate goroutines send the messages, so each client can return at its own deadline.
 type lanes struct {
 	user *User
-	most func() int // messages on their way at a time
+	most func() int // returns how many messages may be in flight
 
-	// send returns the replies to the first commands of a message, at least to one.
+	// send sends count encoded commands as one message, and returns the replies to the first of them, at least one.
 	send func(ctx context.Context, count int, encoded []byte) (outcome, error)
 
 	mu      sync.Mutex
-	waiting list.List // of *job
+	waiting list.List // queue of *job that have not been sent
 	running int
 }
 
-// outcome is a node's answer to some commands.
+// batchResult is a node's answer to the commands of a batcher's message, or one client's part of that answer.
 type outcome struct {
 	replies []fsm.Reply
-	index   uint64 // of the state that reads have seen; 0 if unknown
+	index   uint64 // log index of the state that reads have seen; 0 if unknown
 }
 
-// job has the commands of one client. They are encoded, because the client's buffer is reused once it has left.
+// job holds the commands of one client in a batcher. They are an encoded copy, because the client's buffer is reused
+// once the client has given up.
 type job struct {
 	count    int
 	encoded  []byte
 	deadline time.Time
-	place    *list.Element // in waiting; nil once it is sent or its client has left. Guarded by lanes.mu, like gone
+	place    *list.Element // the job's element in batcher.waiting; nil once the job is sent. Guarded by batcher.mu, as is gone.
 	gone     bool
 
 	got  outcome
@@ -46,7 +47,8 @@ type job struct {
 	done chan struct{}
 }
 
-// do returns the replies to the first of count commands, at least to one. sent is as for retry.
+// do queues count encoded commands, and returns the replies to the first of them, at least one. sent is true if the
+// caller has stopped waiting while the commands were in flight, so that they may have run.
 func (l *lanes) do(ctx context.Context, count int, encoded []byte) (got outcome, sent bool, err error) {
 	a := l.user.agent
 	if ctx.Err() != nil {
@@ -83,10 +85,11 @@ func (l *lanes) do(ctx context.Context, count int, encoded []byte) (got outcome,
 	return got, false, err
 }
 
-// run sends batches until none is left. It forms none while there is no node, so that their clients know that they did not run.
+// run sends batches until the queue is empty. It forms no batch while there is no node, so that a client that times out
+// meanwhile knows that its commands did not run.
 func (l *lanes) run() {
 	for {
-		l.user.agent.nodes.wait(l.user.ctx) // send reports the end of the user
+		l.user.agent.nodes.wait(l.user.ctx) // ignore the error: if the user has closed, send fails too
 		batch := l.next()
 		if len(batch) == 0 {
 			return
@@ -106,7 +109,8 @@ func (l *lanes) run() {
 	}
 }
 
-// next takes the jobs of the next message. Without any, it counts the lane out.
+// next dequeues the jobs of the next message. If there are none, it decrements running, and the calling goroutine must
+// return.
 func (l *lanes) next() (batch []*job) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -128,7 +132,8 @@ func (l *lanes) next() (batch []*job) {
 	return batch
 }
 
-// answer hands out the replies. A job that gets none, because those before it were long, waits again.
+// answer distributes the replies or the error to the jobs of a batch. A job that gets no reply, because earlier replies
+// used up the size limit, returns to the front of the queue.
 func (l *lanes) answer(batch []*job, got outcome, err error) {
 	replies := got.replies
 	l.mu.Lock()

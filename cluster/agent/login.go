@@ -10,17 +10,17 @@ import (
 	"holdfast/internal/errcode"
 )
 
-// credentials identify a User.
+// credentials identify a User: the same name with another password is another User.
 type credentials struct {
 	name, password string
-	own            bool // the agent's own user, whose password comes from Config.Password
+	own            bool // this is the agent's own user, whose password comes from Config.Password
 }
 
-// maxPasswordBytes is the longest argument that a node takes before a login.
+// maxPasswordBytes is the longest argument that a node accepts before a login.
 const maxPasswordBytes = 16 << 10
 
-// Login returns the keyspace for another user. The nodes check the password each time. Leave has to be called when it is not
-// needed any more.
+// Login returns the User for a name and a password, which a node checks on every call. The caller must call Leave on
+// the result when it is done.
 func (u *User) Login(ctx context.Context, name, password string) (*User, error) {
 	if len(name) > maxPasswordBytes || len(password) > maxPasswordBytes {
 		return nil, errWrongPass
@@ -49,10 +49,11 @@ func (a *Agent) connectWithPassword(ctx context.Context, who credentials) (*conn
 	return a.connect(ctx, login{credentials: who})
 }
 
-// verifyShared is verify, with one check for the logins that wait together. That is sent after they have all arrived.
+// verifyShared is verify with one check for all concurrent logins of the user. A login shares only a check that is sent
+// after it has arrived.
 func (u *User) verifyShared(ctx context.Context) error {
 	if u.rotated.Load() || u.refused.Load() {
-		return u.verify(ctx) // a refusal takes seconds, which must not add up
+		return u.verify(ctx) // not batched: a refusal takes seconds, which would add up in the queue
 	}
 	_, _, err := u.logins.do(ctx, 1, nil)
 	return err
@@ -62,8 +63,9 @@ func (u *User) sendLogins(ctx context.Context, count int, _ []byte) (outcome, er
 	return outcome{replies: make([]fsm.Reply, count)}, u.verify(ctx)
 }
 
-// verify has a node check the user's password. It borrows a connection for that, so a login per request opens none. A password
-// that was wrong last time gets its own, because the node holds that connection for seconds.
+// verify has a node check the user's password. It borrows a pooled connection, so an application that logs in for each
+// request opens no new ones. A password that was wrong last time gets a connection of its own, because the node stalls
+// that for seconds.
 func (u *User) verify(ctx context.Context) error {
 	auth, err := u.agent.authCommand(u.credentials)
 	switch {
@@ -73,7 +75,7 @@ func (u *User) verify(ctx context.Context) error {
 	default:
 		var sent bool
 		sent, err = u.refresh(ctx, auth...)
-		if sent && err == errNoAnswer { // a healthy node answers only wrong passwords late
+		if sent && err == errNoAnswer { // a healthy node delays only its answers to wrong passwords
 			u.rotated.Store(true)
 		}
 	}
@@ -83,8 +85,9 @@ func (u *User) verify(ctx context.Context) error {
 	return err
 }
 
-// verifyAlone checks the password on a new connection. A node that is behind may still accept a removed one for the time being,
-// and the ticket would make that login last. So a message follows that the node answers only with the present users.
+// verifyAlone checks the password on a new connection. A lagging node may provisionally accept a removed password, and
+// the user's ticket would make that login last. So TICKET follows, which a node answers only once its users are up to
+// date.
 func (u *User) verifyAlone(ctx context.Context) error {
 	c, err := u.agent.connectWithPassword(ctx, u.credentials)
 	if err != nil {
@@ -106,7 +109,8 @@ func (u *User) verifyAlone(ctx context.Context) error {
 	return err
 }
 
-// refresh learns the user's rights and the node's settings, after a command if there is one. sent is as for retry.
+// refresh sends OPEN to learn the user's permissions and the node's settings. A given command precedes OPEN, and its
+// error is returned. sent is as for retry.
 func (u *User) refresh(ctx context.Context, command ...string) (sent bool, err error) {
 	return u.pooled(ctx, func(c *conn) error {
 		refused, err := u.agent.open(c, command...)
@@ -120,12 +124,12 @@ func (u *User) refresh(ctx context.Context, command ...string) (sent bool, err e
 
 func (u *User) login() login { return login{u.credentials, u.secret, u.ticket.Load()} }
 
-// LoggedIn reports whether the nodes let the user in, by its ticket or its password.
+// LoggedIn reports whether the nodes accept the user, by its ticket or its password.
 func (u *User) LoggedIn() bool { return !u.refused.Load() }
 
-// renewTicket gets or prolongs what stands in for the password on the user's further connections, at any node. Without it, a
-// rotation would cut off clients that are logged in, whereas Redis lets them be. The nodes give a ticket only for a valid
-// password, and forget it like a registration.
+// renewTicket obtains or extends the user's ticket, which replaces the password on new connections to any node. Without
+// a ticket, a password rotation would cut off clients that are logged in, whereas Redis keeps them. Nodes issue a
+// ticket only for a valid password, and it expires like a registration.
 func (u *User) renewTicket() error {
 	if u.ticket.Load() == 0 {
 		if u.rotated.Load() || u.own && u.agent.anonymous.Load() {
@@ -149,15 +153,16 @@ func (u *User) renewTicket() error {
 	return err
 }
 
-// identity is the message that names this user's registration and ticket.
+// identity returns the message that presents the secret of the user's registration and ticket.
 func (u *User) identity() []byte { return agentproto.Identity{Secret: u.secret}.Encode() }
 
 const (
-	keepInterval  = 5 * time.Second  // between two uses of a quiet user's last connection, so that no middlebox forgets it
-	renewInterval = 15 * time.Second // the cluster forgets a registration or a ticket after a minute
+	keepInterval  = 5 * time.Second  // how often an idle user's last connection is used, so that no middlebox drops it
+	renewInterval = 15 * time.Second // how often a registration and a ticket are renewed; both expire after a minute
 )
 
-// keep holds on to what the user has at the cluster, and finds out what it has lost there, even while no client sends anything.
+// maintain runs until the user closes. It renews the user's ticket and registration, and notices a lost login, even
+// while no client sends anything.
 func (u *User) keep() {
 	if _, err := u.agent.nodes.wait(u.ctx); err != nil {
 		return
@@ -182,19 +187,21 @@ func (u *User) keep() {
 	}
 }
 
-// checkLogin also tries the agent's own password, so that an operator hears of a missed rotation before the next restart.
+// checkLogin verifies that the nodes still accept the user. For the agent's own user it also tries the password, so
+// that an operator learns of a missed rotation before the next restart.
 func (u *User) checkLogin() {
 	switch {
 	case u.agent.nodes.whyLate() == outbox.ErrNoLeader:
-		// The node cannot judge a password now, and one before protocol 2 would refuse READONLY reads after an AUTH.
+		// Without a leader the node cannot check a password, and a node of protocol 1 would refuse READONLY reads after
+		// an AUTH.
 		u.refresh(u.ctx)
 	case u.own:
 		if err := u.verify(u.ctx); err != nil && !errcode.Has(err, "CLUSTERDOWN") && !u.agent.anonymous.Load() {
 			u.agent.limitedLog.Error("the agent's own login fails; check --user and its password", "user", u.name, "reason", err)
 		}
 	case u.ticket.Load() != 0 && !u.rotated.Load():
-		u.verify(u.ctx) // so that verifyAlone guards the ticket once the password is gone
+		u.verify(u.ctx) // notice a removed password, so that later logins go through verifyAlone
 	case u.LoggedIn():
-		u.refresh(u.ctx) // grow notes a refusal
+		u.refresh(u.ctx) // if the nodes refuse the user, grow records that
 	}
 }

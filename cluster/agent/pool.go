@@ -15,19 +15,19 @@ import (
 )
 
 const (
-	idleTime  = 10 * time.Second       // after which a connection that nobody needs is closed: nodes have many agents
-	maxDials  = 4                      // of one user at a time
-	dialPause = 250 * time.Millisecond // after a node has turned a connection down
+	idleTime  = 10 * time.Second       // an unused connection is closed after this time, because nodes have many agents
+	maxDials  = 4                      // most connections that one user opens concurrently
+	dialPause = 250 * time.Millisecond // pause after a node has refused a connection
 )
 
-// pool has a user's connections for requests. A request takes whichever comes first, one that another request returns or a new
-// one. So a node that admits no more connections slows the user down, but does not stop it.
+// pool holds a user's connections for requests. A waiting request takes whichever is available first, a returned
+// connection or a new one. A node at maxclients therefore slows the user down, but does not stop it.
 type pool struct {
-	open atomic.Int32 // connections, idle or taken
+	open atomic.Int32 // number of the pool's connections, idle or in use
 
 	mu      sync.Mutex
-	idle    []*conn   // the oldest first
-	waiting list.List // of chan taken, with room for one
+	idle    []*conn   // idle connections, with the longest idle first
+	waiting list.List // queue of requests that wait for a connection, each a chan taken with a buffer of one
 	dialing int
 }
 
@@ -36,7 +36,7 @@ type taken struct {
 	err  error
 }
 
-// take returns a connection that nobody else uses. It goes back through use or put.
+// take returns a connection for the caller's exclusive use. The caller gives it back with use or put.
 func (u *User) take(ctx context.Context) (*conn, error) {
 	p := &u.pool
 	p.mu.Lock()
@@ -75,7 +75,8 @@ func (u *User) take(ctx context.Context) (*conn, error) {
 	return nil, err
 }
 
-// grow opens connections while requests wait for one.
+// grow opens connections while requests wait for one. If the user has no connection and the node refuses it, grow fails
+// those requests.
 func (u *User) grow() {
 	for u.needsDial() {
 		_, changed := u.agent.nodes.state()
@@ -87,7 +88,7 @@ func (u *User) grow() {
 			ctxtime.Sleep(u.ctx, dialPause)
 		default:
 			select {
-			case <-changed: // another process has taken the node's address
+			case <-changed: // the refusal came from another process at the node's address, so retry at the next node
 			case <-time.After(slowAnswer):
 				u.refused.Store(isRefusal(err))
 				u.pool.fail(err)
@@ -96,7 +97,8 @@ func (u *User) grow() {
 	}
 }
 
-// needsDial counts a caller of grow out if the others suffice.
+// needsDial reports whether a goroutine in grow should open another connection. If not, it decrements pool.dialing, and
+// the goroutine must return.
 func (u *User) needsDial() bool {
 	p := &u.pool
 	p.mu.Lock()
@@ -108,7 +110,7 @@ func (u *User) needsDial() bool {
 	return false
 }
 
-// connect opens a connection for the user, outside the pool.
+// connect opens a connection for the user that does not belong to the pool.
 func (u *User) connect(ctx context.Context) (*conn, error) { return u.agent.connect(ctx, u.login()) }
 
 func (u *User) connectWithin(ctx context.Context, timeout time.Duration) (*conn, error) {
@@ -117,7 +119,7 @@ func (u *User) connectWithin(ctx context.Context, timeout time.Duration) (*conn,
 	return u.connect(ctx)
 }
 
-// fail ends the wait of all requests.
+// fail returns err to all requests that wait for a connection.
 func (p *pool) fail(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -126,14 +128,15 @@ func (p *pool) fail(err error) {
 	}
 }
 
-// adopt adds a connection that has just logged in.
+// adopt adds a newly logged-in connection to the user's pool, and records that the nodes accept the user.
 func (u *User) adopt(c *conn) {
 	u.refused.Store(false)
 	c.joinPool(&u.pool)
 	u.put(c)
 }
 
-// takeSpare is take for a request that may hold its connection for long. It leaves the others one, since a full node allows no new one.
+// takeForLongCall is take for a request that may hold its connection for long. It never takes the last idle connection,
+// which other requests need if the node has reached maxclients.
 func (u *User) takeSpare(ctx context.Context) (*conn, error) {
 	p := &u.pool
 	p.mu.Lock()
@@ -165,7 +168,8 @@ func (c *conn) leavePool() {
 	}
 }
 
-// put hands a connection to the request that has waited longest, or keeps it.
+// put hands a connection to the request that has waited longest, or keeps it idle. It closes the connection instead if
+// the user has closed or the agent has moved away from its node.
 func (u *User) put(c *conn) {
 	p := &u.pool
 	p.mu.Lock()
@@ -181,7 +185,7 @@ func (u *User) put(c *conn) {
 	}
 }
 
-// closeIdle closes the connections that have been idle since a time, except for the keep newest.
+// closeIdle closes the connections that became idle no later than since, except for the keep most recently used.
 func (p *pool) closeIdle(since time.Time, keep int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -193,20 +197,20 @@ func (p *pool) closeIdle(since time.Time, keep int) {
 	p.idle = slices.Delete(p.idle, 0, n)
 }
 
-// use runs one exchange on a connection, and then returns that to the pool or closes it.
+// use runs one exchange on a connection from the pool, and then returns the connection to the pool or closes it.
 func (u *User) use(ctx context.Context, c *conn, exchange func(*conn) error) error {
 	c.patience = u.agent.patience(c)
 	err := c.within(ctx, exchange)
 	if c.node.hasMoved() {
 		u.agent.invalidateCopies()
 	}
-	if errcode.Has(err, "NOAUTH") { // the node had let the user in by an outdated password
+	if errcode.Has(err, "NOAUTH") { // the node had accepted an outdated password, so log in again on a new connection
 		err = linkError{err}
 	}
 	switch {
 	case isBroken(err):
 		u.drop(c, err)
-	case errcode.Has(err, "ERR") && err != errTooLong: // the node closes the connection after a protocol error
+	case errcode.Has(err, "ERR") && err != errTooLong: // the node may close the connection, as it does after a protocol error
 		c.Close()
 	default:
 		u.put(c)
@@ -214,7 +218,8 @@ func (u *User) use(ctx context.Context, c *conn, exchange func(*conn) error) err
 	return err
 }
 
-// drop ends a connection that has failed, and has watch check the node.
+// drop closes a connection. If why is a linkError and the agent had not closed the connection itself, the monitor
+// checks the node.
 func (u *User) drop(c *conn, why error) {
 	abandoned := c.closed.Load()
 	c.Close()
@@ -224,12 +229,12 @@ func (u *User) drop(c *conn, why error) {
 	c.node.report(why)
 	if errors.Is(why, errSilent) {
 		u.agent.limitedLog.Warn("replacing a silent connection", "node", c.node.address, "user", u.name)
-		u.pool.closeIdle(time.Now(), 0) // whatever has forgotten it may have forgotten those too
+		u.pool.closeIdle(time.Now(), 0) // a middlebox that has dropped this connection may have dropped the idle ones too
 	}
 }
 
-// retry runs an exchange on a connection from get, and again on another while they break. sent says whether a node may have got
-// the request in an attempt that it has not answered.
+// retry runs an exchange on a connection from get, and repeats it on another whenever the connection breaks, until ctx
+// ends. sent reports whether a node may have received the request in an attempt that it did not answer.
 func (u *User) retry(ctx context.Context, get func(context.Context) (*conn, error), exchange func(*conn) error) (sent bool, err error) {
 	for pause := backoff(0); ctx.Err() == nil; sent = true {
 		c, err := get(ctx)
@@ -245,20 +250,20 @@ func (u *User) retry(ctx context.Context, get func(context.Context) (*conn, erro
 	return sent, u.agent.nodes.whyLate()
 }
 
-// pooled is retry on the pool, for Config.Timeout at most.
+// pooled is retry with connections from the pool, bounded by Config.Timeout.
 func (u *User) pooled(ctx context.Context, exchange func(*conn) error) (sent bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, u.agent.config.Timeout)
 	defer cancel()
 	return u.retry(ctx, u.take, exchange)
 }
 
-// ask sends a message that may run twice, and returns the answer.
+// ask sends an idempotent request on a pooled connection, retries it across failovers, and returns the answer.
 func (u *User) ask(ctx context.Context, kind string, message []byte) (answer []byte, err error) {
 	_, err = u.pooled(ctx, question(kind, message, &answer))
 	return answer, err
 }
 
-// question returns the exchange of one message.
+// exchangeOf returns an exchange for use or retry that sends one request and stores its answer in *answer.
 func question(kind string, message []byte, answer *[]byte) func(*conn) error {
 	return func(c *conn) (err error) {
 		*answer, err = c.ask(kind, message)

@@ -9,15 +9,16 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// publishes numbers a user's messages. It has one lane, so every node gets them in their order, and can leave out those that it
-// has had.
+// publishes batches and numbers a user's PUBLISH commands. Only one batch is in flight, so every node gets the messages
+// in order, and can drop resent ones by their numbers.
 type publishes struct {
 	lanes
-	secret []byte // names their source
+	secret []byte // its hash identifies the source of the messages at the nodes
 	last   uint64 // number of the last message sent
 }
 
-// Publish runs the first of some PUBLISH and SPUBLISH commands in their order, at least one, and returns a reply to each.
+// Publish runs a prefix of some PUBLISH and SPUBLISH commands in order, at least one, and returns a reply to each that
+// has run.
 func (u *User) Publish(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, error) {
 	calls = u.agent.fittingCalls(calls)
 	var encoded []byte
@@ -45,7 +46,7 @@ func (u *User) sendPublishes(ctx context.Context, count int, encoded []byte) (ou
 	return outcome{replies: replies}, err
 }
 
-// uncertain replaces the error of messages that may have been delivered.
+// uncertain returns outbox.ErrUncertain if messages were sent and thus may have been delivered, and otherwise err.
 func uncertain(sent bool, err error) error {
 	if sent {
 		return outbox.ErrUncertain

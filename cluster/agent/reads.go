@@ -13,16 +13,18 @@ import (
 
 const (
 	readLanes    = 2
-	maxReadBytes = 4 << 20 // of the replies to one message of several clients
+	maxReadBytes = 4 << 20 // limit on the bytes of the replies to a READ that several clients share
 )
 
-// Read runs commands at a node. They all see the same state. It states no fates for quick reads, which include no script.
+// Read runs read-only commands at a node, where they all see the same state. It batches fast reads with those of other
+// clients, and reports no outcome (fsm.Fate) for them, which only scripts would need.
 func (u *User) Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
 	replies, _, err := u.ReadIndexed(ctx, calls, limit)
 	return replies, err
 }
 
-// ReadIndexed is Read, and also returns the index of the state that the commands have seen, or 0 if that is unknown.
+// ReadIndexed is Read, and also returns the log index of the state that the commands have seen, or 0 if that is
+// unknown.
 func (u *User) ReadIndexed(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, uint64, error) {
 	scope := fsm.ScopeOf(limit)
 	if scope.Transaction || scope.Bytes > maxReadBytes || isSlow(calls) || fsm.HasNoTouch(calls) {
@@ -34,13 +36,14 @@ func (u *User) ReadIndexed(ctx context.Context, calls []fsm.Call, limit int) ([]
 	return got.replies, got.index, err
 }
 
-// ReadLocal runs commands on the node's own copy, which may be out of date.
+// ReadLocal runs read-only commands on the node's own copy of the keyspace, which may be stale.
 func (u *User) ReadLocal(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
 	got, err := u.readAlone(ctx, calls, fsm.ScopeOf(limit), true)
 	return got.replies, err
 }
 
-// isSlow reports whether other reads should not have to wait for these.
+// isSlow reports whether any call lacks the flag fsm.Fast, so that other clients' reads should not wait in the same
+// message.
 func isSlow(calls []fsm.Call) bool {
 	for _, call := range calls {
 		if command, err := fsm.Lookup(call.Args); err != nil || command.Flags&fsm.Fast == 0 {
@@ -50,7 +53,8 @@ func isSlow(calls []fsm.Call) bool {
 	return false
 }
 
-// readAlone sends reads in a message of their own.
+// readAlone sends one client's reads in a message of their own. With local, the node reads its own copy, which may be
+// stale.
 func (u *User) readAlone(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope, local bool) (outcome, error) {
 	if !scope.Transaction {
 		calls = u.agent.fittingCalls(calls)
@@ -76,8 +80,9 @@ func (u *User) askRead(ctx context.Context, message []byte) (outcome, fsm.Fates,
 	return outcome{got.Replies, got.Index}, got.Outcomes, err
 }
 
-// askUntilServed sends a message that changes nothing. It asks until ctx ends, because a node that sees no majority may give up
-// sooner than this agent, or than another node. Full disks are the same at every node.
+// askUntilServed sends a request that changes nothing. It repeats the request after CLUSTERDOWN until ctx ends, because
+// a node without a quorum may give up sooner than this agent or another node would. It does not repeat after an error
+// about full disks, which every node would return.
 func (u *User) askUntilServed(ctx context.Context, kind string, message []byte) (answer []byte, err error) {
 	exchange := question(kind, message, &answer)
 	_, err = u.retry(ctx, u.take, exchange)

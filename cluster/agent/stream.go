@@ -6,19 +6,20 @@ import (
 	"time"
 )
 
-// pingInterval is how often the agent provokes an answer on a stream. So both ends notice when it is dead, and no middlebox
-// takes it for idle.
+// pingInterval is how often the agent requests an answer on a stream, so that both ends notice a dead connection and no
+// middlebox drops it as idle.
 const pingInterval = 500 * time.Millisecond
 
-// errStreamOver ends a stream that is of no more use.
+// errStreamOver ends a stream that is no longer needed.
 var errStreamOver = errors.New("the stream is not needed any more")
 
-// errMoved ends a stream that goes on at its successor.
+// errMoved ends a stream that continues on conn.successor after a move.
 var errMoved = errors.New("the agent has moved to another node")
 
-// stream serves a connection on which the node sends by itself, until that or one of the functions fails. hear gets each
-// string that comes. tell sends what is due: at first, after each wake, and with ping at pingInterval. After a move it is
-// also called once c.successor is open, and should soon return errMoved. Then the caller owns the successor.
+// stream serves a connection on which the node pushes events, until the connection or a callback fails, and then closes
+// it. onPush gets each pushed string, on a separate goroutine. send sends any pending requests: it is called at the
+// start, after each signal on wake, and with ping set every pingInterval. After a move, send is also called once
+// c.successor is open, and should soon return errMoved. The caller then owns the successor.
 func (u *User) stream(c *conn, wake <-chan struct{}, tell func(ping bool) error, hear func(message []byte) error) (err error) {
 	defer func() {
 		u.drop(c, err)
@@ -65,7 +66,7 @@ func (u *User) stream(c *conn, wake <-chan struct{}, tell func(ping bool) error,
 			err = errStreamOver
 		}
 	}
-	if !isBroken(err) { // otherwise what has arrived already is still heard
+	if !isBroken(err) { // after a failed write, let the reader deliver the events that have already arrived
 		c.Close()
 	}
 	<-failed

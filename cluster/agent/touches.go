@@ -12,14 +12,16 @@ import (
 	"holdfast/internal/routes"
 )
 
-// tryTouches asks a node to answer a group without the log, if it may have only touches and reads. They do not go through the outbox,
-// where they would wait for the writes of other clients. If there are no replies, the group has to be written.
+// tryTouches asks a node to answer a group without a log entry, if the group may consist only of reads and touches,
+// which are writes that merely extend a TTL. This bypasses the outbox, where the group would wait for other clients'
+// writes. If there are no replies and no error, the caller must write the group through the outbox.
 func (u *User) tryTouches(ctx context.Context, group []fsm.Request, touched fsm.Prefixes) ([]fsm.Reply, error) {
-	// An application that touches by EXPIRE sends SET for real changes only, so asking about those would only cost an exchange.
+	// An application that touches with EXPIRE sends SET only for real changes, so asking about its SETs would waste a
+	// round trip.
 	expires := slices.ContainsFunc(group, func(r fsm.Request) bool { return isExpire(r) && r.MayBeTouch(touched) })
 	mayBeTouch := func(r fsm.Request) bool { return !r.Read && (!expires || isExpire(r)) && r.MayBeTouch(touched) }
 	needsOutbox := func(r fsm.Request) bool {
-		return !(mayBeTouch(r) || r.Read) || fsm.HasNoTouch(r.Calls) // the message has no room for NO-TOUCH
+		return !(mayBeTouch(r) || r.Read) || fsm.HasNoTouch(r.Calls) // TOUCH has no field for CLIENT NO-TOUCH
 	}
 	if slices.ContainsFunc(group, needsOutbox) || !slices.ContainsFunc(group, mayBeTouch) {
 		return nil, nil
@@ -38,14 +40,15 @@ func isExpire(r fsm.Request) bool {
 	return err == nil && strings.Contains(command.Name, "EXPIRE")
 }
 
-// askTouches returns the replies to the first requests, or none.
+// askTouches sends a group in a TOUCH message. It returns the replies to the first requests, or none if the group needs
+// the log.
 func (u *User) askTouches(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
 	calls := make([]fsm.Call, len(group))
 	for i, r := range group {
 		calls[i] = r.Calls[0]
 	}
 	answers, _, err := u.touches.do(ctx, 1, agentproto.EncodeCalls(calls))
-	if errcode.Has(err, "ERR") { // the agent has just moved to a node that does not know the message
+	if errcode.Has(err, "ERR") { // the agent has just switched to an older node that does not know TOUCH
 		return nil, nil
 	}
 	if err != nil {
@@ -58,7 +61,7 @@ func (u *User) askTouches(ctx context.Context, group []fsm.Request) ([]fsm.Reply
 	return answer.Replies, nil
 }
 
-// sendTouches returns an answer to each of the first pipelines of a message: see agentproto.TouchAnswer.
+// sendTouches sends a TOUCH message, and returns an encoded agentproto.TouchAnswer for each of its first pipelines.
 func (u *User) sendTouches(ctx context.Context, _ int, encoded []byte) (outcome, error) {
 	answer, err := u.askUntilServed(ctx, agentproto.NameTouch, encoded)
 	if err != nil {

@@ -12,21 +12,21 @@ import (
 	"holdfast/internal/overlap"
 )
 
-// User is the keyspace with the rights of one user. Its methods are those of resp.Upstream. Each returns when its context ends,
-// and after Config.Timeout at the latest unless it says otherwise.
+// User gives access to the cluster with the permissions of one ACL user, and implements resp.Upstream. Each method
+// returns when its context ends, and after Config.Timeout at the latest unless its comment says otherwise.
 type User struct {
 	agent *Agent
 	credentials
-	secret []byte          // proves that the user's request ids and its ticket belong to this agent
-	ctx    context.Context // ends when the agent closes or forgets the user
+	secret []byte          // proves to the nodes that the user's request ids and ticket belong to this agent
+	ctx    context.Context // canceled when the agent closes or forgets the user
 	cancel context.CancelFunc
 
-	clients int       // connections that have logged in as this user; guarded by agent.mu, like last
-	last    time.Time // when the last of them ended
+	clients int       // number of client connections logged in as this user; guarded by agent.mu, as is last
+	last    time.Time // when a logged-in client last left
 
-	ticket     atomic.Uint64 // see renewTicket; 0 without one
-	rotated    atomic.Bool   // the nodes refuse the password
-	refused    atomic.Bool   // and there is no other way in
+	ticket     atomic.Uint64 // replaces the password on new connections; 0 if there is none: see renewTicket
+	rotated    atomic.Bool   // the nodes refuse the password, though the ticket may still work
+	refused    atomic.Bool   // the user cannot log in at all, with neither password nor ticket
 	wakeKeeper chan struct{}
 
 	pool      pool
@@ -58,34 +58,37 @@ func newUser(a *Agent, who credentials) *User {
 	return u
 }
 
-// UserName returns the name of the user.
+// UserName returns the name of the ACL user.
 func (u *User) UserName() string { return u.name }
 
-// Users returns the rights of all users that have logged in here, without passwords.
+// Users returns the ACL rules, without passwords, of all users that have logged in through this agent.
 func (u *User) Users() *fsm.Users { return u.agent.rights.Load() }
 
-// LearnUsers waits until a node has said what the agent's own user may do, for as long as ctx allows.
+// LearnUsers waits until the agent has a node, whose login reports the permissions of the agent's own user. Only ctx
+// bounds the wait.
 func (u *User) LearnUsers(ctx context.Context) (bool, error) {
 	_, err := u.agent.nodes.wait(ctx)
 	return err == nil, err
 }
 
-// LearnRights asks a node what the user may do now, and for what Setting and Status return.
+// LearnRights fetches the user's current permissions from a node, and refreshes what Setting and Status return.
 func (u *User) LearnRights(ctx context.Context) error {
 	_, err := u.refresh(ctx)
 	return err
 }
 
-// Setting returns one of the node's settings that apply to the agent's clients. It is a second old at most.
+// Setting returns one of the node's settings that apply to the agent's clients, from a cache that the monitor refreshes
+// every second.
 func (u *User) Setting(name string) (string, bool) {
 	value, ok := u.agent.limits.Load().settings[name]
 	return value, ok
 }
 
-// CheckScript leaves it to the node.
+// CheckScript accepts every script, because the node checks it when the command arrives.
 func (u *User) CheckScript([][]byte) error { return nil }
 
-// Status says which node the agent uses.
+// Status returns the part of a node's status that an agent knows, such as the node in use, its distance and the cluster
+// version.
 func (u *User) Status() status.Status {
 	limits := u.agent.limits.Load()
 	now := status.Status{MaxStaged: limits.maxStaged, Version: limits.version}
@@ -102,7 +105,7 @@ func (u *User) Status() status.Status {
 	return now
 }
 
-// close ends the user. What waits gets an error, and the cluster forgets the requests and the ticket.
+// close stops the user. Its pending commands fail, and the cluster is asked to remove its registration and ticket.
 func (u *User) close(ctx context.Context) {
 	u.outbox.Close()
 	if u.outbox.Registered() || u.ticket.Load() != 0 {

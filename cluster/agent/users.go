@@ -9,14 +9,15 @@ import (
 	"holdfast/fsm"
 )
 
-// userTime is how long a user without clients is kept. An application may log in for each request.
+// idleUserTimeout is how long a User without clients is kept, because an application may log in for each request.
 const userTime = time.Minute
 
-// sparePasswords is how many users of one name are kept without clients: enough for a rotation. A user without a password
-// accepts any, so there could be one for each login.
+// sparePasswords is how many Users with the same name are kept without clients, which is enough for a password
+// rotation. A limit is needed because an ACL user with nopass accepts any password, so each login could create a User.
 const sparePasswords = 2
 
-// join counts a client of a user. It returns nil if the user is unknown and must not be created.
+// join returns the User for some credentials and counts one more client of it. It returns nil if the User does not
+// exist and create is false.
 func (a *Agent) join(who credentials, create bool) *User {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -37,10 +38,11 @@ func (a *Agent) join(who credentials, create bool) *User {
 	return u
 }
 
-// Leave ends what Login has begun.
+// Leave releases a User that Login has returned.
 func (u *User) Leave() { u.leave(true) }
 
-// leave counts a client out. One that has not got in does not prolong the user's life.
+// leave counts one client of the user less. wasIn is false after a failed login, which does not extend the time for
+// which the user is kept.
 func (u *User) leave(wasIn bool) {
 	a := u.agent
 	a.mu.Lock()
@@ -58,7 +60,7 @@ func (u *User) leave(wasIn bool) {
 	}
 }
 
-// removeSpare needs a.mu.
+// removeSpare removes u from the users without clients. The caller must hold a.mu.
 func (a *Agent) removeSpare(u *User) {
 	a.spare[u.name] = slices.DeleteFunc(a.spare[u.name], func(other *User) bool { return other == u })
 	if len(a.spare[u.name]) == 0 {
@@ -66,7 +68,7 @@ func (a *Agent) removeSpare(u *User) {
 	}
 }
 
-// forgetUsers ends users that have had no client for a while.
+// forgetUsers closes users that have had no client for idleUserTimeout.
 func (a *Agent) forgetUsers(now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -77,7 +79,7 @@ func (a *Agent) forgetUsers(now time.Time) {
 	}
 }
 
-// forget needs a.mu.
+// forget removes a user and closes it in the background. The caller must hold a.mu.
 func (a *Agent) forget(u *User) {
 	a.removeSpare(u)
 	delete(a.users, u.credentials)
@@ -95,7 +97,8 @@ func (a *Agent) allUsers() []*User {
 	return slices.Collect(maps.Values(a.users))
 }
 
-// watcher returns the user that the monitor logs in as: the agent's own, or a client's if the nodes refuse that.
+// monitorUser returns the user that the monitor logs in as: the agent's own, or a client's if the nodes refuse the
+// agent's own.
 func (a *Agent) watcher() *User {
 	if a.LoggedIn() {
 		return a.User
@@ -107,7 +110,7 @@ func (a *Agent) watcher() *User {
 	return a.User
 }
 
-// learn takes what the node in use says of a user and of its own limits.
+// learn records the limits, the settings and the user's permissions from a node's answer to OPEN.
 func (a *Agent) learn(said *welcome) {
 	settings := map[string]string{}
 	for _, setting := range said.Settings {
@@ -131,7 +134,7 @@ func (a *Agent) learn(said *welcome) {
 	}
 }
 
-// limits are those of the node in use: see welcome.
+// limits holds the limits, settings and cluster version that a node has last reported: see agentproto.Welcome.
 type limits struct {
 	maxMessage int
 	maxStaged  int64
@@ -139,10 +142,10 @@ type limits struct {
 	version    fsm.Version
 }
 
-// maxBatchBytes limits what several commands take in one message. A longer command has a message of its own.
+// maxBatchBytes limits the size of a message that holds several commands. A longer command gets a message of its own.
 const maxBatchBytes = 1 << 20
 
-// batchBytes is maxBatchBytes, or less for a node with a low limit.
+// batchBytes returns maxBatchBytes, or half of the node's limit for a message if that is less.
 func (a *Agent) batchBytes() int {
 	if limit := a.limits.Load().maxMessage; limit > 0 {
 		return min(maxBatchBytes, limit/2)
@@ -150,7 +153,8 @@ func (a *Agent) batchBytes() int {
 	return maxBatchBytes
 }
 
-// fitting returns how many of n commands may share a message, at least one.
+// fitting returns how many of n items, whose commands calls returns, fit into one message. It is at least one unless n
+// is 0.
 func (a *Agent) fitting(n int, calls func(i int) []fsm.Call) int {
 	left := a.batchBytes()
 	for i := range n {
@@ -167,12 +171,12 @@ func (a *Agent) fitting(n int, calls func(i int) []fsm.Call) int {
 	return n
 }
 
-// fittingCalls returns the first calls that may share a message.
+// fittingCalls returns the longest prefix of calls that fits into one message, with at least one call.
 func (a *Agent) fittingCalls(calls []fsm.Call) []fsm.Call {
 	return calls[:a.fitting(len(calls), func(i int) []fsm.Call { return calls[i : i+1] })]
 }
 
-// fittingRequests is fittingCalls for requests.
+// fittingRequests returns the longest prefix of a group that fits into one message, with at least one request.
 func (a *Agent) fittingRequests(group []fsm.Request) []fsm.Request {
 	return group[:a.fitting(len(group), func(i int) []fsm.Call { return group[i].Calls })]
 }

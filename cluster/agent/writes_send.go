@@ -15,24 +15,54 @@ import (
 	"holdfast/internal/errcode"
 )
 
-// writes is the state of a user's writes beside the outbox.
+// writes holds the state of sendWrites, the goroutine that sends a user's outbox to the node in use.
+//
+// When a connection breaks, the agent cannot know whether the in-flight writes have run. It has to send them again,
+// perhaps to another node, and they must not be applied twice. The agent, not the node, therefore gives each write its
+// id:
+//
+//   - Register. REGISTER enters the hash of the user's secret in the log, and the index of that entry becomes the
+//     incarnation. A request's id is the incarnation and a sequence number from the outbox.
+//   - Send. sendWrites takes the waiting groups from the outbox as a batch, and sends that in a WRITE. Batches overlap
+//     only if the overlap plan allows it.
+//   - Resend. Without a definite answer, send returns the batch to the outbox. The keyspace runs each id at most once,
+//     and answers a repetition with the reply that it has retained.
+//   - Acknowledge. Each batch carries the low-water mark, up to which all requests are answered or abandoned. The
+//     keyspace drops their replies, and never runs them afterwards.
+//
+// These invariants apply each write at most once, and keep its reply truthful:
+//
+//  1. A request that may have run is resent only under the same id. Under a new id, the keyspace would apply it twice.
+//  2. When the incarnation changes, because the registration has expired or the cluster is another, the requests that
+//     may have run fail with UNCERTAIN. Only the others are sent under the new incarnation.
+//  3. A batch is taken only once there is a connection, because its requests then count as sent. Otherwise a write that
+//     timed out without a node would be UNCERTAIN, though it cannot have run.
+//  4. A batch with resent requests is marked Again. A node that refuses such a request, as after a change of
+//     permissions, does so through the log, where the reply of an earlier attempt wins; below cluster version 6 it
+//     answers UNCERTAIN. Otherwise a write that has run could be reported as denied.
+//  5. An idle user renews its registration with an empty write (see renewRegistration). Otherwise the cluster would
+//     drop it after a minute, and with it the keys that the user's clients WATCH.
+//
+// TestPipelinesOfAgent and TestEveryCommandRunsOnce in test/sim, and TestRequestsOfOldCluster, guard this. See
+// docs/internals/replication.md#resending.
 type writes struct {
 	wake     chan struct{}
-	answered atomic.Int64          // Unix nanoseconds: when the cluster last answered a batch or a registration
-	doubted  atomic.Bool           // a write has failed since: see keepWriting
-	recheck  atomic.Bool           // sendWrites has to ask whether the registration still holds
-	stuck    atomic.Pointer[error] // why writes cannot run; nil if they can
+	answered atomic.Int64          // Unix nanoseconds at which the cluster last answered a batch or a registration
+	doubted  atomic.Bool           // a write has failed, so renewRegistration must test whether writes work
+	recheck  atomic.Bool           // sendWrites must send REGISTER again, to check that the registration still holds
+	stuck    atomic.Pointer[error] // error of the last test write, which makes the agent unready; nil if writes work
 
-	forgotten atomic.Bool   // a node has said that the registration no longer holds
-	pause     atomic.Int64  // a backoff
-	landed    chan struct{} // gets an element for each batch that was sent in the background
+	forgotten atomic.Bool   // a node has answered FORGOTTEN, so sendWrites must register again
+	pause     atomic.Int64  // the backoff before a resend, shared by the in-flight batches
+	landed    chan struct{} // receives an element whenever a batch that was sent in the background completes
 
-	// Only sendWrites uses these.
-	registeredIn string // the cluster that gave the outbox its incarnation
-	flying       int    // batches in the background, as far as landed has been read
+	// Only the goroutine sendWrites uses the following fields.
+	registeredIn string // id of the cluster that gave the outbox its incarnation
+	flying       int    // number of background batches whose element in completed has not been received
 }
 
-// sendWrites sends what is in the outbox. As at a node, batches overlap only if the overlap rule says so.
+// sendWrites registers the user and sends the batches of its outbox, until the user closes. As at a node, several
+// batches are in flight only if the overlap plan allows it.
 func (u *User) sendWrites() {
 	w := &u.writes
 	var memory []byte
@@ -48,7 +78,7 @@ func (u *User) sendWrites() {
 		}
 		for u.ctx.Err() == nil && u.outbox.WakeAt(1) > 0 {
 			if w.forgotten.Load() {
-				w.land(0) // Register would give the others up as uncertain, though they have not run either
+				w.land(0) // Register would fail in-flight batches as UNCERTAIN, though they have not run either
 				w.forgotten.Store(false)
 				u.outbox.Register(0)
 			}
@@ -75,7 +105,7 @@ func (u *User) sendWrites() {
 				u.agent.wg.Go(func() {
 					u.send(c, b, message)
 					w.landed <- struct{}{}
-					notify(w.wake) // what a node has left out of the batch waits again
+					notify(w.wake) // requests that the node has left unanswered are waiting again
 				})
 				w.land(room)
 				continue
@@ -91,29 +121,31 @@ func (u *User) sendWrites() {
 	}
 }
 
-// isSaturated reports whether the batch after b, for which so many groups wait, would gain little from more. The senders of b may
-// then be throttled, so it must not wait for their return.
+// isSaturated reports whether the batch after b, for which the given number of groups wait, would gain little from more
+// requests. The clients in b may then be throttled, so the next batch must not wait for their next commands.
 func isSaturated(b outbox.Batch, waiting int) bool {
 	const manyRequests = 2048
 	return b.Count >= manyRequests || len(b.Requests) >= maxBatchBytes/2 && waiting >= b.Groups()
 }
 
-// registerEarly spares the first write of a new agent the round trips of the registration. If it fails, that write tries again.
+// registerEarly registers as soon as there is a node, which spares the agent's first write those round trips. If it
+// fails, that write registers.
 func (u *User) registerEarly() {
 	if _, err := u.agent.nodes.wait(u.ctx); err == nil && u.LoggedIn() {
 		u.register()
 	}
 }
 
-// land waits until at most so many batches are left in the background.
+// awaitInflight waits until at most left batches are in flight in the background.
 func (w *writes) land(left int) {
 	for ; w.flying > left; w.flying-- {
 		<-w.landed
 	}
 }
 
-// connForWrites returns a connection to the cluster that the user is registered in, or nil if sendWrites has to start over.
-// It comes before the batch, because a request in a batch counts as sent: it would end as uncertain while there is no node.
+// connForWrites returns a connection to the cluster in which the user is registered, or nil if sendWrites must start
+// over. It is called before a batch is taken, because the requests in a batch count as sent, and would time out as
+// UNCERTAIN while there is no node.
 func (u *User) connForWrites() *conn {
 	c, err := u.take(u.ctx)
 	if err != nil {
@@ -123,7 +155,8 @@ func (u *User) connForWrites() *conn {
 	w := &u.writes
 	w.registeredIn = cmp.Or(w.registeredIn, c.cluster)
 	if w.registeredIn != c.cluster {
-		// An incarnation is a log index of one cluster. Requests that the old one may have run end as uncertain.
+		// An incarnation is a log index, and means nothing in another cluster. Requests that the old cluster may have
+		// run fail with UNCERTAIN.
 		u.put(c)
 		u.outbox.Register(0)
 		return nil
@@ -131,10 +164,11 @@ func (u *User) connForWrites() *conn {
 	return c
 }
 
-// refusalsByID is the protocol from which a node does not refuse a resent request that may have run.
+// refusalsByID is the first agent protocol in which a node does not refuse a resent request that may already have run.
 const refusalsByID = 4
 
-// send sends the message of a batch, and reports whether the requests have run. If not, they wait again or have an error.
+// send sends the WRITE message of a batch, and reports whether the node has answered with replies. If not, the requests
+// have failed or are back in the outbox, to be resent.
 func (u *User) send(c *conn, b outbox.Batch, message []byte) bool {
 	isOld := c.welcome.Protocol < refusalsByID
 	var answer []byte
@@ -156,12 +190,12 @@ func (u *User) send(c *conn, b outbox.Batch, message []byte) bool {
 	case isBroken(err), errcode.Has(err, "UNCERTAIN"):
 	case base.IsUnstorable(err):
 		u.outbox.NotRun(b.ID, err)
-	case errcode.Has(err, "CLUSTERDOWN"): // another node may still run them, or the same one later
+	case errcode.Has(err, "CLUSTERDOWN"): // this attempt did not run, but a resend may succeed here or at another node
 		u.outbox.NotRun(b.ID, nil)
 	case errcode.Has(err, "FORGOTTEN"):
 		u.outbox.NotRun(b.ID, nil)
 		u.writes.forgotten.Store(true)
-	default: // the batch is at fault, and would hold up all others
+	default: // the batch itself is at fault, and resending it would block all later writes
 		u.outbox.GiveUp(b.ID, err)
 		return false
 	}
@@ -172,8 +206,9 @@ func (u *User) send(c *conn, b outbox.Batch, message []byte) bool {
 	return false
 }
 
-// register makes the cluster keep the replies to this user's requests. It tries once. A cluster that knows the user's secret
-// answers with the same incarnation.
+// register asks the cluster for the user's incarnation, under which the keyspace deduplicates requests and retains
+// their replies. A cluster that knows the user's secret returns the same incarnation again. After a refusal or a
+// timeout, the caller has to retry.
 func (u *User) register() {
 	begun := time.Now()
 	_, err := u.pooled(u.ctx, func(c *conn) error {
@@ -198,14 +233,15 @@ func (u *User) register() {
 		return
 	}
 	if err != outbox.ErrNoLeader && !u.outbox.Registered() {
-		u.outbox.Refuse(begun, err) // the user may not log in any more, there are too many agents, or there is no node
+		u.outbox.Refuse(begun, err) // the login is refused, the user has too many agents, or there is no node
 	}
 	u.agent.limitedLog.Warn("registration failed; retrying", "user", u.name, "error", err)
 	ctxtime.Sleep(u.ctx, slowAnswer)
 }
 
-// keepWriting sends a write without an effect when the user has been quiet, because the cluster would forget its registration
-// and with it its watched keys. It does so too after a write has failed, and the outcome decides whether the agent is ready.
+// renewRegistration sends a write without an effect if the user has been idle, because the cluster would otherwise drop
+// its registration and with it the keys that its clients WATCH. It also sends one after a write has failed, and the
+// result decides whether the agent is ready.
 func (u *User) keepWriting() {
 	w := &u.writes
 	if !u.LoggedIn() {
@@ -216,11 +252,12 @@ func (u *User) keepWriting() {
 	if !doubted && !quiet {
 		return
 	}
-	// After a rollback, a node before protocol 2 does not say that it has forgotten the agent.
+	// After a rollback of the log, a node of protocol 1 does not report that it has lost the registration, so a failed
+	// write triggers REGISTER.
 	w.recheck.Store(doubted)
-	nothing := fsm.Call{Args: respconn.Args("UNAWAIT", "0")} // no client has this number
+	nothing := fsm.Call{Args: respconn.Args("UNAWAIT", "0")} // a no-op, because no client has the number 0
 	_, err := u.Write(u.ctx, []fsm.Request{{Calls: []fsm.Call{nothing}}}, 0)
-	if err == nil || base.IsUnstorable(err) { // reads go on with full disks, and no other agent could do better
+	if err == nil || base.IsUnstorable(err) { // stay ready with full disks: reads still work, and no other agent could do better
 		w.stuck.Store(nil)
 	} else {
 		w.stuck.Store(&err)
