@@ -5,9 +5,9 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// agentAwait makes the connection hear what the agent's clients get that have waited. If the connection has no room for a long reply, the
-// agent has to ask again.
-// That is the second choice, because the keyspace keeps only so many bytes of replies.
+// agentAwait turns the connection into a stream of the replies for the agent's blocked clients: see agentproto.Await.
+// If the output buffer has no room for a long reply, the agent gets fsm.Dropped and has to ask again. That is only a
+// fallback, because the keyspace retains a limited number of bytes of replies.
 func agentAwait(c *conn, message []byte) ([]byte, error) {
 	m, err := agentproto.DecodeAwait(message)
 	if err != nil || c.agent.stopAnswers != nil {
@@ -26,7 +26,7 @@ func agentAwait(c *conn, message []byte) ([]byte, error) {
 	return nil, nil
 }
 
-// stopAwaiting ends what agentAwait has begun.
+// stopAwaiting stops the stream that agentAwait has started, if there is one.
 func (a *agentLink) stopAwaiting() {
 	if a.stopAnswers != nil {
 		a.stopAnswers()

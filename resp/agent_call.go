@@ -5,8 +5,8 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// agentCall runs a command of this package as if the connection had sent it. It leaves the connection's database alone, because
-// nothing has checked the one in the message.
+// agentCall answers AGENT CALL: it runs a command of this package as if the agent's connection had sent it. It ignores
+// the database in the message, which nothing has validated.
 func agentCall(c *conn, message []byte) ([]byte, error) {
 	done, err := c.agent.reserveDecoded(agentproto.CallsMemory(message))
 	if err != nil {
@@ -25,7 +25,7 @@ func agentCall(c *conn, message []byte) ([]byte, error) {
 	if !c.waitForPauseOf(found, args) {
 		return nil, errNoReply
 	}
-	if found.changesState() && c.hasEnded() { // this node was frozen or paused, and the agent has long since answered its client
+	if found.changesState() && c.hasEnded() { // this node was frozen or paused, and the agent has already given up on the command
 		return nil, errGone
 	}
 	db := c.db
@@ -36,10 +36,11 @@ func agentCall(c *conn, message []byte) ([]byte, error) {
 	return reply, nil
 }
 
-// calledByAgents lists what an agent sends in AGENT CALL for itself.
+// calledByAgents lists the commands that an agent sends in AGENT CALL on its own behalf, and not for a client.
 var calledByAgents = map[string]bool{"agent|report": true, "agent|clients": true, "agent|migration": true, "agent|settle": true, "select": true}
 
-// checkCall checks the command line in AGENT CALL like dispatch.
+// checkCall looks up the command in AGENT CALL, and checks its arity, that agents may send it, and the user's
+// permissions.
 func (a *agentLink) checkCall(args [][]byte) (*row, error) {
 	found, err := a.env.table.lookup(args)
 	switch {

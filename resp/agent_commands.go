@@ -10,10 +10,9 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// An agent serves the clients on its host, and sends what they want to a node: see package agent. It uses
-// the clients' port, and has the rights of the user that it has logged in as. Every message of an agent is
-// one of these commands with a single argument, and every answer is a single string. Package agentproto encodes
-// both.
+// agentCommands has the rows of AGENT, the node's side of the agent protocol, which package agentproto specifies. An
+// agent (package agent) is a sidecar that forwards its clients' commands to a node's client port, with the permissions
+// of the ACL user that it has logged in as.
 var agentCommands = []localCommand{{
 	Command: fsm.Command{Name: agentproto.Command, Arity: -2, Group: "connection", Since: "7.2.0",
 		Summary: "Carries the internal protocol of holdfast agent.", Cost: "Depends on subcommand."},
@@ -42,10 +41,11 @@ var agentCommands = []localCommand{{
 	},
 }}
 
-// agentHandler answers a message.
+// agentHandler decodes the message of one subcommand of AGENT, runs it, and returns the encoded answer.
 type agentHandler func(c *conn, message []byte) ([]byte, error)
 
-// agentCommand returns a row. Every user may send it, because what it contains is checked by itself.
+// agentCommand returns the row of a subcommand that needs a login. Every ACL user may send it, because the handler
+// checks the permissions for the commands inside the message.
 func agentCommand(name string, flags fsm.Flags, summary string, run agentHandler) localCommand {
 	return agentRow(name, flags, summary, func(c *conn, message []byte) ([]byte, error) {
 		if !c.login.authenticated {
@@ -55,7 +55,7 @@ func agentCommand(name string, flags fsm.Flags, summary string, run agentHandler
 	})
 }
 
-// agentGreeting returns a row for a message that comes before the login.
+// agentGreeting returns the row of a subcommand that is allowed before the login.
 func agentGreeting(name, summary string, run agentHandler) localCommand {
 	return agentRow(name, fsm.Stale, summary, run)
 }
@@ -67,7 +67,7 @@ func agentRow(name string, flags fsm.Flags, summary string, run agentHandler) lo
 		retry: atAgent,
 		run: func(c *conn, args [][]byte) (fsm.Reply, error) {
 			answer, err := run(c, args[2])
-			if err != nil || c.subs.sub != nil { // a subscriber gets its answers as messages
+			if err != nil || c.subs.sub != nil { // on a stream, the handler has pushed any answer as an event
 				return nil, err
 			}
 			return fsm.Bulk(answer), nil
@@ -82,10 +82,11 @@ var (
 	errNotForAgents = fsm.NewError("ERR", "an agent cannot send this command")
 )
 
-// agentOpen answers with an agentproto.Welcome.
+// agentOpen answers AGENT OPEN with an agentproto.Welcome, and marks the connection as an agent's. It is also the
+// agent's liveness check.
 func agentOpen(c *conn, message []byte) ([]byte, error) {
 	noteSource(c, message)
-	now := c.server.node.Membership() // the agent leaves a node that does not answer soon
+	now := c.server.node.Membership() // must not block: the agent fails over if the answer is late
 	c.agent.opened = true
 	user := *c.login.user
 	user.Passwords = nil
@@ -104,8 +105,9 @@ func agentOpen(c *conn, message []byte) ([]byte, error) {
 	return welcome.Encode(), nil
 }
 
-// reserveDecoded accounts for the memory that a message takes when it is decoded, until done is called. The message
-// itself is accounted for already.
+// reserveDecoded reserves the bytes that decoding a message will take, until done is called. It fails if they exceed
+// half of Config.InflightBytes, or are not available within Config.StallTimeout. The encoded message is already
+// accounted for.
 func (a *agentLink) reserveDecoded(bytes int) (done func(), err error) {
 	if bytes <= freeDecoded {
 		return func() {}, nil
@@ -121,10 +123,11 @@ func (a *agentLink) reserveDecoded(bytes int) (done func(), err error) {
 	return func() { a.env.inflight.Release(int64(bytes)) }, nil
 }
 
-// freeDecoded is how much a message may take without being accounted for: more than most take.
+// unreservedBytes is how much memory a decoded message may take without a reservation. Most messages take less.
 const freeDecoded = 1 << 20
 
-// agentName returns the name of an agent that has shown its secret. Nobody can find the secret of a name.
+// agentName returns an agent's name in the cluster, which is the SHA-256 hash of its secret. Knowing the name does not
+// let anybody pose as the agent.
 func agentName(secret []byte) string {
 	sum := sha256.Sum256(secret)
 	return hex.EncodeToString(sum[:])

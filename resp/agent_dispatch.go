@@ -9,8 +9,8 @@ import (
 	"holdfast/resp/internal/grant"
 )
 
-// agentLink is the node's side of an agent's connection. It checks, runs and counts the commands of the agent's clients, as conn does
-// for a client of its own. The handlers of AGENT decode the messages for it, and encode the answers.
+// agentLink is the node's side of an agent's connection. It checks, runs and counts the commands of the agent's
+// clients, as conn does for a direct client. The handlers of AGENT decode the messages for it, and encode the answers.
 type agentLink struct {
 	env      *environment
 	node     Node
@@ -22,32 +22,33 @@ type agentLink struct {
 	login    *login
 
 	opened       bool                   // the client has sent AGENT OPEN, so it is an agent
-	protocol2    bool                   // it has sent AGENT PULSE, so it speaks protocol 2 or later
-	stopAnswers  func()                 // ends what AGENT AWAIT has begun; nil before that
-	migratesFrom atomic.Pointer[string] // nil unless the agent takes part in a migration from this source; others read it
+	protocol2    bool                   // the agent has sent AGENT PULSE, so it speaks protocol 2 or later
+	stopAnswers  func()                 // stops the stream that AGENT AWAIT has started; nil without one
+	migratesFrom atomic.Pointer[string] // source of the agent's migration, or nil; other connections read it
 }
 
-// check checks a command line of an agent's client like dispatch.
+// check looks up a command that an agent forwards for a client, and checks its database, its arity and the user's
+// permissions. It also accepts the internal forms in which agents send WATCH, grants and blocking commands.
 func (a *agentLink) check(call fsm.Call) (*row, error) {
 	args := call.Args
 	unknownDB := call.DB >= fsm.Databases && int64(call.DB) >= a.env.settings.Load().databases
 	if unknownDB && a.login.store.Status().Version < fsm.VersionDatabases {
-		return nil, fsm.ErrDBIndex // the leader may be unable to decode it; from version 4 on, the keyspace decides
+		return nil, fsm.ErrDBIndex // the leader may be unable to decode this database; from cluster version 4 on, the keyspace checks it
 	}
-	if row := a.env.table.watchRow(args); row != nil { // it has the number of a client
+	if row := a.env.table.watchRow(args); row != nil { // args[1] is a client's number, which the ACL check must skip
 		return row, a.login.check(row, append(args[:1:1], args[2:]...), "toplevel")
 	}
 	if string(args[0]) == fsm.GrantName {
 		return a.env.table.grant, a.checkGrant(args)
 	}
-	if strings.EqualFold(string(args[0]), "XAWAIT") { // what an agent sends for a client's XREAD
+	if strings.EqualFold(string(args[0]), "XAWAIT") { // the form in which an agent sends a client's XREAD
 		args = append([][]byte{[]byte("XREAD")}, args[1:]...)
 	}
 	waits := fsm.Waits(args)
-	if waits && len(args) == 2 { // UNAWAIT number
+	if waits && len(args) == 2 { // "UNAWAIT number" needs no permission, and counts as a PING
 		return a.env.table.rows["PING"], nil
 	}
-	if waits { // AWAIT number command
+	if waits { // "AWAIT number command..." is checked as the command that it wraps
 		args = args[2:]
 	}
 	row, err := a.env.table.lookup(args)
@@ -70,7 +71,8 @@ func (a *agentLink) check(call fsm.Call) (*row, error) {
 	return row, nil
 }
 
-// watchRow returns the row of WATCH or UNWATCH if a connection has sent it to the keyspace for its client.
+// watchRow returns the row of WATCH or UNWATCH if args is the keyspace's form of that command, which has a client's
+// number as its first argument. Otherwise it returns nil.
 func (t *table) watchRow(args [][]byte) *row {
 	row := find(t.rows, args[0])
 	if row != nil && (row.full == "watch" && len(args) > 2 || row.full == "unwatch" && len(args) == 2) {
@@ -79,12 +81,13 @@ func (t *table) watchRow(args [][]byte) *row {
 	return nil
 }
 
-// count adds commands to the statistics. Each has one reply.
+// count adds an agent's commands to the node's statistics, and divides took evenly among them. rows, calls and replies
+// are parallel.
 func (a *agentLink) count(rows []*row, calls []fsm.Call, replies []fsm.Reply, took time.Duration) {
 	took /= time.Duration(max(1, len(rows)))
 	commands := 0
 	for i, row := range rows {
-		if row == a.env.table.grant { // no client has sent it
+		if row == a.env.table.grant { // the agent has added this request for a grant, so it is no client's command
 			continue
 		}
 		commands++
@@ -99,7 +102,8 @@ func (a *agentLink) count(rows []*row, calls []fsm.Call, replies []fsm.Reply, to
 	a.activity.observeClient(a.profile, rows, calls, took)
 }
 
-// withRefusals puts replies where there are no refusals, as far as there are any: the other commands have not run.
+// withRefusals fills the nil elements of refusals with replies, in order and in place. The result ends at the first nil
+// element for which no reply is left, because that command has not run.
 func withRefusals(refusals, replies []fsm.Reply) []fsm.Reply {
 	all := refusals[:0]
 	for _, reply := range refusals {

@@ -19,16 +19,17 @@ func (s subscription) forAgent() agentproto.Subscription {
 	return agentproto.Subscription{Kind: uint64(s.kind), Name: s.name}
 }
 
-// sharedQueue divides the queue of an agent's connection among its subscriptions. Each may have the hard limit of one client,
-// and all together twice that.
+// sharedQueue divides the output queue of an agent's connection among its subscriptions. Each may use the hard output
+// limit of one client, and all together twice that.
 type sharedQueue struct {
 	quota.Table[subscription]
-	lost map[subscription]bool // these have a loss in the queue
+	lost map[subscription]bool // subscriptions with an EventLoss in the queue, whose further messages are dropped
 }
 
 func (q *sharedQueue) reset() { *q = sharedQueue{} }
 
-// pushToAgent queues a message for the clients of one subscription. Without a reply, the message is lost.
+// pushToAgent queues a message for the agent's clients of one subscription. If reply is nil or exceeds the
+// subscription's share of the queue, an agent of protocol 2 or later gets an EventLoss instead.
 func (q *pushQueue) pushToAgent(at status.Position, to subscription, reply fsm.Reply, authors []byte) {
 	m := fsm.Bulk(agentproto.Event{Kind: agentproto.EventMessage, At: at, To: to.forAgent(), Payload: reply, Authors: authors}.Encode())
 	shared := q.shared
@@ -52,7 +53,8 @@ func (q *pushQueue) pushToAgent(at status.Position, to subscription, reply fsm.R
 	}
 }
 
-// tellAgent queues what is no message. An agent of protocol 2 waits for each answer, so there is little of that.
+// pushControl queues a confirmation or a refusal for an agent, with room beyond the limit for pub/sub messages. Few
+// accumulate, because an agent of protocol 2 or later waits for each confirmation.
 func (q *pushQueue) tellAgent(message []byte) {
 	q.mu.Lock()
 	fits := q.shared != nil && int64(len(q.pending)) < 3*q.hardLimit()
@@ -72,8 +74,9 @@ func (q *pushQueue) queueLocked(m fsm.Reply) {
 	}
 }
 
-// refuseLocked stops the messages of one subscription of an agent. The name stays until the agent gives it up, because only the
-// connection's own goroutine changes the names.
+// refuseLocked stops the messages of one subscription of an agent, and sends an EventRefusal. The subscription stays in
+// s.names until the agent removes it, because only the connection's own goroutine may change s.names. The caller must
+// hold h.mu.
 func (h *hub) refuseLocked(s *subscriber, to subscription, why error) {
 	members := h.byName(to.kind)[to.name]
 	delete(members, s)
@@ -85,9 +88,9 @@ func (h *hub) refuseLocked(s *subscriber, to subscription, why error) {
 
 var errMissed = fsm.NewError("MISSED", "this node has not retained all messages since that position")
 
-// agentListen begins or changes the subscriptions of an agent.
-// If the agent comes from another node, it first gets what it has missed. If it repeats its
-// subscription to all changes, it first gets those of the writes that this node has answered.
+// agentListen answers AGENT LISTEN, which changes an agent's subscriptions: see agentproto.Listen. An agent that
+// resumes first gets the messages that it has missed. One that repeats its subscription to all key changes first gets
+// the changes of all writes that this node has answered.
 func agentListen(c *conn, message []byte) ([]byte, error) {
 	done, err := c.agent.reserveDecoded(agentproto.ListenMemory(message))
 	if err != nil {
@@ -102,7 +105,7 @@ func agentListen(c *conn, message []byte) ([]byte, error) {
 	for i, update := range m.Updates {
 		changes[i] = agentSubscription{subscription: subscription{subscriptionKind(update.Kind), update.Name}, clients: update.Clients}
 		changes[i].refusal = c.checkSubscription(changes[i])
-		if changes[i].refusal != nil && !c.agent.protocol2 { // an agent before protocol 2 knows no refusals
+		if changes[i].refusal != nil && !c.agent.protocol2 { // protocol 1 has no EventRefusal, so the whole request fails
 			return nil, changes[i].refusal
 		}
 	}
@@ -122,20 +125,20 @@ func agentListen(c *conn, message []byte) ([]byte, error) {
 	return nil, c.server.hub.listen(s, changes, resumptionOf(m), c.agent.protocol2)
 }
 
-// resumption is how far an agent has come at another node.
+// resumption says which messages an agent had received when its previous stream ended.
 type resumption struct {
-	away  time.Duration     // how long it has been without a node
-	known map[string]uint64 // by source, the number of the last message that it has
+	away  time.Duration     // how long the agent has been without a complete stream
+	known map[string]uint64 // for each source, the number of the last message that the agent has received
 }
 
-// agentSubscription is a change of one subscription.
+// agentSubscription is one update in AGENT LISTEN, with the result of its permission check.
 type agentSubscription struct {
 	subscription
 	clients int
-	refusal error // why the agent's user may not have it
+	refusal error // why the agent's user may not have the subscription; nil if it may
 }
 
-// resumptionOf returns nil if the agent does not resume.
+// resumptionOf returns the positions from which a LISTEN resumes, or nil if it does not resume.
 func resumptionOf(m agentproto.Listen) *resumption {
 	if !m.Resumes {
 		return nil
@@ -147,8 +150,8 @@ func resumptionOf(m agentproto.Listen) *resumption {
 	return from
 }
 
-// checkSubscription checks the user's right to a subscription that gains clients. As in Redis, one that exists needs only its
-// channel: see enforceACL.
+// checkSubscription checks the user's permission for a subscription that gains clients. As in Redis, an existing
+// subscription needs only the permission for its channel: see enforceACL.
 func (c *conn) checkSubscription(change agentSubscription) error {
 	if change.clients <= c.server.hub.clientsOf(c.subs.sub, change.subscription) {
 		return nil
@@ -176,11 +179,12 @@ func (h *hub) repeatsChanges(s *subscriber, changes []agentSubscription) bool {
 	return h.clientsOf(s, all) > 0 && slices.ContainsFunc(changes, func(change agentSubscription) bool { return change.subscription == all })
 }
 
-// maxReplay is how often messages may be compared with patterns for an agent that comes from another node. All
-// other messages wait meanwhile.
+// maxReplay limits the missed messages times the patterns of an agent that resumes, because all publishing waits during
+// a replay.
 const maxReplay = 5_000_000
 
-// listen changes the subscriptions of an agent. from is nil unless the agent wants what it has missed.
+// listen applies an agent's updates, replays the messages that it has missed if from is not nil, and confirms with the
+// current positions. It holds the hub's lock throughout, so no new message overtakes the replay.
 func (h *hub) listen(s *subscriber, changes []agentSubscription, from *resumption, protocol2 bool) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -213,7 +217,8 @@ func (h *hub) listen(s *subscriber, changes []agentSubscription, from *resumptio
 	return nil
 }
 
-// missedBy returns the messages to repeat for an agent. It fails if some are gone, or if that would take too long.
+// missedBy returns the messages to replay for an agent. It fails with MISSED if some are no longer retained, or if the
+// replay would exceed maxReplay.
 func (h *hub) missedBy(s *subscriber, changes []agentSubscription, from *resumption) ([]recentMessage, error) {
 	if from == nil {
 		return nil, nil
@@ -231,7 +236,8 @@ func (h *hub) missedBy(s *subscriber, changes []agentSubscription, from *resumpt
 	return missed, nil
 }
 
-// changeLocked applies one change. It returns a refusal only for an agent before protocol 2, and sends it to a later one.
+// changeLocked applies one update of an agent's subscriptions. It returns a refusal as an error for an agent of
+// protocol 1, and pushes it as an event to a later one. The caller must hold h.mu.
 func (h *hub) changeLocked(s *subscriber, change agentSubscription) error {
 	if change.clients == 0 {
 		h.removeLocked(s, change.kind, change.name)
@@ -255,7 +261,8 @@ func (h *hub) changeLocked(s *subscriber, change agentSubscription) error {
 	return nil
 }
 
-// positionsSince encodes the sources that have changed after a count of changes, which it brings up to date.
+// positionsSince returns an encoded EventPositions with the sources that have published since r.changes was *told, and
+// updates *told.
 func (r *recent) positionsSince(told *uint64) []byte {
 	event := agentproto.Event{Kind: agentproto.EventPositions}
 	for name, source := range r.sources {
@@ -267,10 +274,11 @@ func (r *recent) positionsSince(told *uint64) []byte {
 	return event.Encode()
 }
 
-// replay sends a message to one agent, for each of its subscriptions that fits. For patterns it takes steps: see maxMatching.
+// replay sends a retained message to one agent, once for each matching subscription. Pattern matching deducts its work
+// from *steps: see maxMatching.
 func (h *hub) replay(s *subscriber, m *recentMessage, steps *int) {
 	send := func(kind subscriptionKind, name string) {
-		if h.byName(kind)[name][s] > 0 { // s.names also has those that refuseLocked has stopped
+		if h.byName(kind)[name][s] > 0 { // s.names still has the subscriptions that refuseLocked has stopped
 			m.sendTo(map[*subscriber]int{s: 1}, kind, name)
 		}
 	}

@@ -7,9 +7,10 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// ticket stands in for a password on further connections of an agent: see AgentStore.RenewTicket.
+// ticket replaces a password on an agent's new connections, so that its clients survive a password rotation: see
+// AgentStore.RenewTicket.
 type ticket struct {
-	name   string // of the agent
+	name   string // the agent's name: see agentName
 	number uint64 // 0 if the connection has not logged in with a ticket
 }
 
@@ -18,14 +19,16 @@ var (
 	errLaterTicket = fsm.NewError("CLUSTERDOWN", "this node has not caught up with a leader; the command did not run")
 )
 
-// agentTicket renews the ticket of the connection's user, and answers with its number, or 0. A new one takes a password that is
-// valid now, so whoever has lost both cannot get back in. The message is the agent's secret.
+// agentTicket answers AGENT TICKET: it issues or renews the ticket of the connection's user, and returns the ticket's
+// number, or 0. A new ticket requires a password that is still valid, so an agent that has lost both cannot get back
+// in.
 func agentTicket(c *conn, message []byte) ([]byte, error) {
 	m, err := agentproto.DecodeIdentity(message)
 	if err != nil || len(m.Secret) < agentproto.MinSecretBytes {
 		return nil, errAgentMessage
 	}
-	// After a freeze, this node may get the message before it hears that the password is gone.
+	// Update the users first: after a freeze, this node may get the message before it learns that the password was
+	// removed.
 	ctx, cancel := context.WithTimeout(c.ctx, learnTimeout)
 	defer cancel()
 	if _, err := c.login.store.LearnUsers(ctx); err != nil {
@@ -37,7 +40,7 @@ func agentTicket(c *conn, message []byte) ([]byte, error) {
 	return agentproto.Number(number).Encode(), err
 }
 
-// agentResume logs in with a ticket.
+// agentResume answers AGENT RESUME, which logs the connection in with a ticket.
 func agentResume(c *conn, message []byte) ([]byte, error) {
 	m, err := agentproto.DecodeResume(message)
 	if err != nil {
@@ -46,19 +49,19 @@ func agentResume(c *conn, message []byte) ([]byte, error) {
 	return nil, c.login.byTicket(c.server.node, m.User, ticket{agentName(m.Secret), m.Ticket})
 }
 
-// admits reports whether a ticket lets a user in, who may be nil.
+// admits reports whether the ticket is valid for a user that exists and is enabled. user may be nil.
 func (t ticket) admits(user *fsm.User, tickets AgentStore) bool {
 	return t.number != 0 && user != nil && user.Enabled && tickets.HasTicket(t.name, user.Name, t.number)
 }
 
-// noteUsers makes revokeDeleted notice if one of these users is deleted.
+// noteUsers remembers the names of the users, so that revokeDeleted notices when one is deleted.
 func (a *accounts) noteUsers(users *fsm.Users) {
 	for _, user := range users.All() {
 		a.ticketHolders.Store(user.Name, nil)
 	}
 }
 
-// revokeDeleted ends the tickets of the users that have been deleted, so that they do not hold for a new user of the same name.
+// revokeDeleted revokes the tickets of deleted users, so that they are not valid for a new user of the same name.
 func (s *Server) revokeDeleted(ctx context.Context) error {
 	for key := range s.accounts.ticketHolders.Range {
 		name := key.(string)
@@ -70,6 +73,6 @@ func (s *Server) revokeDeleted(ctx context.Context) error {
 		}
 		s.accounts.ticketHolders.Delete(name)
 	}
-	s.accounts.noteUsers(s.store.Users()) // one may have been created anew meanwhile
+	s.accounts.noteUsers(s.store.Users()) // a deleted user may have been created again meanwhile
 	return nil
 }

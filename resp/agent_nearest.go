@@ -7,8 +7,8 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// agentPing is the exchange by which an agent measures its round trip to this node. It needs no login, so the measuring is
-// not throttled. The message has the microseconds that the agent has measured so far if it uses this node, and otherwise 0.
+// agentPing answers AGENT PING, with which an agent measures its round trip to this node, and records the distance that
+// the agent reports. It needs no login, so login throttling does not distort the measurement.
 func agentPing(c *conn, message []byte) ([]byte, error) {
 	m, err := agentproto.DecodePing(message)
 	if err != nil {
@@ -23,7 +23,8 @@ var (
 	errNearlyFull  = fsm.NewError("CLUSTERDOWN", "this node is close to maxclients")
 )
 
-// agentReady answers with an error unless an agent may move here from a node that serves it well.
+// agentReady answers AGENT READY. It fails if this node is stopping, nearly at maxclients or not ready, so that no
+// agent moves here from a node that works.
 func agentReady(c *conn, _ []byte) ([]byte, error) {
 	switch s := c.server; {
 	case s.Leaving():
@@ -37,12 +38,12 @@ func agentReady(c *conn, _ []byte) ([]byte, error) {
 	return nil, nil
 }
 
-// pathTrier is a Node that can try its way to the leader.
+// pathProber is a Node that can probe its path to the leader.
 type pathTrier interface {
 	TryPath(ctx context.Context, ballast, onlyNode bool) error
 }
 
-// agentTrial answers with the ballast once a like message has been to the leader and back.
+// agentProbe answers AGENT TRIAL: it probes the path to the leader and back, and then echoes the message's padding.
 func agentTrial(c *conn, message []byte) ([]byte, error) {
 	m, err := agentproto.DecodeProbe(message)
 	node, ok := c.server.node.(pathTrier)

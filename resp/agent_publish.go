@@ -10,8 +10,8 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// agentPublish sends messages to all nodes. An agent numbers them, so that no client gets one twice if the agent
-// sends it again. The answer has the number of receivers of each.
+// agentPublish answers AGENT PUBLISH: it broadcasts an agent's messages to all nodes, and returns the number of
+// receivers of each. The agent numbers the messages, so that no subscriber gets one twice if the agent resends it.
 func agentPublish(c *conn, message []byte) ([]byte, error) {
 	m, err := agentproto.DecodePublish(message)
 	if err != nil {
@@ -36,7 +36,7 @@ func agentPublish(c *conn, message []byte) ([]byte, error) {
 		messages[i] = encodeQuestion(kind, p.Channel, p.Payload)
 		if err := c.checkACL(c.server.table.rows[name], [][]byte{[]byte(name), p.Channel, p.Payload}); err != nil {
 			replies[i] = errorReply(err)
-			messages[i] = nil // it keeps its number
+			messages[i] = nil // not sent, but it keeps its place, so later messages keep their numbers
 		}
 	}
 	if !c.server.pause.wait(c.ctx, true) {
@@ -50,19 +50,20 @@ func agentPublish(c *conn, message []byte) ([]byte, error) {
 	return agentproto.Replies(replies).Encode(), nil
 }
 
-// publishers has the sources of the last minute whose messages have come from agents at this node, by user. All nodes
-// remember each source.
+// publishers records, for each ACL user, the sources that have recently published through agents at this node. It
+// exists to limit their number, because every node has to remember every source.
 type publishers struct {
 	mu     sync.Mutex
 	byUser map[string]map[string]time.Time
 }
 
-// maxSources is how many sources a user may have at a node.
+// maxSources is how many sources of messages the agents of one ACL user may have at a node.
 const maxSources = 4096
 
 var errTooManySources = fsm.NewError("ERR", "too many agents of this user are publishing")
 
-// admit notes a message. It returns false if its source is new, and the user has too many.
+// admit records that a source has published. It returns false if the source is new and the user already has maxSources
+// recent ones.
 func (p *publishers) admit(user, source string, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -7,27 +7,27 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// pulse sends an agent a newline now and then while its request runs. So the agent can tell a slow request from a dead
-// connection, and the node notices an agent that has stopped waiting. The nil pulse does nothing.
+// keepalive periodically sends an agent a newline while the agent's request runs. The agent can thus tell a slow
+// request from a dead connection, and the node notices an agent that has stopped waiting. A nil keepalive does nothing.
 type pulse struct {
 	sock     *socket
 	interval time.Duration
 	timer    *time.Timer
 
-	mu sync.Mutex // keeps a newline from falling into a reply
+	mu sync.Mutex // keeps a newline from being written in the middle of a reply
 	on bool
 }
 
 const (
 	shortestPulse = 50 * time.Millisecond
 
-	// answersSilence is how long an agent may be silent on the connection on which it hears for its blocked clients. Then the
-	// node closes it, so that no element goes to a host that is gone.
+	// awaitIdleTimeout is how long an agent may be silent on its AGENT AWAIT stream. The node then closes the stream,
+	// so that no element is handed to a host that is gone.
 	answersSilence = 2 * time.Second
 )
 
-// agentPulse is the first message of an agent of protocol 2, and needs no login. It has the milliseconds between two signs of
-// life, or 0. The answer is the node's run id.
+// agentKeepalive answers AGENT PULSE, the first request of an agent of protocol 2 or later, which needs no login. It
+// turns on keepalives if the agent asks for them, and returns the node's run id.
 func agentPulse(c *conn, message []byte) ([]byte, error) {
 	m, err := agentproto.DecodeKeepalive(message)
 	if err != nil || c.agent.protocol2 {
@@ -54,7 +54,7 @@ func (p *pulse) start() {
 	}
 }
 
-// stop has to come before anything else is written.
+// stop ends the keepalives. It must be called before anything else is written to the connection.
 func (p *pulse) stop() {
 	if p == nil {
 		return

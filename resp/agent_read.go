@@ -7,11 +7,11 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// agentRead answers with the replies to the first commands, at least to one. Those that the user may not send do not run. It
-// answers all commands of a transaction.
+// agentRead answers AGENT READ with the replies to the first commands, at least one, or to all commands of a
+// transaction. A command that the user may not send does not run, and gets an error as its reply.
 func agentRead(c *conn, message []byte) ([]byte, error) {
 	local, needed := agentproto.PeekRead(message)
-	if c.login.provisional { // dispatch cannot see whether the reads may be stale
+	if c.login.provisional { // confirm the login here, because only the message says whether stale reads are allowed
 		if err := c.confirmLogin(local); err != nil {
 			return nil, err
 		}
@@ -72,7 +72,8 @@ func agentRead(c *conn, message []byte) ([]byte, error) {
 	return agentproto.ReadAnswer{Replies: replies, Outcomes: fates[:len(replies)], Index: index, HasIndex: true}.Encode(), nil
 }
 
-// read runs commands that have been checked. index is that of the state that they have seen, or 0.
+// read runs read-only commands that have passed the checks. index is the log index of the state that they have seen, or
+// 0 if it is unknown.
 func (a *agentLink) read(calls []fsm.Call, scope fsm.ReadScope, local bool) (replies []fsm.Reply, index uint64, err error) {
 	switch store, tellsIndex := a.login.store.(overlapper); {
 	case local:

@@ -10,7 +10,8 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// The limits that are flags at a node. Only the Store of an agent has them as settings.
+// These are the names under which a node reports to agents the limits that it has as flags. Only an agent's Store has
+// them as settings.
 const (
 	nodeQueryBuffer = "node-query-buffer-bytes"
 	nodeArguments   = "node-max-arguments"
@@ -18,11 +19,11 @@ const (
 	nodePubSubBytes = "node-pubsub-hard-bytes"
 )
 
-// agentOverhead is more than an agent adds to a command.
+// agentOverhead is an upper bound on the bytes that an agent's message adds to a client's command.
 const agentOverhead = 256
 
-// forAgent returns what an agent needs in order to treat its clients as this node would. It has its own maxclients and
-// protected mode.
+// forAgent returns the size limit of an agent's message, and the settings that an agent needs to treat its clients as
+// this node would. They omit maxclients and protected mode, which an agent sets itself.
 func (set *settings) forAgent() (maxMessage int, applied []agentproto.Setting) {
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
 	all := [][2]string{
@@ -49,5 +50,5 @@ func (set *settings) forAgent() (maxMessage int, applied []agentproto.Setting) {
 	for _, setting := range all {
 		applied = append(applied, agentproto.Setting{Name: setting[0], Value: setting[1]})
 	}
-	return int(set.queryBuffer - 64), applied // for AGENT, its subcommand and their lengths
+	return int(set.queryBuffer - 64), applied // 64 bytes are left for AGENT, its subcommand and their lengths
 }

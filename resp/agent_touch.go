@@ -7,23 +7,23 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// touchPipeline is what one client of an agent has sent: reads, and writes that may be touches.
+// touchPipeline is one client's part of AGENT TOUCH: reads, and writes that may be touches, which only extend a TTL.
 type touchPipeline struct {
 	rows    []*row
-	calls   []fsm.Call // the first commands, which need no log
-	logged  int        // how many of the first commands go through the log if there are no replies
+	calls   []fsm.Call // the first commands of the pipeline, which can be answered without a log entry
+	logged  int        // how many of the first commands must go through the log if there are no replies
 	replies []fsm.Reply
 }
 
-// agentTouch judges the pipeline of each client by itself, so that none waits for the log because of another. The message is a
-// sequence of pipelines, and the answer has a fsm.TouchAnswer for each of the first ones, at least for one. No more commands run
-// together than in a client's pipeline, because the node applies no entries meanwhile.
+// agentTouch answers AGENT TOUCH with an agentproto.TouchAnswer for each of the first pipelines, at least one. It
+// classifies each client's pipeline separately, so that none waits for the log because of another. It runs at most
+// Config.GroupCommands commands in all, as for a direct client, because the node applies no entries meanwhile.
 func agentTouch(c *conn, message []byte) ([]byte, error) {
 	var pipelines []touchPipeline
 	room, memory := c.server.cfg.GroupCommands, 0
 	for len(message) > 0 && room > 0 && memory <= freeDecoded {
 		needed := agentproto.CallsMemory(message)
-		memory += needed // many pipelines that are each too short to be accounted for must not add up
+		memory += needed // bound the sum, since each pipeline may be too short to need a reservation
 		done, err := c.agent.reserveDecoded(needed)
 		if err != nil {
 			return nil, err
@@ -52,8 +52,8 @@ func agentTouch(c *conn, message []byte) ([]byte, error) {
 	return answers.Encode(), nil
 }
 
-// judgeTouches finds the first commands of a pipeline that need no log. It leaves to agentWrite whatever has to be refused, or has
-// to wait for the end of a pause.
+// classifyTouches finds the first commands of a pipeline that need no log entry. If a command has to be refused, or
+// clients are paused, it leaves the whole pipeline to agentWrite.
 func (a *agentLink) judgeTouches(calls []fsm.Call) touchPipeline {
 	if a.pause.on.Load() {
 		return touchPipeline{logged: len(calls)}
@@ -73,7 +73,8 @@ func (a *agentLink) judgeTouches(calls []fsm.Call) touchPipeline {
 	return touchPipeline{rows: rows[:count], calls: calls[:count], logged: count}
 }
 
-// allowedRow returns the row of a command that may run outside the log, or nil. It adds nothing to the ACL log.
+// allowedRow returns the row of a command that the user may run without the log, or nil. It adds nothing to the ACL
+// log.
 func (a *agentLink) allowedRow(call fsm.Call) *row {
 	row, err := a.env.table.lookup(call.Args)
 	if err == nil && (!row.Accepts(len(call.Args)) || row.hasOtherKeys() || a.login.user.Check(&row.Command, call.Args) != nil) {
@@ -86,8 +87,9 @@ func (a *agentLink) allowedRow(call fsm.Call) *row {
 	return row
 }
 
-// readTouches gives the first pipelines their replies, in one read, and returns how many of them can be answered. The read ends at
-// long replies, and at a touch that needs the log after all. The agent asks again for the pipelines behind that.
+// readTouches runs the pipelines' commands in one read, stores the replies, and returns how many of the first pipelines
+// can be answered. The read stops early after long replies, or at a touch that needs the log after all. The agent
+// resends the remaining pipelines.
 func (a *agentLink) readTouches(pipelines []touchPipeline) (answered int, err error) {
 	var rows []*row
 	var calls []fsm.Call

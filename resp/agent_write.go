@@ -8,8 +8,9 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// agentWrite answers with the replies to the first requests, at least to one. Those that the user may not
-// send do not run. The overlap rule's plan follows, because it changes with the load.
+// agentWrite answers AGENT WRITE with the replies to the first requests, at least one. A request that the user may not
+// send does not run, and gets an error as its reply. The answer includes the current overlap plan, which changes with
+// the load.
 func agentWrite(c *conn, message []byte) ([]byte, error) {
 	done, err := c.agent.reserveDecoded(agentproto.WriteMemory(message))
 	if err != nil {
@@ -22,7 +23,9 @@ func agentWrite(c *conn, message []byte) ([]byte, error) {
 	}
 	sent.Agent = agentName(secret)
 	w := c.checkWrites(sent)
-	// A refusal needs no entry if no other copy of its request exists, and no request behind it runs.
+	// A refusal can skip the log only if the batch was never sent before and none of its requests runs. Otherwise the
+	// refusal must take the request's id in the log, where the cluster version allows that, so that no other copy of
+	// the request runs later.
 	isFinal := !sent.Again && len(w.refusals) == len(sent.Requests)
 	if isFinal || len(w.refusals) > 0 && c.server.node.Membership().Version < fsm.VersionAgentRequests {
 		w.answerRefusals()
@@ -39,21 +42,23 @@ func agentWrite(c *conn, message []byte) ([]byte, error) {
 	return answer.Encode(), nil
 }
 
-// agentWrites is a batch of an agent that has been checked.
+// agentWrites is an agent's batch after checkWrites.
 type agentWrites struct {
-	fsm.AgentGroup // as it enters the log
+	fsm.AgentGroup // the requests as they enter the log
 
-	rows     []*row     // of the commands that have passed the check
-	calls    []fsm.Call // likewise, as their clients have sent them
-	commands []int      // how many of them each request of the group stands for
+	rows     []*row     // rows of the commands that have passed the check
+	calls    []fsm.Call // the commands that have passed the check, as their clients sent them
+	commands []int      // for each request of the group, its number of elements in rows and calls
 
-	// These go by the position in the message.
+	// The following fields are indexed by a request's position in the agent's message, even after answerRefusals has
+	// shortened the group.
 	refusals map[int]error
-	answered []fsm.Reply // nil for a request of the group
+	answered []fsm.Reply // the error replies from answerRefusals; nil for a request that stays in the group
 	fates    fsm.Fates
 }
 
-// checkWrites replaces each request that is refused by its fsm.Request.Refusal, and each administrative command by its request.
+// checkWrites checks an agent's batch. It replaces each refused request with its fsm.Request.Refusal, and each
+// administrative command with the request that carries it out.
 func (c *conn) checkWrites(group fsm.AgentGroup) *agentWrites {
 	n := len(group.Requests)
 	w := &agentWrites{AgentGroup: group, rows: make([]*row, 0, n), calls: make([]fsm.Call, 0, n), commands: make([]int, n),
@@ -77,7 +82,8 @@ func (c *conn) checkWrites(group fsm.AgentGroup) *agentWrites {
 	return w
 }
 
-// translate is checkRequest for an administrative command, which it replaces by the request that carries it out.
+// translate checks an administrative command such as ACL SETUSER, replaces it with the keyspace request that carries it
+// out, and appends its row to rows.
 func (c *conn) translate(request *fsm.Request, rows []*row) ([]*row, error) {
 	args := request.Calls[0].Args
 	r, err := c.server.table.lookup(args)
@@ -89,14 +95,15 @@ func (c *conn) translate(request *fsm.Request, rows []*row) ([]*row, error) {
 	}
 	*request, err = c.requestFor(r, args)
 	if len(request.Calls) == 0 {
-		*request = requestOf([][]byte{[]byte("UNWATCH"), []byte("0")}) // it answers OK, and no client has this number
+		*request = requestOf([][]byte{[]byte("UNWATCH"), []byte("0")}) // a no-op that answers OK: no client has the number 0
 	}
 	return append(rows, r), err
 }
 
 var errRefusedAgain = fsm.NewError("UNCERTAIN", "the command was refused after a failover, but its first attempt may have been applied")
 
-// answerRefusals takes the refused requests out of the group.
+// answerRefusals removes the refused requests from the group, and answers them without the log. In a resent batch the
+// reply is UNCERTAIN, because an earlier attempt may have run.
 func (w *agentWrites) answerRefusals() {
 	kept := 0
 	for i := range w.Requests {
@@ -114,7 +121,8 @@ func (w *agentWrites) answerRefusals() {
 	w.Requests, w.Numbers = w.Requests[:kept], w.Numbers[:kept]
 }
 
-// answer returns the answer to the message, given the replies to the first requests of the group.
+// answer returns the answer to AGENT WRITE, which merges the refusals with the replies to the first requests of the
+// group.
 func (w *agentWrites) answer(replies []fsm.Reply) agentproto.WriteAnswer {
 	replies = withRefusals(w.answered, replies)
 	for i := range replies {
@@ -130,8 +138,8 @@ func (w *agentWrites) answer(replies []fsm.Reply) agentproto.WriteAnswer {
 	return agentproto.WriteAnswer{Replies: replies, Outcomes: w.fates[:len(replies)]}
 }
 
-// checkRequest checks the commands of an agent's request, and appends their rows. It sets the request's User and Read anew, because
-// an agent is not trusted with those.
+// checkRequest checks the commands of an agent's request, and appends their rows to rows. It recomputes request.User
+// and request.Read, because an agent is not trusted to set them.
 func (a *agentLink) checkRequest(request *fsm.Request, rows []*row) ([]*row, error) {
 	staged := request.Stage.Number != 0
 	request.User = ""
@@ -147,7 +155,7 @@ func (a *agentLink) checkRequest(request *fsm.Request, rows []*row) ([]*row, err
 		if err == nil && row.Group == "scripting" && !request.Multi { // in a transaction, a bad script fails alone, when it runs
 			err = a.login.store.CheckScript(call.Args)
 		}
-		if staged && fsm.Waits(call.Args) { // UNAWAIT needs no permission
+		if staged && fsm.Waits(call.Args) { // check lets UNAWAIT pass without any permission, so it must not be staged
 			err = errNotForAgents
 		}
 		if err != nil {
@@ -163,7 +171,8 @@ func (a *agentLink) checkRequest(request *fsm.Request, rows []*row) ([]*row, err
 	return rows, nil
 }
 
-// write runs the first requests of the group, if it has any.
+// write waits for the end of any CLIENT PAUSE, and then runs the first requests of the group. It does nothing if the
+// group is empty.
 func (a *agentLink) write(w *agentWrites) ([]fsm.Reply, error) {
 	group := w.AgentGroup
 	if len(group.Requests) == 0 {
@@ -172,7 +181,7 @@ func (a *agentLink) write(w *agentWrites) ([]fsm.Reply, error) {
 	if !a.pause.waitForAll(a.sock.ctx, w.rows, w.calls) {
 		return nil, errNoReply
 	}
-	staged := slices.ContainsFunc(group.Requests, func(r fsm.Request) bool { return r.Stage.Parts > 0 }) // may run earlier commands
+	staged := slices.ContainsFunc(group.Requests, func(r fsm.Request) bool { return r.Stage.Parts > 0 }) // may run writes staged earlier
 	if staged && !a.pause.wait(a.sock.ctx, true) {
 		return nil, errNoReply
 	}
@@ -187,7 +196,8 @@ func (a *agentLink) write(w *agentWrites) ([]fsm.Reply, error) {
 	return replies, nil
 }
 
-// countWrites is count for requests, which may be transactions. Commands that have not run do not count.
+// countWrites adds the commands of the answered requests to the node's statistics, with each command of a transaction
+// separately. Commands that have not run do not count.
 func (a *agentLink) countWrites(w *agentWrites, replies []fsm.Reply, took time.Duration) {
 	requests, rows, calls := w.Requests, w.rows, w.calls
 	each := make([]fsm.Reply, 0, len(rows))
@@ -195,7 +205,7 @@ func (a *agentLink) countWrites(w *agentWrites, replies []fsm.Reply, took time.D
 	for i, reply := range replies {
 		rest := reply
 		if requests[i].Multi && len(reply) > 0 {
-			rest, _ = nextHeader(reply) // nothing is left of an error or an abort
+			rest, _ = nextHeader(reply) // skip the array's header; an error or an aborted transaction leaves nothing
 		}
 		for range w.commands[i] {
 			one := rest
