@@ -13,7 +13,7 @@ import (
 // in order, and can drop resent ones by their numbers.
 type publishes struct {
 	lanes
-	secret []byte // its hash identifies the source of the messages at the nodes
+	secret []byte // random bytes whose hash is the source of the messages at the nodes
 	last   uint64 // number of the last message sent
 }
 

@@ -80,7 +80,7 @@ func (m Listen) Encode() []byte {
 
 // ListenMemory estimates how many bytes a node needs to decode the message of LISTEN.
 func ListenMemory(message []byte) int {
-	const elementBytes = 128 // for each position and each update
+	const elementBytes = 128 // estimated memory of one decoded position or update
 	d := wire.Decoder{Buf: message}
 	sources := 0
 	if resumes := d.Bool(); resumes {

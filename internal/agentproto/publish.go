@@ -7,7 +7,7 @@ const MaxPublications = 4096
 
 // Publish is the message of PUBLISH. Its publications have consecutive numbers, by which the nodes drop those that an agent resends.
 type Publish struct {
-	Secret       []byte // its hash is the source in the status.Position of each publication
+	Secret       []byte // random bytes whose hash is the source in the status.Position of each publication
 	First        uint64 // number of the first publication
 	Count        int    // number of publications, at most MaxPublications
 	Publications []byte // the publications, each encoded by Publication.Append

@@ -12,7 +12,7 @@ import (
 type Read struct {
 	Local bool          // read the node's own copy, which may be stale, as after READONLY
 	Scope fsm.ReadScope // how many of the calls run; encoded as its Limit
-	Calls []fsm.Call    // at least one; their NoTouch flags follow them only if one is set, and earlier releases ignore the flags
+	Calls []fsm.Call    // at least one command; the NoTouch flags are sent only if one is set, and earlier releases ignore them
 }
 
 // Encode returns the message of READ.

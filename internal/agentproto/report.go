@@ -14,7 +14,7 @@ type Report struct {
 // Denial is a command that an agent has denied by itself for lack of permission: in transaction b, argument s...
 type Denial struct {
 	InMulti bool
-	Args    [][]byte // at least the command's name
+	Args    [][]byte // the command line, with at least the name
 }
 
 // Encode returns the message of REPORT.
