@@ -194,7 +194,7 @@ var consistencyMutations = []mutation{
 		pkg: "cluster", test: "TestDivergedStateAnswersNothing",
 	}, {
 		name: "answer a write from a state that is not the majority's",
-		file: "cluster/internal/apply/fsm.go", old: "results = nil // the replies come from the leader", new: "",
+		file: "cluster/internal/apply/fsm.go", old: "if a.Replica.Quarantined() {\n\t\tresults = nil", new: "if false {\n\t\tresults = nil",
 		pkg: "cluster", test: "TestDivergedStateAnswersNothing",
 	}, {
 		name: "take the text of a script for a deferral",

@@ -44,7 +44,7 @@ var restartMutations = []mutation{
 		pkg: "test/sim", test: "TestAgentStopEndsLateBlockingCommand",
 	}, {
 		name: "planned close: abandon a blocking command that was sent",
-		file: "cluster/outbox/blocking.go", old: "end(io.EOF) // see Outbox.abandon", new: "end(nil)",
+		file: "cluster/outbox/blocking.go", old: "end(io.EOF)", new: "end(nil)",
 		pkg: "test/sim", test: "TestPlannedEndLosesNoElement",
 	}, {
 		name: "planned close: drop the queued replies",
