@@ -55,7 +55,7 @@ func testHungNonVoterKeepsNoWaiters(t *testing.T) {
 	n := c.nodes[0]
 	c.lan.SetHeld("10.0.0.5", true)
 	defer c.lan.SetHeld("10.0.0.5", false)
-	if err := n.group.Raft().DemoteVoter("n5", 0, patience).Error(); err != nil {
+	if err := n.group.Raft().DemoteVoter("n5", 0, longElectionTimeout).Error(); err != nil {
 		t.Fatal(err)
 	}
 	go c.nodes[1].Await(t.Context(), 1, call("BLPOP q 0"))
@@ -63,7 +63,7 @@ func testHungNonVoterKeepsNoWaiters(t *testing.T) {
 		time.Sleep(time.Millisecond)
 	}
 	c.nodes[1].fail(errors.New("crash"))
-	time.Sleep(bus.ProbeTimeout - 100*time.Millisecond) // less than one wait for the non-voter
+	time.Sleep(bus.QueryTimeout - 100*time.Millisecond) // less than one wait for the non-voter
 	if len(n.machine.Waiters()) > 0 {
 		t.Error("the client of a dead node still waits")
 	}

@@ -16,9 +16,9 @@ import (
 	"holdfast/fsm"
 )
 
-// patience is a very long election timeout. A leader that is found within half of it was not found
+// longElectionTimeout is a very long election timeout. A leader that is found within half of it was not found
 // by silence.
-const patience = 5 * time.Second
+const longElectionTimeout = 5 * time.Second
 
 // crash ends a node as SIGKILL does: it hands nothing over, and its connections end.
 func (c *testCluster) crash(i int, network *network) {
@@ -70,7 +70,7 @@ func (c *testCluster) replaced(i int) {
 	c.t.Helper()
 	began := time.Now()
 	c.write(i, "SET after crash")
-	if took := time.Since(began); took > patience/2 {
+	if took := time.Since(began); took > longElectionTimeout/2 {
 		c.t.Errorf("a write waited %v: the dead leader was replaced by silence", took)
 	}
 }
@@ -99,7 +99,7 @@ func TestCrashedLeaderIsReplacedAtOnce(t *testing.T) {
 }
 
 func testCrashedLeaderIsReplacedAtOnce(t *testing.T) {
-	c, network := newNetworkedCluster(t, patience)
+	c, network := newNetworkedCluster(t, longElectionTimeout)
 	c.lead(2)
 	c.write(0, "SET before crash")
 	c.crash(2, network)
@@ -113,7 +113,7 @@ func testElectionWithoutHandshakes(t *testing.T) {
 	var first atomic.Pointer[time.Time] // when n1 or n2 has opened a connection to one of them
 	var dead atomic.Value
 	c := newCluster(t, 3, func(config *Config) {
-		config.ElectionTimeout, config.Credentials = patience, credentials(t, oneSecret)
+		config.ElectionTimeout, config.Credentials = longElectionTimeout, credentials(t, oneSecret)
 		dial := config.Dial
 		config.Dial = func(address string, timeout time.Duration) (net.Conn, error) {
 			if config.ID != "n3" && address != dead.Load() {
@@ -151,9 +151,9 @@ func testElectionWithoutHandshakes(t *testing.T) {
 func TestVoteOfRestartedNode(t *testing.T) { synctest.Test(t, testVoteOfRestartedNode) }
 
 func testVoteOfRestartedNode(t *testing.T) {
-	c, network := newNetworkedCluster(t, patience)
+	c, network := newNetworkedCluster(t, longElectionTimeout)
 	c.lead(0)
-	time.Sleep(patience/5 + 100*time.Millisecond) // until the first heartbeat
+	time.Sleep(longElectionTimeout/5 + 100*time.Millisecond) // until the first heartbeat
 	c.lead(2)
 	c.crash(1, network)
 	c.start(1)
@@ -167,7 +167,7 @@ func testVoteOfRestartedNode(t *testing.T) {
 func TestCrashedLeaderOnSlowNetwork(t *testing.T) { synctest.Test(t, testCrashedLeaderOnSlowNetwork) }
 
 func testCrashedLeaderOnSlowNetwork(t *testing.T) {
-	c, network := newNetworkedCluster(t, patience)
+	c, network := newNetworkedCluster(t, longElectionTimeout)
 	c.lead(2)
 	c.write(0, "SET a 1")
 	network.slow(func(from, to string, kind byte) time.Duration {
@@ -186,7 +186,7 @@ func testCrashedLeaderOnSlowNetwork(t *testing.T) {
 func TestLastEntryOfCrashedLeader(t *testing.T) { synctest.Test(t, testLastEntryOfCrashedLeader) }
 
 func testLastEntryOfCrashedLeader(t *testing.T) {
-	c, network := newNetworkedCluster(t, patience)
+	c, network := newNetworkedCluster(t, longElectionTimeout)
 	c.lead(2)
 	c.write(0, "SET a 1")
 	c.level()
@@ -222,10 +222,10 @@ func testLastEntryOfCrashedLeader(t *testing.T) {
 
 // A follower may see the leader end while another node stands for election already. That happens
 // when a leader has handed over and stopped. The follower must not stand against that node.
-func TestElectionUnderWay(t *testing.T) { synctest.Test(t, testElectionUnderWay) }
+func TestElectionInProgress(t *testing.T) { synctest.Test(t, testElectionInProgress) }
 
-func testElectionUnderWay(t *testing.T) {
-	c, network := newNetworkedCluster(t, patience)
+func testElectionInProgress(t *testing.T) {
+	c, network := newNetworkedCluster(t, longElectionTimeout)
 	c.lead(2)
 	c.write(0, "SET a 1")
 	c.level()
@@ -261,7 +261,7 @@ func testElectionUnderWay(t *testing.T) {
 func TestBrokenLinksToLivingLeader(t *testing.T) { synctest.Test(t, testBrokenLinksToLivingLeader) }
 
 func testBrokenLinksToLivingLeader(t *testing.T) {
-	c, _ := newNetworkedCluster(t, patience)
+	c, _ := newNetworkedCluster(t, longElectionTimeout)
 	c.lead(2)
 	term := c.nodes[2].group.Raft().CurrentTerm()
 	for range 20 {

@@ -65,24 +65,26 @@ func (n *Node) receivedHere(incarnation uint64) bool {
 }
 
 // listenerProxy forwards the reports of the node's parts to the Listener, and drops them until one is set.
-type relay struct{ to atomic.Pointer[Listener] }
+type listenerProxy struct{ to atomic.Pointer[Listener] }
 
-func (r *relay) Receive(message []byte, at status.Position) []byte {
+func (r *listenerProxy) Receive(message []byte, at status.Position) []byte {
 	if l := r.to.Load(); l != nil {
 		return (*l).Receive(message, at)
 	}
 	return nil
 }
 
-func (r *relay) Events(index uint64, events []fsm.Event) {
+func (r *listenerProxy) Events(index uint64, events []fsm.Event) {
 	if l := r.to.Load(); l != nil {
 		(*l).Events(index, events)
 	}
 }
 
-func (r *relay) Changed(index uint64, keys []string, all bool) { r.ChangedBy(index, keys, nil, all) }
+func (r *listenerProxy) Changed(index uint64, keys []string, all bool) {
+	r.ChangedBy(index, keys, nil, all)
+}
 
-func (r *relay) ChangedBy(index uint64, keys []string, authors fsm.Authors, all bool) {
+func (r *listenerProxy) ChangedBy(index uint64, keys []string, authors fsm.Authors, all bool) {
 	l := r.to.Load()
 	if l == nil {
 		return
@@ -94,13 +96,13 @@ func (r *relay) ChangedBy(index uint64, keys []string, authors fsm.Authors, all 
 	(*l).Changed(index, keys, all)
 }
 
-func (r *relay) Skipped(index uint64) {
+func (r *listenerProxy) Skipped(index uint64) {
 	if l := r.to.Load(); l != nil {
 		(*l).Skipped(index)
 	}
 }
 
-func (r *relay) TookSince(event string, since time.Time) {
+func (r *listenerProxy) TookSince(event string, since time.Time) {
 	if l := r.to.Load(); l != nil {
 		(*l).Took(event, time.Since(since))
 	}

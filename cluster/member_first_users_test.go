@@ -30,25 +30,25 @@ func testUsersAreUnknownUntilFormed(t *testing.T) {
 		tapFrames(&config, bus.LinkConn, rpc.Join, admits.Load)
 		return c.open(config)
 	}
-	founder := open(0, nil)
+	firstNode := open(0, nil)
 	open(1, users)
 	c.eventually(func() error {
-		if !founder.leader.IsSelf() {
+		if !firstNode.leader.IsSelf() {
 			return errors.New("the founder does not lead")
 		}
-		return founder.index.CatchUp(t.Context())
+		return firstNode.index.CatchUp(t.Context())
 	})
 	short, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if _, err := founder.LearnUsers(short); err == nil {
+	if _, err := firstNode.LearnUsers(short); err == nil {
 		t.Error("the users are known before the cluster has formed")
 	}
 	admits.Store(true)
-	c.eventually(func() error { _, err := founder.LearnUsers(t.Context()); return err })
-	if user := founder.Users().Get("default"); user == nil || user.Enabled {
+	c.eventually(func() error { _, err := firstNode.LearnUsers(t.Context()); return err })
+	if user := firstNode.Users().Get("default"); user == nil || user.Enabled {
 		t.Errorf("the default user is %v, want that of the other node's file", user)
 	}
-	if _, left := founder.machine.Registered("(first users)"); left {
+	if _, left := firstNode.machine.Registered("(first users)"); left {
 		t.Error("the origin of the first users is still registered")
 	}
 }

@@ -90,7 +90,7 @@ func testUnwrittenChange(t *testing.T) {
 	lead := c.leader()
 	n, voter := c.nodes[lead], raft.ServerID(c.config((lead+1)%3).ID)
 	n.dir.Health.Refuse(syscall.ENOSPC)
-	if err := n.group.Raft().DemoteVoter(voter, 0, patience).Error(); !errors.Is(err, storage.ErrNotStored) {
+	if err := n.group.Raft().DemoteVoter(voter, 0, longElectionTimeout).Error(); !errors.Is(err, storage.ErrNotStored) {
 		t.Fatalf("got %v, want %v", err, storage.ErrNotStored)
 	}
 	c.crash(lead, newNetwork(t))

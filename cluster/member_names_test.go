@@ -78,7 +78,7 @@ func (s *names) lookUp(address string, timeout time.Duration) (string, error) {
 func TestElectionWithoutNames(t *testing.T) { synctest.Test(t, testElectionWithoutNames) }
 
 func testElectionWithoutNames(t *testing.T) {
-	c, s := newNamedCluster(t, func(config *Config) { config.ElectionTimeout = patience })
+	c, s := newNamedCluster(t, func(config *Config) { config.ElectionTimeout = longElectionTimeout })
 	c.write(0, "SET k v")
 	dead := c.leader()
 	n := c.nodes[dead]

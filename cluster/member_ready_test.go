@@ -16,7 +16,7 @@ import (
 func TestReadyWhenEmptied(t *testing.T) { synctest.Test(t, testReadyWhenEmptied) }
 
 func testReadyWhenEmptied(t *testing.T) {
-	c, network := newNetworkedCluster(t, patience, forgetful)
+	c, network := newNetworkedCluster(t, longElectionTimeout, forgetful)
 	c.lead(2)
 	c.fillSegments(2)
 	if err := c.nodes[2].Save(context.Background()); err != nil {

@@ -64,10 +64,10 @@ func openRemains(config *Config) (*Remains, error) {
 	case id.ClusterID == "":
 		err = fmt.Errorf("node %q has never been a member of a cluster: it has no data", id.NodeID)
 	default:
-		var mark *storage.Superseded
-		mark, err = storage.LoadSuperseded(config.storage(), id.ClusterID)
-		if mark != nil {
-			r.Superseded, r.peers = mark.Reason, mark.Members
+		var marker *storage.Superseded
+		marker, err = storage.LoadSuperseded(config.storage(), id.ClusterID)
+		if marker != nil {
+			r.Superseded, r.peers = marker.Reason, marker.Members
 		}
 		if err == nil {
 			err = r.read()

@@ -55,13 +55,13 @@ func (n *Node) RevokeAppliedTickets(ctx context.Context, name, user string) erro
 // AnswersFor subscribes onReply to the replies for the blocked clients of the agent with this incarnation, until stop
 // is called. It first replays the replies of the last seconds, and then delivers each new one, possibly twice. See
 // [blocking.Waiters.AnswersFor].
-func (n *Node) AnswersFor(incarnation uint64, hear func(number uint64, reply fsm.Reply)) (stop func()) {
-	return n.waiters.AnswersFor(incarnation, hear)
+func (n *Node) AnswersFor(incarnation uint64, onReply func(number uint64, reply fsm.Reply)) (stop func()) {
+	return n.waiters.AnswersFor(incarnation, onReply)
 }
 
 // TryPath probes the path that a command takes from this node to the leader and back, for an agent that compares the
 // latency of its nodes. padded enlarges the message, and onlyNode says that the agent can reach no other node. See
 // [probe.Runner.ProbePath].
-func (n *Node) TryPath(ctx context.Context, ballast, onlyNode bool) error {
-	return n.trials.TryPath(ctx, ballast, onlyNode)
+func (n *Node) TryPath(ctx context.Context, padded, onlyNode bool) error {
+	return n.probes.ProbePath(ctx, padded, onlyNode)
 }

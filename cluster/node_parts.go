@@ -47,7 +47,7 @@ import (
 func newNode(config Config, dir *datadir.Dir, socket net.Listener) *Node {
 	ctx, cancel := context.WithCancel(context.Background())
 	n := &Node{
-		config: config, dir: dir, machine: fsm.New(), listener: &relay{},
+		config: config, dir: dir, machine: fsm.New(), listener: &listenerProxy{},
 		lifecycle: lifecycle{starting: base.NewMutex(), cancel: cancel, done: make(chan struct{})},
 	}
 	log := config.Logger.With("node", dir.NodeID())
@@ -93,12 +93,12 @@ func (n *Node) wireReplication(socket net.Listener) {
 		MaxClusterVersion: n.config.MaxClusterVersion,
 	})
 	n.forks = fork.New(fork.Deps{Env: n.env, Dir: n.dir, Group: n.group, Leader: n.leader})
-	n.standings = standing.New(standing.Deps{
+	n.peerStatus = standing.New(standing.Deps{
 		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Replica: n.replica, Forks: n.forks,
-		Machine: n.machine, Witness: &n.witness,
+		Machine: n.machine, CopyDetector: &n.copyDetector,
 	})
-	n.history = events.New(events.Deps{Env: n.env, Bus: n.bus, Peers: n.peers})
-	n.trials = trial.New(trial.Deps{Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader})
+	n.timeline = events.New(events.Deps{Env: n.env, Bus: n.bus, Peers: n.peers})
+	n.probes = trial.New(trial.Deps{Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader})
 	n.clocks = clock.New(clock.Deps{
 		Env: n.env, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Distance: n.distance,
 		Machine: n.machine, Own: n.config.Clock, MaxClockSkew: n.config.MaxClockSkew,
@@ -113,8 +113,8 @@ func (n *Node) wireReplication(socket net.Listener) {
 	})
 	n.transport = transport.New(transport.Deps{
 		Env: n.env, Dir: n.dir, Address: n.address, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader,
-		Distance: n.distance, Replica: n.replica, Versions: n.versions, Forks: n.forks, Standings: n.standings,
-		Snapshots: n.snapshots, Offers: n.offers, Machine: n.machine, Witness: &n.witness,
+		Distance: n.distance, Replica: n.replica, Versions: n.versions, Forks: n.forks, PeerStatus: n.peerStatus,
+		Snapshots: n.snapshots, Offers: n.offers, Machine: n.machine, CopyDetector: &n.copyDetector,
 	})
 }
 
@@ -132,7 +132,7 @@ func (n *Node) wireRequests() {
 	})
 	n.reader = read.New(read.Deps{
 		Env: n.env, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Distance: n.distance,
-		Replica: n.replica, Standings: n.standings, Clocks: n.clocks, Transport: n.transport, Proposer: n.proposer,
+		Replica: n.replica, PeerStatus: n.peerStatus, Clocks: n.clocks, Transport: n.transport, Proposer: n.proposer,
 		Index: n.index, Machine: n.machine, Outbox: n.outbox, Seeded: n.config.Seed != nil,
 		FirstUsers: n.config.FirstUsers,
 	})
@@ -162,7 +162,7 @@ func (n *Node) wireControl() {
 	})
 	n.leadership = leadership.New(leadership.Deps{
 		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Distance: n.distance,
-		Replica: n.replica, Forks: n.forks, Standings: n.standings, History: n.history, Trials: n.trials, Clocks: n.clocks,
+		Replica: n.replica, Forks: n.forks, PeerStatus: n.peerStatus, Timeline: n.timeline, Probes: n.probes, Clocks: n.clocks,
 		Transport: n.transport, Proposer: n.proposer, Writer: n.writer, Scale: n.config.scale(n.env.NodeID),
 		ProcessorUse: n.config.ProcessorUse,
 	})
@@ -171,28 +171,28 @@ func (n *Node) wireControl() {
 		Replica: n.replica, Clocks: n.clocks, Snapshots: n.snapshots, Leadership: n.leadership, Machine: n.machine,
 		MemoryShort: n.config.MemoryShort, DigestInterval: n.config.DigestInterval,
 	})
-	n.gate = gate.New(gate.Deps{
+	n.peerFilter = gate.New(gate.Deps{
 		Env: n.env, Dir: n.dir, Address: n.address, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader,
-		Versions: n.versions, Index: n.index, Witness: &n.witness, Memory: bus.Memory(n.config.Memory),
+		Versions: n.versions, Index: n.index, CopyDetector: &n.copyDetector, Memory: bus.Memory(n.config.Memory),
 		Orchestrated: n.config.Replicas != nil, BootstrapExpect: n.config.BootstrapExpect, SeedSettings: n.config.SeedSettings,
 	})
-	n.formation = formation.New(formation.Deps{
+	n.bootstrap = formation.New(formation.Deps{
 		Env: n.env, Dir: n.dir, Address: n.address, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader,
-		Versions: n.versions, Gate: n.gate, Machine: n.machine, Scale: n.config.scale(n.env.NodeID), Join: n.config.Join,
+		Versions: n.versions, PeerFilter: n.peerFilter, Machine: n.machine, Scale: n.config.scale(n.env.NodeID), Join: n.config.Join,
 		BootstrapForce: n.config.BootstrapForce, BootstrapExpect: n.config.BootstrapExpect,
 		FirstUsers: n.config.FirstUsers, Seed: n.config.Seed, SeedSettings: n.config.SeedSettings, SeedSettingsOf: n.config.SeedSettingsOf,
 	})
 	n.checker = checkup.New(checkup.Deps{
 		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Replica: n.replica,
-		Forks: n.forks, Standings: n.standings, Clocks: n.clocks, Snapshots: n.snapshots, Index: n.index, Trials: n.trials,
-		Writer: n.writer, Formation: n.formation, Machine: n.machine, Outbox: n.outbox, Status: n.Status, Distance: n.distance,
+		Forks: n.forks, PeerStatus: n.peerStatus, Clocks: n.clocks, Snapshots: n.snapshots, Index: n.index, Probes: n.probes,
+		Writer: n.writer, Bootstrap: n.bootstrap, Machine: n.machine, Outbox: n.outbox, Status: n.Status, Distance: n.distance,
 		SegmentBytes: n.config.SegmentBytes, MaxClockSkew: n.config.MaxClockSkew,
 		DigestInterval: n.config.DigestInterval, BootstrapExpect: n.config.BootstrapExpect,
 	})
 	n.membership = membership.New(membership.Deps{
 		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Replica: n.replica,
-		Versions: n.versions, History: n.history, Clocks: n.clocks, Proposer: n.proposer, Index: n.index, Gate: n.gate,
-		Formation: n.formation, Machine: n.machine, Scale: n.config.scale(n.env.NodeID), Ready: n.checker.Ready,
+		Versions: n.versions, Timeline: n.timeline, Clocks: n.clocks, Proposer: n.proposer, Index: n.index, PeerFilter: n.peerFilter,
+		Bootstrap: n.bootstrap, Machine: n.machine, Scale: n.config.scale(n.env.NodeID), Ready: n.checker.Ready,
 		HandOver: n.leadership.Transfer.Within, BootstrapExpect: n.config.BootstrapExpect,
 		Replicas: n.config.Replicas,
 	})
@@ -209,7 +209,7 @@ func (n *Node) startParts() {
 	n.membership.Start()
 	n.leadership.Start()
 	n.clocks.Start()
-	n.standings.Start()
+	n.peerStatus.Start()
 	n.proposer.Start()
 	n.index.Start()
 	n.writer.Start()
@@ -217,7 +217,7 @@ func (n *Node) startParts() {
 	n.waiters.Start()
 	n.limiter.Start()
 	n.quarantine.Start()
-	n.formation.Start()
+	n.bootstrap.Start()
 }
 
 // setMemoryShare passes this node's share of its host's memory, in bytes, to the snapshot scheduler and to

@@ -32,9 +32,9 @@ func (c *tappedConn) Write(b []byte) (int, error) {
 }
 
 // With two nodes, each write needs the connection between them.
-func TestWayOfEntries(t *testing.T) { synctest.Test(t, testWayOfEntries) }
+func TestRouteOfEntries(t *testing.T) { synctest.Test(t, testRouteOfEntries) }
 
-func testWayOfEntries(t *testing.T) {
+func testRouteOfEntries(t *testing.T) {
 	var seen atomic.Pointer[tappedConn]
 	c := newCluster(t, 2, func(config *Config) {
 		dial := config.Dial
@@ -69,7 +69,7 @@ func TestEntriesOfCrashedLeader(t *testing.T) { synctest.Test(t, testEntriesOfCr
 func testEntriesOfCrashedLeader(t *testing.T) {
 	c := newCluster(t, 2, nil)
 	n := c.nodes[0]
-	said := c.nodes[1].gate.Hello("")
+	said := c.nodes[1].peerFilter.Hello("")
 	c.stop(1)
 	const boot = 7
 	said.Boot, said.LastIndex = boot, said.LastIndex+10

@@ -252,7 +252,7 @@ func testVoteAfterMissedPromotion(t *testing.T) {
 		return nil
 	})
 	send := func(request any) any { return n.transport.Deliver(t.Context(), request).Response }
-	own, _ := n.standings.Own()
+	own, _ := n.peerStatus.Own()
 	from := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("new"), Addr: []byte("new")}
 	for ahead := range uint64(2) {
 		term, last := own.Term+100, own.LastIndex+ahead

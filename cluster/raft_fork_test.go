@@ -31,7 +31,7 @@ func TestLeaderOfAnotherHistory(t *testing.T) {
 		e := wire.Encoder{Buf: []byte{0}}
 		h.Encode(&e)
 		r := &raft.AppendEntriesRequest{Term: term}
-		*fork.OfferField(r) = e.Buf
+		*fork.HistoryField(r) = e.Buf
 		return r
 	}
 	for name, request := range map[string]func(sent) any{
@@ -101,7 +101,7 @@ func TestResumedLoneCopy(t *testing.T) { synctest.Test(t, testResumedLoneCopy) }
 
 func testResumedLoneCopy(t *testing.T) {
 	c := newCluster(t, 1, nil)
-	then := c.nodes[0].gate.Hello("n2")
+	then := c.nodes[0].peerFilter.Hello("n2")
 	then.Refusal = member.Forgotten
 	n := c.open(c.newcomer("n2"))
 	c.eventually(n.Ready)

@@ -59,7 +59,7 @@ func testLeaderSyncsLate(t *testing.T) {
 			t.Errorf("%s has applied entry %d", n.env.NodeID, applied)
 		}
 	}
-	if state, err := leader.standings.Own(); err != nil || state.LastIndex > before {
+	if state, err := leader.peerStatus.Own(); err != nil || state.LastIndex > before {
 		t.Errorf("the leader says that its log ends at %d, %v", state.LastIndex, err)
 	}
 

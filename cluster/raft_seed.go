@@ -11,7 +11,7 @@ import (
 
 // bootstrapStorage initializes the empty storage of the node that bootstraps a cluster, with a Raft configuration of
 // only this node. If first is not nil, it stores that initial state as the first snapshot.
-func (n *Node) bootstrap(config *raft.Config, first *formation.Seed) error {
+func (n *Node) bootstrapStorage(config *raft.Config, first *formation.Seed) error {
 	disk := n.dir.Storage
 	alone := raft.Configuration{Servers: []raft.Server{{ID: config.LocalID, Address: raft.ServerAddress(n.address.Advertised())}}}
 	if first == nil {

@@ -13,14 +13,14 @@ import (
 
 // joinOrBootstrap joins a new node to an existing cluster, or bootstraps one with other new nodes, and then starts
 // raft.
-func (n *Node) form() {
-	clusterID, founder, first, err := n.formation.Enter(n.env.Ctx)
+func (n *Node) joinOrBootstrap() {
+	clusterID, bootstrapper, first, err := n.bootstrap.Enter(n.env.Ctx)
 	if err == nil {
 		err = n.unlessClosing(func() error {
 			if err := n.dir.Create(clusterID); err != nil {
 				return err
 			}
-			return n.startRaft(founder, first)
+			return n.startRaft(bootstrapper, first)
 		})
 	}
 	if err != nil && !n.env.IsClosing() {
@@ -42,7 +42,7 @@ func (n *Node) unlessClosing(start func() error) error {
 
 // startRaft starts raft on the open storage, and then the node's other parts. bootstrapper is true for the first node
 // of a new cluster, whose initial state is first unless that is nil.
-func (n *Node) startRaft(founder bool, first *formation.Seed) error {
+func (n *Node) startRaft(bootstrapper bool, first *formation.Seed) error {
 	disk := n.dir.Storage
 	disk.SyncLate(func() bool {
 		r := n.group.Raft()
@@ -52,8 +52,8 @@ func (n *Node) startRaft(founder bool, first *formation.Seed) error {
 	n.quarantine.Load()
 	n.transport.Start()
 	config := n.raftConfig()
-	if founder {
-		if err := n.bootstrap(config, first); err != nil {
+	if bootstrapper {
+		if err := n.bootstrapStorage(config, first); err != nil {
 			return fmt.Errorf("bootstrap the cluster: %w", err)
 		}
 	}

@@ -31,7 +31,7 @@ func newQuarantined(t *testing.T, size int) *quarantined {
 	q := &quarantined{}
 	q.held.Store(true)
 	q.testCluster = newCluster(t, size, func(config *Config) {
-		config.ElectionTimeout, config.DigestInterval = patience, checkInterval
+		config.ElectionTimeout, config.DigestInterval = longElectionTimeout, checkInterval
 		tapFrames(config, bus.LinkConn, rpc.Digest, q.checking.Load)
 		dial, id := config.Dial, config.ID
 		isLate := func() bool { return q.answeredLate.Load() == id }
@@ -227,7 +227,7 @@ func TestOnlyLeaderSendsState(t *testing.T) { synctest.Test(t, testOnlyLeaderSen
 func testOnlyLeaderSendsState(t *testing.T) {
 	c := newCluster(t, 2, undisturbed)
 	lead := c.leader()
-	if _, _, err := c.nodes[lead].bus.Dial(rpc.StateConn, c.bus[1-lead], "", patience); !errors.As(err, new(*bus.Refusal)) {
+	if _, _, err := c.nodes[lead].bus.Dial(rpc.StateConn, c.bus[1-lead], "", longElectionTimeout); !errors.As(err, new(*bus.Refusal)) {
 		t.Errorf("a follower answers %v", err)
 	}
 }

@@ -64,7 +64,7 @@ func (n *Node) Status() status.Status {
 // Measures returns the metrics that only monitoring needs, such as latency histograms and free disk space. Unlike
 // Status, it makes a system call.
 func (n *Node) Measures() status.Measures {
-	m := status.Measures{Commit: n.proposer.CommitTimes(), Fsync: n.fsyncs.Histogram(), Elections: n.history.Won()}
+	m := status.Measures{Commit: n.proposer.CommitTimes(), Fsync: n.fsyncs.Histogram(), Elections: n.timeline.Won()}
 	m.Routes = n.env.Routes.Totals(routes.TouchRead, routes.StaleRead)
 	m.DiskFree, m.DiskSize = n.dir.Space()
 	return m
@@ -81,10 +81,10 @@ func (n *Node) synced(event string, since time.Time) {
 func (n *Node) Membership() status.Status {
 	leader, _ := n.leader.Current()
 	consistency, diverged := n.quarantine.Status()
-	s := status.Status{NodeID: n.env.NodeID, ClusterID: n.dir.ClusterID(), LeaderID: leader, Consistency: consistency, Events: n.history.Events()}
+	s := status.Status{NodeID: n.env.NodeID, ClusterID: n.dir.ClusterID(), LeaderID: leader, Consistency: consistency, Events: n.timeline.Events()}
 	s.Version = n.versions.Reached()
 	s.MaxStaged = n.machine.MaxStaged()
-	s.LeftBehind = n.standings.LeftBehind()
+	s.LeftBehind = n.peerStatus.LeftBehind()
 	s.Overlap = n.distance.Plan()
 	s.RoundTrip = s.Overlap.Trip
 	for _, server := range n.group.Members() {
@@ -106,7 +106,7 @@ func (n *Node) memberStatus(server raft.Server) status.Member {
 		m.Ports = n.address.Ports()
 		m.Allows = n.versions.Allowed()
 	} else {
-		said := n.peers.Said(id)
+		said := n.peers.LastHello(id)
 		m.Client, m.ClientTLS = said.Client, said.ClientTLS
 		m.Ports = said.Ports
 	}

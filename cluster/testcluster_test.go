@@ -204,7 +204,9 @@ func (c *testCluster) holdSnapshot(i int) (release func()) {
 
 // undisturbed is for tests that need the leader to stay although they delay it, or that count its entries: the divergence
 // check adds one every six seconds.
-func undisturbed(config *Config) { config.ElectionTimeout, config.DigestInterval = patience, 0 }
+func undisturbed(config *Config) {
+	config.ElectionTimeout, config.DigestInterval = longElectionTimeout, 0
+}
 
 // inBubble runs a subtest in virtual time.
 func inBubble(t *testing.T, name string, test func(*testing.T)) {

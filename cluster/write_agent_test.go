@@ -181,9 +181,9 @@ func testHostileAgentRequests(t *testing.T) {
 
 // Requests behind much work are deferred. An agent that has sent them before gets no answer to those behind them: they have
 // not run either.
-func TestAgentRequestsPutOff(t *testing.T) { synctest.Test(t, testAgentRequestsPutOff) }
+func TestAgentRequestsDeferred(t *testing.T) { synctest.Test(t, testAgentRequestsDeferred) }
 
-func testAgentRequestsPutOff(t *testing.T) {
+func testAgentRequestsDeferred(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	a := &testAgent{c: c}
 	a.register(0)
@@ -299,10 +299,10 @@ func testChainedReadNeedsLog(t *testing.T) {
 	a.register(0)
 	c.write(0, "POLICY SET k touch 10%")
 	lost, read := a.group("SET k v"), a.group("get k")
-	var fate fsm.Fate
+	var outcome fsm.Fate
 	read.LowWater = lost.LowWater
-	read.Requests[0].Behind, read.Requests[0].Fate = 1, &fate
-	if got, err := a.send(0, read); err != nil || fate != fsm.FateDeferred {
+	read.Requests[0].Behind, read.Requests[0].Fate = 1, &outcome
+	if got, err := a.send(0, read); err != nil || outcome != fsm.FateDeferred {
 		t.Errorf("got %q, %v", got, err)
 	}
 }

@@ -97,7 +97,7 @@ func testForgetAgentAtLaggingLeader(t *testing.T) {
 func TestForgetAgentThroughFailover(t *testing.T) { synctest.Test(t, testForgetAgentThroughFailover) }
 
 func testForgetAgentThroughFailover(t *testing.T) {
-	c, network := newNetworkedCluster(t, patience)
+	c, network := newNetworkedCluster(t, longElectionTimeout)
 	c.lead(2)
 	a := &testAgent{c: c}
 	a.register(0)

@@ -15,7 +15,7 @@ import (
 // fullBackupAux names the AUX field that identifies an RDB file as a full backup: a snapshot without the state that is
 // specific to the cluster that wrote it (request ids, watches, blocked clients, staged transactions). It is the first
 // of Holdfast's own fields. Its name lacks auxPrefix, so Restore ignores the field and can read the file too.
-const backupMark = "full-backup"
+const fullBackupAux = "full-backup"
 
 // Names of internal settings about backups, which are hidden from clients.
 const (
@@ -55,7 +55,7 @@ func (s *Snapshot) WriteBackup(w io.Writer) (int64, error) { return s.writeBacku
 
 func (s *Snapshot) writeBackup(w io.Writer, isBase bool) (int64, error) {
 	return s.write(w, true, func(out *rdbenc.Writer) {
-		out.Aux(backupMark, "1")
+		out.Aux(fullBackupAux, "1")
 		for i, frozen := range s.parts {
 			frozen(func(suffix, value string) {
 				if inBackup(parts[i].aux, suffix) {
@@ -153,14 +153,14 @@ func isStray(scanner *scan.Scanner, rule *session.Rule, k rdbKey) bool {
 // readBackup is readRDB for a full backup, which must end with its checksum. Its errors never quote the file, because a
 // key's name may be a session id.
 func readBackup(r io.Reader, visit rdbVisitor) error {
-	in, marked, aux := &backupReader{r: r}, false, visit.aux
+	in, isFullBackup, aux := &backupReader{r: r}, false, visit.aux
 	visit.aux = func(name string, data []byte) error {
-		marked = marked || name == backupMark
+		isFullBackup = isFullBackup || name == fullBackupAux
 		return aux(name, data)
 	}
 	key := visit.key
 	visit.key = func(k rdbKey) error {
-		if !marked { // a plain Redis dump, whose unsupported types and databases would be reported as damage
+		if !isFullBackup { // a plain Redis dump, whose unsupported types and databases would be reported as damage
 			return ErrNoFullBackup
 		}
 		return key(k)
@@ -176,7 +176,7 @@ func readBackup(r io.Reader, visit rdbVisitor) error {
 		return ErrUnsupported
 	case err != nil && !errors.Is(err, ErrNoFullBackup):
 		return ErrDamagedBackup
-	case !marked:
+	case !isFullBackup:
 		return ErrNoFullBackup
 	}
 	return nil

@@ -49,12 +49,12 @@ func (m *Machine) Detach(note string) {
 	}
 	m.settings = kept
 	if _, found := m.settings.find(RestoredFromSetting); !found {
-		m.settings.set(RestoredFromSetting, m.formed)
+		m.settings.set(RestoredFromSetting, m.clusterID)
 	}
 	if note != "" {
 		m.settings.set(RestoreNoteSetting, note)
 	}
-	m.formed = ""
+	m.clusterID = ""
 	m.countQuotas()
 	m.applySettings()
 }

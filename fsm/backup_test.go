@@ -13,7 +13,7 @@ import (
 func runAll(t testing.TB, m *Machine, lines ...string) (reply string) {
 	t.Helper()
 	for _, line := range lines {
-		r := (&Tx{m: m, origin: 1, now: m.clock}).run(Call{Args: bytes.Split([]byte(line), []byte("|"))})
+		r := (&Tx{m: m, incarnation: 1, now: m.clock}).run(Call{Args: bytes.Split([]byte(line), []byte("|"))})
 		if reply = string(r); r.IsError() {
 			t.Fatalf("%s: %s", line, r)
 		}
@@ -50,7 +50,7 @@ func TestBackupHasAllButTheCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want.formed = ""
+	want.clusterID = ""
 	want.settings.set(RestoredFromSetting, "first")
 	if got, want := fileOf(t, restored), fileOf(t, want); got != want {
 		t.Errorf("restored\n%q, want\n%q", got, want)

@@ -39,27 +39,27 @@ import (
 // TestOneEntryForManyGroups and TestBlockingThroughFailover (test/e2e) guard these rules. See
 // docs/internals/keyspace.md#blocking-commands.
 type waiters struct {
-	waiting   map[watchID]*waiter
-	byKey     map[awaitedKey]container.Sorted[*waiter] // each key's waiters, by consumer group and then by arrival
-	byOrigin  map[uint64]int                           // number of waiters of each incarnation
-	deadlines container.Heap[*waiter]
-	arrivals  uint64
-	quota     originQuota
+	waiting       map[clientID]*waiter
+	byKey         map[awaitedKey]container.Sorted[*waiter] // each key's waiters, by consumer group and then by arrival
+	byIncarnation map[uint64]int                           // number of waiters of each incarnation
+	deadlines     container.Heap[*waiter]
+	arrivals      uint64
+	quota         holderQuota
 
 	// served retains the answers to clients that have stopped waiting, so that they can ask again: the client's node
 	// may have restored a snapshot, or its agent may have failed over. servedOrder has the same answers, oldest first,
 	// and servedBytes is their memory.
-	served      map[watchID]ServedWaiter
+	served      map[clientID]ServedWaiter
 	servedOrder []ServedWaiter
 	servedBytes int
 
 	// changed, changedSet and changedDBs record the changes from which waiters have yet to be served. They are empty
 	// after each request, unless the entry has used up its budget: see hasBudget.
-	changed    []awaitedKey // queue of changed keys; only keys with a waiter are added
-	changedSet map[awaitedKey]struct{}
-	changedDBs []int // databases in which any key may have changed, as after a flush or swap
-	given      int   // bytes of the answers that the current entry has given to waiters
-	looked     int   // keys and consumer groups that the current entry has examined without serving anyone
+	changed      []awaitedKey // queue of changed keys; only keys with a waiter are added
+	changedSet   map[awaitedKey]struct{}
+	changedDBs   []int // databases in which any key may have changed, as after a flush or swap
+	entryBytes   int   // bytes of the answers that the current entry has given to waiters
+	entryLookups int   // keys and consumer groups that the current entry has examined without serving anyone
 
 	rollback *rollbackLog // the machine's rollback log
 }
@@ -83,7 +83,7 @@ var awaitedGroups = map[string]awaitedKind{"list": awaitedList, "sorted-set": aw
 
 // waiter is a blocked client together with its blocking command.
 type waiter struct {
-	id       watchID
+	id       clientID
 	holder   uint64 // whose quota the waiter's memory counts against: see holderQuota
 	arrival  uint64
 	call     Call
@@ -120,7 +120,7 @@ type ServedWaiter struct {
 
 const (
 	// servedRetention is how long the answer to a blocked client is retained.
-	keepServed Millis = 30_000
+	servedRetention Millis = 30_000
 
 	servedOverhead = 256 // bytes counted for each retained answer, in addition to its reply
 
@@ -128,8 +128,8 @@ const (
 	// maxServeLookups keys and consumer groups without serving anyone. The next entry follows at once and continues.
 	// Without these limits, one XADD of a long value could stall all nodes if clients of a thousand groups were waiting
 	// for it.
-	maxGiven  = 8 << 20
-	maxLooked = 10_000
+	maxServeBytes   = 8 << 20
+	maxServeLookups = 10_000
 )
 
 var (
@@ -146,27 +146,27 @@ var ErrTooManyWaiters = NewError("ERR", "too many clients wait already")
 
 func newWaiters(rollback *rollbackLog) *waiters {
 	return &waiters{
-		waiting:    map[watchID]*waiter{},
-		byKey:      map[awaitedKey]container.Sorted[*waiter]{},
-		byOrigin:   map[uint64]int{},
-		served:     map[watchID]ServedWaiter{},
-		changedSet: map[awaitedKey]struct{}{},
-		rollback:   rollback,
+		waiting:       map[clientID]*waiter{},
+		byKey:         map[awaitedKey]container.Sorted[*waiter]{},
+		byIncarnation: map[uint64]int{},
+		served:        map[clientID]ServedWaiter{},
+		changedSet:    map[awaitedKey]struct{}{},
+		rollback:      rollback,
 	}
 }
 
 // signalReady records that a key has changed, so that serveWaiters examines the clients blocked on it.
-func (w *waiters) touch(db int, key []byte) {
+func (w *waiters) signalReady(db int, key []byte) {
 	if len(w.byKey) == 0 {
 		return
 	}
 	for kind := range awaitedKinds {
-		w.note(awaitedKey{watchedKey{db, string(key)}, kind})
+		w.enqueueChanged(awaitedKey{watchedKey{db, string(key)}, kind})
 	}
 }
 
 // enqueueChanged appends a key to the queue of changed keys, unless it is queued already or has no waiters.
-func (w *waiters) note(k awaitedKey) {
+func (w *waiters) enqueueChanged(k awaitedKey) {
 	if _, noted := w.changedSet[k]; noted || w.byKey[k] == nil {
 		return
 	}
@@ -179,7 +179,7 @@ func (w *waiters) note(k awaitedKey) {
 }
 
 // signalAllReady is signalReady for every key of a database.
-func (w *waiters) touchAll(db int) {
+func (w *waiters) signalAllReady(db int) {
 	if len(w.byKey) > 0 && !slices.Contains(w.changedDBs, db) {
 		w.changedDBs = append(w.changedDBs, db)
 		w.rollback.add(func() { w.changedDBs = w.changedDBs[:len(w.changedDBs)-1] })
@@ -187,17 +187,19 @@ func (w *waiters) touchAll(db int) {
 }
 
 // hasBudget reports whether the current entry may serve more blocked clients: see maxServeBytes.
-func (w *waiters) hasBudget() bool { return w.given < maxGiven && w.looked < maxLooked }
+func (w *waiters) hasBudget() bool {
+	return w.entryBytes < maxServeBytes && w.entryLookups < maxServeLookups
+}
 
 // hasBacklog reports whether there are changed keys whose waiters have yet to be examined. Between entries, it means
 // that the last entry ran out of budget.
-func (w *waiters) late() bool { return len(w.changed)+len(w.changedDBs) > 0 }
+func (w *waiters) hasBacklog() bool { return len(w.changed)+len(w.changedDBs) > 0 }
 
 // nextChanged removes the next key from the queue of changed keys and returns it; ok is false if there is none. It
 // first expands changedDBs into their awaited keys, in sorted order.
 func (w *waiters) nextChanged() (k awaitedKey, ok bool) {
 	if len(w.changedDBs) > 0 {
-		w.looked += len(w.byKey)
+		w.entryLookups += len(w.byKey)
 		var keys []watchedKey
 		for k := range w.byKey {
 			if slices.Contains(w.changedDBs, k.db) {
@@ -207,7 +209,7 @@ func (w *waiters) nextChanged() (k awaitedKey, ok bool) {
 		w.changedDBs = nil
 		slices.SortFunc(keys, func(a, b watchedKey) int { return cmp.Or(cmp.Compare(a.db, b.db), cmp.Compare(a.key, b.key)) })
 		for _, k := range keys {
-			w.touch(k.db, []byte(k.key))
+			w.signalReady(k.db, []byte(k.key))
 		}
 	}
 	if len(w.changed) == 0 {
@@ -220,7 +222,7 @@ func (w *waiters) nextChanged() (k awaitedKey, ok bool) {
 
 func (w *waiters) add(x *waiter) {
 	w.waiting[x.id] = x
-	w.byOrigin[x.id.origin]++
+	w.byIncarnation[x.id.incarnation]++
 	w.quota.add(x.holder, x.bytes())
 	for _, k := range x.keys {
 		if w.byKey[k] == nil {
@@ -237,9 +239,9 @@ func (w *waiters) add(x *waiter) {
 func (w *waiters) remove(x *waiter) {
 	w.rollback.add(func() { w.add(x) })
 	delete(w.waiting, x.id)
-	w.byOrigin[x.id.origin]--
-	if w.byOrigin[x.id.origin] == 0 {
-		delete(w.byOrigin, x.id.origin)
+	w.byIncarnation[x.id.incarnation]--
+	if w.byIncarnation[x.id.incarnation] == 0 {
+		delete(w.byIncarnation, x.id.incarnation)
 	}
 	w.quota.add(x.holder, -x.bytes())
 	for _, k := range x.keys {
@@ -256,21 +258,21 @@ func (w *waiters) remove(x *waiter) {
 // answer unblocks a client with the given reply, and retains the answer in case the client asks again.
 func (w *waiters) answer(x *waiter, reply Reply, now Millis) ServedWaiter {
 	w.remove(x)
-	s := ServedWaiter{x.id.origin, x.id.number, reply, now}
-	w.keep(s)
-	w.given += len(reply)
+	s := ServedWaiter{x.id.incarnation, x.id.number, reply, now}
+	w.retain(s)
+	w.entryBytes += len(reply)
 	return s
 }
 
-func (w *waiters) keep(s ServedWaiter) {
-	w.served[watchID{s.Origin, s.Number}] = s
+func (w *waiters) retain(s ServedWaiter) {
+	w.served[clientID{s.Origin, s.Number}] = s
 	w.servedOrder = append(w.servedOrder, s)
 	w.servedBytes += len(s.Reply) + servedOverhead
 }
 
 // extendRetention is called with the time between two consecutive entries. A long gap probably means that there was no
 // quorum, so no client could fetch its answer. Only the first 10 s of a gap therefore count towards servedRetention.
-func (w *waiters) wasSilent(time Millis) {
+func (w *waiters) extendRetention(time Millis) {
 	const counts = 10_000
 	if time <= counts {
 		return
@@ -282,16 +284,16 @@ func (w *waiters) wasSilent(time Millis) {
 
 // pruneServed drops the answers that are older than servedRetention, and then the oldest answers while the total
 // exceeds maxBytes. The byte limit spares the newest answer, because its client may still have to ask for it.
-func (w *waiters) forget(now Millis, most int) {
+func (w *waiters) pruneServed(now Millis, maxBytes int) {
 	for len(w.servedOrder) > 0 {
 		s := &w.servedOrder[0]
-		tooOld := s.At+keepServed <= now
-		tooMuch := w.servedBytes > most && len(w.servedOrder) > 1
+		tooOld := s.At+servedRetention <= now
+		tooMuch := w.servedBytes > maxBytes && len(w.servedOrder) > 1
 		if !tooOld && !tooMuch {
 			return
 		}
 		w.servedBytes -= len(s.Reply) + servedOverhead
-		delete(w.served, watchID{s.Origin, s.Number})
+		delete(w.served, clientID{s.Origin, s.Number})
 		*s = ServedWaiter{}
 		w.servedOrder = w.servedOrder[1:]
 	}
@@ -303,12 +305,12 @@ func (w *waiters) sorted() []*waiter {
 }
 
 // drop removes all blocked clients of an incarnation without answering them, and returns them.
-func (w *waiters) drop(origin uint64) (dropped []*waiter) {
-	if w.byOrigin[origin] == 0 {
+func (w *waiters) drop(incarnation uint64) (dropped []*waiter) {
+	if w.byIncarnation[incarnation] == 0 {
 		return nil
 	}
 	for _, x := range w.sorted() {
-		if x.id.origin == origin {
+		if x.id.incarnation == incarnation {
 			w.remove(x)
 			dropped = append(dropped, x)
 		}
@@ -350,7 +352,7 @@ func (w *waiters) encode() []byte {
 	var e wire.Encoder
 	e.Uint(uint64(len(w.waiting)))
 	for _, x := range w.sorted() {
-		e.Uint(x.id.origin)
+		e.Uint(x.id.incarnation)
 		e.Uint(x.id.number)
 		e.Uint(uint64(x.deadline))
 		appendCall(&e, x.call)
@@ -362,7 +364,7 @@ func (w *waiters) encode() []byte {
 		e.Uint(uint64(s.At))
 		e.Bytes(s.Reply)
 	}
-	if !w.late() {
+	if !w.hasBacklog() {
 		return e.Buf
 	}
 	e.Uint(uint64(len(w.changed)))
@@ -382,7 +384,7 @@ func decodeWaiters(data []byte) (*waiters, error) {
 	w := newWaiters(nil)
 	d := wire.Decoder{Buf: data}
 	for range d.Count() {
-		id, deadline := watchID{d.Uint(), d.Uint()}, Millis(d.Uint())
+		id, deadline := clientID{d.Uint(), d.Uint()}, Millis(d.Uint())
 		var own scratch
 		call := decodeCall(&d, &own)
 		if d.Err != nil {
@@ -403,7 +405,7 @@ func decodeWaiters(data []byte) (*waiters, error) {
 	}
 	for range d.Count() {
 		s := ServedWaiter{Origin: d.Uint(), Number: d.Uint(), At: Millis(d.Uint()), Reply: append(Reply(nil), d.Bytes()...)}
-		w.keep(s)
+		w.retain(s)
 	}
 	if d.Err != nil || d.Left() == 0 {
 		return w, d.Err
@@ -424,7 +426,7 @@ func decodeWaiters(data []byte) (*waiters, error) {
 func (c *Command) waitsInKeyspace(args [][]byte) bool { return c.MayWait(args) && c.Writes(args) }
 
 // newWaiter returns a waiter with a deep copy of the call and the list of keys that the call blocks on.
-func newWaiter(id watchID, cmd *Command, call Call) *waiter {
+func newWaiter(id clientID, cmd *Command, call Call) *waiter {
 	x := &waiter{id: id, call: Call{DB: call.DB}}
 	for _, arg := range call.Args {
 		x.call.Args = append(x.call.Args, slices.Clone(arg))
@@ -448,7 +450,7 @@ func moves(args [][]byte) bool { return is(args[0], "BLMOVE") || is(args[0], "BR
 
 // serveWaiters serves the clients that are blocked on changed keys, as far as the entry's budget allows.
 func (m *Machine) serveWaiters(tx *Tx) {
-	for w := m.waiters; w.late() && w.hasBudget(); {
+	for w := m.waiters; w.hasBacklog() && w.hasBudget(); {
 		k, ok := w.nextChanged()
 		if !ok {
 			return
@@ -459,7 +461,7 @@ func (m *Machine) serveWaiters(tx *Tx) {
 		}
 		for w.byKey[k] != nil && tx.holdsAwaited(k) {
 			if !w.hasBudget() {
-				w.note(k)
+				w.enqueueChanged(k)
 				return
 			}
 			x := w.byKey[k].At(0)
@@ -510,11 +512,11 @@ func onlyKey(args [][]byte, key string) [][]byte {
 func (m *Machine) Served() []ServedWaiter { return m.servedNow }
 
 // EachServed calls visit for each retained answer to a blocked client of the given incarnation.
-func (m *Machine) EachServed(origin uint64, visit func(number uint64, reply Reply)) {
+func (m *Machine) EachServed(incarnation uint64, visit func(number uint64, reply Reply)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	for _, s := range m.waiters.servedOrder {
-		if s.Origin == origin {
+		if s.Origin == incarnation {
 			visit(s.Number, s.Reply)
 		}
 	}
@@ -524,5 +526,5 @@ func (m *Machine) EachServed(origin uint64, visit func(number uint64, reply Repl
 func (m *Machine) Waiters() map[uint64]int {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return maps.Clone(m.waiters.byOrigin)
+	return maps.Clone(m.waiters.byIncarnation)
 }

@@ -191,7 +191,7 @@ func popFirstZset(fromTop bool) Handler {
 }
 
 func awaitCommand(tx *Tx, args [][]byte) (Reply, error) {
-	id, err := tx.watchID(args[1])
+	id, err := tx.parseClientID(args[1])
 	if err != nil {
 		return nil, err
 	}
@@ -248,18 +248,18 @@ func awaitCommand(tx *Tx, args [][]byte) (Reply, error) {
 // otherwise with OK. Given an incarnation, it instead drops all blocked clients of that incarnation, whose node or
 // agent is gone.
 func unawaitCommand(tx *Tx, args [][]byte) (Reply, error) {
-	id, err := tx.watchID(args[1])
+	id, err := tx.parseClientID(args[1])
 	if err != nil {
 		return nil, err
 	}
 	w := tx.m.waiters
 	if len(args) > 2 {
-		origin, err := strconv.ParseUint(string(args[2]), 10, 64)
+		incarnation, err := strconv.ParseUint(string(args[2]), 10, 64)
 		if err != nil {
 			return nil, ErrNotInteger
 		}
-		for _, x := range w.drop(origin) {
-			tx.tellDropped(x)
+		for _, x := range w.drop(incarnation) {
+			tx.notifyDropped(x)
 		}
 		return OK, nil
 	}
@@ -274,8 +274,8 @@ func unawaitCommand(tx *Tx, args [][]byte) (Reply, error) {
 
 // notifyDropped answers Dropped to a client that the current command has removed from the waiters. If the command is
 // rolled back, the client keeps waiting, so the answer is withdrawn too.
-func (tx *Tx) tellDropped(x *waiter) {
+func (tx *Tx) notifyDropped(x *waiter) {
 	m, told := tx.m, len(tx.m.servedNow)
-	m.servedNow = append(m.servedNow, ServedWaiter{x.id.origin, x.id.number, Dropped, m.steady(tx.now)})
+	m.servedNow = append(m.servedNow, ServedWaiter{x.id.incarnation, x.id.number, Dropped, m.steady(tx.now)})
 	m.rollback.add(func() { m.servedNow = m.servedNow[:told] })
 }

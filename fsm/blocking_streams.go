@@ -15,14 +15,14 @@ var (
 func (m *Machine) serveGroups(tx *Tx, k awaitedKey) {
 	w := m.waiters
 	for at := 0; w.byKey[k] != nil && at < w.byKey[k].Len(); {
-		if w.given >= maxGiven {
-			w.note(k)
+		if w.entryBytes >= maxServeBytes {
+			w.enqueueChanged(k)
 			return
 		}
 		x := w.byKey[k].At(at)
 		reply := tx.readForWaiter(x, k)
 		if isNull(reply) { // no new entries for this consumer group, so skip its other waiters too
-			w.looked++
+			w.entryLookups++
 			at = w.byKey[k].Rank(&waiter{group: x.group, arrival: math.MaxUint64})
 			continue
 		}

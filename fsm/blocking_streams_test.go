@@ -28,7 +28,7 @@ func TestOneEntryForManyGroups(t *testing.T) {
 		for _, s := range now {
 			bytes += len(s.Reply)
 		}
-		if bytes > maxGiven+2*long {
+		if bytes > maxServeBytes+2*long {
 			t.Errorf("an entry gives %d bytes to clients", bytes)
 		}
 		if served += len(now); served == groups {
@@ -45,7 +45,7 @@ func TestOneEntryForManyGroups(t *testing.T) {
 			restored.Apply(w.m.Index(), entry)
 		}
 	}
-	if served != groups || entries < groups*long/maxGiven/2 {
+	if served != groups || entries < groups*long/maxServeBytes/2 {
 		t.Errorf("%d clients are served after %d entries", served, entries)
 	}
 	if _, ok := w.m.NextDeadline(); ok {

@@ -20,7 +20,7 @@ type refusal struct{ err error }
 
 // panicError returns the error reply for a command whose handler has panicked with p. A refusal or an exceeded script
 // limit is expected; any other panic is a bug, which is counted and reported to Machine.OnPanic.
-func (tx *Tx) explain(cmd *Command, p any) error {
+func (tx *Tx) panicError(cmd *Command, p any) error {
 	if tx.script != nil {
 		tx.endScript()
 	}

@@ -14,7 +14,7 @@ func (tx *Tx) answer(call Call) Reply {
 // run validates one command and runs its handler. It returns nil only for a touch that needs the log: see
 // Command.Touch.
 func (tx *Tx) run(call Call) Reply {
-	tx.fate = FateAnswered
+	tx.outcome = FateAnswered
 	cmd, err := Lookup(call.Args)
 	switch {
 	case err != nil: // the command is unknown
@@ -59,7 +59,7 @@ func (tx *Tx) handle(cmd *Command, args [][]byte) (reply Reply, err error) {
 	before := tx.begin()
 	defer func() {
 		if p := recover(); p != nil {
-			reply, err = nil, tx.explain(cmd, p)
+			reply, err = nil, tx.panicError(cmd, p)
 			tx.rollback(before)
 		}
 	}()

@@ -20,12 +20,12 @@ var commandTable = newCommandTable(
 	scriptCommands,
 	scriptOnlyCommands,
 	watchCommands,
-	from(Version2, streamCommands, streamReadCommands, streamGroupCommands, streamPendingCommands, streamInfoCommands,
+	sinceVersion(Version2, streamCommands, streamReadCommands, streamGroupCommands, streamPendingCommands, streamInfoCommands,
 		geoCommands, hyperloglogCommands, functionCommands, policyCommands),
-	from(VersionBlocking, waiterCommands, blockingCommands),
-	from(Version3, migrationCommands, sessionCommands),
-	from(Version4, grantCommands),
-	from(VersionAgentRequests, refusalCommands),
+	sinceVersion(VersionBlocking, waiterCommands, blockingCommands),
+	sinceVersion(Version3, migrationCommands, sessionCommands),
+	sinceVersion(Version4, grantCommands),
+	sinceVersion(VersionAgentRequests, refusalCommands),
 )
 
 // newCommandTable indexes the rows by name, fills in their derived columns, and wraps their handlers for session

@@ -112,7 +112,7 @@ func (tx *Tx) copies(bytes int) {
 // The sizes must not depend on the value's internal representation, because a node that is writing a snapshot copies
 // more than other nodes.
 func (tx *Tx) stores(key, value int) {
-	if value > littleRoom && tx.since(freeMoves) && tx.command != nil && movesValue[tx.command.Name] {
+	if value > alwaysAllowedBytes && tx.since(freeMoves) && tx.command != nil && movesValue[tx.command.Name] {
 		value = 0
 	}
 	tx.copies(key + value)

@@ -99,16 +99,16 @@ func (tx *Tx) checkWork() {
 	case !tx.since(VersionLimitSettings):
 		tx.checkWorkV2(done)
 	case tx.readOnly && done > r.readWork:
-		panic(refusal{naming(errLongRead, ReadWorkSetting)})
+		panic(refusal{withSetting(errLongRead, ReadWorkSetting)})
 	case tx.limited && done > r.writeWork:
-		panic(refusal{naming(errTooMuchWork, WriteWorkSetting)})
+		panic(refusal{withSetting(errTooMuchWork, WriteWorkSetting)})
 	}
 }
 
 // withSetting returns a copy of a limit's error that names the setting behind the limit. Errors under version 2 must
 // stay without that name, because replies are part of the replicated state.
-func naming(err *Error, setting string) *Error {
-	return &Error{err.code, err.text + " (" + setting + ")", err.fate}
+func withSetting(err *Error, setting string) *Error {
+	return &Error{err.code, err.text + " (" + setting + ")", err.outcome}
 }
 
 // Estimated bytes that the rollback log, the events and the keyspace take for each write and each argument, in addition
@@ -126,6 +126,6 @@ var errKeepsTooMuch = NewError("ERR", "the transaction would take too much memor
 func (tx *Tx) keeps(bytes int) {
 	tx.kept += bytes
 	if tx.atomic && tx.script == nil && tx.kept > tx.m.requestLimits.memory {
-		panic(refusal{naming(errKeepsTooMuch, MaxMemorySetting)})
+		panic(refusal{withSetting(errKeepsTooMuch, MaxMemorySetting)})
 	}
 }

@@ -75,14 +75,14 @@ func (b *bucket) find(hash uint64, key []byte) (int, bool) {
 }
 
 // expectedIndex interpolates the slot index at which a hash should lie if the bucket's hashes are spread evenly.
-func (b *bucket) guess(hash uint64) int {
+func (b *bucket) expectedIndex(hash uint64) int {
 	i, _ := bits.Mul64(hash<<b.depth, uint64(len(b.slots)))
 	return int(i)
 }
 
 // first returns the index of the first slot whose hash is not lower than the given hash.
 func (b *bucket) first(hash uint64) int {
-	i := b.guess(hash)
+	i := b.expectedIndex(hash)
 	for i > 0 && b.slots[i-1].hash >= hash {
 		i--
 	}

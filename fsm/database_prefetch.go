@@ -35,7 +35,7 @@ func (m *Machine) prefetch(calls []Call, elements bool) (sum uint64) {
 	}
 	for _, l := range lookups {
 		if slots := l.bucket.slots; len(slots) > 0 { // the key is often a few slots away from its expected index
-			at := l.bucket.guess(l.hash)
+			at := l.bucket.expectedIndex(l.hash)
 			sum += slots[max(at-2, 0)].hash + slots[at].hash + slots[min(at+2, len(slots)-1)].hash
 		}
 	}

@@ -37,50 +37,50 @@ import (
 // TestRequestCountsOnce, TestDedup and TestRepliesThatNobodyTakes guard these rules. The sender's side is package
 // cluster/outbox. See docs/internals/replication.md#request-ids.
 type dedupTable struct {
-	list  []*origin // sorted by id; appending keeps the order, because ids are log indexes
-	bytes int       // memory of the retained replies of all registrations
+	list  []*registration // sorted by id; appending keeps the order, because ids are log indexes
+	bytes int             // memory of the retained replies of all registrations
 }
 
 // registration is the dedup table's record of one incarnation of a node or agent. It retains the replies to that
 // sender's requests until the sender's low-water mark passes them, so that a resubmitted request is answered without
 // running again.
-type origin struct {
-	nodeID   string
-	id       uint64                       // the incarnation: the log index of the entry that registered it
-	nonce    uint64                       // chosen by a node at its start; the same for all agents of one ACL user
-	lowWater uint64                       // low-water mark: no request up to this number may run any more
-	replies  []savedReply                 // sorted by seq, all above lowWater
-	late     container.Sorted[savedReply] // replies that would sort far before the end of replies, or nil: see retain
-	bytes    int                          // memory of this registration's retained replies
-	total    *int                         // points to dedupTable.bytes
+type registration struct {
+	nodeID     string
+	id         uint64                          // the incarnation: the log index of the entry that registered it
+	nonce      uint64                          // chosen by a node at its start; the same for all agents of one ACL user
+	lowWater   uint64                          // low-water mark: no request up to this number may run any more
+	replies    []retainedReply                 // sorted by seq, all above lowWater
+	outOfOrder container.Sorted[retainedReply] // replies that would sort far before the end of replies, or nil: see retain
+	bytes      int                             // memory of this registration's retained replies
+	total      *int                            // points to dedupTable.bytes
 }
 
 // retainedOverhead is the memory counted for a retained reply in addition to its length, in bytes.
-const savedOverhead = 64
+const retainedOverhead = 64
 
 // maxRetainedBytes bounds the replies that one registration retains in full. Beyond it, an error is retained in place
 // of each long reply. That rarely matters: a node needs a retained reply only if it has missed both the leader's answer
 // and the entry.
-const maxSavedBytes = 64 << 20
+const maxRetainedBytes = 64 << 20
 
 // retainedReply is the result of the request with the sequence number seq, kept for answering duplicates.
-type savedReply struct {
-	seq   uint64
-	reply Reply
-	fate  Fate // FateUnstated if the reply was retained before the version retainedOutcomes
+type retainedReply struct {
+	seq     uint64
+	reply   Reply
+	outcome Fate // FateUnstated if the reply was retained before the version retainedOutcomes
 }
 
-func (r savedReply) Compare(other savedReply) int { return cmp.Compare(r.seq, other.seq) }
+func (r retainedReply) Compare(other retainedReply) int { return cmp.Compare(r.seq, other.seq) }
 
-func (c *dedupTable) byID(id uint64) *origin {
-	i, found := slices.BinarySearchFunc(c.list, id, func(s *origin, id uint64) int { return cmp.Compare(s.id, id) })
+func (c *dedupTable) byID(id uint64) *registration {
+	i, found := slices.BinarySearchFunc(c.list, id, func(s *registration, id uint64) int { return cmp.Compare(s.id, id) })
 	if !found {
 		return nil
 	}
 	return c.list[i]
 }
 
-func (c *dedupTable) byNode(nodeID string) *origin {
+func (c *dedupTable) byNode(nodeID string) *registration {
 	for _, s := range c.list {
 		if s.nodeID == nodeID {
 			return s
@@ -99,7 +99,7 @@ func (c *dedupTable) nonceOf(id uint64) uint64 {
 
 // maxRegistrations bounds the registrations of nodes and agents together. As with holderQuota, the registrations with
 // one nonce may take no more of the table than they leave free.
-const maxOrigins = 8192
+const maxRegistrations = 8192
 
 // hasRoom reports whether another registration with the given nonce fits under maxRegistrations. The first registration
 // of a nonce always fits.
@@ -110,7 +110,7 @@ func (c *dedupTable) hasRoom(nonce uint64) bool {
 			same++
 		}
 	}
-	return same == 0 || same < maxOrigins-len(c.list)
+	return same == 0 || same < maxRegistrations-len(c.list)
 }
 
 // register records a new incarnation of a node or agent, whose id is the entry's index, and returns the incarnation
@@ -129,7 +129,7 @@ func (c *dedupTable) register(index uint64, nodeID string, nonce, prev uint64) (
 		return 0
 	}
 	c.drop(nodeID)
-	c.list = append(c.list, &origin{nodeID: nodeID, id: index, nonce: nonce, total: &c.bytes})
+	c.list = append(c.list, &registration{nodeID: nodeID, id: index, nonce: nonce, total: &c.bytes})
 	return presentID
 }
 
@@ -139,13 +139,13 @@ func (c *dedupTable) drop(nodeID string) (dropped uint64) {
 		dropped = s.id
 		c.bytes -= s.bytes
 	}
-	c.list = slices.DeleteFunc(c.list, func(s *origin) bool { return s.nodeID == nodeID })
+	c.list = slices.DeleteFunc(c.list, func(s *registration) bool { return s.nodeID == nodeID })
 	return dropped
 }
 
 // raiseLowWater advances the low-water mark to lowWater, unless it is higher already, and drops the retained replies up
 // to it.
-func (s *origin) raiseLowWater(lowWater uint64) {
+func (s *registration) raiseLowWater(lowWater uint64) {
 	if lowWater <= s.lowWater {
 		return
 	}
@@ -155,73 +155,73 @@ func (s *origin) raiseLowWater(lowWater uint64) {
 		n++
 	}
 	for _, r := range s.replies[:n] {
-		s.grow(-len(r.reply) - savedOverhead)
+		s.grow(-len(r.reply) - retainedOverhead)
 	}
 	k := copy(s.replies, s.replies[n:])
 	clear(s.replies[k:])
 	s.replies = s.replies[:k]
-	for s.late != nil && s.late.At(0).seq <= lowWater {
-		r, _ := s.late.Delete(s.late.At(0))
-		s.grow(-len(r.reply) - savedOverhead)
-		if s.late.Len() == 0 {
-			s.late = nil
+	for s.outOfOrder != nil && s.outOfOrder.At(0).seq <= lowWater {
+		r, _ := s.outOfOrder.Delete(s.outOfOrder.At(0))
+		s.grow(-len(r.reply) - retainedOverhead)
+		if s.outOfOrder.Len() == 0 {
+			s.outOfOrder = nil
 		}
 	}
 }
 
-func (s *origin) grow(bytes int) {
+func (s *registration) grow(bytes int) {
 	s.bytes += bytes
 	*s.total += bytes
 }
 
 // all returns all retained replies, sorted by sequence number.
-func (s *origin) all() []savedReply {
-	if s.late == nil {
+func (s *registration) all() []retainedReply {
+	if s.outOfOrder == nil {
 		return s.replies
 	}
-	all := slices.AppendSeq(slices.Clone(s.replies), s.late.From(0))
-	slices.SortFunc(all, savedReply.Compare)
+	all := slices.AppendSeq(slices.Clone(s.replies), s.outOfOrder.From(0))
+	slices.SortFunc(all, retainedReply.Compare)
 	return all
 }
 
 // find returns the index of a sequence number in s.replies and true, or the index where it belongs and false.
-func (s *origin) find(seq uint64) (int, bool) {
+func (s *registration) find(seq uint64) (int, bool) {
 	if n := len(s.replies); n == 0 || s.replies[n-1].seq < seq {
 		return n, false // the common case: sequence numbers arrive in ascending order
 	}
-	return slices.BinarySearchFunc(s.replies, seq, func(r savedReply, seq uint64) int { return cmp.Compare(r.seq, seq) })
+	return slices.BinarySearchFunc(s.replies, seq, func(r retainedReply, seq uint64) int { return cmp.Compare(r.seq, seq) })
 }
 
 // answered reports whether the request with this number must not run, because it has a retained reply or lies at or
 // below the low-water mark. In the second case the returned reply is nil.
-func (s *origin) answered(seq uint64) (savedReply, bool) {
+func (s *registration) answered(seq uint64) (retainedReply, bool) {
 	if seq <= s.lowWater {
-		return savedReply{}, true
+		return retainedReply{}, true
 	}
 	if i, found := s.find(seq); found {
 		return s.replies[i], true
 	}
-	if s.late != nil {
-		return s.late.Get(savedReply{seq: seq})
+	if s.outOfOrder != nil {
+		return s.outOfOrder.Get(retainedReply{seq: seq})
 	}
-	return savedReply{}, false
+	return retainedReply{}, false
 }
 
 // retain stores the reply to a request. Sequence numbers usually ascend, but an agent may send them in any order. A
 // reply that sorts far before the end therefore goes into the tree outOfOrder, because inserting each into a long slice
 // would be slow.
-func (s *origin) save(r savedReply) {
+func (s *registration) retain(r retainedReply) {
 	const near = 64
-	if s.bytes >= maxSavedBytes {
+	if s.bytes >= maxRetainedBytes {
 		r.reply = LeftOut(r.reply)
 	}
-	s.grow(len(r.reply) + savedOverhead)
+	s.grow(len(r.reply) + retainedOverhead)
 	i, _ := s.find(r.seq)
 	if len(s.replies)-i > near {
-		if s.late == nil {
-			s.late = container.NewTree[savedReply]()
+		if s.outOfOrder == nil {
+			s.outOfOrder = container.NewTree[retainedReply]()
 		}
-		s.late.Set(r)
+		s.outOfOrder.Set(r)
 		return
 	}
 	s.replies = slices.Insert(s.replies, i, r)
@@ -229,14 +229,14 @@ func (s *origin) save(r savedReply) {
 
 // dropOldestHalf drops the oldest retained replies until at most half of their bytes are left. It does so by raising
 // the low-water mark, so those requests cannot run again.
-func (s *origin) shorten() {
-	s.replies, s.late = s.all(), nil
+func (s *registration) dropOldestHalf() {
+	s.replies, s.outOfOrder = s.all(), nil
 	low, left := s.lowWater, s.bytes
 	for _, r := range s.replies {
 		if left <= s.bytes/2 {
 			break
 		}
-		left -= len(r.reply) + savedOverhead
+		left -= len(r.reply) + retainedOverhead
 		low = r.seq
 	}
 	s.raiseLowWater(low)
@@ -244,9 +244,9 @@ func (s *origin) shorten() {
 
 // limit drops old replies of the registration that retains the most, until all registrations together retain at most
 // maxBytes. That is needed only if a sender fails to advance its low-water mark.
-func (c *dedupTable) limit(most int) {
-	for c.bytes > most {
-		slices.MaxFunc(c.list, func(a, b *origin) int { return cmp.Compare(a.bytes, b.bytes) }).shorten()
+func (c *dedupTable) limit(maxBytes int) {
+	for c.bytes > maxBytes {
+		slices.MaxFunc(c.list, func(a, b *registration) int { return cmp.Compare(a.bytes, b.bytes) }).dropOldestHalf()
 	}
 }
 
@@ -254,7 +254,7 @@ func (c *dedupTable) clone() *dedupTable {
 	copied := &dedupTable{bytes: c.bytes}
 	for _, s := range c.list {
 		from := *s
-		from.replies, from.late, from.total = slices.Clone(s.all()), nil, &copied.bytes
+		from.replies, from.outOfOrder, from.total = slices.Clone(s.all()), nil, &copied.bytes
 		copied.list = append(copied.list, &from)
 	}
 	return copied
@@ -267,7 +267,7 @@ func (c *dedupTable) clone() *dedupTable {
 // The outcomes are those of all replies, in order. They are omitted if all are FateUnstated.
 func (c *dedupTable) encode() []byte {
 	var e wire.Encoder
-	var fates Fates
+	var outcomes Fates
 	e.Uint(uint64(len(c.list)))
 	for _, s := range c.list {
 		e.String(s.nodeID)
@@ -279,11 +279,11 @@ func (c *dedupTable) encode() []byte {
 		for _, r := range replies {
 			e.Uint(r.seq)
 			e.Bytes(r.reply)
-			fates = append(fates, r.fate)
+			outcomes = append(outcomes, r.outcome)
 		}
 	}
-	if slices.ContainsFunc(fates, func(f Fate) bool { return f != FateUnstated }) {
-		AppendFates(&e, fates)
+	if slices.ContainsFunc(outcomes, func(f Fate) bool { return f != FateUnstated }) {
+		AppendFates(&e, outcomes)
 	}
 	return e.Buf
 }
@@ -292,28 +292,28 @@ func decodeDedupTable(data []byte) (*dedupTable, error) {
 	c := &dedupTable{}
 	d := wire.Decoder{Buf: data}
 	for range d.Count() {
-		s := &origin{nodeID: d.String(), id: d.Uint(), nonce: d.Uint(), lowWater: d.Uint(), total: &c.bytes}
+		s := &registration{nodeID: d.String(), id: d.Uint(), nonce: d.Uint(), lowWater: d.Uint(), total: &c.bytes}
 		for range d.Count() {
 			seq, reply := d.Uint(), d.Bytes()
 			if seq <= s.lowWater || len(s.replies) > 0 && seq <= s.replies[len(s.replies)-1].seq {
 				d.Fail()
 			}
-			s.replies = append(s.replies, savedReply{seq: seq, reply: append(Reply(nil), reply...)})
-			s.grow(len(reply) + savedOverhead)
+			s.replies = append(s.replies, retainedReply{seq: seq, reply: append(Reply(nil), reply...)})
+			s.grow(len(reply) + retainedOverhead)
 		}
 		if n := len(c.list); n > 0 && s.id <= c.list[n-1].id {
 			d.Fail()
 		}
 		c.list = append(c.list, s)
 	}
-	fates, next := ReadFates(&d), 0
+	outcomes, next := ReadFates(&d), 0
 	for _, s := range c.list {
 		for i := range s.replies {
-			s.replies[i].fate = fates.At(next)
+			s.replies[i].outcome = outcomes.At(next)
 			next++
 		}
 	}
-	if fates != nil && len(fates) != next {
+	if outcomes != nil && len(outcomes) != next {
 		d.Fail()
 	}
 	return c, d.Err

@@ -70,7 +70,7 @@ func TestDedup(t *testing.T) {
 			t.Fatalf("%d: request %d has the reply %q, %v; want %q, %v", index, seq, reply, answered, want, applied)
 		case !applied:
 			text := fmt.Sprint("+", index)
-			inc.save(savedReply{seq: seq, reply: Reply(text)})
+			inc.retain(retainedReply{seq: seq, reply: Reply(text)})
 			m.replies[[2]uint64{id, seq}] = text
 		}
 		if index%100 == 0 {
@@ -160,7 +160,7 @@ func TestRepliesThatNobodyTakes(t *testing.T) {
 	if kept := len(m.dedup.encode()); kept > 9<<20 || kept < 3<<20 {
 		t.Errorf("all origins keep %d bytes", kept)
 	}
-	again := func(from *origin) string {
+	again := func(from *registration) string {
 		section := Section{Incarnation: from.id, Count: 1, Requests: AppendRequest(nil, 1, incr)}
 		return string(m.Apply(m.Index()+1, Stamp(AppendEntry(nil, 1, 1, []Section{section}), LatestVersion))[0].Reply)
 	}
@@ -183,7 +183,7 @@ func TestRepliesThatNobodyTakes(t *testing.T) {
 }
 
 // One user may register any number of agents. There is still room for those of others, and for nodes.
-func TestOriginsOfOneUser(t *testing.T) {
+func TestRegistrationsOfOneUser(t *testing.T) {
 	c, index := &dedupTable{}, uint64(0)
 	register := func(nonce uint64, times int) (count int) {
 		for range times {
@@ -196,7 +196,7 @@ func TestOriginsOfOneUser(t *testing.T) {
 		return count
 	}
 	for user, want := range []int{4096, 2048, 1024} {
-		if got := register(uint64(1+user), maxOrigins); got != want {
+		if got := register(uint64(1+user), maxRegistrations); got != want {
 			t.Errorf("user %d has %d agents, want %d", user, got, want)
 		}
 	}
@@ -215,7 +215,7 @@ func TestHighestLowWater(t *testing.T) {
 		c.register(1, "agent", 1, 0)
 		s := c.byID(1)
 		for _, seq := range []uint64{4, 5, 6, math.MaxUint64} {
-			s.save(savedReply{seq: seq, reply: OK})
+			s.retain(retainedReply{seq: seq, reply: OK})
 		}
 		s.raiseLowWater(low)
 		decoded, err := decodeDedupTable(c.encode())
@@ -236,7 +236,7 @@ func TestFallingNumbers(t *testing.T) {
 		if _, answered := s.answered(seq); answered {
 			t.Fatalf("request %d is answered", seq)
 		}
-		s.save(savedReply{seq: seq, reply: Int(int64(seq))})
+		s.retain(retainedReply{seq: seq, reply: Int(int64(seq))})
 	}
 	if took := time.Since(begun); took > 10*time.Second {
 		need.TooSlow(t, "it took %v", took)
@@ -245,7 +245,7 @@ func TestFallingNumbers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, s := range []*origin{s, c.clone().byID(1), decoded.byID(1)} {
+	for _, s := range []*registration{s, c.clone().byID(1), decoded.byID(1)} {
 		s.raiseLowWater(1000)
 		for _, seq := range []uint64{1000, 1001, requests / 2, requests} {
 			want := Int(int64(seq))
@@ -257,7 +257,7 @@ func TestFallingNumbers(t *testing.T) {
 			}
 		}
 		before := len(s.all())
-		if s.shorten(); len(s.all()) > before/2+1 || len(s.all()) < before/2-1000 {
+		if s.dropOldestHalf(); len(s.all()) > before/2+1 || len(s.all()) < before/2-1000 {
 			t.Errorf("%d of %d replies are left", len(s.all()), before)
 		}
 		if s.raiseLowWater(requests); s.bytes != 0 || len(s.all()) != 0 {

@@ -27,9 +27,9 @@ type encodingLimits struct {
 // encodingSettings lists the encoding limits: each setting's name, its default in Redis, and its field in
 // encodingLimits.
 var encodingSettings = []struct {
-	name     string
-	standard int
-	limit    func(*encodingLimits) *int
+	name         string
+	defaultValue int
+	limit        func(*encodingLimits) *int
 }{
 	{"hash-max-listpack-entries", 512, func(l *encodingLimits) *int { return &l.hashEntries }},
 	{"hash-max-listpack-value", 64, func(l *encodingLimits) *int { return &l.hashValue }},
@@ -46,10 +46,10 @@ var encodingSettings = []struct {
 
 // EncodingSetting returns the default value of an encoding limit such as hash-max-listpack-entries. ok is false if name
 // is not such a setting.
-func EncodingSetting(name string) (standard string, ok bool) {
+func EncodingSetting(name string) (defaultValue string, ok bool) {
 	for _, s := range encodingSettings {
 		if s.name == name {
-			return strconv.Itoa(s.standard), true
+			return strconv.Itoa(s.defaultValue), true
 		}
 	}
 	return "", false
@@ -62,7 +62,7 @@ const maxStreamBlockBytes = 64 << 10
 func (s settings) encodingLimits() (l encodingLimits) {
 	for _, e := range encodingSettings {
 		limit := e.limit(&l)
-		*limit = e.standard
+		*limit = e.defaultValue
 		if i, found := s.find(e.name); found {
 			if n, err := strconv.Atoi(s[i].value); err == nil {
 				*limit = n

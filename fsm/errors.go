@@ -9,7 +9,7 @@ import (
 // NOAUTH, ...
 type Error struct {
 	code, text string
-	fate       Fate // FateUnstated in most errors, which FateOf reports as FateAnswered
+	outcome    Fate // FateUnstated in most errors, which FateOf reports as FateAnswered
 }
 
 // NewError returns an error that clients see as "-code text".

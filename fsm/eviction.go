@@ -7,10 +7,10 @@ const (
 
 	// keysPerSample is how many adjacent keys are examined for each unit of maxmemory-samples. Redis examines only one,
 	// because its keys are scattered in memory.
-	neighbours = 4
+	keysPerSample = 4
 
-	firstLooks = 256  // keys examined at most in search of one that has the policy EVICT first
-	maxLooks   = 4096 // keys examined at most in search of any evictable key
+	maxScanForFirst = 256  // keys examined at most in search of one that has the policy EVICT first
+	maxScanForAny   = 4096 // keys examined at most in search of any evictable key
 )
 
 // makeRoom evicts keys until the used memory is within the limit. It returns false if commands that take memory must be
@@ -21,7 +21,7 @@ func (tx *Tx) makeRoom() bool {
 	for used := m.usedMemory(); limit > 0 && used > limit; used = m.usedMemory() {
 		if tx.evictions == maxEvictions {
 			m.evictable = true
-			return used <= limit+limit/overrun
+			return used <= limit+limit/overshootDivisor
 		}
 		tx.noVictims = tx.noVictims || m.memory.eviction.first == noKeys
 		if tx.noVictims {
@@ -37,8 +37,8 @@ func (tx *Tx) makeRoom() bool {
 }
 
 // evict evicts one key. It returns false if no key may be evicted.
-func (m *Machine) evict(dice *Rand) bool {
-	db, s := m.victim(dice)
+func (m *Machine) evict(rng *Rand) bool {
+	db, s := m.victim(rng)
 	if s.missing() {
 		return false
 	}
@@ -48,34 +48,34 @@ func (m *Machine) evict(dice *Rand) bool {
 	if m.sessions.on && m.ruleOf(s.key()) != nil {
 		m.sessionEvicted = m.clock
 	}
-	m.touchUnasked(db, s.keyBytes())
+	m.signalModifiedByStore(db, s.keyBytes())
 	m.emit(db, evictedEvent, "evicted", s.key())
 	return true
 }
 
 // victim returns the key to evict next and its database, or an empty slot if no key may be evicted.
-func (m *Machine) victim(dice *Rand) (db int, best slot) {
+func (m *Machine) victim(rng *Rand) (db int, best slot) {
 	if m.memory.eviction.first == anyKey {
-		db = m.randomDatabase(dice)
-		best, _ = m.victimIn(db, dice)
+		db = m.randomDatabase(rng)
+		best, _ = m.victimIn(db, rng)
 		if !best.missing() {
 			return db, best
 		}
 	}
-	var most urgency
+	var highest evictionPriority
 	for i, d := range m.dbs {
 		if d.keys.keys == 0 || m.memory.eviction.timed && d.keys.expires == 0 {
 			continue
 		}
-		if s, how := m.victimIn(i, dice); !s.missing() && (best.missing() || most.less(how)) {
-			db, best, most = i, s, how
+		if s, priority := m.victimIn(i, rng); !s.missing() && (best.missing() || highest.less(priority)) {
+			db, best, highest = i, s, priority
 		}
 	}
 	return db, best
 }
 
 // randomDatabase chooses a database at random, weighted by its number of keys that the eviction policy covers.
-func (m *Machine) randomDatabase(dice *Rand) (db int) {
+func (m *Machine) randomDatabase(rng *Rand) (db int) {
 	count := func(k *keyspace) int {
 		if m.memory.eviction.timed {
 			return k.expires
@@ -89,7 +89,7 @@ func (m *Machine) randomDatabase(dice *Rand) (db int) {
 	if all == 0 {
 		return 0
 	}
-	at := dice.IntN(all)
+	at := rng.IntN(all)
 	for at >= count(m.dbs[db].keys) {
 		at -= count(m.dbs[db].keys)
 		db++
@@ -98,50 +98,50 @@ func (m *Machine) randomDatabase(dice *Rand) (db int) {
 }
 
 // evictionPriority orders the candidates for eviction by class and then by rank. The greatest is evicted first.
-type urgency struct {
+type evictionPriority struct {
 	class evictionClass
 	rank  uint64
 }
 
-func (u urgency) less(other urgency) bool {
+func (u evictionPriority) less(other evictionPriority) bool {
 	return u.class < other.class || u.class == other.class && u.rank < other.rank
 }
 
 // victimIn samples the keys of a database that follow a random hash, and returns the best candidate for eviction with
 // its priority. The choice depends only on the keys, and not on how the table stores them.
-func (m *Machine) victimIn(db int, dice *Rand) (best slot, most urgency) {
+func (m *Machine) victimIn(db int, rng *Rand) (best slot, highest evictionPriority) {
 	all, classes := m.policies(), m.policies().has(evictPolicy)
-	looks, left := 0, max(1, m.memory.samples*neighbours)
-	m.dbs[db].keys.around(dice.Uint64(), m.memory.eviction.timed, func(s *slot) bool {
+	looks, left := 0, max(1, m.memory.samples*keysPerSample)
+	m.dbs[db].keys.around(rng.Uint64(), m.memory.eviction.timed, func(s *slot) bool {
 		looks++
-		how := urgency{normalClass, m.rank(s, dice)}
+		priority := evictionPriority{normalClass, m.rank(s, rng)}
 		if classes {
-			how.class = all.evictionClass(s.keyBytes())
+			priority.class = all.evictionClass(s.keyBytes())
 		}
-		if how.class != neverClass && (how.class == firstClass || left > 0) {
+		if priority.class != neverClass && (priority.class == firstClass || left > 0) {
 			left--
-			if best.missing() || most.less(how) {
-				best, most = *s, how
+			if best.missing() || highest.less(priority) {
+				best, highest = *s, priority
 			}
 		}
-		return left > 0 && looks < maxLooks || classes && most.class != firstClass && looks < firstLooks
+		return left > 0 && looks < maxScanForAny || classes && highest.class != firstClass && looks < maxScanForFirst
 	})
-	return best, most
+	return best, highest
 }
 
 // rank scores a key under the maxmemory-policy. Keys with a higher score are evicted earlier.
-func (m *Machine) rank(s *slot, dice *Rand) uint64 {
+func (m *Machine) rank(s *slot, rng *Rand) uint64 {
 	now := m.steady(m.clock).seconds()
 	idle := uint64(now - min(now, m.memory.usedAt(s)))
 	switch m.memory.eviction.first {
 	case leastRecent:
 		return idle
 	case leastFrequent:
-		return uint64(mostUses-m.memory.frequency(s, now))<<32 | idle
+		return uint64(maxUses-m.memory.frequency(s, now))<<32 | idle
 	case nextToExpire:
 		return math.MaxUint64 - uint64(s.deadline)
 	}
-	return dice.Uint64() // simply taking the first key after a random hash would favour keys that follow a wide gap
+	return rng.Uint64() // simply taking the first key after a random hash would favour keys that follow a wide gap
 }
 
 // evictPolicy is the kind of key policy (POLICY SET ... EVICT) that makes keys be evicted before all others, or never.

@@ -30,8 +30,8 @@ func (r *memoryRules) usedAt(s *slot) uint32 {
 // The counter slot.uses has the scale of Redis's LFU counter: 5 for a new key, and at most 255. The higher it is, the
 // more accesses it takes to raise it by one.
 const (
-	firstUses = 5
-	mostUses  = 255
+	initialUses = 5
+	maxUses     = 255
 )
 
 // frequency returns a key's LFU counter at the time now: slot.uses, less one for each lfu-decay-time that has passed
@@ -39,7 +39,7 @@ const (
 func (r *memoryRules) frequency(s *slot, now uint32) int {
 	uses := int(s.uses)
 	if s.used == 0 {
-		uses = firstUses
+		uses = initialUses
 	}
 	if r.lfuDecay > 0 {
 		uses -= int(now-min(now, r.usedAt(s))) / 60 / r.lfuDecay
@@ -48,8 +48,8 @@ func (r *memoryRules) frequency(s *slot, now uint32) int {
 }
 
 // raises decides at random whether an access increments an LFU counter that has the value frequency.
-func (r *memoryRules) raises(frequency int, dice *Rand) bool {
-	return frequency < mostUses && dice.IntN(max(frequency-firstUses, 0)*r.lfuFactor+1) == 0
+func (r *memoryRules) raises(frequency int, rng *Rand) bool {
+	return frequency < maxUses && rng.IntN(max(frequency-initialUses, 0)*r.lfuFactor+1) == 0
 }
 
 func (m Millis) seconds() uint32 { return uint32(m / 1000) }
@@ -80,7 +80,7 @@ func (tx *Tx) usesNew(db int, s, old slot) {
 		tx.uses(db, s)
 		return
 	}
-	s.used, s.uses, tx.usedKey = tx.useTime(), firstUses, s.hash
+	s.used, s.uses, tx.usedKey = tx.useTime(), initialUses, s.hash
 	tx.m.dbs[db].setUse(&s, tx.m.epoch)
 }
 
@@ -151,8 +151,8 @@ func (tx *Tx) notesRead(db int, s *slot) {
 // add notes a key's hash and signals noted. The array seen filters out most repeats since the last take, without the
 // lock.
 func (n *readNotes) add(db int, hash uint64, noted chan<- struct{}) {
-	mark := hash ^ n.round.Load()<<8 ^ uint64(db)
-	if n.seen[hash%uint64(len(n.seen))].Swap(mark) == mark {
+	fingerprint := hash ^ n.round.Load()<<8 ^ uint64(db)
+	if n.seen[hash%uint64(len(n.seen))].Swap(fingerprint) == fingerprint {
 		return
 	}
 	n.mu.Lock()
@@ -207,7 +207,7 @@ func usedCommand(tx *Tx, args [][]byte) (Reply, error) {
 		}
 		s := b.slots[i]
 		if r.eviction.first == leastFrequent {
-			s.uses = uint8(min(r.frequency(&s, now)+1, mostUses))
+			s.uses = uint8(min(r.frequency(&s, now)+1, maxUses))
 		}
 		s.used = now
 		d.setUse(&s, tx.m.epoch)

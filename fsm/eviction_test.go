@@ -399,7 +399,7 @@ func TestPartsOfLongValues(t *testing.T) {
 		{"MEMORY USAGE l", false}, {"OBJECT ENCODING l", false},
 	} {
 		replies, _ := m.Read(1, 1, []Call{callOf(test.line)})
-		if refused := string(replies[0]) == string(ErrorReply(naming(errLongReply, MaxMemorySetting))); refused != test.refused || !refused && replies[0].IsError() {
+		if refused := string(replies[0]) == string(ErrorReply(withSetting(errLongReply, MaxMemorySetting))); refused != test.refused || !refused && replies[0].IsError() {
 			t.Errorf("%s: %.100q", test.line, replies[0])
 		}
 	}

@@ -62,15 +62,15 @@ func functionLoadCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	present := tx.m.functions.Load()
-	if present.library(name) != nil && !replace {
+	current := tx.m.functions.Load()
+	if current.library(name) != nil && !replace {
 		return nil, errLibraryExists("'" + name + "'")
 	}
 	l, err := tx.loadLibrary(name, source)
 	if err != nil {
 		return nil, err
 	}
-	if err := tx.setFunctions(present.with(l)); err != nil {
+	if err := tx.setFunctions(current.with(l)); err != nil {
 		return nil, err
 	}
 	return BulkString(name), nil
@@ -105,12 +105,12 @@ func (tx *Tx) setFunctions(f *functions, err error) error {
 }
 
 func functionDeleteCommand(tx *Tx, args [][]byte) (Reply, error) {
-	present := tx.m.functions.Load()
-	l := present.library(string(args[2]))
+	current := tx.m.functions.Load()
+	l := current.library(string(args[2]))
 	if l == nil {
 		return nil, NewError("ERR", "Library not found")
 	}
-	tx.m.functions.set(&tx.m.rollback, present.without(l))
+	tx.m.functions.set(&tx.m.rollback, current.without(l))
 	return OK, nil
 }
 

@@ -48,16 +48,16 @@ func functionRestoreCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	present := tx.m.functions.Load()
+	current := tx.m.functions.Load()
 	if flush {
-		present = &functions{}
+		current = &functions{}
 	}
 	for _, l := range restored {
-		if present.library(l.name) != nil && !replace {
+		if current.library(l.name) != nil && !replace {
 			return nil, errLibraryExists(l.name)
 		}
 	}
-	if err := tx.setFunctions(present.with(restored...)); err != nil {
+	if err := tx.setFunctions(current.with(restored...)); err != nil {
 		return nil, err
 	}
 	return OK, nil

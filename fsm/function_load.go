@@ -66,7 +66,7 @@ func (r *scriptRun) loadLibrary(programs *lua.Programs, name, source string) (*l
 		return nil, err
 	}
 	compiled := r.vm.Work()
-	r.registers, r.registered = l, map[string]bool{}
+	r.registering, r.registered = l, map[string]bool{}
 	err = r.vm.Load(program)
 	switch {
 	case err != nil:
@@ -88,20 +88,20 @@ func registerFunction(vm *lua.VM, args []lua.Value) []lua.Value {
 	if !vm.Loading() {
 		return raise(vm, "redis.register_function can only be called on FUNCTION LOAD command")
 	}
-	if run.registers == nil && run.isAnother(args) {
+	if run.registering == nil && run.registersOtherFunction(args) {
 		return nil
 	}
 	f, callback, problem := functionOf(vm, args)
 	if problem != "" {
 		return raise(vm, problem)
 	}
-	if run.registers == nil {
+	if run.registering == nil {
 		if f.name == run.name {
 			run.callback = callback
 		}
 		return nil
 	}
-	l := run.registers
+	l := run.registering
 	f.library, f.lower = l, strings.ToLower(f.name)
 	if !isFunctionName(f.name) {
 		return raise(vm, errFunctionName)
@@ -119,7 +119,7 @@ func registerFunction(vm *lua.VM, args []lua.Value) []lua.Value {
 // registersOtherFunction reports whether args, the arguments of redis.register_function, name a function other than the
 // one that FCALL calls. It is a fast path that skips validation, because every FCALL registers all functions of the
 // library again.
-func (r *scriptRun) isAnother(args []lua.Value) bool {
+func (r *scriptRun) registersOtherFunction(args []lua.Value) bool {
 	if len(args) == 0 {
 		return false
 	}

@@ -293,7 +293,7 @@ func use(t *testing.T, m *Machine) {
 	}
 	m.Apply(index+1, Stamp(AppendEntry(nil, m.Clock(), 1, []Section{{Incarnation: index, Count: 5, Requests: requests}}), LatestVersion))
 	for _, w := range m.watches.sorted() {
-		(&Tx{m: m, now: m.clock, origin: w.id.origin}).watchedUnchanged(w.id.number)
+		(&Tx{m: m, now: m.clock, incarnation: w.id.incarnation}).watchedUnchanged(w.id.number)
 	}
 	m.Apply(index+2, Stamp(AppendEntry(nil, 1<<62, 1, nil), LatestVersion)) // all deadlines pass
 }

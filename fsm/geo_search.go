@@ -49,8 +49,8 @@ func searchCommand(form geoForm, stores geoStore) Handler {
 // located is a sorted-set member that a geo search has found.
 type located struct {
 	scored
-	about float64 // approximate distance from the center in meters: see geo.Point.ApproxDistance
-	at    int     // index in the order in which the search found the members; breaks ties in sorting
+	approx float64 // approximate distance from the center in meters: see geo.Point.ApproxDistance
+	at     int     // index in the order in which the search found the members; breaks ties in sorting
 }
 
 // run returns the members of z that lie in the search area, sorted and limited as the options require.
@@ -64,8 +64,8 @@ func (s *geoSearch) run(tx *Tx, z *zset) (found []located) {
 				break
 			}
 			tx.visits(2)
-			if about, ok := s.covers(geo.PointOf(e.score)); ok {
-				found = append(found, located{e, about, len(found)})
+			if approx, ok := s.covers(geo.PointOf(e.score)); ok {
+				found = append(found, located{e, approx, len(found)})
 			}
 		}
 	}
@@ -81,7 +81,7 @@ func (s *geoSearch) run(tx *Tx, z *zset) (found []located) {
 			return distances[l.at]
 		}
 		slices.SortFunc(found, func(a, b located) int {
-			byDistance := geo.CompareApprox(a.about, b.about)
+			byDistance := geo.CompareApprox(a.approx, b.approx)
 			if byDistance == 0 && a.score != b.score {
 				byDistance = cmp.Compare(distance(a), distance(b))
 			}
@@ -113,14 +113,14 @@ func (s *geoSearch) distance(l located) float64 { return s.center.Distance(geo.P
 
 // covers reports whether p lies in the search area. If so, approx is its approximate distance from the center in
 // meters.
-func (s *geoSearch) covers(p geo.Point) (about float64, ok bool) {
+func (s *geoSearch) covers(p geo.Point) (approx float64, ok bool) {
 	if !s.isBox {
 		radius := s.unit * s.radius
 		if p.LatitudeDistance(s.center) > radius*1.000001 { // the distance in latitude is a cheap lower bound
 			return 0, false
 		}
-		about = s.center.ApproxDistance(p)
-		return about, isWithin(radius, about, s.center, p)
+		approx = s.center.ApproxDistance(p)
+		return approx, isWithin(radius, approx, s.center, p)
 	}
 	sameLatitude := geo.Point{Longitude: s.center.Longitude, Latitude: p.Latitude}
 	if p.LatitudeDistance(s.center) > s.unit*s.height/2 || !isWithin(s.unit*s.width/2, p.ApproxDistance(sameLatitude), p, sameLatitude) {
@@ -131,8 +131,8 @@ func (s *geoSearch) covers(p geo.Point) (about float64, ok bool) {
 
 // isWithin reports whether p and q are no more than most meters apart. approx is their approximate distance; the slow
 // exact distance is computed only if approx is too close to the limit to decide.
-func isWithin(most, about float64, p, q geo.Point) bool {
-	order := geo.CompareApprox(about, most)
+func isWithin(most, approx float64, p, q geo.Point) bool {
+	order := geo.CompareApprox(approx, most)
 	return order < 0 || order == 0 && p.Distance(q) <= most
 }
 

@@ -102,7 +102,7 @@ func (h *hash) set(f hashField) (old Millis, replaced bool) {
 	h.long += f.long()
 	h.bytes += sizeClass(len(item.record))
 	if replaced {
-		old = h.forget(was)
+		old = h.noteRemoved(was)
 	}
 	if f.deadline != 0 {
 		h.deadlines.byTime.Set(item.byTime())
@@ -125,7 +125,7 @@ func (h *hash) delete(name []byte) (old Millis, ok bool) {
 	}
 	was, ok := h.tree.Delete(newFieldByHash(hashField{name: name}))
 	if ok {
-		old = h.forget(was)
+		old = h.noteRemoved(was)
 		h.packIfSmall()
 	}
 	return old, ok
@@ -133,7 +133,7 @@ func (h *hash) delete(name []byte) (old Millis, ok bool) {
 
 // noteRemoved updates the counters and the deadline index of a large hash after a field has been deleted or replaced in
 // its tree. It returns that field's deadline.
-func (h *hash) forget(was fieldByHash) Millis {
+func (h *hash) noteRemoved(was fieldByHash) Millis {
 	f := was.field()
 	h.long -= f.long()
 	h.bytes -= sizeClass(len(was.record))

@@ -92,7 +92,7 @@ const sortCost = "O(N+M*log(M)) where N is the number of elements and M the numb
 func delCommand(tx *Tx, args [][]byte) (Reply, error) {
 	deleted := 0
 	for _, key := range args[1:] {
-		tx.m.tellChange(tx.db, key)
+		tx.m.callOnChange(tx.db, key)
 		if tx.delAndNotify(key) {
 			deleted++
 		}

@@ -109,13 +109,13 @@ func parseRestore(args [][]byte) (o restoreOptions, err error) {
 			o.absolute = true
 		case is(args[i], "IDLETIME") && more && o.freq < 0:
 			i++
-			o.idle, err = useArg(args[i], "IDLETIME", math.MaxInt64, "must be >= 0")
+			o.idle, err = accessStatArg(args[i], "IDLETIME", math.MaxInt64, "must be >= 0")
 			if err != nil {
 				return o, err
 			}
 		case is(args[i], "FREQ") && more && o.idle < 0:
 			i++
-			o.freq, err = useArg(args[i], "FREQ", mostUses, "must be >= 0 and <= 255")
+			o.freq, err = accessStatArg(args[i], "FREQ", maxUses, "must be >= 0 and <= 255")
 			if err != nil {
 				return o, err
 			}
@@ -126,7 +126,7 @@ func parseRestore(args [][]byte) (o restoreOptions, err error) {
 	return o, nil
 }
 
-func useArg(arg []byte, name string, most int64, rule string) (int64, error) {
+func accessStatArg(arg []byte, name string, most int64, rule string) (int64, error) {
 	n, err := intArg(arg)
 	if err == nil && (n < 0 || n > most) {
 		err = NewError("ERR", fmt.Sprintf("Invalid %s value, %s", name, rule))

@@ -7,7 +7,7 @@ import (
 
 // outcomeByText infers an outcome from the text of a reply. Up to cluster version 4 that is the only source, although a
 // script can answer with any of these texts.
-func fateByText(reply Reply) Fate {
+func outcomeByText(reply Reply) Fate {
 	switch {
 	case !reply.IsError():
 		return FateAnswered

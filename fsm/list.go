@@ -85,7 +85,7 @@ func (l *list) at(index int) []byte {
 // recordsInverse announces a number of changes, and reports whether the caller must record their inverses for a
 // rollback. After many changes it saves the whole list and continues copy-on-write instead: see container.Owner.Plan
 // and rollbackLog.
-func (l *list) records(changes int) bool {
+func (l *list) recordsInverse(changes int) bool {
 	inverse, fork := l.owner.Plan(changes)
 	if fork {
 		was := *l
@@ -97,7 +97,7 @@ func (l *list) records(changes int) bool {
 
 // insert inserts a copy of element at an index, which may be l.n to append.
 func (l *list) insert(index int, element []byte) {
-	if l.records(1) {
+	if l.recordsInverse(1) {
 		l.owner.Record(func() { l.remove(index, 1) })
 	}
 	l.ownSlice()
@@ -138,7 +138,7 @@ func (l *list) divide(i, within int) {
 
 // set replaces the element at an existing index.
 func (l *list) set(index int, element []byte) {
-	if l.records(1) {
+	if l.recordsInverse(1) {
 		old := slices.Clone(l.at(index))
 		l.owner.Record(func() { l.set(index, old) })
 	}
@@ -154,7 +154,7 @@ func (l *list) set(index int, element []byte) {
 
 // remove removes count elements from an index on. All of them must exist.
 func (l *list) remove(index, count int) {
-	inverse := l.records(count)
+	inverse := l.recordsInverse(count)
 	for count > 0 {
 		i, within := l.locate(index)
 		n := min(count, l.chunks[i].Len()-within)

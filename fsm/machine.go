@@ -17,7 +17,7 @@ type Machine struct {
 
 	// OnScript returns a watcher for a script that is about to run, or nil. incarnation is that of the node that has
 	// received the script, or 0 for a script that runs as a read. OnScript must not call the machine.
-	OnScript func(origin uint64) ScriptWatcher
+	OnScript func(incarnation uint64) ScriptWatcher
 
 	// ReceivedHere, if not nil, reports whether an incarnation's requests were received by this node. Every node runs
 	// the reads that are in the log, but only the receiving node counts their keyspace hits and misses.

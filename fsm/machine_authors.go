@@ -24,8 +24,8 @@ func (m *Machine) Authors() Authors { return m.authors }
 // signalModifiedByStore is signalModified for a change that the store makes on its own, such as an expiry. It
 // attributes the change to no request, because the current request's client may not know of it, and so NOLOOP must not
 // suppress its invalidation.
-func (m *Machine) touchUnasked(db int, key []byte) {
+func (m *Machine) signalModifiedByStore(db int, key []byte) {
 	first := len(m.authors)
-	m.touch(db, key)
+	m.signalModified(db, key)
 	clear(m.authors[first:])
 }

@@ -34,21 +34,21 @@ func (c *Command) MayChain() bool {
 // low-water mark of the request's own section, by which the sender declares the predecessor answered or abandoned. The
 // stored s.lowWater would not do: a later batch may have raised it past a deferred predecessor, and a late copy of the
 // request would then run out of order.
-func (s *origin) mayFollow(predecessor, lowWater uint64) bool {
+func (s *registration) mayFollow(predecessor, lowWater uint64) bool {
 	if predecessor <= lowWater {
 		return true
 	}
-	saved, _ := s.answered(predecessor)
-	return saved.reply != nil && saved.fate != FateDeferred
+	retained, _ := s.answered(predecessor)
+	return retained.reply != nil && retained.outcome != FateDeferred
 }
 
 // breaksChain reports whether a request is part of a chain and must be deferred, because its predecessor has not run,
 // its command is not quick, or its reply would be too long.
-func (tx *Tx) breaksChain(from *origin, r *numbered, lowWater uint64) bool {
+func (tx *Tx) breaksChain(sender *registration, r *numberedRequest, lowWater uint64) bool {
 	if r.request.Behind == 0 {
 		return false
 	}
-	if !from.mayFollow(r.seq-uint64(r.request.Behind), lowWater) {
+	if !sender.mayFollow(r.seq-uint64(r.request.Behind), lowWater) {
 		return true
 	}
 	call := r.request.Calls[0]
@@ -57,13 +57,13 @@ func (tx *Tx) breaksChain(from *origin, r *numbered, lowWater uint64) bool {
 		return true
 	}
 	returnsValues := cmd.hasLongReply(call.Args) || cmd.isSlowRead(call.Args)
-	return returnsValues && tx.m.valueBytes(cmd, call) > tx.chainedReplyRoom(from)
+	return returnsValues && tx.m.valueBytes(cmd, call) > tx.chainedReplyRoom(sender)
 }
 
 // chainedReplyRoom returns how many bytes of values the reply to a chained request may have. It keeps a chain far from
 // the limits at which replies are replaced by errors: see Tx.leavesOut and maxRetainedBytes.
-func (tx *Tx) chainedReplyRoom(from *origin) int {
-	if max(tx.replied, from.bytes) >= min(tx.m.maxReplies()/2, maxChainedReplies) {
+func (tx *Tx) chainedReplyRoom(sender *registration) int {
+	if max(tx.replied, sender.bytes) >= min(tx.m.maxReplies()/2, maxChainedReplies) {
 		return shortReplyBytes / 2
 	}
 	return maxChainedReply

@@ -161,10 +161,10 @@ func TestGroupLength(t *testing.T) {
 // it can.
 func TestTooManyLongReplies(t *testing.T) {
 	long, short := Bulk(make([]byte, 1<<20)), OK
-	session := &origin{total: new(int)}
+	session := &registration{total: new(int)}
 	for seq := range uint64(100) {
-		session.save(savedReply{seq: 2*seq + 1, reply: long})
-		session.save(savedReply{seq: 2*seq + 2, reply: short})
+		session.retain(retainedReply{seq: 2*seq + 1, reply: long})
+		session.retain(retainedReply{seq: 2*seq + 2, reply: short})
 	}
 	wantKept := func(seq uint64, want Reply) {
 		t.Helper()
@@ -172,14 +172,14 @@ func TestTooManyLongReplies(t *testing.T) {
 			t.Errorf("request %d: %.100q, want %.100q", seq, got.reply, want)
 		}
 	}
-	if session.bytes > maxSavedBytes+2<<20 {
+	if session.bytes > maxRetainedBytes+2<<20 {
 		t.Errorf("a session keeps %d bytes", session.bytes)
 	}
 	wantKept(1, long)
 	wantKept(199, ErrorReply(errLeftOut))
 	wantKept(200, short)
 	session.raiseLowWater(100)
-	session.save(savedReply{seq: 201, reply: long})
+	session.retain(retainedReply{seq: 201, reply: long})
 	wantKept(201, long)
 	if session.raiseLowWater(1000); session.bytes != 0 {
 		t.Errorf("an empty session has %d bytes", session.bytes)
@@ -269,14 +269,14 @@ func TestLongTransactionOfReads(t *testing.T) {
 
 // limitedMachine returns a machine that refuses replies of more than a megabyte in the log, and a function that applies
 // an entry with a mark.
-func limitedMachine() (*Machine, func(mark Section, pipeline string) Reply) {
+func limitedMachine() (*Machine, func(marker Section, pipeline string) Reply) {
 	m := New()
 	m.settings = settings{{MaxMemorySetting, "8388608"}}
 	m.applySettings()
 	m.Apply(1, AppendRegistration(nil, 1, "n1", 1, 0))
-	return m, func(mark Section, pipeline string) Reply {
+	return m, func(marker Section, pipeline string) Reply {
 		section, _ := groupOf(1, 100*m.Index(), pipeline)
-		return m.Apply(m.Index()+1, AppendEntry(nil, 1000, 1, []Section{mark, section}))[0].Reply
+		return m.Apply(m.Index()+1, AppendEntry(nil, 1000, 1, []Section{marker, section}))[0].Reply
 	}
 }
 

@@ -65,13 +65,13 @@ func (m *Machine) read(now Millis, seed uint64, calls []Call, scope ReadScope, r
 		if refusal != nil && tx.due != 0 {
 			reply = slices.Clone(refusal)
 			tx.due = 0
-			tx.fate = FateAnswered
+			tx.outcome = FateAnswered
 		}
 		if reply == nil {
 			break
 		}
 		replies = append(replies, reply)
-		call.Fate.Set(tx.fate)
+		call.Fate.Set(tx.outcome)
 		replyBytes += len(reply)
 		enough := replyBytes >= scope.Bytes || tx.work > maxReadWork
 		if enough && !scope.Transaction {

@@ -8,7 +8,7 @@ const reapBudget = 2048
 // reap runs the session maintenance that is due, and then deletes up to reapBudget keys and fields whose deadline is
 // not after the log's clock.
 func (m *Machine) reap() {
-	m.tendSessions()
+	m.maintainSessions()
 	for budget := reapBudget; budget > 0; {
 		switch db, next := m.nextDeadline(); {
 		case next == 0 || next > m.clock:
@@ -56,11 +56,11 @@ func (d *database) nextField() Millis {
 
 // reapFields deletes up to limit expired fields of a hash, and returns their number. It deletes the key if no field is
 // left.
-func (m *Machine) reapFields(db int, first timedHash, most int) int {
+func (m *Machine) reapFields(db int, first timedHash, limit int) int {
 	d := m.dbs[db]
 	s := *d.own(first.hash, first.object.keyBytes(), m.epoch)
 	h := s.value().(*hash)
-	reaped := h.deleteExpired(m.clock, most)
+	reaped := h.deleteExpired(m.clock, limit)
 	m.expiredFields += uint64(reaped)
 	if h.len() == 0 {
 		d.delete(s.hash, s.keyBytes(), m.epoch)
@@ -80,7 +80,7 @@ func (m *Machine) reportExpiredKey(db int, s slot) {
 	m.sessionLost(db, s)
 	if s.deadline != 0 && s.deadline <= m.clock {
 		m.expired++
-		m.touchUnasked(db, s.keyBytes())
+		m.signalModifiedByStore(db, s.keyBytes())
 		m.emit(db, expiredEvent, "expired", s.key())
 		return
 	}
@@ -91,7 +91,7 @@ func (m *Machine) reportExpiredKey(db int, s slot) {
 
 // reportExpiredFields signals the change and emits the event hexpired for a hash whose fields have expired.
 func (m *Machine) reportExpiredFields(db int, key string) {
-	m.touchUnasked(db, []byte(key))
+	m.signalModifiedByStore(db, []byte(key))
 	m.emit(db, hashEvent, "hexpired", key)
 }
 
@@ -101,14 +101,14 @@ func (m *Machine) reportExpiredFields(db int, key string) {
 func (m *Machine) NextDeadline() (deadline Millis, ok bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if m.evictable || m.waiters.late() {
+	if m.evictable || m.waiters.hasBacklog() {
 		return m.clock, true
 	}
 	_, deadline = m.nextDeadline()
 	if timeout := m.waiters.deadline(); timeout != 0 && (deadline == 0 || timeout-m.setBack < deadline) {
 		deadline = timeout - m.setBack
 	}
-	if next := m.nextTending(); next != 0 && (deadline == 0 || next < deadline) {
+	if next := m.nextMaintenance(); next != 0 && (deadline == 0 || next < deadline) {
 		deadline = next
 	}
 	return deadline, deadline != 0

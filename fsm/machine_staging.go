@@ -18,11 +18,11 @@ type Stage struct {
 
 // stagedPart is one stored part of a staged transaction. It is immutable, and state.staged has all parts in log order.
 type stagedPart struct {
-	origin, number uint64
-	at             Millis // when the part was staged, on the steady clock
-	bytes          uint64 // the part's size as counted against Machine.MaxStaged
-	request        []byte // the part's commands, encoded by AppendRequest
-	user           string // Request.User of the part
+	incarnation, number uint64
+	at                  Millis // when the part was staged, on the steady clock
+	bytes               uint64 // the part's size as counted against Machine.MaxStaged
+	request             []byte // the part's commands, encoded by AppendRequest
+	user                string // Request.User of the part
 }
 
 const (
@@ -56,26 +56,26 @@ func (m *Machine) MaxStaged() int64 {
 
 // StagedPool returns the limit on the staged transactions of all ACL users: 1.5 times perUser, so that one user cannot
 // starve the others. Before cluster version 4, all users share perUser.
-func StagedPool(most int64) int64 { return most + most/2 }
+func StagedPool(perUser int64) int64 { return perUser + perUser/2 }
 
 // mayStage reports whether a further part of the given size fits into both the ACL user's limit and StagedPool.
 func (tx *Tx) mayStage(user string, bytes uint64) bool {
 	total, own := bytes, bytes
-	most := int64(tx.m.requestLimits.staged)
+	perUser := int64(tx.m.requestLimits.staged)
 	for _, p := range tx.m.staged {
 		total += p.bytes
 		if p.user == user || !tx.since(stagingShares) {
 			own += p.bytes
 		}
 	}
-	return own <= uint64(most) && total <= uint64(StagedPool(most))
+	return own <= uint64(perUser) && total <= uint64(StagedPool(perUser))
 }
 
 // stage processes one step of a staged transaction, and returns the step's reply. For the final step it returns nil,
 // after filling r with the commands of all parts for the caller to run.
 func (tx *Tx) stage(r *Request) Reply {
 	m := tx.m
-	isOwn := func(p stagedPart) bool { return p.origin == tx.origin && p.number == r.Stage.Number }
+	isOwn := func(p stagedPart) bool { return p.incarnation == tx.incarnation && p.number == r.Stage.Number }
 	var own []stagedPart
 	var bytes uint64
 	for _, p := range m.staged {
@@ -101,12 +101,12 @@ func (tx *Tx) stage(r *Request) Reply {
 		err = errStagedFull
 	default:
 		m.staged = append(slices.Clip(m.staged), stagedPart{
-			origin:  tx.origin,
-			number:  r.Stage.Number,
-			at:      m.steady(m.clock),
-			bytes:   max(bytes, minPartBytes),
-			request: AppendRequest(make([]byte, 0, bytes), 0, Request{Calls: r.Calls, Multi: true, User: r.User, NoTouch: r.NoTouch}),
-			user:    r.User,
+			incarnation: tx.incarnation,
+			number:      r.Stage.Number,
+			at:          m.steady(m.clock),
+			bytes:       max(bytes, minPartBytes),
+			request:     AppendRequest(make([]byte, 0, bytes), 0, Request{Calls: r.Calls, Multi: true, User: r.User, NoTouch: r.NoTouch}),
+			user:        r.User,
 		})
 		return OK
 	}
@@ -138,7 +138,7 @@ var stagedParts = part{
 		return func(write func(suffix, value string)) {
 			for _, p := range all {
 				var e wire.Encoder
-				e.Uint(p.origin)
+				e.Uint(p.incarnation)
 				e.Uint(p.number)
 				e.Uint(uint64(p.at))
 				e.Uint(p.bytes)
@@ -149,7 +149,7 @@ var stagedParts = part{
 	},
 	decode: func(r *restorer, _ string, data []byte) error {
 		d := wire.Decoder{Buf: data}
-		p := stagedPart{origin: d.Uint(), number: d.Uint(), at: Millis(d.Uint()), bytes: d.Uint(), request: slices.Clone(d.Bytes())}
+		p := stagedPart{incarnation: d.Uint(), number: d.Uint(), at: Millis(d.Uint()), bytes: d.Uint(), request: slices.Clone(d.Bytes())}
 		if d.Err != nil || !(Section{Count: 1, Requests: p.request}).Valid() {
 			return wire.ErrMalformed
 		}

@@ -10,7 +10,7 @@ func (m *Machine) Clock() Millis { return Millis(m.progress.clock.Load()) }
 func (m *Machine) Formed() string {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.formed
+	return m.clusterID
 }
 
 // Setting returns a replicated setting, or false if it was never set.

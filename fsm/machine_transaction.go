@@ -56,7 +56,7 @@ func (tx *Tx) metLimit(reply Reply) bool {
 	if !tx.since(typedLimits) {
 		return ExceedsLimit(reply)
 	}
-	return tx.fate == FateOverLimit
+	return tx.outcome == FateOverLimit
 }
 
 // mayGrow reports whether a command line may take more memory.

@@ -116,14 +116,14 @@ var errOOM = limitError("OOM", "command not allowed when used memory > 'maxmemor
 // overshootDivisor bounds how far one command may exceed the memory limit: by limit/overshootDivisor. Redis has no such
 // bound, so a short command such as SETBIT or SUNIONSTORE can allocate any amount just below the limit. Here that would
 // crash every node, and again at every restart, because the command is in the log.
-const overrun = 8
+const overshootDivisor = 8
 
 // hasRoom reports whether a command may allocate the given number of bytes: see overshootDivisor.
 func (m *Machine) hasRoom(bytes int) bool {
-	return bytes <= littleRoom || bytes <= m.room()
+	return bytes <= alwaysAllowedBytes || bytes <= m.room()
 }
 
-const littleRoom = 64 << 10 // a command may allocate this much however full the memory is
+const alwaysAllowedBytes = 64 << 10 // a command may allocate this much however full the memory is
 
 // room returns how many more bytes a command may allocate, including the overshoot that overshootDivisor allows. It is
 // negative if the used memory is beyond even that.
@@ -131,7 +131,7 @@ func (m *Machine) room() int {
 	if m.memory.limit == 0 {
 		return math.MaxInt
 	}
-	return m.memory.limit + m.memory.limit/overrun - m.usedMemory()
+	return m.memory.limit + m.memory.limit/overshootDivisor - m.usedMemory()
 }
 
 // hasRoomFor reports whether memory allows a call to run. It checks the commands of a transaction, and commands that

@@ -26,7 +26,7 @@ var errFenced = NewError("FENCED", "the migration has another owner")
 
 // ErrStale refuses a request because a migration has made the old Redis the authoritative side, so that this keyspace
 // is only a copy or is about to become one. The request has not run.
-var ErrStale = &Error{fate: FateStale, code: "ERR", text: "a migration has made the old Redis the truth, and this cluster a copy: " +
+var ErrStale = &Error{outcome: FateStale, code: "ERR", text: "a migration has made the old Redis the truth, and this cluster a copy: " +
 	"use an agent with --migrate-from, and see holdfast migrate status"}
 
 // StalePhases are the migration phases in which the keyspace is only a copy. From cluster version 4 on, it then accepts
@@ -35,8 +35,8 @@ var StalePhases = []string{"copying", "copied", "holding", "holding-back", "retu
 
 // migrationRules holds the behaviour that follows from the current migration phase.
 type migrationRules struct {
-	stale     bool // the phase is one of StalePhases
-	returning bool // the data is being migrated back to Redis: see noteEdit
+	stale         bool // the phase is one of StalePhases
+	migratingBack bool // the data is being migrated back to Redis: see noteEdit
 }
 
 func (s settings) migrationRules() migrationRules {
@@ -44,7 +44,7 @@ func (s settings) migrationRules() migrationRules {
 	if len(words) < 2 {
 		return migrationRules{}
 	}
-	return migrationRules{stale: slices.Contains(StalePhases, words[1]), returning: words[1] == "returning"}
+	return migrationRules{stale: slices.Contains(StalePhases, words[1]), migratingBack: words[1] == "returning"}
 }
 
 func (tx *Tx) isStale() bool { return tx.m.migration.stale && tx.since(VersionStaleCopies) }
@@ -52,7 +52,7 @@ func (tx *Tx) isStale() bool { return tx.m.migration.stale && tx.since(VersionSt
 // noteEdit adds a key to Changes while the data is being migrated back to Redis. That migration must also copy changes
 // of which watching and caching clients are not told: the state of consumer groups, and deadlines set by policies.
 func (m *Machine) noteEdit(key []byte) {
-	if m.migration.returning {
+	if m.migration.migratingBack {
 		m.noteChange(key)
 	}
 }
@@ -68,7 +68,7 @@ func (c *Command) RunsOnCopy() bool {
 func (tx *Tx) dropWaiters() {
 	for _, x := range tx.m.waiters.sorted() {
 		tx.m.waiters.remove(x)
-		tx.tellDropped(x)
+		tx.notifyDropped(x)
 	}
 }
 

@@ -108,10 +108,10 @@ func (tx *Tx) changed(class EventClass, event string, key []byte) {
 
 // signalModified announces the change of a key to the clients that watch it, are blocked on it or cache it, and to
 // OnChange.
-func (m *Machine) touch(db int, key []byte) {
-	m.watches.touch(db, key)
-	m.waiters.touch(db, key)
-	m.tellChange(db, key)
+func (m *Machine) signalModified(db int, key []byte) {
+	m.watches.keyModified(db, key)
+	m.waiters.signalReady(db, key)
+	m.callOnChange(db, key)
 	m.noteChange(key)
 }
 
@@ -124,7 +124,7 @@ func (m *Machine) noteChange(key []byte) {
 	}
 }
 
-func (m *Machine) tellChange(db int, key []byte) {
+func (m *Machine) callOnChange(db int, key []byte) {
 	if m.OnChange != nil {
 		m.OnChange(db, key)
 	}
@@ -136,7 +136,7 @@ func (tx *Tx) changedIn(db int, class EventClass, event string, key []byte) {
 		t.held = append(t.held, notification{db, class, event, string(key), true})
 		return
 	}
-	tx.m.touch(db, key)
+	tx.m.signalModified(db, key)
 	if tx.m.wantedEvents&class != 0 {
 		tx.m.emit(db, class, event, string(key))
 	}

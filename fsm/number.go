@@ -118,11 +118,11 @@ func isShortDecimal(b []byte) bool {
 
 // mantissa returns the text of a decimal or hexadecimal number without its exponent.
 func mantissa(s string) string {
-	marks := "eE"
+	exponentLetters := "eE"
 	if isHex(s) {
-		marks = "pP"
+		exponentLetters = "pP"
 	}
-	if i := strings.IndexAny(s, marks); i >= 0 {
+	if i := strings.IndexAny(s, exponentLetters); i >= 0 {
 		s = s[:i]
 	}
 	return s

@@ -44,14 +44,14 @@ func newShort(key, s []byte) *object {
 	block := slices.Grow([]byte(nil), max(size, minBlock))
 	o := (*object)(unsafe.Pointer(unsafe.SliceData(block)))
 	*o = object{keyLen: uint16(len(key)), room: uint16(min(cap(block)-headerBytes-len(key), maxShort-len(key)))}
-	copy(unsafe.Slice(o.behind(0), len(key)), key)
+	copy(unsafe.Slice(o.byteAt(0), len(key)), key)
 	o.setText(s)
 	return o
 }
 
 // byteAt returns the address of the byte at offset at after the object's header, where a short string's key and text
 // are stored.
-func (o *object) behind(at int) *byte {
+func (o *object) byteAt(at int) *byte {
 	return (*byte)(unsafe.Add(unsafe.Pointer(o), headerBytes+at))
 }
 
@@ -62,7 +62,7 @@ func (o *object) key() string {
 	if o.isBoxed {
 		return o.box().key
 	}
-	return unsafe.String(o.behind(0), int(o.keyLen))
+	return unsafe.String(o.byteAt(0), int(o.keyLen))
 }
 
 // keyBytes returns the key without copying it. The caller must not modify the bytes.

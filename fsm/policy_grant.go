@@ -52,7 +52,7 @@ func (tx *Tx) grant(key []byte) Grant {
 	if s.missing() {
 		return Grant{}
 	}
-	g := Grant{Deadline: tx.wanted(&s), Until: s.expiry(), Share: policy.number}
+	g := Grant{Deadline: tx.requestedDeadline(&s), Until: s.expiry(), Share: policy.number}
 	if rule := tx.m.ruleOf(s.key()); rule != nil && rule.CountsReads() { // a touch is a use, so it may have to extend an idle limit
 		record, _ := tx.m.dbs[tx.db].sessions.Get(idOf(&s))
 		g.Until = min(g.Until, Millis(rule.NeedsReadFrom(record, int64(s.deadline))))

@@ -19,7 +19,7 @@ func cutLocal(value string) (rest string, local bool) {
 
 // maxDeadline returns the latest deadline that a key may have after a command has asked for the deadline asked. That is
 // asked plus the slack of the key's touch policy, if it has one.
-func (tx *Tx) latest(key []byte, asked Millis) Millis {
+func (tx *Tx) maxDeadline(key []byte, asked Millis) Millis {
 	rule := tx.m.policies().find(touchPolicy, key)
 	if rule == nil || asked <= tx.now {
 		return asked
@@ -42,12 +42,12 @@ func withSlack(asked, now Millis, share int64) Millis {
 // policy's slack only if the key already has a deadline, and asked is not much earlier than that. Keys whose TTL is set
 // only once, or is cut short, therefore expire exactly when asked.
 func (tx *Tx) extend(key []byte, asked Millis) Millis {
-	latest := tx.latest(key, asked)
+	latest := tx.maxDeadline(key, asked)
 	if latest == asked {
 		return asked
 	}
 	s := tx.lookup(key)
-	switch deadline := tx.wanted(&s); {
+	switch deadline := tx.requestedDeadline(&s); {
 	case deadline == 0 || deadline > latest:
 		return asked
 	case deadline >= asked:
@@ -58,9 +58,9 @@ func (tx *Tx) extend(key []byte, asked Millis) Millis {
 
 // deadlineSuffices reports whether a key's deadline lies between asked and maxDeadline, so that a command asking for
 // that deadline need not change the key.
-func (tx *Tx) hasTime(key []byte, s slot, asked Millis) bool {
-	deadline := tx.wanted(&s)
-	return asked > tx.now && deadline >= asked && deadline <= tx.latest(key, asked)
+func (tx *Tx) deadlineSuffices(key []byte, s slot, asked Millis) bool {
+	deadline := tx.requestedDeadline(&s)
+	return asked > tx.now && deadline >= asked && deadline <= tx.maxDeadline(key, asked)
 }
 
 // expireTouch returns the Command.Touch handler of EXPIRE or one of its variants. With a condition such as GT, the
@@ -77,7 +77,7 @@ func expireTouch(name string, unit Millis, absolute bool) Handler {
 		switch s := tx.lookup(args[1]); {
 		case s.missing():
 			return Int(0), nil
-		case tx.hasTime(args[1], s, asked):
+		case tx.deadlineSuffices(args[1], s, asked):
 			return Int(1), nil
 		}
 		return nil, nil
@@ -92,7 +92,7 @@ func getexTouch(tx *Tx, args [][]byte) (Reply, error) {
 	if _, ok, err := getString(tx, args[1]); err != nil || !ok {
 		return Nil, err
 	}
-	if asked, err := o.deadline(tx.Now(), "getex"); err != nil || !tx.hasTime(args[1], tx.lookup(args[1]), asked) {
+	if asked, err := o.deadline(tx.Now(), "getex"); err != nil || !tx.deadlineSuffices(args[1], tx.lookup(args[1]), asked) {
 		return nil, err
 	}
 	return getReply(tx, args[1])
@@ -108,7 +108,7 @@ func setTouch(tx *Tx, args [][]byte) (Reply, error) {
 		return nil, err
 	}
 	asked, err := o.deadline(tx.Now(), "set")
-	if err != nil || !tx.hasValueAndTime(args[1], args[2], asked) {
+	if err != nil || !tx.valueAndDeadlineSuffice(args[1], args[2], asked) {
 		return nil, err
 	}
 	if o.get {
@@ -122,17 +122,17 @@ func psetexTouch(tx *Tx, args [][]byte) (Reply, error) { return touchExpiring(tx
 
 func touchExpiring(tx *Tx, args [][]byte, unit Millis) (Reply, error) {
 	asked, err := tx.setexArg(args, unit)
-	if err != nil || !tx.hasValueAndTime(args[1], args[3], asked) {
+	if err != nil || !tx.valueAndDeadlineSuffice(args[1], args[3], asked) {
 		return nil, err
 	}
 	return OK, nil
 }
 
-func (tx *Tx) hasValueAndTime(key, value []byte, asked Millis) bool {
+func (tx *Tx) valueAndDeadlineSuffice(key, value []byte, asked Millis) bool {
 	s := tx.lookup(key)
 	if s.missing() {
 		return false
 	}
 	b, ok := bytesOf(s.value())
-	return ok && bytes.Equal(b, value) && tx.hasTime(key, s, asked)
+	return ok && bytes.Equal(b, value) && tx.deadlineSuffices(key, s, asked)
 }

@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	sampleOneIn   = 32 // one request in this many is sampled
-	sampledWrites = 128
-	sampleLasts   = Millis(10 * 60_000)
-	leastTouches  = 32                // avoidable touches in the sample that justify a hint; about 1,000 in the log
-	proposedShare = wholePercent / 20 // the slack of preset.SlackTouch: 5%
+	sampleOneIn    = 32 // one request in this many is sampled
+	sampledWrites  = 128
+	sampleLifetime = Millis(10 * 60_000)
+	minTouches     = 32                // avoidable touches in the sample that justify a hint; about 1,000 in the log
+	proposedShare  = wholePercent / 20 // the slack of preset.SlackTouch: 5%
 )
 
 // writeSample is a ring buffer with a random sample of recent writes, for AuditTouches. Every node samples the log,
@@ -77,7 +77,7 @@ func (tx *Tx) slackWouldSave(cmd *Command, args [][]byte) bool {
 		return false
 	}
 	value, _ := bytesOf(s.value())
-	moved := asked - tx.wanted(&s)
+	moved := asked - tx.requestedDeadline(&s)
 	slack := withSlack(asked, tx.now, proposedShare) - asked
 	return max(moved, -moved) <= slack && (!touch.Saves || bytes.Equal(value, touch.Value))
 }
@@ -93,7 +93,7 @@ func (m *Machine) AuditTouches() []string {
 		proposal = preset.LocalTouch
 	}
 	for _, w := range m.sample.writes {
-		if w.at <= m.clock-sampleLasts || w.at > m.clock || !m.has(w.db) || tx.isStale() { // a migration's copy refuses POLICY SET
+		if w.at <= m.clock-sampleLifetime || w.at > m.clock || !m.has(w.db) || tx.isStale() { // a migration's copy refuses POLICY SET
 			continue
 		}
 		writes++
@@ -108,7 +108,7 @@ func (m *Machine) AuditTouches() []string {
 		}
 	}
 	m.mu.RUnlock()
-	needed := max(leastTouches, writes/2+1)
+	needed := max(minTouches, writes/2+1)
 	if avoidable >= needed { // checked first, because recognizing sessions takes milliseconds
 		hints, saved := proposal.Advise(slices.Collect(maps.Values(samples)), touches, preset.Hints{Rules: rules})
 		if saved >= needed {

@@ -115,7 +115,7 @@ func TestAuditOfTouchesEnds(t *testing.T) {
 		"another load": func(m *versioned) { m.browse("INCR|n", 3000) },
 		"ten quiet minutes": func(m *versioned) {
 			m.browse("PERSIST|sess:ID", 20)
-			m.now += sampleLasts
+			m.now += sampleLifetime
 			m.do("INCR|n")
 		},
 		"a refusal in a snapshot": func(m *versioned) {

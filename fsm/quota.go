@@ -5,23 +5,23 @@ import "holdfast/fsm/quota"
 // holderQuota divides the memory for blocked clients, or for watched keys, among holders. A holder is a registration's
 // nonce. Each node is thus one holder, and so are all agents of one ACL user together, because they register with the
 // same nonce.
-type originQuota struct{ quota.Table[uint64] }
+type holderQuota struct{ quota.Table[uint64] }
 
-func (q *originQuota) add(holder uint64, bytes int) { q.Add(holder, int64(bytes)) }
+func (q *holderQuota) add(holder uint64, bytes int) { q.Add(holder, int64(bytes)) }
 
-func (q *originQuota) fits(holder uint64, bytes, pool int) bool {
+func (q *holderQuota) fits(holder uint64, bytes, pool int) bool {
 	return q.Fits(holder, int64(bytes), int64(pool))
 }
 
 // countQuotas recomputes the quotas of watches and waiters, which snapshots do not contain, after a restore.
 func (m *Machine) countQuotas() {
-	m.watches.quota, m.waiters.quota = originQuota{}, originQuota{}
+	m.watches.quota, m.waiters.quota = holderQuota{}, holderQuota{}
 	for _, w := range m.watches.byID {
-		w.holder = m.dedup.nonceOf(w.id.origin)
+		w.holder = m.dedup.nonceOf(w.id.incarnation)
 		m.watches.quota.add(w.holder, w.bytes())
 	}
 	for _, w := range m.waiters.waiting {
-		w.holder = m.dedup.nonceOf(w.id.origin)
+		w.holder = m.dedup.nonceOf(w.id.incarnation)
 		m.waiters.quota.add(w.holder, w.bytes())
 	}
 }

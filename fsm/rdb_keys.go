@@ -55,7 +55,7 @@ func (k rdbKey) dumped() DumpedKey {
 // size without wrapping it, so the caller can then continue to read whatever follows the RDB file.
 const DumpBuffer = 256 << 10
 
-var errEnough = errors.New("enough")
+var errStopIteration = errors.New("enough")
 
 // ReadDump iterates over the keys and function libraries of an RDB file, and verifies the whole file. An error is
 // yielded last, with a zero DumpedKey, and names the offset in the file.
@@ -63,17 +63,17 @@ func ReadDump(r io.Reader) iter.Seq2[DumpedKey, error] {
 	return func(yield func(DumpedKey, error) bool) {
 		err := readRDB(r, rdbVisitor{lenient: true, key: func(k rdbKey) error {
 			if !yield(k.dumped(), nil) {
-				return errEnough
+				return errStopIteration
 			}
 			return nil
 		}, library: func(source []byte) error {
 			name, err := libraryName(string(source))
 			if err == nil && !yield(DumpedKey{Key: []byte(name), Library: source}, nil) {
-				err = errEnough
+				err = errStopIteration
 			}
 			return err
 		}})
-		if err != nil && !errors.Is(err, errEnough) {
+		if err != nil && !errors.Is(err, errStopIteration) {
 			yield(DumpedKey{}, err)
 		}
 	}

@@ -61,7 +61,7 @@ func (tx *Tx) repliesTooMuch(cmd *Command, call Call) bool {
 		cmd.Flags&ChecksReply != 0 || cmd.Group == "stream" { // these handlers call checkReply themselves
 		return false
 	}
-	most := tx.mostReply()
+	most := tx.maxReplyBytes()
 	bytes := tx.m.valueBytes(cmd, call)
 	if strings.Contains(cmd.Name, "RAND") && len(call.Args) > 2 {
 		if count, _ := ParseInt(call.Args[2]); count < 0 && count >= -maxRepeated { // a negative count lets elements repeat
@@ -83,7 +83,7 @@ func (tx *Tx) repeatsTooOften(cmd *Command, call Call) bool {
 }
 
 // maxReplyBytes returns the maximum length of the current command's reply.
-func (tx *Tx) mostReply() int {
+func (tx *Tx) maxReplyBytes() int {
 	switch {
 	case tx.m.memory.limit == 0:
 		return math.MaxInt
@@ -99,7 +99,7 @@ func (tx *Tx) mostReply() int {
 // Commands that return part of a value call it after each element. Stream commands do too, because their reply length
 // is hard to predict: it depends on ids, and field names that entries share are repeated for each entry.
 func (tx *Tx) checkReply(b *Builder) {
-	if bytes := len(b.buf); bytes > shortReplyBytes && bytes > tx.mostReply() {
+	if bytes := len(b.buf); bytes > shortReplyBytes && bytes > tx.maxReplyBytes() {
 		panic(refusal{errLongReply})
 	}
 }
@@ -107,9 +107,9 @@ func (tx *Tx) checkReply(b *Builder) {
 // errorReply is like ErrorReply, but also records the command's outcome in tx, and makes errLongReply name the setting
 // behind its limit.
 func (tx *Tx) errorReply(err error) Reply {
-	tx.fate = FateOf(err)
+	tx.outcome = FateOf(err)
 	if err == error(errLongReply) && tx.since(VersionLimitSettings) {
-		err = naming(errLongReply, MaxMemorySetting)
+		err = withSetting(errLongReply, MaxMemorySetting)
 	}
 	return ErrorReply(err)
 }

@@ -14,10 +14,10 @@ import (
 // script on every node. Scripts that arrived with EVAL are evicted when there are too many, because some applications
 // embed their data in the source. Scripts from SCRIPT LOAD are never evicted.
 type scripts struct {
-	byHash   map[string]*script
-	passing  []string     // hashes of the scripts that arrived only with EVAL, oldest first
-	bytes    int          // estimated memory of all cached scripts: see scriptBytes
-	rollback *rollbackLog // the machine's rollback log, which records how to undo changes of the cache
+	byHash    map[string]*script
+	evictable []string     // hashes of the scripts that arrived only with EVAL, oldest first
+	bytes     int          // estimated memory of all cached scripts: see scriptBytes
+	rollback  *rollbackLog // the machine's rollback log, which records how to undo changes of the cache
 }
 
 type script struct {
@@ -27,8 +27,8 @@ type script struct {
 }
 
 const (
-	maxPassing     = 500      // most scripts from EVAL that are cached, as in Redis 7.4
-	maxScriptBytes = 64 << 20 // limit for the estimated memory of all cached scripts
+	maxEvictableScripts = 500      // most scripts from EVAL that are cached, as in Redis 7.4
+	maxScriptBytes      = 64 << 20 // limit for the estimated memory of all cached scripts
 )
 
 var errScriptsFull = limitError("ERR", fmt.Sprintf("more than %d bytes of scripts are loaded: SCRIPT FLUSH forgets them", maxScriptBytes))
@@ -64,49 +64,49 @@ func (s *scripts) get(hash string) *script { return s.byHash[strings.ToLower(has
 func (s *scripts) add(hash, source string, loaded, overhead bool) error {
 	if known := s.byHash[hash]; known != nil {
 		if loaded && !known.loaded {
-			s.keep(known)
+			s.markLoaded(known)
 		}
 		return nil
 	}
-	for !s.fits(source, overhead) && len(s.passing) > 0 {
-		s.forgetOldest()
+	for !s.fits(source, overhead) && len(s.evictable) > 0 {
+		s.evictOldest()
 	}
 	if !s.fits(source, overhead) {
 		return errScriptsFull
 	}
 	s.byHash[hash] = &script{hash: hash, source: source, loaded: loaded}
 	s.bytes += scriptBytes(source)
-	passing := s.passing
+	evictable := s.evictable
 	if !loaded {
-		s.passing = append(s.passing, hash)
+		s.evictable = append(s.evictable, hash)
 	}
 	s.rollback.add(func() {
 		delete(s.byHash, hash)
 		s.bytes -= scriptBytes(source)
-		s.passing = passing
+		s.evictable = evictable
 	})
-	if len(s.passing) > maxPassing {
-		s.forgetOldest()
+	if len(s.evictable) > maxEvictableScripts {
+		s.evictOldest()
 	}
 	return nil
 }
 
 // markLoaded protects a script that arrived with EVAL from eviction, as if it had come from SCRIPT LOAD.
-func (s *scripts) keep(known *script) {
-	passing := s.passing
-	s.rollback.add(func() { known.loaded, s.passing = false, passing })
+func (s *scripts) markLoaded(known *script) {
+	evictable := s.evictable
+	s.rollback.add(func() { known.loaded, s.evictable = false, evictable })
 	known.loaded = true
-	s.passing = slices.DeleteFunc(slices.Clone(passing), func(hash string) bool { return hash == known.hash })
+	s.evictable = slices.DeleteFunc(slices.Clone(evictable), func(hash string) bool { return hash == known.hash })
 }
 
-func (s *scripts) forgetOldest() {
-	passing, oldest := s.passing, s.byHash[s.passing[0]]
+func (s *scripts) evictOldest() {
+	evictable, oldest := s.evictable, s.byHash[s.evictable[0]]
 	s.rollback.add(func() {
 		s.byHash[oldest.hash] = oldest
 		s.bytes += scriptBytes(oldest.source)
-		s.passing = passing
+		s.evictable = evictable
 	})
-	s.passing = passing[1:]
+	s.evictable = evictable[1:]
 	s.bytes -= scriptBytes(oldest.source)
 	delete(s.byHash, oldest.hash)
 }
@@ -116,16 +116,16 @@ func (s *scripts) forgetOldest() {
 //
 //	count | { loaded u8 | source }
 func (s *scripts) encode() []byte {
-	var staying []string
+	var pinned []string
 	for hash, script := range s.byHash {
 		if script.loaded {
-			staying = append(staying, hash)
+			pinned = append(pinned, hash)
 		}
 	}
-	slices.Sort(staying)
+	slices.Sort(pinned)
 	var e wire.Encoder
 	e.Uint(uint64(len(s.byHash)))
-	for _, hash := range slices.Concat(staying, s.passing) {
+	for _, hash := range slices.Concat(pinned, s.evictable) {
 		e.Bool(s.byHash[hash].loaded)
 		e.String(s.byHash[hash].source)
 	}

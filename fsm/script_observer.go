@@ -38,7 +38,7 @@ func (r *scriptRun) watchedCall(args [][]byte) (Reply, error) {
 // watch gets the run's ScriptWatcher from Machine.OnScript, if that hook is set.
 func (r *scriptRun) watch() {
 	if m := r.tx.m; m.OnScript != nil {
-		r.watcher = m.OnScript(r.tx.origin)
+		r.watcher = m.OnScript(r.tx.incarnation)
 	}
 }
 

@@ -7,17 +7,17 @@ import (
 )
 
 const (
-	rollDice       = "return tostring(math.random())"
-	rollOfSeedZero = "0.17082803611217"
+	randomScript          = "return tostring(math.random())"
+	firstRandomOfSeedZero = "0.17082803611217"
 )
 
 // Each run of a script has its own random numbers, and they are the same on a node that comes from a snapshot.
-func TestScriptsRollAnew(t *testing.T) {
+func TestScriptsSeedEachRun(t *testing.T) {
 	m := newVersioned(LatestVersion)
-	m.do("FUNCTION|LOAD|#!lua name=l\nredis.register_function{function_name='f', flags={'no-writes'}, callback=function() " + rollDice + " end}")
+	m.do("FUNCTION|LOAD|#!lua name=l\nredis.register_function{function_name='f', flags={'no-writes'}, callback=function() " + randomScript + " end}")
 	restored := &versioned{restoredFrom(t, m.Machine), m.v, m.now}
-	writes := slices.Concat(requestOf("EVAL|"+rollDice+"|0").Calls, requestOf("FCALL|f|0").Calls)
-	reads := slices.Concat(requestOf("EVAL_RO|"+rollDice+"|0").Calls, requestOf("FCALL_RO|f|0").Calls)
+	writes := slices.Concat(requestOf("EVAL|"+randomScript+"|0").Calls, requestOf("FCALL|f|0").Calls)
+	reads := slices.Concat(requestOf("EVAL_RO|"+randomScript+"|0").Calls, requestOf("FCALL_RO|f|0").Calls)
 	rolls := func(m *versioned) []string {
 		var replies []Reply
 		for _, result := range m.together(Request{Calls: writes[:1]}, Request{Calls: writes[1:]}, Request{Multi: true, Calls: slices.Concat(writes, reads)}) {
@@ -42,16 +42,16 @@ func TestScriptsRollAnew(t *testing.T) {
 }
 
 // Every FCALL and every restore runs a library again, and must find the same functions.
-func TestLibrariesLoadWithoutDice(t *testing.T) {
+func TestLibrariesLoadWithoutRandomness(t *testing.T) {
 	got := newVersioned(LatestVersion).do("FUNCTION|LOAD|#!lua name=l\nmath.random()")
 	if !strings.Contains(got, "nonexistent global variable 'math'") {
 		t.Errorf("got %q", got)
 	}
 }
 
-func TestReplayRollsAsOldRedis(t *testing.T) {
-	got := NewReplay(1000).tx.run(requestOf("EVAL|" + rollDice + "|0").Calls[0])
-	if !strings.Contains(string(got), rollOfSeedZero) {
-		t.Errorf("got %q, want %s", got, rollOfSeedZero)
+func TestReplaySeedsAsOldRedis(t *testing.T) {
+	got := NewReplay(1000).tx.run(requestOf("EVAL|" + randomScript + "|0").Calls[0])
+	if !strings.Contains(string(got), firstRandomOfSeedZero) {
+		t.Errorf("got %q, want %s", got, firstRandomOfSeedZero)
 	}
 }

@@ -50,9 +50,9 @@ type scriptRun struct {
 	watcher ScriptWatcher
 
 	// State for redis.register_function.
-	registers  *library        // the library that FUNCTION LOAD is building; nil in an FCALL
-	registered map[string]bool // lower-case names of the functions that the library has registered so far
-	callback   *lua.Function   // Lua function that FCALL calls, captured when the library registers it
+	registering *library        // the library that FUNCTION LOAD is building; nil in an FCALL
+	registered  map[string]bool // lower-case names of the functions that the library has registered so far
+	callback    *lua.Function   // Lua function that FCALL calls, captured when the library registers it
 }
 
 var errMayWrite = NewError("ERR", "Can not execute a script with write flag using *_ro command.")
@@ -99,7 +99,7 @@ func (tx *Tx) runScript(hash, source string, keys, args [][]byte, readOnly bool)
 		return nil, err
 	}
 	work := tx.compileWork(tx.m.scripts.bytes, hash, source)
-	return run.answer(work, func() (lua.Value, error) { return run.vm.Run(program, keys, args) })
+	return run.execute(work, func() (lua.Value, error) { return run.vm.Run(program, keys, args) })
 }
 
 // callFunction is like runScript, for an FCALL of f. It first runs f's library again, because no Lua state survives
@@ -114,7 +114,7 @@ func (tx *Tx) callFunction(f *function, keys, args [][]byte, readOnly bool) (Rep
 		return nil, err
 	}
 	work := tx.compileWork(tx.m.functions.Load().bytes, f.library.hash, f.library.source)
-	return run.answer(work, func() (lua.Value, error) {
+	return run.execute(work, func() (lua.Value, error) {
 		if err := run.vm.Load(program); err != nil {
 			return nil, err
 		}
@@ -127,7 +127,7 @@ func (tx *Tx) callFunction(f *function, keys, args [][]byte, readOnly bool) (Rep
 
 // execute calls run, which runs the Lua code, converts its result or error to a reply, and releases the VM. before is
 // the work in instructions to charge up front, for compiling.
-func (r *scriptRun) answer(before int, run func() (lua.Value, error)) (Reply, error) {
+func (r *scriptRun) execute(before int, run func() (lua.Value, error)) (Reply, error) {
 	r.vm.Charge(r.tx.scriptWork + before) // the scripts of a transaction share one instruction limit
 	result, err := run()
 	var reply Reply
@@ -135,7 +135,7 @@ func (r *scriptRun) answer(before int, run func() (lua.Value, error)) (Reply, er
 	if err == nil {
 		reply = r.reply(result)
 	} else if errors.As(err, &raised) {
-		err = r.explain(raised)
+		err = r.replyError(raised)
 	}
 	r.ended(reply, err)
 	r.end()
@@ -152,7 +152,7 @@ func (r *scriptRun) end() {
 
 // replyError converts an uncaught Lua error to the error for the client, which names the script and the line as Redis
 // does.
-func (r *scriptRun) explain(raised *lua.Error) error {
+func (r *scriptRun) replyError(raised *lua.Error) error {
 	code, text := raised.Reply()
 	if r.tx.since(oneLineCodes) {
 		code = oneLine(code)

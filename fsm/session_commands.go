@@ -287,7 +287,7 @@ func sessionSetUserCommand(tx *Tx, args [][]byte) (Reply, error) {
 		return nil, NewError("ERR", "no session policy applies to the key: see POLICY TEST")
 	}
 	defer tx.m.sessions.endCommand()
-	tx.watchSession(tx.db, args[2], 0)
+	tx.trackSession(tx.db, args[2], 0)
 	k, user := &tx.m.sessions.keys[0], session.UserOf(args[3])
 	if k.rule.IsGuest(args[3]) {
 		user = session.Nobody
@@ -312,7 +312,7 @@ func sessionSetUserCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	k.found.User = args[3]
 	if tx.drops(k, 0) {
-		tx.freeForLogin(k)
+		tx.releaseIDForLogin(k)
 	} else {
 		tx.sessionUsed(k, 0)
 	}

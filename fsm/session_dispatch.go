@@ -62,7 +62,7 @@ func (c *Command) followSessions() {
 // session_writes.go.
 func (tx *Tx) runOnSessions(c *Command, use keyUse, run Handler, args [][]byte) (Reply, error) {
 	if tx.readOnly {
-		if tx.m.wouldPassForRead(c, tx.db, args) {
+		if tx.m.touchNeedsLog(c, tx.db, args) {
 			return nil, nil // the touch needs the log
 		}
 		c.KeysIn(args, func(key []byte, _ KeyRange) { tx.notesSession(key) })
@@ -81,12 +81,12 @@ func (tx *Tx) runOnSessions(c *Command, use keyUse, run Handler, args [][]byte) 
 	}
 	if use&(movesKey|copiesKey) != 0 {
 		db, key := tx.destination(c, args)
-		tx.watchSession(db, key, use)
+		tx.trackSession(db, key, use)
 		if use&movesKey != 0 {
-			tx.watchSource(args[1], use)
+			tx.trackSource(args[1], use)
 		}
 	} else {
-		c.KeysIn(args, func(key []byte, _ KeyRange) { tx.watchSession(tx.db, key, use) })
+		c.KeysIn(args, func(key []byte, _ KeyRange) { tx.trackSession(tx.db, key, use) })
 	}
 	if len(t.keys) == 0 {
 		return run(tx, args)

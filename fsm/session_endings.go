@@ -8,12 +8,12 @@ import (
 
 // fallbackFenceMillis is the duration of the fence for a session that the store itself ends, if the rule has no FENCE.
 // It also caps a fence that cannot tell a new login from a late write: see Machine.fence.
-const leastFence = 60_000
+const fallbackFenceMillis = 60_000
 
 // endSession ends a session on the store's initiative, as for a revoke or the cap. It sets a fence even if the rule has
 // no FENCE.
 func (m *Machine) endSession(db int, rule *session.Rule, r session.Record, s slot) {
-	duration := cmp.Or(rule.Fence, leastFence)
+	duration := cmp.Or(rule.Fence, fallbackFenceMillis)
 	m.fence(db, rule, r, duration, true)
 	if r.User != session.Nobody {
 		m.tally(&m.sessions.totals.Endings)
@@ -33,7 +33,7 @@ func (m *Machine) endSession(db int, rule *session.Rule, r session.Record, s slo
 func (m *Machine) deleteKey(db int, id session.ID, s slot) {
 	m.dbs[db].delete(s.hash, s.keyBytes(), m.epoch)
 	m.dbs[db].sessions.Delete(id, m.rollback.add)
-	m.touchUnasked(db, s.keyBytes())
+	m.signalModifiedByStore(db, s.keyBytes())
 	m.emit(db, genericEvent, "del", s.key())
 }
 
@@ -53,7 +53,7 @@ func (m *Machine) sessionLost(db int, s slot) {
 		m.tally(&m.sessions.totals.Endings)
 	}
 	if rule != nil && (r.Limit == session.Lifetime || r.Limit == session.Idle) && s.deadline <= m.clock {
-		m.fence(db, rule, r, cmp.Or(rule.Fence, leastFence), true)
+		m.fence(db, rule, r, cmp.Or(rule.Fence, fallbackFenceMillis), true)
 		if m.isIndexedBySpring(db, rule, s) {
 			m.leaveSpringIndex(db, rule, s)
 		}
@@ -68,7 +68,7 @@ func (m *Machine) fieldsLost(db int, s slot) {
 	}
 	if rule := m.ruleOf(s.key()); rule != nil && rule.Field != "" {
 		old, _ := m.dbs[db].sessions.Get(idOf(&s))
-		m.adoptSession(db, s)
+		m.reindexKey(db, s)
 		if now, _ := m.dbs[db].sessions.Get(old.ID); old.User != session.Nobody && now.User != old.User {
 			m.tally(&m.sessions.totals.Endings)
 		}

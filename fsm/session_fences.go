@@ -21,7 +21,7 @@ func (m *Machine) fencesOf(db int, id session.ID) []session.Fence {
 func (m *Machine) newFence(db int, r session.Record, duration int64) session.Fence {
 	f := session.Fence{ID: r.ID, User: r.User, DB: uint16(db), Until: m.fenceClock() + duration}
 	if m.since(VersionSessionMarks) {
-		f.Readable, f.Marked, f.Since = !r.Named, r.Has(session.Marked), m.nextMark()
+		f.Readable, f.Marked, f.Since = !r.Named, r.Has(session.Marked), m.nextFencingToken()
 	}
 	return f
 }
@@ -34,10 +34,10 @@ func (m *Machine) fence(db int, rule *session.Rule, r session.Record, duration i
 	if duration == 0 || r.Has(session.Foreign) || r.User == session.Nobody && !all {
 		return
 	}
-	lacksMark := gone && !all && rule.Marks == session.MarkLogin && !r.Has(session.Marked) && !r.Named
-	blind := m.withholdsMarks(rule) && (lacksMark || !gone)
-	if lacksMark && !blind {
-		duration = min(duration, leastFence) // a short fence, because it also drops real logins, and no key is left to delete
+	lacksToken := gone && !all && rule.Marks == session.MarkLogin && !r.Has(session.Marked) && !r.Named
+	blind := m.withholdsFencingTokens(rule) && (lacksToken || !gone)
+	if lacksToken && !blind {
+		duration = min(duration, fallbackFenceMillis) // a short fence, because it also drops real logins, and no key is left to delete
 	}
 	f := m.newFence(db, r, duration)
 	f.Blind = blind
@@ -63,7 +63,7 @@ const maxDormant = 16
 // addDormantFence sets a dormant fence against the user of record r, whom another user has replaced on the same key.
 // The first user may come back while the second is logged in, as after an impersonation. But once the second has logged
 // out, a late write from before the switch must not log the first in again.
-func (m *Machine) fenceLater(db int, rule *session.Rule, r session.Record) {
+func (m *Machine) addDormantFence(db int, rule *session.Rule, r session.Record) {
 	if rule.Fence == 0 {
 		return
 	}
@@ -74,13 +74,13 @@ func (m *Machine) fenceLater(db int, rule *session.Rule, r session.Record) {
 	}
 	f := m.newFence(db, r, rule.Fence)
 	f.Dormant = true
-	f.Blind = m.withholdsMarks(rule) && rule.Marks == session.MarkLogin && !f.Marked
+	f.Blind = m.withholdsFencingTokens(rule) && rule.Marks == session.MarkLogin && !f.Marked
 	m.sessions.fences.Add(f, m.rollback.add)
 }
 
 // admitLogin records a login that no fence has dropped. It lifts the key's fence against that user, which has served
 // its purpose.
-func (m *Machine) admit(k *sessionKey) {
+func (m *Machine) admitLogin(k *sessionKey) {
 	if !m.since(dormantFences) {
 		return
 	}
@@ -147,7 +147,7 @@ func (tx *Tx) drops(k *sessionKey, use keyUse) bool {
 	if !observed {
 		m.tally(&m.sessions.totals.Dropped)
 	}
-	if m.since(sessionEvidence) {
+	if m.since(sessionDiagnostics) {
 		m.sessions.history.Add(session.Drop{At: int64(tx.now), Handle: k.id.Handle, DB: uint8(k.db), Prefix: k.rule.Prefix,
 			Command: tx.command.FullName(), User: user, Cause: k.cause, Observed: observed}, m.rollback.add)
 	}
@@ -177,8 +177,8 @@ func (tx *Tx) fenced(k *sessionKey, use keyUse) session.Cause {
 		}
 		tx.charge(visitWork * len(fences))
 		w.Unreadable, w.Stray = k.found.Outcome == scan.Unreadable, k.found.Reason == scan.Stray
-		w.Mark = tx.markOf(k.rule, &k.now)
-		k.mark = w.Mark.Number
+		w.Mark = tx.fencingTokenOf(k.rule, &k.now)
+		k.token = w.Mark.Number
 	}
 	for _, f := range fences {
 		if cause := f.Stops(w); cause != session.Passes && isInForce(k.rule, f) {

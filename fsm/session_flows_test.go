@@ -15,8 +15,8 @@ import (
 	"holdfast/test/kit/need"
 )
 
-// habits are those of an application and its framework.
-type habits struct {
+// appBehavior are those of an application and its framework.
+type appBehavior struct {
 	marks    string
 	reuses   bool // it keeps the id of a session that has gone
 	clears   bool // a login empties the session first
@@ -25,7 +25,7 @@ type habits struct {
 
 // visitor is one browser with its application. Each request reads the session, changes it and saves it.
 type visitor struct {
-	habits
+	appBehavior
 	m  *sessionMachine
 	id int
 }
@@ -84,13 +84,13 @@ func (v *visitor) user() string {
 // eachHabit runs a test for every combination. exact means that the marks can tell all its logins from late writes.
 func eachHabit(t *testing.T, test func(t *testing.T, v *visitor, exact bool, dice *rand.Rand)) {
 	for bits := range 16 {
-		h := habits{[]string{"logout", "login"}[bits&1], bits&2 != 0, bits&4 != 0, bits&8 != 0}
+		h := appBehavior{[]string{"logout", "login"}[bits&1], bits&2 != 0, bits&4 != 0, bits&8 != 0}
 		if h.marks == "logout" && h.reuses {
 			continue // no preset is like that
 		}
 		t.Run(fmt.Sprintf("%+v", h), func(t *testing.T) {
 			m := newSessionMachine(t, "POLICY SET s: USER @json.user FENCE 10m MARK "+h.marks)
-			test(t, &visitor{habits: h, m: m}, h.marks == "login" || !h.clears || h.destroys, rand.New(rand.NewPCG(cmp.Or(*agreementSeed, 1), uint64(bits))))
+			test(t, &visitor{appBehavior: h, m: m}, h.marks == "login" || !h.clears || h.destroys, rand.New(rand.NewPCG(cmp.Or(*agreementSeed, 1), uint64(bits))))
 			if got := m.do("SESSION CHECK"); got[0] != ':' {
 				t.Error(got)
 			}
@@ -105,7 +105,7 @@ func randomRequest(dice *rand.Rand) (action, word string) {
 // The clock stands still, so nothing can depend on a pause between requests.
 func TestFlowsWithoutRace(t *testing.T) {
 	eachHabit(t, func(t *testing.T, v *visitor, exact bool, dice *rand.Rand) {
-		plain := &visitor{habits: v.habits, m: newSessionMachine(t)}
+		plain := &visitor{appBehavior: v.appBehavior, m: newSessionMachine(t)}
 		for step := 0; exact && step < 300; step++ {
 			action, word := randomRequest(dice)
 			if got, want := v.request(action, word), plain.request(action, word); got != want {

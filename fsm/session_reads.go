@@ -19,7 +19,7 @@ import (
 const seenSeconds = 30
 
 // recordLastUse sets the session's time of last use, slot.used, to the current time.
-func (m *Machine) markSeen(d *database, s slot) {
+func (m *Machine) recordLastUse(d *database, s slot) {
 	now := m.steady(m.clock).seconds()
 	if s.used == now {
 		return
@@ -43,7 +43,7 @@ func (d *database) needsSeen(rule *session.Rule, s *slot, now Millis) bool {
 // touchNeedsLog reports whether a command line is a touch, such as EXPIRE, that does not read its session while that
 // session is on probation. Such a touch must go through the log: recording it with SEEN would count as a read and end
 // the probation.
-func (m *Machine) wouldPassForRead(c *Command, db int, args [][]byte) bool {
+func (m *Machine) touchNeedsLog(c *Command, db int, args [][]byte) bool {
 	if c.Touch == nil || !m.CountsReads() {
 		return false
 	}
@@ -119,7 +119,7 @@ func (m *Machine) Unseen(now Millis, calls []Call, stale bool) (requests []Reque
 		if cmd.bypassesSessions() || cmd.ignoresUse(call.Args, call.NoTouch) {
 			continue // the call does not count as a use
 		}
-		if !stale && m.wouldPassForRead(cmd, int(call.DB), call.Args) {
+		if !stale && m.touchNeedsLog(cmd, int(call.DB), call.Args) {
 			continue
 		}
 		cmd.KeysIn(call.Args, func(key []byte, _ KeyRange) {
@@ -154,7 +154,7 @@ func seenCommand(tx *Tx, args [][]byte) (Reply, error) {
 		}
 	}
 	for _, key := range keys {
-		tx.watchSession(tx.db, key, readsKey)
+		tx.trackSession(tx.db, key, readsKey)
 	}
 	tx.settleSessions(readsKey)
 	return OK, nil
@@ -162,7 +162,7 @@ func seenCommand(tx *Tx, args [][]byte) (Reply, error) {
 
 // requestedDeadline returns the deadline that the application has asked for. The key's actual deadline may be earlier,
 // because of a session limit.
-func (tx *Tx) wanted(s *slot) Millis {
+func (tx *Tx) requestedDeadline(s *slot) Millis {
 	if tx.m.sessions.on && !s.missing() {
 		if rule := tx.m.ruleOf(s.key()); rule != nil && rule.Limits() {
 			record, _ := tx.m.dbs[tx.db].sessions.Get(idOf(s))

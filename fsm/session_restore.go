@@ -8,7 +8,7 @@ import (
 )
 
 // restoreArgs holds the parsed arguments of SESSION RESTORE.
-type returning struct {
+type restoreArgs struct {
 	key, content []byte
 	deadline     Millis
 	past         session.Past
@@ -25,8 +25,8 @@ func isRestoreDryRun(args [][]byte) bool {
 	return len(args) > firstRestoreOption && is(args[len(args)-1], "DRYRUN")
 }
 
-func (tx *Tx) parseSessionRestore(args [][]byte) (r returning, err error) {
-	r = returning{key: args[2], content: args[4], dryRun: isRestoreDryRun(args)}
+func (tx *Tx) parseSessionRestore(args [][]byte) (r restoreArgs, err error) {
+	r = restoreArgs{key: args[2], content: args[4], dryRun: isRestoreDryRun(args)}
 	options := args[firstRestoreOption:]
 	if r.dryRun {
 		options = options[:len(options)-1]
@@ -80,21 +80,21 @@ func sessionRestoreCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	if !r.dryRun && tx.m.sessions.on {
 		defer tx.m.sessions.endCommand()
-		tx.watchSession(tx.db, r.key, 0)
+		tx.trackSession(tx.db, r.key, 0)
 	}
-	k := tx.returningKey(&r, v)
-	if refusal := tx.refuseReturn(k, r.dryRun); refusal != nil {
+	k := tx.restoredKey(&r, v)
+	if refusal := tx.refuseRestore(k, r.dryRun); refusal != nil {
 		return refusal, nil
 	}
 	if !r.dryRun {
-		tx.storeReturning(k, Millis(r.past.Seen))
+		tx.storeRestored(k, Millis(r.past.Seen))
 	}
 	return OK, nil
 }
 
 // restoredKey describes the write that would restore a key, with the index record and the deadline that the current
 // session rules give it. It stores nothing.
-func (tx *Tx) returningKey(r *returning, v value) *sessionKey {
+func (tx *Tx) restoredKey(r *restoreArgs, v value) *sessionKey {
 	m, now := tx.m, int64(tx.now)
 	k := &sessionKey{db: tx.db, key: r.key, hash: hashOf(r.key), rule: m.ruleOf(view(r.key)), was: tx.peek(tx.db, r.key)}
 	k.now = slot{hash: k.hash, object: newObject(r.key, v), deadline: r.deadline}
@@ -110,14 +110,14 @@ func (tx *Tx) returningKey(r *returning, v value) *sessionKey {
 	k.next = r.past.Record
 	k.next.ID = k.id
 	k.next.Began = min(k.next.Began, now)
-	m.adoptRecord(&k.next, k.rule, k.found, now)
+	m.reindexRecord(&k.next, k.rule, k.found, now)
 	k.now.deadline = Millis(k.rule.AdoptedDeadline(&k.next, int64(r.deadline), now))
 	return k
 }
 
 // refuseRestore returns the reply for a session that a limit, a fence or a user block keeps from being restored, or nil
 // if it may be restored.
-func (tx *Tx) refuseReturn(k *sessionKey, dryRun bool) Reply {
+func (tx *Tx) refuseRestore(k *sessionKey, dryRun bool) Reply {
 	if k.rule == nil {
 		return nil
 	}
@@ -142,7 +142,7 @@ func (tx *Tx) refuseReturn(k *sessionKey, dryRun bool) Reply {
 }
 
 // storeRestored performs the write that restoredKey has described. seen is the session's last use.
-func (tx *Tx) storeReturning(k *sessionKey, seen Millis) {
+func (tx *Tx) storeRestored(k *sessionKey, seen Millis) {
 	m, d := tx.m, tx.m.dbs[k.db]
 	tx.del(k.key)
 	tx.putObject(k.db, k.now.object, k.now.deadline)
@@ -152,7 +152,7 @@ func (tx *Tx) storeReturning(k *sessionKey, seen Millis) {
 	}
 	k.now = d.keys.get(k.hash, k.key)
 	k.now.used = max(1, m.steady(min(seen, tx.now)).seconds())
-	k.now.uses = firstUses
+	k.now.uses = initialUses
 	d.setUse(&k.now, m.epoch)
 	k.carried = true // a restored session does not count as a login
 	if tx.followValue(k, changesKey) {

@@ -14,7 +14,7 @@ import (
 const (
 	visitedKeys       = 10_000
 	auditedBytes      = 2 << 20
-	leastAuditedBytes = 1 << 10 // a shorter value counts as this many bytes against auditedBytes
+	minAuditedBytes   = 1 << 10 // a shorter value counts as this many bytes against auditedBytes
 	auditedValueBytes = 64 << 10
 )
 
@@ -100,7 +100,7 @@ func (k *keySample) add(kind keyKind, s *slot) {
 		return
 	}
 	sample, size := sampleOf(s, k.fields)
-	size = max(size, leastAuditedBytes)
+	size = max(size, minAuditedBytes)
 	k.taken[kind] += size
 	k.room -= size
 	if len(sample.Value)+len(sample.Fields) > 0 {

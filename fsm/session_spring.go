@@ -28,7 +28,7 @@ func (m *Machine) plainKey(db int, name string) slot {
 	return m.dbs[db].keys.get(hashOf([]byte(name)), []byte(name))
 }
 
-func (m *Machine) springShadow(db int, rule *session.Rule, s slot) slot {
+func (m *Machine) springExpiresKey(db int, rule *session.Rule, s slot) slot {
 	return m.plainKey(db, rule.App+springExpires+strings.TrimPrefix(s.key(), rule.App))
 }
 
@@ -38,15 +38,15 @@ func (m *Machine) isIndexedBySpring(db int, rule *session.Rule, s slot) bool {
 	if !m.since(springIndexes) || rule.Ended == "" || !strings.HasSuffix(rule.App, springSessions) {
 		return false
 	}
-	shadow := m.springShadow(db, rule, s)
-	return !shadow.missing()
+	expiresKey := m.springExpiresKey(db, rule, s)
+	return !expiresKey.missing()
 }
 
 // leaveSpringIndex deletes a Spring session's expires: key, and removes the session's id from the index set of its
 // user. This works even if no application is listening for keyspace events.
 func (m *Machine) leaveSpringIndex(db int, rule *session.Rule, s slot) {
-	d, shadow := m.dbs[db], m.springShadow(db, rule, s)
-	m.deleteKey(db, idOf(&shadow), shadow)
+	d, expiresKey := m.dbs[db], m.springExpiresKey(db, rule, s)
+	m.deleteKey(db, idOf(&expiresKey), expiresKey)
 
 	user := findUser(&m.sessions.scanner, rule, &s).User
 	index := m.plainKey(db, strings.TrimSuffix(rule.App, springSessions)+springIndex+string(user))
@@ -66,7 +66,7 @@ func (m *Machine) leaveSpringIndex(db int, rule *session.Rule, s slot) {
 	index = *d.own(index.hash, index.keyBytes(), m.epoch)
 	index.value().(*set).remove(javaString)
 	d.keys.recount(index.object)
-	m.touchUnasked(db, index.keyBytes())
+	m.signalModifiedByStore(db, index.keyBytes())
 	m.emit(db, setEvent, "srem", index.key())
 }
 
@@ -95,8 +95,8 @@ func (m *Machine) endAsSpringDoes(db int, rule *session.Rule, s slot) bool {
 		d.setDeadline(s.hash, key, m.clock+springGrace, m.epoch)
 	}
 	d.sessions.Delete(idOf(&s), m.rollback.add)
-	m.adoptSession(db, d.keys.get(s.hash, key))
-	m.touchUnasked(db, key)
+	m.reindexKey(db, d.keys.get(s.hash, key))
+	m.signalModifiedByStore(db, key)
 	m.emit(db, hashEvent, "hset", s.key())
 	return true
 }

@@ -18,8 +18,8 @@ type sessionState struct {
 
 	blocks session.Fences // blocked users: see Machine.block
 	// lastFencingToken is the highest fencing token issued so far: see session.Fence.
-	lastMark uint64
-	history  session.History
+	lastFencingToken uint64
+	history          session.History
 
 	sessionTools
 }
@@ -102,7 +102,7 @@ var sessionsPart = part{
 	aux: sessionsAux,
 	freeze: func(s *state) frozenPart {
 		tick := s.sessions.tick
-		mark := s.sessions.lastMark
+		token := s.sessions.lastFencingToken
 		history := s.sessions.history.Encode()
 		fences := s.sessions.fences.Freeze()
 		blocks := s.sessions.blocks.Freeze()
@@ -116,8 +116,8 @@ var sessionsPart = part{
 			if running {
 				write("tick", strconv.FormatInt(int64(tick), 10))
 			}
-			if mark != 0 {
-				write("mark", strconv.FormatUint(mark, 10))
+			if token != 0 {
+				write("mark", strconv.FormatUint(token, 10))
 			}
 			if history != nil {
 				write("history", string(history))
@@ -136,8 +136,8 @@ var sessionsPart = part{
 			r.sessions.tick = Millis(tick)
 			return err
 		case "mark":
-			mark, err := strconv.ParseUint(string(data), 10, 64)
-			r.sessions.lastMark = mark
+			token, err := strconv.ParseUint(string(data), 10, 64)
+			r.sessions.lastFencingToken = token
 			return err
 		case "history":
 			return r.sessions.history.Decode(data)
@@ -158,7 +158,7 @@ var sessionsPart = part{
 	adopt: func(to *Machine, from *state) {
 		rules := session.Compile(from.policyList.Load().ofSessions())
 		to.sessions.tick = from.sessions.tick
-		to.sessions.lastMark = from.sessions.lastMark
+		to.sessions.lastFencingToken = from.sessions.lastFencingToken
 		to.sessions.history = from.sessions.history
 		to.sessions.fences = from.sessions.fences
 		to.sessions.blocks = from.sessions.blocks
@@ -234,7 +234,7 @@ func findUser(scanner *scan.Scanner, rule *session.Rule, s *slot) scan.Result {
 
 // updateRecord updates an index record with the result of scanning its key's value, by the rules of the current cluster
 // version.
-func (m *Machine) see(r *session.Record, rule *session.Rule, found scan.Result, now int64) {
+func (m *Machine) updateRecord(r *session.Record, rule *session.Rule, found scan.Result, now int64) {
 	if m.since(classifiedSessions) {
 		r.Classify(rule, found, now)
 	} else {
@@ -291,7 +291,7 @@ func (tx *Tx) checkSessions() (checked int, err error) {
 // mismatch says how a record differs from what its key's value and deadline imply, or returns "".
 func (m *Machine) mismatch(rule *session.Rule, record session.Record, found scan.Result, deadline Millis) string {
 	scanned := record
-	m.see(&scanned, rule, found, 0)
+	m.updateRecord(&scanned, rule, found, 0)
 	if scanned != record {
 		return "has another user than its value names"
 	}

@@ -67,7 +67,7 @@ func keysOf(m *sessionMachine) string {
 	return file.String()
 }
 
-func TestCachesHearOfMark(t *testing.T) {
+func TestCachesHearOfFencingToken(t *testing.T) {
 	m := newSessionMachine(t, "POLICY SET s: USER @json.u FENCE 1m", `SET s:1 {"u":1}`, `SET s:1 {"cart":1}`, "POLICY SET s: MARK logout")
 	m.TrackChanges(true)
 	m.want("SETNX s:1 {}", ":0")
@@ -234,7 +234,7 @@ func TestOnlySessionsAreTouched(t *testing.T) {
 }
 
 // Under MARK login, sessions that are older than the policy get their marks at once, since PHP saves only what has changed.
-func TestAdoptedSessionsAreMarked(t *testing.T) {
+func TestReindexedSessionsGetFencingTokens(t *testing.T) {
 	m := newSessionMachine(t, "SET s:1 user|i:7; EX 100", "POLICY SET s: USER @phpsession.user FENCE 1m MARK login")
 	read, _ := m.Do([]string{"GET", "s:1"})
 	m.want("TTL s:1", ":100")
@@ -246,7 +246,7 @@ func TestAdoptedSessionsAreMarked(t *testing.T) {
 }
 
 // Where a value can carry no mark, a login is dropped once, and the key is freed so that the next attempt gets a new id.
-func TestLoginsWithoutMarks(t *testing.T) {
+func TestLoginsWithoutFencingTokens(t *testing.T) {
 	for _, lines := range []string{
 		`SET s cipher;SESSION SETUSER s ann;SESSION SETUSER s "";SESSION SETUSER s ann`,
 		"HSET h u ann cart 1;HDEL h u;HSET h u bob;HSET h u ann",
@@ -258,7 +258,7 @@ func TestLoginsWithoutMarks(t *testing.T) {
 }
 
 // A session that ends before the pass has marked it keeps its id from a login for a minute, not for the whole fence.
-func TestFenceOfUnmarkedSession(t *testing.T) {
+func TestFenceOfSessionWithoutToken(t *testing.T) {
 	line := []string{"MSET"}
 	for i := range 3000 {
 		line = append(line, fmt.Sprint("s:", i), `{"u":1}`)

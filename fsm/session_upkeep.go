@@ -91,9 +91,9 @@ func (m *Machine) stepPass() (work int) {
 				return true
 			})
 			for _, s := range slots {
-				work += m.adoptSession(db, s)
+				work += m.reindexKey(db, s)
 				if rule := m.ruleOf(s.key()); rule != nil && rule.Marks == session.MarkLogin {
-					work += m.markAdopted(db, rule, d.keys.get(s.hash, s.keyBytes()))
+					work += m.backfillFencingToken(db, rule, d.keys.get(s.hash, s.keyBytes()))
 				}
 			}
 			m.setPass(d, next)
@@ -104,7 +104,7 @@ func (m *Machine) stepPass() (work int) {
 
 // reindexKey brings a key's index record and deadline in line with the current session rules, and returns the work in
 // instructions. Nobody has logged out, so it sets no fence. It is idempotent.
-func (m *Machine) adoptSession(db int, s slot) (work int) {
+func (m *Machine) reindexKey(db int, s slot) (work int) {
 	d, rule, now := m.dbs[db], m.ruleOf(s.key()), int64(m.clock)
 	if keys, _, _, _ := d.sessions.Counts(); rule == nil && keys == 0 {
 		return visitWork
@@ -120,8 +120,8 @@ func (m *Machine) adoptSession(db int, s slot) (work int) {
 		if !indexed {
 			record = session.Record{ID: id, Began: now, Adopted: true}
 		}
-		m.adoptRecord(&record, rule, found, now)
-		if m.since(sessionEvidence) && (found.Outcome == scan.User || record.Named) {
+		m.reindexRecord(&record, rule, found, now)
+		if m.since(sessionDiagnostics) && (found.Outcome == scan.User || record.Named) {
 			m.sessions.history.SawUser(rule.Prefix, m.rollback.add)
 		}
 		deadline = int64(s.deadline)
@@ -130,7 +130,7 @@ func (m *Machine) adoptSession(db int, s slot) (work int) {
 		}
 		d.sessions.Put(record, m.rollback.add)
 		if s.used == 0 {
-			m.markSeen(d, s)
+			m.recordLastUse(d, s)
 		}
 		if record.User != session.Nobody {
 			m.scheduleCap(d, rule, record.User)
@@ -146,9 +146,9 @@ func (m *Machine) adoptSession(db int, s slot) (work int) {
 
 // reindexRecord is updateRecord for a record that was made under other rules. If the current rules find a different
 // user, that user's login time is unknown, so the record is flagged as Adopted.
-func (m *Machine) adoptRecord(r *session.Record, rule *session.Rule, found scan.Result, now int64) {
+func (m *Machine) reindexRecord(r *session.Record, rule *session.Rule, found scan.Result, now int64) {
 	user := r.User
-	m.see(r, rule, found, now)
+	m.updateRecord(r, rule, found, now)
 	if r.User != user {
 		r.Adopted = true
 	}
@@ -210,7 +210,7 @@ func (tx *Tx) enforceCap(db int, user session.User) {
 
 // maintainSessions does the session work that is due at the start of an entry: it reaps expired fences and user blocks,
 // steps the reindexing pass, and runs cap checks.
-func (m *Machine) tendSessions() {
+func (m *Machine) maintainSessions() {
 	if !m.sessions.on {
 		return
 	}
@@ -231,7 +231,7 @@ func (m *Machine) tendSessions() {
 }
 
 // nextMaintenance returns when, on the log's clock, maintainSessions next has work to do, or 0 if nothing is scheduled.
-func (m *Machine) nextTending() (next Millis) {
+func (m *Machine) nextMaintenance() (next Millis) {
 	if !m.sessions.on {
 		return 0
 	}

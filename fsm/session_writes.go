@@ -20,7 +20,7 @@ type sessionKey struct {
 	source  bool          // the key is the source of a RENAME or MOVE
 	dropped bool
 	cause   session.Cause // why a fence or a user block stops the write; session.Passes if none does
-	mark    uint64        // the fencing token in the written value; read only if the key has a fence
+	token   uint64        // the fencing token in the written value; read only if the key has a fence
 
 	id  session.ID // computed on demand by identify
 	now slot       // the key's slot after the command
@@ -51,7 +51,7 @@ func (t *sessionTools) endCommand() {
 // trackSession registers a key of the current command before its handler runs, and reports whether the key is under a
 // session rule. It first brings the key up to date: a late write must meet the fence of a session whose lifetime has
 // just ended, and a logout must find the user of a key that the reindexing pass has not reached yet.
-func (tx *Tx) watchSession(db int, key []byte, use keyUse) bool {
+func (tx *Tx) trackSession(db int, key []byte, use keyUse) bool {
 	m, d := tx.m, tx.m.dbs[db]
 	rule := m.ruleOf(view(key))
 	if rule == nil && !d.sessions.Pass.Running {
@@ -60,7 +60,7 @@ func (tx *Tx) watchSession(db int, key []byte, use keyUse) bool {
 	hash := hashOf(key)
 	s := d.keys.get(hash, key)
 	if !s.missing() && d.sessions.Pass.Pending(hash) {
-		tx.charge(m.adoptSession(db, s))
+		tx.charge(m.reindexKey(db, s))
 		s = d.keys.get(hash, key)
 	}
 	if !s.missing() && !tx.alive(&s) {
@@ -80,9 +80,9 @@ func (tx *Tx) watchSession(db int, key []byte, use keyUse) bool {
 
 // trackSource is trackSession for the source of a RENAME or MOVE. It tracks the source even if only the destination is
 // a session, because the source must be put back if a fence drops the write.
-func (tx *Tx) watchSource(key []byte, use keyUse) {
+func (tx *Tx) trackSource(key []byte, use keyUse) {
 	t := &tx.m.sessions
-	if !tx.watchSession(tx.db, key, use) {
+	if !tx.trackSession(tx.db, key, use) {
 		if len(t.keys) == 0 {
 			return
 		}
@@ -127,7 +127,7 @@ func (tx *Tx) settleSessions(use keyUse) {
 		case k.dropped:
 			m.dbs[k.db].putBack(k.hash, k.key, k.was, m.epoch)
 			if use.mayLogIn() {
-				tx.freeForLogin(k)
+				tx.releaseIDForLogin(k)
 			}
 		case k.rule == nil:
 		case k.now.missing():
@@ -163,7 +163,7 @@ func (tx *Tx) nextRecord(k, source *sessionKey, use keyUse) {
 	if use&changesKey != 0 {
 		k.found = findUser(&tx.m.sessions.scanner, k.rule, &k.now)
 		tx.charge(k.found.Work / scanShare)
-		tx.m.see(&k.next, k.rule, k.found, now)
+		tx.m.updateRecord(&k.next, k.rule, k.found, now)
 	}
 }
 
@@ -173,7 +173,7 @@ type notification struct {
 	db        int
 	class     EventClass
 	name, key string
-	touches   bool
+	signals   bool
 }
 
 // releaseNotifications sends the held-back notifications, except those for keys whose writes are dropped. keys must be
@@ -187,7 +187,7 @@ func (tx *Tx) releaseNotifications(keys []sessionKey) {
 		})
 		switch {
 		case found && keys[i].dropped:
-		case n.touches:
+		case n.signals:
 			tx.changedIn(n.db, n.class, n.name, []byte(n.key))
 		default:
 			tx.m.emit(n.db, n.class, n.name, n.key)
@@ -213,7 +213,7 @@ func (tx *Tx) sessionDeleted(k *sessionKey) {
 // the rule's fencing tokens and limits to the key, and stores that record.
 func (tx *Tx) sessionUsed(k *sessionKey, use keyUse) {
 	m, d := tx.m, tx.m.dbs[k.db]
-	m.markSeen(d, k.now)
+	m.recordLastUse(d, k.now)
 	if k.id == (session.ID{}) || !tx.followValue(k, use) {
 		return
 	}
@@ -233,7 +233,7 @@ func (tx *Tx) followValue(k *sessionKey, use keyUse) bool {
 	if k.next.User != k.old.User && !tx.userChanged(k) {
 		return false
 	}
-	return use&changesKey == 0 || k.rule.Marks == session.NoMarks || tx.keepMark(k)
+	return use&changesKey == 0 || k.rule.Marks == session.NoMarks || tx.updateFencingToken(k)
 }
 
 // userChanged updates the fences, cap checks and counters after a login, a logout or a switch of users on a key. It
@@ -243,7 +243,7 @@ func (tx *Tx) userChanged(k *sessionKey) bool {
 	if k.old.User != session.Nobody {
 		switch {
 		case logsIn && m.since(dormantFences):
-			m.fenceLater(k.db, k.rule, k.old)
+			m.addDormantFence(k.db, k.rule, k.old)
 		case !logsIn && k.rule.Deletes && !k.rule.Observes:
 			m.endSession(k.db, k.rule, k.old, k.now)
 			return false
@@ -253,7 +253,7 @@ func (tx *Tx) userChanged(k *sessionKey) bool {
 		m.tally(&m.sessions.totals.Endings)
 	}
 	if logsIn {
-		m.admit(k)
+		m.admitLogin(k)
 		m.scheduleCap(m.dbs[k.db], k.rule, k.next.User)
 		if !k.carried {
 			m.tally(&m.sessions.totals.Logins)

@@ -17,7 +17,7 @@ type state struct {
 	index      uint64
 	clock      Millis
 	setBack    Millis // the total by which clock has been set back: see AppendClockCorrection
-	formed     string
+	clusterID  string
 	settings   settings
 	dedup      *dedupTable
 	watches    *watches
@@ -108,9 +108,9 @@ var parts = []part{
 	numberPart("holdfast-clock-set-back", 1, func(s *state) *Millis { return &s.setBack }),
 	{
 		aux:    "holdfast-cluster",
-		freeze: func(s *state) frozenPart { return encoded([]byte(s.formed)) },
-		decode: func(r *restorer, _ string, data []byte) error { r.formed = string(data); return nil },
-		adopt:  func(to *Machine, from *state) { to.formed = from.formed },
+		freeze: func(s *state) frozenPart { return encoded([]byte(s.clusterID)) },
+		decode: func(r *restorer, _ string, data []byte) error { r.clusterID = string(data); return nil },
+		adopt:  func(to *Machine, from *state) { to.clusterID = from.clusterID },
 	},
 	{
 		aux: settingAux,

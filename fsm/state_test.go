@@ -16,12 +16,12 @@ var partChanges = map[string]struct {
 	entry    []byte
 	prepares int // so many of the commands change another part
 }{
-	"version": {entry: Stamp(AppendCheck(nil, 1), Version3)},
-	"index":   {entry: AppendCheck(nil, 1)},
-	"clock":   {entry: AppendCheck(nil, 9000)},
-	"setBack": {entry: AppendClockCorrection(nil, 1)},
-	"formed":  {entry: AppendFormed(nil, 1, "cluster")},
-	"dedup":   {entry: AppendRegistration(nil, 1, "n2", 1, 0)},
+	"version":   {entry: Stamp(AppendCheck(nil, 1), Version3)},
+	"index":     {entry: AppendCheck(nil, 1)},
+	"clock":     {entry: AppendCheck(nil, 9000)},
+	"setBack":   {entry: AppendClockCorrection(nil, 1)},
+	"clusterID": {entry: AppendFormed(nil, 1, "cluster")},
+	"dedup":     {entry: AppendRegistration(nil, 1, "n2", 1, 0)},
 	"staged": {entry: entryOf(Version3, 5000, 2, Request{Multi: true, Calls: requestOf("GET|k").Calls, Stage: Stage{Number: 1}}),
 		commands: []string{"CONFIG|SET|maxmemory|1000000"}, prepares: 1},
 	"settings":   {commands: []string{"CONFIG|SET|maxmemory-policy|allkeys-lru"}},
@@ -100,10 +100,10 @@ func TestParts(t *testing.T) {
 				cmd, _ := Lookup(args)
 				before, doomed := fileOf(t, m), *cmd
 				doomed.Run = func(tx *Tx, args [][]byte) (Reply, error) { cmd.Run(tx, args); panic(refusal{ErrSyntax}) }
-				if (&Tx{m: m, origin: 1, command: cmd}).handle(&doomed, args); fileOf(t, m) != before {
+				if (&Tx{m: m, incarnation: 1, command: cmd}).handle(&doomed, args); fileOf(t, m) != before {
 					t.Errorf("a rollback of %q leaves it changed", line)
 				}
-				check(func() { (&Tx{m: m, origin: 1, command: cmd}).handle(cmd, args) })
+				check(func() { (&Tx{m: m, incarnation: 1, command: cmd}).handle(cmd, args) })
 			}
 		})
 	}

@@ -184,14 +184,14 @@ func (s *stream) delete(id streamID) bool {
 	if b := s.blocks.At(s.blockWith(id)); b.live == 1 {
 		s.drop(b)
 	} else {
-		s.mark(b, e)
+		s.markDeleted(b, e)
 	}
 	return true
 }
 
 // markDeleted sets the deleted flag on entries of block b, which keep their bytes. As in Redis, trimming can leave a
 // block with only deleted entries.
-func (s *stream) mark(b streamBlock, entries ...streamEntry) {
+func (s *stream) markDeleted(b streamBlock, entries ...streamEntry) {
 	b = s.own(b)
 	bytes := b.b
 	for _, e := range entries {
@@ -250,7 +250,7 @@ func (s *stream) trimBlock(b streamBlock, t trimming) int64 {
 		}
 	}
 	if len(old) > 0 {
-		s.mark(b, old...)
+		s.markDeleted(b, old...)
 	}
 	return int64(len(old))
 }

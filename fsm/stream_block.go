@@ -63,18 +63,18 @@ func (b *streamBlock) hasRoom(pairs [][]byte, l *encodingLimits) bool {
 // add appends an entry, where pairs alternates field names and values. The caller must own the block's bytes: see
 // stream.own.
 func (b *streamBlock) add(id streamID, pairs [][]byte) {
-	marks, elements := int64(0), 4+len(pairs)
+	flags, elements := int64(0), 4+len(pairs)
 	if b.hasNames(pairs) {
-		marks, elements = sharesNames, 3+len(pairs)/2
+		flags, elements = sharesNames, 3+len(pairs)/2
 	}
-	buf := rdbenc.AppendListpackInt(b.b, marks)
+	buf := rdbenc.AppendListpackInt(b.b, flags)
 	buf = rdbenc.AppendListpackInt(buf, int64(id.ms-b.first.ms))
 	buf = rdbenc.AppendListpackInt(buf, int64(id.seq-b.first.seq))
-	if marks == 0 {
+	if flags == 0 {
 		buf = rdbenc.AppendListpackInt(buf, int64(len(pairs)/2))
 	}
 	for i, s := range pairs {
-		if marks == 0 || i%2 == 1 {
+		if flags == 0 || i%2 == 1 {
 			buf = rdbenc.AppendListpack(buf, s)
 		}
 	}
@@ -137,12 +137,12 @@ func (b *streamBlock) entries() iter.Seq[streamEntry] {
 		rdbenc.ListpackSkip(&d, fields+1)
 		for d.Left() > 0 {
 			e := streamEntry{block: b.b, start: d.At, names: names, fields: fields}
-			marks := rdbenc.ListpackNextInt(&d)
-			e.deleted = marks&isDeleted != 0
+			flags := rdbenc.ListpackNextInt(&d)
+			e.deleted = flags&isDeleted != 0
 			e.id.ms = b.first.ms + uint64(rdbenc.ListpackNextInt(&d))
 			e.id.seq = b.first.seq + uint64(rdbenc.ListpackNextInt(&d))
 			elements := e.fields
-			if marks&sharesNames == 0 {
+			if flags&sharesNames == 0 {
 				e.names, e.fields = 0, int(rdbenc.ListpackNextInt(&d))
 				elements = 2 * e.fields
 			}

@@ -165,7 +165,7 @@ func xgroupDestroyCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	s, _, _ := edit[*stream](tx, args[2])
 	s.groups.destroyGroup(group)
-	tx.m.waiters.touch(tx.db, args[2]) // wake the clients blocked in the group, which get an error
+	tx.m.waiters.signalReady(tx.db, args[2]) // wake the clients blocked in the group, which get an error
 	tx.groupChanged("xgroup-destroy", args[2])
 	return Int(1), nil
 }

@@ -13,12 +13,12 @@ import (
 // that container.Tree provides copy-on-write and rollback for all of them. The trees are nil until the first group is
 // created.
 type streamGroups struct {
-	byName    *container.Tree[streamGroup]
-	consumers *container.Tree[streamConsumer] // all consumers, ordered by group number and name
-	pending   *container.Tree[pendingEntry]   // all pending entries, ordered by group number and id
-	owned     *container.Tree[ownedEntry]     // index of the pending entries, ordered by consumer number and id
-	numbers   uint64                          // last internal number given to a group or a consumer; clients never see it
-	bytes     int                             // memory of the group and consumer names, rounded up to Go's size classes
+	byName     *container.Tree[streamGroup]
+	consumers  *container.Tree[streamConsumer] // all consumers, ordered by group number and name
+	pending    *container.Tree[pendingEntry]   // all pending entries, ordered by group number and id
+	owned      *container.Tree[ownedEntry]     // index of the pending entries, ordered by consumer number and id
+	lastNumber uint64                          // last internal number given to a group or a consumer; clients never see it
+	bytes      int                             // memory of the group and consumer names, rounded up to Go's size classes
 }
 
 // streamGroup is a consumer group, which delivers each new entry of the stream to one of its consumers.
@@ -123,8 +123,8 @@ func (g *streamGroups) createGroup(name []byte, last streamID, read int64) strea
 		g.byName, g.consumers = container.NewTree[streamGroup](), container.NewTree[streamConsumer]()
 		g.pending, g.owned = container.NewTree[pendingEntry](), container.NewTree[ownedEntry]()
 	}
-	g.numbers++
-	group := streamGroup{name: string(name), number: g.numbers, last: last, read: read}
+	g.lastNumber++
+	group := streamGroup{name: string(name), number: g.lastNumber, last: last, read: read}
 	g.byName.Set(group)
 	g.bytes += sizeClass(len(name))
 	return group
@@ -154,8 +154,8 @@ func (g *streamGroups) countConsumers(group streamGroup) int {
 }
 
 func (g *streamGroups) createConsumer(group streamGroup, name []byte, now Millis) streamConsumer {
-	g.numbers++
-	c := streamConsumer{&consumerName{group: group.number, number: g.numbers, name: string(name)}, now}
+	g.lastNumber++
+	c := streamConsumer{&consumerName{group: group.number, number: g.lastNumber, name: string(name)}, now}
 	g.consumers.Set(c)
 	g.bytes += sizeClass(len(name))
 	return c
@@ -274,7 +274,7 @@ func (s *stream) lag(g streamGroup, first streamID) (lag int64, ok bool) {
 
 // advanceGroup updates a group's last delivered id and its entries-read counter when the entry id is delivered to one
 // of its consumers. first is the stream's firstID.
-func (s *stream) pass(g *streamGroup, id, first streamID) {
+func (s *stream) advanceGroup(g *streamGroup, id, first streamID) {
 	if g.read != unknownRead && !s.hasGapAfter(id, first) {
 		g.read++
 	} else if s.added > 0 {

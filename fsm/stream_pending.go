@@ -191,7 +191,7 @@ func (c *claim) take(p pendingEntry, e *streamEntry) bool {
 		return false
 	}
 	if c.consumer.consumerName == nil {
-		c.consumer = c.s.serves(c.tx, c.key, c.group, c.name)
+		c.consumer = c.s.ensureConsumer(c.tx, c.key, c.group, c.name)
 	}
 	c.tx.charge(pendingWork)
 	p.consumer, p.delivered = c.consumer.consumerName, c.time

@@ -151,11 +151,11 @@ func (r *rdbReader) streamBlock(s *stream) error {
 	if len(key) != 16 {
 		return fmt.Errorf("stream with an id of %d bytes", len(key))
 	}
-	piece, err := r.String()
+	blob, err := r.String()
 	if err != nil {
 		return err
 	}
-	b, err := readStreamBlock(streamKey(key), piece)
+	b, err := readStreamBlock(streamKey(key), blob)
 	if err != nil {
 		return err
 	}
@@ -203,12 +203,12 @@ func (e *streamEntry) copyPairs() (pairs [][]byte) {
 
 // readStreamBlock validates the structure of a stream block's listpack, and returns the block with a copy of the bytes.
 // The caller must check the order of the ids.
-func readStreamBlock(first streamID, piece []byte) (b streamBlock, err error) {
+func readStreamBlock(first streamID, blob []byte) (b streamBlock, err error) {
 	elements := 0
-	if err := rdbenc.UnpackListpack(piece, func([]byte) error { elements++; return nil }); err != nil {
+	if err := rdbenc.UnpackListpack(blob, func([]byte) error { elements++; return nil }); err != nil {
 		return b, err
 	}
-	c := blockChecker{d: wire.Decoder{Buf: piece[:len(piece)-1], At: 6}}
+	c := blockChecker{d: wire.Decoder{Buf: blob[:len(blob)-1], At: 6}}
 	b = streamBlock{first: first, live: c.number(), deleted: c.number(), elements: elements - 2}
 	b.b = append([]byte{}, c.d.Buf[c.d.At:]...)
 	fields := c.number()
@@ -217,18 +217,18 @@ func readStreamBlock(first streamID, piece []byte) (b streamBlock, err error) {
 	live, deleted := 0, 0
 	for c.d.Left() > 0 && !c.failed {
 		start := c.d.At
-		marks := c.number()
+		flags := c.number()
 		if c.d.Buf[start] > isDeleted|sharesNames {
 			c.failed = true
 		}
 		c.number()
 		c.number()
-		if marks&isDeleted != 0 {
+		if flags&isDeleted != 0 {
 			deleted++
 		} else {
 			live++
 		}
-		if marks&sharesNames != 0 {
+		if flags&sharesNames != 0 {
 			c.skip(fields)
 			c.expect(3 + fields)
 			continue
@@ -238,7 +238,7 @@ func readStreamBlock(first streamID, piece []byte) (b streamBlock, err error) {
 		c.expect(4 + 2*own)
 	}
 	if c.failed || live != b.live || deleted != b.deleted || live+deleted == 0 {
-		return b, rdbenc.Corrupt("stream block", piece, c.d.At, "malformed entries")
+		return b, rdbenc.Corrupt("stream block", blob, c.d.At, "malformed entries")
 	}
 	return b, nil
 }

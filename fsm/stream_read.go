@@ -262,9 +262,9 @@ func xreadgroupCommand(tx *Tx, args [][]byte) (Reply, error) {
 		s, _, _ := edit[*stream](tx, key)
 		group, _ := s.groups.group(o.group)
 		if after[i] != newEntries {
-			found.add(tx, key, s.history(tx, s.serves(tx, key, group, o.consumer), after[i], o.count))
+			found.add(tx, key, s.history(tx, s.ensureConsumer(tx, key, group, o.consumer), after[i], o.count))
 		} else if s.chargedHasAfter(tx, group.last) {
-			found.add(tx, key, s.deliver(tx, group, s.serves(tx, key, group, o.consumer), o))
+			found.add(tx, key, s.deliver(tx, group, s.ensureConsumer(tx, key, group, o.consumer), o))
 		}
 	}
 	return found.reply(), nil
@@ -273,7 +273,7 @@ func xreadgroupCommand(tx *Tx, args [][]byte) (Reply, error) {
 // ensureConsumer returns the group's consumer with the given name, creates it if necessary, and updates its seen-time.
 // As in Redis, a request for new entries or a claim creates its consumer only if it gets an entry, so callers check
 // that first.
-func (s *stream) serves(tx *Tx, key []byte, group streamGroup, name []byte) streamConsumer {
+func (s *stream) ensureConsumer(tx *Tx, key []byte, group streamGroup, name []byte) streamConsumer {
 	c, ok := s.groups.consumer(group, name)
 	if !ok {
 		c = s.groups.createConsumer(group, name, tx.Now())
@@ -290,11 +290,11 @@ func (s *stream) serves(tx *Tx, key []byte, group streamGroup, name []byte) stre
 func (s *stream) deliver(tx *Tx, group streamGroup, c streamConsumer, o xreadOptions) Reply {
 	from, _ := group.last.next()
 	first := s.firstID()
-	room := max(tx.m.room(), littleRoom)
+	room := max(tx.m.room(), alwaysAllowedBytes)
 	reply := tx.entriesReply(func(yield func(streamEntry) bool) {
 		s.chargeSeek(tx, from)
 		for e := range s.entries(from, lastStreamID, false) {
-			s.pass(&group, e.id, first)
+			s.advanceGroup(&group, e.id, first)
 			if !o.noAck {
 				room -= pendingBytes
 				if room < 0 {

@@ -235,7 +235,7 @@ func getsetCommand(tx *Tx, args [][]byte) (Reply, error) {
 
 func getdelCommand(tx *Tx, args [][]byte) (Reply, error) {
 	reply, err := getReply(tx, args[1])
-	tx.m.tellChange(tx.db, args[1])
+	tx.m.callOnChange(tx.db, args[1])
 	if err == nil {
 		tx.delAndNotify(args[1])
 	}

@@ -31,7 +31,7 @@ const maxOverwritten = 64 << 10
 
 // stringSlackBytes is the tolerance with which Tx.overwrite reuses memory: the new string plus this many bytes must
 // fill at least half of the old string's capacity.
-const wasted = 16
+const stringSlackBytes = 16
 
 // overwrite tries to replace the string at a key in place, and reports whether it did. That requires that b fits the
 // old string's memory, and that no snapshot or other key shares that memory.
@@ -41,7 +41,7 @@ func (tx *Tx) overwrite(key, b []byte, deadline Millis) bool {
 	if s == nil || !tx.alive(s) {
 		return false
 	}
-	fits := func(room int) bool { return len(b) <= room && len(b)+wasted >= room/2 }
+	fits := func(room int) bool { return len(b) <= room && len(b)+stringSlackBytes >= room/2 }
 	long, isLong := s.value().(*str)
 	switch {
 	case isLong:

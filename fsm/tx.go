@@ -6,40 +6,40 @@ package fsm
 // A helper that takes a hash, a set or a stream is a method of that type and not of Tx, because every importer of this
 // package would otherwise compile that type's trees again: see package container.
 type Tx struct {
-	m          *Machine
-	db         int // the current command's database
-	now        Millis
-	rand       Rand
-	user       *User      // the ACL user whose permissions limit scripts and SORT; nil if unrestricted
-	origin     uint64     // incarnation of the node or agent that sent the current request
-	command    *Command   // the current command, or the last that its script has called; nil before the first
-	holder     uint64     // whose quota the current request counts against: see holderQuota
-	script     *scriptRun // the script that has called the current command, or nil
-	full       bool       // memory is full, so commands with the flag DenyOOM are refused
-	multi      bool       // the current command is part of a transaction
-	atomic     bool       // one rollback spans all commands of the current transaction: see exec
-	ignoresUse bool       // the current command does not count as an access to its keys
-	noTouch    bool       // Call.NoTouch of the current command
-	fate       Fate       // outcome of the last command that Tx.run has run
-	usedKey    uint64     // hash of the last key for which the current command has recorded an access
-	noVictims  bool       // eviction has found no evictable key, and is not tried again in this entry
-	evictions  int        // keys evicted so far in this entry
-	readOnly   bool       // the Tx serves a read outside the log, so now may be later than the log's clock
-	replaying  bool       // the Tx belongs to a Replay, in which nothing expires
-	touches    bool       // the read answers touches, or gives a nil reply if one needs the log: see Command.Touch
-	version    Version    // cluster version of the entry whose requests are running; otherwise 0: see since
-	limited    bool       // the entry's cluster version limits its work: see maxEntryWork
-	defers     bool       // the remaining requests of the current section are deferred
-	work       int        // work done so far by the entry or read, in instructions
-	workBefore int        // the value of work when the current request began
-	scriptWork int        // instructions that the current request's scripts have used
-	kept       int        // bytes that the current request holds for a rollback: see keeps
-	compiled   compiled   // scripts that the current request has paid to compile: see compileWork
-	replied    int        // bytes of the replies so far, as counted against Machine.maxReplies
-	hits       uint64     // lookups that have found their key
-	misses     uint64
-	touched    uint64 // touches answered without the log
-	due        Millis // the latest deadline met that has passed at now, but not by the log's clock; 0 if none
+	m           *Machine
+	db          int // the current command's database
+	now         Millis
+	rand        Rand
+	user        *User      // the ACL user whose permissions limit scripts and SORT; nil if unrestricted
+	incarnation uint64     // incarnation of the node or agent that sent the current request
+	command     *Command   // the current command, or the last that its script has called; nil before the first
+	holder      uint64     // whose quota the current request counts against: see holderQuota
+	script      *scriptRun // the script that has called the current command, or nil
+	full        bool       // memory is full, so commands with the flag DenyOOM are refused
+	multi       bool       // the current command is part of a transaction
+	atomic      bool       // one rollback spans all commands of the current transaction: see exec
+	ignoresUse  bool       // the current command does not count as an access to its keys
+	noTouch     bool       // Call.NoTouch of the current command
+	outcome     Fate       // outcome of the last command that Tx.run has run
+	usedKey     uint64     // hash of the last key for which the current command has recorded an access
+	noVictims   bool       // eviction has found no evictable key, and is not tried again in this entry
+	evictions   int        // keys evicted so far in this entry
+	readOnly    bool       // the Tx serves a read outside the log, so now may be later than the log's clock
+	replaying   bool       // the Tx belongs to a Replay, in which nothing expires
+	touches     bool       // the read answers touches, or gives a nil reply if one needs the log: see Command.Touch
+	version     Version    // cluster version of the entry whose requests are running; otherwise 0: see since
+	limited     bool       // the entry's cluster version limits its work: see maxEntryWork
+	defers      bool       // the remaining requests of the current section are deferred
+	work        int        // work done so far by the entry or read, in instructions
+	workBefore  int        // the value of work when the current request began
+	scriptWork  int        // instructions that the current request's scripts have used
+	kept        int        // bytes that the current request holds for a rollback: see keeps
+	compiled    compiled   // scripts that the current request has paid to compile: see compileWork
+	replied     int        // bytes of the replies so far, as counted against Machine.maxReplies
+	hits        uint64     // lookups that have found their key
+	misses      uint64
+	touched     uint64 // touches answered without the log
+	due         Millis // the latest deadline met that has passed at now, but not by the log's clock; 0 if none
 
 	replyMemory *ReplyMemory // Call.Memory of the current command
 }
@@ -255,9 +255,9 @@ func (tx *Tx) random() slot {
 func (tx *Tx) flush(db int) {
 	tx.visits(tx.watchedKeys())
 	tx.supplement(flushWork)
-	tx.m.watches.touchAll(db, func(key string) bool { return tx.existsIn(db, []byte(key)) })
+	tx.m.watches.keysModified(db, func(key string) bool { return tx.existsIn(db, []byte(key)) })
 	tx.m.allChanged = true
-	tx.m.waiters.touchAll(db)
+	tx.m.waiters.signalAllReady(db)
 	tx.m.noteFlush(db)
 	old := tx.m.dbs[db]
 	tx.m.dbs[db] = newDatabase(&tx.m.rollback)
@@ -273,11 +273,11 @@ func (tx *Tx) swap(a, b int) {
 	inEither := func(key string) bool {
 		return tx.existsIn(a, []byte(key)) || tx.existsIn(b, []byte(key))
 	}
-	tx.m.watches.touchAll(a, inEither)
-	tx.m.watches.touchAll(b, inEither)
+	tx.m.watches.keysModified(a, inEither)
+	tx.m.watches.keysModified(b, inEither)
 	tx.m.allChanged = true
-	tx.m.waiters.touchAll(a)
-	tx.m.waiters.touchAll(b)
+	tx.m.waiters.signalAllReady(a)
+	tx.m.waiters.signalAllReady(b)
 	tx.m.dbs[a], tx.m.dbs[b] = tx.m.dbs[b], tx.m.dbs[a]
 	tx.m.rollback.add(func() { tx.m.dbs[a], tx.m.dbs[b] = tx.m.dbs[b], tx.m.dbs[a] })
 }

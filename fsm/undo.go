@@ -19,7 +19,7 @@ import (
 type Undo struct {
 	m        *Machine
 	empty    func() *Machine // set to New: a direct call would be an initialization cycle
-	point    *Snapshot
+	snapshot *Snapshot
 	indexes  []session.Index // each database's session index as of the snapshot
 	policies *policies       // the policies as of the snapshot
 
@@ -44,7 +44,7 @@ type mirrored struct {
 // BeginUndo returns an Undo that starts from the current state. It replaces the machine's OnChange, and from then on
 // the machine must be used only for applying entries.
 func (m *Machine) BeginUndo() *Undo {
-	u := &Undo{m: m, empty: New, point: m.Snapshot(), policies: m.policyList.Load()}
+	u := &Undo{m: m, empty: New, snapshot: m.Snapshot(), policies: m.policyList.Load()}
 	for _, d := range m.dbs {
 		u.indexes = append(u.indexes, d.sessions.Clone())
 	}
@@ -110,9 +110,9 @@ func (u *Undo) noteFlush() {
 // flush.
 func (u *Undo) newShadow() *Machine {
 	m, s := u.m, u.empty()
-	s.version, s.clock, s.setBack = m.version, u.point.clock, m.setBack
-	s.resize(len(u.point.dbs))
-	for db, keys := range u.point.dbs {
+	s.version, s.clock, s.setBack = m.version, u.snapshot.clock, m.setBack
+	s.resize(len(u.snapshot.dbs))
+	for db, keys := range u.snapshot.dbs {
 		s.dbs[db].sessions = u.indexes[db].Clone()
 		keys.walk(0, func(k *slot) bool {
 			if isShadowed(k) {
@@ -122,7 +122,7 @@ func (u *Undo) newShadow() *Machine {
 		})
 	}
 	s.sessions.on = true
-	s.sessions.lastMark = m.sessions.lastMark
+	s.sessions.lastFencingToken = m.sessions.lastFencingToken
 	s.sessions.fences = m.sessions.fences.Clone()
 	s.sessions.blocks = m.sessions.blocks.Clone()
 	s.policyList.set(nil, u.policies)
@@ -198,8 +198,8 @@ func (u *Undo) Superseded(db int, key []byte) bool {
 // machine must exist.
 func (u *Undo) slots(db int, key []byte) (was, is slot) {
 	hash := hashOf(key)
-	if db < len(u.point.dbs) {
-		was = u.point.dbs[db].get(hash, key)
+	if db < len(u.snapshot.dbs) {
+		was = u.snapshot.dbs[db].get(hash, key)
 	}
 	if db >= len(u.shadow.dbs) || !was.missing() && !isShadowed(&was) {
 		return was, was
@@ -212,11 +212,11 @@ func (u *Undo) slots(db int, key []byte) (was, is slot) {
 // the replay has ended.
 func (u *Undo) All() iter.Seq[DumpedKey] {
 	return func(yield func(DumpedKey) bool) {
-		more := u.point.libraries(yield)
+		more := u.snapshot.libraries(yield)
 		if u.shadow != nil {
 			u.advance()
 		}
-		for db, keys := range u.point.dbs {
+		for db, keys := range u.snapshot.dbs {
 			keys.walk(0, func(s *slot) bool {
 				more = more && yield(u.latest(db, s))
 				return more
@@ -243,7 +243,7 @@ func (u *Undo) latest(db int, s *slot) DumpedKey {
 			return dumpSession(db, &is, &u.shadow.dbs[db].sessions, u.shadow.setBack)
 		}
 	}
-	return dumpSession(db, s, &u.indexes[db], u.point.steady-u.point.clock)
+	return dumpSession(db, s, &u.indexes[db], u.snapshot.steady-u.snapshot.clock)
 }
 
 // dumpSession returns a key for export, with its index record if it has one. setBack converts slot.used from the steady

@@ -71,18 +71,18 @@ func knownStamp(b byte) bool {
 
 // versionOfRequests returns the version by whose rules the current entry's requests run. That is the version in the
 // state from version 3 on. Before, it is version 2 if the entry has a marker section, and otherwise version 1.
-func (m *Machine) versionOfRequests(marked bool) Version {
+func (m *Machine) versionOfRequests(hasMarker bool) Version {
 	switch {
 	case m.since(VersionRecorded):
 		return m.version
-	case marked:
+	case hasMarker:
 		return VersionEntryMarks
 	}
 	return Version1
 }
 
 // setVersion sets the cluster version by whose rules the requests of an entry run.
-func (tx *Tx) follow(v Version) {
+func (tx *Tx) setVersion(v Version) {
 	tx.version = v
 	tx.limited = v >= workLimits
 }
@@ -102,7 +102,7 @@ func (m *Machine) since(v Version) bool { return m.version >= v }
 
 // raiseVersion raises the state's version to an entry's stamp v, if that is higher. Apply calls it before anything else
 // in the entry takes effect.
-func (m *Machine) rise(v Version) {
+func (m *Machine) raiseVersion(v Version) {
 	if v >= classifiedSessions && !m.since(classifiedSessions) && !m.sessionRules().Empty() {
 		m.startPass(false) // reindex, to assign the records their groups and tell sessions from other keys
 	}
@@ -113,11 +113,11 @@ func (m *Machine) rise(v Version) {
 }
 
 // sinceVersion returns the given rows with their Command.Version, and that of their subcommands, raised to at least v.
-func from(v Version, rows ...[]Command) []Command {
+func sinceVersion(v Version, rows ...[]Command) []Command {
 	all := slices.Concat(rows...)
 	for i := range all {
 		all[i].Version = max(v, all[i].Version)
-		all[i].Subcommands = from(v, all[i].Subcommands)
+		all[i].Subcommands = sinceVersion(v, all[i].Subcommands)
 	}
 	return all
 }

@@ -46,7 +46,7 @@ const (
 	lcsBulkLimit         = Version4 // LCS answers as Redis does if its table would exceed proto-max-bulk-len
 	checkedPolicies      = Version4 // POLICY SET refuses patterns, and prefixes that miss the sessions; errors name a wrong option
 	classifiedSessions   = Version4 // the session index tells sessions from other keys under the same prefix
-	sessionEvidence      = Version4 // the state counts sessions by prefix, and keeps a history of dropped writes
+	sessionDiagnostics   = Version4 // the state counts sessions by prefix, and keeps a history of dropped writes
 	dormantFences        = Version4 // a user who is replaced on a key is fenced only from the next logout; a login lifts its user's fence
 	fenceTrials          = Version4 // FENCE has the option ,observe, which starts a trial (dry run)
 	userBlocks           = Version4 // SESSION REVOKE has the option BLOCK
@@ -59,14 +59,14 @@ const (
 	VersionConfigReplace = Version4 // CONFIG REPLACE stores a setting only if it has not changed since it was read
 	VersionReadOrIndex   = Version4 // the leader answers a follower's forwarded reads with a read index if that suffices
 
-	savedFates       = Version5 // a retained reply has its Fate, so no reply text of a script can defer a request
+	retainedOutcomes = Version5 // a retained reply has its Fate, so no reply text of a script can defer a request
 	typedLimits      = Version5 // a Fate decides whether a limit fails a transaction, so no reply text of a script can
 	readsByOptions   = Version5 // a write whose options make it read the value, such as SET with GET, ends a session's probation
 	oneLineCodes     = Version5 // line breaks in the first word of an error that a script raises become spaces
 	restoredSessions = Version5 // SESSION RESTORE exists, also as a read with DRYRUN
 	VersionGuests    = Version5 // the policy GUEST exists
 	plainUnits       = Version5 // SESSION REVOKE ... BLOCK refuses the ambiguous unit M
-	unmarkedTrials   = Version5 // a trial (dry run) of a fence writes no fencing tokens, and its reports say so
+	tokenlessTrials  = Version5 // a trial (dry run) of a fence writes no fencing tokens, and its reports say so
 	// VersionLastingTrials concerns dry runs of a session fence (OBSERVE), and not the probes of VersionTrials. From
 	// this version on, a dry run ends only on purpose, and a preset keeps the policies that were set by hand for the
 	// dry run: see PresetOption.

@@ -136,7 +136,7 @@ func casesOfVersion4() []ruleCase {
 		{"lcsBulkLimit", replyTo("SETRANGE|k|12000|a;LCS|k|k"), "-ERR Insufficient memory, failed", "-ERR Insufficient memory, transient"},
 		{"checkedPolicies", replyTo(fenced + "POLICY|SET||idle|1h"), "+OK", "-ERR IDLE on the prefix"},
 		{"classifiedSessions", replyTo(fenced + "SADD|s2|a;SESSION|REVOKEALL"), ":2", ":1"},
-		{"sessionEvidence", replyTo(fenced + `DEL|s1;SET|s1|{"u":1};SESSION|DROPPED`), "-ERR", "*1"},
+		{"sessionDiagnostics", replyTo(fenced + `DEL|s1;SET|s1|{"u":1};SESSION|DROPPED`), "-ERR", "*1"},
 		{"dormantFences", replyTo(fenced + `SET|s1|{"u":2};SET|s1|{"u":1};GET|s1`), `$7 {"u":2}`, `$7 {"u":1}`},
 		{"fenceTrials", replyTo("POLICY|SET|s|fence|1m,observe"), "-ERR FENCE: only ,all or ,delete may", "+OK"},
 		{"fenceTrials", admits(requestOf("POLICY|SET|s|fence|1m,observe")), "false", "true"},
@@ -156,7 +156,7 @@ func casesOfVersion4() []ruleCase {
 
 func casesOfVersion5() []ruleCase {
 	return []ruleCase{
-		{"savedFates", func(m *versioned) string {
+		{"retainedOutcomes", func(m *versioned) string {
 			script := requestOf("EVAL|return {err=ARGV[1]}|0|" + ErrPutOff.Error())
 			m.together(script)
 			return string(m.together(script, requestOf("INCR|n"))[1].Reply)
@@ -173,7 +173,7 @@ func casesOfVersion5() []ruleCase {
 		{"VersionGuests", replyTo("POLICY|SET|s|guest|0"), "-ERR unknown policy", "+OK"},
 		{"VersionGuests", admits(requestOf("POLICY|SET|s|guest|0")), "false", "true"},
 		{"plainUnits", replyTo("POLICY|SET|s|fence|3M;SESSION|REVOKE|USER|1|BLOCK|3M"), ":0", "-ERR BLOCK takes"},
-		{"unmarkedTrials", replyTo(`SET|s|{"u":1};POLICY|SET|s|user|@json.u|fence|1m,observe|mark|login;STRLEN|s`), ":42", ":7"},
+		{"tokenlessTrials", replyTo(`SET|s|{"u":1};POLICY|SET|s|user|@json.u|fence|1m,observe|mark|login;STRLEN|s`), ":42", ":7"},
 		{"VersionLastingTrials", replyTo("POLICY|SET|s|fence|1m,observe;POLICY|SET|s|fence|1h"), "+OK", "-ERR this change of FENCE"},
 		{"VersionLastingTrials", replyTo("POLICY|SET|s|preset|koa|fence|1m"), "-ERR unknown policy", "+OK"},
 		{"VersionLastingTrials", admits(requestOf("POLICY|SET|s|preset|koa|fence|1m")), "false", "true"},
@@ -199,7 +199,7 @@ func casesOfVersion6() []ruleCase {
 		{"unchangedBits", eventsOf("SETBIT|k|0|0;SETBIT|k|0|1;SETBIT|k|0|1;SETBIT|k|8|0"), "1111", "1101"},
 		{"unchangedBits", eventsOf("BITFIELD|k|SET|u8|0|0;BITFIELD|k|SET|u8|0|1;BITFIELD|k|INCRBY|u8|0|256;BITFIELD|k|SET|u8|8|0"), "1111", "1101"},
 		{"VersionAgentRequests", admits(new(Request).Refusal()), "false", "true"},
-		{"seededScripts", replyTo("EVAL|" + rollDice + "|0"), "$16 " + rollOfSeedZero, "$16 0.23120625374429"},
+		{"seededScripts", replyTo("EVAL|" + randomScript + "|0"), "$16 " + firstRandomOfSeedZero, "$16 0.23120625374429"},
 		{"seededScripts", replyToExec("SADD|s|1|2|3|4|5|6|7|8|9", "EVAL|return 0|0;SPOP|s"), "*2 :0 $1 6", "*2 :0 $1 7"},
 	}
 }

@@ -12,15 +12,15 @@ import (
 // a transaction alike, even across a leader change. A change of a key flags its watchers as dirty, and EXEC runs only
 // if its client is not dirty.
 type watches struct {
-	byID     map[watchID]*watcher
+	byID     map[clientID]*watcher
 	byKey    map[watchedKey]map[*watcher]struct{} // each key's watchers; dirty watchers may be missing
-	quota    originQuota
+	quota    holderQuota
 	rollback *rollbackLog // the machine's rollback log
 }
 
 // clientID identifies a watching or blocked client, by the incarnation of its node or agent and a number that the node
 // or agent has chosen.
-type watchID struct{ origin, number uint64 }
+type clientID struct{ incarnation, number uint64 }
 
 type watchedKey struct {
 	db  int
@@ -28,10 +28,10 @@ type watchedKey struct {
 }
 
 type watcher struct {
-	id      watchID
-	holder  uint64 // whose quota the watcher's memory counts against: see holderQuota
-	keys    []watched
-	touched bool
+	id     clientID
+	holder uint64 // whose quota the watcher's memory counts against: see holderQuota
+	keys   []watched
+	dirty  bool
 }
 
 type watched struct {
@@ -52,20 +52,20 @@ const (
 var errTooManyWatched = NewError("ERR", "too many watched keys")
 
 func newWatches(rollback *rollbackLog) *watches {
-	return &watches{byID: map[watchID]*watcher{}, byKey: map[watchedKey]map[*watcher]struct{}{}, rollback: rollback}
+	return &watches{byID: map[clientID]*watcher{}, byKey: map[watchedKey]map[*watcher]struct{}{}, rollback: rollback}
 }
 
 // keyModified flags the clients that watch a key as dirty.
-func (w *watches) touch(db int, key []byte) {
+func (w *watches) keyModified(db int, key []byte) {
 	if len(w.byKey) == 0 {
 		return
 	}
-	w.mark(watchedKey{db, string(key)})
+	w.setDirty(watchedKey{db, string(key)})
 }
 
 // setDirty flags the watchers of a key as dirty. It also removes the key from byKey, because further changes need not
 // visit them again.
-func (w *watches) mark(k watchedKey) {
+func (w *watches) setDirty(k watchedKey) {
 	watchers := w.byKey[k]
 	if watchers == nil {
 		return
@@ -73,23 +73,23 @@ func (w *watches) mark(k watchedKey) {
 	delete(w.byKey, k)
 	w.rollback.add(func() { w.byKey[k] = watchers })
 	for watcher := range watchers {
-		if !watcher.touched {
-			watcher.touched = true
-			w.rollback.add(func() { watcher.touched = false })
+		if !watcher.dirty {
+			watcher.dirty = true
+			w.rollback.add(func() { watcher.dirty = false })
 		}
 	}
 }
 
 // keysModified is keyModified for every watched key of a database for which fits returns true.
-func (w *watches) touchAll(db int, fits func(key string) bool) {
+func (w *watches) keysModified(db int, fits func(key string) bool) {
 	for k := range w.byKey {
 		if k.db == db && fits(k.key) {
-			w.mark(k)
+			w.setDirty(k)
 		}
 	}
 }
 
-func (w *watches) add(id watchID, holder uint64, k watchedKey, existed bool) error {
+func (w *watches) add(id clientID, holder uint64, k watchedKey, existed bool) error {
 	entry := w.byID[id]
 	if entry == nil {
 		entry = &watcher{id: id, holder: holder}
@@ -100,7 +100,7 @@ func (w *watches) add(id watchID, holder uint64, k watchedKey, existed bool) err
 			w.quota.add(holder, -watcherMemory)
 		})
 	}
-	if _, there := w.byKey[k][entry]; there || entry.touched { // already watched, or the transaction will fail anyway
+	if _, there := w.byKey[k][entry]; there || entry.dirty { // already watched, or the transaction will fail anyway
 		return nil
 	}
 	if len(entry.keys) >= maxWatched {
@@ -141,7 +141,7 @@ func (w *watcher) bytes() int {
 }
 
 // remove clears all watches of a client. It returns the client's watcher, or nil if the client was watching nothing.
-func (w *watches) remove(id watchID) *watcher {
+func (w *watches) remove(id clientID) *watcher {
 	entry := w.byID[id]
 	if entry == nil {
 		return nil
@@ -162,9 +162,9 @@ func (w *watches) remove(id watchID) *watcher {
 }
 
 // drop clears the watches of all clients of an incarnation.
-func (w *watches) drop(origin uint64) {
+func (w *watches) drop(incarnation uint64) {
 	for id := range w.byID {
-		if id.origin == origin {
+		if id.incarnation == incarnation {
 			w.remove(id)
 		}
 	}
@@ -173,7 +173,7 @@ func (w *watches) drop(origin uint64) {
 // sorted returns the watchers, sorted by id.
 func (w *watches) sorted() []*watcher {
 	return slices.SortedFunc(maps.Values(w.byID), func(a, b *watcher) int {
-		return cmp.Or(cmp.Compare(a.id.origin, b.id.origin), cmp.Compare(a.id.number, b.id.number))
+		return cmp.Or(cmp.Compare(a.id.incarnation, b.id.incarnation), cmp.Compare(a.id.number, b.id.number))
 	})
 }
 
@@ -184,9 +184,9 @@ func (w *watches) encode() []byte {
 	var e wire.Encoder
 	e.Uint(uint64(len(w.byID)))
 	for _, watcher := range w.sorted() {
-		e.Uint(watcher.id.origin)
+		e.Uint(watcher.id.incarnation)
 		e.Uint(watcher.id.number)
-		e.Bool(watcher.touched)
+		e.Bool(watcher.dirty)
 		e.Uint(uint64(len(watcher.keys)))
 		for _, k := range watcher.keys {
 			e.Uint(uint64(k.db))
@@ -201,7 +201,7 @@ func decodeWatches(data []byte) (*watches, error) {
 	w := newWatches(nil)
 	d := wire.Decoder{Buf: data}
 	for range d.Count() {
-		id := watchID{d.Uint(), d.Uint()}
+		id := clientID{d.Uint(), d.Uint()}
 		touched := d.Bool()
 		for range d.Count() {
 			db, existed, key := d.Uint(), d.Bool(), d.String()
@@ -214,7 +214,7 @@ func decodeWatches(data []byte) (*watches, error) {
 			}
 		}
 		if entry := w.byID[id]; entry != nil {
-			entry.touched = touched
+			entry.dirty = touched
 		}
 	}
 	return w, d.Err
@@ -233,8 +233,8 @@ func (tx *Tx) watchedKeys() int {
 // watchedUnchanged clears the watches of a client, and reports whether its transaction may run because no watched key
 // has changed or expired.
 func (tx *Tx) watchedUnchanged(number uint64) bool {
-	watcher := tx.m.watches.remove(watchID{tx.origin, number})
-	if watcher == nil || watcher.touched {
+	watcher := tx.m.watches.remove(clientID{tx.incarnation, number})
+	if watcher == nil || watcher.dirty {
 		return false
 	}
 	for _, k := range watcher.keys {

@@ -11,16 +11,16 @@ var watchCommands = []Command{
 		Summary: "Watches keys for a client.", Syntax: "number key [key ...]", Cost: "O(1) for every key", Run: watchCommand},
 }
 
-func (tx *Tx) watchID(arg []byte) (watchID, error) {
+func (tx *Tx) parseClientID(arg []byte) (clientID, error) {
 	number, err := strconv.ParseUint(string(arg), 10, 64)
 	if err != nil {
-		return watchID{}, ErrNotInteger
+		return clientID{}, ErrNotInteger
 	}
-	return watchID{tx.origin, number}, nil
+	return clientID{tx.incarnation, number}, nil
 }
 
 func watchCommand(tx *Tx, args [][]byte) (Reply, error) {
-	id, err := tx.watchID(args[1])
+	id, err := tx.parseClientID(args[1])
 	if err != nil {
 		return nil, err
 	}
@@ -36,7 +36,7 @@ func watchCommand(tx *Tx, args [][]byte) (Reply, error) {
 }
 
 func unwatchCommand(tx *Tx, args [][]byte) (Reply, error) {
-	id, err := tx.watchID(args[1])
+	id, err := tx.parseClientID(args[1])
 	if err != nil {
 		return nil, err
 	}

@@ -59,7 +59,7 @@ type zset struct {
 
 func newZset() *zset { return &zset{} }
 
-var errTwice = errors.New("duplicate member")
+var errDuplicateMember = errors.New("duplicate member")
 
 // newZsetFrom builds a sorted set from items. It sorts items in place, and may retain their strings without copying. It
 // returns an error if items is empty or has a member twice.
@@ -77,7 +77,7 @@ func newZsetFrom(items []scored) (*zset, error) {
 	if z.long == 0 && len(items) <= maxPacked {
 		for _, e := range items {
 			if _, there := z.score(e.member); there {
-				return nil, errTwice
+				return nil, errDuplicateMember
 			}
 			z.packed.Push([]byte(e.member), encodeScore(e.score))
 		}
@@ -86,7 +86,7 @@ func newZsetFrom(items []scored) (*zset, error) {
 	z.byScore, z.byHash = container.NewTree[scored](), container.NewTree[hashedMember]()
 	for _, e := range items {
 		if z.put(e) {
-			return nil, errTwice
+			return nil, errDuplicateMember
 		}
 	}
 	return z, nil

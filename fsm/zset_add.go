@@ -59,7 +59,7 @@ options:
 
 // newScore returns the score that a member has after ZADD with the given score argument. there says whether the member
 // exists, and old is its current score if so. The second result is false if NX, XX, GT or LT prevents the update.
-func (o zaddOptions) becomes(score, old float64, there bool) (float64, bool) {
+func (o zaddOptions) newScore(score, old float64, there bool) (float64, bool) {
 	if !there {
 		return score, !o.xx
 	}
@@ -96,7 +96,7 @@ func (o zaddOptions) add(tx *Tx, key []byte, items []scored) (Reply, error) {
 		before := z.shape()
 		tx.chargeSearch(before)
 		old, there := z.score(e.member)
-		last, done = o.becomes(e.score, old, there)
+		last, done = o.newScore(e.score, old, there)
 		switch {
 		case !done:
 		case math.IsNaN(last): // NaN arises only with INCR, which has a single member, so nothing has changed yet

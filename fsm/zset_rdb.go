@@ -62,7 +62,7 @@ func loadZsetOf(unpack rdbenc.Unpacker) func(r *rdbReader) (value, error) {
 			}
 			member := string(pair[0])
 			if _, there := z.score(member); there {
-				return errTwice
+				return errDuplicateMember
 			}
 			z.add(member, score)
 			return nil

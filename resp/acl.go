@@ -23,7 +23,7 @@ type accounts struct {
 	defaultUser   *fsm.User                 // the user "default" that Config defines; used until the cluster stores one
 	enforcedUsers atomic.Pointer[fsm.Users] // the users that enforceACL last checked the connections against
 	ticketHolders sync.Map                  // set of the names of users whose agents may hold login tickets: see revokeDeleted
-	guesses       guess.Throttle
+	loginThrottle guess.Throttle
 	aclLog        aclLog
 
 	// These fields track whether the server's users are up to date. After a start, without a leader, or while the node
@@ -32,7 +32,7 @@ type accounts struct {
 	current    atomic.Bool  // the Store's users are known to be up to date
 	known      atomic.Bool  // a leader has confirmed the users at least once since the server started
 	leaderless atomic.Int64 // when the server lost its leader, in Unix nanoseconds; 0 while it has one
-	asking     singleflight.Group
+	fetching   singleflight.Group
 }
 
 // users returns all users sorted by name, including the default user.
@@ -53,7 +53,7 @@ func (a *accounts) user(name string) *fsm.User {
 		return user
 	case name == "default":
 		return a.defaultUser
-	case name == a.role.firstName(): // the user of an agent that no node has accepted yet
+	case name == a.role.initialUserName(): // the user of an agent that no node has accepted yet
 		return fsm.NewUser(name)
 	}
 	return nil

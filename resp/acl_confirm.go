@@ -23,7 +23,7 @@ func (a *accounts) checkLeader(now time.Time, cluster *Status) {
 		a.current.Store(false)
 	}
 	if cluster.LeftBehind || hasLeader && !a.current.Load() {
-		a.askUsers() // a node that has not caught up does not learn of changed users from its own log
+		a.fetchUsers() // a node that has not caught up does not learn of changed users from its own log
 	}
 }
 
@@ -41,8 +41,8 @@ func (a *accounts) learnTimeout() time.Duration {
 }
 
 // fetchUsers asks the leader for the current users, or joins such a query that is already in flight.
-func (a *accounts) askUsers() <-chan singleflight.Result {
-	return a.asking.DoChan("", func() (any, error) {
+func (a *accounts) fetchUsers() <-chan singleflight.Result {
+	return a.fetching.DoChan("", func() (any, error) {
 		ctx, cancel := context.WithTimeout(a.env.background, a.learnTimeout())
 		defer cancel()
 		caughtUp, err := a.store.LearnUsers(ctx)
@@ -61,7 +61,7 @@ func (a *accounts) learnUsers(ctx context.Context) error {
 			return nil
 		}
 		select {
-		case answer := <-a.askUsers():
+		case answer := <-a.fetchUsers():
 			if answer.Err != nil || !answer.Shared {
 				return answer.Err
 			}

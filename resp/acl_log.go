@@ -35,7 +35,7 @@ const aclLogMerge = time.Minute
 const aclLogBytes = 1024
 
 func (l *aclLog) add(reason, context, object, username, client string) {
-	object, username = beginning(object, aclLogBytes), beginning(username, aclLogBytes)
+	object, username = truncated(object, aclLogBytes), truncated(username, aclLogBytes)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.denied == nil {

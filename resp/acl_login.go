@@ -54,7 +54,7 @@ func (a *accounts) loginThrough(ctx context.Context, upstream Upstream, client n
 // throttled runs try, which checks a password, when the throttle allows it. If ctx ends first, the password counts as wrong.
 func (a *accounts) throttled(ctx context.Context, client net.Addr, name, pass string, try func() error) error {
 	var err error = errWrongPass
-	a.guesses.Check(ctx, guess.Address(client), name, pass, func() guess.Verdict {
+	a.loginThrottle.Check(ctx, guess.Address(client), name, pass, func() guess.Verdict {
 		err = try()
 		switch {
 		case err == nil:
@@ -86,7 +86,7 @@ func hasPasswordHash(user *fsm.User, hash string) (right bool) {
 // Authorize checks whether a client of another protocol, such as HTTP, may run a command. A client without name and
 // password is the default user. The error codes are NOAUTH, WRONGPASS, NOPERM, and DENIED for protected mode.
 func (s *Server) Authorize(ctx context.Context, client net.Addr, name, pass, command string) error {
-	user := s.accounts.user(s.role.firstName())
+	user := s.accounts.user(s.role.initialUserName())
 	switch {
 	case name != "" || pass != "":
 		if name == "" {

@@ -55,7 +55,7 @@ func (l *aclLog) addRefused(user string, r *row, args [][]byte) {
 // expectsDenial reports whether a command line is one that client libraries or Holdfast's tools send on their own, and
 // can do without. Its denial does no harm, so it is left out of Server.Refusals.
 func expectsDenial(r *row, args [][]byte) bool {
-	last := beginning(args[len(args)-1], aclLogBytes)
+	last := truncated(args[len(args)-1], aclLogBytes)
 	switch r.full {
 	case "client|id", "client|maint_notifications", "client|no-touch", "client|setinfo", "client|setname", "cluster|nodes",
 		"cluster|slots", "command", "command|docs", "info", "policy|list", "policy|test", "sentinel|masters", "session|restore":
@@ -91,7 +91,7 @@ func (s *Server) Refusals() (refusals []Refusal) {
 		if denial == nil {
 			continue
 		}
-		r := Refusal{User: beginning(user.Name, aclLogBytes), Command: line.row.full, Reason: denial.Reason, Admin: line.row.Flags&fsm.Admin != 0}
+		r := Refusal{User: truncated(user.Name, aclLogBytes), Command: line.row.full, Reason: denial.Reason, Admin: line.row.Flags&fsm.Admin != 0}
 		for _, at := range line.times {
 			r.Ages = append(r.Ages, time.Since(at))
 		}

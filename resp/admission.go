@@ -54,9 +54,9 @@ type admission struct {
 // leader.
 type class struct {
 	writes, reads, staleReads fair.Budget
-	turns                     atomic.Int64 // number of permits that are held or waited for
+	permits                   atomic.Int64 // number of permits that are held or waited for
 	slowCost                  atomic.Int64 // current surcharge for each slow write, in bytes: see throttle.noteSends
-	firstReply                int          // expected bytes per reply, until a connection has had its first reply
+	initialReplySize          int          // expected bytes per reply, until a connection has had its first reply
 }
 
 const (
@@ -64,13 +64,13 @@ const (
 	readBudget  = 4 << 20
 	largeBudget = 32 << 20
 
-	commandCost   = 256 // fixed admission cost of a command, in bytes, on top of its input and its reply
-	leastSlowCost = 2 << 10
+	commandCost = 256 // fixed admission cost of a command, in bytes, on top of its input and its reply
+	minSlowCost = 2 << 10
 
 	// totalShare is the cost, in bytes, that the busy connections of a class divide among their command batches. It is
 	// enough to keep the budgets full.
-	allShares  = 2 * readBudget
-	leastShare = 16 << 10
+	totalShare = 2 * readBudget
+	minShare   = 16 << 10
 
 	// unreadPerShare is how many bytes of unread replies count as one busy connection when shares are computed. The
 	// unread replies of all clients then grow only with the square root of the number of clients that do not read.
@@ -93,21 +93,21 @@ func newAdmission(backlogs *backlog.Pool) *admission {
 		c.writes.Limit = writeBudget
 		c.reads.Limit = readBudget
 		c.staleReads.Limit = readBudget
-		c.slowCost.Store(leastSlowCost)
+		c.slowCost.Store(minSlowCost)
 	}
-	a.interactive.firstReply = 1 << 10
-	a.bulk.firstReply = 2 * leastShare
+	a.interactive.initialReplySize = 1 << 10
+	a.bulk.initialReplySize = 2 * minShare
 	return a
 }
 
 // throttle is a connection's side of admission: it classifies the connection, and estimates the cost of its commands.
 // At a node it never delays anything. Only the connection's goroutine uses it.
 type throttle struct {
-	all   *admission // the agent's budgets; nil at a node
-	pause *pause
+	admission *admission // the agent's budgets; nil at a node
+	pause     *pause
 
 	credit    int       // earned by small reads: see noteRead; the connection is interactive if positive, and bulk if 0
-	faded     time.Time // when credit was last halved
+	lastDecay time.Time // when credit was last halved
 	replySize int       // expected bytes of each command's reply; 0 before the first reply
 }
 
@@ -118,13 +118,13 @@ type throttle struct {
 // save up for a long flood.
 func (t *throttle) noteRead(n int, backlog bool) {
 	switch {
-	case t.all == nil:
+	case t.admission == nil:
 	case backlog:
 		t.credit = max(t.credit-n/smallRead, 0)
 	case n < smallRead:
-		if time.Since(t.faded) > creditHalfLife {
+		if time.Since(t.lastDecay) > creditHalfLife {
 			t.credit /= 2
-			t.faded = time.Now()
+			t.lastDecay = time.Now()
 		}
 		t.credit = min(t.credit+1, maxCredit)
 	}
@@ -137,7 +137,7 @@ func (t *throttle) noteRead(n int, backlog bool) {
 // first is the group's first request, and slow the number of its slow writes. The caller must call done when the Store
 // has returned.
 func (t *throttle) noteSends(first *fsm.Request, slow int) (done func()) {
-	if t.all == nil || slow == 0 {
+	if t.admission == nil || slow == 0 {
 		return func() {}
 	}
 	cost := &t.class().slowCost
@@ -150,7 +150,7 @@ func (t *throttle) noteSends(first *fsm.Request, slow int) (done func()) {
 	}
 	return func() {
 		if sends.Load() <= 1 {
-			cost.CompareAndSwap(paid, max(paid*3/4, leastSlowCost))
+			cost.CompareAndSwap(paid, max(paid*3/4, minSlowCost))
 		}
 	}
 }
@@ -161,53 +161,53 @@ func (t *throttle) noteReplies(replies ...fsm.Reply) {
 
 func (t *throttle) class() *class {
 	if t.credit > 0 {
-		return &t.all.interactive
+		return &t.admission.interactive
 	}
-	return &t.all.bulk
+	return &t.admission.bulk
 }
 
 // cost estimates the admission cost, in bytes, of a number of commands that took bytes of input, and of which slow are
 // slow writes. It is 0 at a node.
 func (t *throttle) cost(commands, slow, bytes int) int {
-	if t.all == nil {
+	if t.admission == nil {
 		return 0
 	}
 	class := t.class()
-	reply := cmp.Or(t.replySize, class.firstReply)
+	reply := cmp.Or(t.replySize, class.initialReplySize)
 	return bytes + commands*(commandCost+reply) + slow*int(class.slowCost.Load())
 }
 
 // share returns the admission cost at which the connection has to end a command batch. It shrinks as more connections
 // are busy, and is unlimited at a node.
 func (t *throttle) share() int {
-	least := leastShare * min(1+t.credit, 32)
+	least := minShare * min(1+t.credit, 32)
 	switch {
-	case t.all == nil:
+	case t.admission == nil:
 		return math.MaxInt / 2
 	case t.pause.on.Load(): // connections that wait for CLIENT PAUSE to end have no permits, so they would not count as busy
 		return least
 	}
-	busy := t.class().turns.Load() + t.all.unread.Load()/unreadPerShare + int64(t.all.backlogs.Used()/backlogPerShare)
-	return max(least, allShares/int(1+busy))
+	busy := t.class().permits.Load() + t.admission.unread.Load()/unreadPerShare + int64(t.admission.backlogs.Used()/backlogPerShare)
+	return max(least, totalShare/int(1+busy))
 }
 
 // exceeds reports whether commands cost more than the connection's share. The parameters are those of throttle.cost.
 func (t *throttle) exceeds(commands, slow, bytes int) bool {
 	cost := t.cost(commands, slow, bytes)
-	return cost > leastShare && cost > t.share()
+	return cost > minShare && cost > t.share()
 }
 
 // maxCommands returns how many commands of a batch may be sent together. A batch is split only if it costs more than
 // twice the connection's share, as when its replies have turned out to be long, because the remainder takes another
 // round trip.
-func (t *throttle) fitting(b *batch) int {
+func (t *throttle) maxCommands(b *batch) int {
 	each := t.cost(len(b.rows), b.slow, b.bytes) / len(b.rows)
 	return max(1, 2*t.share()/max(each, 1))
 }
 
 // permit is the part of an admission budget that a command batch or transaction holds while it is in flight. It must be
 // released before the replies are written, since the client may not read them.
-type turn struct {
+type permit struct {
 	class  *class // the class whose budget was charged; nil at a node, where a permit holds nothing
 	budget *fair.Budget
 	cost   int
@@ -215,9 +215,9 @@ type turn struct {
 
 // tryPermit takes a permit from the budget for writes, reads or stale reads, if that needs no waiting. Otherwise the
 // result only names the budget and the cost to wait for, and must not be released.
-func (t *throttle) tryTurn(cost int, write, stale bool) (_ turn, taken bool) {
-	if t.all == nil {
-		return turn{}, true
+func (t *throttle) tryPermit(cost int, write, stale bool) (_ permit, taken bool) {
+	if t.admission == nil {
+		return permit{}, true
 	}
 	class := t.class()
 	budget := &class.reads
@@ -229,39 +229,39 @@ func (t *throttle) tryTurn(cost int, write, stale bool) (_ turn, taken bool) {
 	cost = min(cost, budget.Limit/4) // cap the cost, so that one large request leaves room for others
 	taken = budget.TryTake(cost)
 	if taken {
-		class.turns.Add(1)
+		class.permits.Add(1)
 	}
-	return turn{class, budget, cost}, taken
+	return permit{class, budget, cost}, taken
 }
 
-func (t turn) end() {
+func (t permit) release() {
 	if t.class != nil {
-		t.class.turns.Add(-1)
+		t.class.permits.Add(-1)
 		t.budget.Give(t.cost)
 	}
 }
 
 // takePermit waits for an admission permit for commands that throttle.cost's parameters describe. The wait counts
 // against their commit timeout. After an error they must not run.
-func (c *conn) takeTurn(commands, slow, bytes int, write bool) (turn, error) {
+func (c *conn) takePermit(commands, slow, bytes int, write bool) (permit, error) {
 	cost := c.throttle.cost(commands, slow, bytes)
-	t, taken := c.throttle.tryTurn(cost, write, c.readOnly)
+	t, taken := c.throttle.tryPermit(cost, write, c.readOnly)
 	if taken {
 		return t, nil
 	}
 	if err := c.out.flush(); err != nil { // send the earlier replies first, because the wait may be long
-		return turn{}, err
+		return permit{}, err
 	}
-	t.class.turns.Add(1)
+	t.class.permits.Add(1)
 	if !c.waits.take(t.budget, t.cost, forStep) {
-		t.class.turns.Add(-1)
-		return turn{}, errLate
+		t.class.permits.Add(-1)
+		return permit{}, errLate
 	}
 	if now := c.throttle.cost(commands, slow, bytes); now > 2*cost && t.cost == cost {
 		// The cost has more than doubled during the wait, as when slow writes were deferred, so queue again at the new
 		// cost.
-		t.end()
-		return c.takeTurn(commands, slow, bytes, write)
+		t.release()
+		return c.takePermit(commands, slow, bytes, write)
 	}
 	return t, nil
 }

@@ -40,12 +40,12 @@ func TestFloodSparesOthers(t *testing.T) {
 }
 
 // Clients that do not read hold no turn. Few of their replies are fetched.
-func TestIdleFloodersHoldNoTurn(t *testing.T) {
+func TestIdleFloodersHoldNoPermit(t *testing.T) {
 	for _, input := range []string{"GET long\r\n", "GETDEL long\r\n"} {
 		withPacedAgent(t, func(a *pacedAgent) {
 			a.flood(50, input, false)
 			time.Sleep(9 * time.Second)
-			if turns, ran := a.server.admission.bulk.turns.Load(), a.ran.Load(); turns != 0 || ran > 2000 {
+			if turns, ran := a.server.admission.bulk.permits.Load(), a.ran.Load(); turns != 0 || ran > 2000 {
 				t.Errorf("%q: %d turns are held, and %d commands have run", input, turns, ran)
 			}
 		})
@@ -108,7 +108,7 @@ func TestStalledCommandLetsOthersIn(t *testing.T) {
 		value := strings.Repeat("v", 2*freeBuffer)
 		a.dial().send("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$30000000\r\n" + value)
 		time.Sleep(time.Millisecond)
-		a.dial().wantWithin(2*intakeLapse, "+OK", 10, "SET", "k", value)
+		a.dial().wantWithin(2*largeInputTimeout, "+OK", 10, "SET", "k", value)
 	})
 }
 
@@ -138,7 +138,7 @@ func TestResetDropsWork(t *testing.T) {
 
 // Scripts become dear while the cluster defers them, and cheap again afterwards.
 func TestDeferredWritesCostMore(t *testing.T) {
-	client := throttle{all: newAdmission(new(backlog.Pool))}
+	client := throttle{admission: newAdmission(new(backlog.Pool))}
 	costAfter := func(sends int) int {
 		for range 30 {
 			var request fsm.Request
@@ -150,7 +150,7 @@ func TestDeferredWritesCostMore(t *testing.T) {
 		}
 		return client.cost(0, 1, 0)
 	}
-	if deferred, later := costAfter(2), costAfter(1); deferred != writeBudget/4 || later != leastSlowCost {
+	if deferred, later := costAfter(2), costAfter(1); deferred != writeBudget/4 || later != minSlowCost {
 		t.Errorf("a script costs %d, and later %d", deferred, later)
 	}
 }

@@ -48,7 +48,7 @@ func (a *agentLink) checkCall(args [][]byte) (*row, error) {
 		return nil, err
 	case !found.Accepts(len(args)):
 		return nil, fsm.ErrArity(found.full)
-	case !found.isRanByNode() && !calledByAgents[found.full]:
+	case !found.isRunByNode() && !calledByAgents[found.full]:
 		return nil, errNotForAgents
 	}
 	return found, a.login.check(found, args, "toplevel")

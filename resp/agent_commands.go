@@ -17,11 +17,11 @@ var agentCommands = []localCommand{{
 	Command: fsm.Command{Name: agentproto.Command, Arity: -2, Group: "connection", Since: "7.2.0",
 		Summary: "Carries the internal protocol of holdfast agent.", Cost: "Depends on subcommand."},
 	subs: []localCommand{
-		agentGreeting(agentproto.NameKeepalive, "Makes a node send signs of life while it works on an agent's request.", agentPulse),
+		agentGreeting(agentproto.NameKeepalive, "Makes a node send signs of life while it works on an agent's request.", agentKeepalive),
 		agentGreeting(agentproto.NameResume, "Logs an agent in with a ticket.", agentResume),
 		agentGreeting(agentproto.NamePing, "Lets an agent measure its distance from a node.", agentPing),
 		agentCommand(agentproto.NameReady, fsm.Stale, "Tells an agent whether it may move to a node.", agentReady),
-		agentCommand(agentproto.NameProbe, fsm.Stale, "Lets an agent time its way through a node to the leader.", agentTrial),
+		agentCommand(agentproto.NameProbe, fsm.Stale, "Lets an agent time its way through a node to the leader.", agentProbe),
 		agentCommand(agentproto.NameTicket, 0, "Gives an agent a ticket, which outlives a change of the password.", agentTicket),
 		agentCommand(agentproto.NameOpen, fsm.Stale, "Tells an agent about its user and the nodes.", agentOpen),
 		agentCommand(agentproto.NameRegister, 0, "Gives an agent the number that the ids of its requests begin with.", agentRegister),
@@ -109,7 +109,7 @@ func agentOpen(c *conn, message []byte) ([]byte, error) {
 // half of Config.InflightBytes, or are not available within Config.StallTimeout. The encoded message is already
 // accounted for.
 func (a *agentLink) reserveDecoded(bytes int) (done func(), err error) {
-	if bytes <= freeDecoded {
+	if bytes <= unreservedBytes {
 		return func() {}, nil
 	}
 	if int64(bytes) > a.env.cfg.InflightBytes/2 {
@@ -117,14 +117,14 @@ func (a *agentLink) reserveDecoded(bytes int) (done func(), err error) {
 	}
 	ctx, cancel := context.WithTimeout(a.sock.ctx, a.env.cfg.StallTimeout)
 	defer cancel()
-	if err := a.env.inflight.Acquire(ctx, int64(bytes)); err != nil {
+	if err := a.env.commandMemory.Acquire(ctx, int64(bytes)); err != nil {
 		return nil, errAgentMemory
 	}
-	return func() { a.env.inflight.Release(int64(bytes)) }, nil
+	return func() { a.env.commandMemory.Release(int64(bytes)) }, nil
 }
 
 // unreservedBytes is how much memory a decoded message may take without a reservation. Most messages take less.
-const freeDecoded = 1 << 20
+const unreservedBytes = 1 << 20
 
 // agentName returns an agent's name in the cluster, which is the SHA-256 hash of its secret. Knowing the name does not
 // let anybody pose as the agent.

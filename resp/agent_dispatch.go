@@ -15,7 +15,7 @@ type agentLink struct {
 	env      *environment
 	node     Node
 	pause    *pause
-	grants   *grant.Memory
+	grants   *grant.Cache
 	activity *activity
 	sock     *socket
 	profile  *profile

@@ -55,7 +55,7 @@ func (q *pushQueue) pushToAgent(at status.Position, to subscription, reply fsm.R
 
 // pushControl queues a confirmation or a refusal for an agent, with room beyond the limit for pub/sub messages. Few
 // accumulate, because an agent of protocol 2 or later waits for each confirmation.
-func (q *pushQueue) tellAgent(message []byte) {
+func (q *pushQueue) pushControl(message []byte) {
 	q.mu.Lock()
 	fits := q.shared != nil && int64(len(q.pending)) < 3*q.hardLimit()
 	if fits {
@@ -83,7 +83,7 @@ func (h *hub) refuseLocked(s *subscriber, to subscription, why error) {
 	if len(members) == 0 {
 		delete(h.byName(to.kind), to.name)
 	}
-	s.tellAgent(agentproto.Event{Kind: agentproto.EventRefusal, To: to.forAgent(), Payload: errorReply(why)}.Encode())
+	s.pushControl(agentproto.Event{Kind: agentproto.EventRefusal, To: to.forAgent(), Payload: errorReply(why)}.Encode())
 }
 
 var errMissed = fsm.NewError("MISSED", "this node has not retained all messages since that position")
@@ -112,7 +112,7 @@ func agentListen(c *conn, message []byte) ([]byte, error) {
 	s := c.subscriber()
 	if c.server.hub.repeatsChanges(s, changes) {
 		if err := c.server.role.awaitChanges(c.ctx, nil); err != nil {
-			c.server.tellAgents(nil, nil, true)
+			c.server.notifyAgents(nil, nil, true)
 		}
 	}
 	subscriptions := len(changes)
@@ -213,7 +213,7 @@ func (h *hub) listen(s *subscriber, changes []agentSubscription, from *resumptio
 			return errMissed
 		}
 	}
-	s.tellAgent(h.recent.positionsSince(&s.told))
+	s.pushControl(h.recent.positionsSince(&s.told))
 	return nil
 }
 
@@ -263,7 +263,7 @@ func (h *hub) changeLocked(s *subscriber, change agentSubscription) error {
 
 // positionsSince returns an encoded EventPositions with the sources that have published since r.changes was *told, and
 // updates *told.
-func (r *recent) positionsSince(told *uint64) []byte {
+func (r *replayBuffer) positionsSince(told *uint64) []byte {
 	event := agentproto.Event{Kind: agentproto.EventPositions}
 	for name, source := range r.sources {
 		if source.changed > *told {

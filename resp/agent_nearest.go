@@ -39,14 +39,14 @@ func agentReady(c *conn, _ []byte) ([]byte, error) {
 }
 
 // pathProber is a Node that can probe its path to the leader.
-type pathTrier interface {
-	TryPath(ctx context.Context, ballast, onlyNode bool) error
+type pathProber interface {
+	TryPath(ctx context.Context, padded, onlyNode bool) error
 }
 
 // agentProbe answers AGENT TRIAL: it probes the path to the leader and back, and then echoes the message's padding.
-func agentTrial(c *conn, message []byte) ([]byte, error) {
+func agentProbe(c *conn, message []byte) ([]byte, error) {
 	m, err := agentproto.DecodeProbe(message)
-	node, ok := c.server.node.(pathTrier)
+	node, ok := c.server.node.(pathProber)
 	if err != nil || !ok {
 		return nil, errAgentMessage
 	}

@@ -34,7 +34,7 @@ func agentRead(c *conn, message []byte) ([]byte, error) {
 		scope.Bytes = min(scope.Bytes, int(c.server.cfg.QueryBufferBytes))
 	}
 	refusals := make([]fsm.Reply, len(sent))
-	fates := fsm.AskFates(sent)
+	outcomes := fsm.AskFates(sent)
 	memory := replyMemories.Get().(*fsm.ReplyMemory)
 	defer replyMemories.Put(memory)
 	memory.Reset()
@@ -50,13 +50,13 @@ func agentRead(c *conn, message []byte) ([]byte, error) {
 		}
 		if err != nil {
 			refusals[i] = errorReply(err)
-			fates[i] = fsm.FateOf(err)
+			outcomes[i] = fsm.FateOf(err)
 			continue
 		}
 		rows, calls = append(rows, row), append(calls, call)
 	}
 	if len(calls) == 0 {
-		return agentproto.ReadAnswer{Replies: refusals, Outcomes: fates}.Encode(), nil
+		return agentproto.ReadAnswer{Replies: refusals, Outcomes: outcomes}.Encode(), nil
 	}
 	if !c.server.pause.wait(c.ctx, false) {
 		return nil, errNoReply
@@ -69,7 +69,7 @@ func agentRead(c *conn, message []byte) ([]byte, error) {
 	c.agent.refuseIfStale(calls, replies)
 	c.agent.count(rows[:len(replies)], calls[:len(replies)], replies, time.Since(start))
 	replies = withRefusals(refusals, replies)
-	return agentproto.ReadAnswer{Replies: replies, Outcomes: fates[:len(replies)], Index: index, HasIndex: true}.Encode(), nil
+	return agentproto.ReadAnswer{Replies: replies, Outcomes: outcomes[:len(replies)], Index: index, HasIndex: true}.Encode(), nil
 }
 
 // read runs read-only commands that have passed the checks. index is the log index of the state that they have seen, or

@@ -21,7 +21,7 @@ type touchPipeline struct {
 func agentTouch(c *conn, message []byte) ([]byte, error) {
 	var pipelines []touchPipeline
 	room, memory := c.server.cfg.GroupCommands, 0
-	for len(message) > 0 && room > 0 && memory <= freeDecoded {
+	for len(message) > 0 && room > 0 && memory <= unreservedBytes {
 		needed := agentproto.CallsMemory(message)
 		memory += needed // bound the sum, since each pipeline may be too short to need a reservation
 		done, err := c.agent.reserveDecoded(needed)
@@ -36,7 +36,7 @@ func agentTouch(c *conn, message []byte) ([]byte, error) {
 		message = rest
 		calls = calls[:min(len(calls), room)]
 		room -= len(calls)
-		pipelines = append(pipelines, c.agent.judgeTouches(calls))
+		pipelines = append(pipelines, c.agent.classifyTouches(calls))
 	}
 	if len(pipelines) == 0 {
 		return nil, errAgentMessage
@@ -54,7 +54,7 @@ func agentTouch(c *conn, message []byte) ([]byte, error) {
 
 // classifyTouches finds the first commands of a pipeline that need no log entry. If a command has to be refused, or
 // clients are paused, it leaves the whole pipeline to agentWrite.
-func (a *agentLink) judgeTouches(calls []fsm.Call) touchPipeline {
+func (a *agentLink) classifyTouches(calls []fsm.Call) touchPipeline {
 	if a.pause.on.Load() {
 		return touchPipeline{logged: len(calls)}
 	}

@@ -54,7 +54,7 @@ type agentWrites struct {
 	// shortened the group.
 	refusals map[int]error
 	answered []fsm.Reply // the error replies from answerRefusals; nil for a request that stays in the group
-	fates    fsm.Fates
+	outcomes fsm.Fates
 }
 
 // checkWrites checks an agent's batch. It replaces each refused request with its fsm.Request.Refusal, and each
@@ -62,7 +62,7 @@ type agentWrites struct {
 func (c *conn) checkWrites(group fsm.AgentGroup) *agentWrites {
 	n := len(group.Requests)
 	w := &agentWrites{AgentGroup: group, rows: make([]*row, 0, n), calls: make([]fsm.Call, 0, n), commands: make([]int, n),
-		refusals: map[int]error{}, answered: make([]fsm.Reply, n), fates: make(fsm.Fates, n)}
+		refusals: map[int]error{}, answered: make([]fsm.Reply, n), outcomes: make(fsm.Fates, n)}
 	for i := range w.Requests {
 		request := &w.Requests[i]
 		calls := request.Calls
@@ -77,7 +77,7 @@ func (c *conn) checkWrites(group fsm.AgentGroup) *agentWrites {
 			w.refusals[i] = err
 			*request = request.Refusal()
 		}
-		request.Fate = &w.fates[i]
+		request.Fate = &w.outcomes[i]
 	}
 	return w
 }
@@ -116,7 +116,7 @@ func (w *agentWrites) answerRefusals() {
 		if w.Again {
 			err = errRefusedAgain
 		}
-		w.answered[i], w.fates[i] = errorReply(err), fsm.FateOf(err)
+		w.answered[i], w.outcomes[i] = errorReply(err), fsm.FateOf(err)
 	}
 	w.Requests, w.Numbers = w.Requests[:kept], w.Numbers[:kept]
 }
@@ -126,16 +126,16 @@ func (w *agentWrites) answerRefusals() {
 func (w *agentWrites) answer(replies []fsm.Reply) agentproto.WriteAnswer {
 	replies = withRefusals(w.answered, replies)
 	for i := range replies {
-		if w.fates[i] != fsm.FateRefused {
+		if w.outcomes[i] != fsm.FateRefused {
 			continue
 		}
 		err := w.refusals[i]
-		w.fates[i] = fsm.FateOf(err)
+		w.outcomes[i] = fsm.FateOf(err)
 		if err != nil {
 			replies[i] = errorReply(err)
 		}
 	}
-	return agentproto.WriteAnswer{Replies: replies, Outcomes: w.fates[:len(replies)]}
+	return agentproto.WriteAnswer{Replies: replies, Outcomes: w.outcomes[:len(replies)]}
 }
 
 // checkRequest checks the commands of an agent's request, and appends their rows to rows. It recomputes request.User

@@ -21,7 +21,7 @@ var replyMemories = sync.Pool{New: func() any { return new(fsm.ReplyMemory) }}
 // order.
 func (c *conn) runBatch() {
 	c.startBatch()
-	c.finishFlights()
+	c.drainInflight()
 }
 
 // runInParts runs and answers the unanswered commands of a batch synchronously. CLIENT PAUSE, admission and long
@@ -45,10 +45,10 @@ func (c *conn) runInParts(b *batch) {
 		if c.answerLocalTouches(b, part) {
 			continue
 		}
-		part = part[:min(len(part), c.throttle.fitting(b))]
+		part = part[:min(len(part), c.throttle.maxCommands(b))]
 		release := c.subs.holdMessages()
 		start := time.Now()
-		replies, err := c.callInTurn(b, part)
+		replies, err := c.callWithPermit(b, part)
 		c.awaitInvalidations(part...)
 		c.answerBatch(b, len(part), replies, err, time.Since(start))
 		release()
@@ -56,12 +56,12 @@ func (c *conn) runInParts(b *batch) {
 }
 
 // callWithPermit is callStore within an admission permit and the commands' commit timeout.
-func (c *conn) callInTurn(b *batch, part []fsm.Request) ([]fsm.Reply, error) {
-	turn, err := c.takeTurn(len(part), min(b.slow, len(part)), b.bytes*len(part)/len(b.rows), hasWrite(part))
+func (c *conn) callWithPermit(b *batch, part []fsm.Request) ([]fsm.Reply, error) {
+	permit, err := c.takePermit(len(part), min(b.slow, len(part)), b.bytes*len(part)/len(b.rows), hasWrite(part))
 	if err != nil {
 		return nil, err
 	}
-	defer turn.end()
+	defer permit.release()
 	done := c.throttle.noteSends(&part[0], b.slow)
 	defer done()
 	kind := forReply
@@ -102,7 +102,7 @@ func (c *conn) answerBatch(b *batch, n int, replies []fsm.Reply, err error, took
 	}
 	c.throttle.noteReplies(replies...)
 	if c.env.admission != nil && len(c.out.buf)+int(replyBytes(replies)) >= outputChunk {
-		replies = detach(replies)
+		replies = copyReplies(replies)
 		release := c.holdReplies(b, replies)
 		defer release()
 	}
@@ -156,7 +156,7 @@ func (c *conn) holdReplies(b *batch, replies []fsm.Reply) (release func()) {
 
 // copyReplies copies replies out of the node's message that they arrived in, which also has other clients' replies.
 // Without the copy, a client that does not read would keep that whole message in memory.
-func detach(replies []fsm.Reply) []fsm.Reply {
+func copyReplies(replies []fsm.Reply) []fsm.Reply {
 	own := slices.Clone(replies)
 	for i, reply := range own {
 		if len(reply) < readBudget/2 { // a longer reply makes up much of its message, so a copy would save little
@@ -228,7 +228,7 @@ func (c *conn) readOrWrite(ctx context.Context, group []fsm.Request, calls []fsm
 // writeGroup calls Store.Write for the connection. If the write fails because the client has closed its sending side,
 // the connection is closed after the reply, so that no later command runs behind the failed write.
 func (c *conn) writeGroup(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
-	c.subs.claim(group)
+	c.subs.recordOwnRequests(group)
 	replies, err := c.login.store.Write(ctx, group, c.server.cfg.GroupBytes)
 	if err != nil && context.Cause(ctx) == io.EOF {
 		c.closeAfterReply()

@@ -55,7 +55,7 @@ func (c *conn) wait(r *row, args [][]byte) {
 	}
 	stop := c.in.watchForEnd(end)
 	reply, held, err := c.await(ctx, r, calls[0])
-	defer c.server.inflight.Release(held)
+	defer c.server.commandMemory.Release(held)
 	stop()
 	c.waits.restart() // later commands get a full commit timeout, since they had to wait for the blocking command anyway
 	c.profile.blocked.Store(nil)
@@ -82,7 +82,7 @@ func (c *conn) wait(r *row, args [][]byte) {
 // reply holds, which the caller must release.
 func (c *conn) await(ctx context.Context, r *row, call fsm.Call) (reply fsm.Reply, held int64, err error) {
 	if !r.Writes(call.Args) {
-		reply, held, err = c.awaitEntries(ctx, r, call.Args)
+		reply, held, err = c.awaitStreamEntries(ctx, r, call.Args)
 		if err != nil && ctx.Err() != nil { // a step that was cancelled may have failed with another error, so report the cause
 			err = context.Cause(ctx)
 		}

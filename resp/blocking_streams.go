@@ -13,19 +13,19 @@ import (
 // streamWaiters has the clients of this process that are blocked in XREAD. They only read, so the keyspace does not
 // know them, and an XADD costs the nodes the same however many there are. Instead this process is notified of changed
 // keys, as for CLIENT TRACKING, and wakes the clients of those keys, which then read again.
-type entryWaiters struct {
-	mu    sync.Mutex
-	byKey map[string]map[chan struct{}]struct{} // maps a stream's key to the wakeup channels of its blocked clients
-	turns chan struct{}                         // semaphore: has an element for each woken client that is reading
+type streamWaiters struct {
+	mu        sync.Mutex
+	byKey     map[string]map[chan struct{}]struct{} // maps a stream's key to the wakeup channels of its blocked clients
+	readSlots chan struct{}                         // semaphore: has an element for each woken client that is reading
 }
 
 // maxConcurrentReaders is how many clients that were woken in XREAD may read at the same time. Without a limit, ten
 // thousand of them would need memory for ten thousand replies at once, and would starve other clients of processor
 // time.
-const readersAtOnce = 128
+const maxConcurrentReaders = 128
 
 // add registers a client's wakeup channel for the next change of any of the keys.
-func (e *entryWaiters) add(client chan struct{}, keys []string) {
+func (e *streamWaiters) add(client chan struct{}, keys []string) {
 	e.each(keys, func(key string) {
 		if e.byKey[key] == nil {
 			e.byKey[key] = map[chan struct{}]struct{}{}
@@ -34,7 +34,7 @@ func (e *entryWaiters) add(client chan struct{}, keys []string) {
 	})
 }
 
-func (e *entryWaiters) remove(client chan struct{}, keys []string) {
+func (e *streamWaiters) remove(client chan struct{}, keys []string) {
 	e.each(keys, func(key string) {
 		delete(e.byKey[key], client)
 		if len(e.byKey[key]) == 0 {
@@ -45,12 +45,12 @@ func (e *entryWaiters) remove(client chan struct{}, keys []string) {
 
 // each calls do with each key while it holds mu. It releases mu after every thousand keys, because the node needs the
 // lock for each log entry that it applies.
-func (e *entryWaiters) each(keys []string, do func(key string)) {
+func (e *streamWaiters) each(keys []string, do func(key string)) {
 	for some := range slices.Chunk(keys, 1000) {
 		e.mu.Lock()
 		if e.byKey == nil {
 			e.byKey = map[string]map[chan struct{}]struct{}{}
-			e.turns = make(chan struct{}, readersAtOnce)
+			e.readSlots = make(chan struct{}, maxConcurrentReaders)
 		}
 		for _, key := range some {
 			do(key)
@@ -61,7 +61,7 @@ func (e *entryWaiters) each(keys []string, do func(key string)) {
 
 // changed wakes the clients that wait for one of the keys; all means every key. It wakes them in a new goroutine, so
 // that the node can keep applying log entries.
-func (e *entryWaiters) changed(keys []string, all bool) {
+func (e *streamWaiters) changed(keys []string, all bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if len(e.byKey) == 0 {
@@ -97,7 +97,7 @@ func (e *entryWaiters) changed(keys []string, all bool) {
 
 // awaitStreamEntries runs an XREAD with BLOCK. held is how many bytes of Server.commandMemory the reply holds, which
 // the caller must release.
-func (c *conn) awaitEntries(ctx context.Context, r *row, args [][]byte) (reply fsm.Reply, held int64, err error) {
+func (c *conn) awaitStreamEntries(ctx context.Context, r *row, args [][]byte) (reply fsm.Reply, held int64, err error) {
 	var keys, subscribed []string
 	r.KeysIn(args, func(key []byte, _ fsm.KeyRange) { keys = append(keys, string(key)) })
 	var timeIsUp <-chan time.Time
@@ -106,7 +106,7 @@ func (c *conn) awaitEntries(ctx context.Context, r *row, args [][]byte) (reply f
 		defer timer.Stop()
 		timeIsUp = timer.C
 	}
-	waiters, changed := &c.server.entryWaiters, make(chan struct{}, 1)
+	waiters, changed := &c.server.streamWaiters, make(chan struct{}, 1)
 	defer waiters.remove(changed, keys)
 	upstream, atAgent := c.login.store.(Upstream)
 	defer func() {
@@ -122,7 +122,7 @@ func (c *conn) awaitEntries(ctx context.Context, r *row, args [][]byte) (reply f
 		c.server.role.TrackChanges(true)
 		c.subs.afterReply = c.track([]*row{r}, []fsm.Call{{Args: args}})
 		if waited {
-			reply, held, err = c.readInTurn(ctx, call)
+			reply, held, err = c.readWithSlot(ctx, call)
 		} else {
 			reply, err = c.readOne(graceful, call)
 		}
@@ -130,7 +130,7 @@ func (c *conn) awaitEntries(ctx context.Context, r *row, args [][]byte) (reply f
 			return reply, held, err
 		}
 		c.subs.replied() // release the held invalidations, which must not wait for as long as the client is blocked
-		c.server.inflight.Release(held)
+		c.server.commandMemory.Release(held)
 		held = 0
 		call.Args = bulks(reply) // the array is the command line that asks for the entries added from now on
 		if atAgent && !waited {  // subscribe only after the first read, which may already have found entries
@@ -167,11 +167,11 @@ func (c *conn) readOne(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
 
 // readWithSlot repeats the read of a client that was woken in XREAD, with at most maxConcurrentReaders such reads at a
 // time. A long reply takes held bytes from Server.commandMemory, which the caller must release.
-func (c *conn) readInTurn(ctx context.Context, call fsm.Call) (reply fsm.Reply, held int64, err error) {
-	turns := c.server.entryWaiters.turns
+func (c *conn) readWithSlot(ctx context.Context, call fsm.Call) (reply fsm.Reply, held int64, err error) {
+	readSlots := c.server.streamWaiters.readSlots
 	select {
-	case turns <- struct{}{}:
-		defer func() { <-turns }()
+	case readSlots <- struct{}{}:
+		defer func() { <-readSlots }()
 	case <-ctx.Done():
 		return nil, 0, context.Cause(ctx)
 	}
@@ -180,7 +180,7 @@ func (c *conn) readInTurn(ctx context.Context, call fsm.Call) (reply fsm.Reply, 
 		return reply, 0, err
 	}
 	held = min(int64(len(reply)), c.server.cfg.InflightBytes/2)
-	if c.server.inflight.Acquire(ctx, held) != nil {
+	if c.server.commandMemory.Acquire(ctx, held) != nil {
 		return nil, 0, context.Cause(ctx)
 	}
 	return reply, held, nil

@@ -140,13 +140,13 @@ func testGoneWhileWaiting(t *testing.T) {
 		awaitBlocked(t, s, 0)
 	}
 	wait.Until(t, "all memory to come back", func() bool {
-		if !s.inflight.TryAcquire(cfg.InflightBytes) {
+		if !s.commandMemory.TryAcquire(cfg.InflightBytes) {
 			return false
 		}
-		s.inflight.Release(cfg.InflightBytes)
-		s.kept.mu.Lock()
-		defer s.kept.mu.Unlock()
-		return s.kept.Total() == 0
+		s.commandMemory.Release(cfg.InflightBytes)
+		s.heldQuota.mu.Lock()
+		defer s.heldQuota.mu.Unlock()
+		return s.heldQuota.Total() == 0
 	})
 }
 
@@ -207,14 +207,14 @@ func TestKillWaitingClient(t *testing.T) { synctest.Test(t, testKillWaitingClien
 
 func testKillWaitingClient(t *testing.T) {
 	store := newMemoryStore()
-	store.gate = make(chan struct{}, 1) // each write takes an element
+	store.writePermits = make(chan struct{}, 1) // each write takes an element
 	s, l := serveInMemory(t, DefaultConfig(), store)
 	admin, client := l.dial(t), l.dial(t)
 	id := strings.Trim(client.do("CLIENT", "ID"), ":\r\n")
 	client.send(command("BLPOP", "list", "0"))
-	store.gate <- struct{}{}
+	store.writePermits <- struct{}{}
 	wait.Until(t, "the client to wait", func() bool { return len(store.machine.Waiters()) > 0 })
-	time.AfterFunc(100*time.Millisecond, func() { store.gate <- struct{}{} })
+	time.AfterFunc(100*time.Millisecond, func() { store.writePermits <- struct{}{} })
 	admin.want(":1\r\n", "CLIENT", "KILL", "ID", id)
 	if n := len(store.machine.Waiters()); n != 0 {
 		t.Error("a client that was killed still waits")
@@ -248,7 +248,7 @@ func testManyReaders(t *testing.T) {
 	s, l := serveInMemory(t, cfg, newMemoryStore())
 	long := strings.Repeat("x", 2*freeBuffer)
 	var clients []*testClient
-	for range 2*readersAtOnce + 1 {
+	for range 2*maxConcurrentReaders + 1 {
 		c := l.dial(t)
 		c.send(command("XREAD", "BLOCK", "0", "STREAMS", "s", "$"))
 		clients = append(clients, c)
@@ -261,7 +261,7 @@ func testManyReaders(t *testing.T) {
 		}
 		c.want("+PONG\r\n", "PING")
 	}
-	if !s.inflight.TryAcquire(cfg.InflightBytes) {
+	if !s.commandMemory.TryAcquire(cfg.InflightBytes) {
 		t.Error("memory is still taken")
 	}
 }

@@ -15,16 +15,16 @@ func (s *Server) Changed(index uint64, keys []string, all bool) { s.ChangedBy(in
 
 // ChangedBy is Changed with the id of the request that changed each key, which CLIENT TRACKING NOLOOP needs.
 func (s *Server) ChangedBy(index uint64, keys []string, authors fsm.Authors, all bool) {
-	s.tellAgents(keys, authors, all)
+	s.notifyAgents(keys, authors, all)
 	s.changedKeys.add(keys, all)
-	if tracks := s.tellClients(index, keys, authors, all); !tracks {
+	if tracks := s.notifyClients(index, keys, authors, all); !tracks {
 		s.stopChanges()
 	}
 }
 
 // notifyClients passes changed keys to the clients that track keys or are blocked in XREAD, at a node or an agent. It
 // reports whether any client tracks keys.
-func (s *Server) tellClients(index uint64, keys []string, authors fsm.Authors, all bool) (tracks bool) {
+func (s *Server) notifyClients(index uint64, keys []string, authors fsm.Authors, all bool) (tracks bool) {
 	tracks = s.tracking.on.Load()
 	switch {
 	case tracks && all:
@@ -32,7 +32,7 @@ func (s *Server) tellClients(index uint64, keys []string, authors fsm.Authors, a
 	case tracks:
 		s.tracking.changed(index, keys, authors)
 	}
-	s.entryWaiters.changed(keys, all) // wake the XREAD clients last, so that this change does not invalidate what they then read
+	s.streamWaiters.changed(keys, all) // wake the XREAD clients last, so that this change does not invalidate what they then read
 	return tracks
 }
 
@@ -43,18 +43,18 @@ func (s *Server) stopChanges() {
 	defer s.tracking.mu.Unlock()
 	s.hub.mu.RLock()
 	defer s.hub.mu.RUnlock()
-	s.entryWaiters.mu.Lock()
-	defer s.entryWaiters.mu.Unlock()
+	s.streamWaiters.mu.Lock()
+	defer s.streamWaiters.mu.Unlock()
 	s.changedKeys.mu.Lock()
 	defer s.changedKeys.mu.Unlock()
-	if len(s.hub.changes) == 0 && !s.tracking.on.Load() && len(s.entryWaiters.byKey) == 0 && s.changedKeys.reader == nil {
+	if len(s.hub.changes) == 0 && !s.tracking.on.Load() && len(s.streamWaiters.byKey) == 0 && s.changedKeys.reader == nil {
 		s.role.TrackChanges(false)
 	}
 }
 
 // notifyAgents sends changed keys to this node's agents. An agent gets all of them if it has subscribed to all changes,
 // and single keys that it has subscribed to for clients that are blocked in XREAD.
-func (s *Server) tellAgents(keys []string, authors fsm.Authors, all bool) {
+func (s *Server) notifyAgents(keys []string, authors fsm.Authors, all bool) {
 	s.hub.mu.RLock()
 	defer s.hub.mu.RUnlock()
 	tell := func(name string, authors fsm.Authors, keys ...string) {
@@ -87,5 +87,5 @@ func (s *Server) tellAgents(keys []string, authors fsm.Authors, all bool) {
 // any key may have changed, because the agent has come from another node. For the format, see agentproto.KeyChanges.
 func (s *Server) changedUpstream(message []byte) {
 	changes := agentproto.DecodeKeyChanges(message)
-	s.tellClients(math.MaxUint64, changes.Keys, changes.Authors, changes.All)
+	s.notifyClients(math.MaxUint64, changes.Keys, changes.Authors, changes.All)
 }

@@ -95,7 +95,7 @@ func (s *Server) loadSettings() *settings {
 	}
 	set.touched, _ = s.store.Setting(fsm.TouchSetting)
 	set.touchedLocally, _ = s.store.Setting(fsm.LocalTouchSetting)
-	s.grants.Follow(fsm.Prefixes(set.touchedLocally))
+	s.grants.SetPrefixes(fsm.Prefixes(set.touchedLocally))
 	s.settings.Store(set)
 	return set
 }

@@ -31,7 +31,7 @@ const startRetry = 100 * time.Millisecond
 
 // startWarnAfter is how many attempts to store the start parameters may fail before the node warns. A new cluster needs
 // a moment to agree on its version.
-const startPatience = 5
+const startWarnAfter = 5
 
 // storeStartParameters runs until the cluster has the parameters that this node was started with, or the server stops.
 func (s *Server) storeStartParameters() {
@@ -49,11 +49,11 @@ func (s *Server) storeStartParameters() {
 		}
 		if err != nil {
 			failures++
-			if failures >= startPatience {
+			if failures >= startWarnAfter {
 				s.start.err.Store(&err)
 				known()
 			}
-			if failures == startPatience {
+			if failures == startWarnAfter {
 				s.log.Warn("sentinel-names or databases is not in effect yet; retrying", "error", err)
 			}
 		}

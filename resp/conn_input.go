@@ -13,20 +13,20 @@ import (
 )
 
 const (
-	firstBuffer   = 4 << 10  // initial size of an input buffer, in bytes; most commands are short
-	freeBuffer    = 64 << 10 // bytes of buffers that a connection gets for free; more count against Config.InflightBytes
-	leastProgress = 1 << 20  // bytes of a long command that must arrive within each Config.StallTimeout
+	firstBuffer = 4 << 10  // initial size of an input buffer, in bytes; most commands are short
+	freeBuffer  = 64 << 10 // bytes of buffers that a connection gets for free; more count against Config.InflightBytes
+	minProgress = 1 << 20  // bytes of a long command that must arrive within each Config.StallTimeout
 )
 
 // input reads and parses a client's commands, and accounts for the memory that they take. It never writes to the
 // client, so the caller has to send any proto.Error that it returns. One goroutine uses it at a time.
 type input struct {
-	env      *environment
-	sock     *socket
-	waits    *waits // all socket reads go through waits.read, which first returns the input that was read ahead
-	ahead    *readAhead
-	throttle *throttle
-	intake   *intake
+	env        *environment
+	sock       *socket
+	waits      *waits // all socket reads go through waits.read, which first returns the input that was read ahead
+	ahead      *readAhead
+	throttle   *throttle
+	largeInput *largeInput
 
 	parser proto.Parser
 	buf    []byte
@@ -38,8 +38,8 @@ type input struct {
 	stallBy   time.Time // deadline for the next minProgress bytes of a long command; zero if none is set
 	stallFrom int       // the value of w when stallBy was set
 
-	kept    int64  // bytes taken from env.heldQuota; 0 unless the client is blocked
-	keptFor string // the user to whom blockedBytes are charged
+	blockedBytes int64  // bytes taken from env.heldQuota; 0 unless the client is blocked
+	blockedUser  string // the user to whom blockedBytes are charged
 }
 
 // fill waits for input and reads some of it into buf, which invalidates all arguments that next has returned. silence
@@ -79,7 +79,7 @@ func (in *input) fill(authenticated bool, silence time.Duration) error {
 // unless the client holds memory for a long command, which has to make progress within Config.StallTimeout.
 func (in *input) deadline(silence time.Duration) time.Time {
 	if in.reserved > 0 {
-		if in.stallBy.IsZero() || in.w-in.stallFrom >= leastProgress {
+		if in.stallBy.IsZero() || in.w-in.stallFrom >= minProgress {
 			in.stallBy = time.Now().Add(in.env.cfg.StallTimeout)
 			in.stallFrom = in.w
 		}
@@ -126,7 +126,7 @@ func (in *input) forgetArgs() {
 // shrink calls forgetArgs and frees spare memory, for a connection that may now become idle. At an agent it also
 // replaces a buffer that has grown for a large command, so that the next large command has to be admitted by largeInput
 // too.
-func (in *input) rest() {
+func (in *input) shrink() {
 	in.forgetArgs()
 	if cap(in.args) > 4096 {
 		in.args = nil
@@ -174,7 +174,7 @@ func (in *input) makeRoom(authenticated bool) error {
 	}
 	size := min(2*len(in.buf), max(limit, firstBuffer))
 	if size > freeBuffer {
-		in.intake.grow(max(size, in.expected()))
+		in.largeInput.grow(max(size, in.expected()))
 	}
 	if err := in.reserve(int64(size + in.parser.Buffered())); err != nil {
 		return proto.Error("too many large commands in flight")
@@ -203,7 +203,7 @@ func (in *input) reserve(n int64) error {
 	}
 	ctx, cancel := context.WithTimeout(in.sock.ctx, in.env.cfg.StallTimeout)
 	defer cancel()
-	if err := in.env.inflight.Acquire(ctx, more); err != nil {
+	if err := in.env.commandMemory.Acquire(ctx, more); err != nil {
 		return err
 	}
 	in.reserved += more
@@ -214,7 +214,7 @@ func (in *input) reserve(n int64) error {
 // release returns the memory that reserve has taken.
 func (in *input) release() {
 	if in.reserved > 0 {
-		in.env.inflight.Release(in.reserved)
+		in.env.commandMemory.Release(in.reserved)
 		in.reserved = 0
 	}
 }

@@ -10,16 +10,16 @@ import (
 // quota has no room for them.
 func (in *input) block(user string, bytes int64) bool {
 	bytes = max(bytes, in.reserved)
-	if !in.env.kept.take(user, bytes, in.env.cfg.InflightBytes/2) {
+	if !in.env.heldQuota.take(user, bytes, in.env.cfg.InflightBytes/2) {
 		return false
 	}
-	in.kept, in.keptFor = bytes, user
+	in.blockedBytes, in.blockedUser = bytes, user
 	return true
 }
 
 func (in *input) unblock() {
-	in.env.kept.give(in.keptFor, in.kept)
-	in.kept = 0
+	in.env.heldQuota.give(in.blockedUser, in.blockedBytes)
+	in.blockedBytes = 0
 }
 
 // watchForEnd calls end when a blocked client has to stop waiting. The cause is io.EOF if the client has closed only

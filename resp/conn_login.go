@@ -13,7 +13,7 @@ import (
 type login struct {
 	env      *environment
 	accounts *accounts
-	roster   *roster
+	registry *connRegistry
 	sock     *socket
 	profile  *profile
 
@@ -35,18 +35,18 @@ type login struct {
 // handshake stays unauthenticated until restart is called after the handshake.
 func (l *login) begin(needsHandshake bool) {
 	l.users = l.accounts.store.Users()
-	needsNoAuth := l.useFirstUser()
+	needsNoAuth := l.useInitialUser()
 	l.authenticated = needsNoAuth && !needsHandshake
 }
 
 // restart returns the login to its state before AUTH.
 func (l *login) restart() error {
-	needsNoAuth := l.useFirstUser()
+	needsNoAuth := l.useInitialUser()
 	return l.setAuthenticated(needsNoAuth)
 }
 
 // useInitialUser switches to the user that the connection has before AUTH, and reports whether that user needs no AUTH.
-func (l *login) useFirstUser() (needsNoAuth bool) {
+func (l *login) useInitialUser() (needsNoAuth bool) {
 	l.provisional = !l.accounts.current.Load()
 	l.password, l.ticket = "", ticket{}
 	if l.certificate != nil && l.env.cfg.CertificateUsers {
@@ -55,7 +55,7 @@ func (l *login) useFirstUser() (needsNoAuth bool) {
 			return true
 		}
 	}
-	l.setUser(l.accounts.user(l.accounts.role.firstName()))
+	l.setUser(l.accounts.user(l.accounts.role.initialUserName()))
 	return l.accounts.role.isOpen() && !l.isProtected()
 }
 
@@ -171,7 +171,7 @@ func (l *login) setAuthenticated(yes bool) error {
 	if yes == l.authenticated {
 		return nil
 	}
-	if err := l.roster.setAuthenticated(l.sock, yes); err != nil {
+	if err := l.registry.setAuthenticated(l.sock, yes); err != nil {
 		l.sock.closeAfterReply()
 		return err
 	}

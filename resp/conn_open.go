@@ -9,7 +9,7 @@ import (
 func (c *conn) open() error {
 	secure, ok := c.nc.(tlsConn)
 	if ok {
-		certificate, err := c.handshake(secure, c.in.deadline(c.silence()))
+		certificate, err := c.handshake(secure, c.in.deadline(c.idleTimeout()))
 		if err != nil {
 			return err
 		}

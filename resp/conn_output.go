@@ -24,11 +24,11 @@ type output struct {
 	profile *profile
 	ahead   *readAhead
 
-	buf     []byte // replies that have been neither written nor queued yet
-	version int    // the client's RESP version, 2 or 3; setVersion keeps the queue's copy equal
-	mode    replyMode
-	queue   *pushQueue // takes all output once the connection can get push messages; nil before startQueue, then constant
-	pulse   *pulse     // sends keepalives while a request runs; nil unless an agent has asked for them
+	buf       []byte // replies that have been neither written nor queued yet
+	version   int    // the client's RESP version, 2 or 3; setVersion keeps the queue's copy equal
+	mode      replyMode
+	queue     *pushQueue // takes all output once the connection can get push messages; nil before startQueue, then constant
+	keepalive *keepalive // sends keepalives while a request runs; nil unless an agent has asked for them
 }
 
 // send appends a reply to buf, unless CLIENT REPLY has turned replies off.
@@ -69,7 +69,7 @@ func (o *output) push(message fsm.Reply) {
 
 // flush writes or queues the replies so far. After an error the connection is closed.
 func (o *output) flush() error {
-	o.pulse.stop()
+	o.keepalive.stop()
 	if err := o.write(o.buf); err != nil {
 		o.buf = nil
 		return err
@@ -128,16 +128,16 @@ func (o *output) setVersion(version int) {
 }
 
 // startKeepalive sends keepalives to an agent until the next flush, if the agent has asked for them.
-func (o *output) startPulse() {
+func (o *output) startKeepalive() {
 	if o.queue == nil {
-		o.pulse.start()
+		o.keepalive.start()
 	}
 }
 
 // startQueue creates the connection's pushQueue, whose goroutine does all writing until close. It may be called only
 // once.
 func (o *output) startQueue() *pushQueue {
-	o.pulse.stop()
+	o.keepalive.stop()
 	o.drainReplies() // drain the socket's sender first, because with a queue drainReplies waits only for the queue
 	o.queue = &pushQueue{env: o.env, sock: o.sock, version: o.version}
 	o.queue.changed = sync.NewCond(&o.queue.mu)

@@ -213,7 +213,7 @@ func (q *pushQueue) awaitWritten(deadline time.Time) {
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		if q.written < target {
-			q.slowUntil = time.Now().Add(readerPenalty)
+			q.slowUntil = time.Now().Add(slowReaderPenalty)
 			q.changed.Broadcast()
 		}
 	})

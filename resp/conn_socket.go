@@ -31,7 +31,7 @@ type socket struct {
 	cancel context.CancelFunc
 
 	readBy time.Time // the read deadline that setReadDeadline has last set on nc
-	alarm  alarm
+	waker  waker
 
 	account backlog.Account // is charged for the replies queued in sender, and for the input held by readAhead
 	sender  backlog.Sender

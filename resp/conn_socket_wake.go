@@ -10,32 +10,32 @@ import (
 
 // waker lets other goroutines interrupt a connection's wait for input, so that the connection's own goroutine can do
 // something else, such as writing replies.
-type alarm struct {
+type waker struct {
 	mu      sync.Mutex
 	reading bool // readUntilWoken is waiting for input
-	rung    bool // wake has been called, and readUntilWoken has not noticed it yet
+	woken   bool // wake has been called, and readUntilWoken has not noticed it yet
 }
 
 var errWoken = errors.New("resp: the wait for input was ended")
 
 // wake makes the current call of readUntilWoken return, or else the next one. It does not block.
 func (s *socket) wake() {
-	a := &s.alarm
+	a := &s.waker
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.reading && !a.rung {
+	if a.reading && !a.woken {
 		s.nc.SetReadDeadline(time.Unix(1, 0))
 	}
-	a.rung = true
+	a.woken = true
 }
 
 // readUntilWoken calls read, and returns errWoken if wake comes before any input.
 func (s *socket) readUntilWoken(read func([]byte) (int, error), buf []byte) (int, error) {
-	if rung := s.alarm.set(true); rung {
+	if woken := s.waker.set(true); woken {
 		return 0, errWoken
 	}
 	n, err := read(buf)
-	if rung := s.alarm.set(false); !rung {
+	if woken := s.waker.set(false); !woken {
 		return n, err
 	}
 	s.nc.SetReadDeadline(s.readBy)
@@ -47,13 +47,13 @@ func (s *socket) readUntilWoken(read func([]byte) (int, error), buf []byte) (int
 
 // set records that a read begins or ends, and reports whether wake was called since the last call of set. If so, the
 // caller must not begin a read.
-func (a *alarm) set(reading bool) (rung bool) {
+func (a *waker) set(reading bool) (woken bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	rung = a.rung
-	a.rung = false
-	a.reading = reading && !rung
-	return rung
+	woken = a.woken
+	a.woken = false
+	a.reading = reading && !woken
+	return woken
 }
 
 // hasInput reports whether the client has sent something that is not read yet. It does not wait.

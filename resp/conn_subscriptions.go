@@ -59,7 +59,7 @@ func (s *subscriptions) startMonitoring() {
 func (s *subscriptions) setTracking(options *trackingOptions) {
 	old := s.trackingOptions()
 	if s.tracker == nil {
-		s.tracker = &tracker{all: s.tracking, out: s.out, sub: s.sub}
+		s.tracker = &tracker{tracking: s.tracking, out: s.out, sub: s.sub}
 	}
 	s.tracking.set(s.tracker, options)
 	s.unsubscribeFromChanges(old) // drop the old subscription only after the new one is in effect, so that an agent misses no change

@@ -22,7 +22,7 @@ func (s *Server) checkLeftBehind(is, was bool) {
 	}
 	s.placement.setOpen(false)
 	for _, c := range s.clients.all() {
-		if c.profile.blocked.Load() != nil || c.profile.currentInfo().tracking != nil || s.hub.awaitsNews(c.socket) {
+		if c.profile.blocked.Load() != nil || c.profile.currentInfo().tracking != nil || s.hub.hasSubscriptions(c.socket) {
 			c.kill()
 		}
 	}
@@ -30,7 +30,7 @@ func (s *Server) checkLeftBehind(is, was bool) {
 
 // hasSubscriptions reports whether a connection waits for published messages. A Sentinel client does not count, because
 // it is about to be sent to another node on that connection.
-func (h *hub) awaitsNews(sock *socket) bool {
+func (h *hub) hasSubscriptions(sock *socket) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	s := h.byConn[sock]

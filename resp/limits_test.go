@@ -61,7 +61,7 @@ func TestProtocolLimits(t *testing.T) {
 }
 
 // A header allocates no memory, whatever length it announces. Only bytes that arrive do.
-func TestPromisedBytes(t *testing.T) {
+func TestAnnouncedBytes(t *testing.T) {
 	_, address := serve(t, DefaultConfig(), newMemoryStore())
 	before := heapInUse()
 	for range 100 {
@@ -106,8 +106,8 @@ func TestInflightLimit(t *testing.T) {
 		first := l.dial(t)
 		first.send(half)
 		wait.Until(t, "the first command to take its memory", func() bool {
-			if s.inflight.TryAcquire(4 << 20) {
-				s.inflight.Release(4 << 20)
+			if s.commandMemory.TryAcquire(4 << 20) {
+				s.commandMemory.Release(4 << 20)
 				return false
 			}
 			return true
@@ -128,10 +128,10 @@ func TestInflightLimit(t *testing.T) {
 		}
 		second.want("+PONG\r\n", "PING")
 		wait.Until(t, "all memory to come back", func() bool {
-			if !s.inflight.TryAcquire(cfg.InflightBytes) {
+			if !s.commandMemory.TryAcquire(cfg.InflightBytes) {
 				return false
 			}
-			s.inflight.Release(cfg.InflightBytes)
+			s.commandMemory.Release(cfg.InflightBytes)
 			return true
 		})
 	})

@@ -45,10 +45,10 @@ type maintenance struct {
 }
 
 const (
-	untold  int32 = iota // the client has not asked for MOVING, or cannot be sent one
-	waiting              // the client wants MOVING when the node stops
-	told                 // the client has been sent MOVING
-	returns              // the client has been sent MOVING without an address, and is silent until it reconnects
+	moveOff           int32 = iota // the client has not asked for MOVING, or cannot be sent one
+	moveWanted                     // the client wants MOVING when the node stops
+	moveSent                       // the client has been sent MOVING
+	moveSentNoAddress              // the client has been sent MOVING without an address, and is silent until it reconnects
 )
 
 var (
@@ -64,7 +64,7 @@ func clientMaintNotifications(c *conn, args [][]byte) (fsm.Reply, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case state == waiting && c.out.version != 3:
+	case state == moveWanted && c.out.version != 3:
 		return nil, errOnlyRESP3
 	}
 	c.maintenance.endpoint = endpoint
@@ -75,7 +75,7 @@ func clientMaintNotifications(c *conn, args [][]byte) (fsm.Reply, error) {
 func parseMaintNotifications(args [][]byte) (state int32, endpoint string, err error) {
 	switch strings.ToLower(string(args[0])) {
 	case "on":
-		state = waiting
+		state = moveWanted
 	case "off":
 	default:
 		return 0, "", fsm.ErrSyntax
@@ -104,8 +104,8 @@ func (s *Server) awaitMoves(ctx context.Context) {
 		moving := false
 		for _, c := range s.clients.all() {
 			state := c.maintenance.state.Load()
-			moving = moving || state == returns || state != untold && c.profile.mayMove(begun)
-			if state == waiting {
+			moving = moving || state == moveSentNoAddress || state != moveOff && c.profile.mayMove(begun)
+			if state == moveWanted {
 				c.wake() // only the connection's own goroutine may write the message: see notifyMove
 			}
 		}
@@ -126,8 +126,8 @@ func (p *profile) mayMove(begun time.Time) bool {
 
 // notifyMove sends MOVING if this node is stopping and the client wants it. It holds the message back during MULTI or
 // WATCH, whose commands must stay on one connection.
-func (c *conn) tellMove() {
-	if c.server.moving.Load() == 0 || c.maintenance.state.Load() != waiting || c.multi != nil || c.watch.id != 0 {
+func (c *conn) notifyMove() {
+	if c.server.moving.Load() == 0 || c.maintenance.state.Load() != moveWanted || c.multi != nil || c.watch.id != 0 {
 		return
 	}
 	message, next := c.moveMessage()
@@ -156,18 +156,18 @@ func (c *conn) moveMessage() (message fsm.Reply, next int32) {
 	var b fsm.Builder
 	switch {
 	case c.subs.sub != nil || c.out.version != 3: // client libraries do not move their subscriptions, and MOVING needs RESP3
-		return nil, untold
+		return nil, moveOff
 	case c.maintenance.endpoint == "none": // omit the address only on request: node-redis exits if it gets none without having asked
 		b.Push(4)
 		b.BulkString("MOVING")
 		b.Int(s.moving.Load())
 		b.Int(reconnectSeconds)
 		b.Nil()
-		return b.Reply(), returns
+		return b.Reply(), moveSentNoAddress
 	case s.cfg.Announce == "" || to.id == "" || strings.Contains(host, ":"):
 		// Send nothing. Without Config.Announce the address may be one that the client cannot reach, and node-redis
 		// would retry forever. Nor can node-redis parse an IPv6 address.
-		return nil, untold
+		return nil, moveOff
 	case port != c.dialedPort() && strings.HasPrefix(c.profile.currentInfo().libName, "redis-py"):
 		// redis-py changes only the host and keeps the port, so it would come back to this node. It gets FAILING_OVER
 		// instead, which only asks it to tolerate delays.
@@ -176,7 +176,7 @@ func (c *conn) moveMessage() (message fsm.Reply, next int32) {
 		b.Int(s.moving.Load())
 		b.Int(returnSeconds)
 		b.BulkString("1")
-		return b.Reply(), untold
+		return b.Reply(), moveOff
 	default:
 		b.Push(4)
 		b.BulkString("MOVING")
@@ -184,5 +184,5 @@ func (c *conn) moveMessage() (message fsm.Reply, next int32) {
 		b.Int(returnSeconds)
 		b.BulkString(to.address)
 	}
-	return b.Reply(), told
+	return b.Reply(), moveSent
 }

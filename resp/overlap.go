@@ -22,48 +22,48 @@ func (c *conn) startBatch() {
 	c.profile.lastRow.Store(b.rows[len(b.rows)-1])
 	store, overlaps := c.login.store.(overlapper)
 	if overlaps {
-		c.habits.plan, overlaps = store.OverlapPlan()
-		overlaps = overlaps && c.habits.plan.Distant
+		c.traffic.plan, overlaps = store.OverlapPlan()
+		overlaps = overlaps && c.traffic.plan.Distant
 	}
-	follows := !c.flights.empty()
-	if overlaps && c.launch(store, b) {
-		c.habits.noteOverlap(follows)
+	follows := !c.inflight.empty()
+	if overlaps && c.trySendOverlapped(store, b) {
+		c.traffic.noteOverlap(follows)
 		return
 	}
-	c.finishFlights()
+	c.drainInflight()
 	c.runInParts(b)
 	if overlaps {
-		c.habits.noteOverlap(follows || c.hasInput())
+		c.traffic.noteOverlap(follows || c.hasInput())
 	}
 }
 
 // trySendOverlapped sends a command batch without waiting for its replies, if that is allowed and likely to be faster,
 // and reports whether it did. It may first wait for earlier in-flight batches, if the new one does not fit behind them.
-func (c *conn) launch(store overlapper, b *batch) bool {
-	h := &c.habits
-	h.noteBatch(b, fsm.Prefixes(c.server.settings.Load().touched))
-	if !h.isShared() || h.prefersTouches() || !b.mayChain() {
+func (c *conn) trySendOverlapped(store overlapper, b *batch) bool {
+	t := &c.traffic
+	t.noteBatch(b, fsm.Prefixes(c.server.settings.Load().touched))
+	if !t.isShared() || t.prefersTouches() || !b.mayChain() {
 		return false
 	}
 	// Send even a batch of reads through the log if a write is likely to follow, because that write would have to wait
 	// for all reads that are in flight outside the log.
-	writeWouldWait := h.expectsWrite() && (c.flights.chain != nil || h.isBusy())
+	writeWouldWait := t.expectsWrite() && (c.inflight.chain != nil || t.isBusy())
 	logged := hasWrite(b.group) || writeWouldWait
-	for !c.flights.admits(b, logged) || c.throttle.exceeds(c.flights.commands, 0, c.flights.bytes) {
-		c.awaitFlight()
+	for !c.inflight.accepts(b, logged) || c.throttle.exceeds(c.inflight.commands, 0, c.inflight.bytes) {
+		c.awaitOldestInflight()
 	}
 	if !c.mayOverlap() {
 		return false
 	}
-	turn, taken := c.throttle.tryTurn(c.throttle.cost(len(b.rows), 0, b.bytes), logged, false)
+	permit, taken := c.throttle.tryPermit(c.throttle.cost(len(b.rows), 0, b.bytes), logged, false)
 	if !taken {
 		return false
 	}
 	use := c.server.grants.Begin(b.requests()...)
-	sent := c.flights.send(store, b, logged, use, turn)
+	sent := c.inflight.send(store, b, logged, use, permit)
 	if !sent {
 		use.End()
-		turn.end()
+		permit.release()
 	}
 	return sent
 }
@@ -77,9 +77,9 @@ func (c *conn) mayOverlap() bool {
 }
 
 // drainInflight waits for all in-flight batches, and sends their replies.
-func (c *conn) finishFlights() {
-	for !c.flights.empty() {
-		c.awaitFlight()
+func (c *conn) drainInflight() {
+	for !c.inflight.empty() {
+		c.awaitOldestInflight()
 		c.out.flush() // send the replies now, because the next wait may be long
 	}
 }
@@ -87,54 +87,54 @@ func (c *conn) finishFlights() {
 // awaitOldestInflight waits for the oldest in-flight batch, and answers it and any completed batches behind it. The
 // wait counts against the commit timeout of the commands that have yet to be sent. If the client disconnects meanwhile,
 // all in-flight batches are dropped.
-func (c *conn) awaitFlight() {
-	f := c.flights.list[0]
-	if !f.hasLanded() {
+func (c *conn) awaitOldestInflight() {
+	f := c.inflight.list[0]
+	if !f.isComplete() {
 		c.out.flush()
 		ctx := c.waits.begin(forStep)
 		select {
-		case <-f.landed:
+		case <-f.done:
 		case <-ctx.Done():
 		}
 		if context.Cause(ctx) == context.DeadlineExceeded {
-			<-f.landed // the batch is older than the waiting commands, so its own timeout has expired too
+			<-f.done // the batch is older than the waiting commands, so its own timeout has expired too
 		}
 		c.waits.end(forStep)
 	}
-	if !f.hasLanded() { // the wait was cancelled because the client has disconnected
+	if !f.isComplete() { // the wait was cancelled because the client has disconnected
 		c.closeAfterReply()
 		c.kill() // if the client still read, it would take a later reply for that of a dropped batch
-		c.flights.drop()
+		c.inflight.drop()
 	}
-	c.answerLanded()
+	c.answerCompleted()
 }
 
 // answerCompleted answers the in-flight batches in order, up to the first that has not completed. If one of them has
 // run only in part, it falls back to running the rest synchronously.
-func (c *conn) answerLanded() {
-	landed := c.flights.landed()
-	if landed > 0 && c.server.tracking.on.Load() {
+func (c *conn) answerCompleted() {
+	completed := c.inflight.countCompleted()
+	if completed > 0 && c.server.tracking.on.Load() {
 		var requests []fsm.Request
-		for _, f := range c.flights.list[:landed] {
+		for _, f := range c.inflight.list[:completed] {
 			requests = append(requests, f.group...)
 		}
 		c.awaitInvalidations(requests...)
 	}
-	for range landed {
-		f := c.flights.take()
-		c.answerFlight(f)
+	for range completed {
+		f := c.inflight.take()
+		c.answerInflight(f)
 		c.server.stats.routes.Add(f.route, len(f.rows), f.replied)
 		if f.replied < len(f.rows) {
-			c.turnBack(f)
+			c.fallBack(f)
 			return
 		}
-		c.habits.landed++
+		c.traffic.completed++
 	}
 }
 
 // answerInflight sends the replies of a completed in-flight batch, or its error for each of its commands. A batch
 // without writes changes nothing, so UNCERTAIN becomes CLUSTERDOWN for it.
-func (c *conn) answerFlight(f *flight) {
+func (c *conn) answerInflight(f *inflightBatch) {
 	err := f.err
 	if errcode.Has(err, "UNCERTAIN") && !hasWrite(f.group) {
 		err = errLate
@@ -149,9 +149,9 @@ func (c *conn) answerFlight(f *flight) {
 
 // fallBack synchronously runs the unanswered commands of f, an in-flight batch that has run only in part, and those of
 // all in-flight batches behind it.
-func (c *conn) turnBack(f *flight) {
-	c.habits.noteTurnedBack()
-	for _, later := range c.flights.drop() {
+func (c *conn) fallBack(f *inflightBatch) {
+	c.traffic.noteFallback()
+	for _, later := range c.inflight.drop() {
 		c.server.stats.routes.Add(later.route, len(later.rows), 0)
 		f.join(&later.batch)
 	}

@@ -20,45 +20,45 @@ import (
 
 const testTrip = 10 * time.Millisecond
 
-// flightStore is a memoryStore at which batches overlap.
-type flightStore struct {
+// overlapStore is a memoryStore at which batches overlap.
+type overlapStore struct {
 	*memoryStore
-	delay func(flight int64) time.Duration // before a flight runs
-	runs  func(flight int64) int           // how many of its requests run at most
+	delay func(number int64) time.Duration // before a flight runs
+	runs  func(number int64) int           // how many of its requests run at most
 
-	flights, chained atomic.Int64
+	batches, chained atomic.Int64
 }
 
-func newFlightStore() *flightStore {
-	return &flightStore{
+func newOverlapStore() *overlapStore {
+	return &overlapStore{
 		memoryStore: newMemoryStore(),
 		delay:       func(int64) time.Duration { return testTrip },
 		runs:        func(int64) int { return 1 << 20 },
 	}
 }
 
-func (s *flightStore) OverlapPlan() (overlap.Plan, bool) {
+func (s *overlapStore) OverlapPlan() (overlap.Plan, bool) {
 	return overlap.Plan{}.Next(overlap.Path{Trip: testTrip}), true
 }
 
-func (s *flightStore) ReadIndexed(_ context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, uint64, error) {
-	time.Sleep(s.delay(s.flights.Add(1))) // wall time: a flightStore is used only in bubbles
+func (s *overlapStore) ReadIndexed(_ context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, uint64, error) {
+	time.Sleep(s.delay(s.batches.Add(1))) // wall time: a overlapStore is used only in bubbles
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.read(calls, limit), s.index, nil
 }
 
-func (s *flightStore) Chain(ctx context.Context) sendChained {
+func (s *overlapStore) Chain(ctx context.Context) sendChained {
 	last := make(chan bool, 1) // gets whether the chain is whole
 	last <- true
 	return func(group []fsm.Request, done func([]fsm.Reply, error)) bool {
 		s.chained.Add(1)
-		flight, before, own := s.flights.Add(1), last, make(chan bool, 1)
+		number, before, own := s.batches.Add(1), last, make(chan bool, 1)
 		last = own
-		time.AfterFunc(s.delay(flight), func() { // wall time: likewise
+		time.AfterFunc(s.delay(number), func() { // wall time: likewise
 			var replies []fsm.Reply
 			whole := <-before
-			if runs := min(s.runs(flight), len(group)); whole && runs > 0 {
+			if runs := min(s.runs(number), len(group)); whole && runs > 0 {
 				replies, _ = s.Write(ctx, group[:runs], 1<<20)
 			}
 			own <- len(replies) == len(group)
@@ -86,7 +86,7 @@ func dialShared(t *testing.T, cfg Config, store Node) *testClient {
 	l := newMemoryListener()
 	cfg.ProtectedMode = false
 	server := serveOn(t, sharedListener{l}, cfg, store)
-	if s, ok := store.(*flightStore); ok {
+	if s, ok := store.(*overlapStore); ok {
 		s.listener = server
 	}
 	c := l.dial(t)
@@ -103,12 +103,12 @@ func (c *testClient) trickle(lines ...string) {
 }
 
 // Whatever a client sends, however that is cut and whichever flights turn back, it gets the bytes that it would without flights.
-func TestFlightsChangeNoReply(t *testing.T) {
+func TestOverlapChangesNoReply(t *testing.T) {
 	quick := strings.Split("GET a;GET b;MGET a b;HGETALL h;INCR a;INCR b;DEL b;HINCRBY h f 1;LPUSH a x", ";")
 	others := strings.Split("PING;SELECT 1;SELECT 0;NOSUCH;GET;KEYS a;MULTI;EXEC;EXEC;EXEC;RESET;PUBLISH c m;CLIENT REPLY SKIP;"+
 		"WATCH a;READONLY;READWRITE;CLIENT NO-TOUCH ON;EVAL return(1) 0", ";")
 	dice := rand.New(rand.NewPCG(need.Seed(t), 0))
-	var flights int64
+	var batches int64
 	for range need.Count(20, 500) {
 		var input string
 		for range 200 {
@@ -116,11 +116,11 @@ func TestFlightsChangeNoReply(t *testing.T) {
 			input += from[dice.IntN(len(from))] + "\r\n"
 		}
 		input += []string{"", "QUIT\r\n", "*x\r\n"}[dice.IntN(3)]
-		store, cfg, seed := newFlightStore(), DefaultConfig(), dice.Uint64()
+		store, cfg, seed := newOverlapStore(), DefaultConfig(), dice.Uint64()
 		cfg.GroupCommands = 1 + dice.IntN(20)
-		roll := func(flight int64, n int) int { return rand.New(rand.NewPCG(seed, uint64(flight))).IntN(n) }
-		store.delay = func(flight int64) time.Duration { return time.Duration(roll(flight, int(testTrip))) }
-		store.runs = func(flight int64) int { return roll(-flight, 40) }
+		roll := func(number int64, n int) int { return rand.New(rand.NewPCG(seed, uint64(number))).IntN(n) }
+		store.delay = func(number int64) time.Duration { return time.Duration(roll(number, int(testTrip))) }
+		store.runs = func(number int64) int { return roll(-number, 40) }
 		output := func(store Node) (all string) {
 			synctest.Test(t, func(t *testing.T) {
 				c := dialShared(t, cfg, store)
@@ -139,20 +139,20 @@ func TestFlightsChangeNoReply(t *testing.T) {
 		if got, want := output(store), output(newMemoryStore()); got != want {
 			t.Fatalf("%q:\ngot  %q\nwant %q", input, got, want)
 		}
-		flights += store.flights.Load()
+		batches += store.batches.Load()
 	}
-	if flights == 0 {
+	if batches == 0 {
 		t.Error("there were no flights")
 	}
 }
 
-func firstIsSlow(flight int64) time.Duration {
-	return max(testTrip, time.Duration(2-flight)*3*testTrip)
+func firstIsSlow(number int64) time.Duration {
+	return max(testTrip, time.Duration(2-number)*3*testTrip)
 }
 
 func TestReadThatOvertakesIsRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := newFlightStore()
+		store := newOverlapStore()
 		store.delay = firstIsSlow
 		c := dialShared(t, DefaultConfig(), store)
 		c.trickle("EXISTS k", "EXISTS k")
@@ -166,7 +166,7 @@ func TestReadThatOvertakesIsRepeated(t *testing.T) {
 
 func TestWriteWaitsForUnloggedRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := newFlightStore()
+		store := newOverlapStore()
 		store.delay = firstIsSlow
 		c := dialShared(t, DefaultConfig(), store)
 		c.trickle("EXISTS k", "INCR k", "EXISTS k")
@@ -176,22 +176,22 @@ func TestWriteWaitsForUnloggedRead(t *testing.T) {
 	})
 }
 
-func TestFlightsAreBounded(t *testing.T) {
+func TestInflightBatchesAreBounded(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.GroupCommands, cfg.GroupBytes = 100, 4<<10
 	for line, want := range map[string]int64{
-		"HGETALL h":                          maxSlowFlights,
-		"INCR n":                             maxFlights,
+		"HGETALL h":                          maxSlowInflightBatches,
+		"INCR n":                             maxInflightBatches,
 		strings.Repeat("INCR n\r\n", 10):     10,
 		"SET k " + strings.Repeat("v", 1000): 4,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			store := newFlightStore()
+			store := newOverlapStore()
 			c := dialShared(t, cfg, store)
 			for range want + 5 {
 				c.trickle(line)
 			}
-			if got := store.flights.Load(); got != want {
+			if got := store.batches.Load(); got != want {
 				t.Errorf("%.10q: %d flights, want %d", line, got, want)
 			}
 		})
@@ -199,15 +199,15 @@ func TestFlightsAreBounded(t *testing.T) {
 }
 
 // Attempts become rare while they all turn back.
-func TestFlightsPauseAfterTurningBack(t *testing.T) {
+func TestOverlapBacksOffAfterFallback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := newFlightStore()
+		store := newOverlapStore()
 		store.runs = func(int64) int { return 0 }
 		c := dialShared(t, DefaultConfig(), store)
 		for i := range 500 {
 			c.want(fmt.Sprintf(":%d\r\n", i+1), "INCR", "n")
 		}
-		if got := store.flights.Load(); got < 2 || got > 10 {
+		if got := store.batches.Load(); got < 2 || got > 10 {
 			t.Errorf("%d flights", got)
 		}
 	})
@@ -246,10 +246,10 @@ func (l brokenListener) Accept() (net.Conn, error) {
 }
 
 // An agent gives up the flights of a client that seems to have gone. If that still reads, no later reply passes for theirs.
-func TestNoReplyAfterDroppedFlight(t *testing.T) {
+func TestNoReplyAfterDroppedBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		defer time.Sleep(time.Minute)
-		store, l, cfg := newFlightStore(), newMemoryListener(), DefaultConfig()
+		store, l, cfg := newOverlapStore(), newMemoryListener(), DefaultConfig()
 		store.delay = func(int64) time.Duration { return cfg.CommitTimeout }
 		cfg.ProtectedMode = false
 		upstream := newTestUpstream(store.memoryStore)
@@ -274,9 +274,9 @@ func TestNoReplyAfterDroppedFlight(t *testing.T) {
 // Reads that are dropped leave the queue that they share with other clients.
 func TestDroppedReadsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs := flights{env: new(environment), sock: &socket{ctx: t.Context()}}
-		fs.read(newFlightStore(), new(flight), func([]fsm.Reply, error) {})
-		reads := fs.reads
+		fs := inflightQueue{env: new(environment), sock: &socket{ctx: t.Context()}}
+		fs.read(newOverlapStore(), new(inflightBatch), func([]fsm.Reply, error) {})
+		reads := fs.readCtx
 		fs.drop()
 		if reads.Err() == nil {
 			t.Error("the reads go on")

@@ -25,7 +25,7 @@ import (
 // delay.
 const (
 	placementInterval = 100 * time.Millisecond
-	calmIntervals     = 3 // placementIntervals between two broadcasts while every member answers and is on the list
+	steadyIntervals   = 3 // placementIntervals between two broadcasts while every member answers and is on the list
 
 	// The leader takes a node off the placement list
 	//
@@ -37,11 +37,11 @@ const (
 
 	// rejoinDelay is how long a node has to answer before it returns to the placement list, unless the list is empty. A
 	// node that crashes at each start therefore moves no clients.
-	returnTime = time.Second
+	rejoinDelay = time.Second
 
 	// maxIntervalsWithoutList is after how many placementIntervals without a list from a leader a node takes itself off
 	// its own list, because it may be cut off from the other nodes.
-	maxUnled = 30
+	maxIntervalsWithoutList = 30
 )
 
 // place is a node that accepts clients, with the address at which it does.
@@ -87,12 +87,12 @@ func (p places) without(id string) places {
 type placement struct {
 	self string // this node's id
 
-	mu     sync.Mutex
-	places places
-	term   uint64 // term of the leader that has sent the list
-	leader string // with Redis Cluster emulated, the leader known when the list came, which may precede news of a new one
-	unled  int    // placementIntervals since the last list arrived
-	open   bool   // this node is ready to accept clients
+	mu                   sync.Mutex
+	places               places
+	term                 uint64 // term of the leader that has sent the list
+	leader               string // with Redis Cluster emulated, the leader known when the list came, which may precede news of a new one
+	intervalsWithoutList int    // placementIntervals since the last list arrived
+	open                 bool   // this node is ready to accept clients
 
 	urgent atomic.Bool // a node has announced that it is stopping, so the leader broadcasts at its next interval
 }
@@ -122,7 +122,7 @@ func (p *placement) setOpen(open bool) {
 }
 
 // liveness is the leader's record of how a node has answered the placement broadcasts.
-type attendance struct {
+type liveness struct {
 	answered time.Time // when the node last answered
 	since    time.Time // the node has answered every broadcast since this time; zero if it missed the last
 	broken   int       // number of consecutive broadcasts without a connection to the node
@@ -130,9 +130,9 @@ type attendance struct {
 
 // runPlacement maintains the list of the nodes that accept clients, until the server stops. At the leader it broadcasts
 // the list, and at other nodes it notices when no list arrives.
-func (s *Server) place() {
+func (s *Server) runPlacement() {
 	var leading uint64 // the term in which this node, as leader, has collected seen
-	var seen map[string]*attendance
+	var seen map[string]*liveness
 	for interval := 0; ; interval++ {
 		select {
 		case <-s.draining.Done():
@@ -144,12 +144,12 @@ func (s *Server) place() {
 		}
 		now := s.node.Membership()
 		if now.LeaderID != now.NodeID || now.NodeID == "" {
-			s.unled(now.NodeID)
+			s.countIntervalWithoutList(now.NodeID)
 			seen = nil
 			continue
 		}
 		urgent := s.placement.urgent.Swap(false)
-		if !urgent && interval%calmIntervals != 0 && allAttend(now.Members, s.placement.current(), seen) {
+		if !urgent && interval%steadyIntervals != 0 && allResponsive(now.Members, s.placement.current(), seen) {
 			continue
 		}
 		now = s.store.Status()
@@ -157,7 +157,7 @@ func (s *Server) place() {
 			continue
 		}
 		if leading != now.Term || seen == nil {
-			leading, seen = now.Term, map[string]*attendance{}
+			leading, seen = now.Term, map[string]*liveness{}
 		}
 		next := s.placement.current()
 		for changed := true; changed; { // broadcast a changed list at once, without waiting for the next interval
@@ -168,7 +168,7 @@ func (s *Server) place() {
 
 // allResponsive reports whether every member is connected, is on the placement list and has answered the last
 // broadcast.
-func allAttend(members []status.Member, list places, seen map[string]*attendance) bool {
+func allResponsive(members []status.Member, list places, seen map[string]*liveness) bool {
 	return len(members) == len(list) && !slices.ContainsFunc(members, func(m status.Member) bool {
 		return !m.Reachable || !slices.Contains(list, place{m.ID, m.Client}) || seen[m.ID] == nil || seen[m.ID].since.IsZero()
 	})
@@ -185,11 +185,11 @@ func (s *Server) announceLeaving() {
 
 // countIntervalWithoutList counts a placementInterval in which this node did not lead. After maxIntervalsWithoutList of
 // them without a list from a leader, it takes this node off its own list.
-func (s *Server) unled(self string) {
+func (s *Server) countIntervalWithoutList(self string) {
 	p := &s.placement
 	p.mu.Lock()
-	p.unled++
-	cutOff, places, term := p.unled == maxUnled, p.places, p.term
+	p.intervalsWithoutList++
+	cutOff, places, term := p.intervalsWithoutList == maxIntervalsWithoutList, p.places, p.term
 	p.mu.Unlock()
 	if cutOff && len(places) > 1 {
 		s.usePlaces(term, places.without(self))
@@ -198,7 +198,7 @@ func (s *Server) unled(self string) {
 
 // askPlaces broadcasts the placement list, records the nodes' answers in seen, and returns the list that follows from
 // them.
-func (s *Server) askPlaces(now Status, places places, seen map[string]*attendance) (next places, changed bool) {
+func (s *Server) askPlaces(now Status, places places, seen map[string]*liveness) (next places, changed bool) {
 	var e wire.Encoder
 	e.Uint(now.Term)
 	for _, one := range places {
@@ -216,13 +216,13 @@ func (s *Server) askPlaces(now Status, places places, seen map[string]*attendanc
 	for _, m := range now.Members {
 		a := seen[m.ID]
 		if a == nil {
-			a = &attendance{answered: at, since: at.Add(-returnTime)} // a new leader assumes that the node has been answering
+			a = &liveness{answered: at, since: at.Add(-rejoinDelay)} // a new leader assumes that the node has been answering
 			seen[m.ID] = a
 		}
 		takes, answered := open[m.ID]
 		a.note(m, answered, at)
 		stays := places.has(m.ID) && (takes || !answered) && a.broken < maxBroken && at.Sub(a.answered) < maxSilence
-		returns := takes && (at.Sub(a.since) >= returnTime || len(places) == 0)
+		returns := takes && (at.Sub(a.since) >= rejoinDelay || len(places) == 0)
 		if m.Client != "" && (stays || returns) {
 			next = append(next, place{m.ID, m.Client})
 		}
@@ -231,7 +231,7 @@ func (s *Server) askPlaces(now Status, places places, seen map[string]*attendanc
 	return next, !slices.Equal(next, places)
 }
 
-func (a *attendance) note(m status.Member, answered bool, at time.Time) {
+func (a *liveness) note(m status.Member, answered bool, at time.Time) {
 	switch {
 	case answered:
 		a.answered, a.broken = at, 0
@@ -283,9 +283,9 @@ func (s *Server) usePlaces(term uint64, list places) {
 	changed := !slices.Equal(p.places, list) || leader != p.leader || s.cfg.EmulateCluster && term != p.term
 	p.places, p.term = list, term
 	p.leader = leader
-	p.unled = 0
+	p.intervalsWithoutList = 0
 	if changed {
-		s.tellSwitches(list)
+		s.notifySwitches(list)
 	}
 }
 

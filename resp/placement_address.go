@@ -30,7 +30,7 @@ func (s *socket) dataAddress(m status.Member) string {
 	address := m.Client
 	switch {
 	case m.Ports.Data != status.Listeners{}:
-		address = s.route().Data(m.Ports)
+		address = s.clientPath().Data(m.Ports)
 	case m.ClientTLS != "" && s.isSecure():
 		address = m.ClientTLS
 	}
@@ -44,12 +44,12 @@ func (s *socket) dataAddress(m status.Member) string {
 // It is the member's Sentinel port if the client has connected to the Sentinel port here, and otherwise its data port.
 func (s *socket) sentinelAddress(m status.Member) string {
 	if s.port == sentinelPort {
-		return s.route().Sentinel(m.Ports)
+		return s.clientPath().Sentinel(m.Ports)
 	}
 	return s.dataAddress(m)
 }
 
-func (s *socket) route() reach.Client {
+func (s *socket) clientPath() reach.Client {
 	return reach.Client{TLS: s.isSecure(), From: ipOf(s.nc.RemoteAddr()), To: ipOf(s.nc.LocalAddr())}
 }
 

@@ -74,7 +74,7 @@ func newPlacedNodes(t *testing.T, count int) *placedNodes {
 		store := newMemoryStore()
 		s := New(DefaultConfig(), placedStore{store, all, i}, slog.New(slog.DiscardHandler))
 		store.listener = s
-		s.wg.Go(s.place)
+		s.wg.Go(s.runPlacement)
 		all.mu.Lock()
 		all.servers = append(all.servers, s)
 		all.mu.Unlock()
@@ -191,7 +191,7 @@ func TestPlacement(t *testing.T) {
 
 // A node that stops is off the list at the leader's next interval, however seldom the leader has been asking.
 func TestPlacementOfLeavingNode(t *testing.T) {
-	for phase := range time.Duration(calmIntervals) {
+	for phase := range time.Duration(steadyIntervals) {
 		synctest.Test(t, func(t *testing.T) {
 			p := newPlacedNodes(t, 3)
 			time.Sleep(2*time.Second + phase*placementInterval + placementInterval/2)

@@ -99,7 +99,7 @@ func subscribeCommand(kind subscriptionKind) handler {
 		for _, name := range args[1:] {
 			c.server.hub.add(s, kind, string(name))
 		}
-		c.tellMissedSwitch()
+		c.notifyMissedSwitch()
 		return nil, nil
 	}
 }
@@ -138,8 +138,8 @@ func publishCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 }
 
 const (
-	maxTogether    = 64                    // the most messages of a pipeline that share one broadcast
-	quickBroadcast = 20 * time.Millisecond // a faster broadcast lets conn.publishWindow grow; far below the timeout of a broadcast
+	maxPublishWindow = 64                    // the most messages of a pipeline that share one broadcast
+	quickBroadcast   = 20 * time.Millisecond // a faster broadcast lets conn.publishWindow grow; far below the timeout of a broadcast
 )
 
 // publish runs a prefix of a pipeline's PUBLISH and SPUBLISH commands, at least one, and returns their replies.
@@ -148,13 +148,13 @@ const (
 // its receivers are not counted, and the client runs ahead of it. A connection therefore begins with one message in
 // each broadcast, and doubles that number while broadcasts are quick.
 func (c *conn) publish(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, error) {
-	calls = calls[:min(len(calls), c.together)]
+	calls = calls[:min(len(calls), c.publishWindow)]
 	start := time.Now()
 	replies, err := c.server.role.publish(ctx, c.login.store, calls)
 	if time.Since(start) > quickBroadcast {
-		c.together = 1
+		c.publishWindow = 1
 	} else {
-		c.together = min(max(c.together, 2*len(calls)), maxTogether)
+		c.publishWindow = min(max(c.publishWindow, 2*len(calls)), maxPublishWindow)
 	}
 	return replies, err
 }

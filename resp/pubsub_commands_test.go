@@ -58,7 +58,7 @@ func TestSlowMessagesTravelApart(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			store := &countingStore{each: each, counts: make(chan int, len(want))}
-			c := &conn{server: &Server{role: &nodeRole{Node: store}}, together: 1}
+			c := &conn{server: &Server{role: &nodeRole{Node: store}}, publishWindow: 1}
 			calls := slices.Repeat([]fsm.Call{{Args: [][]byte{[]byte("PUBLISH"), nil, nil}}}, 1000)
 			for range want {
 				c.publish(t.Context(), calls)

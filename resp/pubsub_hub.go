@@ -19,7 +19,7 @@ type hub struct {
 	patterns subscribers
 	shards   subscribers // channels of SSUBSCRIBE, whose names are separate from those of ordinary channels
 	changes  subscribers
-	recent   recent
+	recent   replayBuffer
 	taken    userQuota // memory that each user's subscriptions take
 }
 
@@ -35,7 +35,7 @@ func newHub(trackChanges func(on bool)) *hub {
 		patterns:     subscribers{},
 		shards:       subscribers{},
 		changes:      subscribers{},
-		recent:       newRecent(),
+		recent:       newReplayBuffer(),
 	}
 }
 

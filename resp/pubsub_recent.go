@@ -10,7 +10,7 @@ import (
 // replayBuffer has the latest pub/sub messages that this node has seen. When another node dies, its agents fail over to
 // this one, and first get the messages that they have missed. It also recognizes a message that arrives twice. The
 // hub's lock guards it.
-type recent struct {
+type replayBuffer struct {
 	started time.Time
 	sources map[string]*messageSource
 	retired map[string]uint64 // number of the last message of each source that forgetSources has removed
@@ -61,13 +61,13 @@ const (
 // causing a duplicate message.
 const maxRetired = 16 << 10
 
-func newRecent() recent {
-	return recent{started: time.Now(), sources: map[string]*messageSource{}, retired: map[string]uint64{}}
+func newReplayBuffer() replayBuffer {
+	return replayBuffer{started: time.Now(), sources: map[string]*messageSource{}, retired: map[string]uint64{}}
 }
 
 // add retains a message. It returns false if this node has seen the message before, which happens because an agent
 // resends a message after its node has died.
-func (r *recent) add(m recentMessage) bool {
+func (r *replayBuffer) add(m recentMessage) bool {
 	if m.at.Source == "" {
 		return true
 	}
@@ -112,7 +112,7 @@ func (r *recent) add(m recentMessage) bool {
 // shedLarge brings the buffer within recentBytes by dropping the payloads of long messages, oldest first. A long
 // message thus prevents only its own subscribers from resuming after a failover, instead of displacing everybody's
 // messages.
-func (r *recent) shedLarge() {
+func (r *replayBuffer) shedLarge() {
 	for i := 0; r.bytes > recentBytes && r.large > 0; i++ {
 		if m := &r.list[i]; m.isLarge() {
 			r.bytes -= len(m.payload)
@@ -126,7 +126,7 @@ func (m *recentMessage) isLarge() bool { return len(m.payload) > 64<<10 }
 
 func (m *recentMessage) size() int { return len(m.channel) + len(m.payload) + 128 }
 
-func (r *recent) forgetSources(now time.Time) {
+func (r *replayBuffer) forgetSources(now time.Time) {
 	if now.Sub(r.swept) < time.Second {
 		return
 	}
@@ -164,7 +164,7 @@ func (s *Server) Skipped(index uint64) {
 // missed returns the retained messages that an agent has not received. known has the number of the last message that
 // the agent has from each source, and away is how long it was disconnected. complete is false if this node may not have
 // all missed messages.
-func (r *recent) missed(known map[string]uint64, away time.Duration) (missed []recentMessage, complete bool) {
+func (r *replayBuffer) missed(known map[string]uint64, away time.Duration) (missed []recentMessage, complete bool) {
 	if time.Since(r.started) < away+time.Second { // this node may have started after a missed message was sent
 		return nil, false
 	}

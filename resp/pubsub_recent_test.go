@@ -14,7 +14,7 @@ import (
 // are.
 func TestManySources(t *testing.T) {
 	need.Quiet(t)
-	r := newRecent()
+	r := newReplayBuffer()
 	begun := time.Now()
 	for i := range 100_000 {
 		r.add(recentMessage{at: status.Position{Source: fmt.Sprint(i), Number: 1}})
@@ -27,7 +27,7 @@ func TestManySources(t *testing.T) {
 // Messages are too many to be kept. An agent that was away at that time learns of the loss, also if the source is new to it.
 func TestMissedMessageOfNewSource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRecent()
+		r := newReplayBuffer()
 		time.Sleep(time.Hour)
 		for i := range uint64(recentBytes >> 10) {
 			r.add(recentMessage{at: status.Position{Source: "new", Number: i + 1}, payload: make([]byte, 1<<10)})
@@ -43,7 +43,7 @@ func TestMissedMessageOfNewSource(t *testing.T) {
 
 // A message that is too long to be kept displaces no other, and leaves a trace for its own subscribers.
 func TestLongMessageIsShed(t *testing.T) {
-	r := newRecent()
+	r := newReplayBuffer()
 	r.started = time.Now().Add(-time.Hour)
 	for i, size := range []int{10, 2 * recentBytes, 1 << 20} {
 		r.add(recentMessage{at: status.Position{Source: "n1", Number: uint64(i + 1)}, payload: make([]byte, size)})

@@ -70,9 +70,9 @@ func converseAll(t *testing.T, file, redis, ours string) {
 	a, b := dial(t, redis), dial(t, ours)
 	queueing := false
 	for i, line := range strings.Split(string(script), "\n") {
-		patience := replyPatience
+		timeout := replyTimeout
 		if rest, ok := strings.CutPrefix(line, "silent "); ok {
-			line, patience = rest, silencePatience
+			line, timeout = rest, silenceTimeout
 		}
 		switch {
 		case line == "" || line[0] == '#':
@@ -91,8 +91,8 @@ func converseAll(t *testing.T, file, redis, ours string) {
 		if queueing = line == "MULTI\r\n" || queueing && !endsTransaction.MatchString(line); queueing {
 			exchange = converseInTransaction
 		}
-		want, got := alike(exchange(a, line, patience)), alike(exchange(b, line, patience))
-		if patience == replyPatience && strings.HasSuffix(want, silent) {
+		want, got := alike(exchange(a, line, timeout)), alike(exchange(b, line, timeout))
+		if timeout == replyTimeout && strings.HasSuffix(want, silent) {
 			t.Fatalf("line %d: Redis does not answer %q, and the line is not marked as silent", i+1, line)
 		}
 		if strings.HasPrefix(line, "OBJECT IDLETIME") && want[0] == ':' && got[0] == ':' {
@@ -118,18 +118,18 @@ func alike(reply string) string {
 // converse sends data and returns all replies to it. To find their end, it sends an unknown
 // command afterwards and waits for the error. "<closed>" or "<silent>" at the end means that
 // there was none.
-func converse(c *testClient, data string, patience time.Duration) string {
+func converse(c *testClient, data string, timeout time.Duration) string {
 	c.send(data)
 	c.Write([]byte(command(endOfReply)))
-	return collect(c, patience)
+	return collect(c, timeout)
 }
 
 var endsTransaction = regexp.MustCompile(`^(EXEC|DISCARD|RESET|QUIT)\r`)
 
 // converseInTransaction sends one command and returns its reply. An unknown command behind it would abort the transaction.
-func converseInTransaction(c *testClient, data string, patience time.Duration) string {
+func converseInTransaction(c *testClient, data string, timeout time.Duration) string {
 	c.send(data)
-	c.SetReadDeadline(time.Now().Add(patience))
+	c.SetReadDeadline(time.Now().Add(timeout))
 	return c.reply()
 }
 
@@ -137,15 +137,15 @@ const (
 	endOfReply = "end-of-reply"
 	silent     = "<silent>"
 
-	replyPatience   = wait.Patience
-	silencePatience = 200 * time.Millisecond
+	replyTimeout   = wait.Patience
+	silenceTimeout = 200 * time.Millisecond
 )
 
 // collect returns the replies up to the end.
-func collect(c *testClient, patience time.Duration) string {
+func collect(c *testClient, timeout time.Duration) string {
 	var all, messages strings.Builder // Redis sends some messages before a reply and some after it
 	for {
-		c.SetReadDeadline(time.Now().Add(patience))
+		c.SetReadDeadline(time.Now().Add(timeout))
 		reply, err := readReply(c.r)
 		switch {
 		case err != nil && os.IsTimeout(err):
@@ -179,11 +179,11 @@ func TestClientFlags(t *testing.T) {
 		name := fmt.Sprint("client-", i)
 		look := func(addr string, until func(seen string) bool) (seen string) {
 			observer, c := dial(t, addr), dial(t, addr)
-			converse(c, "HELLO 3 SETNAME "+name+"\r\n", replyPatience)
+			converse(c, "HELLO 3 SETNAME "+name+"\r\n", replyTimeout)
 			c.send(test.does)
 			defer c.Close()
 			wait.Within(wait.Patience/2, func() error { // before the deadline of the connection
-				for line := range strings.Lines(converse(observer, "CLIENT LIST\r\n", replyPatience)) {
+				for line := range strings.Lines(converse(observer, "CLIENT LIST\r\n", replyTimeout)) {
 					if strings.Contains(line, "name="+name+" ") {
 						seen = strings.Join(fields.FindAllString(line, -1), "")
 					}

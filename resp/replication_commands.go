@@ -31,10 +31,10 @@ var replicationCommands = []localCommand{
 const maxDumps = 4
 
 var (
-	errDumps   = fsm.NewError("ERR", fmt.Sprintf("%d dumps are already in progress: try again later", maxDumps))
-	errReplica = fsm.NewError("ERR", "nodes replicate with Raft and accept no Redis replicas; REPLCONF rdb-only 1 requests a dump")
-	errRelayed = fsm.NewError("ERR", "an agent does not relay a full backup: connect to a node")
-	errDumping = fsm.NewError("ERR", "a subscribed connection cannot request a dump")
+	errDumps             = fsm.NewError("ERR", fmt.Sprintf("%d dumps are already in progress: try again later", maxDumps))
+	errReplica           = fsm.NewError("ERR", "nodes replicate with Raft and accept no Redis replicas; REPLCONF rdb-only 1 requests a dump")
+	errFullBackupAtAgent = fsm.NewError("ERR", "an agent does not relay a full backup: connect to a node")
+	errDumping           = fsm.NewError("ERR", "a subscribed connection cannot request a dump")
 )
 
 // replconf has the options that a client has set with REPLCONF.
@@ -135,7 +135,7 @@ func (c *conn) checkFullBackup() error {
 // dump passes on what a node answers to SYNC or PSYNC.
 func (*agentRole) dump(c *conn, position bool) error {
 	if c.replconf.full {
-		return errRelayed
+		return errFullBackupAtAgent
 	}
 	dump, err := c.login.upstream().Dump(c.waits.begin(forReply), position, c.replconf.eofMark)
 	c.waits.end(forReply)

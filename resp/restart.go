@@ -160,7 +160,7 @@ func (c *conn) passBarrier() error {
 	if b == nil && !c.missedBarrier.Load() {
 		return nil
 	}
-	c.finishFlights()
+	c.drainInflight()
 	c.out.drainReplies()
 	if !c.isDetachable() && !c.subs.getsMessages() {
 		c.ahead.during(c.awaitSent)
@@ -217,7 +217,7 @@ func (s *Server) Attach(d Detached, clients, sentinel []net.Listener) error {
 		clients = sentinel
 	}
 	if err == nil {
-		err = state.check(&s.cfg, s.role.firstName(), clients)
+		err = state.check(&s.cfg, s.role.initialUserName(), clients)
 	}
 	if err != nil {
 		d.Conn.Close()

@@ -44,7 +44,7 @@ type connState struct {
 func (c *conn) isDetachable() bool {
 	isPlain := c.nc == c.raw
 	sharesLogin := c.login.authenticated && len(c.login.upstreams) == 0
-	getsPushes := c.subs.sub != nil || c.inbox.wanted.Load()
+	getsPushes := c.subs.sub != nil || c.redirectTarget.wanted.Load()
 	losesScripts := c.usesScripts && c.env.cfg.Migrating
 	return isPlain && sharesLogin && !getsPushes && !losesScripts && c.replconf == replconf{}
 }

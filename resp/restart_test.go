@@ -15,10 +15,10 @@ import (
 func TestRestartCoversConnection(t *testing.T) {
 	const (
 		saved    = "socket profile ahead waits in out multi watch db readOnly usesScripts listener"
-		excluded = "login subs inbox replconf" // see isDetachable
-		empty    = "batch flights executing reached missedBarrier detached"
-		relearnt = "server throttle intake habits databases together"
-		ofNodes  = "agent maintenance named"
+		excluded = "login subs redirectTarget replconf" // see isDetachable
+		empty    = "batch inflight executing reached missedBarrier detached"
+		relearnt = "server throttle largeInput traffic databases publishWindow"
+		ofNodes  = "agent maintenance namedMaster"
 	)
 	known := strings.Fields(strings.Join([]string{saved, excluded, empty, relearnt, ofNodes}, " "))
 	for field := range reflect.TypeFor[conn]().Fields() {

@@ -27,7 +27,7 @@ type agentRole struct {
 }
 
 func (r *nodeRole) start() {
-	r.server.wg.Go(r.server.place)
+	r.server.wg.Go(r.server.runPlacement)
 	r.server.wg.Go(r.server.storeStartParameters)
 }
 

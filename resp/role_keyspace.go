@@ -70,7 +70,7 @@ func (r *nodeRole) publish(ctx context.Context, _ Store, calls []fsm.Call) ([]fs
 }
 
 func (r *nodeRole) awaitChanges(ctx context.Context, _ Upstream) error {
-	ctx, cancel := context.WithTimeout(ctx, changesPatience)
+	ctx, cancel := context.WithTimeout(ctx, changesTimeout)
 	defer cancel()
 	return r.AwaitChanged(ctx)
 }
@@ -91,7 +91,7 @@ func (*agentRole) publish(ctx context.Context, as Store, calls []fsm.Call) ([]fs
 // awaitChanges repeats the agent's subscription to changed keys, because the node confirms it only after it has sent
 // the pending changes: see agentListen.
 func (*agentRole) awaitChanges(ctx context.Context, upstream Upstream) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*changesPatience)
+	ctx, cancel := context.WithTimeout(ctx, 2*changesTimeout)
 	defer cancel()
 	return upstream.Subscribe(ctx, uint64(toChanges), "", 0)
 }

@@ -12,7 +12,7 @@ import (
 // guestRole says who a client is before it has sent AUTH.
 type guestRole interface {
 	// initialUserName returns the name of the user that a connection has before AUTH.
-	firstName() string
+	initialUserName() string
 
 	// isOpen reports whether a client may use the initial user without a password.
 	isOpen() bool
@@ -46,7 +46,7 @@ type loginRole interface {
 	RevokeAppliedTickets(ctx context.Context, name, user string) error
 }
 
-func (*nodeRole) firstName() string { return "default" }
+func (*nodeRole) initialUserName() string { return "default" }
 
 func (r *nodeRole) isOpen() bool {
 	user := r.server.accounts.user("default")
@@ -76,7 +76,7 @@ func (*nodeRole) confirm(c *conn, next *row) error {
 
 func (*nodeRole) learnRights(*conn, waitKind) bool { return false }
 
-func (r *agentRole) firstName() string { return r.upstream.UserName() }
+func (r *agentRole) initialUserName() string { return r.upstream.UserName() }
 
 func (r *agentRole) isOpen() bool { return r.upstream.LoggedIn() }
 

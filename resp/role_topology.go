@@ -90,7 +90,7 @@ func (r *agentRole) place(client *socket) place {
 		address = net.JoinHostPort(cfg.Bind, port) // an agent at 127.0.0.1 also listens at ::1, which not every client can parse
 	}
 	if isUnix(client.nc) || client.port == sentinelPort {
-		address = client.route().Data(status.Ports{Data: status.Listeners{Plain: cfg.listener()}, Host: "127.0.0.1"})
+		address = client.clientPath().Data(status.Ports{Data: status.Listeners{Plain: cfg.listener()}, Host: "127.0.0.1"})
 	}
 	address = cmp.Or(cfg.Announce, address)
 	if address == "" {

@@ -24,7 +24,7 @@ type scriptObserver struct {
 func (s *Server) WatchScript() fsm.ScriptWatcher { return &scriptObserver{s: s} }
 
 func (w *scriptObserver) Calls(args [][]byte) {
-	defer w.contain()
+	defer w.recoverPanic()
 	row, err := w.s.table.lookup(args)
 	if err != nil {
 		w.row = nil
@@ -37,7 +37,7 @@ func (w *scriptObserver) Calls(args [][]byte) {
 }
 
 func (w *scriptObserver) Called(db int, args [][]byte, ran bool, reply fsm.Reply) {
-	defer w.contain()
+	defer w.recoverPanic()
 	if reply.IsError() {
 		w.s.stats.countError(reply, 1)
 		w.failure = bytes.Clone(reply)
@@ -61,7 +61,7 @@ func (w *scriptObserver) Called(db int, args [][]byte, ran bool, reply fsm.Reply
 // Denied adds a script's denied command to ACL LOG. The entry names no client, because the keyspace does not know which
 // connection has sent the script.
 func (w *scriptObserver) Denied(user string, denial *fsm.Denial) {
-	defer w.contain()
+	defer w.recoverPanic()
 	nobody := clientLine{addr: fromScript.address, laddr: fromScript.address, fd: -1, command: "NULL"}
 	nobody.clientInfo = clientInfo{user: user, version: 2, queued: -1}
 	w.s.accounts.aclLog.add(denial.Reason, "lua", denial.Object, user, nobody.String())
@@ -74,7 +74,7 @@ func (w *scriptObserver) Denied(user string, denial *fsm.Denial) {
 // called, the error would be counted a second time when it is sent, so Ended subtracts one. It also counts errors that
 // are nested in the reply, because nothing else looks for those.
 func (w *scriptObserver) Ended(reply fsm.Reply) {
-	defer w.contain()
+	defer w.recoverPanic()
 	if len(w.failure) > 0 && reply.IsError() && bytes.HasPrefix(reply, bytes.TrimSuffix(w.failure, []byte("\r\n"))) {
 		w.s.stats.countError(reply, -1)
 	}
@@ -97,7 +97,7 @@ func (w *scriptObserver) Ended(reply fsm.Reply) {
 
 // recoverPanic logs a panic of the observer, and keeps it from reaching the keyspace, which would roll the script back
 // at this node alone.
-func (w *scriptObserver) contain() {
+func (w *scriptObserver) recoverPanic() {
 	if problem := recover(); problem != nil {
 		w.s.log.Error("observing a script panicked; please report this bug", "panic", problem, "stack", string(debug.Stack()))
 	}

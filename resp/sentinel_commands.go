@@ -81,7 +81,7 @@ func sentinelMasterAddress(c *conn, args [][]byte) (fsm.Reply, error) {
 	if !view.hasMaster() {
 		return fsm.Nil, nil
 	}
-	c.named = view.master
+	c.namedMaster = view.master
 	host, port := view.master.split()
 	return bulkStrings([]string{host, port}), nil
 }

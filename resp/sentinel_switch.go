@@ -11,15 +11,15 @@ import (
 
 // notifySwitches sends +switch-master to this server's subscribers whose assigned node changes under a new placement
 // list. The caller holds placement.mu.
-func (s *Server) tellSwitches(nodes places) {
+func (s *Server) notifySwitches(nodes places) {
 	members := s.role.Membership().Members
 	s.hub.mu.RLock()
 	defer s.hub.mu.RUnlock()
 	for _, sub := range s.hub.byConn {
 		if strings.HasPrefix(sub.profile.currentInfo().libName, "ioredis") {
-			time.AfterFunc(ioredisDelay, func() { s.tellSwitchLater(sub) })
+			time.AfterFunc(ioredisDelay, func() { s.notifySwitchLater(sub) })
 		} else {
-			s.tellSwitch(sub, nodes, members)
+			s.notifySwitch(sub, nodes, members)
 		}
 	}
 }
@@ -28,20 +28,20 @@ func (s *Server) tellSwitches(nodes places) {
 // arrives while ioredis is reconnecting, it gives up for good. Once it is connected, it subscribes again.
 const ioredisDelay = time.Second
 
-func (s *Server) tellSwitchLater(sub *subscriber) {
+func (s *Server) notifySwitchLater(sub *subscriber) {
 	members := s.role.Membership().Members
 	s.placement.mu.Lock()
 	defer s.placement.mu.Unlock()
 	s.hub.mu.RLock()
 	defer s.hub.mu.RUnlock()
-	s.tellSwitch(sub, s.placement.places, members)
+	s.notifySwitch(sub, s.placement.places, members)
 }
 
 // notifyMissedSwitch is called after a subscription, and sends +switch-master if the client's node has changed since it
 // asked for its master. Jedis asks, subscribes, and never asks again, so it would otherwise miss a switch between the
 // two steps.
-func (c *conn) tellMissedSwitch() {
-	if c.named.id == "" {
+func (c *conn) notifyMissedSwitch() {
+	if c.namedMaster.id == "" {
 		return
 	}
 	s := c.server
@@ -50,14 +50,14 @@ func (c *conn) tellMissedSwitch() {
 	defer s.placement.mu.Unlock()
 	s.hub.mu.RLock()
 	defer s.hub.mu.RUnlock()
-	c.subs.sub.node = c.named
-	c.named = place{}
-	s.tellSwitch(c.subs.sub, s.withoutLost(s.placement.places, &now), now.Members)
+	c.subs.sub.node = c.namedMaster
+	c.namedMaster = place{}
+	s.notifySwitch(c.subs.sub, s.withoutLost(s.placement.places, &now), now.Members)
 }
 
 // notifySwitch sends +switch-master to a subscriber if its assigned node among nodes has changed. Like Sentinel, it
 // then sends +slave for the old master, which node-redis waits for. The caller holds placement.mu and hub.mu.
-func (s *Server) tellSwitch(sub *subscriber, nodes places, members []status.Member) {
+func (s *Server) notifySwitch(sub *subscriber, nodes places, members []status.Member) {
 	nodes = nodes.at(members, sub.sock.dataAddress)
 	from, to := sub.node, s.choose(nodes, sub.sock)
 	sub.node = to

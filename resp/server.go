@@ -30,17 +30,17 @@ type Server struct {
 
 	sentinelTable *table // the command table of the Sentinel port: see ServeSentinel
 
-	clients  *roster
+	clients  *connRegistry
 	accounts accounts
 	activity activity
 	pause    pause
-	grants   grant.Memory
+	grants   grant.Cache
 
-	hub          *hub
-	publishers   publishers
-	tracking     tracking
-	entryWaiters entryWaiters
-	changedKeys  changedKeys
+	hub           *hub
+	publishers    publishers
+	tracking      tracking
+	streamWaiters streamWaiters
+	changedKeys   changedKeys
 
 	placement  placement
 	askedNames askedNames
@@ -79,11 +79,11 @@ type environment struct {
 	settings atomic.Pointer[settings] // the current settings, never nil; loadSettings replaces them as a whole
 	table    *table
 
-	inflight    *semaphore.Weighted // memory for large commands: Config.InflightBytes
-	kept        userQuota           // memory of blocked commands and queued transactions, by user
-	largeQueued userQuota           // memory of queued transactions that exceed one log entry, by user
-	admission   *admission          // an agent's backpressure; nil at a node
-	backlogs    backlog.Pool        // memory for queued replies and held input: Config.BacklogBytes
+	commandMemory *semaphore.Weighted // memory for large commands: Config.InflightBytes
+	heldQuota     userQuota           // memory of blocked commands and queued transactions, by user
+	largeQueued   userQuota           // memory of queued transactions that exceed one log entry, by user
+	admission     *admission          // an agent's backpressure; nil at a node
+	backlogs      backlog.Pool        // memory for queued replies and held input: Config.BacklogBytes
 
 	stats      stats
 	log        *slog.Logger
@@ -99,7 +99,7 @@ type environment struct {
 func New(cfg Config, node Node, log *slog.Logger) *Server {
 	s := newServer(cfg, node, newTable(), log)
 	s.node = node
-	s.assume(&nodeRole{node, s})
+	s.setRole(&nodeRole{node, s})
 	return s
 }
 
@@ -109,12 +109,12 @@ func newServer(cfg Config, store Store, table *table, log *slog.Logger) *Server 
 	cfg.BacklogBytes = cmp.Or(cfg.BacklogBytes, DefaultConfig().BacklogBytes)
 	s := &Server{
 		environment: environment{
-			cfg:        cfg,
-			table:      table,
-			inflight:   semaphore.NewWeighted(cfg.InflightBytes),
-			log:        log,
-			limitedLog: lograte.Limit(log),
-			backlogs:   backlog.Pool{Limit: int(cfg.BacklogBytes)},
+			cfg:           cfg,
+			table:         table,
+			commandMemory: semaphore.NewWeighted(cfg.InflightBytes),
+			log:           log,
+			limitedLog:    lograte.Limit(log),
+			backlogs:      backlog.Pool{Limit: int(cfg.BacklogBytes)},
 		},
 		store:         store,
 		sentinelTable: table.forSentinel(),
@@ -132,13 +132,13 @@ func newServer(cfg Config, store Store, table *table, log *slog.Logger) *Server 
 }
 
 // setRole wires the parts of the server for a role, and starts its periodic work.
-func (s *Server) assume(r role) {
+func (s *Server) setRole(r role) {
 	env := &s.environment
 	s.role = r
 	if !r.boundsWaits() {
 		s.admission = newAdmission(&s.backlogs)
 	}
-	s.clients = newRoster(env)
+	s.clients = newConnRegistry(env)
 	s.accounts = accounts{env: env, store: s.store, role: r, defaultUser: fsm.DefaultUser("")}
 	if s.cfg.RequirePass != "" {
 		s.accounts.defaultUser = fsm.DefaultUser(fsm.PasswordHash(s.cfg.RequirePass))

@@ -32,7 +32,7 @@ func TestShutdown(t *testing.T) { synctest.Test(t, testShutdown) }
 
 func testShutdown(t *testing.T) {
 	store := newMemoryStore()
-	store.gate = make(chan struct{})
+	store.writePermits = make(chan struct{})
 	s, l := serveInMemory(t, DefaultConfig(), store)
 	busy, idle := l.dial(t), l.dial(t)
 	idle.want("+PONG\r\n", "PING")
@@ -53,7 +53,7 @@ func testShutdown(t *testing.T) {
 		t.Fatalf("Shutdown returned %v while a command was in flight", err)
 	case <-time.After(50 * time.Millisecond):
 	}
-	close(store.gate)
+	close(store.writePermits)
 	if got, want := busy.rest(), "+PONG\r\n$-1\r\n+OK\r\n"; got != want {
 		t.Errorf("the busy connection got %q, want %q", got, want)
 	}
@@ -87,7 +87,7 @@ func TestShutdownAfterReply(t *testing.T) {
 // connection and not a reset, which could also mean that the command has run.
 func TestShutdownCrossing(t *testing.T) {
 	store := newMemoryStore()
-	store.gate = make(chan struct{})
+	store.writePermits = make(chan struct{})
 	s, address := serve(t, DefaultConfig(), store)
 	c := dial(t, address)
 	c.send(command("SET", "k", "1"))
@@ -96,7 +96,7 @@ func TestShutdownCrossing(t *testing.T) {
 	go func() { done <- s.Shutdown(t.Context()) }()
 	wait.Until(t, "the shutdown to begin", s.stopping.Load)
 	c.send(command("SET", "k", "2"))
-	close(store.gate)
+	close(store.writePermits)
 	if got := c.rest(); got != "+OK\r\n" {
 		t.Errorf("got %q", got)
 	}
@@ -111,7 +111,7 @@ func TestShutdownTimeout(t *testing.T) { synctest.Test(t, testShutdownTimeout) }
 
 func testShutdownTimeout(t *testing.T) {
 	store := newMemoryStore()
-	store.gate = make(chan struct{})
+	store.writePermits = make(chan struct{})
 	s, l := serveInMemory(t, DefaultConfig(), store)
 	c := l.dial(t)
 	c.send(command("SET", "k", "v"))

@@ -53,14 +53,14 @@ func shortened(args [][]byte) []string {
 		if i == slowLogArguments-1 && len(args) > slowLogArguments {
 			return append(kept, fmt.Sprintf("... (%d more arguments)", len(args)-i))
 		}
-		kept = append(kept, beginning(arg, slowLogBytes))
+		kept = append(kept, truncated(arg, slowLogBytes))
 	}
 	return kept
 }
 
 // truncated returns text if it has at most `most` bytes, and otherwise its first bytes and how many more there are. It
 // keeps long texts out of the slow log and the ACL log.
-func beginning[T string | []byte](text T, most int) string {
+func truncated[T string | []byte](text T, most int) string {
 	if len(text) <= most {
 		return string(text)
 	}

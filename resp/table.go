@@ -134,7 +134,7 @@ func (r *row) addHelp() {
 		})
 	}
 	r.list = byName(r.subs)
-	if help := r.subs["HELP"]; help.run != nil && slices.ContainsFunc(r.list, (*row).isRanByNode) {
+	if help := r.subs["HELP"]; help.run != nil && slices.ContainsFunc(r.list, (*row).isRunByNode) {
 		help.retry = repeatable // an agent asks its node, which knows best which subcommands it has
 	}
 }

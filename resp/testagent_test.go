@@ -43,7 +43,7 @@ func withPacedAgent(t *testing.T, test func(a *pacedAgent)) {
 		test(a)
 		a.server.Close()
 		all := a.server.admission
-		if turns, ahead := all.bulk.turns.Load()+all.interactive.turns.Load(), a.server.backlogs.Used(); turns != 0 || ahead != 0 {
+		if turns, ahead := all.bulk.permits.Load()+all.interactive.permits.Load(), a.server.backlogs.Used(); turns != 0 || ahead != 0 {
 			t.Errorf("%d turns and %d bytes of input are left", turns, ahead)
 		}
 		all.large.TryTake(largeBudget - 1)

@@ -20,12 +20,12 @@ type memoryStore struct {
 	index   uint64
 	seq     uint64
 
-	groups [][]int // commands in each request of each group written
-	reads  []int   // commands answered in each batch that had only reads
-	most   int     // bytes of the replies to a batch or a group
-	local  int     // batches read by ReadLocal
-	gate   chan struct{}
-	status Status
+	groups       [][]int // commands in each request of each group written
+	reads        []int   // commands answered in each batch that had only reads
+	most         int     // bytes of the replies to a batch or a group
+	local        int     // batches read by ReadLocal
+	writePermits chan struct{}
+	status       Status
 
 	old      error     // what CheckBlocking returns
 	served   fsm.Reply // to client 7 of an agent
@@ -69,9 +69,9 @@ func (s *memoryStore) apply(entry []byte, reads ...*fsm.GroupReads) []fsm.Result
 }
 
 func (s *memoryStore) Write(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error) {
-	if s.gate != nil {
+	if s.writePermits != nil {
 		select {
-		case <-s.gate:
+		case <-s.writePermits:
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}

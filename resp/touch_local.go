@@ -26,7 +26,7 @@ func (c *conn) answerLocalTouches(b *batch, group []fsm.Request) bool {
 	}
 	c.server.stats.countLocalTouches(len(replies))
 	c.answerBatch(b, len(replies), replies, nil, time.Since(start))
-	if b.replied < len(b.rows) && c.habits.plan.Distant && !c.isClosing() {
+	if b.replied < len(b.rows) && c.traffic.plan.Distant && !c.isClosing() {
 		c.out.flush()
 	}
 	return true

@@ -42,33 +42,33 @@ type tracking struct {
 	hub *hub        // used to find out whether the target of a REDIRECT is subscribed
 	on  atomic.Bool // at least one client is tracking; readable without mu
 
-	mu      sync.Mutex
-	clients map[*tracker]struct{}
-	byKey   map[string]map[*tracker]struct{} // maps a key to the clients that may have a copy, except those in the mode BCAST
-	told    map[*subscriber]struct{}         // queues that were given invalidations and may not have written them yet: see unsent
-	items   int                              // number of copies in byKey, that is, pairs of key and client
-	size    int                              // estimated memory of the copies in byKey, in bytes
-	maxSize int
+	mu            sync.Mutex
+	clients       map[*tracker]struct{}
+	byKey         map[string]map[*tracker]struct{} // maps a key to the clients that may have a copy, except those in the mode BCAST
+	pendingQueues map[*subscriber]struct{}         // queues that were given invalidations and may not have written them yet: see unsent
+	items         int                              // number of copies in byKey, that is, pairs of key and client
+	size          int                              // estimated memory of the copies in byKey, in bytes
+	maxSize       int
 }
 
 // tracker is the state of one connection that tracks keys. Only that connection's goroutine changes it, under
 // tracking.mu, except that invalidations also remove entries from keys and reading.
 type tracker struct {
-	all *tracking
-	out *output     // the connection's output; used only by the connection's goroutine
-	sub *subscriber // the tracking connection's own subscriber, even with REDIRECT
+	tracking *tracking
+	out      *output     // the connection's output; used only by the connection's goroutine
+	sub      *subscriber // the tracking connection's own subscriber, even with REDIRECT
 	*trackingOptions
 
 	keys map[string]uint64 // the keys that the client may have copies of, each with a log index that its copy has seen
 
-	reading  map[string]bool   // the tracked keys that the running commands read
-	readAt   uint64            // a log index that the replies of the running commands have seen
-	using    map[string]keyUse // all keys that the running commands name, with what they do to each
-	usingAny bool              // with BCAST, the running commands may also use tracked keys that they do not name
-	own      ownRequests
-	hidesAny bool // NOLOOP also hides the running commands' changes of keys that they do not name
-	scripted bool // a running command is a script; used only by the connection's goroutine
-	claims   bool // own has to record the running commands' request ids; used only by the connection's goroutine
+	reading    map[string]bool   // the tracked keys that the running commands read
+	readAt     uint64            // a log index that the replies of the running commands have seen
+	using      map[string]keyUse // all keys that the running commands name, with what they do to each
+	usingAny   bool              // with BCAST, the running commands may also use tracked keys that they do not name
+	own        ownRequests
+	hidesAny   bool // NOLOOP also hides the running commands' changes of keys that they do not name
+	scripted   bool // a running command is a script; used only by the connection's goroutine
+	recordsOwn bool // own has to record the running commands' request ids; used only by the connection's goroutine
 
 	caching bool // CLIENT CACHING is in effect, until endCaching; used only by the connection's goroutine
 }
@@ -76,9 +76,9 @@ type tracker struct {
 // trackingOptions are the options of one CLIENT TRACKING ON. The next such command replaces them as a whole, so CLIENT
 // LIST can read them without a lock.
 type trackingOptions struct {
-	target   *inbox      // receives the invalidations: the connection itself, unless REDIRECT names another
-	redirect int64       // the client id given with REDIRECT; 0 without REDIRECT
-	broken   atomic.Bool // an invalidation has found that the target of REDIRECT is gone
+	target   *redirectTarget // receives the invalidations: the connection itself, unless REDIRECT names another
+	redirect int64           // the client id given with REDIRECT; 0 without REDIRECT
+	broken   atomic.Bool     // an invalidation has found that the target of REDIRECT is gone
 	bcast    bool
 	prefixes []string
 	optIn    bool
@@ -101,7 +101,7 @@ func (t *tracking) set(x *tracker, options *trackingOptions) {
 	if t.clients == nil {
 		t.clients = map[*tracker]struct{}{}
 		t.byKey = map[string]map[*tracker]struct{}{}
-		t.told = map[*subscriber]struct{}{}
+		t.pendingQueues = map[*subscriber]struct{}{}
 		t.maxSize = maxTrackedSize
 	}
 	x.trackingOptions = options
@@ -117,7 +117,7 @@ func (t *tracking) remove(x *tracker) {
 	}
 	x.reading = nil // a transaction may turn tracking off, and then end must not track its reads again
 	delete(t.clients, x)
-	maps.DeleteFunc(t.told, func(sub *subscriber, _ struct{}) bool { return sub.sock == x.target.sock || sub.isClosed() })
+	maps.DeleteFunc(t.pendingQueues, func(sub *subscriber, _ struct{}) bool { return sub.sock == x.target.sock || sub.isClosed() })
 	t.on.Store(len(t.clients) > 0)
 }
 
@@ -176,7 +176,7 @@ func (t *tracking) makeRoom(key string, most int64) {
 		if bytesFit && keyFits {
 			return
 		}
-		t.tell(victim, math.MaxUint64, fsm.RequestID{})
+		t.invalidate(victim, math.MaxUint64, fsm.RequestID{})
 	}
 }
 
@@ -195,7 +195,7 @@ func (t *tracking) end(x *tracker) {
 	t.remember(x) // register again: a change that has unregistered a key may have preceded its read
 	x.reading, x.using = nil, nil
 	x.own.reset()
-	x.claims = false
+	x.recordsOwn = false
 	last := x.out.queueHeld()
 	t.mu.Unlock()
 	if last {
@@ -209,7 +209,7 @@ func (t *tracking) end(x *tracker) {
 // Newer copies are spared, because a node that has just started applies old entries while it gets new values from the
 // leader. A needless invalidation would do harm there: node-redis 6.3 misses one that comes with the first reply on a
 // new connection, and would keep its copy forever.
-func (t *tracking) tell(key string, index uint64, author fsm.RequestID) {
+func (t *tracking) invalidate(key string, index uint64, author fsm.RequestID) {
 	for x := range t.byKey[key] {
 		if x.keys[key] >= index {
 			continue
@@ -241,7 +241,7 @@ func (t *tracking) changed(index uint64, keys []string, authors fsm.Authors) {
 		}
 	}
 	for i, key := range keys {
-		t.tell(key, index, authors.At(i))
+		t.invalidate(key, index, authors.At(i))
 	}
 }
 

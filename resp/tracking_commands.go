@@ -38,7 +38,7 @@ func clientTracking(c *conn, args [][]byte) (fsm.Reply, error) {
 }
 
 func (c *conn) parseTracking(args [][]byte) (*trackingOptions, error) {
-	o := &trackingOptions{target: &c.inbox}
+	o := &trackingOptions{target: &c.redirectTarget}
 	o.upstream, _ = c.login.store.(Upstream)
 	for i := 0; i < len(args); i++ {
 		more := i+1 < len(args)
@@ -76,7 +76,7 @@ func (o *trackingOptions) redirectTo(s *Server, arg []byte) error {
 	}
 	for _, other := range s.clients.all() {
 		if other.id == id {
-			o.redirect, o.target = id, &other.inbox
+			o.redirect, o.target = id, &other.redirectTarget
 			return nil
 		}
 	}

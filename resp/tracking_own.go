@@ -43,9 +43,9 @@ func (o *ownRequests) reset() {
 
 // recordOwnRequests makes the Store report the ids that it gives to a group's requests, if the connection's tracker has
 // to recognize its own changes.
-func (s *subscriptions) claim(group []fsm.Request) {
+func (s *subscriptions) recordOwnRequests(group []fsm.Request) {
 	x := s.tracker
-	if x == nil || !x.claims {
+	if x == nil || !x.recordsOwn {
 		return
 	}
 	own := make([]bool, len(group))

@@ -67,10 +67,10 @@ func (x *tracker) begin(rows []*row, calls []fsm.Call) (read map[string]bool) {
 		})
 		usingAny = usingAny || x.bcast && (!named || row.hasOtherKeys())
 	}
-	x.claims = x.noLoop || len(read) > 0
+	x.recordsOwn = x.noLoop || len(read) > 0
 	x.scripted = slices.ContainsFunc(rows, (*row).isScripting)
 	hidesAny := x.scripted && (x.upstream == nil || x.upstream.Status().Version >= fsm.VersionExactAuthors)
-	x.all.begin(x, using, usingAny, hidesAny)
+	x.tracking.begin(x, using, usingAny, hidesAny)
 	return read
 }
 

@@ -20,7 +20,7 @@ func (x *tracker) send(keys ...string) {
 		return
 	}
 	sub.add(invalidation(sub.protocol(), keys), x.isUsing(keys))
-	x.all.told[sub] = struct{}{}
+	x.tracking.pendingQueues[sub] = struct{}{}
 }
 
 func (x *tracker) sendBroken() {
@@ -45,7 +45,7 @@ func (x *tracker) receiver() *subscriber {
 	case sub != nil && sub.protocol() == 3:
 		return sub
 	case x.redirect != 0:
-		return x.all.hub.subscriberOf(x.target.sock)
+		return x.tracking.hub.subscriberOf(x.target.sock)
 	}
 	return nil
 }
@@ -70,7 +70,7 @@ func invalidation(protocol int, keys []string) fsm.Reply {
 
 // redirectTarget is a connection's state as the target of CLIENT TRACKING REDIRECT. With RESP3 it gets invalidations
 // without having subscribed, so it may have no pushQueue yet, and only its own goroutine can start one.
-type inbox struct {
+type redirectTarget struct {
 	sock   *socket
 	wanted atomic.Bool // a REDIRECT has named this connection
 
@@ -79,10 +79,10 @@ type inbox struct {
 	missed bool        // an invalidation was dropped because the connection had no queue for it
 }
 
-func (b *inbox) isGone() bool { return b.sock.isClosing() || b.sock.ctx.Err() != nil }
+func (b *redirectTarget) isGone() bool { return b.sock.isClosing() || b.sock.ctx.Err() != nil }
 
 // want marks the connection as the target of a REDIRECT, and wakes it, so that it calls openRedirectTarget.
-func (b *inbox) want() {
+func (b *redirectTarget) want() {
 	if already := b.wanted.Swap(true); !already {
 		b.sock.wake()
 	}
@@ -90,8 +90,8 @@ func (b *inbox) want() {
 
 // openRedirectTarget starts the pushQueue of a RESP3 connection once a REDIRECT has named it. If invalidations were
 // dropped before that, it sends one for all keys in their place.
-func (c *conn) openInbox() {
-	b := &c.inbox
+func (c *conn) openRedirectTarget() {
+	b := &c.redirectTarget
 	if !b.wanted.Load() || b.sub != nil || c.out.version != 3 || c.agent.opened {
 		return
 	}

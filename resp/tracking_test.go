@@ -246,7 +246,7 @@ func TestTrackingOfAllWhileReading(t *testing.T) {
 // keep an old copy.
 func TestTrackingInTransaction(t *testing.T) {
 	store := newMemoryStore()
-	store.gate = make(chan struct{})
+	store.writePermits = make(chan struct{})
 	server, address := serve(t, DefaultConfig(), store)
 	client := dial(t, address)
 	client.do("HELLO", "3")
@@ -260,7 +260,7 @@ func TestTrackingInTransaction(t *testing.T) {
 		return keys > 0
 	})
 	server.Changed(store.Committed(t.Context())+1, []string{"a"}, false)
-	close(store.gate)
+	close(store.writePermits)
 	for _, want := range []string{"*2\r\n_\r\n+OK\r\n", ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\na\r\n"} {
 		if got := client.reply(); got != want {
 			t.Errorf("got %q, want %q", got, want)
@@ -400,8 +400,8 @@ func testWriteAwaitsReaders(t *testing.T) {
 	for i := range 40 {
 		writer.want("+OK\r\n", "SET", fmt.Sprintf("%0100000d", i), "1")
 	}
-	if waited := time.Since(start); waited != readerPatience {
-		t.Errorf("the writes waited %v, want %v", waited, readerPatience)
+	if waited := time.Since(start); waited != invalidationWriteTimeout {
+		t.Errorf("the writes waited %v, want %v", waited, invalidationWriteTimeout)
 	}
 }
 

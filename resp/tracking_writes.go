@@ -15,13 +15,13 @@ import (
 const (
 	// changesTimeout is how long a write's reply waits at a node until the node has learned which keys changed. After
 	// that, all cached copies are invalidated instead. An agent waits twice as long, since it waits for its node.
-	changesPatience = 100 * time.Millisecond
+	changesTimeout = 100 * time.Millisecond
 
 	// invalidationWriteTimeout is how long a write's reply waits until the invalidations have been written to other
 	// connections. A connection that takes longer is not waited for during slowReaderPenalty, so that a client that
 	// does not read cannot slow down the others.
-	readerPatience = 50 * time.Millisecond
-	readerPenalty  = 10 * time.Second
+	invalidationWriteTimeout = 50 * time.Millisecond
+	slowReaderPenalty        = 10 * time.Second
 )
 
 // awaitInvalidations waits, for a limited time, until this server's tracking clients have been sent the invalidations
@@ -36,7 +36,7 @@ func (c *conn) awaitInvalidations(requests ...fsm.Request) {
 		return
 	}
 	upstream, found := s.tracking.findCopy(keys, unknown)
-	if x := c.subs.tracker; x != nil && x.claims {
+	if x := c.subs.tracker; x != nil && x.recordsOwn {
 		defer x.own.reset() // forget the ids, because a write that is applied late, after UNCERTAIN, may follow any read
 		if x.noLoop {
 			upstream, found = x.upstream, true
@@ -47,7 +47,7 @@ func (c *conn) awaitInvalidations(requests ...fsm.Request) {
 			s.tracking.invalidateAll()
 		}
 	}
-	deadline := time.Now().Add(readerPatience)
+	deadline := time.Now().Add(invalidationWriteTimeout)
 	for _, sub := range s.tracking.unsent(c.subs.sub) {
 		sub.awaitWritten(deadline)
 	}
@@ -99,9 +99,9 @@ func (x *tracker) hasPrefixOf(key string) bool {
 func (t *tracking) unsent(except *subscriber) (queues []*subscriber) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for sub := range t.told {
+	for sub := range t.pendingQueues {
 		if sub.isIdle() {
-			delete(t.told, sub)
+			delete(t.pendingQueues, sub)
 		} else if sub != except {
 			queues = append(queues, sub)
 		}

@@ -68,11 +68,11 @@ func (t *transaction) reserveQueued(bytes int64) bool {
 	if more <= 0 {
 		return true
 	}
-	if !t.env.kept.take(t.user, more, t.env.cfg.InflightBytes/2) {
+	if !t.env.heldQuota.take(t.user, more, t.env.cfg.InflightBytes/2) {
 		return false
 	}
-	if !t.env.inflight.TryAcquire(more) {
-		t.env.kept.give(t.user, more)
+	if !t.env.commandMemory.TryAcquire(more) {
+		t.env.heldQuota.give(t.user, more)
 		return false
 	}
 	t.reserved += more
@@ -81,8 +81,8 @@ func (t *transaction) reserveQueued(bytes int64) bool {
 
 func (t *transaction) releaseQueued() {
 	if t.reserved > 0 {
-		t.env.inflight.Release(t.reserved)
-		t.env.kept.give(t.user, t.reserved)
+		t.env.commandMemory.Release(t.reserved)
+		t.env.heldQuota.give(t.user, t.reserved)
 		t.reserved = 0
 	}
 }

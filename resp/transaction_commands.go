@@ -71,7 +71,7 @@ func (c *conn) queue(row *row, args [][]byte) {
 	}
 	c.answer(queued)
 	if c.multi.bytes > freeBuffer {
-		c.intake.grow(max(int(c.multi.bytes), unknownLength))
+		c.largeInput.grow(max(int(c.multi.bytes), unknownLength))
 	}
 }
 

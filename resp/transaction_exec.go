@@ -12,7 +12,7 @@ import (
 // execCommand handles EXEC. It sends all queued keyspace commands as one request, and runs the queued commands of this
 // package afterwards. The replies are in the order of the commands.
 func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
-	defer c.intake.end()
+	defer c.largeInput.end()
 	t := c.endTransaction()
 	switch {
 	case t == nil:
@@ -79,17 +79,17 @@ func (c *conn) callTransaction(t *transaction, request fsm.Request, write bool) 
 	case !write && len(request.Calls) == 0:
 		return fsm.EmptyArray, nil
 	}
-	turn, err := c.takeTurn(1, t.slow, int(t.bytes), write)
+	permit, err := c.takePermit(1, t.slow, int(t.bytes), write)
 	if err != nil {
 		return nil, err
 	}
-	defer turn.end()
+	defer permit.release()
 	if write {
 		done := c.throttle.noteSends(&request, t.slow)
 		defer done()
 		return c.writeRequest(request)
 	}
-	fates := fsm.AskFates(request.Calls)
+	outcomes := fsm.AskFates(request.Calls)
 	use := c.server.grants.Begin(request)
 	replies, err := c.read(c.waits.begin(forReply), request.Calls, fsm.ReadScope{Transaction: true}.Limit())
 	use.End()
@@ -101,7 +101,7 @@ func (c *conn) callTransaction(t *transaction, request fsm.Request, write bool) 
 		return nil, err
 	}
 	for i, reply := range replies {
-		if fates[i].Or(reply) == fsm.FateOverLimit {
+		if outcomes[i].Or(reply) == fsm.FateOverLimit {
 			return fsm.Aborted(reply), nil
 		}
 	}

@@ -13,20 +13,20 @@ import (
 // valid.
 func NewAgent(cfg Config, upstream Upstream, log *slog.Logger) *Server {
 	s := newServer(cfg, upstream, newAgentTable(cfg.EmulateCluster), log)
-	s.assume(&agentRole{upstream: upstream, server: s, reportSecret: randomHex(20)})
+	s.setRole(&agentRole{upstream: upstream, server: s, reportSecret: randomHex(20)})
 	return s
 }
 
 // isRunByNode reports whether a command of this package is about a node or the cluster, so that an agent has a node run
 // it. The other commands of this package are about the connection or this process; INFO is about both.
-func (r *row) isRanByNode() bool { return r.retry > atAgent }
+func (r *row) isRunByNode() bool { return r.retry > atAgent }
 
 // changesState reports whether a command that a node runs for an agent has an effect, and so must not run twice.
 func (r *row) changesState() bool { return r.retry == withID || r.retry == sentOnce }
 
 // longRunning lists the commands that a node runs for an agent and that may legitimately take longer than
 // Config.CommitTimeout.
-var takeLong = map[string]bool{"wait": true, "waitaof": true, "save": true, "debug": true, "cluster|failover": true,
+var longRunning = map[string]bool{"wait": true, "waitaof": true, "save": true, "debug": true, "cluster|failover": true,
 	"cluster|forget": true, "session|revokeall": true}
 
 // aboutShard lists the subcommands of CLUSTER that an agent answers itself while it emulates Redis Cluster, because its
@@ -46,13 +46,13 @@ func newAgentTable(emulates bool) *table {
 	t.all(func(r *row) {
 		namesServers := strings.HasPrefix(r.full, "sentinel|") && r.full != "sentinel|ckquorum"
 		own := r.full == "info" || namesServers || emulates && aboutShard[r.full]
-		r.checkedByNode = r.run == nil || (r.isRanByNode() && r.full != "info")
+		r.checkedByNode = r.run == nil || (r.isRunByNode() && r.full != "info")
 		switch refusal := refusedByAgent[r.Container]; {
 		case refusal != nil && r.Name != "HELP":
 			r.run = func(*conn, [][]byte) (fsm.Reply, error) { return nil, refusal }
 		case r.retry == withID:
 			r.run = r.orCallNode(r.run)
-		case r.isRanByNode() && !own:
+		case r.isRunByNode() && !own:
 			r.run = r.callNode
 		}
 	})
@@ -126,7 +126,7 @@ func (r *row) callNode(c *conn, args [][]byte) (fsm.Reply, error) {
 	if r.changesState() || r.full == "acl|log" && resetsACLLog(args) {
 		call.Resend = fsm.ResendNever
 	}
-	if takeLong[r.full] {
+	if longRunning[r.full] {
 		defer c.waits.end(forEver)
 		return c.login.upstream().CallLong(c.waits.begin(forEver), call)
 	}

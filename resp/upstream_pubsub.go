@@ -47,7 +47,7 @@ func subscribeAll(ctx context.Context, upstream Upstream, kind subscriptionKind,
 func (s *Server) Deliver(to Upstream, kind uint64, name string, message fsm.Reply) {
 	if subscriptionKind(kind) == toChanges {
 		if name != "" {
-			s.entryWaiters.changed([]string{name}, false)
+			s.streamWaiters.changed([]string{name}, false)
 			return
 		}
 		s.changedUpstream(message)
@@ -87,7 +87,7 @@ func (s *Server) CutOffFrom(user Upstream, kind uint64, name string) {
 			}
 		}
 	case name != "":
-		s.entryWaiters.changed([]string{name}, false) // wake the XREAD clients, whose next read reports what is wrong
+		s.streamWaiters.changed([]string{name}, false) // wake the XREAD clients, whose next read reports what is wrong
 	default:
 		s.tracking.mu.Lock()
 		defer s.tracking.mu.Unlock()

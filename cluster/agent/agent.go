@@ -98,7 +98,7 @@ func Open(config Config) (*Agent, error) {
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.nodes = newNodes(a)
 	a.User = a.join(credentials{name: config.User, own: true}, true)
-	notify(a.wakeKeeper)
+	notify(a.wakeMaintain)
 	a.wg.Go(a.nodes.run)
 	a.wg.Go(a.tick)
 	return a, nil
@@ -115,7 +115,7 @@ func (a *Agent) tick() {
 		case now := <-ticker.C:
 			for _, u := range a.allUsers() {
 				u.outbox.Expire(now)
-				u.pool.closeIdle(now.Add(-idleTime), 1)
+				u.pool.closeIdle(now.Add(-idleConnTimeout), 1)
 			}
 			a.forgetUsers(now)
 			health.update(a, now)

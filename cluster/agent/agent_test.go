@@ -95,7 +95,7 @@ func TestUnknownKindOfSubscription(t *testing.T) {
 	e.String("news")
 	e.String("x")
 	l := &listener{User: &User{agent: &Agent{}}}
-	if err := l.hear(nil, e.Buf); !errors.Is(err, wire.ErrMalformed) {
+	if err := l.handleEvent(nil, e.Buf); !errors.Is(err, wire.ErrMalformed) {
 		t.Errorf("got %v", err)
 	}
 }

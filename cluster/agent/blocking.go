@@ -16,10 +16,10 @@ type blocking struct {
 	awaiting outbox.Awaiting
 	wake     chan struct{} // signals that the user has registered under a new incarnation
 
-	mu      sync.Mutex
-	clients map[uint64]context.CancelCauseFunc // cancels the Await of each blocked client, by its number
-	last    time.Time                          // when a client last returned from Await
-	hearing bool                               // the goroutine streamAnswers is running
+	mu        sync.Mutex
+	clients   map[uint64]context.CancelCauseFunc // cancels the Await of each blocked client, by its number
+	last      time.Time                          // when a client last returned from Await
+	streaming bool                               // the goroutine streamAnswers is running
 }
 
 // Await runs a blocking command such as BLPOP, bounded by the command's own timeout: see outbox.Awaiting. In a failover
@@ -30,9 +30,9 @@ func (u *User) Await(ctx context.Context, number uint64, call fsm.Call) (fsm.Rep
 	defer cancel(nil)
 	b.mu.Lock()
 	b.clients[number] = cancel
-	if !b.hearing {
-		b.hearing = true
-		u.agent.wg.Go(u.hearAnswers)
+	if !b.streaming {
+		b.streaming = true
+		u.agent.wg.Go(u.streamAnswers)
 	}
 	b.mu.Unlock()
 	defer func() {
@@ -43,7 +43,7 @@ func (u *User) Await(ctx context.Context, number uint64, call fsm.Call) (fsm.Rep
 	}()
 	reply, err := b.awaiting.Await(ctx, number, call)
 	if err == outbox.ErrNoLeader {
-		err = u.agent.nodes.whyLate()
+		err = u.agent.nodes.timeoutError()
 	}
 	return reply, err
 }
@@ -64,19 +64,21 @@ func (b *blocking) isIdle() bool {
 	return b.isIdleLocked()
 }
 
-func (b *blocking) isIdleLocked() bool { return len(b.clients) == 0 && time.Since(b.last) > idleTime }
+func (b *blocking) isIdleLocked() bool {
+	return len(b.clients) == 0 && time.Since(b.last) > idleConnTimeout
+}
 
 // retire reports whether streamAnswers must return because no client needs it. If so, the next Await starts it again.
 func (b *blocking) retire() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.hearing = !b.isIdleLocked()
-	return !b.hearing
+	b.streaming = !b.isIdleLocked()
+	return !b.streaming
 }
 
 // streamAnswers receives the replies for blocked clients on a connection of its own, and reconnects after a failover.
 // While it cannot connect, the clients poll. The keyspace retains their replies, so none is lost or late.
-func (u *User) hearAnswers() {
+func (u *User) streamAnswers() {
 	b := &u.blocking
 	for pause := backoff(0); u.ctx.Err() == nil; {
 		if retired := b.retire(); retired {
@@ -87,13 +89,13 @@ func (u *User) hearAnswers() {
 			continue
 		}
 		u.agent.nodes.wait(u.ctx) // without a node, polling would only make the clients fail sooner
-		c, err := u.connectWithin(u.ctx, silence)
+		c, err := u.connectWithin(u.ctx, silenceTimeout)
 		if err == nil {
-			err = u.hearAnswersAt(c)
+			err = u.streamAnswersAt(c)
 		}
 		for err == errMoved {
 			c = c.successor
-			err = u.hearAnswersAt(c)
+			err = u.streamAnswersAt(c)
 		}
 		switch {
 		case isBroken(err):
@@ -105,11 +107,11 @@ func (u *User) hearAnswers() {
 	}
 }
 
-func (u *User) hearAnswersAt(c *conn) error {
+func (u *User) streamAnswersAt(c *conn) error {
 	b := &u.blocking
 	incarnation := u.outbox.Incarnation()
 	begun := false
-	tell := func(bool) error {
+	send := func(bool) error {
 		if u.outbox.Incarnation() != incarnation || b.isIdle() {
 			return errStreamOver
 		}
@@ -122,9 +124,9 @@ func (u *User) hearAnswersAt(c *conn) error {
 		}
 		begun = true
 		defer b.awaiting.Again() // a reply may have been lost with the previous connection, so all clients ask again
-		return c.tell(agentproto.NameAwait, agentproto.Await{Secret: u.secret, Incarnation: incarnation}.Encode())
+		return c.send(agentproto.NameAwait, agentproto.Await{Secret: u.secret, Incarnation: incarnation}.Encode())
 	}
-	return u.stream(c, b.wake, tell, func(message []byte) error {
+	return u.stream(c, b.wake, send, func(message []byte) error {
 		served, err := agentproto.DecodeUnblocked(message)
 		if err == nil {
 			b.awaiting.Hear(served.Client, served.Reply)

@@ -136,7 +136,7 @@ func TestForgottenAgentIsQuiet(t *testing.T) {
 		if _, err := a.Await(t.Context(), 1, command("BLPOP q 0")); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(2 * idleTime)
+		time.Sleep(2 * idleConnTimeout)
 		before := asked.Load()
 		time.Sleep(time.Minute)
 		if n := asked.Load(); before == 0 || n != before {

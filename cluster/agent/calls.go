@@ -21,7 +21,7 @@ func (u *User) Call(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
 // CallLong is Call for a command that may run indefinitely, such as WAIT. Config.Timeout bounds only each wait for a
 // connection.
 func (u *User) CallLong(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
-	return u.call(ctx, u.takeSpare, call)
+	return u.call(ctx, u.takeForLongCall, call)
 }
 
 func (u *User) call(ctx context.Context, get func(context.Context) (*conn, error), call fsm.Call) (reply fsm.Reply, err error) {
@@ -57,8 +57,8 @@ func (u *User) callOnce(ctx context.Context, get func(context.Context) (*conn, e
 }
 
 func (c *conn) call(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
-	if _, bounded := ctx.Deadline(); !bounded && !c.pulses {
-		c.patience = forever
+	if _, bounded := ctx.Deadline(); !bounded && !c.keepalives {
+		c.idleTimeout = forever
 	}
 	return c.ask(agentproto.NameCall, agentproto.EncodeCall(call))
 }

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	pulseInterval = 250 * time.Millisecond // interval at which a node sends keepalives while it works on a request
-	silence       = time.Second            // a connection that is silent this long during a request is replaced
+	keepaliveInterval = 250 * time.Millisecond // interval at which a node sends keepalives while it works on a request
+	silenceTimeout    = time.Second            // a connection that is silent this long during a request is replaced
 
 	// A node sends no keepalive until it has the whole request, which may still be in the buffers of a proxy before a
 	// slow link. The timeout of a request therefore grows by its length divided by slowLink, up to longestDrain.
@@ -30,19 +30,19 @@ type conn struct {
 	socket *flow.Conn
 	node   *node
 
-	process  string        // run id of the node's process; "" before protocol 2
-	pulses   bool          // the node sends keepalives on this connection
-	patience time.Duration // how long the node may be silent while an answer is due
-	greeted  time.Duration // round trip of the first request, PULSE
-	welcome  welcome
-	cluster  string // id of the node's cluster; "" if unknown
+	runID        string        // run id of the node's process; "" before protocol 2
+	keepalives   bool          // the node sends keepalives on this connection
+	idleTimeout  time.Duration // how long the node may be silent while an answer is due
+	greetingTime time.Duration // round trip of the first request, PULSE
+	welcome      welcome
+	cluster      string // id of the node's cluster; "" if unknown
 
-	since     atomic.Int64 // Unix nanoseconds at which the in-flight request began; 0 if there is none
-	closed    atomic.Bool
-	onClose   func()               // releases the connection's place in MaxConns; nil for a connection of the monitor
-	pool      atomic.Pointer[pool] // the pool whose count includes this connection; nil if there is none
-	idleSince time.Time
-	successor *conn // the connection on which a stream continues after a move: see User.stream
+	waitingSince atomic.Int64 // Unix nanoseconds at which the in-flight request began; 0 if there is none
+	closed       atomic.Bool
+	onClose      func()               // releases the connection's place in MaxConns; nil for a connection of the monitor
+	pool         atomic.Pointer[pool] // the pool whose count includes this connection; nil if there is none
+	idleSince    time.Time
+	successor    *conn // the connection on which a stream continues after a move: see User.stream
 }
 
 // Close closes the connection, and may be called several times. It bypasses TLS, whose closing alert could block on a
@@ -64,21 +64,21 @@ func (c *conn) Close() {
 // connection, and a node at maxclients would allow no new one.
 func (c *conn) within(ctx context.Context, exchange func(*conn) error) error {
 	begun := time.Now()
-	c.since.Store(begun.UnixNano())
+	c.waitingSince.Store(begun.UnixNano())
 	stop := context.AfterFunc(ctx, func() {
 		grace := time.Until(begun.Add(answerTimeout))
 		if context.Cause(ctx) == context.DeadlineExceeded {
 			grace = 0
 		}
 		time.AfterFunc(grace, func() {
-			if c.since.CompareAndSwap(begun.UnixNano(), 0) {
+			if c.waitingSince.CompareAndSwap(begun.UnixNano(), 0) {
 				c.Close()
 			}
 		})
 	})
 	defer stop()
 	err := exchange(c)
-	if !c.since.CompareAndSwap(begun.UnixNano(), 0) {
+	if !c.waitingSince.CompareAndSwap(begun.UnixNano(), 0) {
 		c.Close()
 	}
 	return err
@@ -86,8 +86,8 @@ func (c *conn) within(ctx context.Context, exchange func(*conn) error) error {
 
 // ask sends a request of the agent protocol and returns the answer, whose memory belongs to the caller.
 func (c *conn) ask(kind string, message []byte) ([]byte, error) {
-	c.socket.Expect(c.patience + min(time.Duration(len(message))*time.Second/slowLink, longestDrain))
-	err := c.tell(kind, message)
+	c.socket.SetIdleTimeout(c.idleTimeout + min(time.Duration(len(message))*time.Second/slowLink, longestDrain))
+	err := c.send(kind, message)
 	if err == nil {
 		return c.receive()
 	}
@@ -96,7 +96,7 @@ func (c *conn) ask(kind string, message []byte) ([]byte, error) {
 	}
 	// The write may have failed because the node rejected the message, in which case it sent the reason before it
 	// closed the connection.
-	c.socket.Expect(0)
+	c.socket.SetIdleTimeout(0)
 	if _, refusal := c.receive(); errcode.Has(refusal, "ERR") {
 		return nil, refusal
 	}
@@ -105,7 +105,7 @@ func (c *conn) ask(kind string, message []byte) ([]byte, error) {
 
 // send sends a request of the agent protocol without waiting for an answer. It fails with errTooLong if the node would
 // reject the size.
-func (c *conn) tell(kind string, message []byte) error {
+func (c *conn) send(kind string, message []byte) error {
 	if limit := c.welcome.MaxMessage; limit > 0 && len(message) > limit {
 		return errTooLong
 	}
@@ -115,7 +115,7 @@ func (c *conn) tell(kind string, message []byte) error {
 
 // do runs an ordinary Redis command, and returns its reply as receive does.
 func (c *conn) do(words ...string) ([]byte, error) {
-	c.socket.Expect(c.patience)
+	c.socket.SetIdleTimeout(c.idleTimeout)
 	c.resp.AddWords(words...)
 	if err := c.flush(); err != nil {
 		return nil, err

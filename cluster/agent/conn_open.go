@@ -32,9 +32,9 @@ const loginTimeout = 6 * time.Second
 // dial connects to a node, logs in, and learns the node's cluster. A connection for the monitor gets no keepalives,
 // because the monitor measures how fast the node itself answers. authTimeout is the timeout of AUTH on a connection
 // without keepalives.
-func (a *Agent) dial(ctx context.Context, n *node, who login, monitor bool, patience time.Duration) (*conn, error) {
-	return a.reach(ctx, n, !monitor, func(c *conn) error {
-		if err := a.logIn(c, who, patience); err != nil {
+func (a *Agent) dial(ctx context.Context, n *node, who login, forMonitor bool, authTimeout time.Duration) (*conn, error) {
+	return a.openConn(ctx, n, !forMonitor, func(c *conn) error {
+		if err := a.logIn(c, who, authTimeout); err != nil {
 			return err
 		}
 		if _, err := a.open(c, "CLIENT", "SETNAME", a.config.Name); err != nil { // ignore a refusal: not every user may set a name
@@ -48,8 +48,8 @@ func (a *Agent) dial(ctx context.Context, n *node, who login, monitor bool, pati
 // Only the first connection resolves the node's name, so later ones do not wait for a slow DNS server, and reach the
 // same node if the name has several addresses. With an error it also returns the closed connection, if there was one,
 // which holds what the node has reported so far.
-func (a *Agent) reach(ctx context.Context, n *node, pulses bool, begin func(*conn) error) (*conn, error) {
-	timeout := a.reachTimeout(n)
+func (a *Agent) openConn(ctx context.Context, n *node, keepalives bool, begin func(*conn) error) (*conn, error) {
+	timeout := a.openTimeout(n)
 	nc, err := a.dialTCP(*cmp.Or(n.endpoint.Load(), &n.address), n.distance(), timeout)
 	if err != nil {
 		return nil, dialError(err)
@@ -57,7 +57,7 @@ func (a *Agent) reach(ctx context.Context, n *node, pulses bool, begin func(*con
 	if remote, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
 		n.endpoint.CompareAndSwap(nil, new(remote.String()))
 	}
-	c := &conn{socket: &flow.Conn{Conn: nc}, node: n, patience: a.nodes.timeout(timeout)}
+	c := &conn{socket: &flow.Conn{Conn: nc}, node: n, idleTimeout: a.nodes.timeout(timeout)}
 	nc = c.socket
 	if a.config.TLS != nil {
 		nc = tls.Client(nc, a.config.TLS(n.address))
@@ -67,7 +67,7 @@ func (a *Agent) reach(ctx context.Context, n *node, pulses bool, begin func(*con
 	defer cancel()
 	defer context.AfterFunc(n.used, cancel)()
 	stop := context.AfterFunc(ctx, func() { c.socket.Close() })
-	err = c.greet(pulses)
+	err = c.greet(keepalives)
 	if err == nil {
 		err = begin(c)
 	}
@@ -83,18 +83,18 @@ func (a *Agent) reach(ctx context.Context, n *node, pulses bool, begin func(*con
 
 // greet sends PULSE, the first request, which needs no login. A node of protocol 1 answers with an error, which equally
 // shows that it is alive.
-func (c *conn) greet(pulses bool) error {
+func (c *conn) greet(keepalives bool) error {
 	var keepalive agentproto.Keepalive
-	if pulses {
-		keepalive.Interval = pulseInterval
+	if keepalives {
+		keepalive.Interval = keepaliveInterval
 	}
 	begun := time.Now()
-	process, err := c.ask(agentproto.NameKeepalive, keepalive.Encode())
-	c.greeted = time.Since(begun)
+	runID, err := c.ask(agentproto.NameKeepalive, keepalive.Encode())
+	c.greetingTime = time.Since(begun)
 	if err != errMaxClients && errcode.Has(err, "ERR", "NOAUTH") {
 		return nil
 	}
-	c.process, c.pulses = string(process), pulses
+	c.runID, c.keepalives = string(runID), keepalives
 	return err
 }
 
@@ -107,9 +107,9 @@ type login struct {
 
 // logIn logs a connection in with the ticket, or else with the password. Unlike the password, the ticket survives a
 // rotation, and the node does not throttle it.
-func (a *Agent) logIn(c *conn, who login, patience time.Duration) error {
+func (a *Agent) logIn(c *conn, who login, authTimeout time.Duration) error {
 	var resumed error
-	if who.ticket != 0 && c.process != "" {
+	if who.ticket != 0 && c.runID != "" {
 		_, resumed = c.ask(agentproto.NameResume, agentproto.Resume{User: who.name, Secret: who.secret, Ticket: who.ticket}.Encode())
 		if !errcode.Has(resumed, "FORGOTTEN", "CLUSTERDOWN") {
 			return resumed
@@ -119,10 +119,10 @@ func (a *Agent) logIn(c *conn, who login, patience time.Duration) error {
 	if auth == nil {
 		return err
 	}
-	if !c.pulses {
-		usual := c.patience
-		defer func() { c.patience = usual }()
-		c.patience = patience + 2*c.greeted
+	if !c.keepalives {
+		usual := c.idleTimeout
+		defer func() { c.idleTimeout = usual }()
+		c.idleTimeout = authTimeout + 2*c.greetingTime
 	}
 	_, err = c.do(auth...)
 	switch {
@@ -194,7 +194,7 @@ func readWelcome(answer []byte) (w welcome, err error) {
 func (c *conn) identify() error {
 	id, named := c.welcome.ClusterID, c.welcome.HasClusterID
 	if !named {
-		c.patience = busyTimeout // CLUSTER INFO waits for a running script
+		c.idleTimeout = busyTimeout // CLUSTER INFO waits for a running script
 		info, err := c.do("CLUSTER", "INFO")
 		if isBroken(err) {
 			return err

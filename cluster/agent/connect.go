@@ -22,7 +22,7 @@ func (a *Agent) connect(ctx context.Context, who login) (*conn, error) {
 		case !isBroken(err) && !isUnfit(err):
 			return c, err
 		case ctx.Err() != nil:
-			return nil, a.nodes.whyLate()
+			return nil, a.nodes.timeoutError()
 		}
 		n.report(err)
 		pause.wait(ctx, n)
@@ -38,7 +38,7 @@ func (a *Agent) connectTo(ctx context.Context, n *node, who login) (*conn, error
 		n.fullAt.Store(time.Now().UnixNano())
 	}
 	if err == errMaxClients || isGone(err) && ctx.Err() == nil {
-		n.deny()
+		n.recordDenied()
 	}
 	err = a.nodes.admit(n, c, err)
 	if err != nil {
@@ -89,9 +89,9 @@ func (a *Agent) takeSlot(ctx context.Context) bool {
 
 // idleTimeoutFor returns how long a connection may be silent while an answer is due. Without keepalives, a slow answer
 // looks like a dead connection, so the timeout is then the command's own.
-func (a *Agent) patience(c *conn) time.Duration {
-	if c.pulses {
-		return a.nodes.timeout(silence) + c.node.leeway()
+func (a *Agent) idleTimeoutFor(c *conn) time.Duration {
+	if c.keepalives {
+		return a.nodes.timeout(silenceTimeout) + c.node.timeoutMargin()
 	}
 	return a.config.Timeout
 }

@@ -32,9 +32,9 @@ func (s *nodes) plan() overlap.Plan {
 	toNode := s.distance()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	plan := s.said.Plan
+	plan := s.lastWelcome.Plan
 	path := plan.Path
-	path.Trip = toNode - 2*slack(0) // the monitor's round trips are few and include work, so they overstate the distance
+	path.Trip = toNode - 2*tolerance(0) // the monitor's round trips are few and include work, so they overstate the distance
 	s.toNode = s.toNode.Next(path)
 	plan.Trip = max(plan.Trip, toNode)
 	plan.Distant = plan.Distant || s.toNode.Distant
@@ -47,7 +47,7 @@ func (s *nodes) notePlan(from *node, plan overlap.Plan) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if from == s.current {
-		s.said.Plan = plan
+		s.lastWelcome.Plan = plan
 	}
 }
 
@@ -66,19 +66,19 @@ func (n *node) distance() time.Duration {
 
 // timeoutMargin returns what the agent adds to its timeouts at a node, so that neither distance nor jitter makes the
 // node look dead. It is twice the slowest recent round trip, within a bound.
-func (n *node) leeway() time.Duration {
+func (n *node) timeoutMargin() time.Duration {
 	slowest := time.Duration(n.trips.most.Load())
 	return 2 * min(slowest, n.distance()+answerTimeout)
 }
 
 // openTimeout returns the timeout for each step of opening a connection. For a node of unknown distance it grows with
 // Config.Timeout, which therefore decides how far away nodes may be.
-func (a *Agent) reachTimeout(n *node) time.Duration {
+func (a *Agent) openTimeout(n *node) time.Duration {
 	const share = 20
 	if n.distance() == 0 {
 		return max(dialTimeout, a.config.Timeout/share)
 	}
-	return dialTimeout + n.leeway()
+	return dialTimeout + n.timeoutMargin()
 }
 
 // roundTrips holds the monitor's latest round trips to a node. Only one goroutine at a time calls add, and any may read
@@ -96,20 +96,20 @@ func (r *roundTrips) add(trip time.Duration) {
 }
 
 // measurement is the measured distance of one node.
-type reading struct {
+type measurement struct {
 	node     *node
-	process  string // run id of the node's process; "" before protocol 2
+	runID    string // run id of the node's process; "" before protocol 2
 	distance time.Duration
 
 	// spread is the range of the fastest quarter of the samples. If those disagree, even the fastest has probably
 	// waited for a processor, and the node may be nearer by about as much.
-	doubt time.Duration
+	spread time.Duration
 }
 
 // measure pings a node on a connection of its own, without a login. It returns nil if the node does not answer.
-func (s *nodes) measure(ctx context.Context, n *node) *reading {
+func (s *nodes) measure(ctx context.Context, n *node) *measurement {
 	var trips []time.Duration
-	c, err := s.agent.reach(ctx, n, false, func(c *conn) error {
+	c, err := s.agent.openConn(ctx, n, false, func(c *conn) error {
 		for range samples {
 			ctxtime.Sleep(ctx, samplePause)
 			begun := time.Now()
@@ -126,7 +126,7 @@ func (s *nodes) measure(ctx context.Context, n *node) *reading {
 	}
 	c.Close()
 	slices.Sort(trips)
-	return &reading{node: n, process: c.process, distance: trips[0], doubt: trips[samples/4-1] - trips[0]}
+	return &measurement{node: n, runID: c.runID, distance: trips[0], spread: trips[samples/4-1] - trips[0]}
 }
 
 // ping returns the command line of AGENT PING, which also reports a measured distance to the node.
@@ -137,7 +137,7 @@ func ping(distance time.Duration) []string {
 // distanceReport returns the PING that the monitor sends before each check, so that the console can show the agent's
 // distance. It returns nil for a node of protocol 1, which would count an error.
 func (n *node) distanceReport() []string {
-	if n.monitor.process == "" {
+	if n.monitorConn.runID == "" {
 		return nil
 	}
 	return ping(n.distance())
@@ -145,10 +145,10 @@ func (n *node) distanceReport() []string {
 
 // tolerance returns how much two measurements of a distance may differ. Twice the least tolerance is below the 0.3 ms
 // between close zones.
-func slack(distance time.Duration) time.Duration { return max(100*time.Microsecond, distance/6) }
+func tolerance(distance time.Duration) time.Duration { return max(100*time.Microsecond, distance/6) }
 
 // ties reports whether distance is at most other, within the tolerance of a measurement.
-func ties(distance, other time.Duration) bool { return distance <= other+slack(other) }
+func ties(distance, other time.Duration) bool { return distance <= other+tolerance(other) }
 
 // isWorthLeaving reports whether another node, at distance there, is clearly nearer than n, at distance here. If the
 // agent has moved to n, the difference must be twice the tolerance, so that a distance near the limit does not make the
@@ -156,7 +156,7 @@ func ties(distance, other time.Duration) bool { return distance <= other+slack(o
 // stays.
 func (n *node) isWorthLeaving(here, there time.Duration) bool {
 	if n.isChosen {
-		return there+2*slack(there) < here
+		return there+2*tolerance(there) < here
 	}
 	return !ties(here, there)
 }

@@ -9,7 +9,7 @@ import (
 
 // dumpIdleTimeout is how long a dump may stall. Without an EOF marker, a node first computes the file's length, and
 // sends nothing meanwhile.
-const dumpSilence = 10 * time.Minute
+const dumpIdleTimeout = 10 * time.Minute
 
 // Dump streams a node's raw answer to SYNC, or to PSYNC if position is set. With eofMark, the file ends with a marker
 // instead of beginning with its length.
@@ -34,7 +34,7 @@ func (u *User) Dump(ctx context.Context, position, eofMark bool) (io.ReadCloser,
 		u.drop(c, err)
 		return nil, err
 	}
-	c.socket.Expect(dumpSilence)
+	c.socket.SetIdleTimeout(dumpIdleTimeout)
 	return &dump{c: c}, nil
 }
 

@@ -72,7 +72,7 @@ func decodeError(reply fsm.Reply) error {
 
 // denialsToUncertain replaces NOPERM with UNCERTAIN in the replies to resent commands, because an earlier attempt may
 // have run while the user still had the permission.
-func doubtDenials(replies []fsm.Reply) {
+func denialsToUncertain(replies []fsm.Reply) {
 	for i, reply := range replies {
 		if errcode.InReply(reply, "NOPERM") {
 			replies[i] = fsm.ErrorReply(outbox.ErrUncertain)

@@ -37,18 +37,18 @@ type Subscription struct {
 type events struct {
 	wake chan struct{}
 
-	mu        sync.Mutex
-	wanted    map[Subscription]int      // number of clients that have each subscription
-	changed   map[Subscription]struct{} // subscriptions whose number of clients has not been sent to the node yet
-	ended     map[Subscription]error    // the node's error for each wanted subscription that it refuses
-	next      *round                    // will confirm the subscriptions in changed; nil if there are none
-	told      []*round                  // confirmations of changes that were sent but not answered yet
-	last      time.Time                 // when a subscription last changed
-	listening bool                      // the goroutine listen is running
+	mu          sync.Mutex
+	wanted      map[Subscription]int      // number of clients that have each subscription
+	changed     map[Subscription]struct{} // subscriptions whose number of clients has not been sent to the node yet
+	ended       map[Subscription]error    // the node's error for each wanted subscription that it refuses
+	next        *confirmation             // will confirm the subscriptions in changed; nil if there are none
+	unconfirmed []*confirmation           // confirmations of changes that were sent but not answered yet
+	last        time.Time                 // when a subscription last changed
+	listening   bool                      // the goroutine listen is running
 }
 
 // confirmation lets the callers of Subscribe wait until a node has confirmed or refused their changes.
-type round struct {
+type confirmation struct {
 	done chan struct{}
 	err  error
 }
@@ -67,9 +67,9 @@ func (u *User) Subscribe(ctx context.Context, to Subscription, clients int) erro
 	select {
 	case <-r.done:
 	case <-timer.C:
-		return u.agent.nodes.whyLate()
+		return u.agent.nodes.timeoutError()
 	case <-ctx.Done():
-		return u.agent.nodes.whyLate()
+		return u.agent.nodes.timeoutError()
 	case <-u.ctx.Done():
 		return outbox.ErrClosed
 	}
@@ -81,13 +81,13 @@ func (u *User) Subscribe(ctx context.Context, to Subscription, clients int) erro
 	return e.ended[to]
 }
 
-func (u *User) change(to Subscription, clients int) *round {
+func (u *User) change(to Subscription, clients int) *confirmation {
 	e := &u.events
 	defer notify(e.wake)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.next == nil {
-		e.next = &round{done: make(chan struct{})}
+		e.next = &confirmation{done: make(chan struct{})}
 		e.changed = map[Subscription]struct{}{}
 	}
 	e.changed[to] = struct{}{}
@@ -118,7 +118,7 @@ func (e *events) take(all bool) map[Subscription]int {
 		}
 	}
 	if e.next != nil {
-		e.told = append(e.told, e.next)
+		e.unconfirmed = append(e.unconfirmed, e.next)
 	}
 	e.next, e.changed = nil, nil
 	return changes
@@ -128,11 +128,11 @@ func (e *events) take(all bool) map[Subscription]int {
 func (e *events) settle(err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, r := range e.told {
+	for _, r := range e.unconfirmed {
 		r.err = err
 		close(r.done)
 	}
-	e.told = nil
+	e.unconfirmed = nil
 }
 
 // refuse records that the node does not serve a subscription. The refusal lasts until the subscription's last client
@@ -168,7 +168,7 @@ func (e *events) toChanges() (all []Subscription) {
 func (e *events) isIdle() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return len(e.wanted) == 0 && time.Since(e.last) >= idleTime
+	return len(e.wanted) == 0 && time.Since(e.last) >= idleConnTimeout
 }
 
 // retire reports whether listen must return because there is no subscription. If so, the next change starts it again.
@@ -179,6 +179,6 @@ func (e *events) retire() bool {
 		return false
 	}
 	e.listening = false
-	e.next, e.changed, e.told = nil, nil, nil
+	e.next, e.changed, e.unconfirmed = nil, nil, nil
 	return true
 }

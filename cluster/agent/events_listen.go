@@ -50,7 +50,7 @@ type listener struct {
 
 	mu         sync.Mutex
 	received   positions // what has arrived from each source; nil until a node has confirmed the subscriptions
-	heard      time.Time // when a connection without a gap last received a message or a confirmation
+	completeAt time.Time // when a connection without a gap last received a message or a confirmation
 	node       *node     // the node that last confirmed the subscriptions
 	complete   bool      // the current connection has been confirmed, so it has no gap
 	unanswered int       // number of LISTEN requests on the current connection that await their confirmation
@@ -76,17 +76,17 @@ func (u *User) listen() {
 			l.received = nil
 		case err == errMaxClients, errcode.Has(err, "CLUSTERDOWN"):
 			ctxtime.Sleep(u.ctx, dialPause)
-		case isBroken(err) && (c.pulses || l.complete || c.node.used.Err() != nil):
+		case isBroken(err) && (c.keepalives || l.complete || c.node.used.Err() != nil):
 			pause.wait(u.ctx, c.node)
 		case isBroken(err) && l.misses < maxMisses:
 			// A node of protocol 1 closes the connection because of a long message, and again when it replays that
 			// message, so the retries are bounded.
 			l.misses++
 			pause.wait(u.ctx, c.node)
-		case errcode.Has(err, "MISSED") && (c.pulses || c.node != l.node) && time.Since(l.heard) < retention && l.misses < maxMisses:
+		case errcode.Has(err, "MISSED") && (c.keepalives || c.node != l.node) && time.Since(l.completeAt) < retention && l.misses < maxMisses:
 			l.misses++
 			c.node.report(errLacksMessages)
-			ctxtime.Sleep(c.node.used, silence)
+			ctxtime.Sleep(c.node.used, silenceTimeout)
 		default:
 			l.giveUp(err)
 		}
@@ -113,7 +113,7 @@ func (l *listener) giveUp(why error) {
 func (l *listener) listenAt(c *conn) error {
 	l.complete, l.unanswered = false, 0
 	first, last := true, false
-	tell := func(ping bool) error {
+	send := func(ping bool) error {
 		if l.events.isIdle() {
 			return errStreamOver
 		}
@@ -127,14 +127,14 @@ func (l *listener) listenAt(c *conn) error {
 			}
 		}
 		for _, message := range l.update(first, ping) {
-			if err := c.tell(agentproto.NameListen, message); err != nil {
+			if err := c.send(agentproto.NameListen, message); err != nil {
 				return err
 			}
 		}
 		first = false
 		return nil
 	}
-	return l.stream(c, l.events.wake, tell, func(message []byte) error { return l.hear(c.node, message) })
+	return l.stream(c, l.events.wake, send, func(message []byte) error { return l.handleEvent(c.node, message) })
 }
 
 func (l *listener) isAnswered() bool {
@@ -155,7 +155,7 @@ func (l *listener) update(first, ping bool) (messages [][]byte) {
 	changes := l.events.take(first)
 	m := agentproto.Listen{Resumes: first && l.received != nil}
 	if m.Resumes {
-		m.Away, m.Received = time.Since(l.heard), l.received.complete()
+		m.Away, m.Received = time.Since(l.completeAt), l.received.complete()
 	}
 	size := 0
 	for to, clients := range changes {
@@ -176,7 +176,7 @@ func (l *listener) update(first, ping bool) (messages [][]byte) {
 }
 
 // handleEvent decodes an event that a node has pushed, and passes it to the Listener unless it is a duplicate.
-func (l *listener) hear(from *node, message []byte) error {
+func (l *listener) handleEvent(from *node, message []byte) error {
 	listener := l.agent.config.Listener
 	event, err := agentproto.DecodeEvent(message)
 	if err != nil {
@@ -233,7 +233,7 @@ func (l *listener) confirm(from *node, sent []status.Position) {
 		return
 	}
 	l.complete = true
-	l.heard, l.node = time.Now(), from
+	l.completeAt, l.node = time.Now(), from
 	l.misses = 0
 	l.events.settle(nil)
 	notify(l.events.wake)
@@ -244,7 +244,7 @@ func (l *listener) note(source string, number uint64, to Subscription) (isNew bo
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.complete {
-		l.heard = time.Now()
+		l.completeAt = time.Now()
 	}
 	return l.received.note(source, number, to)
 }

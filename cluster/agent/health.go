@@ -25,15 +25,15 @@ type Health struct {
 // even if the nodes refuse its user, because it is meant for clients that log in themselves.
 func (a *Agent) Health() Health {
 	refused := !a.LoggedIn() && !a.anonymous.Load()
-	stuck := a.watcher().writes.stuck.Load()
+	stuck := a.monitorUser().writes.stuck.Load()
 	s := a.nodes
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	h := Health{HasNode: s.current != nil, Failovers: s.left, Moves: s.moves, Distance: s.current.distance()}
+	h := Health{HasNode: s.current != nil, Failovers: s.failovers, Moves: s.moves, Distance: s.current.distance()}
 	h.TouchReads = a.routes.Total(routes.TouchRead)
 	h.PasswordRefused = refused || a.rotated.Load() && !a.anonymous.Load()
 	if h.HasNode {
-		h.Node = s.said.NodeID
+		h.Node = s.lastWelcome.NodeID
 	}
 	switch {
 	case !h.HasNode:
@@ -42,9 +42,9 @@ func (a *Agent) Health() Health {
 		h.Err = errors.New("the nodes refuse the agent's user or password")
 	case !s.accepted.Load() && a.LoggedIn():
 		h.Err = errors.New("the agent's node has not answered its login yet")
-	case s.accepted.Load() && !s.said.HasLeader:
+	case s.accepted.Load() && !s.lastWelcome.HasLeader:
 		h.Err = errors.New("the agent's node knows no leader")
-	case s.current.starves():
+	case s.current.deniesConns():
 		h.Err = errors.New("the agent's node admits no connections; it may have reached maxclients")
 	case a.config.Source == "" && a.limits.Load().settings[status.TruthSetting] == string(status.Source):
 		h.Err = errors.New("the cluster is a copy in a migration from Redis, and the agent lacks --migrate-from")

@@ -13,7 +13,7 @@ import (
 
 // foreignNode records that a login has found a node outside the agent's cluster. A search cannot find that out by
 // itself if the node refuses the agent's own user.
-type stranger struct {
+type foreignNode struct {
 	cluster string // id of the node's cluster; "" if it is not a member of any
 	at      time.Time
 }
@@ -26,7 +26,7 @@ func (s *nodes) admit(n *node, c *conn, err error) error {
 	defer s.mu.Unlock()
 	switch {
 	case err == errNoMember:
-		s.strangers[n.address] = stranger{at: time.Now()}
+		s.foreignNodes[n.address] = foreignNode{at: time.Now()}
 		return err
 	case err != nil:
 		return err
@@ -34,11 +34,11 @@ func (s *nodes) admit(n *node, c *conn, err error) error {
 		s.cluster = c.cluster
 	case c.cluster != "" && c.cluster != s.cluster:
 		c.Close()
-		s.strangers[n.address] = stranger{c.cluster, time.Now()}
+		s.foreignNodes[n.address] = foreignNode{c.cluster, time.Now()}
 		return unfitError{fmt.Errorf("it belongs to cluster %s, not to %s", c.cluster, s.cluster)}
 	}
 	c.cluster = s.cluster
-	clear(s.strangers)
+	clear(s.foreignNodes)
 	return nil
 }
 
@@ -48,10 +48,10 @@ func (s *nodes) clusterID() string {
 	return s.cluster
 }
 
-func (s *nodes) stranger(address string) stranger {
+func (s *nodes) foreignNode(address string) foreignNode {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.strangers[address]
+	return s.foreignNodes[address]
 }
 
 // adopt makes a cluster the agent's own, and fails the blocked clients of the previous one. It is called while no node
@@ -63,7 +63,7 @@ func (s *nodes) adopt(cluster string) {
 		s.mu.Unlock()
 		return
 	}
-	s.cluster, s.said.Addresses = cluster, nil
+	s.cluster, s.lastWelcome.Addresses = cluster, nil
 	s.mu.Unlock()
 	switch {
 	case old == "":
@@ -83,33 +83,33 @@ func (f *search) clusterOf(n *node) string {
 	switch {
 	case n == nil:
 		return ""
-	case n.monitor == nil:
-		return f.stranger(n.address).cluster
+	case n.monitorConn == nil:
+		return f.foreignNode(n.address).cluster
 	}
-	return n.monitor.cluster
+	return n.monitorConn.cluster
 }
 
 // isOf reports whether a node has accepted the agent's login and may belong to the given cluster. An unknown id matches
 // any.
 func (f *search) isOf(n *node, cluster string) bool {
-	return n.monitor != nil && (cluster == "" || n.monitor.cluster == "" || n.monitor.cluster == cluster)
+	return n.monitorConn != nil && (cluster == "" || n.monitorConn.cluster == "" || n.monitorConn.cluster == cluster)
 }
 
 // mayBeStaleSingleton reports whether a node claims to be its cluster's only member, while another node reports more
 // members or has yet to answer. Such a node may run from a VM snapshot taken before the cluster grew. It then leads,
 // and its peers cannot stop it if its bus is back on loopback.
-func (f *search) mayBeOutgrown(n *node, cluster string) bool {
-	if n.monitor.welcome.members != 1 {
+func (f *search) mayBeStaleSingleton(n *node, cluster string) bool {
+	if n.monitorConn.welcome.members != 1 {
 		return false
 	}
 	for _, other := range f.answers {
-		if other != nil && f.isOf(other, cluster) && other.monitor.welcome.members > 1 {
+		if other != nil && f.isOf(other, cluster) && other.monitorConn.welcome.members > 1 {
 			return true
 		}
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return !f.settled || f.current != nil && f.nodes.cluster == cluster && f.said.members > 1
+	return !f.settled || f.current != nil && f.nodes.cluster == cluster && f.lastWelcome.members > 1
 }
 
 // cluster returns the id of the cluster whose nodes the agent may use:
@@ -169,7 +169,7 @@ func mostNamed(clusters []string) (most string, votes int) {
 
 // reportForeignNodes tells the log and the clients that the agent has no node because those that answer belong to
 // another cluster.
-func (f *search) reportStrangers(cluster string) {
+func (f *search) reportForeignNodes(cluster string) {
 	if !f.settled {
 		return
 	}

@@ -39,7 +39,7 @@ func (u *User) Login(ctx context.Context, name, password string) (*User, error) 
 	}
 	other := a.join(who, true)
 	other.adopt(c)
-	notify(other.wakeKeeper)
+	notify(other.wakeMaintain)
 	return other, nil
 }
 
@@ -59,8 +59,8 @@ func (u *User) verifyShared(ctx context.Context) error {
 	return err
 }
 
-func (u *User) sendLogins(ctx context.Context, count int, _ []byte) (outcome, error) {
-	return outcome{replies: make([]fsm.Reply, count)}, u.verify(ctx)
+func (u *User) sendLogins(ctx context.Context, count int, _ []byte) (batchResult, error) {
+	return batchResult{replies: make([]fsm.Reply, count)}, u.verify(ctx)
 }
 
 // verify has a node check the user's password. It borrows a pooled connection, so an application that logs in for each
@@ -93,15 +93,15 @@ func (u *User) verifyAlone(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if u.ticket.Load() != 0 && c.process != "" {
-		err = c.within(ctx, question(agentproto.NameTicket, u.identity(), new([]byte)))
+	if u.ticket.Load() != 0 && c.runID != "" {
+		err = c.within(ctx, exchangeOf(agentproto.NameTicket, u.identity(), new([]byte)))
 	}
 	switch {
 	case err == nil:
 		u.adopt(c)
 		return nil
 	case isBroken(err):
-		err = u.agent.nodes.whyLate()
+		err = u.agent.nodes.timeoutError()
 	case errcode.Has(err, "NOAUTH"):
 		err = errWrongPass
 	}
@@ -140,7 +140,7 @@ func (u *User) renewTicket() error {
 		}
 	}
 	_, err := u.pooled(u.ctx, func(c *conn) error {
-		if c.process == "" {
+		if c.runID == "" {
 			return nil
 		}
 		answer, err := c.ask(agentproto.NameTicket, u.identity())
@@ -157,22 +157,22 @@ func (u *User) renewTicket() error {
 func (u *User) identity() []byte { return agentproto.Identity{Secret: u.secret}.Encode() }
 
 const (
-	keepInterval  = 5 * time.Second  // how often an idle user's last connection is used, so that no middlebox drops it
-	renewInterval = 15 * time.Second // how often a registration and a ticket are renewed; both expire after a minute
+	maintainInterval = 5 * time.Second  // how often an idle user's last connection is used, so that no middlebox drops it
+	renewInterval    = 15 * time.Second // how often a registration and a ticket are renewed; both expire after a minute
 )
 
 // maintain runs until the user closes. It renews the user's ticket and registration, and notices a lost login, even
 // while no client sends anything.
-func (u *User) keep() {
+func (u *User) maintain() {
 	if _, err := u.agent.nodes.wait(u.ctx); err != nil {
 		return
 	}
-	ticker := time.NewTicker(keepInterval)
+	ticker := time.NewTicker(maintainInterval)
 	defer ticker.Stop()
 	var renewed time.Time
 	for {
 		select {
-		case <-u.wakeKeeper:
+		case <-u.wakeMaintain:
 		case <-ticker.C:
 			u.checkLogin()
 		case <-u.ctx.Done():
@@ -183,7 +183,7 @@ func (u *User) keep() {
 				renewed = time.Now()
 			}
 		}
-		u.keepWriting()
+		u.renewRegistration()
 	}
 }
 
@@ -191,7 +191,7 @@ func (u *User) keep() {
 // that an operator learns of a missed rotation before the next restart.
 func (u *User) checkLogin() {
 	switch {
-	case u.agent.nodes.whyLate() == outbox.ErrNoLeader:
+	case u.agent.nodes.timeoutError() == outbox.ErrNoLeader:
 		// Without a leader the node cannot check a password, and a node of protocol 1 would refuse READONLY reads after
 		// an AUTH.
 		u.refresh(u.ctx)

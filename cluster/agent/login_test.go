@@ -56,9 +56,9 @@ func TestLateRefusals(t *testing.T) {
 }
 
 // An agent whose own user cannot log in notices as soon as others that its node does not answer any more.
-func TestSilentNodeOfStranger(t *testing.T) { synctest.Test(t, testSilentNodeOfStranger) }
+func TestSilentForeignNode(t *testing.T) { synctest.Test(t, testSilentForeignNode) }
 
-func testSilentNodeOfStranger(t *testing.T) {
+func testSilentForeignNode(t *testing.T) {
 	var silent atomic.Int32 // number of the node; 0 for none
 	ended := make(chan struct{})
 	defer close(ended)
@@ -191,7 +191,7 @@ func TestConnectionOutlivesCommand(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			a := &Agent{config: Config{Dial: func(string, time.Duration) (net.Conn, error) { return nc, nil }}}
 			a.nodes = newNodes(a)
-			_, err := a.reach(ctx, n, false, func(*conn) error { return nil })
+			_, err := a.openConn(ctx, n, false, func(*conn) error { return nil })
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -42,7 +42,7 @@ type move struct {
 
 // proposeMove prepares a move to the best node and hands it to the monitor. If the preparation fails, that node is held
 // down.
-func (s *nodes) offer(current *node, best *reading, moves chan<- *move) {
+func (s *nodes) proposeMove(current *node, best *measurement, moves chan<- *move) {
 	m := &move{to: best.node, conns: map[*conn]*User{}}
 	m.to.isChosen = true
 	m.to.trips.add(best.distance)
@@ -57,7 +57,7 @@ func (s *nodes) offer(current *node, best *reading, moves chan<- *move) {
 	m.to.close()
 	m.to.closeConns()
 	if current.used.Err() == nil {
-		s.shun(m.to.address)
+		s.holdDown(m.to.address)
 		s.agent.limitedLog.Info("not moving to a better node", "node", m.to.address, "reason", err)
 	}
 }
@@ -86,7 +86,7 @@ func (s *nodes) prepare(ctx context.Context, m *move) error {
 
 // move makes m.to the node in use, and drains the previous node in the background.
 func (s *nodes) move(from *node, m *move) {
-	s.loggedIn(m.to, m.to.found)
+	s.recordLogin(m.to, m.to.firstLogin)
 	s.mu.Lock()
 	s.moves++
 	s.setCurrent(m.to)
@@ -113,11 +113,11 @@ func (s *nodes) drain(n *node, cluster string) {
 	led := time.Now()
 	for {
 		ctxtime.Sleep(s.agent.ctx, slowAnswer)
-		if !n.hasConns() || s.agent.ctx.Err() != nil || s.clusterID() != cluster || time.Since(led) > s.timeout(silence)+n.leeway() {
+		if !n.hasConns() || s.agent.ctx.Err() != nil || s.clusterID() != cluster || time.Since(led) > s.timeout(silenceTimeout)+n.timeoutMargin() {
 			return
 		}
-		n.monitor.patience = s.timeout(silence) + n.leeway()
-		_, err := s.agent.open(n.monitor)
+		n.monitorConn.idleTimeout = s.timeout(silenceTimeout) + n.timeoutMargin()
+		_, err := s.agent.open(n.monitorConn)
 		if err != nil {
 			return
 		}
@@ -139,7 +139,7 @@ func (n *node) hasMoved() bool {
 
 // dialSuccessor opens, in the background, the connection on which a stream continues after a move. It retries until ctx
 // ends, while the stream stays on its old connection.
-func (u *User) follow(ctx context.Context) <-chan *conn {
+func (u *User) dialSuccessor(ctx context.Context) <-chan *conn {
 	successor := make(chan *conn)
 	u.agent.wg.Go(func() {
 		for ; ctx.Err() == nil; ctxtime.Sleep(ctx, dialPause) {

@@ -14,33 +14,33 @@ import (
 const (
 	// The interval between surveys doubles from minSurveyInterval to maxSurveyInterval. A search chooses a node in a
 	// hurry, so the first survey comes soon, but distances rarely change, and nodes have many agents.
-	firstSurvey = time.Second
-	lastSurvey  = time.Minute
+	minSurveyInterval = time.Second
+	maxSurveyInterval = time.Minute
 
 	// confirmDelay is the time between the two surveys that must agree on a move. By then the new node has run long
 	// enough to replay what subscribers may miss: see replayBuffer in package resp.
-	secondOpinion = 2 * time.Second
+	confirmDelay = 2 * time.Second
 
 	// A hold-down keeps the agent from moving to a node that it has left or that has refused it. Each repetition
 	// doubles the duration, from minHoldDown to maxHoldDown.
-	shortestShun = 10 * time.Second
-	longestShun  = 5 * time.Minute
+	minHoldDown = 10 * time.Second
+	maxHoldDown = 5 * time.Minute
 )
 
 // seekNearerNode surveys the nodes periodically until the agent leaves current. When two consecutive surveys choose the
 // same process, it proposes a move to the monitor.
-func (s *nodes) scout(current *node, moves chan<- *move) {
-	var proposed *reading // the previous survey's choice, which the next has to confirm
-	for pause := firstSurvey; ; {
+func (s *nodes) seekNearerNode(current *node, moves chan<- *move) {
+	var proposed *measurement // the previous survey's choice, which the next has to confirm
+	for pause := minSurveyInterval; ; {
 		wait := pause/2 + rand.N(pause/2) // jitter, so that agents that fail over together do not survey together
 		if proposed != nil {
-			wait = secondOpinion
+			wait = confirmDelay
 		}
 		select {
-		case <-time.After(s.hasten(wait)):
-			pause = min(2*pause, lastSurvey)
+		case <-time.After(s.scaled(wait)):
+			pause = min(2*pause, maxSurveyInterval)
 		case <-current.deposed:
-			pause = firstSurvey
+			pause = minSurveyInterval
 			continue
 		case <-current.used.Done():
 			return
@@ -48,26 +48,26 @@ func (s *nodes) scout(current *node, moves chan<- *move) {
 		best := s.survey(current)
 		switch {
 		case best == nil:
-		case proposed == nil || proposed.node.address != best.node.address || proposed.process != best.process:
+		case proposed == nil || proposed.node.address != best.node.address || proposed.runID != best.runID:
 			best.node.close()
 		default:
-			s.offer(current, best, moves)
+			s.proposeMove(current, best, moves)
 			best = nil
 		}
 		proposed = best
 	}
 }
 
-func (s *nodes) hasten(d time.Duration) time.Duration {
+func (s *nodes) scaled(d time.Duration) time.Duration {
 	return d / time.Duration(max(1, s.agent.config.Haste))
 }
 
 // survey measures the round trip to all nodes, and returns the node that the agent should move to, with the monitor
 // logged in, or nil. It chooses the nearest suitable node, or the leader if that is about as near. It logs in only
 // where the distance would justify a move.
-func (s *nodes) survey(current *node) (best *reading) {
+func (s *nodes) survey(current *node) (best *measurement) {
 	s.mu.Lock()
-	hasLeader, leads := s.said.HasLeader, s.said.Leads
+	hasLeader, leads := s.lastWelcome.HasLeader, s.lastWelcome.Leads
 	s.mu.Unlock()
 	if !hasLeader || !s.accepted.Load() || leads && !current.isWorthLeaving(current.distance(), 0) {
 		return nil // the monitor handles a missing leader or login, and no node can beat a leader this near
@@ -76,7 +76,7 @@ func (s *nodes) survey(current *node) (best *reading) {
 	if here == nil {
 		return nil
 	}
-	atLeast := min(here.distance-here.doubt, current.distance()) // a lower bound, so that a busy node does not look distant
+	atLeast := min(here.distance-here.spread, current.distance()) // a lower bound, so that a busy node does not look distant
 	here.distance = min(here.distance, current.distance())
 	for _, r := range others {
 		nearer := best == nil && current.isWorthLeaving(atLeast, r.distance)
@@ -84,10 +84,10 @@ func (s *nodes) survey(current *node) (best *reading) {
 		if !nearer && !tied {
 			continue
 		}
-		if fit := s.visit(current.used, r.node); !fit {
+		if fit := s.openCandidate(current.used, r.node); !fit {
 			continue
 		}
-		if !nearer && !r.node.leads() || !isReady(r.node.monitor) || s.wouldLimp(r.node, current) {
+		if !nearer && !r.node.leads() || !isReady(r.node.monitorConn) || s.isSlowerPath(r.node, current) {
 			r.node.close()
 			continue
 		}
@@ -104,33 +104,33 @@ func (s *nodes) survey(current *node) (best *reading) {
 
 // measureAll measures the node in use and all others that are not held down, concurrently and thus under the same load.
 // It sorts the others by distance, and omits those that do not answer.
-func (s *nodes) measureAll(current *node) (here *reading, others []*reading) {
-	addresses := slices.DeleteFunc(s.addresses(), func(address string) bool { return address == current.address || s.isShunned(address) })
+func (s *nodes) measureAll(current *node) (here *measurement, others []*measurement) {
+	addresses := slices.DeleteFunc(s.addresses(), func(address string) bool { return address == current.address || s.isHeldDown(address) })
 	if len(addresses) == 0 {
 		return nil, nil
 	}
-	others = make([]*reading, len(addresses))
+	others = make([]*measurement, len(addresses))
 	var measuring sync.WaitGroup
 	for i, address := range addresses {
 		measuring.Go(func() { others[i] = s.measure(current.used, newNode(address)) })
 	}
 	here = s.measure(current.used, current)
 	measuring.Wait()
-	others = slices.DeleteFunc(others, func(r *reading) bool { return r == nil })
-	slices.SortFunc(others, func(a, b *reading) int { return cmp.Compare(a.distance, b.distance) })
+	others = slices.DeleteFunc(others, func(r *measurement) bool { return r == nil })
+	slices.SortFunc(others, func(a, b *measurement) int { return cmp.Compare(a.distance, b.distance) })
 	return here, others
 }
 
 // openCandidate logs the monitor in at n, and reports whether n is a member of the agent's cluster that knows a leader.
 // If the login fails or the node is no member, the node is held down, because wrong passwords slow down all logins from
 // this host.
-func (s *nodes) visit(ctx context.Context, n *node) bool {
-	n.found = s.openMonitor(ctx, n, loginTimeout)
-	n.monitor, n.cluster = n.found.monitor, s.clusterID()
+func (s *nodes) openCandidate(ctx context.Context, n *node) bool {
+	n.firstLogin = s.openMonitor(ctx, n, loginTimeout)
+	n.monitorConn, n.cluster = n.firstLogin.monitorConn, s.clusterID()
 	switch {
 	case ctx.Err() != nil:
-	case n.monitor == nil || !s.isMember(n):
-		s.shun(n.address)
+	case n.monitorConn == nil || !s.isMember(n):
+		s.holdDown(n.address)
 	case n.hasLeader():
 		return true
 	}
@@ -145,18 +145,18 @@ func (s *nodes) isMember(n *node) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case n.monitor.welcome.members == 1:
+	case n.monitorConn.welcome.members == 1:
 		return false
-	case n.monitor.cluster == "":
-		return slices.Contains(s.said.Addresses, n.address)
+	case n.monitorConn.cluster == "":
+		return slices.Contains(s.lastWelcome.Addresses, n.address)
 	}
-	return n.monitor.cluster == s.cluster
+	return n.monitorConn.cluster == s.cluster
 }
 
 // isReady asks a node whether the agent may move there: see agentReady in package resp. A node of protocol 1 cannot
 // say, and counts as ready.
 func isReady(monitor *conn) bool {
-	if monitor.process == "" {
+	if monitor.runID == "" {
 		return true
 	}
 	_, err := monitor.ask(agentproto.NameReady, nil)
@@ -164,27 +164,27 @@ func isReady(monitor *conn) bool {
 }
 
 // holdDownTimer keeps the agent from moving to an address until a given time. A failover ignores it.
-type shunning struct {
+type holdDownTimer struct {
 	until time.Time
 	span  time.Duration
 }
 
 // holdDown forbids moves to an address for twice as long as the last time. That bounds how often any cause, such as a
 // near node that keeps failing, can take the agent to a node and away again.
-func (s *nodes) shun(address string) {
+func (s *nodes) holdDown(address string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for other, last := range s.shunned {
-		if time.Since(last.until) > s.hasten(longestShun) {
-			delete(s.shunned, other)
+	for other, last := range s.holdDowns {
+		if time.Since(last.until) > s.scaled(maxHoldDown) {
+			delete(s.holdDowns, other)
 		}
 	}
-	span := min(max(2*s.shunned[address].span, shortestShun), longestShun)
-	s.shunned[address] = shunning{time.Now().Add(s.hasten(span)), span}
+	span := min(max(2*s.holdDowns[address].span, minHoldDown), maxHoldDown)
+	s.holdDowns[address] = holdDownTimer{time.Now().Add(s.scaled(span)), span}
 }
 
-func (s *nodes) isShunned(address string) bool {
+func (s *nodes) isHeldDown(address string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return time.Now().Before(s.shunned[address].until)
+	return time.Now().Before(s.holdDowns[address].until)
 }

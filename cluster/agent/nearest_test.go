@@ -67,7 +67,7 @@ func TestNearestNodeWithinRegion(t *testing.T) {
 
 // Where an agent stays does not depend on which node has answered first.
 func TestFirstNodeHasNoAdvantage(t *testing.T) {
-	far := sameZone + 3*slack(sameZone)/2
+	far := sameZone + 3*tolerance(sameZone)/2
 	for address, moves := range map[string]int64{"a:1": 1, "b:1": 1, "c:1": 0} {
 		inCurrentWorld(t, func(t *testing.T, w *world) {
 			w.startAt(always(far), always(far), always(sameZone))
@@ -104,8 +104,8 @@ func TestNoFlapping(t *testing.T) {
 		most             int64
 	}{
 		{"far nodes", jitter(10*time.Millisecond, 5*time.Millisecond), jitter(10*time.Millisecond, 5*time.Millisecond), 0},
-		{"a leader at the limit of a tie", jitter(sameZone+slack(sameZone), sameZone), jitter(sameZone, sameZone), 2}, // away, and back for good
-		{"a leader at the limit of being far", jitter(sameZone+2*slack(sameZone), sameZone), jitter(sameZone, sameZone), 1},
+		{"a leader at the limit of a tie", jitter(sameZone+tolerance(sameZone), sameZone), jitter(sameZone, sameZone), 2}, // away, and back for good
+		{"a leader at the limit of being far", jitter(sameZone+2*tolerance(sameZone), sameZone), jitter(sameZone, sameZone), 1},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			inCurrentWorld(t, func(t *testing.T, w *world) {
@@ -133,7 +133,7 @@ func TestBusyNodeIsNotFar(t *testing.T) {
 }
 
 // An agent does not move to what is nearest but no member, and logs in there ever more rarely.
-func TestNearStrangers(t *testing.T) {
+func TestNearForeignNodes(t *testing.T) {
 	for name, near := range map[string]*process{
 		"another cluster":  {cluster: "B", leads: true},
 		"no member yet":    {},
@@ -180,7 +180,7 @@ func TestSurveysAreCheap(t *testing.T) {
 		name, address string
 		a, b          time.Duration
 		most          int
-	}{{"beside the leader", "a:1", slack(0), sameZone, 0}, {"beside a follower", "b:1", otherZone, sameZone, 30}} {
+	}{{"beside the leader", "a:1", tolerance(0), sameZone, 0}, {"beside a follower", "b:1", otherZone, sameZone, 30}} {
 		t.Run(test.name, func(t *testing.T) {
 			inCurrentWorld(t, func(t *testing.T, w *world) {
 				w.startAt(always(test.a), always(test.b), always(otherZone))
@@ -210,7 +210,7 @@ func TestUserThatCannotFollow(t *testing.T) {
 		time.Sleep(time.Minute)
 		wantNode(t, a, "a:1", 0)
 		u.Leave()
-		time.Sleep(userTime + longestShun)
+		time.Sleep(idleUserTimeout + maxHoldDown)
 		wantNode(t, a, "c:1", 1)
 	})
 }

@@ -10,21 +10,21 @@ import (
 // node is the agent's state for one period of using a node, or of considering it as a candidate. A node that the agent
 // returns to gets a new value.
 type node struct {
-	address  string
-	endpoint atomic.Pointer[string] // the IP address and port that address resolved to: see openConn
-	cluster  string                 // id of the cluster that the agent adopts when it uses this node
-	found    attempt                // result of the login with which a search or a survey found the node
-	isChosen bool                   // the agent came here by a move, not by a search: see isWorthLeaving
-	used     context.Context        // canceled by leave when the agent stops using the node
-	leave    context.CancelFunc
-	moved    chan struct{} // closed, before used is canceled, if the agent moves to a better node
-	deposed  chan struct{} // signals to seekNearerNode that the node has stopped leading
-	trips    roundTrips
-	reports  chan error               // errors of requests, for the monitor: see report
-	doubts   chan time.Duration       // waiting times of slow requests, for detectDegradation: see reportSlow
-	errands  chan func(monitor *conn) // functions that the monitor runs on its connection: see askMonitor
-	fullAt   atomic.Int64             // Unix nanoseconds at which the node last refused a connection at maxclients
-	monitor  *conn                    // the monitor's own connection, never used for clients; nil unless it is logged in
+	address      string
+	endpoint     atomic.Pointer[string] // the IP address and port that address resolved to: see openConn
+	cluster      string                 // id of the cluster that the agent adopts when it uses this node
+	firstLogin   loginResult            // result of the login with which a search or a survey found the node
+	isChosen     bool                   // the agent came here by a move, not by a search: see isWorthLeaving
+	used         context.Context        // canceled by leave when the agent stops using the node
+	leave        context.CancelFunc
+	moved        chan struct{} // closed, before used is canceled, if the agent moves to a better node
+	deposed      chan struct{} // signals to seekNearerNode that the node has stopped leading
+	trips        roundTrips
+	reports      chan error               // errors of requests, for the monitor: see report
+	slowReports  chan time.Duration       // waiting times of slow requests, for detectDegradation: see reportSlow
+	monitorTasks chan func(monitor *conn) // functions that the monitor runs on its connection: see askMonitor
+	fullAt       atomic.Int64             // Unix nanoseconds at which the node last refused a connection at maxclients
+	monitorConn  *conn                    // the monitor's own connection, never used for clients; nil unless it is logged in
 
 	mu    sync.Mutex
 	conns map[*conn]struct{} // open connections other than the monitor's; nil after closeConns
@@ -35,16 +35,18 @@ type node struct {
 func newNode(address string) *node {
 	used, leave := context.WithCancel(context.Background())
 	return &node{address: address, reports: make(chan error, 1), used: used, leave: leave, conns: map[*conn]struct{}{},
-		moved: make(chan struct{}), deposed: make(chan struct{}, 1), doubts: make(chan time.Duration), errands: make(chan func(*conn))}
+		moved: make(chan struct{}), deposed: make(chan struct{}, 1), slowReports: make(chan time.Duration), monitorTasks: make(chan func(*conn))}
 }
 
-func (n *node) hasLeader() bool { return n != nil && n.monitor != nil && n.monitor.welcome.HasLeader }
+func (n *node) hasLeader() bool {
+	return n != nil && n.monitorConn != nil && n.monitorConn.welcome.HasLeader
+}
 
-func (n *node) leads() bool { return n.hasLeader() && n.monitor.welcome.Leads }
+func (n *node) leads() bool { return n.hasLeader() && n.monitorConn.welcome.Leads }
 
 func (n *node) close() {
-	if n != nil && n.monitor != nil {
-		n.monitor.Close()
+	if n != nil && n.monitorConn != nil {
+		n.monitorConn.Close()
 	}
 }
 
@@ -86,7 +88,7 @@ func (n *node) hasConns() bool {
 }
 
 // recordDenied records that a new connection was refused or could not be established.
-func (n *node) deny() {
+func (n *node) recordDenied() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.lastDenied = time.Now()
@@ -97,20 +99,20 @@ func (n *node) deny() {
 
 // deniesConns reports whether the agent has no connection for requests, and new ones have failed for longer than
 // silenceTimeout and until recently. Leaving such a node interrupts no client.
-func (n *node) starves() bool {
+func (n *node) deniesConns() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	deniedForLong := !n.firstDenied.IsZero() && n.lastDenied.Sub(n.firstDenied) > silence
+	deniedForLong := !n.firstDenied.IsZero() && n.lastDenied.Sub(n.firstDenied) > silenceTimeout
 	return len(n.conns) == 0 && deniedForLong && time.Since(n.lastDenied) < loginInterval
 }
 
 // longestWait returns how long the oldest in-flight request at the node has waited, or 0 if there is none.
-func (n *node) waits() (longest time.Duration) {
+func (n *node) longestWait() (longest time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	now := time.Now().UnixNano()
 	for c := range n.conns {
-		if since := c.since.Load(); since != 0 {
+		if since := c.waitingSince.Load(); since != 0 {
 			longest = max(longest, time.Duration(now-since))
 		}
 	}

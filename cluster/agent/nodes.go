@@ -17,20 +17,20 @@ import (
 )
 
 const (
-	dialTimeout   = 500 * time.Millisecond
-	checkInterval = 25 * time.Millisecond
-	slowAnswer    = 100 * time.Millisecond // wait of a request after which the monitor checks the node at this interval
-	answerTimeout = 250 * time.Millisecond // timeout of the monitor's check, before the node's timeoutMargin is added
-	lateAnswer    = 500 * time.Millisecond // further wait for a timed-out check; an answer within it means busy, not dead
-	busyTimeout   = 2 * time.Second        // least timeout of checks, dials and requests while the nodes count as busy
-	busyTime      = 10 * time.Second       // how long the nodes count as busy after a late answer
-	idleInterval  = time.Second            // interval of the monitor's checks while no request is slow
-	quickLogin    = 200 * time.Millisecond // timeout of AUTH in a search or a redial; a node that misses it still counts as alive
-	loginInterval = 5 * time.Second        // interval between logins at a node that refuses the agent's user
-	leaderless    = 300 * time.Millisecond // how long a node may lack a leader before the agent looks for another
-	avoidedDelay  = 50 * time.Millisecond  // extra delay before a search contacts a node that could not replay missed messages
-	avoidedTime   = time.Second            // how long a search avoids such a node, or one that has turned out to be foreign
-	longestPause  = 500 * time.Millisecond // longest pause between a search's attempts at an unreachable address
+	dialTimeout       = 500 * time.Millisecond
+	checkInterval     = 25 * time.Millisecond
+	slowAnswer        = 100 * time.Millisecond // wait of a request after which the monitor checks the node at this interval
+	answerTimeout     = 250 * time.Millisecond // timeout of the monitor's check, before the node's timeoutMargin is added
+	lateAnswerTimeout = 500 * time.Millisecond // further wait for a timed-out check; an answer within it means busy, not dead
+	busyTimeout       = 2 * time.Second        // least timeout of checks, dials and requests while the nodes count as busy
+	busyTime          = 10 * time.Second       // how long the nodes count as busy after a late answer
+	idleInterval      = time.Second            // interval of the monitor's checks while no request is slow
+	quickLoginTimeout = 200 * time.Millisecond // timeout of AUTH in a search or a redial; a node that misses it still counts as alive
+	loginInterval     = 5 * time.Second        // interval between logins at a node that refuses the agent's user
+	leaderlessTimeout = 300 * time.Millisecond // how long a node may lack a leader before the agent looks for another
+	avoidedDelay      = 50 * time.Millisecond  // extra delay before a search contacts a node that could not replay missed messages
+	avoidedTime       = time.Second            // how long a search avoids such a node, or one that has turned out to be foreign
+	longestPause      = 500 * time.Millisecond // longest pause between a search's attempts at an unreachable address
 )
 
 // nodes chooses the one node that the agent uses, and fails over to another when that node stops serving.
@@ -69,30 +69,30 @@ const (
 // TestPipelinesOfAgent and TestEveryCommandRunsOnce in test/sim, and TestBusyNodeIsNotDead, guard this. See
 // docs/internals/replication.md#failover.
 type nodes struct {
-	agent    *Agent
-	busy     atomic.Int64                 // Unix nanoseconds until which the nodes count as busy: see awaitLate
-	accepted atomic.Bool                  // the monitor has logged in, and no node has refused its login since
-	noNode   atomic.Pointer[outbox.Error] // the error for commands that time out while there is no node
+	agent     *Agent
+	busyUntil atomic.Int64                 // Unix nanoseconds until which the nodes count as busy: see awaitLate
+	accepted  atomic.Bool                  // the monitor has logged in, and no node has refused its login since
+	noNode    atomic.Pointer[outbox.Error] // the error for commands that time out while there is no node
 
-	mu        sync.Mutex
-	said      welcome              // the monitor's latest answer to OPEN, which outlives its node
-	toNode    overlap.Plan         // the latest overlap plan for the path from the agent to its node: see plan
-	current   *node                // the node in use; nil while there is none
-	left      int64                // number of failovers so far
-	moves     int64                // number of moves to a better node so far
-	changed   chan struct{}        // closed and replaced whenever current changes
-	avoided   map[string]time.Time // for each address, until when a search contacts it later than the others
-	shunned   map[string]shunning  // for each address, how long the agent must not move there
-	cluster   string               // id of the agent's cluster; "" until a node has reported it
-	strangers map[string]stranger  // nodes found outside the cluster since the last admitted connection, by address
+	mu           sync.Mutex
+	lastWelcome  welcome                  // the monitor's latest answer to OPEN, which outlives its node
+	toNode       overlap.Plan             // the latest overlap plan for the path from the agent to its node: see plan
+	current      *node                    // the node in use; nil while there is none
+	failovers    int64                    // number of failovers so far
+	moves        int64                    // number of moves to a better node so far
+	changed      chan struct{}            // closed and replaced whenever current changes
+	avoided      map[string]time.Time     // for each address, until when a search contacts it later than the others
+	holdDowns    map[string]holdDownTimer // for each address, how long the agent must not move there
+	cluster      string                   // id of the agent's cluster; "" until a node has reported it
+	foreignNodes map[string]foreignNode   // nodes found outside the cluster since the last admitted connection, by address
 }
 
 func newNodes(a *Agent) *nodes {
 	rand.Shuffle(len(a.config.Nodes), func(i, j int) { // the order breaks ties, so agents spread over the nodes while none leads
 		a.config.Nodes[i], a.config.Nodes[j] = a.config.Nodes[j], a.config.Nodes[i]
 	})
-	s := &nodes{agent: a, changed: make(chan struct{}), avoided: map[string]time.Time{}, shunned: map[string]shunning{},
-		strangers: map[string]stranger{}}
+	s := &nodes{agent: a, changed: make(chan struct{}), avoided: map[string]time.Time{}, holdDowns: map[string]holdDownTimer{},
+		foreignNodes: map[string]foreignNode{}}
 	s.noNode.Store(errNoNode)
 	return s
 }
@@ -123,13 +123,13 @@ func (s *nodes) wait(ctx context.Context) (*node, error) {
 
 // timeoutError returns the CLUSTERDOWN error that names the likely cause for a command that has timed out without
 // running.
-func (s *nodes) whyLate() error {
+func (s *nodes) timeoutError() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case s.current == nil:
 		return s.noNode.Load()
-	case s.accepted.Load() && !s.said.HasLeader:
+	case s.accepted.Load() && !s.lastWelcome.HasLeader:
 		return outbox.ErrNoLeader
 	case time.Since(time.Unix(0, s.current.fullAt.Load())) < 4*dialPause:
 		return errNodeFull
@@ -153,7 +153,7 @@ func (s *nodes) replace(old, n *node) bool {
 		return false
 	}
 	if old != nil {
-		s.left++
+		s.failovers++
 	}
 	s.setCurrent(n)
 	s.mu.Unlock()
@@ -188,7 +188,7 @@ func (s *nodes) delay(i int, address string) time.Duration {
 func (s *nodes) run() {
 	for n := s.find(s.agent.ctx, nil); n != nil; {
 		s.use(n)
-		n = s.keep(n)
+		n = s.monitorUntilFailover(n)
 		if n == nil {
 			n = s.find(s.agent.ctx, nil)
 		}
@@ -197,10 +197,10 @@ func (s *nodes) run() {
 
 // monitorUntilFailover monitors n, and each node that the agent moves to from there, until the agent has to fail over.
 // It returns the next node if the monitor has already found one, and otherwise nil.
-func (s *nodes) keep(n *node) *node {
+func (s *nodes) monitorUntilFailover(n *node) *node {
 	for {
-		next, m, why := s.watch(n)
-		s.shun(n.address)
+		next, m, why := s.monitorNode(n)
+		s.holdDown(n.address)
 		if m == nil {
 			n.close()
 			s.leave(n, why)
@@ -227,7 +227,7 @@ func (s *nodes) leave(n *node, why error) {
 // use makes n, which a search or the monitor has chosen, the node in use, and adopts its cluster.
 func (s *nodes) use(n *node) {
 	s.adopt(n.cluster)
-	s.loggedIn(n, n.found)
+	s.recordLogin(n, n.firstLogin)
 	s.agent.config.Logger.Info("using a node", "node", n.address)
 	s.compareVersions(n)
 	s.noNode.Store(errNoNode)
@@ -236,10 +236,10 @@ func (s *nodes) use(n *node) {
 
 // compareVersions warns if the agent should be upgraded.
 func (s *nodes) compareVersions(n *node) {
-	if n.monitor == nil {
+	if n.monitorConn == nil {
 		return
 	}
-	if w := &n.monitor.welcome; w.Protocol > status.AgentProtocol || w.Commands > uint64(fsm.CountCommands()) {
+	if w := &n.monitorConn.welcome; w.Protocol > status.AgentProtocol || w.Commands > uint64(fsm.CountCommands()) {
 		s.agent.limitedLog.Warn("this agent is older than the nodes and may lack their newer commands; upgrade it",
 			"node", n.address, "version", w.Build)
 	}
@@ -250,7 +250,7 @@ func (s *nodes) addresses() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all := slices.Clone(s.agent.config.Nodes)
-	for _, address := range s.said.Addresses {
+	for _, address := range s.lastWelcome.Addresses {
 		if !slices.Contains(all, address) {
 			all = append(all, address)
 		}
@@ -267,12 +267,12 @@ func (s *nodes) learn(from *node, said welcome) {
 	incomplete := slices.Contains(said.Addresses, "") // a restarted node lacks the addresses of members that are down
 	said.Addresses = slices.DeleteFunc(said.Addresses, func(address string) bool { return address == "" || isLocal(address) && !local })
 	s.mu.Lock()
-	for _, address := range s.said.Addresses {
+	for _, address := range s.lastWelcome.Addresses {
 		if incomplete && !slices.Contains(said.Addresses, address) {
 			said.Addresses = append(said.Addresses, address)
 		}
 	}
-	s.said = said
+	s.lastWelcome = said
 	s.mu.Unlock()
 }
 
@@ -284,7 +284,7 @@ func isLocal(address string) bool {
 
 // timeout returns usual, raised to busyTimeout while the nodes count as busy: see awaitLate.
 func (s *nodes) timeout(usual time.Duration) time.Duration {
-	if time.Now().UnixNano() < s.busy.Load() {
+	if time.Now().UnixNano() < s.busyUntil.Load() {
 		return max(usual, busyTimeout)
 	}
 	return usual

@@ -85,7 +85,7 @@ func testForgottenUsers(t *testing.T) {
 		t.Fatal(err)
 	}
 	n, _ := a.nodes.state()
-	later := time.Now().Add(2 * userTime)
+	later := time.Now().Add(2 * idleUserTimeout)
 	u.Leave()
 	if a.forgetUsers(later); u.ctx.Err() != nil || len(a.allUsers()) != 2 {
 		t.Error("the agent has forgotten a user that still has a client")

@@ -20,14 +20,14 @@ type path struct {
 	nodes    *nodes
 	node     *node // a private copy of the node, whose monitorConn carries the probes
 	inUse    *node // the node in use if the path leads through it, and otherwise nil
-	gauge    pace.Gauge
+	timer    pace.ProbeTimer
 	serves   atomic.Bool // the last probe succeeded, at a node that knows a leader
 	declined atomic.Bool // the node refused the last login or probe, which says nothing about its latency
 	onlyNode atomic.Bool // no path through another node works: see agentproto.Probe
 }
 
 // canProbe reports whether the nodes accept the monitor's login and the cluster version supports probes.
-func (s *nodes) hasTrials() bool {
+func (s *nodes) canProbe() bool {
 	return s.accepted.Load() && s.agent.limits.Load().version >= fsm.VersionTrials
 }
 
@@ -47,96 +47,96 @@ func (s *nodes) timePath(ctx context.Context, n *node, limit time.Duration) time
 	defer cancel()
 	p := s.pathThrough(n)
 	defer p.node.close()
-	p.try(ctx)
-	switch takes := p.gauge.Read(); {
+	p.probe(ctx)
+	switch latency := p.timer.Latency(); {
 	case p.declined.Load():
 		return 0
 	case p.serves.Load():
-		return takes
+		return latency
 	}
 	return limit
 }
 
 // keepProbing probes the path repeatedly until ctx ends. It repeats sooner after a failed or much slower probe, whose
 // cause may only have been an election.
-func (p *path) keepTrying(ctx context.Context) {
+func (p *path) keepProbing(ctx context.Context) {
 	defer p.node.close()
 	var before time.Duration
 	for ctx.Err() == nil {
-		p.try(ctx)
-		takes := p.gauge.Read()
+		p.probe(ctx)
+		latency := p.timer.Latency()
 		if !p.serves.Load() {
-			takes = 0
+			latency = 0
 		}
 		switch {
 		case p.declined.Load():
 			ctxtime.Sleep(ctx, declinedPause)
-		case takes == 0 || pace.Slow(takes, before):
+		case latency == 0 || pace.Slow(latency, before):
 			ctxtime.Sleep(ctx, slowAnswer)
 		default:
 			ctxtime.Sleep(ctx, stuckRequest)
 		}
-		before = takes
+		before = latency
 	}
 }
 
-func (p *path) try(ctx context.Context) {
+func (p *path) probe(ctx context.Context) {
 	err := p.open(ctx)
 	if err == errMaxClients && p.inUse != nil {
-		p.tryOnMonitor(ctx)
+		p.probeOnMonitorConn(ctx)
 		return
 	}
 	if err == nil {
-		monitor := p.node.monitor
+		monitor := p.node.monitorConn
 		defer context.AfterFunc(ctx, monitor.Close)()
-		err = p.gauge.Try(ctx, pace.Exchanges, pace.JumboBytes, p.exchange)
+		err = p.timer.Run(ctx, pace.Exchanges, pace.JumboBytes, p.exchange)
 	}
 	if err == nil && !p.node.hasLeader() {
-		_, err = p.nodes.agent.open(p.node.monitor)
+		_, err = p.nodes.agent.open(p.node.monitorConn)
 	}
 	p.serves.Store(err == nil && p.node.hasLeader())
 	isUsable := err == nil || errcode.Has(err, "CLUSTERDOWN")
 	p.declined.Store(!isUsable && !isGone(err) && ctx.Err() == nil)
 	if !isUsable {
 		p.node.close()
-		p.node.monitor = nil
+		p.node.monitorConn = nil
 	}
 }
 
 // probeOnMonitorConn probes the node in use when that has reached maxclients, as happens when clients pile up at a
 // degraded node.
-func (p *path) tryOnMonitor(ctx context.Context) {
-	err := p.gauge.Try(ctx, pace.Exchanges, pace.JumboBytes, func(ballast int) error {
-		return p.inUse.askMonitor(ctx, agentproto.NameProbe, p.message(ballast))
+func (p *path) probeOnMonitorConn(ctx context.Context) {
+	err := p.timer.Run(ctx, pace.Exchanges, pace.JumboBytes, func(padding int) error {
+		return p.inUse.askMonitor(ctx, agentproto.NameProbe, p.message(padding))
 	})
 	p.serves.Store(err == nil)
 	p.declined.Store(false)
 }
 
-var errStranger = errors.New("it is not known to be a member of the agent's cluster")
+var errForeignNode = errors.New("it is not known to be a member of the agent's cluster")
 
 func (p *path) open(ctx context.Context) error {
-	if p.node.monitor != nil {
+	if p.node.monitorConn != nil {
 		return nil
 	}
-	p.gauge.Owe()
-	login := p.nodes.openMonitor(ctx, p.node, silence/2)
+	p.timer.ExpectReply()
+	login := p.nodes.openMonitor(ctx, p.node, silenceTimeout/2)
 	if login.err != nil {
 		return login.err
 	}
-	p.node.monitor = login.monitor
-	p.node.monitor.patience = busyTimeout
+	p.node.monitorConn = login.monitorConn
+	p.node.monitorConn.idleTimeout = busyTimeout
 	if !p.nodes.isMember(p.node) {
-		return errStranger
+		return errForeignNode
 	}
 	return nil
 }
 
-func (p *path) exchange(ballast int) error {
-	_, err := p.node.monitor.ask(agentproto.NameProbe, p.message(ballast))
+func (p *path) exchange(padding int) error {
+	_, err := p.node.monitorConn.ask(agentproto.NameProbe, p.message(padding))
 	return err
 }
 
-func (p *path) message(ballast int) []byte {
-	return agentproto.Probe{OnlyNode: p.onlyNode.Load(), Padding: make([]byte, ballast)}.Encode()
+func (p *path) message(padding int) []byte {
+	return agentproto.Probe{OnlyNode: p.onlyNode.Load(), Padding: make([]byte, padding)}.Encode()
 }

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	idleTime  = 10 * time.Second       // an unused connection is closed after this time, because nodes have many agents
-	maxDials  = 4                      // most connections that one user opens concurrently
-	dialPause = 250 * time.Millisecond // pause after a node has refused a connection
+	idleConnTimeout = 10 * time.Second       // an unused connection is closed after this time, because nodes have many agents
+	maxDials        = 4                      // most connections that one user opens concurrently
+	dialPause       = 250 * time.Millisecond // pause after a node has refused a connection
 )
 
 // pool holds a user's connections for requests. A waiting request takes whichever is available first, a returned
@@ -60,7 +60,7 @@ func (u *User) take(ctx context.Context) (*conn, error) {
 	case t := <-got:
 		return t.conn, t.err
 	case <-ctx.Done():
-		err = u.agent.nodes.whyLate()
+		err = u.agent.nodes.timeoutError()
 	case <-u.ctx.Done():
 		err = outbox.ErrClosed
 	}
@@ -137,7 +137,7 @@ func (u *User) adopt(c *conn) {
 
 // takeForLongCall is take for a request that may hold its connection for long. It never takes the last idle connection,
 // which other requests need if the node has reached maxclients.
-func (u *User) takeSpare(ctx context.Context) (*conn, error) {
+func (u *User) takeForLongCall(ctx context.Context) (*conn, error) {
 	p := &u.pool
 	p.mu.Lock()
 	if n := len(p.idle); n > 1 && !p.idle[n-1].closed.Load() {
@@ -199,7 +199,7 @@ func (p *pool) closeIdle(since time.Time, keep int) {
 
 // use runs one exchange on a connection from the pool, and then returns the connection to the pool or closes it.
 func (u *User) use(ctx context.Context, c *conn, exchange func(*conn) error) error {
-	c.patience = u.agent.patience(c)
+	c.idleTimeout = u.agent.idleTimeoutFor(c)
 	err := c.within(ctx, exchange)
 	if c.node.hasMoved() {
 		u.agent.invalidateCopies()
@@ -247,7 +247,7 @@ func (u *User) retry(ctx context.Context, get func(context.Context) (*conn, erro
 		}
 		pause.wait(ctx, c.node)
 	}
-	return sent, u.agent.nodes.whyLate()
+	return sent, u.agent.nodes.timeoutError()
 }
 
 // pooled is retry with connections from the pool, bounded by Config.Timeout.
@@ -259,12 +259,12 @@ func (u *User) pooled(ctx context.Context, exchange func(*conn) error) (sent boo
 
 // ask sends an idempotent request on a pooled connection, retries it across failovers, and returns the answer.
 func (u *User) ask(ctx context.Context, kind string, message []byte) (answer []byte, err error) {
-	_, err = u.pooled(ctx, question(kind, message, &answer))
+	_, err = u.pooled(ctx, exchangeOf(kind, message, &answer))
 	return answer, err
 }
 
 // exchangeOf returns an exchange for use or retry that sends one request and stores its answer in *answer.
-func question(kind string, message []byte, answer *[]byte) func(*conn) error {
+func exchangeOf(kind string, message []byte, answer *[]byte) func(*conn) error {
 	return func(c *conn) (err error) {
 		*answer, err = c.ask(kind, message)
 		return err

@@ -12,7 +12,7 @@ import (
 // publishes batches and numbers a user's PUBLISH commands. Only one batch is in flight, so every node gets the messages
 // in order, and can drop resent ones by their numbers.
 type publishes struct {
-	lanes
+	batcher
 	secret []byte // random bytes whose hash is the source of the messages at the nodes
 	last   uint64 // number of the last message sent
 }
@@ -30,20 +30,20 @@ func (u *User) Publish(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, erro
 	return got.replies, uncertain(sent, err)
 }
 
-func (u *User) sendPublishes(ctx context.Context, count int, encoded []byte) (outcome, error) {
+func (u *User) sendPublishes(ctx context.Context, count int, encoded []byte) (batchResult, error) {
 	p := &u.publishes
 	message := agentproto.Publish{Secret: p.secret, First: p.last + 1, Count: count, Publications: encoded}.Encode()
 	p.last += uint64(count)
 	var answer []byte
-	sent, err := u.retry(ctx, u.take, question(agentproto.NamePublish, message, &answer))
+	sent, err := u.retry(ctx, u.take, exchangeOf(agentproto.NamePublish, message, &answer))
 	if err != nil {
-		return outcome{}, uncertain(sent, err)
+		return batchResult{}, uncertain(sent, err)
 	}
 	replies, err := agentproto.DecodeReplies(answer, count)
 	if sent {
-		doubtDenials(replies)
+		denialsToUncertain(replies)
 	}
-	return outcome{replies: replies}, err
+	return batchResult{replies: replies}, err
 }
 
 // uncertain returns outbox.ErrUncertain if messages were sent and thus may have been delivered, and otherwise err.

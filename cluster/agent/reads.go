@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	readLanes    = 2
-	maxReadBytes = 4 << 20 // limit on the bytes of the replies to a READ that several clients share
+	minReadWindow = 2
+	maxReadBytes  = 4 << 20 // limit on the bytes of the replies to a READ that several clients share
 )
 
 // Read runs read-only commands at a node, where they all see the same state. It batches fast reads with those of other
@@ -55,36 +55,36 @@ func isSlow(calls []fsm.Call) bool {
 
 // readAlone sends one client's reads in a message of their own. With local, the node reads its own copy, which may be
 // stale.
-func (u *User) readAlone(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope, local bool) (outcome, error) {
+func (u *User) readAlone(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope, local bool) (batchResult, error) {
 	if !scope.Transaction {
 		calls = u.agent.fittingCalls(calls)
 	}
 	ctx, cancel := context.WithTimeout(ctx, u.agent.config.Timeout)
 	defer cancel()
-	got, fates, err := u.askRead(ctx, agentproto.Read{Local: local, Scope: scope, Calls: calls}.Encode())
-	fates.Tell(calls)
+	got, outcomes, err := u.askRead(ctx, agentproto.Read{Local: local, Scope: scope, Calls: calls}.Encode())
+	outcomes.Tell(calls)
 	return got, err
 }
 
-func (u *User) sendReads(ctx context.Context, count int, encoded []byte) (outcome, error) {
+func (u *User) sendReads(ctx context.Context, count int, encoded []byte) (batchResult, error) {
 	got, _, err := u.askRead(ctx, agentproto.Read{Scope: fsm.ReadScope{Bytes: maxReadBytes}}.EncodeParts(count, encoded))
 	return got, err
 }
 
-func (u *User) askRead(ctx context.Context, message []byte) (outcome, fsm.Fates, error) {
+func (u *User) askRead(ctx context.Context, message []byte) (batchResult, fsm.Fates, error) {
 	answer, err := u.askUntilServed(ctx, agentproto.NameRead, message)
 	if err != nil {
-		return outcome{}, nil, err
+		return batchResult{}, nil, err
 	}
 	got, err := agentproto.DecodeReadAnswer(answer)
-	return outcome{got.Replies, got.Index}, got.Outcomes, err
+	return batchResult{got.Replies, got.Index}, got.Outcomes, err
 }
 
 // askUntilServed sends a request that changes nothing. It repeats the request after CLUSTERDOWN until ctx ends, because
 // a node without a quorum may give up sooner than this agent or another node would. It does not repeat after an error
 // about full disks, which every node would return.
 func (u *User) askUntilServed(ctx context.Context, kind string, message []byte) (answer []byte, err error) {
-	exchange := question(kind, message, &answer)
+	exchange := exchangeOf(kind, message, &answer)
 	_, err = u.retry(ctx, u.take, exchange)
 	for errcode.Has(err, "CLUSTERDOWN") && !base.IsUnstorable(err) && u.ctx.Err() == nil {
 		ctxtime.Sleep(ctx, 2*time.Millisecond)

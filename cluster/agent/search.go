@@ -38,13 +38,13 @@ func (s *nodes) find(ctx context.Context, current *node) (found *node) {
 			}
 		}
 	}()
-	answers := make(chan answer)
+	answers := make(chan pollResult)
 	for i, address := range f.addresses {
 		if current != nil && address == current.address {
 			f.answers[address] = nil
 			continue
 		}
-		go s.probe(ctx, address, s.delay(i, address), answers)
+		go s.pollAddress(ctx, address, s.delay(i, address), answers)
 	}
 	var waited, settled <-chan time.Time
 	for found == nil {
@@ -81,7 +81,7 @@ func (f *search) choose() (chosen *node) {
 	}
 	for _, address := range f.addresses {
 		n := f.answers[address]
-		if n == nil || !f.isOf(n, cluster) || f.mayBeOutgrown(n, cluster) {
+		if n == nil || !f.isOf(n, cluster) || f.mayBeStaleSingleton(n, cluster) {
 			continue
 		}
 		if chosen == nil || n.hasLeader() && !chosen.hasLeader() || n.leads() && !chosen.leads() {
@@ -98,7 +98,7 @@ func (f *search) choose() (chosen *node) {
 		chosen = f.refusing(cluster)
 	}
 	if chosen == nil {
-		f.reportStrangers(cluster)
+		f.reportForeignNodes(cluster)
 		return nil
 	}
 	chosen.cluster = cluster
@@ -111,7 +111,7 @@ func (f *search) choose() (chosen *node) {
 func (f *search) refusing(cluster string) *node {
 	var refusing []*node
 	for _, address := range f.addresses {
-		if n := f.answers[address]; n != nil && n.monitor == nil {
+		if n := f.answers[address]; n != nil && n.monitorConn == nil {
 			refusing = append(refusing, n)
 		}
 	}
@@ -121,39 +121,39 @@ func (f *search) refusing(cluster string) *node {
 	if i := slices.IndexFunc(refusing, func(n *node) bool { return cluster != "" && f.clusterOf(n) == cluster }); i >= 0 {
 		return refusing[i]
 	}
-	n := slices.MinFunc(refusing, func(a, b *node) int { return f.stranger(a.address).at.Compare(f.stranger(b.address).at) })
-	if time.Since(f.stranger(n.address).at) < avoidedTime {
+	n := slices.MinFunc(refusing, func(a, b *node) int { return f.foreignNode(a.address).at.Compare(f.foreignNode(b.address).at) })
+	if time.Since(f.foreignNode(n.address).at) < avoidedTime {
 		return nil
 	}
 	return n
 }
 
 // pollResult is the result of one attempt to log in at an address. Its node is nil if no usable node answered.
-type answer struct {
+type pollResult struct {
 	address string
 	node    *node
 }
 
 // pollAddress tries to log in at an address until ctx ends, and sends each result to answers. It retries quickly at
 // first, because clients are waiting, and then backs off, because there may be many agents.
-func (s *nodes) probe(ctx context.Context, address string, delay time.Duration, answers chan<- answer) {
-	begun, patience := time.Now(), quickLogin
+func (s *nodes) pollAddress(ctx context.Context, address string, delay time.Duration, answers chan<- pollResult) {
+	begun, authTimeout := time.Now(), quickLoginTimeout
 	for {
 		ctxtime.Sleep(ctx, delay)
 		if ctx.Err() != nil {
 			return
 		}
-		n := s.try(ctx, address, patience)
+		n := s.try(ctx, address, authTimeout)
 		delay = min(max(checkInterval, time.Since(begun)/10), longestPause)
 		switch {
 		case n == nil:
-		case errors.Is(n.found.err, errSlowLogin):
-			patience = loginTimeout
-		case n.found.err != nil:
+		case errors.Is(n.firstLogin.err, errSlowLogin):
+			authTimeout = loginTimeout
+		case n.firstLogin.err != nil:
 			delay = loginInterval // wrong passwords slow down all logins from this host
 		}
 		select {
-		case answers <- answer{address, n}:
+		case answers <- pollResult{address, n}:
 		case <-ctx.Done():
 			n.close()
 		}
@@ -162,15 +162,15 @@ func (s *nodes) probe(ctx context.Context, address string, delay time.Duration, 
 
 // try connects to an address and logs in as the monitor. It returns nil if no member of a cluster answers, and a node
 // without a monitorConn if the login was refused or timed out.
-func (s *nodes) try(ctx context.Context, address string, patience time.Duration) *node {
+func (s *nodes) try(ctx context.Context, address string, authTimeout time.Duration) *node {
 	n := newNode(address)
-	n.found = s.openMonitor(ctx, n, patience)
-	n.monitor = n.found.monitor
-	switch err := n.found.err; {
+	n.firstLogin = s.openMonitor(ctx, n, authTimeout)
+	n.monitorConn = n.firstLogin.monitorConn
+	switch err := n.firstLogin.err; {
 	case err == nil, errors.Is(err, errSlowLogin):
 		return n
 	case isRefusal(err):
-		s.agent.limitedLog.Warn("a node refuses this agent's user", "node", address, "user", n.found.user.name, "reason", err)
+		s.agent.limitedLog.Warn("a node refuses this agent's user", "node", address, "user", n.firstLogin.user.name, "reason", err)
 		return n
 	case ctx.Err() != nil:
 	case err == errNotHoldfast:
@@ -187,12 +187,12 @@ func (s *nodes) try(ctx context.Context, address string, patience time.Duration)
 
 // backgroundSearch runs find for a better node while the monitor keeps checking the node in use. The zero value is
 // stopped.
-type lookout struct {
+type backgroundSearch struct {
 	found  chan *node // delivers the better node; nil while the search is stopped
 	cancel context.CancelFunc
 }
 
-func (l *lookout) start(s *nodes, current *node) {
+func (l *backgroundSearch) start(s *nodes, current *node) {
 	if l.found != nil {
 		return
 	}
@@ -210,9 +210,9 @@ func (l *lookout) start(s *nodes, current *node) {
 	})
 }
 
-func (l *lookout) stop() {
+func (l *backgroundSearch) stop() {
 	if l.found != nil {
 		l.cancel()
-		*l = lookout{}
+		*l = backgroundSearch{}
 	}
 }

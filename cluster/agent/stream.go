@@ -20,7 +20,7 @@ var errMoved = errors.New("the agent has moved to another node")
 // it. onPush gets each pushed string, on a separate goroutine. send sends any pending requests: it is called at the
 // start, after each signal on wake, and with ping set every pingInterval. After a move, send is also called once
 // c.successor is open, and should soon return errMoved. The caller then owns the successor.
-func (u *User) stream(c *conn, wake <-chan struct{}, tell func(ping bool) error, hear func(message []byte) error) (err error) {
+func (u *User) stream(c *conn, wake <-chan struct{}, send func(ping bool) error, onPush func(message []byte) error) (err error) {
 	defer func() {
 		u.drop(c, err)
 		if c.successor != nil && err != errMoved {
@@ -32,13 +32,13 @@ func (u *User) stream(c *conn, wake <-chan struct{}, tell func(ping bool) error,
 	defer cancel()
 	moved := c.node.moved
 	var successor <-chan *conn
-	c.socket.Expect(pingInterval + u.agent.patience(c))
+	c.socket.SetIdleTimeout(pingInterval + u.agent.idleTimeoutFor(c))
 	failed := make(chan error, 1)
 	go func() {
 		for {
 			message, err := c.receive()
 			if err == nil && message != nil {
-				err = hear(message)
+				err = onPush(message)
 			}
 			if err != nil {
 				failed <- err
@@ -48,18 +48,18 @@ func (u *User) stream(c *conn, wake <-chan struct{}, tell func(ping bool) error,
 	}()
 	ticker := time.NewTicker(pingInterval)
 	defer ticker.Stop()
-	err = tell(false)
+	err = send(false)
 	for err == nil {
 		select {
 		case <-wake:
-			err = tell(false)
+			err = send(false)
 		case <-ticker.C:
-			err = tell(true)
+			err = send(true)
 		case <-moved:
 			moved = nil
-			successor = u.follow(ctx)
+			successor = u.dialSuccessor(ctx)
 		case c.successor = <-successor:
-			err = tell(true)
+			err = send(true)
 		case err := <-failed:
 			return err
 		case <-u.ctx.Done():

@@ -62,11 +62,11 @@ func (u *User) askTouches(ctx context.Context, group []fsm.Request) ([]fsm.Reply
 }
 
 // sendTouches sends a TOUCH message, and returns an encoded agentproto.TouchAnswer for each of its first pipelines.
-func (u *User) sendTouches(ctx context.Context, _ int, encoded []byte) (outcome, error) {
+func (u *User) sendTouches(ctx context.Context, _ int, encoded []byte) (batchResult, error) {
 	answer, err := u.askUntilServed(ctx, agentproto.NameTouch, encoded)
 	if err != nil {
-		return outcome{}, err
+		return batchResult{}, err
 	}
 	answers, err := agentproto.DecodeReplies(answer, 1)
-	return outcome{replies: answers}, err
+	return batchResult{replies: answers}, err
 }

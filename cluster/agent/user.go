@@ -24,34 +24,34 @@ type User struct {
 	clients int       // number of client connections logged in as this user; guarded by agent.mu, as is last
 	last    time.Time // when a logged-in client last left
 
-	ticket     atomic.Uint64 // replaces the password on new connections; 0 if there is none: see renewTicket
-	rotated    atomic.Bool   // the nodes refuse the password, though the ticket may still work
-	refused    atomic.Bool   // the user cannot log in at all, with neither password nor ticket
-	wakeKeeper chan struct{}
+	ticket       atomic.Uint64 // replaces the password on new connections; 0 if there is none: see renewTicket
+	rotated      atomic.Bool   // the nodes refuse the password, though the ticket may still work
+	refused      atomic.Bool   // the user cannot log in at all, with neither password nor ticket
+	wakeMaintain chan struct{}
 
 	pool      pool
 	outbox    *outbox.Outbox
 	writes    writes
-	reads     lanes
-	touches   lanes
-	logins    lanes
+	reads     batcher
+	touches   batcher
+	logins    batcher
 	publishes publishes
 	events    events
 	blocking  blocking
 }
 
 func newUser(a *Agent, who credentials) *User {
-	u := &User{agent: a, credentials: who, secret: newSecret(), wakeKeeper: make(chan struct{}, 1)}
+	u := &User{agent: a, credentials: who, secret: newSecret(), wakeMaintain: make(chan struct{}, 1)}
 	u.ctx, u.cancel = context.WithCancel(a.ctx)
 	u.writes.wake = make(chan struct{}, 1)
-	u.writes.landed = make(chan struct{}, overlap.MaxWrites)
+	u.writes.completed = make(chan struct{}, overlap.MaxWrites)
 	u.outbox = outbox.New(a.config.Timeout, a.config.MaxBytes, func() { notify(u.writes.wake) })
 	window := func() int { return a.nodes.plan().Reads() }
-	readers := func() int { return max(readLanes, window()) }
-	u.reads = lanes{user: u, most: readers, send: u.sendReads}
-	u.touches = lanes{user: u, most: readers, send: u.sendTouches}
-	u.logins = lanes{user: u, most: window, send: u.sendLogins}
-	u.publishes = publishes{lanes: lanes{user: u, most: func() int { return 1 }, send: u.sendPublishes}, secret: newSecret()}
+	readers := func() int { return max(minReadWindow, window()) }
+	u.reads = batcher{user: u, window: readers, send: u.sendReads}
+	u.touches = batcher{user: u, window: readers, send: u.sendTouches}
+	u.logins = batcher{user: u, window: window, send: u.sendLogins}
+	u.publishes = publishes{batcher: batcher{user: u, window: func() int { return 1 }, send: u.sendPublishes}, secret: newSecret()}
 	u.events = events{wake: make(chan struct{}, 1), wanted: map[Subscription]int{}, ended: map[Subscription]error{}}
 	u.blocking = blocking{wake: make(chan struct{}, 1), clients: map[uint64]context.CancelCauseFunc{}}
 	u.blocking.awaiting.Write = u.writeCommand
@@ -98,7 +98,7 @@ func (u *User) Status() status.Status {
 	defer nodes.mu.Unlock()
 	now.AgentMoves = nodes.moves
 	if nodes.current != nil {
-		now.NodeID, now.LeaderID = nodes.said.NodeID, nodes.said.NodeID
+		now.NodeID, now.LeaderID = nodes.lastWelcome.NodeID, nodes.lastWelcome.NodeID
 		now.PendingWrites = u.outbox.Pending()
 		now.KnowsMoves = true
 	}

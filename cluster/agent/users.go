@@ -10,7 +10,7 @@ import (
 )
 
 // idleUserTimeout is how long a User without clients is kept, because an application may log in for each request.
-const userTime = time.Minute
+const idleUserTimeout = time.Minute
 
 // sparePasswords is how many Users with the same name are kept without clients, which is enough for a password
 // rotation. A limit is needed because an ACL user with nopass accepts any password, so each login could create a User.
@@ -29,7 +29,7 @@ func (a *Agent) join(who credentials, create bool) *User {
 		u = newUser(a, who)
 		a.users[who] = u
 		a.wg.Go(u.sendWrites)
-		a.wg.Go(u.keep)
+		a.wg.Go(u.maintain)
 	}
 	u.clients++
 	if u.clients == 1 {
@@ -73,7 +73,7 @@ func (a *Agent) forgetUsers(now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, spare := range a.spare {
-		if i := slices.IndexFunc(spare, func(u *User) bool { return now.Sub(u.last) >= userTime }); i >= 0 {
+		if i := slices.IndexFunc(spare, func(u *User) bool { return now.Sub(u.last) >= idleUserTimeout }); i >= 0 {
 			a.forget(spare[i])
 		}
 	}
@@ -99,7 +99,7 @@ func (a *Agent) allUsers() []*User {
 
 // monitorUser returns the user that the monitor logs in as: the agent's own, or a client's if the nodes refuse the
 // agent's own.
-func (a *Agent) watcher() *User {
+func (a *Agent) monitorUser() *User {
 	if a.LoggedIn() {
 		return a.User
 	}

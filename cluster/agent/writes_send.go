@@ -48,17 +48,17 @@ import (
 type writes struct {
 	wake     chan struct{}
 	answered atomic.Int64          // Unix nanoseconds at which the cluster last answered a batch or a registration
-	doubted  atomic.Bool           // a write has failed, so renewRegistration must test whether writes work
+	failed   atomic.Bool           // a write has failed, so renewRegistration must test whether writes work
 	recheck  atomic.Bool           // sendWrites must send REGISTER again, to check that the registration still holds
 	stuck    atomic.Pointer[error] // error of the last test write, which makes the agent unready; nil if writes work
 
 	forgotten atomic.Bool   // a node has answered FORGOTTEN, so sendWrites must register again
 	pause     atomic.Int64  // the backoff before a resend, shared by the in-flight batches
-	landed    chan struct{} // receives an element whenever a batch that was sent in the background completes
+	completed chan struct{} // receives an element whenever a batch that was sent in the background completes
 
 	// Only the goroutine sendWrites uses the following fields.
 	registeredIn string // id of the cluster that gave the outbox its incarnation
-	flying       int    // number of background batches whose element in completed has not been received
+	inflight     int    // number of background batches whose element in completed has not been received
 }
 
 // sendWrites registers the user and sends the batches of its outbox, until the user closes. As at a node, several
@@ -78,13 +78,13 @@ func (u *User) sendWrites() {
 		}
 		for u.ctx.Err() == nil && u.outbox.WakeAt(1) > 0 {
 			if w.forgotten.Load() {
-				w.land(0) // Register would fail in-flight batches as UNCERTAIN, though they have not run either
+				w.awaitInflight(0) // Register would fail in-flight batches as UNCERTAIN, though they have not run either
 				w.forgotten.Store(false)
 				u.outbox.Register(0)
 			}
 			recheck := w.recheck.Swap(false)
 			if recheck || !u.outbox.Registered() {
-				w.land(0)
+				w.awaitInflight(0)
 				u.register()
 				continue
 			}
@@ -101,13 +101,13 @@ func (u *User) sendWrites() {
 			}
 			message := agentproto.Write{Secret: u.secret, Again: b.Again, Section: b.Section}.Encode()
 			if room := b.Room(limit.Window); room > 0 {
-				w.flying++
+				w.inflight++
 				u.agent.wg.Go(func() {
 					u.send(c, b, message)
-					w.landed <- struct{}{}
+					w.completed <- struct{}{}
 					notify(w.wake) // requests that the node has left unanswered are waiting again
 				})
-				w.land(room)
+				w.awaitInflight(room)
 				continue
 			}
 			start := time.Now()
@@ -137,9 +137,9 @@ func (u *User) registerEarly() {
 }
 
 // awaitInflight waits until at most left batches are in flight in the background.
-func (w *writes) land(left int) {
-	for ; w.flying > left; w.flying-- {
-		<-w.landed
+func (w *writes) awaitInflight(left int) {
+	for ; w.inflight > left; w.inflight-- {
+		<-w.completed
 	}
 }
 
@@ -172,7 +172,7 @@ const refusalsByID = 4
 func (u *User) send(c *conn, b outbox.Batch, message []byte) bool {
 	isOld := c.welcome.Protocol < refusalsByID
 	var answer []byte
-	err := u.use(u.ctx, c, question(agentproto.NameWrite, message, &answer))
+	err := u.use(u.ctx, c, exchangeOf(agentproto.NameWrite, message, &answer))
 	switch {
 	case err == nil:
 		u.writes.pause.Store(0)
@@ -180,7 +180,7 @@ func (u *User) send(c *conn, b outbox.Batch, message []byte) bool {
 		u.writes.answered.Store(time.Now().UnixNano())
 		got, _ := agentproto.DecodeWriteAnswer(answer) // the replies before a malformed field still count
 		if b.Again && isOld {
-			doubtDenials(got.Replies)
+			denialsToUncertain(got.Replies)
 		}
 		u.outbox.Answered(b, outbox.Answer{Replies: got.Replies, Fates: got.Outcomes})
 		if got.HasPlan {
@@ -242,19 +242,19 @@ func (u *User) register() {
 // renewRegistration sends a write without an effect if the user has been idle, because the cluster would otherwise drop
 // its registration and with it the keys that its clients WATCH. It also sends one after a write has failed, and the
 // result decides whether the agent is ready.
-func (u *User) keepWriting() {
+func (u *User) renewRegistration() {
 	w := &u.writes
 	if !u.LoggedIn() {
 		return
 	}
-	doubted := w.doubted.Swap(false)
+	failed := w.failed.Swap(false)
 	quiet := u.outbox.Registered() && time.Since(time.Unix(0, w.answered.Load())) >= renewInterval
-	if !doubted && !quiet {
+	if !failed && !quiet {
 		return
 	}
 	// After a rollback of the log, a node of protocol 1 does not report that it has lost the registration, so a failed
 	// write triggers REGISTER.
-	w.recheck.Store(doubted)
+	w.recheck.Store(failed)
 	nothing := fsm.Call{Args: respconn.Args("UNAWAIT", "0")} // a no-op, because no client has the number 0
 	_, err := u.Write(u.ctx, []fsm.Request{{Calls: []fsm.Call{nothing}}}, 0)
 	if err == nil || base.IsUnstorable(err) { // stay ready with full disks: reads still work, and no other agent could do better
@@ -263,7 +263,7 @@ func (u *User) keepWriting() {
 		w.stuck.Store(&err)
 	}
 	if err != nil {
-		w.doubted.Store(true)
+		w.failed.Store(true)
 		ctxtime.Sleep(u.ctx, idleInterval)
 	}
 }

@@ -88,7 +88,7 @@ func (f *Facts) findings() []Finding {
 	}
 	e.checkOldCopies()
 	e.checkWrites()
-	e.checkLimps()
+	e.checkDegraded()
 	for _, check := range []func(Member){e.checkState, e.checkStrangers, e.checkLinks, e.checkDisk, e.checkCertificates, e.checkClock} {
 		for _, m := range f.Members {
 			check(m)

@@ -59,7 +59,7 @@ func (e *examination) checkLinks(m Member) {
 
 // degraded returns the nodes and links that the leader considers degraded. It uses the leader's own report if there is
 // one, and otherwise a follower's.
-func (f *Facts) limps() []Limp {
+func (f *Facts) degraded() []Limp {
 	if leader, _ := f.leader(); leader.Leader != "" {
 		return leader.Limps
 	}
@@ -71,24 +71,24 @@ func (f *Facts) limps() []Limp {
 	return nil
 }
 
-func (e *examination) checkLimps() {
+func (e *examination) checkDegraded() {
 	const network = "for delay, loss, bandwidth, firewall rules and the MTU"
-	for _, limp := range e.limps() {
-		figures := fmt.Sprintf("takes %v, whereas a commit that avoids it takes %v", limp.Takes.Round(time.Millisecond), limp.Could.Round(100*time.Microsecond))
-		if limp.Stalled {
-			figures = "has been stalled for " + timetext.Duration(limp.Takes)
+	for _, slowdown := range e.degraded() {
+		figures := fmt.Sprintf("takes %v, whereas a commit that avoids it takes %v", slowdown.Takes.Round(time.Millisecond), slowdown.Could.Round(100*time.Microsecond))
+		if slowdown.Stalled {
+			figures = "has been stalled for " + timetext.Duration(slowdown.Takes)
 		}
-		switch m, _ := e.Member(limp.Node); {
+		switch m, _ := e.Member(slowdown.Node); {
 		case m.Unfit, e.State(m) == Down && !m.OutOfReach: // skip it: the finding about the unfit or stopped member says more
-		case limp.Peer != "":
-			e.warn(LinkSlow, limp.Node, "Check the network between the two "+network+".",
-				"The link between %s and %s is degraded: a probe %s.", limp.Node, limp.Peer, figures)
-		case limp.Disk:
-			e.warn(MemberSlow, limp.Node, "Check what else uses the disk, and whether the volume is throttled.",
-				"%s is degraded: a write to its disk %s.", limp.Node, figures)
+		case slowdown.Peer != "":
+			e.warn(LinkSlow, slowdown.Node, "Check the network between the two "+network+".",
+				"The link between %s and %s is degraded: a probe %s.", slowdown.Node, slowdown.Peer, figures)
+		case slowdown.Disk:
+			e.warn(MemberSlow, slowdown.Node, "Check what else uses the disk, and whether the volume is throttled.",
+				"%s is degraded: a write to its disk %s.", slowdown.Node, figures)
 		default:
-			e.warn(MemberSlow, limp.Node, "Check its host's CPU load and quota, and its network "+network+".",
-				"%s is degraded: a round trip to the others %s.", limp.Node, figures)
+			e.warn(MemberSlow, slowdown.Node, "Check its host's CPU load and quota, and its network "+network+".",
+				"%s is degraded: a round trip to the others %s.", slowdown.Node, figures)
 		}
 	}
 }

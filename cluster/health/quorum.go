@@ -48,7 +48,7 @@ func (f *Facts) State(m Member) State {
 		return CutOff
 	case led && (!m.Stores || m.Lag > maxLag):
 		return Behind
-	case slices.ContainsFunc(f.limps(), func(l Limp) bool { return l.Node == m.ID && l.Peer == "" }):
+	case slices.ContainsFunc(f.degraded(), func(l Limp) bool { return l.Node == m.ID && l.Peer == "" }):
 		return Slow
 	}
 	return Up

@@ -81,7 +81,7 @@ func (o *Outbox) Take(max int, memory *[]byte) (b Batch) {
 	defer o.mu.Unlock()
 	o.minWaiting = 1
 	o.waiting = slices.DeleteFunc(o.waiting, func(g *group) bool { return g.ended })
-	ready := o.ready()
+	ready := o.sendable()
 	if o.incarnation == 0 || len(ready) == 0 {
 		return Batch{}
 	}
@@ -124,7 +124,7 @@ func (o *Outbox) Take(max int, memory *[]byte) (b Batch) {
 // held back until the low-water mark has passed it; otherwise it could still run after its client's next request. The
 // delay is short, because the older requests that hold the low-water mark down are about to time out too. The caller
 // holds mu.
-func (o *Outbox) ready() []*group {
+func (o *Outbox) sendable() []*group {
 	if o.lowWater() >= o.timedOut {
 		return o.waiting
 	}

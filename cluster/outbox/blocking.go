@@ -27,10 +27,10 @@ type Awaiting struct {
 // recheckInterval is how often a blocked client repeats its AWAIT, in case its reply was lost. Repeating loses neither
 // its place in the queue nor an element, because the state machine retains replies for longer than this. A reply is
 // lost only if this node restores a snapshot.
-const checkWaiting = 10 * time.Second
+const recheckInterval = 10 * time.Second
 
 // leaveRetryInterval is the pause between attempts to remove a departed blocked client from the state machine.
-const leaveAgain = 100 * time.Millisecond
+const leaveRetryInterval = 100 * time.Millisecond
 
 // Hear delivers a reply to the blocked client with the given number. It does not block, and tolerates duplicates and
 // clients that have gone.
@@ -98,7 +98,7 @@ func (a *Awaiting) Await(ctx context.Context, number uint64, call fsm.Call) (fsm
 		switch {
 		case err == nil:
 		case waits && ctx.Err() != nil && (err != ErrUncertain || hasGone(ctx)):
-			return a.leaveInTime(ctx, id)
+			return a.leaveAfterCancel(ctx, id)
 		case waits:
 			go a.leave(ctx, id)
 			return nil, asUncertain(err) // an earlier AWAIT may already have taken an element
@@ -112,7 +112,7 @@ func (a *Awaiting) Await(ctx context.Context, number uint64, call fsm.Call) (fsm
 			}
 		case <-time.After(nextCheck(call, time.Since(begun))):
 		case <-ctx.Done():
-			return a.leaveInTime(ctx, id)
+			return a.leaveAfterCancel(ctx, id)
 		}
 	}
 }
@@ -143,26 +143,26 @@ func hasGone(ctx context.Context) bool {
 
 // timeoutGrace is how long after its command's timeout a blocked client repeats its AWAIT, in case the timeout reply
 // was lost.
-const overdue = 250 * time.Millisecond
+const timeoutGrace = 250 * time.Millisecond
 
 // nextCheck returns the delay until a blocked client repeats its AWAIT, given how long it has already waited.
 func nextCheck(call fsm.Call, waited time.Duration) time.Duration {
 	timeout, err := fsm.WaitingTime(call.Args)
 	left := int64(timeout) - waited.Milliseconds()
-	if err != nil || timeout == 0 || left > checkWaiting.Milliseconds() {
-		return checkWaiting
+	if err != nil || timeout == 0 || left > recheckInterval.Milliseconds() {
+		return recheckInterval
 	}
-	return time.Duration(max(left, 0))*time.Millisecond + overdue
+	return time.Duration(max(left, 0))*time.Millisecond + timeoutGrace
 }
 
 // leaveTimeout is how long a disconnected blocked client keeps its connection slot at the server while its removal is
 // replicated.
-const leaveTime = time.Second
+const leaveTimeout = time.Second
 
 // leaveAfterCancel calls leave for a blocked client whose ctx has ended. It returns the reply if the client was served
 // just before, and otherwise an error. If the cause of ctx is io.EOF, the client may have disconnected, so it waits at
 // most leaveTimeout.
-func (a *Awaiting) leaveInTime(ctx context.Context, id []byte) (fsm.Reply, error) {
+func (a *Awaiting) leaveAfterCancel(ctx context.Context, id []byte) (fsm.Reply, error) {
 	if !errors.Is(context.Cause(ctx), io.EOF) {
 		served, err := a.leave(ctx, id)
 		if served != nil {
@@ -180,7 +180,7 @@ func (a *Awaiting) leaveInTime(ctx context.Context, id []byte) (fsm.Reply, error
 		if reply != nil {
 			return reply, nil
 		}
-	case <-time.After(leaveTime):
+	case <-time.After(leaveTimeout):
 	}
 	return nil, context.Cause(ctx)
 }
@@ -191,7 +191,7 @@ func (a *Awaiting) leaveInTime(ctx context.Context, id []byte) (fsm.Reply, error
 func (a *Awaiting) leave(ctx context.Context, id []byte) (served fsm.Reply, err error) {
 	reply, err := a.Write(context.WithoutCancel(ctx), fsm.Call{Args: [][]byte{[]byte("UNAWAIT"), id}})
 	if err == ErrNoLeader || err == ErrUncertain || err == ErrDiskFull {
-		time.AfterFunc(leaveAgain, func() { a.leave(ctx, id) })
+		time.AfterFunc(leaveRetryInterval, func() { a.leave(ctx, id) })
 	}
 	switch {
 	case err != nil:

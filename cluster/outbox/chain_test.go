@@ -105,7 +105,7 @@ func TestDeferralWithdrawsSuccessors(t *testing.T) {
 	})
 }
 
-func TestRefusalTurnsChainBack(t *testing.T) {
+func TestRefusalBreaksChain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newChainRig()
 		c := r.NewChain(t.Context())
@@ -161,7 +161,7 @@ func TestChainsKeepOrder(t *testing.T) {
 					t.Fatalf("request %d has the outcome %q, and ran %d times", place, outcome, runs[place])
 				}
 			}
-			if !r.room.TryAcquire(r.max) {
+			if !r.capacity.TryAcquire(r.maxBytes) {
 				t.Fatal("the outbox has lost room")
 			}
 		})

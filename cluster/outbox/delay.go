@@ -12,17 +12,17 @@ import (
 // until those senders have returned, or until no more arrive. Without the delay, the clients would split into two
 // halves, one waiting for its entry while the other sends. A request never waits if nobody has just been answered.
 type Delay struct {
-	senders int           // senders expected for the next entry: local connections and other nodes
-	took    time.Duration // latency of the previous entry, from its start to its answer; capped
-	at      time.Time     // start of the wait: the previous answer, and later the arrival of the first sender
-	back    bool          // whether a sender has arrived since the previous answer
+	senders        int           // senders expected for the next entry: local connections and other nodes
+	took           time.Duration // latency of the previous entry, from its start to its answer; capped
+	at             time.Time     // start of the wait: the previous answer, and later the arrival of the first sender
+	senderReturned bool          // whether a sender has arrived since the previous answer
 }
 
 // Answered records that the entry or batch begun at start has been answered. senders counts the senders that it carried
 // plus those that are already waiting.
 func (d *Delay) Answered(senders int, start time.Time) {
 	const longest = 20 * time.Millisecond // a slower entry is an outlier, and does not predict the next one
-	d.senders, d.at, d.back = senders, time.Now(), false
+	d.senders, d.at, d.senderReturned = senders, time.Now(), false
 	d.took = min(d.at.Sub(start), longest)
 }
 
@@ -43,11 +43,11 @@ func (d *Delay) WaitAtMost(longest time.Duration, waiting func(count int) int, w
 		if now >= d.senders || now == before {
 			return
 		}
-		if now > 0 && !d.back { // restart the clock at the first sender, since writing many replies takes time too
-			d.at, d.back = time.Now(), true
+		if now > 0 && !d.senderReturned { // restart the clock at the first sender, since writing many replies takes time too
+			d.at, d.senderReturned = time.Now(), true
 		}
 		before = now
-		timer := time.NewTimer(min(d.patience(), longest-time.Since(d.at)))
+		timer := time.NewTimer(min(d.arrivalTimeout(), longest-time.Since(d.at)))
 		select {
 		case <-wake: // enough senders are waiting, or another node has sent a batch
 			before = -1
@@ -59,7 +59,7 @@ func (d *Delay) WaitAtMost(longest time.Duration, waiting func(count int) int, w
 
 // arrivalTimeout returns how long Wait waits for one more sender. With many senders the gaps are longer, because the
 // first have returned while the last still wait for their replies.
-func (d *Delay) patience() time.Duration {
+func (d *Delay) arrivalTimeout() time.Duration {
 	const many = 16
 	if d.senders > many {
 		return d.took

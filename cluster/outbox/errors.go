@@ -55,7 +55,7 @@ func CheckSize(bytes int) error {
 // Cause returns the text of err without the suffix that states a command's outcome, such as "; the command did not
 // run". It is for health checks and logs, whose reader has sent no command.
 func Cause(err error) string {
-	return fates.Replace(err.Error())
+	return outcomeSuffixes.Replace(err.Error())
 }
 
-var fates = strings.NewReplacer("; the command did not run", "", ": the command may or may not have been applied", "")
+var outcomeSuffixes = strings.NewReplacer("; the command did not run", "", ": the command may or may not have been applied", "")

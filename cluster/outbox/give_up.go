@@ -9,10 +9,10 @@ import (
 // watch arranges for group g to be given up when ctx ends. A connection uses one context for all its groups, so each
 // context is watched only once, which is cheaper than a select per group. The caller holds mu.
 func (o *Outbox) watch(ctx context.Context, g *group) {
-	gone := ctx.Done()
-	g.gone = gone
-	if gone != nil && !o.watched[gone] {
-		o.watched[gone] = true
+	clientDone := ctx.Done()
+	g.clientDone = clientDone
+	if clientDone != nil && !o.watched[clientDone] {
+		o.watched[clientDone] = true
 		context.AfterFunc(ctx, func() { o.abandon(ctx) })
 	}
 }
@@ -22,11 +22,11 @@ func (o *Outbox) watch(ctx context.Context, g *group) {
 func (o *Outbox) abandon(ctx context.Context) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	gone := ctx.Done()
-	delete(o.watched, gone)
+	clientDone := ctx.Done()
+	delete(o.watched, clientDone)
 	for _, g := range o.groups {
 		switch {
-		case g.gone != gone || g.ended:
+		case g.clientDone != clientDone || g.ended:
 		case context.Cause(ctx) == io.EOF && g.sent > 0:
 			// The client has only closed its sending side, and is still owed the replies to what was sent.
 		case context.Cause(ctx) == context.DeadlineExceeded:

@@ -14,16 +14,16 @@ type group struct {
 	encoded    []byte // the encoded requests; nil until encoding is done, and invalid once the group has ended
 	replyBytes int    // estimated total size of the replies
 
-	replies []fsm.Reply // one element per request that has run or still may; nil until its reply arrives
-	fates   []*fsm.Fate // where to store each request's outcome (fsm.Request.Fate); nil if no request asks
-	missing int         // number of replies that have not arrived yet
+	replies  []fsm.Reply // one element per request that has run or still may; nil until its reply arrives
+	outcomes []*fsm.Fate // where to store each request's outcome (fsm.Request.Fate); nil if no request asks
+	missing  int         // number of replies that have not arrived yet
 
-	batch uint64          // id of the in-flight batch that carries the group; 0 while it waits to be sent
-	sent  int             // number of batches that carried the group and may have been applied
-	since time.Time       // when the client first submitted the requests; the timeout counts from here
-	gone  <-chan struct{} // Done channel of the client's context
-	done  func(error)     // completion callback; called once, and must not block
-	ended bool            // whether the completion callback has been called
+	batch      uint64          // id of the in-flight batch that carries the group; 0 while it waits to be sent
+	sent       int             // number of batches that carried the group and may have been applied
+	since      time.Time       // when the client first submitted the requests; the timeout counts from here
+	clientDone <-chan struct{} // Done channel of the client's context
+	done       func(error)     // completion callback; called once, and must not block
+	ended      bool            // whether the completion callback has been called
 
 	chain  *Chain                   // the chain that the group belongs to; nil if there is none
 	onSend func(fsm.RequestID, int) // the first request's fsm.Request.OnSend callback; may be nil
@@ -37,7 +37,7 @@ func newGroup(requests []fsm.Request, replyBytes int, since time.Time) *group {
 	}
 	if slices.ContainsFunc(requests, func(r fsm.Request) bool { return r.Fate != nil }) {
 		for _, r := range requests {
-			g.fates = append(g.fates, r.Fate)
+			g.outcomes = append(g.outcomes, r.Fate)
 		}
 	}
 	return g
@@ -45,17 +45,17 @@ func newGroup(requests []fsm.Request, replyBytes int, since time.Time) *group {
 
 // answer records the reply to the request with sequence number seq, and ends the group once all replies are there. It
 // ignores duplicates. A deferred request truncates the group.
-func (g *group) answer(seq uint64, reply fsm.Reply, fate fsm.Fate) {
+func (g *group) answer(seq uint64, reply fsm.Reply, outcome fsm.Fate) {
 	k := seq - g.first
 	if g.ended || k >= uint64(len(g.replies)) || g.replies[k] != nil {
 		return
 	}
-	if fate == fsm.FateDeferred {
-		g.cut(int(k))
+	if outcome == fsm.FateDeferred {
+		g.truncate(int(k))
 		return
 	}
-	if g.fates != nil {
-		g.fates[k].Set(fate)
+	if g.outcomes != nil {
+		g.outcomes[k].Set(outcome)
 	}
 	g.replies[k] = reply
 	g.missing--
@@ -71,13 +71,13 @@ func (g *group) shorten(n int) {
 		g.batch = 0
 		g.sent--
 	case n < len(g.replies):
-		g.cut(n)
+		g.truncate(n)
 	}
 }
 
 // truncate drops all but the first n requests from the group, and withdraws its successors if it is in a chain. The
 // dropped requests never run under their sequence numbers, and must be submitted again as a new group.
-func (g *group) cut(n int) {
+func (g *group) truncate(n int) {
 	for _, reply := range g.replies[n:] {
 		if reply == nil {
 			g.missing--
@@ -86,7 +86,7 @@ func (g *group) cut(n int) {
 	g.replies = g.replies[:n]
 	g.endIfAnswered()
 	if g.chain != nil {
-		g.chain.withdrawBehind(g)
+		g.chain.withdrawSuccessors(g)
 	}
 }
 
@@ -94,7 +94,7 @@ func (g *group) cut(n int) {
 // so that its connection runs the commands again unchained, where the reads among them may still succeed.
 func (g *group) refuse(why error) {
 	if g.chain != nil {
-		g.cut(0)
+		g.truncate(0)
 		return
 	}
 	g.end(why)

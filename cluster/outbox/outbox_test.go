@@ -102,7 +102,7 @@ func call(line string) fsm.Call { return fsm.Call{Args: bytes.Fields([]byte(line
 
 // Requests that the keyspace defers are sent again: before those that came later if none of their group has run.
 // Of a group that has run in part, the connection gets the first replies.
-func TestPutOff(t *testing.T) {
+func TestDeferredRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := New(time.Second, 1<<20, func() {})
 		o.Register(7)

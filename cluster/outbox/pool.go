@@ -16,7 +16,7 @@ const maxSpareBytes = 16 << 10
 
 // takeMemory returns a pooled groupMemory whose buffer has room for size bytes of encoded requests.
 func (o *Outbox) takeMemory(size int) *groupMemory {
-	m, ok := o.spare.Get().(*groupMemory)
+	m, ok := o.memoryPool.Get().(*groupMemory)
 	if !ok {
 		m = &groupMemory{done: make(chan error, 1)}
 		m.end = func(err error) { m.done <- err }
@@ -25,9 +25,9 @@ func (o *Outbox) takeMemory(size int) *groupMemory {
 	return m
 }
 
-func (o *Outbox) keepMemory(m *groupMemory) {
+func (o *Outbox) releaseMemory(m *groupMemory) {
 	if cap(m.encoded) > maxSpareBytes {
 		m.encoded = nil
 	}
-	o.spare.Put(m)
+	o.memoryPool.Put(m)
 }

@@ -34,7 +34,7 @@ const (
 const TruthSetting = "migration-truth"
 
 // authoritativeSides maps every phase to the side that has all acknowledged writes during it.
-var truths = map[Phase]Side{
+var authoritativeSides = map[Phase]Side{
 	Copying: Source, Copied: Source, Holding: Source, Returned: Source,
 	Switched: Cluster, Returning: Cluster, HoldingBack: Cluster,
 	Aborted: "",
@@ -55,7 +55,7 @@ type Migration struct {
 
 // Truth returns the authoritative side, which has every acknowledged write, or "" if the cluster is in no migration.
 // Anything that writes in bulk consults it first.
-func (m Migration) Truth() Side { return truths[m.Phase] }
+func (m Migration) Truth() Side { return authoritativeSides[m.Phase] }
 
 // Serves reports whether the cluster answers the commands of the agents that take part in the migration.
 func (m Migration) Serves() bool { return m.Phase == Switched || m.Phase == Returning }
@@ -118,7 +118,7 @@ func ParseMigration(text string) (m Migration, err error) {
 	}
 	// Errors are ignored here: a field that cannot be parsed makes m.String differ from the text.
 	fmt.Sscan(text, &m.Owner, &m.Phase, &m.ID, &m.Source, &m.Keys, &m.At, &m.Hold)
-	if _, known := truths[m.Phase]; !known || m.String() != text {
+	if _, known := authoritativeSides[m.Phase]; !known || m.String() != text {
 		return Migration{}, fmt.Errorf("malformed record of a migration: %.200q", text)
 	}
 	return m, nil

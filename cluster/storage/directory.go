@@ -109,15 +109,15 @@ func (s Superseded) Save(c Config) error {
 
 // LoadSuperseded returns the data directory's Superseded record, or nil if it has none for this cluster.
 func LoadSuperseded(c Config, clusterID string) (*Superseded, error) {
-	var mark Superseded
-	err := readRecord(c.FS, filepath.Join(c.Dir, supersededFile), &mark)
+	var record Superseded
+	err := readRecord(c.FS, filepath.Join(c.Dir, supersededFile), &record)
 	switch {
-	case errors.Is(err, fs.ErrNotExist), err == nil && mark.ClusterID != clusterID:
+	case errors.Is(err, fs.ErrNotExist), err == nil && record.ClusterID != clusterID:
 		return nil, nil
 	case err != nil:
 		return nil, err
 	}
-	return &mark, nil
+	return &record, nil
 }
 
 // SetAside moves the superseded files into the subdirectory Aside, which becomes a data directory of its own. It can be

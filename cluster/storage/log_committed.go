@@ -128,7 +128,7 @@ func (s *Storage) History() (epoch.History, epoch.Position) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p := l.history.At(min(l.committed(), s.Durable()))
-	if p.Epoch.Term == 0 && len(l.history.Epochs) < epoch.Max {
+	if p.Epoch.Term == 0 && len(l.history.Epochs) < epoch.MaxEpochs {
 		p.Epoch.Term = l.baseTerm
 	}
 	return l.history, p
@@ -144,7 +144,7 @@ func (s *Storage) CheckHistory(leader epoch.History) error {
 	}
 	// Refuse a different epoch for the same term even beyond the committed position. Nobody can tell whether this
 	// node's entries of that term were committed, and Raft would keep them as if they were the leader's.
-	if e, found := own.Rival(leader); found {
+	if e, found := own.ConflictingEpoch(leader); found {
 		return fmt.Errorf("its log has another leader for term %d, from index %d on: %w", e.Term, e.First, ErrCommitted)
 	}
 	s.committed.mu.Lock()

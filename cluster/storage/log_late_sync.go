@@ -33,16 +33,16 @@ import (
 // Storage.Durable. TestSyncedLate, TestOneWriteAtATime and, in package cluster, TestLeaderSyncsLate guard the rules.
 // See docs/internals/storage.md#parallel-fsync.
 type lateSync struct {
-	leads  func() bool // reports whether Raft writes as the leader; if nil, nothing is synced late
-	health *Health
-	turn   chan struct{} // a mutex, held from the start of a write to the log until its fsync has finished
-	begun  chan File     // passes the file that needs a late fsync to the goroutine run
+	leads     func() bool // reports whether Raft writes as the leader; if nil, nothing is synced late
+	health    *Health
+	writeLock chan struct{} // a mutex, held from the start of a write to the log until its fsync has finished
+	begun     chan File     // passes the file that needs a late fsync to the goroutine run
 
 	// permitted and file are guarded by writeLock.
 	permitted uint64 // first log index of the batch being written if it may be synced late; otherwise 0
 	file      File   // the segment file whose fsync was postponed for the batch being written; otherwise nil
 
-	under atomic.Uint64 // first log index of the batch that is not durable yet; 0 if all entries are durable
+	firstUnsynced atomic.Uint64 // first log index of the batch that is not durable yet; 0 if all entries are durable
 
 	mu    sync.Mutex
 	ended sync.Cond // signalled when a late fsync has finished
@@ -50,7 +50,7 @@ type lateSync struct {
 }
 
 func newLateSync(health *Health) *lateSync {
-	l := &lateSync{health: health, turn: make(chan struct{}, 1), begun: make(chan File, 1)}
+	l := &lateSync{health: health, writeLock: make(chan struct{}, 1), begun: make(chan File, 1)}
 	l.ended.L = &l.mu
 	return l
 }
@@ -58,7 +58,7 @@ func newLateSync(health *Health) *lateSync {
 // lock acquires the right to change the log, and so waits for a running late fsync. It fails, without holding the lock,
 // if a late fsync has ever failed.
 func (l *lateSync) lock() error {
-	l.turn <- struct{}{}
+	l.writeLock <- struct{}{}
 	err := l.wait(math.MaxUint64)
 	if err != nil {
 		l.unlock()
@@ -66,7 +66,7 @@ func (l *lateSync) lock() error {
 	return err
 }
 
-func (l *lateSync) unlock() { <-l.turn }
+func (l *lateSync) unlock() { <-l.writeLock }
 
 func (l *lateSync) leading() bool { return l.leads != nil && l.leads() }
 
@@ -92,7 +92,7 @@ func (l *lateSync) sync(file File) error {
 	if l.permitted == 0 {
 		return file.Datasync()
 	}
-	l.under.Store(l.permitted)
+	l.firstUnsynced.Store(l.permitted)
 	l.file = file
 	return nil
 }
@@ -114,7 +114,7 @@ func (l *lateSync) run() {
 		err := file.Datasync()
 		l.mu.Lock()
 		if err == nil {
-			l.under.Store(0)
+			l.firstUnsynced.Store(0)
 		} else {
 			l.err = fmt.Errorf("fsync failed for an entry that followers may already hold: %w", err)
 		}
@@ -130,7 +130,7 @@ func (l *lateSync) run() {
 
 // durable returns the log index up to which entries are certainly on disk, or math.MaxUint64 if no late fsync is
 // pending.
-func (l *lateSync) durable() uint64 { return l.under.Load() - 1 }
+func (l *lateSync) durable() uint64 { return l.firstUnsynced.Load() - 1 }
 
 // wait blocks until the log entries up to an index are on disk. It returns an error if a late fsync has failed, so that
 // they never will be.
@@ -148,7 +148,7 @@ func (l *lateSync) wait(index uint64) error {
 
 // Close waits for the last late fsync, and stops the goroutine that runs them.
 func (l *lateSync) Close() error {
-	l.turn <- struct{}{}
+	l.writeLock <- struct{}{}
 	l.leads = nil
 	close(l.begun)
 	l.unlock()

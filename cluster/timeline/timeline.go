@@ -22,8 +22,8 @@ const MaxEvents = 256
 // Timeline is one node's record of the cluster's recent elections and membership changes. It is safe for concurrent
 // use.
 type Timeline struct {
-	self     string
-	patience time.Duration
+	self        string
+	lossTimeout time.Duration
 
 	mu      sync.Mutex
 	events  []status.Event // oldest first; the slice is replaced and never modified, because readers keep it
@@ -43,8 +43,8 @@ type Loss struct {
 
 // New returns the timeline of the node self. If the leader is still in place lossTimeout after a Loss was noted, that
 // Loss counts as a false alarm.
-func New(self string, patience time.Duration) *Timeline {
-	t := &Timeline{self: self, patience: patience, won: map[string]int64{}}
+func New(self string, lossTimeout time.Duration) *Timeline {
+	t := &Timeline{self: self, lossTimeout: lossTimeout, won: map[string]int64{}}
 	for _, cause := range status.Causes() {
 		t.won[cause] = 0
 	}
@@ -58,7 +58,7 @@ func (t *Timeline) Suspect(loss Loss, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	// Keep a more informative cause that is still current: a leader that has crashed or handed over is silent too.
-	if loss.Leader != t.leader || rank(loss.Cause) < rank(t.loss.Cause) && (t.lost || now.Sub(t.noticed) <= t.patience) {
+	if loss.Leader != t.leader || rank(loss.Cause) < rank(t.loss.Cause) && (t.lost || now.Sub(t.noticed) <= t.lossTimeout) {
 		return
 	}
 	if t.lost && t.loss.Since.Before(loss.Since) {
@@ -72,7 +72,7 @@ func (t *Timeline) Suspect(loss Loss, now time.Time) {
 func (t *Timeline) Follow(leader string, term uint64, now time.Time) []status.Event {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.lost && (t.loss.Cause == "" || now.Sub(t.noticed) > t.patience) {
+	if !t.lost && (t.loss.Cause == "" || now.Sub(t.noticed) > t.lossTimeout) {
 		t.loss = Loss{Cause: status.Timeout, Since: now}
 	}
 	t.lost = leader == ""

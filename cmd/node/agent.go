@@ -22,7 +22,7 @@ import (
 type agentCommand struct {
 	// An agent takes --config from HOLDFAST_AGENT_CONFIG, because in a shared environment HOLDFAST_CONFIG names a
 	// node's file.
-	cli.Reach `set:"configVariable=HOLDFAST_AGENT_CONFIG"`
+	cli.ClusterFlags `set:"configVariable=HOLDFAST_AGENT_CONFIG"`
 
 	Listen     string `help:"Listen for the application at this address; 127.0.0.1 includes ::1. Default: ${default}." default:"127.0.0.1:6379" placeholder:"HOST:PORT"`
 	UnixSocket string `help:"Also listen at this Unix socket, which is open to every local user who can enter its directory." placeholder:"FILE"`
@@ -83,7 +83,7 @@ func (a *agentCommand) serve(d *daemon, store *systemd.Store) error {
 	log := d.log
 	setup, err := a.setUp(log)
 	if err != nil {
-		return wrongSetting{err}
+		return configError{err}
 	}
 	files, err := proc.AgentDescriptors()
 	if err != nil {

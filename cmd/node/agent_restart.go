@@ -12,12 +12,12 @@ import (
 )
 
 // limitsTimeout is the longest that a starting agent waits for a node's client limits before it serves clients.
-const limitsTime = 500 * time.Millisecond
+const limitsTimeout = 500 * time.Millisecond
 
 // awaitLimits waits up to limitsTimeout for a node to send its client limits. Without the wait, client input that
 // queued up during the agent's restart would be parsed under the default limits instead of the node's.
 func awaitLimits(nodes *agent.Agent, log *slog.Logger) {
-	ctx, cancel := context.WithTimeout(context.Background(), limitsTime)
+	ctx, cancel := context.WithTimeout(context.Background(), limitsTimeout)
 	defer cancel()
 	if _, err := nodes.LearnUsers(ctx); err != nil { // the node sends its limits together with the ACL users
 		log.Info("no node has answered yet; clients have the default limits until one does")
@@ -62,14 +62,14 @@ func drainClients(server *resp.Server, store *systemd.Store, log *slog.Logger) e
 
 // leaveTimeout is the longest that an agent under systemd waits to deregister from the cluster, while its clients wait
 // for the restart. If an unresponsive node takes longer, the registration expires instead.
-const leaveTime = 200 * time.Millisecond
+const leaveTimeout = 200 * time.Millisecond
 
 // leaveCluster deregisters the agent and closes its connections to the nodes. Under systemd it returns after
 // leaveTimeout even if the nodes have not answered, which is safe because the process exits next.
 func leaveCluster(nodes *agent.Agent) {
 	var late <-chan time.Time
 	if systemd.IsManager() {
-		late = time.After(leaveTime)
+		late = time.After(leaveTimeout)
 	}
 	left := make(chan struct{})
 	go func() {

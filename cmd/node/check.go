@@ -41,8 +41,8 @@ func (c *checkCommand) Run(ctx *kong.Context) error {
 		return err
 	}
 	log, queue := newLogger(os.Stderr, "text", "warn")
-	defer queue.Flush(exitWait)
-	r := rehearsal{file: file, service: precheck.ServiceOf(file), log: log}
+	defer queue.Flush(exitFlushTimeout)
+	r := startCheck{file: file, service: precheck.ServiceOf(file), log: log}
 	args, err := r.commandLine(ctx.Model)
 	if err != nil {
 		return fmt.Errorf("--config: %w", err)
@@ -51,13 +51,13 @@ func (c *checkCommand) Run(ctx *kong.Context) error {
 	if err != nil {
 		return fmt.Errorf("the start would fail (checked as the user %s): %w", precheck.UserName(), err)
 	}
-	queue.Flush(exitWait)
+	queue.Flush(exitFlushTimeout)
 	fmt.Printf("%s can start with %s (checked as the user %s).\n", what, c.Config, precheck.UserName())
 	return nil
 }
 
 // startCheck holds the state of one run of "holdfast check".
-type rehearsal struct {
+type startCheck struct {
 	file    string // absolute path of the file that is checked
 	service precheck.Service
 	sandbox precheck.Sandbox
@@ -66,7 +66,7 @@ type rehearsal struct {
 
 // commandLine returns the arguments that would start a node or an agent with the checked file. If the file holds
 // environment variables rather than settings, they replace this process's environment.
-func (r rehearsal) commandLine(app *kong.Application) ([]string, error) {
+func (r startCheck) commandLine(app *kong.Application) ([]string, error) {
 	if info, err := os.Stat(r.file); err == nil && !info.Mode().IsRegular() {
 		return nil, errors.New("want a regular file")
 	}
@@ -83,7 +83,7 @@ func (r rehearsal) commandLine(app *kong.Application) ([]string, error) {
 
 // replaceEnvironment replaces this process's whole environment with the variables in data, the contents of an env file,
 // because the service does not inherit the operator's variables.
-func (r rehearsal) replaceEnvironment(app *kong.Application, data []byte) error {
+func (r startCheck) replaceEnvironment(app *kong.Application, data []byte) error {
 	variables, ignored, err := precheck.ParseEnvFile(data)
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func (r rehearsal) replaceEnvironment(app *kong.Application, data []byte) error 
 
 // run checks the start with the command line args, and returns the subject for the success message, such as "The
 // agent". It reads the settings twice: first to learn which user the service runs as, and again as that user.
-func (r rehearsal) run(args []string) (what string, err error) {
+func (r startCheck) run(args []string) (what string, err error) {
 	c, _, err := readCommandLine(args)
 	if err != nil {
 		return "", err
@@ -119,7 +119,7 @@ func (r rehearsal) run(args []string) (what string, err error) {
 	}
 	c, flags, err := readCommandLine(args)
 	if err == nil {
-		err = r.findHidden(flags)
+		err = r.checkFilesVisible(flags)
 	}
 	switch {
 	case err != nil:
@@ -134,7 +134,7 @@ func (r rehearsal) run(args []string) (what string, err error) {
 
 // checkFilesVisible returns an error if a flag names a file that the start needs but that the systemd sandbox hides
 // from the service.
-func (r rehearsal) findHidden(flags []*kong.Flag) error {
+func (r startCheck) checkFilesVisible(flags []*kong.Flag) error {
 	for _, flag := range flags {
 		mayBeMissing := flag.Name == "acl-file" || flag.Name == "unix-socket"
 		if flag.PlaceHolder != "FILE" || flag.Target.IsZero() || mayBeMissing {

@@ -17,8 +17,8 @@ import (
 )
 
 // node checks whether a node could start with the settings s. It mirrors the steps of serveCommand.Run.
-func (r rehearsal) node(s *settings) error {
-	if err := r.supposeSecret(s); err != nil {
+func (r startCheck) node(s *settings) error {
+	if err := r.substituteSecret(s); err != nil {
 		return err
 	}
 	setup, err := s.setUp(r.log)
@@ -45,7 +45,7 @@ func (r rehearsal) node(s *settings) error {
 
 // warnOfCertificates warns of certificates that do not prevent the node's start, but that clients or other nodes will
 // refuse, or that expire soon.
-func (r rehearsal) warnOfCertificates(s *settings, setup *nodeSetup) {
+func (r startCheck) warnOfCertificates(s *settings, setup *nodeSetup) {
 	warn := func(name string, expiry time.Time) {
 		warner := peertls.ExpiryWarner{Log: r.log.With("certificate", name), Soon: "certificate expires soon", Expired: "certificate has expired"}
 		warner.Check(expiry)
@@ -67,7 +67,7 @@ func (r rehearsal) warnOfCertificates(s *settings, setup *nodeSetup) {
 
 // substituteSecret keeps the check from creating a missing --secret-file, as setUp would. It verifies that the service
 // could create the file, and puts a throwaway secret into s instead.
-func (r rehearsal) supposeSecret(s *settings) error {
+func (r startCheck) substituteSecret(s *settings) error {
 	if !s.generatesSecret() {
 		return nil
 	}
@@ -81,7 +81,7 @@ func (r rehearsal) supposeSecret(s *settings) error {
 
 // restoreTimeout bounds the check's wait for a backup store that is down. The timeout does not fail the check, because
 // an unreachable store does not abort a real start either.
-const restorePatience = time.Minute
+const restoreTimeout = time.Minute
 
 // tryRestore reads the backup of --restore-from if the node is certain to bootstrap a cluster from it, and returns only
 // errors that a retry would not fix. It skips a node with --join, where bootstrapping depends on the other nodes.
@@ -89,7 +89,7 @@ func tryRestore(c cluster.Config) error {
 	if c.Seed == nil || len(c.Join) > 0 || cli.HoldsNode(c.Dir) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), restorePatience)
+	ctx, cancel := context.WithTimeout(context.Background(), restoreTimeout)
 	defer cancel()
 	if _, err := c.Seed(ctx); retry.IsFinal(err) {
 		return err
@@ -98,7 +98,7 @@ func tryRestore(c cluster.Config) error {
 }
 
 // agent checks whether an agent could start with the settings a. It mirrors the steps of agentCommand.Run.
-func (r rehearsal) agent(a *agentCommand) error {
+func (r startCheck) agent(a *agentCommand) error {
 	if _, err := a.setUp(r.log); err != nil {
 		return err
 	}

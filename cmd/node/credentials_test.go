@@ -78,11 +78,11 @@ func TestPeerCertificate(t *testing.T) {
 func TestPasswordFile(t *testing.T) {
 	forms := texttest.Forms("\n#pä ss \n\n")
 	for name, data := range forms {
-		if got, err := (&agentCommand{Reach: cli.Reach{PasswordFile: tempFile(t, string(data))}}).password(); err != nil || got != "#pä ss" {
+		if got, err := (&agentCommand{ClusterFlags: cli.ClusterFlags{PasswordFile: tempFile(t, string(data))}}).password(); err != nil || got != "#pä ss" {
 			t.Errorf("%s: got %q, %v", name, got, err)
 		}
 	}
-	if got, err := (&agentCommand{Reach: cli.Reach{PasswordFile: tempFile(t, "a\xe9\n")}}).password(); err != nil || got != "a\xe9" {
+	if got, err := (&agentCommand{ClusterFlags: cli.ClusterFlags{PasswordFile: tempFile(t, "a\xe9\n")}}).password(); err != nil || got != "a\xe9" {
 		t.Errorf("a binary password: got %q, %v", got, err)
 	}
 	if _, err := cli.ParsePassword([]byte("a\n# May")); err == nil || !strings.Contains(err.Error(), "line 2 looks like a comment") {

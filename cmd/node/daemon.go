@@ -21,13 +21,13 @@ type daemon struct {
 	signals chan os.Signal // receives SIGTERM and SIGINT
 	// stopRequested also receives SIGTERM and SIGINT. Only restart reads it, so it is non-empty once a stop was
 	// requested.
-	stopped  chan os.Signal
-	shutdown <-chan struct{} // closed when a client sends SHUTDOWN
+	stopRequested chan os.Signal
+	shutdown      <-chan struct{} // closed when a client sends SHUTDOWN
 }
 
 const (
-	stopTimeout = 10 * time.Second // bounds the draining of clients at a stop
-	exitWait    = time.Second      // bounds the wait, at exit, for queued output to reach stderr
+	stopTimeout      = 10 * time.Second // bounds the draining of clients at a stop
+	exitFlushTimeout = time.Second      // bounds the wait, at exit, for queued output to reach stderr
 )
 
 // ignoreSignals keeps SIGHUP, and SIGPIPE from a closed log pipe, from terminating the process. Unlike a signal
@@ -36,10 +36,10 @@ func ignoreSignals() { signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) }
 
 // newDaemon sets up logging and starts catching signals. The caller must call flush before the process exits.
 func newDaemon(format, level string) *daemon {
-	d := &daemon{started: time.Now(), signals: make(chan os.Signal, 2), stopped: make(chan os.Signal, 1)}
+	d := &daemon{started: time.Now(), signals: make(chan os.Signal, 2), stopRequested: make(chan os.Signal, 1)}
 	d.log, d.queue = newLogger(os.Stderr, format, level)
 	signal.Notify(d.signals, syscall.SIGTERM, syscall.SIGINT)
-	signal.Notify(d.stopped, syscall.SIGTERM, syscall.SIGINT)
+	signal.Notify(d.stopRequested, syscall.SIGTERM, syscall.SIGINT)
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	go func() {
@@ -50,7 +50,7 @@ func newDaemon(format, level string) *daemon {
 	return d
 }
 
-func (d *daemon) flush() { d.queue.Flush(exitWait) }
+func (d *daemon) flush() { d.queue.Flush(exitFlushTimeout) }
 
 // wait tells systemd that the process has started, and blocks until the process has to stop: on SIGTERM or SIGINT, when
 // shutdown or ended is closed, or when failed delivers an error, which wait returns. After that, another signal
@@ -97,17 +97,17 @@ func (d *daemon) restart(why error) error {
 	time.Sleep(time.Until(d.started.Add(time.Second)))
 	ignoreSignals()
 	signal.Stop(d.signals)
-	signal.Stop(d.stopped) // from here on a signal terminates the process, so exec cannot swallow a stop request
+	signal.Stop(d.stopRequested) // from here on a signal terminates the process, so exec cannot swallow a stop request
 	select {
-	case <-d.stopped:
+	case <-d.stopRequested:
 		return why
 	case <-d.shutdown:
 		return why
 	default:
 	}
-	program, err := os.Executable()
+	binary, err := os.Executable()
 	if err == nil {
-		err = syscall.Exec(program, os.Args, os.Environ())
+		err = syscall.Exec(binary, os.Args, os.Environ())
 	}
 	return errors.Join(why, fmt.Errorf("restart: %w", err))
 }

@@ -66,7 +66,7 @@ func TestRestart(t *testing.T) {
 }
 
 // systemd must not restart a node whose next start would fail alike.
-func TestFinalFailuresAreWrongSettings(t *testing.T) {
+func TestFinalFailuresAreConfigErrors(t *testing.T) {
 	if flag, child := os.LookupEnv("TEST_SERVE"); child {
 		os.Args = []string{"holdfast", "serve", "--listen=127.0.0.1:0", "--bus=127.0.0.1:0", flag}
 		main()
@@ -82,7 +82,7 @@ func TestFinalFailuresAreWrongSettings(t *testing.T) {
 			if strings.Contains(flag, "locked") && os.Geteuid() == 0 {
 				t.Skip("root can write anywhere")
 			}
-			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^TestFinalFailuresAreWrongSettings$", "-test.timeout", "1m")
+			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^TestFinalFailuresAreConfigErrors$", "-test.timeout", "1m")
 			cmd.Dir, cmd.Env = t.TempDir(), []string{"TEST_SERVE=" + flag, "NOTIFY_SOCKET=absent"}
 			if err := os.Mkdir(filepath.Join(cmd.Dir, "locked"), 0o500); err != nil {
 				t.Fatal(err)

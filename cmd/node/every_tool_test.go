@@ -178,7 +178,7 @@ func TestStatusSaysHowANodeGetsItsHTTPPortNoRace(t *testing.T) {
 	s := newShell(t)
 	s = s.with(fmt.Sprint(defaultVariable, "=127.0.0.1:", s.base+1)) // reserved, but free
 	_, flags, _ := strings.Cut(s.want(t, "status", 1, "as in: holdfast --http").stderr, "as in: holdfast")
-	path, err := program()
+	path, err := binary()
 	must(t, err)
 	node := harness.NewProcess("node", "", s.dir, path, strings.Fields(flags)...)
 	node.Env = []string{"HOLDFAST_DIR=" + filepath.Join(s.dir, "node-data"), fmt.Sprint("HOLDFAST_LISTEN=127.0.0.1:", s.base+2)}

@@ -23,10 +23,10 @@ func newLogger(out *os.File, format, level string) (*slog.Logger, *proc.LogQueue
 	terminal := isatty.IsTerminal(out.Fd())
 	to := func(w io.Writer) *slog.Logger {
 		if format == "text" || format == "auto" && terminal {
-			options := &tint.Options{Level: lowest, TimeFormat: "15:04:05.000", NoColor: !terminal, ReplaceAttr: readable}
+			options := &tint.Options{Level: lowest, TimeFormat: "15:04:05.000", NoColor: !terminal, ReplaceAttr: formatLogAttr}
 			return slog.New(tint.NewTextHandler(w, options))
 		}
-		return slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: lowest, ReplaceAttr: readable}))
+		return slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: lowest, ReplaceAttr: formatLogAttr}))
 	}
 	queue := proc.NewLogQueue(out, func(dropped int) {
 		to(out).Error("log lines dropped: stderr was stalled or failed", "lines", dropped)
@@ -36,7 +36,7 @@ func newLogger(out *os.File, format, level string) (*slog.Logger, *proc.LogQueue
 
 // formatLogAttr is slog's ReplaceAttr hook. It writes durations with their unit and addresses as HOST:PORT, which JSON
 // would show as nanoseconds and objects. It drops nil values, such as the error of a successful operation.
-func readable(_ []string, a slog.Attr) slog.Attr {
+func formatLogAttr(_ []string, a slog.Attr) slog.Attr {
 	switch v := a.Value.Any().(type) {
 	case nil:
 		return slog.Attr{}

@@ -74,7 +74,7 @@ func run(options ...kong.Option) {
 	}
 	context, err := cli.Parse(parser, cli.WithHelpFlag(parser.Model, os.Args[1:]))
 	if err != nil {
-		fail(wrongSetting{err})
+		fail(configError{err})
 	}
 	switch context.Command() {
 	case "serve": // a node stays locked to the main thread, which daemon.restart requires
@@ -92,10 +92,10 @@ func run(options ...kong.Option) {
 		fmt.Fprintf(&warnings, "holdfast: ignoring unknown variable %s\n", name)
 	}
 	if warnings.Len() > 0 {
-		tell(warnings.String())
+		printStderr(warnings.String())
 	}
 	if err := resolve(context, &c); err != nil {
-		fail(wrongSetting{err})
+		fail(configError{err})
 	}
 	if err := cli.Run(context); err != nil {
 		fail(err)
@@ -111,16 +111,16 @@ func newParser(c *commands, options ...kong.Option) *kong.Kong {
 
 // resolve completes the parsed command line in c with values from the environment and the settings file.
 func resolve(ctx *kong.Context, c *commands) error {
-	readings, err := cli.Read(ctx, tell)
+	readings, err := cli.Read(ctx, printStderr)
 	if err != nil {
 		return err
 	}
 	switch ctx.Command() {
 	case "serve":
-		c.Serve.Upgrade = readings.HonourFormer()
+		c.Serve.Upgrade = readings.ApplyFormerRules()
 		c.Serve.given = slices.Sorted(maps.Keys(readings.Values()))
 	case "recover":
-		c.Recover.Upgrade = readings.HonourFormer()
+		c.Recover.Upgrade = readings.ApplyFormerRules()
 	case "init":
 		c.Init.ChooseSources(readings)
 	case "install <folder>":
@@ -131,15 +131,15 @@ func resolve(ctx *kong.Context, c *commands) error {
 
 // fail prints an error for the operator and exits the process with a non-zero status.
 func fail(err error) {
-	tell("holdfast: " + strings.TrimSpace(err.Error()) + "\n")
+	printStderr("holdfast: " + strings.TrimSpace(err.Error()) + "\n")
 	os.Exit(exitStatus(err))
 }
 
 // printStderr writes text to stderr, but waits only about a second if stderr is a full pipe.
-func tell(text string) {
+func printStderr(text string) {
 	queue := proc.NewLogQueue(os.Stderr, func(int) {})
 	fmt.Fprint(queue, text)
-	queue.Flush(exitWait)
+	queue.Flush(exitFlushTimeout)
 }
 
 type versionCommand struct{}

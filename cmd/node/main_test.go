@@ -28,11 +28,11 @@ func TestMain(m *testing.M) {
 		return
 	}
 	var err error
-	programDir, err = os.MkdirTemp("", "program")
+	binaryDir, err = os.MkdirTemp("", "program")
 	if err != nil {
 		panic(err)
 	}
-	defer os.RemoveAll(programDir)
+	defer os.RemoveAll(binaryDir)
 	m.Run()
 }
 
@@ -65,15 +65,15 @@ func hasFlag(command *kong.Node, name string) bool {
 	return slices.ContainsFunc(slices.Concat(command.AllFlags(false)...), func(flag *kong.Flag) bool { return flag.Name == name })
 }
 
-var programDir string
+var binaryDir string
 
-// program is a copy of the test binary, not a symbolic link, because some commands start their own executable again.
-var program = sync.OnceValues(func() (string, error) {
+// binary is a copy of the test binary, not a symbolic link, because some commands start their own executable again.
+var binary = sync.OnceValues(func() (string, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return "", err
 	}
-	path := filepath.Join(programDir, "holdfast")
+	path := filepath.Join(binaryDir, "holdfast")
 	return path, exec.Command("cp", self, path).Run()
 })
 
@@ -127,7 +127,7 @@ var internalError = regexp.MustCompile(`panic|goroutine \d|redigo|net/http|malfo
 // run fails the test if the program crashes, prints an internal error, or fails without a message.
 func (s shell) run(t *testing.T, args ...string) outcome {
 	t.Helper()
-	path, err := program()
+	path, err := binary()
 	must(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), wait.Patience)
 	defer cancel()
@@ -158,7 +158,7 @@ func (s shell) want(t *testing.T, line string, status int, stderr string) outcom
 
 // startNodes starts a cluster of the program.
 func startNodes(t *testing.T, config harness.Config, flags func(*harness.Node) []string) *harness.Cluster {
-	path, err := program()
+	path, err := binary()
 	must(t, err)
 	config.Binary, config.Dir = path, t.TempDir()
 	c, err := harness.New(config)

@@ -30,14 +30,14 @@ func (s *serveCommand) Run() error {
 	slog.SetDefault(d.log)
 	setup, err := s.setUp(d.log)
 	if err != nil {
-		return wrongSetting{err}
+		return configError{err}
 	}
 	err = s.serve(d, setup)
 	switch {
 	case errors.Is(err, cluster.ErrRejoin), errors.Is(err, cluster.ErrTransferStuck):
 		return d.restart(err)
 	case retry.IsFinal(err): // the restore from a backup has failed, and would fail again after a restart
-		return wrongSetting{err}
+		return configError{err}
 	}
 	return err
 }
@@ -137,7 +137,7 @@ func (s *serveCommand) openNode(config cluster.Config, log *slog.Logger) (*clust
 	node, err := cluster.Open(context.Background(), config)
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
 		// a configuration error, such as a --dir outside the unit's ReadWritePaths
-		return nil, wrongSetting{err}
+		return nil, configError{err}
 	}
 	if err != nil {
 		return nil, err

@@ -15,7 +15,7 @@ type broadcastRouter struct {
 
 // Receive passes a broadcast to the web console or to the Redis server, depending on its kind, which is its first byte.
 func (r broadcastRouter) Receive(message []byte, at status.Position) (answer []byte) {
-	if len(message) > 0 && message[0] >= console.FirstQuestion {
+	if len(message) > 0 && message[0] >= console.FirstBroadcastKind {
 		return r.console.Answer(message[0], message[1:])
 	}
 	return r.Server.Receive(message, at)

@@ -30,7 +30,7 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 			r.Certificates = append(r.Certificates, secure().Certificates...)
 			r.CertificateUnfit = certificateUnfit(node, secure())
 		}
-		r.RefusedFiles = s.Refusals.All() // must follow secure(), which reloads changed certificate files
+		r.RefusedFiles = s.ReloadErrors.All() // must follow secure(), which reloads changed certificate files
 		r.Ignored = slices.Concat(s.ignoredSettings(), s.ignoredRestore(node), server.IgnoredSettings())
 		for _, refusal := range server.Refusals() {
 			r.Refusals = append(r.Refusals, health.Refusal(refusal))
@@ -68,8 +68,8 @@ func (s *settings) sharedSettings() map[string]string {
 		"backup-to":    s.BackupTo,
 		"restore-from": s.RestoreFrom,
 		"cluster-mode": s.ClusterMode,
-		"tls-cert":     given(s.TLSCert),
-		"tls-ca":       given(s.TLSCA),
+		"tls-cert":     presenceOf(s.TLSCert),
+		"tls-ca":       presenceOf(s.TLSCA),
 	}
 	if s.RestoreFrom != "" {
 		shared["restore-until"] = s.RestoreUntil
@@ -79,7 +79,7 @@ func (s *settings) sharedSettings() map[string]string {
 		shared["backup-every"] = s.BackupEvery.String()
 		shared["backup-keep"] = strconv.Itoa(s.BackupKeep)
 		shared["backup-log-every"] = s.BackupLogEvery.String()
-		shared["backup-key-file"] = given(s.BackupKeyFile)
+		shared["backup-key-file"] = presenceOf(s.BackupKeyFile)
 	}
 	if store.IsS3(s.BackupTo) {
 		shared["backup-s3-endpoint"] = s.BackupS3Endpoint
@@ -89,7 +89,7 @@ func (s *settings) sharedSettings() map[string]string {
 
 // presenceOf returns "one" if a file flag is set, and "" if not. Nodes compare this result instead of the path, which
 // may differ between hosts.
-func given(file string) string {
+func presenceOf(file string) string {
 	if file == "" {
 		return ""
 	}

@@ -193,7 +193,7 @@ func (s *settings) clusterConfig() (c cluster.Config, err error) {
 	c.Memory.Keys = int64(s.Maxmemory)
 	c.UnsafeLocalReads = s.UnsafeLocalReads
 	if s.UnsafeClock != "" {
-		c.Clock = wrongClock(s.UnsafeClock)
+		c.Clock = skewedClock(s.UnsafeClock)
 	}
 	if s.StatefulSet {
 		if err := followStatefulSet(&c); err != nil {

@@ -89,7 +89,7 @@ func (s *settings) certificates(log *slog.Logger) (certs.Source, error) {
 
 // serverTLS validates the TLS flags and returns the files that they name, or nil without TLS.
 func (s *settings) serverTLS() (*certs.Files, error) {
-	files := &certs.Files{Cert: s.TLSCert, Key: s.TLSKey, CA: s.TLSCA, Refusals: s.Refusals}
+	files := &certs.Files{Cert: s.TLSCert, Key: s.TLSKey, CA: s.TLSCA, ReloadErrors: s.ReloadErrors}
 	switch s.TLSAuthClients {
 	case "optional":
 		files.Clients = tls.VerifyClientCertIfGiven

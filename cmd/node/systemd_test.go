@@ -40,7 +40,7 @@ func TestExitStatus(t *testing.T) {
 		socket string
 		err    error
 		want   int
-	}{{"", wrongSetting{other}, 1}, {"@manager", wrongSetting{other}, 78}, {"@manager", other, 1}} {
+	}{{"", configError{other}, 1}, {"@manager", configError{other}, 78}, {"@manager", other, 1}} {
 		t.Setenv(systemd.NotifySocket, test.socket)
 		if got := exitStatus(test.err); got != test.want {
 			t.Errorf("%+v: got %d", test, got)

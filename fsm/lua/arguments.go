@@ -20,7 +20,7 @@ func argument(args []Value, n int) Value {
 func (vm *VM) failArgument(n int, format string, details ...any) {
 	vm.chargeDetails(details)
 	problem, name := fmt.Sprintf(format, details...), "?"
-	if at := vm.place(); at != nil {
+	if at := vm.callSite(); at != nil {
 		if at.label.kind != "" {
 			name = at.label.name
 		}
@@ -96,17 +96,17 @@ func (vm *VM) intArg(args []Value, n int) int { return int(int32(ToInt(vm.number
 
 // positionArg returns the n-th argument as a 64-bit position in a string, or fallback if the argument is missing or
 // nil.
-func (vm *VM) positionArg(args []Value, n, otherwise int) int {
+func (vm *VM) positionArg(args []Value, n, fallback int) int {
 	if argument(args, n) == nil {
-		return otherwise
+		return fallback
 	}
 	return ToInt(vm.numberArg(args, n))
 }
 
 // optionalInt returns the n-th argument like intArg, or fallback if the argument is missing or nil.
-func (vm *VM) optionalInt(args []Value, n, otherwise int) int {
+func (vm *VM) optionalInt(args []Value, n, fallback int) int {
 	if argument(args, n) == nil {
-		return otherwise
+		return fallback
 	}
 	return vm.intArg(args, n)
 }

@@ -33,7 +33,7 @@ var baseLibrary = map[string]Value{
 }
 
 func baseAssert(vm *VM, args []Value) []Value {
-	if !truth(vm.anyArg(args, 1)) {
+	if !isTruthy(vm.anyArg(args, 1)) {
 		message := "assertion failed!"
 		if argument(args, 2) != nil {
 			message = vm.stringArg(args, 2)
@@ -61,7 +61,7 @@ func collectGarbage(vm *VM, args []Value) []Value {
 func baseError(vm *VM, args []Value) []Value {
 	value, level := argument(args, 1), vm.optionalInt(args, 2, 1)
 	if text, ok := Text(value); ok && level > 0 {
-		at := vm.place()
+		at := vm.callSite()
 		for f := vm.frame; level > 1; level-- {
 			vm.Charge(1)
 			at = nil
@@ -238,7 +238,7 @@ func toString(vm *VM, args []Value) []Value {
 	if text, ok := vm.text(v); ok {
 		return vm.one(text)
 	}
-	return vm.one(plain(v))
+	return vm.one(displayString(v))
 }
 
 func baseToNumber(vm *VM, args []Value) []Value {

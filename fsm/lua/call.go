@@ -198,7 +198,7 @@ func (vm *VM) run(fn *Function, locals, varargs []Value, at *site) []Value {
 		code := fn.code
 		levels := callLevels + code.depth
 		vm.enter(levels, at)
-		if vm.isCrowded() {
+		if vm.exceedsCache() {
 			vm.Charge(2 * vm.fetch(fn.id, 0)) // a cache miss counts twice: for the function and for its upvalue cells
 		}
 		if code.arg > 0 {

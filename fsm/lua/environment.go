@@ -70,13 +70,13 @@ func library(members map[string]Value) *Table {
 }
 
 func missingGlobal(vm *VM, args []Value) []Value {
-	return vm.one(vm.global(plain(argument(args, 2)), vm.place()))
+	return vm.one(vm.global(displayString(argument(args, 2)), vm.callSite()))
 }
 
 // missingMember is the __index metamethod of the restricted table "redis" that a function library sees while it loads.
 // It raises an error for every missing member.
 func missingMember(vm *VM, args []Value) []Value {
-	vm.failGlobal(plain(argument(args, 2)), vm.place())
+	vm.failGlobal(displayString(argument(args, 2)), vm.callSite())
 	return nil
 }
 

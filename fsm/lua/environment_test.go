@@ -162,7 +162,7 @@ func FuzzScript(f *testing.F) {
 			vm.steps, vm.memory = 1e6, 4<<20
 			var result Value
 			limit := untilLimit(func() { result, err = vm.Run(program, [][]byte{[]byte("key")}, [][]byte{[]byte("1")}) })
-			return fmt.Sprint(plain(result), err, limit, vm.steps, vm.memory)
+			return fmt.Sprint(displayString(result), err, limit, vm.steps, vm.memory)
 		}
 		if first, second := run(), run(); first != second {
 			t.Errorf("first %s, then %s", first, second)

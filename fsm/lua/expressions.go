@@ -78,7 +78,7 @@ func (p *parser) operation(limit int) expression {
 	case p.accept("not"):
 		inner := p.operation(unaryPriority)
 		get := inner.eval
-		left = p.node(evaluated(func(f *frame) Value { return !truth(get(f)) }), inner)
+		left = p.node(evaluated(func(f *frame) Value { return !isTruthy(get(f)) }), inner)
 	case p.accept("-"):
 		left = p.negation(p.operation(unaryPriority), line)
 	case p.accept("#"):
@@ -185,7 +185,7 @@ func (p *parser) suffixed() expression {
 // -1, and its index in frame.cells as upvalue. For a global variable only global is set: the site for the error that
 // assigning to it raises.
 type reference struct {
-	place, shared int
+	slot, upvalue int
 	global        *site
 }
 
@@ -194,21 +194,21 @@ func (p *parser) variable(name string) (e expression) {
 	if p.visible[name] == 0 {
 		return p.node(p.global(name))
 	}
-	local, shared := p.find(p.fn, name)
+	local, upvalue := p.find(p.fn, name)
 	switch {
 	case local != nil:
-		place := local.place
+		slot := local.slot
 		e = evaluated(func(f *frame) Value {
-			v := f.locals[place]
+			v := f.locals[slot]
 			if c, ok := v.(*cell); ok {
 				return c.value
 			}
 			return v
 		})
-		e.isVariable, e.label, e.variable = true, label{"local", name}, reference{place: place}
-	case shared >= 0:
-		e = evaluated(func(f *frame) Value { return f.cells[shared].value })
-		e.isVariable, e.label, e.variable = true, label{"upvalue", name}, reference{place: -1, shared: shared}
+		e.isVariable, e.label, e.variable = true, label{"local", name}, reference{slot: slot}
+	case upvalue >= 0:
+		e = evaluated(func(f *frame) Value { return f.cells[upvalue].value })
+		e.isVariable, e.label, e.variable = true, label{"upvalue", name}, reference{slot: -1, upvalue: upvalue}
 	default:
 		e = p.global(name)
 	}
@@ -220,10 +220,10 @@ func (r reference) set(f *frame, v Value) {
 	switch {
 	case r.global != nil:
 		f.vm.fail(r.global, errReadOnly)
-	case r.place >= 0:
-		f.assign(r.place, v)
+	case r.slot >= 0:
+		f.assign(r.slot, v)
 	default:
-		f.cells[r.shared].value = v
+		f.cells[r.upvalue].value = v
 	}
 }
 
@@ -265,11 +265,11 @@ func (p *parser) function(line int, method bool) expression {
 	code.body = p.block()
 	p.expectClosing("end", "function", line)
 	if arg.used && !p.fn.dots {
-		code.arg = arg.place + 1
+		code.arg = arg.slot + 1
 	}
 	for _, v := range params {
 		if v.boxed {
-			code.boxed = append(code.boxed, v.place)
+			code.boxed = append(code.boxed, v.slot)
 		}
 	}
 	code.body.steps += 2 * len(code.boxed)
@@ -296,10 +296,10 @@ func (p *parser) parameters() {
 // closure creates a Lua function from code, and captures its upvalues from the frame f.
 func (f *frame) closure(code *function) Value {
 	f.vm.Charge(10)
-	f.vm.Allocate(96 + 8*len(code.shared))
-	f.vm.hold(len(code.shared))
-	fn := &Function{code: code, cells: make([]*cell, len(code.shared)), id: f.vm.newID()}
-	for i, from := range code.shared {
+	f.vm.Allocate(96 + 8*len(code.upvalues))
+	f.vm.hold(len(code.upvalues))
+	fn := &Function{code: code, cells: make([]*cell, len(code.upvalues)), id: f.vm.newID()}
+	for i, from := range code.upvalues {
 		if from.local {
 			fn.cells[i] = f.locals[from.index].(*cell)
 		} else {

@@ -23,11 +23,11 @@ func (p *parser) field(object, key expression, line int) expression {
 const errReadOnly = "Attempt to modify a readonly table"
 
 // maxMetaHops is the most tables that one lookup or assignment may pass through by following __index or __newindex.
-const maxChain = 100
+const maxMetaHops = 100
 
 // index returns object[key], following the metamethod __index.
 func (vm *VM) index(object, key Value, at *site) Value {
-	for hops := range maxChain {
+	for hops := range maxMetaHops {
 		vm.Charge(5 * min(hops, 1))
 		var handler Value
 		switch o := object.(type) {
@@ -56,7 +56,7 @@ func (vm *VM) index(object, key Value, at *site) Value {
 
 // setIndex performs object[key] = value, following the metamethod __newindex.
 func (vm *VM) setIndex(object, key, value Value, at *site) {
-	for hops := range maxChain {
+	for hops := range maxMetaHops {
 		vm.Charge(5 * min(hops, 1))
 		t, ok := object.(*Table)
 		if !ok {
@@ -81,7 +81,7 @@ func (vm *VM) setIndex(object, key, value Value, at *site) {
 
 // get returns t[key] without using metamethods, and charges for the lookup.
 func (vm *VM) get(t *Table, key Value) Value {
-	vm.reach(t, key)
+	vm.chargeAccess(t, key)
 	if s, ok := key.(string); ok {
 		vm.chargeKey(t, s)
 		vm.chargeSearch(t)
@@ -153,7 +153,7 @@ func (vm *VM) set(t *Table, key, value Value, at *site) {
 		vm.chargeKey(t, k)
 	}
 	vm.chargeSearch(t)
-	vm.reach(t, key)
+	vm.chargeAccess(t, key)
 	if len(t.array)+len(t.entries) >= longTable {
 		vm.makeRoom(t)
 	}
@@ -165,7 +165,7 @@ func (vm *VM) set(t *Table, key, value Value, at *site) {
 		vm.Supplement(len(t.array) >> 20) // grows with the array, because the garbage collector scans all its elements
 	case newEntry:
 		vm.enlarge(entryBytes)
-		if !vm.exact || t.index != nil { // the cost is that of the index, so from cluster version 3 on, a table without one is exempt
+		if !vm.surcharges || t.index != nil { // the cost is that of the index, so from cluster version 3 on, a table without one is exempt
 			vm.Charge(100)
 		}
 		if t.index != nil && (!indexed || len(t.entries) <= entries) {
@@ -207,14 +207,14 @@ func assignment(target expression, get func(f *frame) Value) statement {
 	if variable := target.variable; target.isVariable {
 		return func(f *frame) flow {
 			variable.set(f, get(f))
-			return goOn
+			return proceed
 		}
 	}
 	object, key, at := target.object, target.key, target.at
 	return func(f *frame) flow {
 		t, k := object(f), key(f)
 		f.vm.setIndex(t, k, get(f), at)
-		return goOn
+		return proceed
 	}
 }
 
@@ -241,6 +241,6 @@ func assignments(targets []expression, values []operand) statement {
 			}
 		}
 		f.vm.locals = free
-		return goOn
+		return proceed
 	}
 }

@@ -19,14 +19,14 @@ func (f *frame) declare(v *variable, value Value) {
 		f.vm.Allocate(32)
 		value = &cell{value}
 	}
-	f.locals[v.place] = value
+	f.locals[v.slot] = value
 }
 
 // assign sets the local variable in a slot, or its cell if an inner function has captured it.
-func (f *frame) assign(place int, value Value) {
-	if c, ok := f.locals[place].(*cell); ok {
+func (f *frame) assign(slot int, value Value) {
+	if c, ok := f.locals[slot].(*cell); ok {
 		c.value = value
 	} else {
-		f.locals[place] = value
+		f.locals[slot] = value
 	}
 }

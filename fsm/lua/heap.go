@@ -10,14 +10,14 @@ type heap struct {
 	made int // number of objects that the script has allocated
 	held int // number of allocated objects that a table or a function may keep alive
 
-	crowded int                 // VM.memory below which the data may exceed the processor's cache; 0 before cluster version 4
-	lastID  uint32              // last id given to a table or a function; ids stand in for addresses
-	probes  uint32              // number of lookups in tables' indexes; stands in for the hashes of keys
-	cache   *[cacheLines]uint32 // direct-mapped model of the processor's cache: the line held in each position
+	cacheThreshold int                 // VM.memory below which the data may exceed the processor's cache; 0 before cluster version 4
+	lastID         uint32              // last id given to a table or a function; ids stand in for addresses
+	probes         uint32              // number of lookups in tables' indexes; stands in for the hashes of keys
+	cache          *[cacheLines]uint32 // direct-mapped model of the processor's cache: the line held in each position
 }
 
 const (
-	markShift = 23 // allocating a byte costs one step when the script holds 1<<collectionShift objects
+	collectionShift = 23 // allocating a byte costs one step when the script holds 1<<collectionShift objects
 
 	cachedBytes = 1 << 18 // assumed size of the L2 cache; L3 is ignored, because virtual machines share it
 	cacheLines  = 1 << 9
@@ -40,23 +40,23 @@ func (vm *VM) holdValue(v Value) {
 
 // chargeCollection charges for the garbage collection that allocating the given bytes causes. The charge is
 // proportional to the objects that the script keeps alive, because a collection marks them all.
-func (vm *VM) collect(bytes int) { vm.Supplement(bytes * vm.held >> markShift) }
+func (vm *VM) chargeCollection(bytes int) { vm.Supplement(bytes * vm.held >> collectionShift) }
 
 // newID returns the id for a new table or function, and puts that object into the modeled cache.
 func (vm *VM) newID() uint32 {
 	vm.lastID++
-	if vm.isCrowded() {
+	if vm.exceedsCache() {
 		vm.fetch(vm.lastID, 0)
 	}
 	return vm.lastID
 }
 
-func (vm *VM) isCrowded() bool { return vm.memory < vm.crowded }
+func (vm *VM) exceedsCache() bool { return vm.memory < vm.cacheThreshold }
 
 // chargeAccess charges a cache miss for accessing t[key], unless the modeled cache holds that slot or the script's data
 // is small.
-func (vm *VM) reach(t *Table, key Value) {
-	if vm.isCrowded() {
+func (vm *VM) chargeAccess(t *Table, key Value) {
+	if vm.exceedsCache() {
 		vm.fetchKey(t, key) // a separate function, so that chargeAccess can be inlined
 	}
 }

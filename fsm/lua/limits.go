@@ -46,9 +46,9 @@ type Limits struct {
 func (vm *VM) SetLimits(l Limits) {
 	vm.limits = l
 	vm.steps, vm.memory = l.Steps, l.Memory
-	vm.exact = true
+	vm.surcharges = true
 	if l.Supplements {
-		vm.crowded = l.Memory - cachedBytes
+		vm.cacheThreshold = l.Memory - cachedBytes
 	}
 }
 
@@ -69,7 +69,7 @@ func (vm *VM) Charge(steps int) {
 // Surcharge is like Charge, for the charges that cluster version 3 added to those of version 2. It has no effect unless
 // SetLimits was called.
 func (vm *VM) Surcharge(steps int) {
-	if vm.exact {
+	if vm.surcharges {
 		vm.Charge(steps)
 	}
 }
@@ -125,13 +125,13 @@ func (vm *VM) enlarge(bytes int) {
 	}
 	vm.Charge(bytes / 16)
 	vm.Surcharge(bytes / 16)
-	vm.collect(bytes)
+	vm.chargeCollection(bytes)
 }
 
 // Free credits the script for bytes that are known to be garbage; a negative number charges it instead. It has no
 // effect unless SetLimits was called.
 func (vm *VM) Free(bytes int) {
-	if vm.exact {
+	if vm.surcharges {
 		vm.memory += bytes
 		vm.Allocate(0)
 	}

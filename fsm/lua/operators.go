@@ -23,14 +23,14 @@ func (p *parser) binary(symbol string, left, right expression, line int) express
 	switch symbol {
 	case "and":
 		eval = func(f *frame) Value {
-			if v := a(f); !truth(v) {
+			if v := a(f); !isTruthy(v) {
 				return v
 			}
 			return b(f)
 		}
 	case "or":
 		eval = func(f *frame) Value {
-			if v := a(f); truth(v) {
+			if v := a(f); isTruthy(v) {
 				return v
 			}
 			return b(f)
@@ -188,7 +188,7 @@ func (vm *VM) equal(a, b Value) bool {
 			return ok && x == y
 		}
 		if f := x.meta.Get("__eq"); f != nil && f == y.meta.Get("__eq") {
-			return truth(first(vm.callMetamethod(f, nil, a, b)))
+			return isTruthy(first(vm.callMetamethod(f, nil, a, b)))
 		}
 		return false
 	}
@@ -247,7 +247,7 @@ func (vm *VM) compare(a, b Value, event string) (result, ok bool) {
 	if f == nil || f != metamethod(b, event) {
 		return false, false
 	}
-	return truth(first(vm.callMetamethod(f, nil, a, b))), true
+	return isTruthy(first(vm.callMetamethod(f, nil, a, b))), true
 }
 
 func (vm *VM) failOrder(a, b Value, at *site) {

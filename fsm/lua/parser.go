@@ -25,7 +25,7 @@ type parser struct {
 const (
 	maxNesting   = 200 // deepest nesting of blocks and expressions
 	maxVariables = 200 // most local variables in scope at once in one function
-	maxShared    = 60  // most variables that a function may capture from enclosing functions
+	maxUpvalues  = 60  // most variables that a function may capture from enclosing functions
 
 	// maxDepth bounds the height of an expression's syntax tree. A chain like a + b + c + ... is parsed in a loop, so
 	// maxNesting does not limit it, but it is evaluated recursively.
@@ -34,14 +34,14 @@ const (
 
 // function is the compiled code of a Lua function, which all closures (Function) created from it share.
 type function struct {
-	params int
-	vararg bool
-	arg    int       // 1 plus the slot of the implicit variable "arg"; 0 if the function does not use it
-	size   int       // number of slots for local variables, including the parameters
-	boxed  []int     // slots of the parameters that inner functions capture, which each call moves to cells
-	shared []capture // where a new closure finds each of its upvalues
-	body   *block
-	depth  int // estimated Go stack frames for the function's deepest node: see VM.enter
+	params   int
+	vararg   bool
+	arg      int       // 1 plus the slot of the implicit variable "arg"; 0 if the function does not use it
+	size     int       // number of slots for local variables, including the parameters
+	boxed    []int     // slots of the parameters that inner functions capture, which each call moves to cells
+	upvalues []capture // where a new closure finds each of its upvalues
+	body     *block
+	depth    int // estimated Go stack frames for the function's deepest node: see VM.enter
 }
 
 // capture says where a new closure finds one of its upvalues in the frame of the enclosing function.
@@ -64,7 +64,7 @@ type scope struct {
 
 type variable struct {
 	name  string
-	place int
+	slot  int
 	boxed bool // an inner function captures the variable, so it is stored in a cell
 	used  bool
 }
@@ -82,7 +82,7 @@ type statement func(f *frame) flow
 type flow uint8
 
 const (
-	goOn flow = iota
+	proceed flow = iota
 	leaveLoop
 	leaveFunction // a return statement has put the results in frame.results
 	tailCall      // a tail call has set frame.next and its arguments: see VM.run
@@ -91,11 +91,11 @@ const (
 func (b *block) run(f *frame) flow {
 	f.vm.Charge(b.steps)
 	for _, s := range b.statements {
-		if flow := s(f); flow != goOn {
+		if flow := s(f); flow != proceed {
 			return flow
 		}
 	}
-	return goOn
+	return proceed
 }
 
 // compile compiles source, and returns its main function. name is the chunk name for error messages: see chunkName.
@@ -201,7 +201,7 @@ func (p *parser) declare(name string) *variable {
 	if len(p.fn.variables) == maxVariables {
 		p.tooMany(maxVariables, "local variables")
 	}
-	v := &variable{name: name, place: len(p.fn.variables)}
+	v := &variable{name: name, slot: len(p.fn.variables)}
 	p.fn.variables = append(p.fn.variables, v)
 	p.visible[name]++
 	p.fn.size = max(p.fn.size, len(p.fn.variables))
@@ -249,13 +249,13 @@ func (p *parser) find(s *scope, name string) (local *variable, shared int) {
 	from := capture{index: index}
 	if local != nil {
 		local.boxed = true
-		from = capture{local: true, index: local.place}
+		from = capture{local: true, index: local.slot}
 	}
-	if len(s.shared) == maxShared {
-		p.tooMany(maxShared, "upvalues")
+	if len(s.upvalues) == maxUpvalues {
+		p.tooMany(maxUpvalues, "upvalues")
 	}
-	s.names, s.shared = append(s.names, name), append(s.shared, from)
-	return nil, len(s.shared) - 1
+	s.names, s.upvalues = append(s.names, name), append(s.upvalues, from)
+	return nil, len(s.upvalues) - 1
 }
 
 // block parses statements up to the keyword that closes the block, and then ends the scope of the block's variables.

@@ -19,8 +19,8 @@ type matcher struct {
 type captured struct{ start, length int }
 
 const (
-	unfinished = -1
-	place      = -2 // length of the capture "()", which yields its position instead of a string
+	unfinished      = -1
+	positionCapture = -2 // length of the capture "()", which yields its position instead of a string
 )
 
 // maxMatchDepth limits the recursion depth of matcher.match. Lua 5.2 has the same limit.
@@ -93,7 +93,7 @@ func (m *matcher) matchRest(s, p int) int {
 		m.count(1)
 		switch c := m.pattern[p]; {
 		case c == '(' && m.at(p+1) == ')':
-			return m.capture(s, p+2, place)
+			return m.capture(s, p+2, positionCapture)
 		case c == '(':
 			return m.capture(s, p+1, unfinished)
 		case c == ')':
@@ -377,7 +377,7 @@ func (m *matcher) value(i, start, end int) Value {
 	case unfinished:
 		m.vm.Fail("unfinished capture")
 		return nil
-	case place:
+	case positionCapture:
 		return number(float64(c.start + 1))
 	default:
 		return m.text(c.start, c.start+c.length)

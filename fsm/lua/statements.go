@@ -52,7 +52,7 @@ func (p *parser) ifStatement(line int) statement {
 	p.expectClosing("end", "if", line)
 	return func(f *frame) flow {
 		for i := range branches {
-			if truth(branches[i].condition(f)) {
+			if isTruthy(branches[i].condition(f)) {
 				return branches[i].body.run(f)
 			}
 		}
@@ -85,16 +85,16 @@ func (p *parser) whileStatement(line int) statement {
 	body.steps += steps
 	p.expectClosing("end", "while", line)
 	return func(f *frame) flow {
-		for truth(condition(f)) {
+		for isTruthy(condition(f)) {
 			flow := body.run(f)
 			if flow == leaveLoop {
 				break
 			}
-			if flow != goOn {
+			if flow != proceed {
 				return flow
 			}
 		}
-		return goOn
+		return proceed
 	}
 }
 
@@ -109,13 +109,13 @@ func (p *parser) repeatStatement(line int) statement {
 		for {
 			flow := body.run(f)
 			if flow == leaveLoop {
-				return goOn
+				return proceed
 			}
-			if flow != goOn {
+			if flow != proceed {
 				return flow
 			}
-			if truth(condition(f)) {
-				return goOn
+			if isTruthy(condition(f)) {
+				return proceed
 			}
 		}
 	}
@@ -180,11 +180,11 @@ func (p *parser) numericFor(name string, line int) statement {
 			if flow == leaveLoop {
 				break
 			}
-			if flow != goOn {
+			if flow != proceed {
 				return flow
 			}
 		}
-		return goOn
+		return proceed
 	}
 }
 
@@ -207,7 +207,7 @@ func (p *parser) genericFor(name string, line int) statement {
 			results := f.vm.iterate(control[:], &p, at)
 			key := first(results)
 			if key == nil {
-				return goOn
+				return proceed
 			}
 			for i, v := range variables {
 				if i < len(results) {
@@ -219,9 +219,9 @@ func (p *parser) genericFor(name string, line int) statement {
 			control[2] = key
 			flow := body.run(f)
 			if flow == leaveLoop {
-				return goOn
+				return proceed
 			}
-			if flow != goOn {
+			if flow != proceed {
 				return flow
 			}
 		}
@@ -246,8 +246,8 @@ func (p *parser) localFunction(line int) statement {
 	create := p.function(line, false).eval
 	return func(f *frame) flow {
 		f.declare(v, nil) // declared before the closure is created, so that the function can call itself
-		f.assign(v.place, create(f))
-		return goOn
+		f.assign(v.slot, create(f))
+		return proceed
 	}
 }
 
@@ -281,19 +281,19 @@ func (p *parser) localStatement() statement {
 		v, get := variables[0], values[0].eval
 		return func(f *frame) flow {
 			f.declare(v, get(f))
-			return goOn
+			return proceed
 		}
 	}
 	return func(f *frame) flow {
 		f.vm.Supplement(len(variables) - min(len(values), len(variables)))
-		mark := f.vm.locals
+		free := f.vm.locals
 		results := f.vm.newLocals(len(variables))
 		f.evaluate(values, results)
 		for i, v := range variables {
 			f.declare(v, results[i])
 		}
-		f.vm.locals = mark
-		return goOn
+		f.vm.locals = free
+		return proceed
 	}
 }
 
@@ -327,7 +327,7 @@ func (p *parser) expressionStatement() statement {
 	if call := e.call; call != nil {
 		return func(f *frame) flow {
 			call.run(f)
-			return goOn
+			return proceed
 		}
 	}
 	targets := []expression{e}

@@ -121,7 +121,7 @@ func (vm *VM) search(args []Value, find bool) []Value {
 	s, pattern := vm.stringArg(args, 1), vm.stringArg(args, 2)
 	vm.Charge(len(pattern) / 8)
 	from := min(max(offset(vm.positionArg(args, 3, 1), len(s))-1, 0), len(s))
-	if find && (truth(argument(args, 4)) || isPlain(pattern)) {
+	if find && (isTruthy(argument(args, 4)) || isPlain(pattern)) {
 		vm.Charge((len(s) - from + len(pattern)) / 8)
 		vm.Surcharge(len(pattern) / 8)
 		i := strings.Index(s[from:], pattern)
@@ -217,14 +217,14 @@ func (m *matcher) replacement(by Value, start, end int) (text string, ok bool) {
 	var v Value
 	switch by := by.(type) {
 	case *Table:
-		v = m.vm.index(by, m.value(0, start, end), m.vm.place())
+		v = m.vm.index(by, m.value(0, start, end), m.vm.callSite())
 	case *Function:
 		v = first(m.vm.call(by, m.values(start, end), nil))
 	default:
 		text, _ := m.vm.Text(by)
 		return m.expand(text, start, end), true
 	}
-	if !truth(v) {
+	if !isTruthy(v) {
 		return "", false
 	}
 	text, ok = m.vm.Text(v)

@@ -102,7 +102,7 @@ func newStructFormat(vm *VM, args []Value) *structFormat {
 }
 
 // number parses the decimal number at the current position of the format, or returns fallback if there are no digits.
-func (f *structFormat) number(otherwise int) int {
+func (f *structFormat) number(fallback int) int {
 	n, found := 0, false
 	for f.at < len(f.text) && isDigit(f.text[f.at]) {
 		n, found = n*10+int(f.text[f.at]-'0'), true
@@ -112,7 +112,7 @@ func (f *structFormat) number(otherwise int) int {
 		f.at++
 	}
 	if !found {
-		return otherwise
+		return fallback
 	}
 	return n
 }

@@ -144,14 +144,14 @@ func (t *Table) take(key Value) (value Value) {
 		return nil
 	}
 	value = t.entries[i].value
-	t.entries[i] = entry{key: taken}
+	t.entries[i] = entry{key: movedKey}
 	delete(t.index, key)
 	t.deleted++
 	return value
 }
 
 // movedKey replaces the key of an entry whose value has moved to the array part. It equals no Lua value.
-var taken Value = struct{}{}
+var movedKey Value = struct{}{}
 
 // add appends an entry with a new key to the hash part. If more than half of the existing entries are deleted, it
 // compacts them first.

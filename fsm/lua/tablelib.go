@@ -159,7 +159,7 @@ func (s *sorter) isLess(a, b Value) bool {
 		return s.vm.less(a, b, nil)
 	}
 	s.args[0], s.args[1] = a, b
-	return truth(first(s.vm.call(s.less, s.args, nil)))
+	return isTruthy(first(s.vm.call(s.less, s.args, nil)))
 }
 
 // sort sorts the elements from low to high, inclusive, with quicksort. The pivot is the median of the first, the middle

@@ -50,7 +50,7 @@ func (vm *VM) number(f float64) Value {
 		return smallNumbers[int(f)]
 	}
 	if len(vm.numbers) == 0 {
-		vm.collect(32)
+		vm.chargeCollection(32)
 		vm.numbers = new([4]float64)[:]
 	}
 	v := smallNumbers[0]
@@ -62,7 +62,7 @@ func (vm *VM) number(f float64) Value {
 }
 
 // isTruthy reports whether v counts as true in a Lua condition, as everything does except nil and false.
-func truth(v Value) bool {
+func isTruthy(v Value) bool {
 	if b, ok := v.(bool); ok {
 		return b
 	}
@@ -101,7 +101,7 @@ func Text(v Value) (text string, ok bool) {
 
 // displayString returns v as tostring shows it, without using metamethods. Tables and functions all show the address
 // 0x0, because real addresses differ from node to node.
-func plain(v Value) string {
+func displayString(v Value) string {
 	switch v := v.(type) {
 	case string:
 		return v

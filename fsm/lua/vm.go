@@ -23,7 +23,7 @@ type VM struct {
 	json       *jsonSettings // this run's cjson settings; nil until the script uses cjson
 
 	limits        Limits
-	exact         bool // SetLimits was called, which enables Surcharge and Free (cluster version 3)
+	surcharges    bool // SetLimits was called, which enables Surcharge and Free (cluster version 3)
 	steps, memory int  // remaining budgets of steps and of bytes
 	levels        int  // remaining budget of Go stack frames: see enter
 	heap
@@ -165,7 +165,7 @@ func (e *Error) Reply() (code, text string) {
 			return code, text
 		}
 	}
-	return "ERR", plain(e.Value)
+	return "ERR", displayString(e.Value)
 }
 
 // throw raises a Lua error with any value, by a panic that VM.try recovers. line is the script's line for the error
@@ -199,13 +199,13 @@ func (vm *VM) chargeDetails(details []any) {
 
 // Fail raises a Lua error from the running native function. The formatted message begins with the position of its call,
 // if Lua code has called it. Fail never returns.
-func (vm *VM) Fail(format string, args ...any) { vm.fail(vm.place(), format, args...) }
+func (vm *VM) Fail(format string, args ...any) { vm.fail(vm.callSite(), format, args...) }
 
 // Throw raises a Lua error with any value, without adding a position to it. It never returns.
 func (vm *VM) Throw(value Value) { vm.throw(value, vm.Line()) }
 
 // callSite returns the site at which Lua code has called the running native function, or nil if Go code has called it.
-func (vm *VM) place() *site {
+func (vm *VM) callSite() *site {
 	if vm.direct {
 		return vm.site
 	}

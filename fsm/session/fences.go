@@ -224,8 +224,8 @@ func (f *Fences) Next() (at int64, ok bool) {
 }
 
 // Reap removes up to limit fences that have expired at now. It cannot be rolled back.
-func (f *Fences) Reap(now int64, most int) {
-	for range most {
+func (f *Fences) Reap(now int64, limit int) {
+	for range limit {
 		first, ok := asSet(&f.byTime).first()
 		if !ok || first.Until > now {
 			return

@@ -102,7 +102,7 @@ func (x *Index) Of(user User) iter.Seq[Record] {
 			if (m.user^user[0])&^groupMask != 0 {
 				return
 			}
-			for r := range x.behind(m) {
+			for r := range x.recordsOf(m) {
 				if r.User == user && !yield(r) {
 					return
 				}
@@ -124,7 +124,7 @@ func (x *Index) Count(user User, g Group) (n int) {
 }
 
 // recordsOf iterates over the records that a member stands for: one, unless hashes collide.
-func (x *Index) behind(m member) iter.Seq[Record] {
+func (x *Index) recordsOf(m member) iter.Seq[Record] {
 	return func(yield func(Record) bool) {
 		for r := range x.From(m.handle) {
 			if r.Handle != m.handle || r.User != Nobody && r.member() == m && !yield(r) {
@@ -205,7 +205,7 @@ func (x *Index) derive(old, now Record) {
 
 // release removes a member unless it still stands for some record.
 func (x *Index) release(m member) {
-	for range x.behind(m) {
+	for range x.recordsOf(m) {
 		return
 	}
 	asSet(&x.members).delete(m)

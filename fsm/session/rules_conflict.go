@@ -43,17 +43,17 @@ func (r *Rules) objection(p Policy) string {
 	if r.Of(p.Prefix).User != "" {
 		return ""
 	}
-	const cure = "it belongs on that prefix"
+	const fix = "it belongs on that prefix"
 	limits := slices.Contains([]string{"guest", "fence", "lifetime", "idle", "cap", "probation"}, p.Kind) && !strings.EqualFold(p.Value, "off")
 	for _, app := range r.all {
 		rest, inside := strings.CutPrefix(p.Prefix, app.Prefix)
 		switch {
 		case app.User == "" || app.App != app.Prefix:
 		case limits && strings.HasPrefix(app.Prefix, p.Prefix):
-			return fmt.Sprintf("would apply to other keys, but not to the sessions under %q, which have their own USER: "+cure,
+			return fmt.Sprintf("would apply to other keys, but not to the sessions under %q, which have their own USER: "+fix,
 				app.Prefix)
 		case inside && app.Shape.MayBegin(rest):
-			return fmt.Sprintf("would take sessions from the policy of %q, whose SHAPE keeps a longer prefix from inheriting USER: "+cure,
+			return fmt.Sprintf("would take sessions from the policy of %q, whose SHAPE keeps a longer prefix from inheriting USER: "+fix,
 				app.Prefix)
 		}
 	}

@@ -39,7 +39,7 @@ type Dialer struct {
 
 // Dial connects to addr, and logs in if the Dialer has credentials.
 func (d Dialer) Dial(addr string) (Conn, error) {
-	limit := cmp.Or(d.Timeout, Patience)
+	limit := cmp.Or(d.Timeout, HangTimeout)
 	dialled, err := redis.Dial("tcp", addr,
 		redis.DialContextFunc(d.From), redis.DialConnectTimeout(limit),
 		redis.DialUseTLS(d.TLS != nil), redis.DialTLSConfig(d.TLS), redis.DialTLSHandshakeTimeout(limit),

@@ -31,7 +31,7 @@ type Load struct {
 type Findings struct {
 	Writes, Reads int // number of acknowledged writes and answered reads
 	Unknown       int // writes whose outcome is unknown, such as those in flight to a node that went down
-	Excused       int // errors at nodes that were down, which are not violations
+	Exempted      int // errors at nodes that were down, which are not violations
 	Errors        int // number of errors at nodes that were not down; each is a violation
 	Lost          int // acknowledged writes that are missing from the store
 	Duplicated    int // increments that were applied more than once
@@ -44,7 +44,7 @@ func (f Findings) Bad() bool { return f.Errors+f.Lost+f.Duplicated+f.Stale > 0 }
 
 func (f Findings) String() string {
 	s := fmt.Sprintf("%d writes, %d reads, %d errors, %d lost, %d duplicated, %d stale (%d unknown and %d errors at nodes that were down)",
-		f.Writes, f.Reads, f.Errors, f.Lost, f.Duplicated, f.Stale, f.Unknown, f.Excused)
+		f.Writes, f.Reads, f.Errors, f.Lost, f.Duplicated, f.Stale, f.Unknown, f.Exempted)
 	for _, d := range f.Details {
 		s += "\n  " + d
 	}
@@ -67,16 +67,16 @@ type Options struct {
 	TTL time.Duration
 	// MayGoDown lists the addresses that may go down without a call of Load.Down, so that the drill has to detect their
 	// outages: see Run.Observe.
-	Mortal []string
+	MayGoDown []string
 }
 
 // HangTimeout only turns a hang into a failure with a message, so it is far longer than a slow, busy machine needs.
-const Patience = 2 * time.Minute
+const HangTimeout = 2 * time.Minute
 
 // Start starts Options.Clients clients at each address, which run until Load.Stop is called.
 func Start(addrs []string, options Options) *Load {
 	l := &Load{options: options, timeline: options.Timeline, stop: make(chan struct{}), epoch: time.Now()}
-	l.Rest(options.Interval)
+	l.SetInterval(options.Interval)
 	for _, addr := range addrs {
 		t := &target{addr: addr}
 		l.targets = append(l.targets, t)
@@ -93,7 +93,7 @@ func Start(addrs []string, options Options) *Load {
 }
 
 // SetInterval sets the pause between two rounds of a client's commands.
-func (l *Load) Rest(interval time.Duration) { l.interval.Store(int64(interval)) }
+func (l *Load) SetInterval(interval time.Duration) { l.interval.Store(int64(interval)) }
 
 // Stop stops the clients, and waits until each has finished its current round of commands.
 func (l *Load) Stop() {
@@ -141,7 +141,7 @@ func (l *Load) Measure(atLeast time.Duration, fault func() error) (pause time.Du
 		return 0, err
 	}
 	time.Sleep(atLeast)
-	return l.Pause(Patience)
+	return l.Pause(HangTimeout)
 }
 
 // Watch begins a measurement of the clients' waits, which Pause ends. Use the pair instead of Measure to measure
@@ -162,7 +162,7 @@ func (l *Load) Pause(limit time.Duration) (pause time.Duration, err error) {
 		return 0, err
 	}
 	for _, c := range l.clients {
-		if !c.target.excused(after) {
+		if !c.target.isExempt(after) {
 			pause = max(pause, time.Duration(c.worst.Load()))
 		}
 	}
@@ -174,11 +174,11 @@ func (l *Load) Pause(limit time.Duration) (pause time.Duration, err error) {
 func (l *Load) Served(timeout time.Duration) error {
 	after := time.Now()
 	for _, c := range l.clients {
-		for c.answered.Load() < after.UnixNano() && !c.target.excused(after) {
+		for c.answered.Load() < after.UnixNano() && !c.target.isExempt(after) {
 			if time.Since(after) > timeout {
 				return fmt.Errorf("client %s of %s has waited %v for a reply", c.name, c.target.addr, timeout)
 			}
-			time.Sleep(rest)
+			time.Sleep(retryDelay)
 		}
 	}
 	return nil

@@ -10,7 +10,7 @@ func (l *Load) Clear(addr string) error {
 	defer conn.Close()
 	for _, c := range l.clients {
 		keys := []string{"DEL", c.counter(), c.key("register")}
-		for round := int64(every); round <= c.round && c.mayLeave(round); round += every {
+		for round := int64(leaveEvery); round <= c.round && c.mayLeave(round); round += leaveEvery {
 			keys = append(keys, c.left(round))
 			if len(keys) == 1+ClearAtOnce {
 				conn.Do(keys...)

@@ -11,11 +11,11 @@ import (
 
 // client is one simulated client of a Load. It runs one command at a time on one connection.
 type client struct {
-	load     *Load
-	target   *target
-	name     string
-	conn     Conn
-	troubled time.Time // when the first failed command since the last success was sent; zero if the last command succeeded
+	load         *Load
+	target       *target
+	name         string
+	conn         Conn
+	failingSince time.Time // when the first failed command since the last success was sent; zero if the last command succeeded
 
 	// The following counters are atomic, because other goroutines read them while the client runs.
 	worst    atomic.Int64 // longest wait for a reply in the current measurement, in ns
@@ -23,7 +23,7 @@ type client struct {
 	counted  atomic.Int64 // last acknowledged value of the client's counter
 	asked    atomic.Int64 // number of increments sent, whether answered or not
 
-	booked int64 // number of duplicated increments already in the findings; guarded by Load.mu
+	reportedDuplicates int64 // number of duplicated increments already in the findings; guarded by Load.mu
 
 	round      int64 // number of the current round of commands
 	unknown    int64 // number of unanswered increments that may still show up in the counter
@@ -34,10 +34,10 @@ type client struct {
 }
 
 const (
-	every   = 10                    // every this many rounds, a client writes a key that is checked only at the end
-	leftFor = 24 * time.Hour        // TTL of the keys checked at the end, unless Options.TTL is set; longer than any run
-	maxLeft = 100                   // maximum keys per client that are checked at the end, if Options.TTL is set
-	rest    = 10 * time.Millisecond // pause after a failed command, and period of the polling loops
+	leaveEvery = 10                    // every this many rounds, a client writes a key that is checked only at the end
+	leftFor    = 24 * time.Hour        // TTL of the keys checked at the end, unless Options.TTL is set; longer than any run
+	maxLeft    = 100                   // maximum keys per client that are checked at the end, if Options.TTL is set
+	retryDelay = 10 * time.Millisecond // pause after a failed command, and period of the polling loops
 )
 
 func (c *client) run() {
@@ -50,18 +50,18 @@ func (c *client) run() {
 		c.round++
 		c.count()
 		c.set(c.round)
-		if c.round%every == 0 && c.mayLeave(c.round) {
+		if c.round%leaveEvery == 0 && c.mayLeave(c.round) {
 			c.leave(c.round)
 		}
-		c.look()
+		c.readOther()
 		time.Sleep(time.Duration(c.load.interval.Load()))
 	}
 }
 
 func (c *client) count() {
 	c.asked.Add(1)
-	reply, fate := c.do("INCR", c.counter())
-	switch fate {
+	reply, outcome := c.do("INCR", c.counter())
+	switch outcome {
 	case unknown:
 		c.unknown++
 	case done:
@@ -81,7 +81,7 @@ func (c *client) count() {
 }
 
 func (c *client) set(round int64) {
-	switch _, fate := c.do(setCommand(c.key("register"), round, c.load.options.TTL)...); fate {
+	switch _, outcome := c.do(setCommand(c.key("register"), round, c.load.options.TTL)...); outcome {
 	case done:
 		c.register = round
 	case unknown:
@@ -90,18 +90,18 @@ func (c *client) set(round int64) {
 }
 
 func (c *client) leave(round int64) {
-	if _, fate := c.do(setCommand(c.left(round), round, c.load.options.leftTTL())...); fate == done {
+	if _, outcome := c.do(setCommand(c.left(round), round, c.load.options.leftTTL())...); outcome == done {
 		c.leftBehind = append(c.leftBehind, round)
 	}
 }
 
 // readOther reads the counter of a random client, and checks that the value is neither stale nor above the number of
 // increments sent.
-func (c *client) look() {
+func (c *client) readOther() {
 	other := c.load.clients[rand.IntN(len(c.load.clients))]
 	least := other.counted.Load()
-	reply, fate := c.do("GET", other.counter())
-	if fate != done {
+	reply, outcome := c.do("GET", other.counter())
+	if outcome != done {
 		return
 	}
 	got := integer(reply)
@@ -117,8 +117,8 @@ func (c *client) look() {
 // the findings only what has not been reported before.
 func (c *client) duplicated(total int64, format string, args ...any) {
 	c.load.mu.Lock()
-	more := total - c.booked
-	c.booked = max(c.booked, total)
+	more := total - c.reportedDuplicates
+	c.reportedDuplicates = max(c.reportedDuplicates, total)
 	c.load.mu.Unlock()
 	if more > 0 {
 		c.load.note(func(f *Findings) { f.Duplicated += int(more) }, format, args...)
@@ -126,18 +126,18 @@ func (c *client) duplicated(total int64, format string, args ...any) {
 }
 
 // outcome says whether a command ran.
-type fate int
+type outcome int
 
 const (
-	done    fate = iota
-	not          // the command did not run
-	unknown      // the command may have run, or may still run
+	done    outcome = iota
+	notRun          // the command did not run
+	unknown         // the command may have run, or may still run
 )
 
 // do runs a command, records it in the findings, and returns its reply and outcome.
-func (c *client) do(args ...string) (any, fate) {
-	if c.load.stopped() && !c.troubled.IsZero() { // skip the rest of the round, as each command might wait for a timeout
-		return nil, not
+func (c *client) do(args ...string) (any, outcome) {
+	if c.load.stopped() && !c.failingSince.IsZero() { // skip the rest of the round, as each command might wait for a timeout
+		return nil, notRun
 	}
 	start := time.Now()
 	read := args[0] == "GET"
@@ -145,7 +145,7 @@ func (c *client) do(args ...string) (any, fate) {
 	end := time.Now()
 	if err == nil {
 		c.waited(start, end)
-		c.load.timeline.reply(end, end.Sub(start), !c.target.excused(start))
+		c.load.timeline.reply(end, end.Sub(start), !c.target.isExempt(start))
 		c.load.note(func(f *Findings) {
 			if read {
 				f.Reads++
@@ -160,12 +160,12 @@ func (c *client) do(args ...string) (any, fate) {
 
 // failed records a command's error in the findings, and returns the command's outcome. It closes the connection unless
 // the error is a reply of the store.
-func (c *client) failed(args []string, start time.Time, err error) fate {
+func (c *client) failed(args []string, start time.Time, err error) outcome {
 	end := time.Now()
 	answer, isAnswer := errors.AsType[ErrorReply](err)
 	outcome := unknown
 	if args[0] == "GET" || errors.Is(err, errNotSent) || isAnswer && !strings.HasPrefix(answer.Error(), "UNCERTAIN") {
-		outcome = not
+		outcome = notRun
 	}
 	if !isAnswer {
 		c.load.suspect(c.target)
@@ -175,8 +175,8 @@ func (c *client) failed(args []string, start time.Time, err error) fate {
 		c.conn = nil
 	}
 	switch {
-	case c.target.excused(start):
-		c.load.note(func(f *Findings) { f.Excused++ }, "")
+	case c.target.isExempt(start):
+		c.load.note(func(f *Findings) { f.Exempted++ }, "")
 	case c.load.stopped() && errors.Is(err, errNotSent):
 	default:
 		c.load.timeline.failure(end)
@@ -185,10 +185,10 @@ func (c *client) failed(args []string, start time.Time, err error) fate {
 	if outcome == unknown {
 		c.load.note(func(f *Findings) { f.Unknown++ }, "")
 	}
-	if c.troubled.IsZero() {
-		c.troubled = start
+	if c.failingSince.IsZero() {
+		c.failingSince = start
 	}
-	time.Sleep(rest)
+	time.Sleep(retryDelay)
 	return outcome
 }
 
@@ -218,8 +218,8 @@ func (c *client) try(args []string) (any, error) {
 // part of the wait, because the client was not being served.
 func (c *client) waited(start, end time.Time) {
 	asked := start
-	if !c.troubled.IsZero() {
-		start, c.troubled = c.troubled, time.Time{}
+	if !c.failingSince.IsZero() {
+		start, c.failingSince = c.failingSince, time.Time{}
 	}
 	if window := c.load.window.Load(); window != 0 && end.UnixNano() > window {
 		wait := end.UnixNano() - max(start.UnixNano(), window)

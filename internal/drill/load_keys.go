@@ -14,7 +14,9 @@ func (c *client) counter() string { return c.key("count") }
 // left returns the name of the key that the client writes in the given round and checks only at the end.
 func (c *client) left(round int64) string { return fmt.Sprintf("%s:%d", c.key("left"), round) }
 
-func (c *client) mayLeave(round int64) bool { return c.load.options.TTL == 0 || round <= maxLeft*every }
+func (c *client) mayLeave(round int64) bool {
+	return c.load.options.TTL == 0 || round <= maxLeft*leaveEvery
+}
 
 func (o Options) leftTTL() time.Duration {
 	if o.NoDeadlines {

@@ -33,7 +33,7 @@ func (t *target) isDown() bool {
 
 // isExempt reports whether the target was down at any time since start, so that its clients' errors and waits do not
 // count.
-func (t *target) excused(start time.Time) bool {
+func (t *target) isExempt(start time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.down || t.changed.After(start)
@@ -68,7 +68,7 @@ func (l *Load) suspect(t *target) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	hasOther := slices.ContainsFunc(l.targets, func(other *target) bool { return other != t && !other.isDown() })
-	if hasOther && slices.Contains(l.options.Mortal, t.addr) {
+	if hasOther && slices.Contains(l.options.MayGoDown, t.addr) {
 		t.set(true)
 	}
 }

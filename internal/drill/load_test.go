@@ -143,7 +143,7 @@ func TestFindings(t *testing.T) {
 
 // A paused node gets questions. If it answers them from its old state, that is found. If it has
 // the new state, nothing is found.
-func TestQuestions(t *testing.T) {
+func TestReadProbes(t *testing.T) {
 	for _, stale := range []bool{false, true} {
 		s := &server{data: map[string]string{}}
 		addrs := []string{s.listen(t), s.listen(t)}
@@ -160,10 +160,10 @@ func TestQuestions(t *testing.T) {
 		if stale {
 			s.broken = func(s *server, args []string) (string, bool) { return "$1\r\n0", args[0] == "GET" }
 		}
-		if err := questions.Ask(); err != nil {
+		if err := questions.Send(); err != nil {
 			t.Fatal(err)
 		}
-		if err := questions.Answers(); err != nil {
+		if err := questions.Receive(); err != nil {
 			t.Fatal(err)
 		}
 		if findings := load.Findings(); (findings.Stale > 0) != stale {

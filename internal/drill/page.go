@@ -245,7 +245,7 @@ func (c chart) Percent(x float64) string {
 }
 
 // Label returns a short name for the fault that the span shows.
-func (m mark) Label() string {
+func (m chartSpan) Label() string {
 	kind, _, _ := strings.Cut(m.Title, ",")
 	return kind
 }

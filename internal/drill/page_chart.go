@@ -20,17 +20,17 @@ const maxColumns = 900
 type chart struct {
 	Title, Subtitle string
 	Columns         int
-	Replies         string // SVG path of the area that shows replies per second
-	Errors          []mark // the columns with errors from nodes that were not down
-	P50, P99        string // SVG paths of the lines for median and 99th-percentile latency
-	Faults          []mark
+	Replies         string      // SVG path of the area that shows replies per second
+	Errors          []chartSpan // the columns with errors from nodes that were not down
+	P50, P99        string      // SVG paths of the lines for median and 99th-percentile latency
+	Faults          []chartSpan
 	Times           []tick // labels of the time axis
 	Rates           []tick
 	Waits           []tick
 }
 
 // chartSpan is a highlighted range of columns in a chart, which shows a fault or errors.
-type mark struct {
+type chartSpan struct {
 	X, Width float64
 	Class    string // role of the broken node, such as leader or follower
 	Verb     string // kind of fault, such as kill, pause, cut, stop or failover
@@ -70,7 +70,7 @@ func newChart(moments []Moment, from, to int, faults []fault, topRate float64) c
 		p50 = append(p50, waitHeight(halves))
 		p99 = append(p99, waitHeight(worst))
 		if errors > 0 {
-			c.Errors = append(c.Errors, mark{X: float64(len(rates) - 1), Width: 1, Title: fmt.Sprintf("%d errors", errors)})
+			c.Errors = append(c.Errors, chartSpan{X: float64(len(rates) - 1), Width: 1, Title: fmt.Sprintf("%d errors", errors)})
 		}
 	}
 	c.Columns = len(rates)
@@ -86,7 +86,7 @@ func newChart(moments []Moment, from, to int, faults []fault, topRate float64) c
 		}
 		verb, _, _ := strings.Cut(f.kind, "-")
 		class := f.kind[strings.LastIndexByte(f.kind, '-')+1:]
-		c.Faults = append(c.Faults, mark{begin, end - begin, class, verb,
+		c.Faults = append(c.Faults, chartSpan{begin, end - begin, class, verb,
 			fmt.Sprintf("%s, %s, at %.1f s: pause %s ms", inWords(f.kind), f.victim, f.at.Seconds(), Millis(f.pause))})
 	}
 	for i := range 3 {

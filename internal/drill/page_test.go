@@ -23,7 +23,7 @@ func sample() *Report {
 			{"kill-leader", "n2", 2500 * time.Millisecond, 3500 * time.Millisecond, 600 * time.Millisecond},
 			{"cut-follower", "n1", 7 * time.Second, 8250 * time.Millisecond, 20 * time.Millisecond},
 		},
-		Findings: Findings{Writes: 9000, Reads: 1234, Excused: 3},
+		Findings: Findings{Writes: 9000, Reads: 1234, Exempted: 3},
 		lasted:   10 * time.Second,
 	}
 	r.Settings.Add("Extra flags of nodes", "--snapshot-bytes 1 <b>")
@@ -127,7 +127,7 @@ func TestChart(t *testing.T) {
 			t.Errorf("%s does not end at the gap: %s", name, path)
 		}
 	}
-	want := []mark{{X: 25, Width: 10, Class: "leader", Verb: "kill"}, {X: 70, Width: 12.5, Class: "follower", Verb: "cut"}}
+	want := []chartSpan{{X: 25, Width: 10, Class: "leader", Verb: "kill"}, {X: 70, Width: 12.5, Class: "follower", Verb: "cut"}}
 	for i, m := range c.Faults {
 		m.Title = ""
 		if i >= len(want) || m != want[i] {

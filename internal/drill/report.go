@@ -122,7 +122,7 @@ func (r *Report) Broken() (list []string) {
 // worst returns the kind of fault or recovery that caused the longest pause, and that pause.
 func (r *Report) worst() (name string, pause time.Duration) {
 	for _, row := range r.Rows() {
-		if longest := row.Percentile(100); row.Name != Calm && longest > pause {
+		if longest := row.Percentile(100); row.Name != NoFault && longest > pause {
 			name, pause = row.Name, longest
 		}
 	}
@@ -185,7 +185,7 @@ func inWords(kind string) string {
 	verb, role, _ := strings.Cut(kind, "-")
 	done := map[string]string{"kill": "killed", "pause": "frozen", "cut": "cut off", "stop": "shut down", "failover": "handed over"}[verb]
 	switch {
-	case kind == Calm:
+	case kind == NoFault:
 		return "no fault"
 	case role == "brief-leader":
 		return "leader briefly " + done

@@ -14,11 +14,11 @@ const (
 	Watch  = time.Second // minimum time for which clients are measured after a fault
 	Settle = time.Second // extra time after a node's recovery, before the next fault
 
-	questions = 30 // number of read probes sent to a frozen or partitioned node
+	probeCount = 30 // number of read probes sent to a frozen or partitioned node
 )
 
 // NoFault is the kind of the baseline measurement, which shows how long clients wait without any fault.
-const Calm = "nothing"
+const NoFault = "nothing"
 
 // The kinds of recovery: how a broken node comes back.
 const (
@@ -78,10 +78,10 @@ func (r *Run) Record(kind, victim string, began time.Time, pause time.Duration) 
 }
 
 // MeasureBaseline measures the clients' longest wait during a period without a fault, and records it under NoFault.
-func (r *Run) Rest() error {
+func (r *Run) MeasureBaseline() error {
 	pause, err := r.Load.Measure(Watch, func() error { return nil })
 	if err == nil {
-		r.keepPause(Calm, pause)
+		r.keepPause(NoFault, pause)
 	}
 	return err
 }
@@ -94,8 +94,8 @@ type Step struct {
 
 	// Return is the kind of recovery: Restart, Resume or Rejoin. If it is "", the step is a planned operation such as a
 	// handover, which needs no repair and exempts no client's errors or waits.
-	Return           string
-	Mend, AwaitReady func() error
+	Return             string
+	Repair, AwaitReady func() error
 
 	// IsBrief makes Run.Inject repair a frozen or partitioned node as soon as the other nodes serve again, before its
 	// own timers tell it that it has been deposed.
@@ -104,16 +104,16 @@ type Step struct {
 
 // Inject breaks a node and then repairs it, and measures the clients' pause during both. It probes a frozen or
 // partitioned node for stale reads.
-func (r *Run) Inflict(s Step) error {
+func (r *Run) Inject(s Step) error {
 	if s.Return == "" {
-		return r.inflictPlanned(s)
+		return r.injectPlanned(s)
 	}
-	ask, broken, mended := questions, Watch, Watch+Settle
+	ask, broken, repaired := probeCount, Watch, Watch+Settle
 	if s.Return == Restart {
 		ask = 0
 	}
 	if s.IsBrief {
-		broken, mended = 0, Watch/2
+		broken, repaired = 0, Watch/2
 	}
 	asked, err := r.Load.Prepare(s.Addr, ask)
 	if err != nil {
@@ -126,16 +126,16 @@ func (r *Run) Inflict(s Step) error {
 		if err := s.Break(); err != nil || ask == 0 {
 			return err
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), Patience)
+		ctx, cancel := context.WithTimeout(context.Background(), HangTimeout)
 		defer cancel()
 		asked.awaitOutdated(ctx) // result ignored: if the other nodes never serve, the measurement fails
-		return asked.Ask()
+		return asked.Send()
 	})
 	if err != nil {
 		return err
 	}
 	made := fault{s.Kind, s.Victim, began, r.elapsed(), pause}
-	atReturn, err := r.mend(s, mended)
+	atReturn, err := r.repair(s, repaired)
 	if err != nil {
 		r.keepFault(made, ", and it has not returned")
 		return err
@@ -143,10 +143,10 @@ func (r *Run) Inflict(s Step) error {
 	r.keepFault(made, ", and for "+Millis(atReturn)+" ms at its return")
 	r.keepPause(s.Return, atReturn)
 	defer r.Load.Up(s.Addr)
-	return asked.Answers()
+	return asked.Receive()
 }
 
-func (r *Run) inflictPlanned(s Step) (err error) {
+func (r *Run) injectPlanned(s Step) (err error) {
 	made := fault{kind: s.Kind, victim: s.Victim, at: r.elapsed()}
 	made.pause, err = r.Load.Measure(Watch+Settle, func() error {
 		err := s.Break()
@@ -159,10 +159,10 @@ func (r *Run) inflictPlanned(s Step) (err error) {
 	return err
 }
 
-func (r *Run) mend(s Step, watch time.Duration) (pause time.Duration, err error) {
+func (r *Run) repair(s Step, watch time.Duration) (pause time.Duration, err error) {
 	return r.Load.Measure(watch, func() error {
 		began := time.Now()
-		if err := s.Mend(); err != nil {
+		if err := s.Repair(); err != nil {
 			return err
 		}
 		err := s.AwaitReady()

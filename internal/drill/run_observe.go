@@ -31,15 +31,15 @@ const (
 // incidents.
 type observer struct {
 	*Run
-	posts    []*post
+	states   []*targetState
 	recent   []delay // longest wait of each recent tick that is not yet assigned to an incident
-	calm     time.Duration
+	baseline time.Duration
 	incident *incident
 	isBad    bool
 }
 
 // targetState is what the observer tracks about one target.
-type post struct {
+type targetState struct {
 	*target
 	wasDown bool
 	silence int // number of ticks since the target's last reply in which other targets replied
@@ -66,9 +66,9 @@ func (r *Run) Observe(ctx context.Context, failovers <-chan string) {
 	var askers sync.WaitGroup
 	defer askers.Wait()
 	for _, t := range r.Load.targets {
-		o.posts = append(o.posts, &post{target: t})
-		if len(r.Load.targets) > 1 && slices.Contains(r.Load.options.Mortal, t.addr) {
-			askers.Go(func() { r.Load.keepAsking(ctx, t) })
+		o.states = append(o.states, &targetState{target: t})
+		if len(r.Load.targets) > 1 && slices.Contains(r.Load.options.MayGoDown, t.addr) {
+			askers.Go(func() { r.Load.keepProbing(ctx, t) })
 		}
 	}
 	r.Load.Watch()
@@ -100,7 +100,7 @@ func (o *observer) tell(kind, news string) {
 func (o *observer) tick() {
 	o.collectWaits()
 	isServed := o.countSilence()
-	for _, p := range o.posts {
+	for _, p := range o.states {
 		o.follow(p)
 	}
 	if findings := o.Load.Findings(); findings.Bad() && !o.isBad {
@@ -140,7 +140,7 @@ func (o *observer) assignWaits(keep int) {
 		o.recent = nil
 	}
 	for len(o.recent) > keep {
-		o.calm = max(o.calm, o.recent[0].length)
+		o.baseline = max(o.baseline, o.recent[0].length)
 		o.recent = o.recent[1:]
 	}
 }
@@ -148,10 +148,10 @@ func (o *observer) assignWaits(keep int) {
 // countSilence updates each target's count of silent ticks, and reports whether any target has replied in this tick. If
 // none has, it counts nothing, because the whole cluster is stalled rather than one node.
 func (o *observer) countSilence() bool {
-	if !slices.ContainsFunc(o.posts, func(p *post) bool { return p.hasReplied.Load() }) {
+	if !slices.ContainsFunc(o.states, func(p *targetState) bool { return p.hasReplied.Load() }) {
 		return false
 	}
-	for _, p := range o.posts {
+	for _, p := range o.states {
 		p.silence++
 		if p.hasReplied.Swap(false) {
 			p.silence = 0
@@ -164,7 +164,7 @@ func (o *observer) countSilence() bool {
 }
 
 // follow adds an event to the current incident when a target has gone down or has recovered.
-func (o *observer) follow(p *post) {
+func (o *observer) follow(p *targetState) {
 	switch {
 	case !p.wasDown && p.isDown():
 		p.wasDown = true
@@ -193,15 +193,15 @@ func (o *observer) closeIncident() {
 // finish ends the observation and completes the report. It first gives a node that has just fallen silent enough time
 // to count as down. A wait that never got a reply is counted up to the moment when the clients stop.
 func (o *observer) finish() {
-	isUndecided := func(p *post) bool { return p.silence > 0 && !p.isDown() }
-	for i := 0; i < silentTicks && slices.ContainsFunc(o.posts, isUndecided); i++ {
+	isUndecided := func(p *targetState) bool { return p.silence > 0 && !p.isDown() }
+	for i := 0; i < silentTicks && slices.ContainsFunc(o.states, isUndecided); i++ {
 		time.Sleep(Tick)
 		o.tick()
 	}
 	o.Load.Stop()
 	for _, c := range o.Load.clients {
-		if !c.troubled.IsZero() {
-			c.worst.Store(int64(time.Since(c.troubled)))
+		if !c.failingSince.IsZero() {
+			c.worst.Store(int64(time.Since(c.failingSince)))
 		}
 	}
 	o.collectWaits()
@@ -209,9 +209,9 @@ func (o *observer) finish() {
 	if o.incident != nil {
 		o.closeIncident()
 	}
-	if o.calm > 0 {
-		o.report.pauses[Calm] = Pauses{o.calm}
+	if o.baseline > 0 {
+		o.report.pauses[NoFault] = Pauses{o.baseline}
 	}
-	o.report.Order = append([]string{Calm}, precedence...)
+	o.report.Order = append([]string{NoFault}, precedence...)
 	o.report.observed = true
 }

@@ -81,7 +81,7 @@ const worldPace = 50 * time.Millisecond
 // observe runs a story under an observed load.
 func (w *world) observe(mortal []string, story func(failovers chan<- string)) *Report {
 	w.data = map[string]string{}
-	run := Begin(io.Discard, worldAddrs, Options{Clients: 2, Interval: worldPace, Prefix: "p:", TTL: time.Hour, Dial: w.dial, Mortal: mortal})
+	run := Begin(io.Discard, worldAddrs, Options{Clients: 2, Interval: worldPace, Prefix: "p:", TTL: time.Hour, Dial: w.dial, MayGoDown: mortal})
 	ctx, cancel := context.WithCancel(context.Background())
 	failovers := make(chan string)
 	go func() {
@@ -131,7 +131,7 @@ func TestObserveRandomFailovers(t *testing.T) {
 	})
 }
 
-func TestObserveExcusesOnlyBrokenNodes(t *testing.T) {
+func TestObserveExemptsOnlyBrokenNodes(t *testing.T) {
 	for _, test := range []struct {
 		name, fault    string
 		mortal, broken []string

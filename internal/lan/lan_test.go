@@ -42,9 +42,9 @@ func TestCut(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer listener.Close()
-	dial := func(place int, patience time.Duration) (c net.Conn, err error) {
+	dial := func(place int, timeout time.Duration) (c net.Conn, err error) {
 		err = l.Places[place].Enter(func() (err error) {
-			c, err = net.DialTimeout("tcp", "10.0.0.1:99", patience)
+			c, err = net.DialTimeout("tcp", "10.0.0.1:99", timeout)
 			return err
 		})
 		return c, err

@@ -15,8 +15,8 @@ func UsualWakeup() Wakeup { return Wakeup{Run: 40 * time.Microsecond, Wait: 40 *
 // These constants cap the measured cost of a wakeup. Longer ones come from work such as a snapshot or a script, which
 // sending fewer messages would not shorten.
 const (
-	longestRun  = 50 * time.Microsecond
-	longestWait = 200 * time.Microsecond
+	maxWakeupRun  = 50 * time.Microsecond
+	maxWakeupWait = 200 * time.Microsecond
 )
 
 // Meter keeps moving averages of a node's wakeup cost and request rate. It is not safe for concurrent use.
@@ -34,8 +34,8 @@ type Meter struct {
 func (m *Meter) Wakeup(count int, run, wait time.Duration) Wakeup {
 	if n := time.Duration(count); n > 0 {
 		m.wakeups = m.wakeups/2 + n
-		m.sum.Run = m.sum.Run/2 + min(run, n*longestRun)
-		m.sum.Wait = m.sum.Wait/2 + min(wait, n*longestWait)
+		m.sum.Run = m.sum.Run/2 + min(run, n*maxWakeupRun)
+		m.sum.Wait = m.sum.Wait/2 + min(wait, n*maxWakeupWait)
 	}
 	if m.wakeups == 0 {
 		return UsualWakeup()

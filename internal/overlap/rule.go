@@ -77,7 +77,7 @@ const (
 
 // extraInFlight is added to the number of messages that fit into a round trip, as headroom for messages that happen to
 // coincide.
-const spare = 2
+const extraInFlight = 2
 
 // Next returns the plan for a newly measured path, given the previous plan p. Two things keep it from oscillating: each
 // decision stands until its comparison is clearly reversed, and neither depends on the wait for processors, which
@@ -121,7 +121,7 @@ func (p Plan) Reads() int {
 	if !p.Distant {
 		return 1
 	}
-	return int(min(spare+p.Trip/max(p.cost(messageWakeups), 1), MaxReads))
+	return int(min(extraInFlight+p.Trip/max(p.cost(messageWakeups), 1), MaxReads))
 }
 
 // Batches returns the limit for the write batches that a follower or an agent sends to the leader. They need no gap,
@@ -142,8 +142,8 @@ func (p Plan) Entries() Limit {
 	const share = MaxWrites * 3 / 4 // entries in flight under steady load; below MaxWrites, to leave headroom
 	inFlight := p.Trip + p.Fsync
 	gap := max(p.cost(leaderWakeups), p.Fsync, inFlight/share, 1)
-	window := int(inFlight*3/2/gap) + spare // half as many again, since most round trips exceed the shortest
-	return Limit{Window: min(window, MaxWrites), Gap: gap, Burst: spare * (gap - p.Fsync)}
+	window := int(inFlight*3/2/gap) + extraInFlight // half as many again, since most round trips exceed the shortest
+	return Limit{Window: min(window, MaxWrites), Gap: gap, Burst: extraInFlight * (gap - p.Fsync)}
 }
 
 // oneAtATime returns a Limit of one message in flight, for messages that cost the given number of wakeups. Between

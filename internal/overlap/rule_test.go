@@ -65,7 +65,7 @@ func TestMeter(t *testing.T) {
 	if got := m.Wakeup(0, 0, 0); got != UsualWakeup() {
 		t.Errorf("without statistics: %v", got)
 	}
-	if got := m.Wakeup(10, time.Second, time.Second); got != (Wakeup{longestRun, longestWait}) {
+	if got := m.Wakeup(10, time.Second, time.Second); got != (Wakeup{maxWakeupRun, maxWakeupWait}) {
 		t.Errorf("during a snapshot: %v", got)
 	}
 	if got := m.Wakeup(10_000, 200*time.Millisecond, 0); got.Run > 21*usec || got.Wait > usec {

@@ -12,7 +12,7 @@ type Route int
 const (
 	Batch Route = iota
 	Chain
-	ReadFlight
+	InflightRead
 	LocalTouch
 
 	TouchRead
@@ -31,7 +31,7 @@ const (
 // String returns the route's label in the metrics.
 func (r Route) String() string {
 	return [count]string{
-		Batch: "batch", Chain: "chain", ReadFlight: "read_flight", LocalTouch: "local_touch", TouchRead: "touch_read",
+		Batch: "batch", Chain: "chain", InflightRead: "read_flight", LocalTouch: "local_touch", TouchRead: "touch_read",
 		Entry: "entry", ForwardedWrite: "forwarded_write", OfferedWrite: "offered_write",
 		LeaderRead: "leader_read", ReadIndex: "read_index", ReadOrIndex: "read_or_index", ForwardedRead: "forwarded_read", StaleRead: "stale_read",
 	}[r]

@@ -10,7 +10,7 @@ import (
 
 // archive writes a .tar.gz with the binary for platform p and the manual, for hosts without packages.
 func (r *release) archive(p platform) error {
-	program, err := r.program(p)
+	binary, err := r.binary(p)
 	if err != nil {
 		return err
 	}
@@ -18,12 +18,12 @@ func (r *release) archive(p platform) error {
 	if err != nil {
 		return err
 	}
-	man, err := r.ask("template", "man")
+	man, err := r.runBinary("template", "man")
 	if err != nil {
 		return err
 	}
 	files = append(files,
-		file{name: "holdfast", mode: 0o755, data: program},
+		file{name: "holdfast", mode: 0o755, data: binary},
 		file{name: "holdfast.1", mode: 0o644, data: man},
 		file{name: noticesName, mode: 0o644, data: r.notices})
 	return r.write(r.name(p)+".tar.gz", compress(r.tar(below(r.name(p), files))))

@@ -28,14 +28,14 @@ func imageConfig() object {
 
 // image writes the image holdfast:VERSION as an OCI image layout (github.com/opencontainers/image-spec) in a tar file.
 func (r *release) image(p platform) error {
-	program, err := r.program(p)
+	binary, err := r.binary(p)
 	if err != nil {
 		return err
 	}
 	layer := r.tar([]file{
 		{name: noticesName, mode: 0o644, data: r.notices},
 		{name: "data/", mode: 0o755, owner: imageUser},
-		{name: "holdfast", mode: 0o755, data: program},
+		{name: "holdfast", mode: 0o755, data: binary},
 		{name: "secret/", mode: 0o755, owner: imageUser},
 	})
 	files := []file{{name: "blobs/", mode: 0o755}, {name: "blobs/sha256/", mode: 0o755}}

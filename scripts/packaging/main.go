@@ -101,7 +101,7 @@ func (r *release) prepare(platforms []platform) (err error) {
 	if r.date, err = releaseDate(); err != nil {
 		return err
 	}
-	printed, err := r.ask("version")
+	printed, err := r.runBinary("version")
 	if err != nil {
 		return err
 	}
@@ -158,7 +158,7 @@ func (r *release) build(p platform) (string, error) {
 	return path, err
 }
 
-func (r *release) program(p platform) ([]byte, error) {
+func (r *release) binary(p platform) ([]byte, error) {
 	path, err := r.build(p)
 	if err != nil {
 		return nil, err
@@ -167,7 +167,7 @@ func (r *release) program(p platform) ([]byte, error) {
 }
 
 // runBinary runs the holdfast binary, built for this machine, with args, and returns its standard output.
-func (r *release) ask(args ...string) ([]byte, error) {
+func (r *release) runBinary(args ...string) ([]byte, error) {
 	path, err := r.build(host)
 	if err != nil {
 		return nil, err
@@ -187,9 +187,9 @@ func (r *release) write(name string, data []byte) error {
 	return os.WriteFile(filepath.Join(r.out, name), data, 0o644)
 }
 
-func run(environment []string, program string, args ...string) ([]byte, error) {
+func run(environment []string, binary string, args ...string) ([]byte, error) {
 	var complaint strings.Builder
-	cmd := exec.Command(program, args...)
+	cmd := exec.Command(binary, args...)
 	cmd.Env, cmd.Stderr = append(os.Environ(), environment...), &complaint
 	out, err := cmd.Output()
 	if err != nil {

@@ -13,7 +13,7 @@ const nfpm = "github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0"
 
 // linuxPackage writes a .deb or an .rpm from nfpm.yaml.
 func (r *release) linuxPackage(p platform, format string) error {
-	program, err := r.build(p)
+	binary, err := r.build(p)
 	if err != nil {
 		return err
 	}
@@ -22,7 +22,7 @@ func (r *release) linuxPackage(p platform, format string) error {
 	}
 	_, arch := p.split()
 	name := r.name(p) + "." + format
-	settings := []string{"VERSION=" + r.version, "ARCH=" + arch, "PROGRAM=" + program, "GENERATED=" + r.work,
+	settings := []string{"VERSION=" + r.version, "ARCH=" + arch, "PROGRAM=" + binary, "GENERATED=" + r.work,
 		"SOURCE_DATE_EPOCH=" + strconv.FormatInt(r.date.Unix(), 10), "GOFLAGS=-trimpath"}
 	if _, err := run(append(settings, host.environment()...), "go", "run", nfpm, "package",
 		"--config", "scripts/packaging/nfpm.yaml", "--packager", format, "--target", filepath.Join(r.work, name)); err != nil {
@@ -47,7 +47,7 @@ func (r *release) generate() error {
 		"holdfast.conf": "template node", "agent.env": "template agent", "holdfast.1.gz": "template man",
 		"completion.bash": "completion bash", "completion.zsh": "completion zsh", "completion.fish": "completion fish",
 	} {
-		data, err := r.ask(strings.Fields(command)...)
+		data, err := r.runBinary(strings.Fields(command)...)
 		if err != nil {
 			return err
 		}

@@ -39,7 +39,7 @@ func own(crowd string) bool { return strings.HasPrefix(crowd, "Holdfast") }
 // comparedKinds returns the kinds of fault that were made, each with a title.
 func (r *comparisonReport) comparedKinds() (titles []titledKind) {
 	for _, k := range []titledKind{
-		{drill.Calm, "No fault", "A second in which nothing happens: what clients wait anyway."},
+		{drill.NoFault, "No fault", "A second in which nothing happens: what clients wait anyway."},
 		{"kill-leader", "kill -9 of the leader", "The process of the leader, or of the primary, ends and tells nobody."},
 		{"kill-loaded-leader", "kill -9 of the leader under full load", "As before, and no client rests between its commands."},
 		{"pause-leader", "The leader is paused", "The process is stopped by SIGSTOP: connections stay open and nobody answers. It wakes when all clients are served again."},

@@ -41,7 +41,7 @@ func TestParseKinds(t *testing.T) {
 // Faults have the same names here as in all tests.
 func TestKinds(t *testing.T) {
 	for _, k := range kinds {
-		if k.name != drill.Calm && !faults.Known(k.verb()) {
+		if k.name != drill.NoFault && !faults.Known(k.verb()) {
 			t.Errorf("%s is not in package faults", k.name)
 		}
 	}

@@ -27,7 +27,7 @@ type kind struct {
 }
 
 var kinds = []kind{
-	{name: drill.Calm},
+	{name: drill.NoFault},
 	{name: "kill-leader", leader: true, breaks: kill, mends: start},
 	{name: "kill-loaded-leader", leader: true, breaks: kill, mends: start, loaded: true},
 	{name: "kill-follower", breaks: kill, mends: start},
@@ -86,7 +86,7 @@ func (k kind) back() string {
 // lasts estimates the time from one fault to the next.
 func (k kind) lasts() time.Duration {
 	switch {
-	case k.name == drill.Calm:
+	case k.name == drill.NoFault:
 		return drill.Watch
 	case k.isLimp():
 		return limpsApart + 10*time.Second

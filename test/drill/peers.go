@@ -87,7 +87,7 @@ type outcome struct {
 
 // compare runs the comparison and reports whether Holdfast kept its promises.
 func (o *options) compare(ctx context.Context, dir string, chosen []kind) (good bool, err error) {
-	chosen = slices.DeleteFunc(slices.Clone(chosen), func(k kind) bool { return !k.leader && k.name != drill.Calm })
+	chosen = slices.DeleteFunc(slices.Clone(chosen), func(k kind) bool { return !k.leader && k.name != drill.NoFault })
 	if len(chosen) == 0 {
 		return false, errors.New("of these kinds of fault none breaks a leader")
 	}
@@ -163,11 +163,11 @@ func (c *comparison) estimate(chosen []kind) (total time.Duration) {
 			switch {
 			case !c.takes(p, k):
 				continue
-			case p == c.holdfast && k.name != drill.Calm:
+			case p == c.holdfast && k.name != drill.NoFault:
 				rounds = c.rounds
 			}
 			each := warmUp + watchPeers + 500*time.Millisecond
-			if k.name != drill.Calm {
+			if k.name != drill.NoFault {
 				each += p.heals()
 			}
 			if k.isLimp() {
@@ -198,7 +198,7 @@ func (c *comparison) run(ctx context.Context, chosen []kind) error {
 		}
 		for _, i := range c.rand.Perm(len(chosen)) {
 			k := chosen[i]
-			if k.name == drill.Calm && !c.together(round) {
+			if k.name == drill.NoFault && !c.together(round) {
 				continue
 			}
 			for j := range turns { // the order changes, so that no store always follows the same one
@@ -212,7 +212,7 @@ func (c *comparison) run(ctx context.Context, chosen []kind) error {
 				if err := c.fault(p, k, round); err != nil {
 					return fmt.Errorf("%s, %s in round %d: %w", p.name(), k.name, round+1, err)
 				}
-				if k.name != drill.Calm {
+				if k.name != drill.NoFault {
 					c.faults[p.name()]++
 				}
 			}

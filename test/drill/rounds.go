@@ -56,7 +56,7 @@ func (o *options) drill(ctx context.Context, dir string, chosen []kind) (good bo
 	var estimate time.Duration
 	for _, k := range chosen {
 		estimate += k.lasts() * time.Duration(o.rounds)
-		if k.name != drill.Calm && !k.silent && !k.planned { // the process reads its snapshot when it starts again
+		if k.name != drill.NoFault && !k.silent && !k.planned { // the process reads its snapshot when it starts again
 			estimate += time.Duration(o.stored*o.rounds) * 3 * time.Microsecond
 		}
 	}
@@ -126,8 +126,8 @@ func (d *trial) rounds(ctx context.Context, chosen []kind) error {
 // fault breaks one node and mends it.
 func (d *trial) fault(round int, k kind) error {
 	d.run.Label = fmt.Sprintf("round %d of %d  ", round+1, d.total)
-	if k.name == drill.Calm {
-		return d.run.Rest()
+	if k.name == drill.NoFault {
+		return d.run.MeasureBaseline()
 	}
 	if k.isLimp() {
 		return d.limp(k)
@@ -138,8 +138,8 @@ func (d *trial) fault(round int, k kind) error {
 	}
 	wait := 100*time.Millisecond + time.Duration(d.rand.IntN(100))*time.Millisecond
 	if k.loaded {
-		d.run.Load.Rest(0)
-		defer d.run.Load.Rest(d.rest)
+		d.run.Load.SetInterval(0)
+		defer d.run.Load.SetInterval(d.rest)
 		wait += drill.Settle
 	}
 	if err := noteState(d.states, k, victim, wait); err != nil {
@@ -149,8 +149,8 @@ func (d *trial) fault(round int, k kind) error {
 	if !k.planned {
 		step.IsBrief = d.brief
 		step.Return = k.back()
-		step.Mend = func() error { return k.mends(d.holdfast, victim) }
+		step.Repair = func() error { return k.mends(d.holdfast, victim) }
 		step.AwaitReady = func() error { return victim.WaitReady(readyTimeout) }
 	}
-	return d.run.Inflict(step)
+	return d.run.Inject(step)
 }

@@ -70,7 +70,7 @@ func verify(t *testing.T, load *loadgen.Load, addr string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if findings.Bad() || findings.Excused+findings.Unknown > 0 {
+	if findings.Bad() || findings.Exempted+findings.Unknown > 0 {
 		t.Errorf("clients of surviving nodes: %v", findings)
 	}
 }

@@ -36,7 +36,7 @@ var accessMutations = []mutation{
 		pkg: "cluster/health", test: "TestRefusalsAreFewAndLast",
 	}, {
 		name: "answer wrong passwords at once",
-		file: "resp/internal/guess/guess.go", old: "time.Now())-time.Since(begun))", new: "begun)-time.Hour)",
+		file: "resp/internal/guess/throttle.go", old: "time.Now())-time.Since(begun))", new: "begun)-time.Hour)",
 		pkg: "resp/internal/guess", test: "TestWrongPasswordsAreSlow",
 	}, {
 		name: "believe old users after a start",
@@ -64,7 +64,7 @@ var accessMutations = []mutation{
 		pkg: "resp", test: "TestSessionPermissions",
 	}, {
 		name: "local touch: use another user's read",
-		file: "resp/internal/grant/memory.go", old: "h.user != user ||", new: "h.user == nil ||",
+		file: "resp/internal/grant/cache.go", old: "h.user != user ||", new: "h.user == nil ||",
 		pkg: "test/sim", test: "TestWhichTouchesAreLocal",
 	}, {
 		name: "backup: send users to whoever may SYNC",
@@ -72,7 +72,7 @@ var accessMutations = []mutation{
 		pkg: "resp", test: "TestFullBackupNeedsAdministrator",
 	}, {
 		name: "backup: go on in plain text",
-		file: "cmd/node/backups/term.go", old: "recipient == nil && t.isEncrypted(entries)", new: "false",
+		file: "cmd/node/backups/term.go", old: "recipient == nil && t.isEncrypted(backups)", new: "false",
 		pkg: "cmd/node/backups", test: "TestEncryptedSeriesNeverGoesOnInPlainText",
 	}, {
 		name: "show /metrics to strangers",

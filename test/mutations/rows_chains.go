@@ -4,11 +4,11 @@ package main
 var chainMutations = []mutation{
 	{
 		name: "chain: run ahead of the predecessor",
-		file: "fsm/machine_chain.go", old: "saved.reply != nil && ", new: "",
+		file: "fsm/machine_chain.go", old: "retained.reply != nil && ", new: "",
 		pkg: "fsm", test: "TestRequestFollowsPredecessor",
 	}, {
 		name: "chain: run behind a deferred request",
-		file: "fsm/machine_chain.go", old: " && saved.fate != FateDeferred", new: "",
+		file: "fsm/machine_chain.go", old: " && retained.outcome != FateDeferred", new: "",
 		pkg: "fsm", test: "TestRequestFollowsPredecessor",
 	}, {
 		name: "chain: go by the stored low-water mark",
@@ -16,7 +16,7 @@ var chainMutations = []mutation{
 		pkg: "fsm", test: "TestRequestFollowsPredecessor",
 	}, {
 		name: "chain: return a long value",
-		file: "fsm/machine_chain.go", old: "> tx.chainedReplyRoom(from)", new: "< 0",
+		file: "fsm/machine_chain.go", old: "> tx.chainedReplyRoom(sender)", new: "< 0",
 		pkg: "fsm", test: "TestOnlyQuickRequestsRunInChain",
 	}, {
 		name: "chain: name no predecessor",
@@ -24,7 +24,7 @@ var chainMutations = []mutation{
 		pkg: "cluster/outbox", test: "TestChainsKeepOrder",
 	}, {
 		name: "chain: resend behind a deferred request",
-		file: "cluster/outbox/chain.go", old: "g.first > cut.first && !g.ended", new: "false",
+		file: "cluster/outbox/chain.go", old: "g.first > truncated.first && !g.ended", new: "false",
 		pkg: "cluster/outbox", test: "TestDeferralWithdrawsSuccessors",
 	}, {
 		name: "chain: go on after a deferral",
@@ -32,8 +32,8 @@ var chainMutations = []mutation{
 		pkg: "cluster/outbox", test: "TestDeferralWithdrawsSuccessors",
 	}, {
 		name: "chain: refuse reads with the writes",
-		file: "cluster/outbox/group.go", old: "\t\tg.cut(0)\n", new: "\t\tg.end(why)\n",
-		pkg: "cluster/outbox", test: "TestRefusalTurnsChainBack",
+		file: "cluster/outbox/group.go", old: "\t\tg.truncate(0)\n", new: "\t\tg.end(why)\n",
+		pkg: "cluster/outbox", test: "TestRefusalBreaksChain",
 	}, {
 		name: "chain: overtake a request that timed out",
 		file: "cluster/outbox/batch.go", old: "o.lowWater() >= o.timedOut", new: "true",
@@ -48,27 +48,27 @@ var chainMutations = []mutation{
 		pkg: "cluster", test: "TestChainedReadNeedsLog",
 	}, {
 		name: "chain: write beside a read outside the log",
-		file: "resp/overlap_flights.go", old: " && logged == (fs.chain != nil)", new: "",
+		file: "resp/overlap_inflight.go", old: " && logged == (q.chain != nil)", new: "",
 		pkg: "resp", test: "TestWriteWaitsForUnloggedRead",
 	}, {
 		name: "chain: let a read go back in time",
-		file: "resp/overlap_flights.go", old: "f.index < fs.seen", new: "false",
+		file: "resp/overlap_inflight.go", old: "f.index < q.minIndex", new: "false",
 		pkg: "resp", test: "TestReadThatOvertakesIsRepeated",
 	}, {
 		name: "chain: have any number of flights",
-		file: "resp/overlap_flights.go", old: "len(fs.list) < most", new: "most > 0",
-		pkg: "resp", test: "TestFlightsAreBounded",
+		file: "resp/overlap_inflight.go", old: "len(q.list) < most", new: "most > 0",
+		pkg: "resp", test: "TestInflightBatchesAreBounded",
 	}, {
 		name: "chain: answer ahead of the flights",
-		file: "resp/batch.go", old: "\tc.finishFlights()\n", new: "",
-		pkg: "resp", test: "TestFlightsChangeNoReply",
+		file: "resp/batch.go", old: "\tc.drainInflight()\n", new: "",
+		pkg: "resp", test: "TestOverlapChangesNoReply",
 	}, {
 		name: "chain: give a late command a new timeout",
 		file: "resp/overlap.go", old: " && c.waits.spent == 0", new: "",
 		pkg: "test/sim", test: "TestSharedConnectionTimesOut",
 	}, {
 		name: "chain: bypass the touch policy",
-		file: "resp/overlap.go", old: " || h.prefersTouches()", new: "",
+		file: "resp/overlap.go", old: " || t.prefersTouches()", new: "",
 		pkg: "test/sim", test: "TestTouchesStayOutOfChains",
 	},
 }

@@ -12,11 +12,11 @@ var consistencyMutations = []mutation{
 		pkg: "fsm", test: "TestRequestCountsOnce",
 	}, {
 		name: "run what was given up",
-		file: "fsm/dedup.go", old: "if seq <= s.lowWater {\n\t\treturn savedReply{}, true", new: "if seq <= s.lowWater {\n\t\treturn savedReply{}, false",
+		file: "fsm/dedup.go", old: "if seq <= s.lowWater {\n\t\treturn retainedReply{}, true", new: "if seq <= s.lowWater {\n\t\treturn retainedReply{}, false",
 		pkg: "fsm", test: "TestDedup",
 	}, {
 		name: "take a request of a replaced incarnation",
-		file: "fsm/machine_apply.go", old: "return ErrorReply(errReplaced), FateReplaced", new: "from = &origin{total: new(int)}",
+		file: "fsm/machine_apply.go", old: "return ErrorReply(errReplaced), FateReplaced", new: "sender = &registration{total: new(int)}",
 		pkg: "fsm", test: "TestRequestCountsOnce",
 	}, {
 		name: "forget the low-water mark",
@@ -55,7 +55,7 @@ var consistencyMutations = []mutation{
 	}, {
 		name: "take the term of another election for the leader's",
 		file: "cluster/internal/readindex/quorum.go", old: "r != nil && r.State() == raft.Leader && r.CurrentTerm() == term", new: "r != nil && r.State() == raft.Leader",
-		pkg: "cluster/internal/readindex", test: "TestAskerIsQuorum",
+		pkg: "cluster/internal/readindex", test: "TestRequesterIsQuorum",
 	}, {
 		name: "read at a follower without waiting for the index",
 		file: "cluster/internal/read/follower.go", old: "if r.Machine.Index() >= point.Index && !r.Replica.Quarantined() {\n\t\treplies", new: "if true {\n\t\treplies",
@@ -106,7 +106,7 @@ var consistencyMutations = []mutation{
 		pkg: "resp", test: "TestCopiesStayTracked",
 	}, {
 		name: "cache: redirect only to subscribers",
-		file: "resp/conn.go", old: "c.openInbox()", new: "",
+		file: "resp/conn.go", old: "c.openRedirectTarget()", new: "",
 		pkg: "resp", test: "TestRedirectTargets",
 	}, {
 		name: "cache: redirect to a connection that has quit",
@@ -154,7 +154,7 @@ var consistencyMutations = []mutation{
 		pkg: "cluster", test: "TestTouchSeesLatestWrites",
 	}, {
 		name: "local touch: answer after a write through the same server",
-		file: "resp/internal/grant/use.go", old: "u.endGrant(u.table.slotOf(key))", new: "",
+		file: "resp/internal/grant/use.go", old: "u.invalidateGrant(u.table.slotOf(key))", new: "",
 		pkg: "test/sim", test: "TestLocalTouches",
 	}, {
 		name: "a limit leaves half a transaction",
@@ -198,11 +198,11 @@ var consistencyMutations = []mutation{
 		pkg: "cluster", test: "TestDivergedStateAnswersNothing",
 	}, {
 		name: "take the text of a script for a deferral",
-		file: "cluster/outbox/group.go", old: "fate == fsm.FateDeferred", new: "fsm.IsPutOff(reply)",
+		file: "cluster/outbox/group.go", old: "outcome == fsm.FateDeferred", new: "fsm.IsPutOff(reply)",
 		pkg: "test/sim", test: "TestRepliesSteerNothing",
 	}, {
 		name: "lose the fates of saved replies in a snapshot",
-		file: "fsm/dedup.go", old: "= fates.At(next)", new: "= FateUnstated",
-		pkg: "fsm", test: "TestFatesAreSaved",
+		file: "fsm/dedup.go", old: "= outcomes.At(next)", new: "= FateUnstated",
+		pkg: "fsm", test: "TestOutcomesAreRetained",
 	},
 }

@@ -1,7 +1,7 @@
 package main
 
 var (
-	blindWitness = edit{"cluster/internal/member/witness.go", "func (m Mark) check(c Claim) error {", "func (m Mark) check(c Claim) error {\n\tm = Mark{}"}
+	blindWitness = edit{"cluster/internal/member/copy_detector.go", "func (m HighWaterMark) check(c Claim) error {", "func (m HighWaterMark) check(c Claim) error {\n\tm = HighWaterMark{}"}
 	unguardedLog = edit{"cluster/storage/log_committed.go", "if from > to {", "if true {"}
 )
 
@@ -21,7 +21,7 @@ var durabilityMutations = []mutation{
 		pkg: "cluster/storage", test: "TestSyncedLate",
 	}, {
 		name: "write the next batch during a late sync",
-		file: "cluster/storage/log_late_sync.go", old: "\tl.turn <- struct{}{}\n\terr := l.wait(math.MaxUint64)", new: "\tselect {\n\tcase l.turn <- struct{}{}:\n\tdefault:\n\t}\n\terr := l.wait(min(0, math.MaxUint64))",
+		file: "cluster/storage/log_late_sync.go", old: "\tl.writeLock <- struct{}{}\n\terr := l.wait(math.MaxUint64)", new: "\tselect {\n\tcase l.writeLock <- struct{}{}:\n\tdefault:\n\t}\n\terr := l.wait(min(0, math.MaxUint64))",
 		pkg: "cluster/storage", test: "TestOneWriteAtATime",
 	}, {
 		name: "go on after a late sync has failed",
@@ -78,7 +78,7 @@ var durabilityMutations = []mutation{
 	}, {
 		name: "dice: give every script the same numbers",
 		file: "fsm/script_run.go", old: "run.vm.Seed(tx.Rand().Uint64())", new: "run.vm.Seed(tx.Rand().state)",
-		pkg: "fsm", test: "TestScriptsRollAnew",
+		pkg: "fsm", test: "TestScriptsSeedEachRun",
 	}, {
 		name: "dice: seed the scripts of old entries",
 		file: "fsm/script_run.go", old: "tx.since(seededScripts) && ", new: "",
@@ -86,7 +86,7 @@ var durabilityMutations = []mutation{
 	}, {
 		name: "dice: seed the scripts of an append-only file",
 		file: "fsm/script_run.go", old: " && !tx.replaying", new: "",
-		pkg: "fsm", test: "TestReplayRollsAsOldRedis",
+		pkg: "fsm", test: "TestReplaySeedsAsOldRedis",
 	}, {
 		name: "bits: report no change in the SETBIT of an old entry",
 		file: "fsm/bitmap_commands.go", old: " || !tx.since(unchangedBits)", new: "",
@@ -97,7 +97,7 @@ var durabilityMutations = []mutation{
 		pkg: "fsm", test: "TestEntriesKeepTheirRules",
 	}, {
 		name: "forget a part of the state in a repair",
-		file: "fsm/state.go", old: "to.formed = from.formed", new: "_ = from",
+		file: "fsm/state.go", old: "to.clusterID = from.clusterID", new: "_ = from",
 		pkg: "fsm", test: "TestParts",
 	}, {
 		name: "ignore an unknown field of a snapshot",
@@ -121,7 +121,7 @@ var durabilityMutations = []mutation{
 		more: []edit{
 			{"cluster/internal/bus/dial.go", "b.connect(to.address,", "b.connect(to.Bus,"},
 			{"cluster/internal/transport/streams.go", "if theirs.Boot == s.Boot {", "if false {"},
-			{"cluster/node_parts.go", "n.standings.Start()", ""},
+			{"cluster/node_parts.go", "n.peerStatus.Start()", ""},
 			blindWitness,
 		},
 		pkg: "test/sim", test: "TestSimWithReusedAddresses",
@@ -157,11 +157,11 @@ var durabilityMutations = []mutation{
 		pkg: "cmd/node/backups", test: "TestFailedBackupsDoNotCount",
 	}, {
 		name: "backup: write among those of another cluster",
-		file: "cmd/node/backups/term.go", old: "foreign(entries, t.series); found {", new: "foreign(entries, t.series); found && false {",
+		file: "cmd/node/backups/term.go", old: "foreign(backups, t.series); found {", new: "foreign(backups, t.series); found && false {",
 		pkg: "cmd/node/backups", test: "TestEmptyClusterDisplacesNothing",
 	}, {
 		name: "backup: overlook that the last segment is gone",
-		file: "cmd/node/backups/catalog.go", old: "{c.segments[chain], c.ends}", new: "{c.segments[chain]}",
+		file: "cmd/node/backups/catalog.go", old: "{c.segments[logChain], c.ends}", new: "{c.segments[logChain]}",
 		pkg: "cmd/node/backups", test: "TestNoSilentOlderState",
 	}, {
 		name: "backup: replay without the request ids",
@@ -173,7 +173,7 @@ var durabilityMutations = []mutation{
 		pkg: "cluster", test: "TestKeepLog",
 	}, {
 		name: "migrate without the second copy",
-		file: "cmd/node/internal/migrate/migrator_source.go", old: "err = m.copying.marked(ctx, marks)", new: "err = m.copying.marked(ctx, nil)",
+		file: "cmd/node/internal/migrate/migrator_source.go", old: "err = m.copying.copyMembers(ctx, members)", new: "err = m.copying.copyMembers(ctx, nil)",
 		pkg: "test/migrate", test: "TestMigrateSecondCopy",
 	}, {
 		name: "delete the copy of a source that has lost its data",

@@ -9,7 +9,7 @@ var limpingMutations = []mutation{
 		pkg:  "test/sim", test: "TestLimping/firewall-link",
 	}, {
 		name: "limping: a frozen follower vouches",
-		file: "cluster/status.go", old: "n.standings.LeftBehind()", new: "false",
+		file: "cluster/status.go", old: "n.peerStatus.LeftBehind()", new: "false",
 		pkg: "test/sim", test: "TestLimping/hung-disk-follower",
 	}, {
 		name: "limping: a frozen follower keeps its old users",
@@ -17,11 +17,11 @@ var limpingMutations = []mutation{
 		pkg: "test/sim", test: "TestLimping/hung-disk-follower",
 	}, {
 		name: "limping: a leader that cannot replicate stays",
-		file: "cluster/internal/leadership/limping.go", old: "write == 0 && !stalled && !slow", new: "write == 0 && !limp.Disk",
+		file: "cluster/internal/leadership/degraded.go", old: "write == 0 && !stalled && !slow", new: "write == 0 && !slowdown.Disk",
 		pkg: "test/sim", test: "TestLimping/mtu-leader",
 	}, {
 		name: "limping: a slow leader stays",
-		file: "cluster/internal/leadership/limping.go", old: "case !slow ||", new: "case !slow || !limp.Disk ||",
+		file: "cluster/internal/leadership/degraded.go", old: "case !slow ||", new: "case !slow || !slowdown.Disk ||",
 		pkg: "test/sim", test: "TestLimping/far-leader",
 	},
 }

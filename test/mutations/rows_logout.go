@@ -20,7 +20,7 @@ var logoutMutations = []mutation{
 		pkg: "fsm", test: "TestFlowsWithRaces",
 	}, {
 		name: "session fence: forget the user before a switch",
-		file: "fsm/session_writes.go", old: "m.fenceLater(k.db, k.rule, k.old)", new: "",
+		file: "fsm/session_writes.go", old: "m.addDormantFence(k.db, k.rule, k.old)", new: "",
 		pkg: "fsm", test: "TestFlowsWithRaces",
 	}, {
 		name: "session marks: take any mark for a new login",
@@ -28,11 +28,11 @@ var logoutMutations = []mutation{
 		pkg: "fsm", test: "TestFlowsWithRaces",
 	}, {
 		name: "session marks: keep an old mark after a logout",
-		file: "fsm/session_marks.go", old: "mark.Number < least && (needed || marked)", new: "mark.Number == 0 && needed",
+		file: "fsm/session_fencing_tokens.go", old: "token.Number < least && (needed || withToken)", new: "token.Number == 0 && needed",
 		pkg: "fsm", test: "TestFlowsWithoutRace",
 	}, {
 		name: "session marks: leave a dropped login its id",
-		file: "fsm/session_writes.go", old: "tx.freeForLogin(k)", new: "",
+		file: "fsm/session_writes.go", old: "tx.releaseIDForLogin(k)", new: "",
 		pkg: "fsm", test: "TestFlowsWithRaces",
 	}, {
 		name: "session trial: let its fences drop a login afterwards",

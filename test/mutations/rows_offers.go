@@ -48,11 +48,11 @@ var offerMutations = []mutation{
 		pkg: "cluster/internal/transport", test: "TestRecipientOfOffer",
 	}, {
 		name: "offer: without the term's history",
-		file: "cluster/internal/transport/entries.go", old: " || followedTerm(to).Load() != sent.Term", new: "",
+		file: "cluster/internal/transport/entries.go", old: " || acceptedHistoryOf(to).Load() != sent.Term", new: "",
 		pkg: "cluster/internal/transport", test: "TestRecipientOfOffer",
 	}, {
 		name: "offer: taken for an acknowledgement",
-		file: "cluster/internal/transport/entries.go", old: "\tif err := conn.write(tellOffer", new: "\tt.acknowledged(to, offer)\n\tif err := conn.write(tellOffer",
+		file: "cluster/internal/transport/entries.go", old: "\tif err := conn.write(offerFrame", new: "\tt.acknowledged(to, offer)\n\tif err := conn.write(offerFrame",
 		pkg: "cluster/internal/transport", test: "TestRecipientOfOffer",
 	}, {
 		name: "offer: never made",
@@ -77,18 +77,18 @@ var offerMutations = []mutation{
 	}, {
 		name: "offer: awaited in a later term",
 		file: "cluster/internal/offer/reads.go", old: " || r.CurrentTerm() != open.term", new: "",
-		pkg: "cluster/internal/offer", test: "TestSettle",
+		pkg: "cluster/internal/offer", test: "TestResolve",
 	}, {
 		name: "offer: denied by another directory",
 		file: "cluster/internal/offer/reads.go", old: " && r.directory == other.directory", new: "",
-		pkg: "cluster/internal/offer", test: "TestSettle",
+		pkg: "cluster/internal/offer", test: "TestResolve",
 	}, {
 		name: "offer: stops reads with full disks",
 		file: "cluster/internal/offer/reads.go", old: "\t\tl.lowerToStored(ctx, open.to)\n", new: "",
 		pkg: "test/sim", test: "TestReadsAcrossZonesWhenFull",
 	}, {
 		name: "offer: answer with other requests' results",
-		file: "cluster/internal/write/relay.go", old: " && result.Seq == seq", new: "",
-		pkg: "cluster/internal/write", test: "TestRelayMatchesResults",
+		file: "cluster/internal/write/batch_sender.go", old: " && result.Seq == seq", new: "",
+		pkg: "cluster/internal/write", test: "TestBatchSenderMatchesResults",
 	},
 }

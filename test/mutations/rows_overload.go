@@ -13,7 +13,7 @@ var overloadMutations = []mutation{
 	}, {
 		name: "overload: ignore the size of replies",
 		file: "resp/admission.go", old: "(commandCost+reply)", new: "(commandCost+0*reply)",
-		pkg: "resp", test: "TestIdleFloodersHoldNoTurn",
+		pkg: "resp", test: "TestIdleFloodersHoldNoPermit",
 	}, {
 		name: "overload: let reads wait for stuck writes",
 		file: "resp/admission.go", old: "budget := &class.reads", new: "budget := &class.writes",
@@ -32,7 +32,7 @@ var overloadMutations = []mutation{
 		pkg: "resp/internal/fair", test: "TestWaitFollowsCost",
 	}, {
 		name: "overload: read all large commands at once",
-		file: "resp/conn_input.go", old: "in.intake.grow(max(size, in.expected()))", new: "",
+		file: "resp/conn_input.go", old: "in.largeInput.grow(max(size, in.expected()))", new: "",
 		pkg: "resp", test: "TestFloodStaysUnread",
 	}, {
 		name: "overload: queue all large transactions at once",
@@ -40,7 +40,7 @@ var overloadMutations = []mutation{
 		pkg: "resp", test: "TestFloodStaysUnread",
 	}, {
 		name: "overload: let a stalled command keep others out",
-		file: "resp/admission_intake.go", old: "in.waits.timed.Load()", new: "true",
+		file: "resp/admission_large_input.go", old: "in.waits.timed.Load()", new: "true",
 		pkg: "resp", test: "TestStalledCommandLetsOthersIn",
 	}, {
 		name: "overload: read ahead without a common limit",
@@ -48,7 +48,7 @@ var overloadMutations = []mutation{
 		pkg: "resp", test: "TestFloodStaysUnread",
 	}, {
 		name: "overload: fetch full batches for clients that do not read",
-		file: "resp/admission.go", old: " + t.all.unread.Load()/unreadPerShare", new: "",
+		file: "resp/admission.go", old: " + t.admission.unread.Load()/unreadPerShare", new: "",
 		pkg: "resp", test: "TestUnreadRepliesShrinkBatches",
 	}, {
 		name: "pipelines: stop reading while replies are unread",
@@ -64,7 +64,7 @@ var overloadMutations = []mutation{
 		pkg: "resp", test: "TestSlowReaderKeepsOutputTimeout",
 	}, {
 		name: "overload: go on with dropped reads",
-		file: "resp/overlap_flights.go", old: "fs.endReads()", new: "",
+		file: "resp/overlap_inflight.go", old: "q.cancelReads()", new: "",
 		pkg: "resp", test: "TestDroppedReadsEnd",
 	}, {
 		name: "overload: miss a reset behind input",

@@ -20,7 +20,7 @@ var restartMutations = []mutation{
 		pkg: "test/e2e", test: "TestAgentRestartKeepsState",
 	}, {
 		name: "agent restart: pass a connection with unanswered batches",
-		file: "resp/restart.go", old: "c.finishFlights()", new: "",
+		file: "resp/restart.go", old: "c.drainInflight()", new: "",
 		pkg: "test/sim", test: "TestAgentRestartInFailover",
 	}, {
 		name: "agent restart: pass a connection with a login of its own",

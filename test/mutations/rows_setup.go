@@ -16,7 +16,7 @@ var setupMutations = []mutation{
 		pkg: "test/setup", test: "TestWrongFolders",
 	}, {
 		name: "installer: drop the old key before the certificate is replaced",
-		file: "cmd/node/internal/install/files.go", old: "slices.Concat(plain(f.present), ", new: "slices.Concat(",
+		file: "cmd/node/internal/install/files.go", old: "slices.Concat(asUTF8(f.present), ", new: "slices.Concat(",
 		pkg: "test/setup", test: "TestFailureAtEachFile",
 	},
 }

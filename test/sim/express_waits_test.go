@@ -107,7 +107,7 @@ func TestSlowerFollowerKeepsUp(t *testing.T) {
 // Each command is counted on one route of its connection, and the nodes' routes are those that the deployment calls for.
 func TestRoutesAreCounted(t *testing.T) {
 	for d, want := range map[deployment][]routes.Route{
-		{trip: 1000 * usec}:                    {routes.Chain, routes.ReadFlight, routes.Entry, routes.OfferedWrite, routes.LeaderRead, routes.ReadOrIndex},
+		{trip: 1000 * usec}:                    {routes.Chain, routes.InflightRead, routes.Entry, routes.OfferedWrite, routes.LeaderRead, routes.ReadOrIndex},
 		{trip: 1000 * usec, touch: true}:       {routes.Batch, routes.LocalTouch},
 		{trip: 300 * usec, wakeup: slowWakeup}: {routes.Batch, routes.ForwardedWrite, routes.ReadIndex, routes.ForwardedRead},
 	} {
@@ -126,7 +126,7 @@ func TestRoutesAreCounted(t *testing.T) {
 			add(-1)
 			medianWait(apps, 100, requests)
 			add(1)
-			commands := answered[routes.Batch] + answered[routes.Chain] + answered[routes.ReadFlight] + answered[routes.LocalTouch]
+			commands := answered[routes.Batch] + answered[routes.Chain] + answered[routes.InflightRead] + answered[routes.LocalTouch]
 			for _, route := range want {
 				if answered[route] == 0 || commands != int64(2*requests*len(apps)) {
 					s.find("%v: counted %v, want each command once, and some for %v", d, answered, route)

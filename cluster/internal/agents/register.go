@@ -45,7 +45,7 @@ func (a *Service) RegisterAgent(ctx context.Context, name, user string) (incarna
 		if err == nil {
 			return incarnation, nil
 		}
-		if a.Leader.WaitChange(ctx, changed, route.Retry) != nil {
+		if a.Leader.WaitChange(ctx, changed, route.RetryInterval) != nil {
 			return 0, outbox.ErrNoLeader
 		}
 	}
@@ -97,7 +97,7 @@ func (a *Service) awaitRegistration(ctx context.Context, index uint64) error {
 func (a *Service) ForgetAgent(ctx context.Context, name string) error {
 	var e wire.Encoder
 	e.String(base.AgentPrefix + name)
-	return a.Leader.Tell(ctx, rpc.ForgetAgent, e.Buf)
+	return a.Leader.CallWithRetry(ctx, rpc.ForgetAgent, e.Buf)
 }
 
 func (a *Service) handleForgetAgent(fields *wire.Decoder) bus.RespondFunc {

@@ -22,9 +22,9 @@ import (
 type Service struct {
 	Deps
 
-	agentUse     agentUse
-	recentAgents recentAgents
-	agentsIndex  base.HighWater // log index of the latest entry whose replies this node has passed to an agent
+	agentUse      agentUse
+	recentAgents  recentAgents
+	answeredIndex base.HighWater // log index of the latest entry whose replies this node has passed to an agent
 }
 
 // Deps holds the dependencies of a Service.
@@ -74,7 +74,7 @@ const sweepInterval = 100 * time.Millisecond
 func (a *Service) Start() { go a.Leader.WhileLeading(sweepInterval, a.forgetOne) }
 
 // Answered returns the log index of the latest entry whose replies this node has passed to an agent.
-func (a *Service) Answered() uint64 { return a.agentsIndex.Load() }
+func (a *Service) Answered() uint64 { return a.answeredIndex.Load() }
 
 // WritesHere reports whether the agent with this incarnation has written through this node within recentAgentTime.
 func (a *Service) WritesHere(incarnation uint64) bool { return a.recentAgents.has(incarnation) }

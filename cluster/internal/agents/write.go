@@ -42,7 +42,7 @@ func (a *Service) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit
 	}
 	for len(replies) < needed {
 		// Keep commands that are too new for the cluster version out of the log.
-		count, refusal, err := a.Writer.Screen(ctx, group.Requests[len(replies):], true)
+		count, refusal, err := a.Writer.ScreenVersion(ctx, group.Requests[len(replies):], true)
 		if err != nil && sent {
 			return nil, outbox.ErrUncertain
 		}
@@ -124,13 +124,13 @@ type numberedBatch struct {
 // submit passes an agent's batch to the node leader once, and waits for the answer. It gives up with base.ErrNotLeader
 // when ctx ends or changed is closed, which signals a change of leader.
 func (a *Service) submit(ctx context.Context, leader string, changed <-chan struct{}, batch numberedBatch) (outbox.Answer, error) {
-	type outcome struct {
+	type result struct {
 		answer outbox.Answer
 		err    error
 	}
-	done := make(chan outcome, 1)
-	a.Writer.Submit(leader, batch.Batch, batch.numbers, func(answer outbox.Answer, err error) { done <- outcome{answer, err} })
-	batch.order.notePassed(batch.numbers)
+	done := make(chan result, 1)
+	a.Writer.Submit(leader, batch.Batch, batch.numbers, func(answer outbox.Answer, err error) { done <- result{answer, err} })
+	batch.order.noteSubmitted(batch.numbers)
 	select {
 	case o := <-done:
 		return o.answer, o.err
@@ -153,7 +153,7 @@ func (a *Service) writeBatch(ctx context.Context, batch numberedBatch, sent *boo
 				return outbox.Answer{}, ErrForgotten
 			}
 			*sent = true
-			a.agentsIndex.Raise(answer.Index)
+			a.answeredIndex.Raise(answer.Index)
 			return answer, nil
 		case base.IsUnstorable(err) && !*sent:
 			return outbox.Answer{}, err

@@ -114,14 +114,14 @@ func (a *FSM) Apply(l *raft.Log) any { return a.ApplyBatch([]*raft.Log{l})[0] }
 func (a *FSM) ApplyBatch(entries []*raft.Log) []any {
 	results := make([]any, len(entries))
 	for i := 0; i < len(entries); {
-		if !a.givesWay(entries[i].Index) {
+		if !a.useLowPriority(entries[i].Index) {
 			a.applyThread.End()
 			results[i] = a.applyEntry(entries[i])
 			i++
 			continue
 		}
 		a.applyThread.Run(func() {
-			for ; i < len(entries) && a.givesWay(entries[i].Index); i++ {
+			for ; i < len(entries) && a.useLowPriority(entries[i].Index); i++ {
 				results[i] = a.applyEntry(entries[i])
 			}
 		})
@@ -214,7 +214,7 @@ func (a *FSM) apply(l *raft.Log) any {
 		forward = append(forward, results...)
 	}
 	if !a.Replica.Diverged() {
-		a.tellEvents()
+		a.reportEvents()
 	}
 	if fsm.IsCheck(l.Data) {
 		a.Quarantine.NoteCheck(l.Index)

@@ -5,11 +5,11 @@ import "time"
 // maxLowPriorityTime is how long a node that is behind applies entries at low priority. On a machine whose processors
 // are all busy, low priority gets a thirtieth of one, so clients that write continuously could otherwise keep the node
 // behind forever.
-const longestWay = time.Second
+const maxLowPriorityTime = time.Second
 
 // useLowPriority reports whether the entry at index should be applied on the low-priority thread, because this node has
 // recently fallen behind. Only the goroutine that applies entries may call it.
-func (a *FSM) givesWay(index uint64) bool {
+func (a *FSM) useLowPriority(index uint64) bool {
 	if !a.Replica.Behind(index) {
 		a.behindSince = time.Time{}
 		return false
@@ -17,5 +17,5 @@ func (a *FSM) givesWay(index uint64) bool {
 	if a.behindSince.IsZero() {
 		a.behindSince = time.Now()
 	}
-	return time.Since(a.behindSince) < longestWay
+	return time.Since(a.behindSince) < maxLowPriorityTime
 }

@@ -13,7 +13,7 @@ import (
 
 // A node applies entries with low priority while it is far behind the leader's commit index.
 // It does not give way for longer than
-// longestWay, until it is behind again. No thread is left at the end.
+// maxLowPriorityTime, until it is behind again. No thread is left at the end.
 func TestCatchUpPriority(t *testing.T) { parttest.Run(t, 2, testCatchUpPriority) }
 
 func testCatchUpPriority(t *testing.T, rig *parttest.Rig) {
@@ -24,7 +24,7 @@ func testCatchUpPriority(t *testing.T, rig *parttest.Rig) {
 		after            time.Duration
 		low              bool
 	}{
-		{first, 1, 0, true}, {0, 2, longestWay / 2, true}, {0, 3, longestWay / 2, false}, {0, 4, 0, false},
+		{first, 1, 0, true}, {0, 2, maxLowPriorityTime / 2, true}, {0, 3, maxLowPriorityTime / 2, false}, {0, 4, 0, false},
 		{0, first - replica.BehindEntries, 0, false},
 		{second, first, 0, true}, {0, second - replica.BehindEntries - 1, 0, true}, {0, second - replica.BehindEntries, 0, false}, {0, second, 0, false},
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // reportEvents passes the key changes and keyspace events of the last applied entry to the Listener.
-func (a *FSM) tellEvents() {
+func (a *FSM) reportEvents() {
 	if keys, all := a.Machine.Changes(); len(keys) > 0 || all {
 		a.Listener.ChangedBy(a.Machine.Index(), keys, a.Machine.Authors(), all)
 	}

@@ -14,7 +14,7 @@ import (
 
 // absenceTimeout is how long a node or agent may be unreachable before the leader cancels its blocked clients. An agent
 // needs part of that time to fail over to another node.
-const absence = 1500 * time.Millisecond
+const absenceTimeout = 1500 * time.Millisecond
 
 const waiterInterval = 100 * time.Millisecond
 
@@ -29,29 +29,29 @@ func (w *Waiters) checkWaiters() {
 	now := time.Now()
 	w.mu.Lock()
 	if len(counts) == 0 {
-		w.heard = nil
+		w.lastSeen = nil
 		w.mu.Unlock()
 		return
 	}
-	if w.heard == nil || now.Sub(w.asked) > absence { // the recorded times are stale, as after another node's leadership
-		w.heard = map[uint64]time.Time{}
+	if w.lastSeen == nil || now.Sub(w.lastPoll) > absenceTimeout { // the recorded times are stale, as after another node's leadership
+		w.lastSeen = map[uint64]time.Time{}
 	}
 	var gone []uint64
 	for incarnation := range counts {
-		last, known := w.heard[incarnation]
+		last, known := w.lastSeen[incarnation]
 		id := w.Machine.RegisteredAs(incarnation)
 		unlinked := w.Peers.Knows(id) && w.Peers.Link(id) == nil // a known node without a link has probably exited
 		switch {
 		case !known || incarnation == own || w.listeners[incarnation] != nil:
-			w.heard[incarnation] = now
-		case now.Sub(last) > absence, unlinked && now.Sub(last) > absence/10:
+			w.lastSeen[incarnation] = now
+		case now.Sub(last) > absenceTimeout, unlinked && now.Sub(last) > absenceTimeout/10:
 			gone = append(gone, incarnation)
-			w.heard[incarnation] = now // restart the timeout, so that a failed cancellation is retried
+			w.lastSeen[incarnation] = now // restart the timeout, so that a failed cancellation is retried
 		}
 	}
-	ask := now.Sub(w.asked) > absence/8
+	ask := now.Sub(w.lastPoll) > absenceTimeout/8
 	if ask {
-		w.asked = now
+		w.lastPoll = now
 	}
 	w.mu.Unlock()
 	for _, incarnation := range gone {
@@ -66,7 +66,7 @@ func (w *Waiters) checkWaiters() {
 
 // reconnectGrace is how long an agent has to reopen the connection on which it receives its blocked clients' replies,
 // before those clients are cancelled.
-const comeback = 50 * time.Millisecond
+const reconnectGrace = 50 * time.Millisecond
 
 // endOrphans cancels an agent's blocked clients, unless the agent listens for their replies at some node. It runs after
 // the agent's connection has closed: its process has probably exited, and checkWaiters alone would let its clients take
@@ -75,7 +75,7 @@ func (w *Waiters) endOrphans(incarnation uint64) {
 	if w.Ctx.Err() != nil || w.Machine.Waiters()[incarnation] == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(w.Ctx, w.Scaled(bus.ProbeTimeout))
+	ctx, cancel := context.WithTimeout(w.Ctx, w.Scaled(bus.QueryTimeout))
 	defer cancel()
 	voters, _ := w.Group.OtherVoters()
 	answers := [][]byte{w.listening()}
@@ -99,11 +99,11 @@ func (w *Waiters) endWaiters(incarnation uint64) {
 func (w *Waiters) noteListening(answer []byte, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if err != nil || w.heard == nil {
+	if err != nil || w.lastSeen == nil {
 		return
 	}
 	for _, incarnation := range decodeListening(answer) {
-		w.heard[incarnation] = time.Now()
+		w.lastSeen[incarnation] = time.Now()
 	}
 }
 

@@ -33,8 +33,8 @@ type Waiters struct {
 
 	mu        sync.Mutex
 	listeners map[uint64]*listener // reply callbacks of the connected agents, by incarnation
-	heard     map[uint64]time.Time // when the leader last saw each node or agent that has blocked clients, by incarnation
-	asked     time.Time            // when the leader last sent the Listening RPC to the other nodes
+	lastSeen  map[uint64]time.Time // when the leader last saw each node or agent that has blocked clients, by incarnation
+	lastPoll  time.Time            // when the leader last sent the Listening RPC to the other nodes
 }
 
 // Deps holds the dependencies of a Waiters.
@@ -74,33 +74,33 @@ func (w *Waiters) Start() { go w.Leader.WhileLeading(waiterInterval, w.checkWait
 func (w *Waiters) Restored() { w.own.Again() }
 
 type listener struct {
-	hear func(number uint64, reply fsm.Reply)
+	onReply func(number uint64, reply fsm.Reply)
 }
 
 // AnswersFor subscribes onReply to the replies for the blocked clients of the agent with this incarnation, until stop
 // is called. It first replays the replies of the last seconds, and then delivers each new one, possibly twice. It
 // replaces an earlier subscription for the same agent at this node. onReply must not block.
-func (w *Waiters) AnswersFor(incarnation uint64, hear func(number uint64, reply fsm.Reply)) (stop func()) {
-	a := &listener{hear}
+func (w *Waiters) AnswersFor(incarnation uint64, onReply func(number uint64, reply fsm.Reply)) (stop func()) {
+	a := &listener{onReply}
 	w.mu.Lock()
 	if w.listeners == nil {
 		w.listeners = map[uint64]*listener{}
 	}
 	w.listeners[incarnation] = a
 	w.mu.Unlock()
-	w.Machine.EachServed(incarnation, hear)
+	w.Machine.EachServed(incarnation, onReply)
 	return func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if w.listeners[incarnation] == a {
 			delete(w.listeners, incarnation)
-			time.AfterFunc(comeback, func() { w.endOrphans(incarnation) })
+			time.AfterFunc(reconnectGrace, func() { w.endOrphans(incarnation) })
 		}
 	}
 }
 
 // deliver passes a reply to its blocked client, if that belongs to this node or to an agent that listens here.
-func (w *Waiters) passOn(s fsm.ServedWaiter) {
+func (w *Waiters) deliver(s fsm.ServedWaiter) {
 	if s.Origin == w.Outbox.Incarnation() {
 		w.own.Hear(s.Number, s.Reply)
 		return
@@ -108,7 +108,7 @@ func (w *Waiters) passOn(s fsm.ServedWaiter) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if a := w.listeners[s.Origin]; a != nil {
-		a.hear(s.Number, s.Reply)
+		a.onReply(s.Number, s.Reply)
 	}
 }
 
@@ -116,7 +116,7 @@ func (w *Waiters) passOn(s fsm.ServedWaiter) {
 // also sends them to the clients' nodes, except for long replies.
 func (w *Waiters) TellServed(served []fsm.ServedWaiter, leads bool) {
 	for _, s := range served {
-		w.passOn(s)
+		w.deliver(s)
 	}
 	if !leads || len(served) == 0 {
 		return
@@ -127,7 +127,7 @@ func (w *Waiters) TellServed(served []fsm.ServedWaiter, leads bool) {
 			names[s.Origin] = w.Machine.RegisteredAs(s.Origin)
 		}
 	}
-	const most = 256 << 10 // largest reply that is sent, and the size at which a message is flushed
+	const maxMessageBytes = 256 << 10 // largest reply that is sent, and the size at which a message is flushed
 	for _, l := range w.Peers.AllLinks() {
 		var e wire.Encoder
 		for _, s := range served {
@@ -136,13 +136,13 @@ func (w *Waiters) TellServed(served []fsm.ServedWaiter, leads bool) {
 				// connected to any.
 				continue
 			}
-			if len(s.Reply) > most { // too long to send; the node gets the reply when it applies the entry
+			if len(s.Reply) > maxMessageBytes { // too long to send; the node gets the reply when it applies the entry
 				continue
 			}
 			e.Uint(s.Origin)
 			e.Uint(s.Number)
 			e.Bytes(s.Reply)
-			if len(e.Buf) > most {
+			if len(e.Buf) > maxMessageBytes {
 				l.Send(rpc.Served, e.Buf, func([]byte, error) {})
 				e.Buf = nil
 			}
@@ -160,7 +160,7 @@ func (w *Waiters) handleServed(fields *wire.Decoder) bus.RespondFunc {
 	}
 	return func() ([]byte, error) {
 		for _, s := range served {
-			w.passOn(s)
+			w.deliver(s)
 		}
 		return nil, nil
 	}

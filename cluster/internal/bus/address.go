@@ -151,7 +151,7 @@ func (a *Address) NoteName(name string, self, alone bool) {
 	case onlySelf && namesOneNode && !slices.Contains(a.shared, name):
 		a.self = name
 	case standsForSelf && !onlySelf && name != a.Advertise:
-		a.share(name)
+		a.markShared(name)
 	}
 }
 
@@ -164,12 +164,12 @@ func (a *Address) noteAddressOf(h Hello) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.share(h.Bus)
+	a.markShared(h.Bus)
 }
 
 // markShared records that a name leads to several nodes, which stops this node from advertising it. The caller holds
 // mu.
-func (a *Address) share(name string) {
+func (a *Address) markShared(name string) {
 	if slices.Contains(a.shared, name) {
 		return
 	}

@@ -25,7 +25,7 @@ type Bus struct {
 	Deps
 
 	// The three fields below are set before the bus accepts connections, and are read-only afterwards.
-	gate      Gate
+	filter    PeerFilter
 	handlers  [256]handler        // RPC handlers, indexed by the kind of RPC
 	acceptors map[byte]AcceptFunc // connection handlers, keyed by the kind of connection
 
@@ -69,8 +69,8 @@ type AcceptFunc func(conn *Conn, theirs Hello, refused error) error
 func (b *Bus) RegisterConn(kind byte, accept AcceptFunc) { b.acceptors[kind] = accept }
 
 // Start begins to accept connections, subject to the filter, until Close. Nothing may be dialled before Start.
-func (b *Bus) Start(gate Gate) {
-	b.gate = gate
+func (b *Bus) Start(filter PeerFilter) {
+	b.filter = filter
 	go b.run()
 	if b.LoadCredentials != nil {
 		go b.watchCredentials()
@@ -143,10 +143,10 @@ func (b *Bus) accept(raw net.Conn, greeted func()) error {
 
 	if theirs.Refusal != "" {
 		defer conn.Close()
-		b.gate.HeedVerdict(theirs)
+		b.filter.HandleExclusion(theirs)
 		return b.AnswerHello(conn, theirs, nil)
 	}
-	refused := b.gate.CheckHello(theirs)
+	refused := b.filter.CheckHello(theirs)
 	b.Address.noteAddressOf(theirs)
 	if accept := b.acceptors[kind]; accept != nil {
 		return accept(conn, theirs, refused)
@@ -173,7 +173,7 @@ func (b *Bus) greet(raw net.Conn) (conn *Conn, kind byte, theirs Hello, err erro
 	}
 	if insecure {
 		b.LimitedLog.Warn("cluster bus connection refused", "from", raw.RemoteAddr(), "error", err)
-		hearOut(raw)
+		drainRefused(raw)
 	}
 	raw.SetDeadline(time.Time{})
 	return conn, kind, theirs, err
@@ -189,7 +189,7 @@ func (b *Bus) acceptLink(conn *Conn, theirs Hello, refused error) error {
 		return err
 	}
 	if !conn.side {
-		b.gate.Introduced(theirs)
+		b.filter.Introduced(theirs)
 	}
 	conn.queue.start()
 	in := &inboundLink{conn: conn, peer: theirs, inboxes: map[byte]*inbox{}}
@@ -219,7 +219,7 @@ func (b *Bus) EndLinks(from func(Hello) bool) {
 // AnswerHello sends this node's hello in reply to theirs, with the reason refused unless that is nil. It returns an
 // error if the other node was refused, or if the write failed.
 func (b *Bus) AnswerHello(conn net.Conn, theirs Hello, refused error) error {
-	mine := b.gate.Hello(theirs.NodeID)
+	mine := b.filter.Hello(theirs.NodeID)
 	if refused != nil {
 		mine.Refusal = refused.Error()
 	}

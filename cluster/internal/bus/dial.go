@@ -10,15 +10,15 @@ import (
 )
 
 // QueryTimeout is how long to wait for the response to an RPC that the caller will repeat anyway, such as a poll.
-const ProbeTimeout = 500 * time.Millisecond
+const QueryTimeout = 500 * time.Millisecond
 
 // Dial opens a connection of a kind to the node to ("" for any) at address, and exchanges hellos. If the other node
 // refuses, and the PeerFilter accepts its authority to do so, the error is a *Refusal.
 func (b *Bus) Dial(kind byte, address, to string, timeout time.Duration) (*Conn, Hello, error) {
 	var theirs Hello
-	judge := b.gate.Expect(address, to)
+	check := b.filter.Expect(address, to)
 	conn, err := b.connect(address, timeout, func(conn net.Conn) (err error) {
-		if err := WriteHello(conn, kind, b.gate.Hello(to)); err != nil {
+		if err := WriteHello(conn, kind, b.filter.Hello(to)); err != nil {
 			return err
 		}
 		theirs, err = ReadHello(conn)
@@ -28,7 +28,7 @@ func (b *Bus) Dial(kind byte, address, to string, timeout time.Duration) (*Conn,
 		if theirs.Refusal != "" {
 			conn.Close() // close first, because the filter's check may dial that node again
 		}
-		return judge(theirs)
+		return check(theirs)
 	})
 	err = peertls.Explain(err)
 	if errors.As(err, new(*peertls.Error)) {
@@ -41,7 +41,7 @@ func (b *Bus) Dial(kind byte, address, to string, timeout time.Duration) (*Conn,
 // that address refuses the connection.
 func (b *Bus) DialProcess(kind byte, to *Process, timeout time.Duration) (*Conn, error) {
 	return b.connect(to.address, timeout, func(conn net.Conn) error {
-		h := b.gate.Hello(to.NodeID)
+		h := b.filter.Hello(to.NodeID)
 		h.ToBoot = to.Boot
 		return WriteHello(conn, kind, h)
 	})
@@ -51,7 +51,7 @@ func (b *Bus) DialProcess(kind byte, to *Process, timeout time.Duration) (*Conn,
 // guaranteed.
 func (b *Bus) Refuse(address string, other Hello, why error) {
 	b.EndLinks(func(from Hello) bool { return from.Boot == other.Boot })
-	h := b.gate.Hello(other.NodeID)
+	h := b.filter.Hello(other.NodeID)
 	h.ToBoot, h.Refusal = other.Boot, why.Error()
 	conn, err := b.connect(address, b.Scaled(DialTimeout), func(conn net.Conn) error {
 		if err := WriteHello(conn, LinkConn, h); err != nil {

@@ -19,16 +19,16 @@ type peer struct {
 
 	verified atomic.Pointer[Process] // the process last verified to be this member; nil if there is none
 
-	faded atomic.Bool // whether the last link went silent before it broke, which suggests a network fault and not an exit
+	wentSilent atomic.Bool // whether the last link went silent before it broke, which suggests a network fault and not an exit
 
 	redial base.Signal // skips the redial backoff, because the node may be back or have a new address
 	stop   chan struct{}
 
-	mu      sync.Mutex
-	address string // bus address to dial
-	said    Hello  // the node's most recent hello; zero until there is one
-	link    *Link  // the current link; nil while it is down
-	refused error  // why the last dial failed; nil while there is a link
+	mu        sync.Mutex
+	address   string // bus address to dial
+	lastHello Hello  // the node's most recent hello; zero until there is one
+	link      *Link  // the current link; nil while it is down
+	dialErr   error  // why the last dial failed; nil while there is a link
 }
 
 // Process is the process that a link has most recently verified to be a given member. It remains valid while the link
@@ -57,13 +57,13 @@ func (p *peer) set(l *Link) {
 	if l == nil {
 		return
 	}
-	p.refused = nil
-	p.said = l.Peer
+	p.dialErr = nil
+	p.lastHello = l.Peer
 	next := &Process{Hello: l.Peer, address: l.Address()}
 	if before := p.verified.Load(); before != nil && before.Boot == next.Boot {
 		next.Current, next.end = before.Current, before.end
 	} else {
-		p.distrust()
+		p.clearVerified()
 		next.Current, next.end = context.WithCancel(context.Background())
 	}
 	p.verified.Store(next)
@@ -71,7 +71,7 @@ func (p *peer) set(l *Link) {
 
 // clearVerified forgets the member's verified process, and cancels its Current context, which closes raft's connections
 // to it.
-func (p *peer) distrust() {
+func (p *peer) clearVerified() {
 	if before := p.verified.Swap(nil); before != nil {
 		before.end()
 	}
@@ -85,7 +85,7 @@ const (
 )
 
 func (p *peer) run() {
-	defer p.distrust()
+	defer p.clearVerified()
 	wait := MinRedialWait
 	for {
 		l, err := p.dial()
@@ -116,15 +116,15 @@ func (p *peer) dial() (*Link, error) {
 	address := p.address
 	p.mu.Unlock()
 	b := p.peers.Bus
-	verify := b.gate.ExpectMember(p.id)
+	verify := b.filter.ExpectMember(p.id)
 	l, err := b.DialLink(address, p.id, b.Scaled(DialTimeout))
 	if err != nil {
 		return nil, err
 	}
 	if err := verify(l.Peer); err != nil {
 		l.Close()
-		p.distrust()
-		b.gate.Rejected(address, l.Peer, err)
+		p.clearVerified()
+		b.filter.Rejected(address, l.Peer, err)
 		return nil, err
 	}
 	return l, nil
@@ -133,31 +133,31 @@ func (p *peer) dial() (*Link, error) {
 // noteFailure stores the error of a failed dial for Peers.Failure, and reports it to the PeerFilter.
 func (p *peer) noteFailure(err error) {
 	p.mu.Lock()
-	isNews := p.refused == nil && p.verified.Load() != nil
-	p.refused = err
+	isNews := p.dialErr == nil && p.verified.Load() != nil
+	p.dialErr = err
 	p.mu.Unlock()
 	if isNews && !p.peers.IsClosing() {
 		p.log.Warn("lost the connection to a member", "peer", p.id, "error", err)
 	}
-	p.peers.Bus.gate.DialFailed(p.id, err, p.log)
+	p.peers.Bus.filter.DialFailed(p.id, err, p.log)
 }
 
 // useLink publishes and runs a new link until it breaks or Peers drops the node.
 func (p *peer) useLink(l *Link) {
 	p.set(l)
 	p.peers.Bus.Address.checkClientAddress(l.conn.LocalAddr(), l.conn.RemoteAddr())
-	for _, tell := range p.peers.up {
-		tell(l)
+	for _, callback := range p.peers.up {
+		callback(l)
 	}
 	broken := make(chan error, 1)
 	go func() { broken <- l.Run() }()
 	select {
 	case err := <-broken:
-		p.faded.Store(l.IsLate(p.peers.DeliveryTimeout() / 2))
+		p.wentSilent.Store(l.IsLate(p.peers.DeliveryTimeout() / 2))
 		p.set(nil)
 		p.peers.Log.Debug("link down", "peer", p.id, "error", err)
-		for _, tell := range p.peers.down {
-			tell(l)
+		for _, callback := range p.peers.down {
+			callback(l)
 		}
 	case <-p.stop:
 		p.set(nil)

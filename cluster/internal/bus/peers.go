@@ -46,7 +46,7 @@ func (ps *Peers) OnLinkDown(f func(*Link)) { ps.down = append(ps.down, f) }
 
 // Reach begins to maintain a link to the node id at address. An address from the node's own hello takes precedence.
 func (ps *Peers) Reach(id, address string) {
-	if ps.Said(id).NodeID == "" {
+	if ps.LastHello(id).NodeID == "" {
 		ps.add(id, address)
 	}
 }
@@ -56,14 +56,14 @@ func (ps *Peers) Knows(id string) bool { return ps.get(id) != nil }
 
 // LastHello returns the most recent hello of the node id. It is zero if this node has not heard from that one since it
 // started.
-func (ps *Peers) Said(id string) Hello {
+func (ps *Peers) LastHello(id string) Hello {
 	p := ps.get(id)
 	if p == nil {
 		return Hello{}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.said
+	return p.lastHello
 }
 
 // Verified returns the process that a link has most recently verified to be the member id, or nil.
@@ -111,7 +111,7 @@ func (ps *Peers) Replace(h Hello) {
 		return
 	}
 	p.mu.Lock()
-	p.said = h
+	p.lastHello = h
 	earlier := p.link
 	p.mu.Unlock()
 	if earlier != nil && earlier.Peer.Boot != h.Boot {
@@ -205,7 +205,7 @@ func (ps *Peers) Failure(id string) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.refused
+	return p.dialErr
 }
 
 // IsOutOfReach reports, for a member without a link, whether the network seems to be the cause. If so, the member may
@@ -216,7 +216,7 @@ func (ps *Peers) IsOutOfReach(id string) bool {
 		return false
 	}
 	if p := ps.get(id); p != nil && errors.Is(err, syscall.ECONNREFUSED) {
-		return p.faded.Load() // a refused connection usually means an exit, but after silence it may be a firewall
+		return p.wentSilent.Load() // a refused connection usually means an exit, but after silence it may be a firewall
 	}
 	return err == nil || errors.As(err, new(net.Error))
 }

@@ -88,7 +88,7 @@ func (c *queuedConn) send(b []byte) {
 
 func (c *queuedConn) flush() {
 	out := flow.Conn{Conn: c.Conn}
-	out.Expect(WriteTimeout)
+	out.SetIdleTimeout(WriteTimeout)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for len(c.queue) > 0 && c.failure == nil {

@@ -45,7 +45,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 
 // SetIdleTimeout replaces the connection's deadlines with a limit on how long it may make no progress. It must not be
 // used on links.
-func (c *Conn) Expect(within time.Duration) { c.queue.watched.Expect(within) }
+func (c *Conn) SetIdleTimeout(within time.Duration) { c.queue.watched.SetIdleTimeout(within) }
 
 // verify closes the connection if this node's credentials have been reloaded and no longer accept the other node,
 // because its secret or CA was removed. A certificate that has expired since the connection began does not close it.
@@ -83,7 +83,7 @@ func (b *Bus) secure(raw net.Conn, accepted bool) (*Conn, error) {
 
 // drainRefused reads and discards what a refused node has already sent. Otherwise closing would make the kernel reset
 // the connection, and the other node would not learn why it was refused.
-func hearOut(raw net.Conn) {
+func drainRefused(raw net.Conn) {
 	if half, ok := raw.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
 		io.CopyN(io.Discard, raw, maxHelloBytes) // bounded by the handshake deadline that greet has set
 	}

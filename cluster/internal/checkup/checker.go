@@ -44,24 +44,24 @@ type Checker struct {
 // Deps lists the dependencies of a Checker.
 type Deps struct {
 	*base.Env
-	Dir       *datadir.Dir
-	Bus       *bus.Bus
-	Peers     *bus.Peers
-	Group     *consensus.Group
-	Leader    *route.Leader
-	Distance  *route.Distance
-	Replica   *replica.Replica
-	Forks     *fork.Guard
-	Standings *standing.Tracker
-	Trials    *trial.Runner
-	Clocks    *clock.Clock
-	Snapshots *snapshot.Scheduler
-	Index     Index
-	Writer    Writer
-	Formation Formation
-	Machine   *fsm.Machine
-	Outbox    *outbox.Outbox
-	Status    func() status.Status
+	Dir        *datadir.Dir
+	Bus        *bus.Bus
+	Peers      *bus.Peers
+	Group      *consensus.Group
+	Leader     *route.Leader
+	Distance   *route.Distance
+	Replica    *replica.Replica
+	Forks      *fork.Guard
+	PeerStatus *standing.Tracker
+	Probes     *trial.Runner
+	Clocks     *clock.Clock
+	Snapshots  *snapshot.Scheduler
+	Index      Index
+	Writer     Writer
+	Bootstrap  Bootstrap
+	Machine    *fsm.Machine
+	Outbox     *outbox.Outbox
+	Status     func() status.Status
 
 	// SegmentBytes and the following fields are the settings of the same names in cluster.Config.
 	SegmentBytes    int
@@ -82,7 +82,7 @@ type Writer interface {
 
 // Bootstrap explains what a node without a cluster or a leader is waiting for, and where it has found another cluster.
 // bootstrap.Coordinator implements it.
-type Formation interface {
+type Bootstrap interface {
 	String() string
 	WhyNoMajority() string
 	Strangers() []string
@@ -110,7 +110,7 @@ func (c *Checker) Health(ctx context.Context) *health.Facts {
 	ctx, cancel := context.WithTimeout(ctx, max(healthTimeout, 8*c.Distance.RoundTrip()))
 	defer cancel()
 	writeErr := c.testWrite(ctx)
-	written := c.Standings.Milestone()
+	written := c.PeerStatus.Milestone()
 	reports := c.examineMembers(ctx, written)
 	stored := c.awaitOwnLog(ctx, written)
 
@@ -118,7 +118,7 @@ func (c *Checker) Health(ctx context.Context) *health.Facts {
 	f := c.KnownFacts(&s)
 	c.describeKeyspace(f, &s)
 	f.WriteError = errorText(writeErr)
-	f.Waiting = c.Formation.String()
+	f.Waiting = c.Bootstrap.String()
 	if old := c.Dir.Superseded; old != nil && (strings.HasPrefix(old.Reason, member.OldCopy) || strings.HasPrefix(old.Reason, member.Outdated)) {
 		f.OldCopy = old.Reason
 	}
@@ -155,11 +155,11 @@ func (c *Checker) examineMembers(ctx context.Context, written standing.Milestone
 // its peer status. The report is the zero value if the member does not answer, or runs an earlier release that has
 // none.
 func (c *Checker) examine(ctx context.Context, l *bus.Link, written standing.Milestone) (report health.Report) {
-	patience := c.Scaled(healthTimeout)
+	timeout := c.Scaled(healthTimeout)
 	if standing.Of(l).Overdue(c.Env) {
-		patience = c.Scaled(overdueTimeout) + 2*c.Clocks.RoundTrip(l.Peer.NodeID)
+		timeout = c.Scaled(overdueTimeout) + 2*c.Clocks.RoundTrip(l.Peer.NodeID)
 	}
-	own, cancel := context.WithTimeout(ctx, patience)
+	own, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for _, answer := range bus.CallAll(own, []*bus.Link{l}, rpc.HealthReport, c.askForReport()) {
 		json.Unmarshal(answer, &report) // errors are ignored: fields that cannot be decoded stay unknown
@@ -179,7 +179,7 @@ func (c *Checker) examine(ctx context.Context, l *bus.Link, written standing.Mil
 // awaitOwnLog waits until this node's own log has reached a milestone, and reports whether it did so before ctx ended.
 func (c *Checker) awaitOwnLog(ctx context.Context, m standing.Milestone) bool {
 	return retryUntil(ctx, func() bool {
-		state, err := c.Standings.Own()
+		state, err := c.PeerStatus.Own()
 		return err != nil || m.ReachedBy(state) // a node that has not joined has no log to wait for
 	})
 }

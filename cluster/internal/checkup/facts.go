@@ -46,7 +46,7 @@ func describeRefused(m *health.Member, err error) {
 
 func (c *Checker) describeSelf(m *health.Member, leader string) {
 	m.Linked, m.Answers, m.Stores = true, true, true
-	m.Unfit, m.Unheard = c.Standings.Unfit() != nil, c.Standings.Unheard()
+	m.Unfit, m.Unheard = c.PeerStatus.Unfit() != nil, c.PeerStatus.Unheard()
 	if l := c.Peers.Link(leader); l != nil {
 		ahead := standing.Of(l).Applied()
 		m.Lag = ahead - min(c.Machine.Index(), ahead)
@@ -112,12 +112,12 @@ func (c *Checker) healthReport() health.Report {
 		},
 	}
 	r.Leader, _ = c.Leader.Current()
-	for _, limp := range c.Trials.Limps() {
+	for _, slowdown := range c.Probes.Degraded() {
 		r.Limps = append(r.Limps, health.Limp{
-			Node: limp.Node, Peer: limp.Peer, Takes: limp.Takes, Could: limp.Could, Disk: limp.Disk, Stalled: limp.Takes > c.DeliveryTimeout(),
+			Node: slowdown.Node, Peer: slowdown.Peer, Takes: slowdown.Latency, Could: slowdown.Baseline, Disk: slowdown.Disk, Stalled: slowdown.Latency > c.DeliveryTimeout(),
 		})
 	}
-	r.Strangers = c.Formation.Strangers()
+	r.Strangers = c.Bootstrap.Strangers()
 	r.SnapshotError = errorText(c.Snapshots.Report().Err)
 	if expires := c.Bus.CertificateExpires(); !expires.IsZero() {
 		r.Certificates = append(r.Certificates, health.Certificate{Name: "--peer-cert or its CA", Expires: expires})

@@ -20,9 +20,9 @@ func (c *Checker) Ready() error {
 	// Only the leader or a restarted member reports a disagreement. A newly admitted node may just be catching up with
 	// a cluster that formed long ago.
 	if errors.Is(err, errForming) && (c.Leader.IsSelf() || c.Dir.Returned()) {
-		err = cmp.Or(c.Formation.Disagreement(), err)
+		err = cmp.Or(c.Bootstrap.Disagreement(), err)
 	}
-	if why := c.Formation.WhyNoMajority(); why != "" {
+	if why := c.Bootstrap.WhyNoMajority(); why != "" {
 		err = fmt.Errorf("%w; %s", err, why)
 	}
 	for _, cause := range []error{c.Bus.CertificateExpired(), c.Peers.Refusal()} {
@@ -38,14 +38,14 @@ var errForming = errors.New("the cluster is still forming")
 func (c *Checker) checkReady() error {
 	r := c.Group.Raft()
 	if r == nil {
-		return errors.New(c.Formation.String())
+		return errors.New(c.Bootstrap.String())
 	}
 	if c.Replica.Forming() {
 		others, _ := c.Group.OtherVoters()
 		return fmt.Errorf("%w: it has %d voters, and --bootstrap-expect of its leader decides how many it needs (%d here)",
 			errForming, len(others)+1, c.BootstrapExpect)
 	}
-	if err := c.Standings.Unfit(); err != nil {
+	if err := c.PeerStatus.Unfit(); err != nil {
 		return err
 	}
 	if !c.Outbox.Registered() {
@@ -62,7 +62,7 @@ func (c *Checker) checkReady() error {
 	}
 	// A node that has been ready before may trail the read index by a few entries, unless it is left behind: after a
 	// partition, the leader answers before this node has all entries.
-	if c.wasReady.Load() && !c.Standings.LeftBehind() {
+	if c.wasReady.Load() && !c.PeerStatus.LeftBehind() {
 		point.Index -= min(point.Index, consensus.CaughtUp)
 	}
 	if err := c.Replica.Wait(ctx, point.Index, 0); err != nil {

@@ -43,7 +43,7 @@ import (
 type Clock struct {
 	Deps
 
-	*clocks
+	*comparer
 
 	whenKnown, eachRound []func() // callbacks of OnKnown and AfterRound; not modified once the bus runs
 }
@@ -66,7 +66,7 @@ type Deps struct {
 
 // New returns a Clock, and registers its messages with the bus.
 func New(deps Deps) *Clock {
-	c := &Clock{Deps: deps, clocks: newClocks(deps.Own, deps.MaxClockSkew, deps.ElectionTimeout)}
+	c := &Clock{Deps: deps, comparer: newComparer(deps.Own, deps.MaxClockSkew, deps.ElectionTimeout)}
 	c.Peers.OnLinkUp(c.askClock)
 	c.Bus.Register(rpc.Clock, bus.Inline, c.handleClock)
 	return c

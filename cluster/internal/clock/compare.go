@@ -19,7 +19,7 @@ import (
 // A leader uses its own clock as the cluster's time, but clamps it to the median plus or minus half of
 // Config.MaxClockSkew. No deadline is therefore early by more than MaxClockSkew, even if the leader changes: one
 // leader's time may have been half of that behind, and the next one's half of it ahead.
-type clocks struct {
+type comparer struct {
 	own          func() int64
 	maxSkew      int64         // Config.MaxClockSkew, in milliseconds
 	maxRoundTrip time.Duration // an answer with a longer round trip is discarded: see answer
@@ -35,7 +35,7 @@ type clocks struct {
 	latest  int64      // the log's latest timestamp, converted to the start of this process like an estimate
 	setBack fsm.Millis // the value of Machine.ClockSetBack when latest was last reset
 	current bool       // the last comparison knew the clocks of a majority of the voters
-	median  clock
+	median  estimate
 	others  map[string]*peerClock
 	warned  map[string]time.Duration // monotonic time of the last warning about each node's clock, by node id
 }
@@ -55,8 +55,8 @@ const (
 
 )
 
-func newClocks(own func() int64, maxSkew, maxRoundTrip time.Duration) *clocks {
-	c := &clocks{
+func newComparer(own func() int64, maxSkew, maxRoundTrip time.Duration) *comparer {
+	c := &comparer{
 		own: own, maxSkew: maxSkew.Milliseconds(), maxRoundTrip: maxRoundTrip, start: time.Now(),
 		others: map[string]*peerClock{}, warned: map[string]time.Duration{},
 	}
@@ -65,24 +65,24 @@ func newClocks(own func() int64, maxSkew, maxRoundTrip time.Duration) *clocks {
 }
 
 // elapsed returns the monotonic time since the comparer was created.
-func (c *clocks) elapsed() time.Duration { return time.Since(c.start) }
+func (c *comparer) elapsed() time.Duration { return time.Since(c.start) }
 
 // ownClock returns the estimate of this node's own clock, which has no uncertainty. now is the current result of
 // elapsed.
-func (c *clocks) ownClock(now time.Duration) clock {
+func (c *comparer) ownClock(now time.Duration) estimate {
 	at := c.own() - now.Milliseconds()
-	return clock{at, at, at}
+	return estimate{at, at, at}
 }
 
 // Known reports whether Now returns the cluster's time. Until then, no log entry may be stamped.
-func (c *clocks) Known() bool { return c.medianAt.Load() != unknown }
+func (c *comparer) Known() bool { return c.medianAt.Load() != unknown }
 
 // Now returns the cluster's time: this node's own clock, clamped to half of MaxClockSkew around the voters' median. It
 // returns 0 until that median is known.
 //
 // The result may be behind the log's clock, in which case the state machine keeps using the log's. Returning the later
 // of the two would let a node that has not yet applied a correction of the log's clock undo it.
-func (c *clocks) Now() fsm.Millis {
+func (c *comparer) Now() fsm.Millis {
 	median := c.medianAt.Load()
 	if median == unknown {
 		return 0
@@ -93,7 +93,7 @@ func (c *clocks) Now() fsm.Millis {
 
 // ask records that a request for a node's clock is about to be sent. It returns false if an earlier request is still in
 // flight, and no other should be sent.
-func (c *clocks) ask(id string) bool {
+func (c *comparer) ask(id string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.others[id]
@@ -111,7 +111,7 @@ func (c *clocks) ask(id string) bool {
 // answer records the outcome of a request for a node's clock. asked is the monotonic time of the request, and reading
 // the node's clock in Unix milliseconds. An answer that took longer than an election timeout was delayed in transit,
 // and is not used as a sample: in a network that is always so slow, no node could stay leader.
-func (c *clocks) answer(id string, asked time.Duration, reading int64, err error) {
+func (c *comparer) answer(id string, asked time.Duration, reading int64, err error) {
 	answered := c.elapsed()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -130,7 +130,7 @@ func (c *clocks) answer(id string, asked time.Duration, reading int64, err error
 }
 
 // RoundTrip returns the round-trip time of the last answered request for a node's clock, or 0 if there was none.
-func (c *clocks) RoundTrip(id string) time.Duration {
+func (c *comparer) RoundTrip(id string) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if p := c.others[id]; p != nil {
@@ -141,13 +141,13 @@ func (c *clocks) RoundTrip(id string) time.Duration {
 
 // compare recomputes the median of the voters' clocks if those of a majority are known, and forgets nodes that are not
 // in servers. latest is the log's clock. first reports whether the median has just become known for the first time.
-func (c *clocks) compare(self string, servers []raft.Server, latest fsm.Millis) (first bool) {
+func (c *comparer) compare(self string, servers []raft.Server, latest fsm.Millis) (first bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.elapsed()
 	c.latest = max(c.latest, int64(latest)-now.Milliseconds())
 	members, voters := map[string]bool{}, 0
-	var known []clock
+	var known []estimate
 	for _, server := range servers {
 		id := string(server.ID)
 		members[id] = true
@@ -177,7 +177,7 @@ func (c *clocks) compare(self string, servers []raft.Server, latest fsm.Millis) 
 
 // corrected forgets the log's latest timestamp if the log's clock has been set back since the last call. setBack is the
 // sum of all such corrections.
-func (c *clocks) corrected(setBack fsm.Millis) {
+func (c *comparer) corrected(setBack fsm.Millis) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if setBack != c.setBack {
@@ -187,7 +187,7 @@ func (c *clocks) corrected(setBack fsm.Millis) {
 
 // LogAhead returns how far log, the log's clock, is ahead of the voters' median. It returns 0 unless that is certainly
 // more than MaxClockSkew, and the clocks of a majority are currently known.
-func (c *clocks) LogAhead(log fsm.Millis) time.Duration {
+func (c *comparer) LogAhead(log fsm.Millis) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if by := int64(log) - c.elapsed().Milliseconds() - c.median.high; c.current && by > c.maxSkew {
@@ -198,20 +198,20 @@ func (c *clocks) LogAhead(log fsm.Millis) time.Duration {
 
 // clockOf returns the estimate of a node's clock, or false if there is no recent sample. self is this node's id. The
 // caller holds mu.
-func (c *clocks) clockOf(id, self string, now time.Duration) (clock, bool) {
+func (c *comparer) clockOf(id, self string, now time.Duration) (estimate, bool) {
 	if id == self {
 		return c.ownClock(now), true
 	}
 	if p := c.others[id]; p != nil {
 		best, ok := p.samples.best(now)
-		return best.clock(), ok
+		return best.estimate(), ok
 	}
-	return clock{}, false
+	return estimate{}, false
 }
 
 // skew returns how far a node's clock is ahead of the median (negative if behind). off reports whether the difference
 // certainly exceeds half of maxSkew. ok is false if the clock or the median is not known.
-func (c *clocks) skew(id, self string) (by time.Duration, off, ok bool) {
+func (c *comparer) skew(id, self string) (by time.Duration, off, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	at, ok := c.clockOf(id, self, c.elapsed())
@@ -224,7 +224,7 @@ func (c *clocks) skew(id, self string) (by time.Duration, off, ok bool) {
 
 // shouldLog reports whether to log the state of a node's clock: a skewed clock (off) at most once per warnInterval, and
 // a correct clock once after a warning.
-func (c *clocks) shouldLog(id string, off bool) bool {
+func (c *comparer) shouldLog(id string, off bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	last, warned := c.warned[id]

@@ -12,13 +12,13 @@ import (
 
 // testClocks is the view of one voter, n1, of a cluster with three. Its own clock is *wall.
 type testClocks struct {
-	*clocks
+	*comparer
 	wall *int64
 }
 
 func newTestClocks() testClocks {
 	wall := int64(1000 * hour)
-	return testClocks{newClocks(func() int64 { return wall }, time.Second, 500*time.Millisecond), &wall}
+	return testClocks{newComparer(func() int64 { return wall }, time.Second, 500*time.Millisecond), &wall}
 }
 
 // answerOf simulates an answer of another node. Its clock is ahead of what this node's showed at

@@ -9,11 +9,11 @@ import (
 // estimate is what a node's clock shows, in Unix milliseconds: most likely at, and certainly between low and high. All
 // three are converted, by this process's monotonic time, to the moment when the process started, so that clocks which
 // were read at different times can be compared.
-type clock struct{ low, at, high int64 }
+type estimate struct{ low, at, high int64 }
 
 // ahead returns by how many milliseconds c is certainly ahead of another clock. The result is negative if c is
 // certainly behind, and 0 if the two ranges overlap.
-func (c clock) ahead(of clock) int64 { return max(c.low-of.high, 0) + min(c.high-of.low, 0) }
+func (c estimate) ahead(of estimate) int64 { return max(c.low-of.high, 0) + min(c.high-of.low, 0) }
 
 // sample is one reading of another node's clock.
 type sample struct {
@@ -30,14 +30,14 @@ func newSample(asked, answered time.Duration, reading int64) sample {
 
 // estimate returns the range in which the sampled clock lies. Its error is at most half of the round trip, plus a
 // millisecond of rounding.
-func (s sample) clock() clock {
+func (s sample) estimate() estimate {
 	within := (s.roundTrip / 2).Milliseconds() + 1
-	return clock{s.at - within, s.at, s.at + within}
+	return estimate{s.at - within, s.at, s.at + within}
 }
 
 // sampleTTL is how long a sample of a node's clock is used. If the clock is stepped sooner, the next sample reveals
 // that and replaces the older ones.
-const sampleLife = 5 * time.Second
+const sampleTTL = 5 * time.Second
 
 // samples are the recent readings of one node's clock, oldest first.
 type samples []sample
@@ -45,17 +45,17 @@ type samples []sample
 // add appends a sample and drops the expired ones. If the new sample contradicts the best earlier one, the clock was
 // stepped, and all earlier samples are dropped.
 func (s samples) add(latest sample) samples {
-	if best, ok := s.best(latest.asked); ok && latest.clock().ahead(best.clock()) != 0 {
+	if best, ok := s.best(latest.asked); ok && latest.estimate().ahead(best.estimate()) != 0 {
 		s = nil
 	}
-	s = slices.DeleteFunc(s, func(old sample) bool { return latest.asked-old.asked > sampleLife })
+	s = slices.DeleteFunc(s, func(old sample) bool { return latest.asked-old.asked > sampleTTL })
 	return append(s, latest)
 }
 
 // best returns the unexpired sample with the shortest round trip, which is the most precise, or false if there is none.
 func (s samples) best(now time.Duration) (best sample, ok bool) {
 	for _, one := range s {
-		recent := now-one.asked <= sampleLife
+		recent := now-one.asked <= sampleTTL
 		shortest := !ok || one.roundTrip <= best.roundTrip
 		if recent && shortest {
 			best, ok = one, true
@@ -68,22 +68,22 @@ func (s samples) best(now time.Duration) (best sample, ok bool) {
 // the earlier of the two in the middle, because a key should rather expire late than early. But a clock that is more
 // than maxSkew behind latest, the log's last timestamp, must be wrong; if the slowest of an even number is that far
 // behind, it is left out.
-func median(clocks []clock, latest, maxSkew int64) clock {
-	middle := func(of func(clock) int64) int64 {
-		slices.SortFunc(clocks, func(a, b clock) int { return cmp.Compare(of(a), of(b)) })
+func median(clocks []estimate, latest, maxSkew int64) estimate {
+	middle := func(of func(estimate) int64) int64 {
+		slices.SortFunc(clocks, func(a, b estimate) int { return cmp.Compare(of(a), of(b)) })
 		return of(clocks[(len(clocks)-1)/2])
 	}
 	clocks = slices.Clone(clocks)
 	if len(clocks)%2 == 0 {
-		slowest := slices.MinFunc(clocks, func(a, b clock) int { return cmp.Compare(a.high, b.high) })
+		slowest := slices.MinFunc(clocks, func(a, b estimate) int { return cmp.Compare(a.high, b.high) })
 		if slowest.high < latest-maxSkew {
 			i := slices.Index(clocks, slowest)
 			clocks = slices.Delete(clocks, i, i+1)
 		}
 	}
-	return clock{
-		middle(func(c clock) int64 { return c.low }),
-		middle(func(c clock) int64 { return c.at }),
-		middle(func(c clock) int64 { return c.high }),
+	return estimate{
+		middle(func(c estimate) int64 { return c.low }),
+		middle(func(c estimate) int64 { return c.at }),
+		middle(func(c estimate) int64 { return c.high }),
 	}
 }

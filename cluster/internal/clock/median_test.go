@@ -31,27 +31,27 @@ func TestMedian(t *testing.T) {
 		{"one of four is behind", []int64{-hour, 1, 2, 3}, 2, 2},
 	}
 	for _, test := range tests {
-		var clocks []clock
+		var clocks []estimate
 		for _, at := range test.clocks {
-			clocks = append(clocks, clock{at - 1, at, at + 1})
+			clocks = append(clocks, estimate{at - 1, at, at + 1})
 		}
-		if got, want := median(clocks, test.latest, bound), (clock{test.want - 1, test.want, test.want + 1}); got != want {
+		if got, want := median(clocks, test.latest, bound), (estimate{test.want - 1, test.want, test.want + 1}); got != want {
 			t.Errorf("%s: %v, want %v", test.name, got, want)
 		}
 	}
 }
 
 func TestAhead(t *testing.T) {
-	exact := func(at int64) clock { return clock{at, at, at} }
+	exact := func(at int64) estimate { return estimate{at, at, at} }
 	for _, test := range []struct {
-		a, b clock
+		a, b estimate
 		want int64
 	}{
 		{exact(5), exact(3), 2},
 		{exact(3), exact(5), -2},
-		{clock{1, 3, 5}, clock{4, 6, 8}, 0},
-		{clock{1, 3, 5}, clock{7, 8, 9}, -2},
-		{clock{11, 13, 15}, clock{7, 8, 9}, 2},
+		{estimate{1, 3, 5}, estimate{4, 6, 8}, 0},
+		{estimate{1, 3, 5}, estimate{7, 8, 9}, -2},
+		{estimate{11, 13, 15}, estimate{7, 8, 9}, 2},
 	} {
 		if got := test.a.ahead(test.b); got != test.want {
 			t.Errorf("%v is ahead of %v by %d, want %d", test.a, test.b, got, test.want)
@@ -71,16 +71,16 @@ func TestSamples(t *testing.T) {
 			t.Errorf("at %d ms: %v %v, want %d", asked, best, ok, want)
 		}
 	}
-	answer(1000, 100, 11090, 10040)                     // 40 too much: the RPC took longer than the answer
-	answer(1500, 20, 11510, 10000)                      // a better sample
-	answer(2000, 200, 12190, 10000)                     // a worse one
-	answer(2500, 200, 13700, 11100)                     // the clock has been moved
-	answer(3000, 300, 14300, 11100)                     // worse than the one before
-	answer(9000, 400, 20300, 11100)                     // the others are old
-	if best, ok := s.best(ms(9000) + sampleLife); !ok { // used for as long as sampleLife,
+	answer(1000, 100, 11090, 10040)                    // 40 too much: the RPC took longer than the answer
+	answer(1500, 20, 11510, 10000)                     // a better sample
+	answer(2000, 200, 12190, 10000)                    // a worse one
+	answer(2500, 200, 13700, 11100)                    // the clock has been moved
+	answer(3000, 300, 14300, 11100)                    // worse than the one before
+	answer(9000, 400, 20300, 11100)                    // the others are old
+	if best, ok := s.best(ms(9000) + sampleTTL); !ok { // used for as long as sampleTTL,
 		t.Errorf("%v is not used", best)
 	}
-	if best, ok := s.best(ms(9001) + sampleLife); ok { // but no longer
+	if best, ok := s.best(ms(9001) + sampleTTL); ok { // but no longer
 		t.Errorf("%v is still used", best)
 	}
 }

@@ -26,7 +26,7 @@ func Logger(to *slog.Logger) hclog.Logger {
 
 // routineMessages are the prefixes of raft messages that accompany every election, and every node that leaves, joins or
 // returns. They are logged at level Debug, because the node logs each such event in one line.
-var fragments = []string{
+var routineMessages = []string{
 	"appendEntries rejected", "clearing log suffix", "duplicate requestVote", "Election timeout reached",
 	"failed to appendEntries to", "failed to contact", "failed to decode incoming command", "failed to flush response",
 	"failed to get previous log", "failed to heartbeat to", "failed to make requestVote RPC", "failed to pipeline appendEntries",
@@ -36,7 +36,7 @@ var fragments = []string{
 
 func levelOf(message string, isError bool) slog.Level {
 	switch {
-	case slices.ContainsFunc(fragments, func(begin string) bool { return strings.HasPrefix(message, begin) }):
+	case slices.ContainsFunc(routineMessages, func(begin string) bool { return strings.HasPrefix(message, begin) }):
 		return slog.LevelDebug
 	case message == "failed to get log": // harmless: the follower gets a snapshot instead of the missing entry
 		return slog.LevelInfo

@@ -173,7 +173,7 @@ func (d *Dir) RecordVersion(v fsm.Version) error {
 
 // MarkSuperseded records that the directory's files must not vote again, so that the node asks to be readmitted at its
 // next start.
-func (d *Dir) MarkSuperseded(mark storage.Superseded) error { return mark.Save(d.config) }
+func (d *Dir) MarkSuperseded(record storage.Superseded) error { return record.Save(d.config) }
 
 // RemoveSuperseded deletes the superseded files that Create has moved aside.
 func (d *Dir) RemoveSuperseded() error {

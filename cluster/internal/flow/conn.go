@@ -14,80 +14,82 @@ import (
 // continue after the intermediate timeouts that Conn uses to check for progress.
 type Conn struct {
 	net.Conn
-	patience atomic.Int64 // a time.Duration; 0 until SetIdleTimeout is called
-	written  atomic.Int64
+	idleTimeout atomic.Int64 // a time.Duration; 0 until SetIdleTimeout is called
+	written     atomic.Int64
 }
 
 // SetIdleTimeout sets how long a read or write may make no progress. Until the first call, the connection's ordinary
 // deadlines apply.
-func (c *Conn) Expect(within time.Duration) { c.patience.Store(int64(max(within, lastLook))) }
+func (c *Conn) SetIdleTimeout(within time.Duration) {
+	c.idleTimeout.Store(int64(max(within, finalPollTimeout)))
+}
 
 const (
-	looks = 4 // how many times per idle timeout the socket's send queue is checked for progress
+	polls = 4 // how many times per idle timeout the socket's send queue is checked for progress
 
 	// finalPollTimeout is the time for one more attempt after the idle timeout has expired. If this process was paused,
 	// the data may have been waiting for long.
-	lastLook = 2 * time.Millisecond
+	finalPollTimeout = 2 * time.Millisecond
 )
 
 // Read reads with the idle timeout. Earlier writes that are still being delivered count as progress, because a response
 // cannot come before its request has arrived.
 func (c *Conn) Read(p []byte) (int, error) {
-	if c.patience.Load() == 0 {
+	if c.idleTimeout.Load() == 0 {
 		return c.Conn.Read(p)
 	}
-	for wait := (standstill{conn: c}); ; {
-		c.SetReadDeadline(wait.nextLook())
+	for wait := (idleWait{conn: c}); ; {
+		c.SetReadDeadline(wait.nextDeadline())
 		n, err := c.Conn.Read(p)
-		if n > 0 || wait.endsWith(err) {
+		if n > 0 || wait.isFinal(err) {
 			return n, err
 		}
 	}
 }
 
 func (c *Conn) Write(p []byte) (written int, err error) {
-	if c.patience.Load() == 0 {
+	if c.idleTimeout.Load() == 0 {
 		return c.Conn.Write(p)
 	}
-	for wait := (standstill{conn: c}); ; {
-		c.SetWriteDeadline(wait.nextLook())
+	for wait := (idleWait{conn: c}); ; {
+		c.SetWriteDeadline(wait.nextDeadline())
 		n, err := c.Conn.Write(p[written:])
 		written += n
 		c.written.Add(int64(n))
-		if wait.endsWith(err) {
+		if wait.isFinal(err) {
 			return written, err
 		}
 	}
 }
 
 // idleWait tracks the progress of the connection during one Read or Write.
-type standstill struct {
+type idleWait struct {
 	conn      *Conn
-	looks     int   // number of polls since bytes last moved
+	polls     int   // number of polls since bytes last moved
 	delivered int64 // total bytes that the other host had acknowledged at the last poll
-	looked    bool
+	polled    bool
 }
 
-func (s *standstill) nextLook() time.Time {
-	if s.looks == looks {
-		return time.Now().Add(lastLook)
+func (s *idleWait) nextDeadline() time.Time {
+	if s.polls == polls {
+		return time.Now().Add(finalPollTimeout)
 	}
-	return time.Now().Add(time.Duration(s.conn.patience.Load()) / looks)
+	return time.Now().Add(time.Duration(s.conn.idleTimeout.Load()) / polls)
 }
 
 // isFinal reports whether the result err of an attempt should be returned to the caller. That is so for anything but a
 // timeout, and for a timeout once the idle timeout has passed without progress.
-func (s *standstill) endsWith(err error) bool {
+func (s *idleWait) isFinal(err error) bool {
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return true
 	}
 	delivered := s.conn.written.Load() - int64(undelivered(s.conn.Conn))
-	s.looks++
-	if s.looked && delivered-s.delivered >= segmentBytes {
-		s.looks = 0
+	s.polls++
+	if s.polled && delivered-s.delivered >= segmentBytes {
+		s.polls = 0
 	}
-	s.delivered, s.looked = delivered, true
-	return s.looks > looks
+	s.delivered, s.polled = delivered, true
+	return s.polls > polls
 }
 
 // segmentBytes is the minimum number of delivered bytes that counts as progress. Fewer prove nothing, because the

@@ -13,8 +13,8 @@ import (
 )
 
 // The wait for an answer ends one patience after the last byte of the request has moved.
-func TestPatienceBeginsWhenBytesStop(t *testing.T) {
-	for limp, want := range map[virtual.Limp]time.Duration{{}: time.Second, {MTU: 1500}: time.Second, {Rate: 50_000}: 21 * time.Second} {
+func TestTimeoutBeginsWhenBytesStop(t *testing.T) {
+	for degradation, want := range map[virtual.Limp]time.Duration{{}: time.Second, {MTU: 1500}: time.Second, {Rate: 50_000}: 21 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			network, alive := virtual.NewNetwork(rand.New(rand.NewPCG(1, 0))), func() bool { return true }
 			network.Listen("b", "b:1", alive)
@@ -22,13 +22,13 @@ func TestPatienceBeginsWhenBytesStop(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			network.SetLimp(limp, virtual.Wire{From: "a", To: "b"})
+			network.SetLimp(degradation, virtual.Wire{From: "a", To: "b"})
 			c, began := &Conn{Conn: raw}, time.Now()
-			c.Expect(time.Second)
+			c.SetIdleTimeout(time.Second)
 			c.Write(make([]byte, 1_000_000))
 			_, err = io.ReadAll(c)
 			if took := time.Since(began); !errors.Is(err, os.ErrDeadlineExceeded) || took < want || took > want+time.Second/2 {
-				t.Errorf("%+v: %v after %v, want a timeout after %v", limp, err, took, want)
+				t.Errorf("%+v: %v after %v, want a timeout after %v", degradation, err, took, want)
 			}
 		})
 	}

@@ -46,7 +46,7 @@ import (
 type Guard struct {
 	Deps
 
-	refused atomic.Pointer[fork] // the most recently heard leader if it was refused; nil if it was accepted
+	refused atomic.Pointer[refusedLeader] // the most recently heard leader if it was refused; nil if it was accepted
 }
 
 // Deps lists the dependencies of a Guard.
@@ -64,7 +64,7 @@ func New(deps Deps) *Guard {
 
 // refusedLeader is a leader that this node does not follow because their logs have forked, and the error that explains
 // it.
-type fork struct {
+type refusedLeader struct {
 	consensus.Leadership
 	err error
 }
@@ -83,7 +83,7 @@ func (g *Guard) CheckLeader(command any) error {
 	switch r := command.(type) {
 	case *raft.AppendEntriesRequest:
 		from = consensus.Leadership{Leader: string(r.ID), Term: r.Term}
-		field = *OfferField(r)
+		field = *HistoryField(r)
 		conflict = g.Dir.Storage.CheckEntries(r.Entries)
 	case *raft.InstallSnapshotRequest:
 		from = consensus.Leadership{Leader: string(r.ID), Term: r.Term}
@@ -95,7 +95,7 @@ func (g *Guard) CheckLeader(command any) error {
 	if g.isDeposed(from) {
 		return nil
 	}
-	history, sent := Offered(field)
+	history, sent := DecodeHistory(field)
 	if known := g.refused.Load(); !sent && known != nil && known.Leadership == from {
 		return known.err
 	}
@@ -110,7 +110,7 @@ func (g *Guard) CheckLeader(command any) error {
 		return nil
 	}
 	err := fmt.Errorf("not following %s, the leader of term %d: %w. %s", from.Leader, from.Term, conflict, forkAdvice)
-	g.refused.Store(&fork{from, err})
+	g.refused.Store(&refusedLeader{from, err})
 	g.LimitedLog.Error("two histories", "error", err)
 	return err
 }

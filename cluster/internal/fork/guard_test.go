@@ -55,7 +55,7 @@ func historyField(epochs ...epoch.Epoch) []byte {
 
 func appendFrom(leader string, term uint64, field []byte, entries ...*raft.Log) *raft.AppendEntriesRequest {
 	request := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ID: []byte(leader)}, Term: term, Entries: entries}
-	*fork.OfferField(request) = field
+	*fork.HistoryField(request) = field
 	return request
 }
 
@@ -150,8 +150,8 @@ func TestSentHistoryIncludesTheLeadersTerm(t *testing.T) {
 	atFollower(t, func(t *testing.T, r *parttest.Rig) {
 		want := func(last epoch.Epoch, wantComplete bool) {
 			t.Helper()
-			field, complete := fork.Offer(r.Dir.Storage, 7)
-			got, sent := fork.Offered(field)
+			field, complete := fork.EncodeHistory(r.Dir.Storage, 7)
+			got, sent := fork.DecodeHistory(field)
 			if !sent || complete != wantComplete || got.Last != 7 || !slices.Equal(got.Epochs, []epoch.Epoch{second, fifth, last}) {
 				t.Errorf("got %+v, complete = %v; want it to end with %+v, complete = %v", got, complete, last, wantComplete)
 			}
@@ -169,7 +169,7 @@ func TestOtherFieldsAreNoHistory(t *testing.T) {
 		fields = append(fields, whole[:length])
 	}
 	for _, field := range fields {
-		if got, sent := fork.Offered(field); sent {
+		if got, sent := fork.DecodeHistory(field); sent {
 			t.Errorf("%q was read as the history %+v", field, got)
 		}
 	}

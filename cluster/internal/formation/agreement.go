@@ -26,10 +26,10 @@ const firstState = "the stored data"
 // Disagreement returns an error if the members and the nodes in joining differ in their restore settings, so that the
 // cluster must not be completed. The result is meaningful only at a node that has caught up, and whose cluster has not
 // formed.
-func (f *Formation) Disagreement(joining ...bus.Hello) error {
+func (f *Coordinator) Disagreement(joining ...bus.Hello) error {
 	settings := map[string]map[string]string{}
 	for _, server := range f.Group.Members() {
-		if said := f.Peers.Said(string(server.ID)); said.NodeID != "" {
+		if said := f.Peers.LastHello(string(server.ID)); said.NodeID != "" {
 			settings[said.NodeID] = said.SeedSettings()
 		}
 	}
@@ -44,7 +44,7 @@ func (f *Formation) Disagreement(joining ...bus.Hello) error {
 
 // compareNewNodes returns an error if the discovered new nodes differ from this one in their restore settings, so that
 // they must not bootstrap a cluster.
-func (f *Formation) compareNewNodes(found *discovery) error {
+func (f *Coordinator) compareNewNodes(found *discovery) error {
 	settings := map[string]map[string]string{}
 	for _, l := range found.newNodes {
 		settings[l.Peer.NodeID] = l.Peer.SeedSettings()
@@ -55,7 +55,7 @@ func (f *Formation) compareNewNodes(found *discovery) error {
 // compare returns an error if this node's restore settings differ from those of other nodes, which are given by node
 // id. A node that reports none, as an earlier release does, counts as different if this node has a seed. compare adds
 // this node to the map.
-func (f *Formation) compare(settings map[string]map[string]string) error {
+func (f *Coordinator) compare(settings map[string]map[string]string) error {
 	for _, id := range slices.Sorted(maps.Keys(settings)) {
 		if settings[id] == nil && f.Seed != nil {
 			return fmt.Errorf("%w, since %s runs an earlier release, which does not tell how it would restore: run the same release on all nodes",
@@ -71,7 +71,7 @@ func (f *Formation) compare(settings map[string]map[string]string) error {
 
 // compareStored returns an error if this node's restore settings differ from those with which the cluster's stored
 // state was seeded.
-func (f *Formation) compareStored() error {
+func (f *Coordinator) compareStored() error {
 	if f.SeedSettingsOf == nil {
 		return nil
 	}

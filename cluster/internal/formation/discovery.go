@@ -31,7 +31,7 @@ type discovery struct {
 
 // discover resolves the host:port names and dials all their addresses concurrently. The caller must close the result,
 // which holds open links.
-func (f *Formation) discover(ctx context.Context, names []string) *discovery {
+func (f *Coordinator) discover(ctx context.Context, names []string) *discovery {
 	found := &discovery{self: f.NodeID, answered: map[string]bus.Hello{}, silent: map[string]error{}}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -45,7 +45,7 @@ func (f *Formation) discover(ctx context.Context, names []string) *discovery {
 			}
 			for _, address := range addresses {
 				wg.Go(func() {
-					l, err := f.Bus.DialLink(address, "", f.Scaled(bus.ProbeTimeout))
+					l, err := f.Bus.DialLink(address, "", f.Scaled(bus.QueryTimeout))
 					mu.Lock()
 					defer mu.Unlock()
 					if err == nil {
@@ -55,7 +55,7 @@ func (f *Formation) discover(ctx context.Context, names []string) *discovery {
 						return
 					}
 					found.silent[address] = err
-					if f.Gate.IsFinal(err) && !gate.IsDecisive(found.err) {
+					if f.PeerFilter.IsFinal(err) && !gate.IsDecisive(found.err) {
 						found.err = err
 					}
 				})
@@ -116,7 +116,7 @@ func (s *discovery) names() []string { return slices.Sorted(slices.Values(append
 // inconclusive returns the addresses that did not answer, and behind which a cluster may exist. Only a refused
 // connection or a nonexistent name proves that no node is there. With force (--bootstrap-force), every failure counts
 // as such proof.
-func (s *discovery) doubts(force bool) (addresses []string) {
+func (s *discovery) inconclusive(force bool) (addresses []string) {
 	for address, err := range s.silent {
 		var lookup *net.DNSError
 		noSuchName := errors.As(err, &lookup) && lookup.IsNotFound

@@ -12,7 +12,7 @@ import (
 
 // join asks the leader that the given members name to admit this node, and returns the cluster's id. It returns
 // outbox.ErrNoLeader if no member names a leader.
-func (f *Formation) join(members []*bus.Link) (clusterID string, err error) {
+func (f *Coordinator) join(members []*bus.Link) (clusterID string, err error) {
 	for _, l := range members {
 		if l.Peer.ClusterID != members[0].Peer.ClusterID {
 			return "", &bus.Refusal{Text: fmt.Sprintf("%s--join names nodes of two clusters, %s (node %q) and %s (node %q): list nodes of only one",
@@ -35,7 +35,7 @@ func (f *Formation) join(members []*bus.Link) (clusterID string, err error) {
 		if err == nil {
 			return clusterID, nil
 		}
-		if f.Gate.IsFinal(err) {
+		if f.PeerFilter.IsFinal(err) {
 			break
 		}
 	}
@@ -44,18 +44,18 @@ func (f *Formation) join(members []*bus.Link) (clusterID string, err error) {
 
 // askAdmission asks the leader at the other end of a link to admit this node, and returns the cluster's id. It closes
 // the link.
-func (f *Formation) askAdmission(leader *bus.Link) (clusterID string, err error) {
+func (f *Coordinator) askAdmission(leader *bus.Link) (clusterID string, err error) {
 	go leader.Run()
 	defer leader.Close()
 	if err := f.checkReplacement(leader.Peer); err != nil {
 		return "", err
 	}
 	// Ask for the leader's last index separately, because the hello of cluster version 2 has none.
-	before, err := standing.Ask(leader, f.Scaled(bus.ProbeTimeout))
+	before, err := standing.Ask(leader, f.Scaled(bus.QueryTimeout))
 	if err != nil {
 		return "", err
 	}
-	answer, err := leader.Call(rpc.Join, f.Gate.Hello("").Encode(), f.CommitTimeout)
+	answer, err := leader.Call(rpc.Join, f.PeerFilter.Hello("").Encode(), f.CommitTimeout)
 	if err != nil {
 		return "", err
 	}
@@ -66,7 +66,7 @@ func (f *Formation) askAdmission(leader *bus.Link) (clusterID string, err error)
 // checkReplacement returns an error if this node has superseded files, and the leader lacks committed entries that they
 // hold or that the refusing peer had. Joining that leader would lose those entries. A cluster that was recovered is
 // exempt, because the operator has accepted the loss.
-func (f *Formation) checkReplacement(leader bus.Hello) error {
+func (f *Coordinator) checkReplacement(leader bus.Hello) error {
 	const see = "see docs/operate/recover.md#two-histories"
 	switch old := f.Dir.Superseded; {
 	case old == nil || leader.ClusterID != old.ClusterID:

@@ -16,7 +16,7 @@ import (
 // returns their final refusal if any. A refusal is ignored if another member accepts this node, unless it says that the
 // cluster was replaced, the directory superseded or the node removed: the accepting member may be as stale as this
 // node.
-func (f *Formation) Preflight(ctx context.Context) error {
+func (f *Coordinator) Preflight(ctx context.Context) error {
 	found := f.discover(ctx, f.Join)
 	defer found.close()
 	f.strangers.Store(new(found.strangers(false)))
@@ -36,7 +36,7 @@ const (
 // link, the cluster is smaller than expected, another cluster answers, or this node may be in --join under a name that
 // DNS did not have yet. A node that answers learns this node's address and dials back, so members find each other
 // however their addresses were shuffled. While this node has a leader and a peer, the attempts back off exponentially.
-func (f *Formation) rediscover(ctx context.Context) {
+func (f *Coordinator) rediscover(ctx context.Context) {
 	known := 0      // number of members at the last discovery
 	unnamed := true // this node does not know its DNS name, and may be behind an address that was silent at the last discovery
 	leaderless := 0 // consecutive iterations in which no majority was reachable
@@ -73,8 +73,8 @@ func (f *Formation) rediscover(ctx context.Context) {
 		found := f.discover(ctx, targets)
 		found.close()
 		f.strangers.Store(new(found.strangers(alone)))
-		if gate.KindOf(found.err).Ends() {
-			f.Gate.HeedRefusal(found.err)
+		if gate.KindOf(found.err).IsFatal() {
+			f.PeerFilter.HandleRefusal(found.err)
 		}
 		unnamed = !f.Address.HasName() && len(found.silent) > 0
 		wait, waited = min(2*wait, maxRediscoverWait), 0
@@ -86,14 +86,14 @@ func (f *Formation) rediscover(ctx context.Context) {
 }
 
 // Strangers returns the addresses at which the last discovery found a node of another cluster instead of a peer.
-func (f *Formation) Strangers() []string { return *f.strangers.Load() }
+func (f *Coordinator) Strangers() []string { return *f.strangers.Load() }
 
 const lostDisksAdvice = `Start the other voters with their data directories, not with old copies of them. ` +
 	`If a majority of these is lost for good, stop the nodes that have their data, and compare them with "holdfast recover"`
 
 // WhyNoMajority explains why this member cannot elect a leader: which voters it cannot reach, and what the operator
 // should do. It returns "" if there is a leader, or if enough voters are connected.
-func (f *Formation) WhyNoMajority() string {
+func (f *Coordinator) WhyNoMajority() string {
 	others, need := f.Group.OtherVoters()
 	if !f.Group.IsVoter() {
 		need++

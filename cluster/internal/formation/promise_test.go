@@ -17,9 +17,9 @@ import (
 )
 
 // If a paused cluster returns with more replicas, the new ones may start first. They must not found a second cluster.
-func TestOnlyFirstReplicasFound(t *testing.T) {
+func TestOnlyFirstReplicasBootstrap(t *testing.T) {
 	for id, want := range map[string]bool{"db-2": true, "db-3": false} {
-		f := &Formation{Deps: Deps{Env: &base.Env{NodeID: id}, Dir: &datadir.Dir{}, Scale: member.Scale{Set: "db"}, BootstrapExpect: member.MinReplicas}}
+		f := &Coordinator{Deps: Deps{Env: &base.Env{NodeID: id}, Dir: &datadir.Dir{}, Scale: member.Scale{Set: "db"}, BootstrapExpect: member.MinReplicas}}
 		_, _, err := f.try(&discovery{self: id})
 		if got := f.promise("db-0"); got != want || strings.Contains(err.Error(), "only the first 3") == want {
 			t.Errorf("%s promises: got %v, want %v; it says %q", id, got, want, err)
@@ -29,10 +29,10 @@ func TestOnlyFirstReplicasFound(t *testing.T) {
 
 func emptySeed(context.Context) (*fsm.Machine, error) { return fsm.New(), nil }
 
-func TestPromiseOnlyToFounderThatSeedsAlike(t *testing.T) {
+func TestPromiseOnlyToBootstrapperThatSeedsAlike(t *testing.T) {
 	for _, request := range [][]byte{nil, {0}, {1}} { // an earlier release sends no flag
 		for _, seed := range []func(context.Context) (*fsm.Machine, error){nil, emptySeed} {
-			f := &Formation{Deps: Deps{Env: &base.Env{Log: slog.New(slog.DiscardHandler)}, Dir: &datadir.Dir{}, Seed: seed}, clear: true}
+			f := &Coordinator{Deps: Deps{Env: &base.Env{Log: slog.New(slog.DiscardHandler)}, Dir: &datadir.Dir{}, Seed: seed}, mayPromise: true}
 			var e wire.Encoder
 			e.String("n1")
 			answer, err := f.handlePromise(&wire.Decoder{Buf: append(e.Buf, request...)})()
@@ -56,7 +56,7 @@ func TestNoRestoreWithNodeThatTellsNoSettings(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f := &Formation{Deps: Deps{Env: &base.Env{NodeID: "n2"}, Dir: &datadir.Dir{}, BootstrapExpect: 2, Seed: c.seed}}
+		f := &Coordinator{Deps: Deps{Env: &base.Env{NodeID: "n2"}, Dir: &datadir.Dir{}, BootstrapExpect: 2, Seed: c.seed}}
 		_, _, err = f.try(&discovery{self: "n2", newNodes: []*bus.Link{{Peer: peer}}})
 		if promised := f.promise("n1"); !strings.Contains(err.Error(), c.want) || promised == errors.Is(err, errDisagreement) {
 			t.Errorf("got %q, want %q; it promises: %v", err, c.want, promised)

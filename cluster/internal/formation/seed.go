@@ -20,10 +20,10 @@ type Seed struct {
 
 // Enter blocks until this node has been admitted to a cluster or may bootstrap one, and returns the cluster's id. If
 // this node bootstraps the cluster, Enter also returns the seed, if one is configured.
-func (f *Formation) Enter(ctx context.Context) (clusterID string, founder bool, first *Seed, err error) {
-	clusterID, founder, err = f.run(ctx)
-	if err != nil || !founder || f.Seed == nil {
-		return clusterID, founder, nil, err
+func (f *Coordinator) Enter(ctx context.Context) (clusterID string, bootstrapper bool, first *Seed, err error) {
+	clusterID, bootstrapper, err = f.run(ctx)
+	if err != nil || !bootstrapper || f.Seed == nil {
+		return clusterID, bootstrapper, nil, err
 	}
 	f.setState("restoring a backup: this node's log has the details")
 	machine, err := f.Seed(ctx)
@@ -35,8 +35,8 @@ func (f *Formation) Enter(ctx context.Context) (clusterID string, founder bool, 
 	}
 	snapshot := machine.Snapshot()
 	// Repeat the discovery: the promises have expired while the seed was loading, and a cluster may have appeared.
-	clusterID, founder, err = f.run(ctx)
-	if err != nil || !founder {
+	clusterID, bootstrapper, err = f.run(ctx)
+	if err != nil || !bootstrapper {
 		return clusterID, false, nil, err
 	}
 	return clusterID, true, &Seed{snapshot, snapshot.Keys()}, nil

@@ -33,9 +33,9 @@ var ErrOtherHistory = errors.New("it refuses this node, but does not show that i
 // bindingRefusal returns the refusal in a member's hello as a *bus.Refusal if this node has to accept it (see
 // member.Refusal.Binds), and otherwise the reason for ignoring it. stale is the CopyDetector's verdict on the refusing
 // member, or nil.
-func (g *Gate) weigh(by bus.Hello, stale error) error {
+func (g *Filter) bindingRefusal(by bus.Hello, stale error) error {
 	_, committed := g.Group.LogHistory()
-	r := member.Refusal{Text: by.Refusal, Leads: by.Leads(), Contains: !by.Lacks(committed), Unplaced: by.Directory == "", Stale: stale != nil}
+	r := member.Refusal{Text: by.Refusal, Leads: by.Leads(), Contains: !by.Lacks(committed), NoPosition: by.Directory == "", Stale: stale != nil}
 	switch {
 	case r.Binds():
 		return &bus.Refusal{Text: by.Refusal, By: by}
@@ -47,13 +47,13 @@ func (g *Gate) weigh(by bus.Hello, stale error) error {
 }
 
 // sharesCluster reports whether the sender of a hello belongs to the same cluster as this node.
-func (g *Gate) sharesCluster(h bus.Hello) bool {
+func (g *Filter) sharesCluster(h bus.Hello) bool {
 	return h.ClusterID != "" && h.ClusterID == g.Dir.ClusterID()
 }
 
 // IsFinal reports whether err is a refusal that retrying cannot overcome. A member accepts such a refusal only from its
 // own cluster, or from a cluster that was recovered from it, because any foreign node can turn up at a peer's address.
-func (g *Gate) IsFinal(err error) bool {
+func (g *Filter) IsFinal(err error) bool {
 	r := refusedAs(err, member.OtherCluster, member.ReplacedCluster, member.DuplicateID, member.Forgotten, member.Superseded)
 	mine := g.Dir.ClusterID()
 	if old := g.Dir.Superseded; old != nil {
@@ -82,18 +82,18 @@ const refusalGap = 4 * (bus.DialTimeout + bus.MaxRedialWait)
 //   - the leader keeps saying that this node was removed;
 //   - the leader keeps saying that another process has this node's id. This process then hung or was cut off, and was
 //     replaced. Another follower could still take it for the member, and count its vote.
-func (g *Gate) HeedRefusal(err error) {
+func (g *Filter) HandleRefusal(err error) {
 	if g.Stopping() { // a stopping node may just have asked for its own removal
 		return
 	}
 	g.LimitedLog.Error("refused by another node", "error", err) // rate-limited: a refused node redials several times a second
 	switch r := KindOf(err); {
-	case r.Ends():
+	case r.IsFatal():
 		g.Fail(err)
 	case r.Removes():
 		// A deposed leader that has not yet noticed its replacement may not know a new member. That state is brief, so
 		// a removal counts only if the refusals persist for four election timeouts.
-		if g.unwanted.Note(time.Now(), g.Scaled(refusalGap)) > 4*g.ElectionTimeout {
+		if g.removalStreak.Note(time.Now(), g.Scaled(refusalGap)) > 4*g.ElectionTimeout {
 			g.Fail(err)
 		}
 	case !g.reachedMember.Load() && time.Since(g.Started) > time.Second:
@@ -103,29 +103,29 @@ func (g *Gate) HeedRefusal(err error) {
 
 // HandleExclusion is called when another member has dialled this process only to say that it runs from an old copy of
 // its data directory (see exclude). It stops the node if the verdict is binding.
-func (g *Gate) HeedVerdict(by bus.Hello) {
+func (g *Filter) HandleExclusion(by bus.Hello) {
 	if by.ToBoot != g.Boot || !g.sharesCluster(by) {
 		return
 	}
-	if err := g.weigh(by, g.Witness.Accepted(g.claim(by))); refusedAs(err, member.OldCopy, member.Outdated) != nil {
-		g.HeedRefusal(err)
+	if err := g.bindingRefusal(by, g.CopyDetector.Accepted(g.claim(by))); refusedAs(err, member.OldCopy, member.Outdated) != nil {
+		g.HandleRefusal(err)
 	}
 }
 
 // Supersede takes the failure that has stopped this node. If it is a refusal because the data directory is superseded,
 // Supersede records that in the directory and returns base.ErrRejoin; it returns any other failure unchanged. Raft must
 // have stopped, so that the record has the last entry that the directory has committed.
-func (g *Gate) Supersede(failure error) error {
+func (g *Filter) Supersede(failure error) error {
 	r := refusedAs(failure, member.Superseded)
 	if r == nil {
 		return failure
 	}
-	mark := storage.Superseded{ClusterID: g.Dir.ClusterID(), Reason: r.Text, Members: []string{r.By.Bus}, Witnessed: r.By.Committed}
+	record := storage.Superseded{ClusterID: g.Dir.ClusterID(), Reason: r.Text, Members: []string{r.By.Bus}, Witnessed: r.By.Committed}
 	for _, server := range g.Group.Members() {
-		mark.Members = append(mark.Members, consensus.BusOf(server))
+		record.Members = append(record.Members, consensus.BusOf(server))
 	}
-	_, mark.Committed = g.Group.LogHistory()
-	if err := g.Dir.MarkSuperseded(mark); err != nil {
+	_, record.Committed = g.Group.LogHistory()
+	if err := g.Dir.MarkSuperseded(record); err != nil {
 		return fmt.Errorf("%s; mark the directory: %w", r.Text, err)
 	}
 	return fmt.Errorf("%s: %w", r.Text, base.ErrRejoin)
@@ -133,4 +133,6 @@ func (g *Gate) Supersede(failure error) error {
 
 // IsDecisive reports whether err is a refusal that counts even if other members accept this node: the cluster was
 // replaced, the directory is superseded, or the node was removed.
-func IsDecisive(err error) bool { return KindOf(err).Ends() || refusedAs(err, member.Forgotten) != nil }
+func IsDecisive(err error) bool {
+	return KindOf(err).IsFatal() || refusedAs(err, member.Forgotten) != nil
+}

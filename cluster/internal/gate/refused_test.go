@@ -123,7 +123,7 @@ func TestUnsolicitedRefusals(t *testing.T) {
 				by := n.hello()
 				by.ToBoot, by.Refusal = n.Env.Boot, member.OldCopy
 				c.change(&by)
-				n.filter.HeedVerdict(by)
+				n.filter.HandleExclusion(by)
 				if n.stopped() != c.stops {
 					t.Errorf("stopped = %v, want %v", n.stopped(), c.stops)
 				}

@@ -43,7 +43,7 @@ func (el *elector) replaceCrashedLeader(broken *bus.Link) {
 	term, broke := r.CurrentTerm(), time.Now()
 	for r.State() == raft.Follower && r.CurrentTerm() == term && time.Since(broke) < el.ElectionTimeout {
 		if el.disconnectIfDead(broken.Peer, broken.Address()) {
-			el.History.Suspect(timeline.Loss{Leader: leader, Cause: status.Crash, Since: broke}, time.Now())
+			el.Timeline.Suspect(timeline.Loss{Leader: leader, Cause: status.Crash, Since: broke}, time.Now())
 			el.Log.Debug("leader's process is gone", "leader", leader, "term", term)
 			err := el.electByFinalLogs(broken.Peer, term)
 			if err == nil {
@@ -120,7 +120,7 @@ func (el *elector) finalLog(boot uint64) (standing.LogState, error) {
 	defer timeout.Stop()
 	select {
 	case <-el.Transport.Drained(boot):
-		return el.Standings.Own()
+		return el.PeerStatus.Own()
 	case <-timeout.C:
 		return standing.LogState{}, errors.New("the leader's connection is still open")
 	}

@@ -133,7 +133,7 @@ func (el *elector) campaign(dead string, term uint64) bool {
 	if r.CurrentTerm() > term {
 		return true
 	}
-	if r.CurrentTerm() < term || !el.Group.IsVoter() || el.Standings.Unfit() != nil {
+	if r.CurrentTerm() < term || !el.Group.IsVoter() || el.PeerStatus.Unfit() != nil {
 		return false
 	}
 	_, leader := r.LeaderWithID()
@@ -149,7 +149,7 @@ func (el *elector) campaign(dead string, term uint64) bool {
 		if err := el.Transport.ForceElection(); err != nil {
 			el.Log.Warn("standing for election", "error", err)
 		}
-		go el.passOn(r, consensus.Leadership{Leader: dead, Term: term + 1})
+		go el.passCandidacy(r, consensus.Leadership{Leader: dead, Term: term + 1})
 	}
 	return true
 }
@@ -157,13 +157,13 @@ func (el *elector) campaign(dead string, term uint64) bool {
 // passCandidacy has another voter campaign if this candidate's log turns out to be behind that voter's. A degraded
 // leader can deliver an entry after the logs were compared. Raft would then wait an election timeout, and might elect
 // the degraded leader again. failed names the leader being replaced, and the term of this node's candidacy.
-func (el *elector) passOn(r consensus.Raft, failed consensus.Leadership) {
+func (el *elector) passCandidacy(r consensus.Raft, failed consensus.Leadership) {
 	ctx, cancel := context.WithTimeout(el.Ctx, el.ElectionTimeout/2)
 	defer cancel()
 	others, _ := el.Group.OtherVoters()
 	others = slices.DeleteFunc(others, func(id string) bool { return id == failed.Leader })
 	for el.Leader.WaitChange(ctx, nil, lateLogsTimeout) == nil && r.State() == raft.Candidate && r.CurrentTerm() <= failed.Term {
-		mine, _ := el.Standings.Own()
+		mine, _ := el.PeerStatus.Own()
 		for l, answer := range bus.CallAll(ctx, el.Peers.Links(others), rpc.LogState, nil) {
 			state, err := standing.Decode(answer)
 			if err == nil && state.Term == failed.Term && !state.Unfit && mine.Before(state) && r.State() == raft.Candidate {
@@ -188,7 +188,7 @@ func (el *elector) handleCampaign(fields *wire.Decoder) bus.RespondFunc {
 func (el *elector) handleResign(fields *wire.Decoder) bus.RespondFunc {
 	leader, term := fields.String(), fields.Uint()
 	return func() ([]byte, error) {
-		mine, err := el.Standings.Own()
+		mine, err := el.PeerStatus.Own()
 		if err != nil || mine.Term != term || mine.Campaigning || mine.Unfit || !el.Group.IsVoter() {
 			return nil, err
 		}

@@ -47,7 +47,7 @@ func (s *standIn) Skew(id string) (time.Duration, bool, bool) { return 0, id == 
 func newWatcher(rig *parttest.Rig) (*Watcher, *standIn) {
 	s := &standIn{}
 	return New(Deps{Env: rig.Env, Dir: rig.Dir, Bus: rig.Bus, Peers: rig.Peers, Group: rig.Group, Leader: rig.Leader, Replica: rig.Replica,
-		Forks: rig.Forks, Standings: rig.Standings, History: rig.History, Trials: rig.Trials, Transport: s, Clocks: s}), s
+		Forks: rig.Forks, PeerStatus: rig.PeerStatus, Timeline: rig.Timeline, Probes: rig.Probes, Transport: s, Clocks: s}), s
 }
 
 // logOf returns the state of a follower's log. That of n1 has one entry.
@@ -191,7 +191,7 @@ func TestLogStateShowsCampaign(t *testing.T) {
 		rig.Start("n1")
 		for role, want := range map[raft.RaftState]bool{raft.Leader: true, raft.Candidate: true, raft.Follower: false} {
 			rig.Raft.Change(func(s *parttest.RaftState) { s.Role = role })
-			if own, err := rig.Standings.Own(); err != nil || own.Campaigning != want {
+			if own, err := rig.PeerStatus.Own(); err != nil || own.Campaigning != want {
 				t.Errorf("%v: got %+v, %v", role, own, err)
 			}
 		}

@@ -108,21 +108,21 @@ func (m *monitor) watchPresence() {
 func (m *monitor) round(r consensus.Raft) {
 	m.Dir.Storage.RecheckRoom()
 	others, need := m.Group.OtherVoters()
-	var order trial.Order
+	var plan trial.Plan
 	if term := r.CurrentTerm(); r.State() == raft.Leader {
 		if m.rounds == nil || m.rounds.term != term {
-			m.rounds = newRounds(term, m.Trials.Cases())
+			m.rounds = newRounds(term, m.Probes.Suspects())
 		}
-		order = m.rounds.next(r.LastIndex(), r.CommitIndex())
+		plan = m.rounds.next(r.LastIndex(), r.CommitIndex())
 	}
-	reports := m.Trials.Round(order, others)
+	reports := m.Probes.Round(plan, others)
 	for id, report := range reports {
 		if report.LeaderTerm > r.CurrentTerm() {
 			m.otherLeader.Store(&consensus.Leadership{Leader: id, Term: report.LeaderTerm})
 			return
 		}
 	}
-	if r.State() != raft.Leader || r.CurrentTerm() != order.Term {
+	if r.State() != raft.Leader || r.CurrentTerm() != plan.Term {
 		return
 	}
 	m.updateQuorumWrite(need, reports)
@@ -131,20 +131,20 @@ func (m *monitor) round(r consensus.Raft) {
 		load.Processors = m.ProcessorUse()
 	}
 	table := m.rounds.add(reports, need, load)
-	if m.rounds.waits && m.rounds.allTry && order.Exchanges == 0 { // a link is late: probe at once, not in the next round
+	if m.rounds.linkLate && m.rounds.allProbe && plan.Exchanges == 0 { // a link is late: probe at once, not in the next round
 		m.round(r)
 		return
 	}
 	refusal := lackOfRoom(need, reports)
-	if refusal != nil && !m.rounds.allTry {
+	if refusal != nil && !m.rounds.allProbe {
 		refusal = outbox.ErrDiskFull // the only refusal that an earlier release understands
 	}
 	m.Proposer.SetRefusal(refusal)
 	var err error
 	if own := reports[m.NodeID]; own.Full && !own.Stalled && refusal == nil {
-		err = m.leaveFullDisk(others, need)
+		err = m.handOverForFullDisk(others, need)
 	} else {
-		err = m.leaveIfLimping(r, table, reports)
+		err = m.handOverIfDegraded(r, table, reports)
 	}
 	if err != nil {
 		m.LimitedLog.Warn("could not hand leadership to a healthier node", "error", err)
@@ -175,7 +175,7 @@ func lackOfRoom(need int, reports map[string]trial.Report) (refusal error) {
 // handOverForFullDisk transfers leadership away from a leader whose disk is full or whose data directory is gone, if a
 // majority without it has room. It first has the other voters check their directories, which may have vanished together
 // with this node's, so that they could not vote.
-func (m *monitor) leaveFullDisk(others []string, need int) error {
+func (m *monitor) handOverForFullDisk(others []string, need int) error {
 	ctx, cancel := context.WithTimeout(m.Ctx, m.ElectionTimeout)
 	defer cancel()
 	why := "disk full"

@@ -15,16 +15,16 @@ import (
 type rounds struct {
 	term          uint64
 	latest        map[string]datedReport // most recent report of each voter, by node id
-	judge         *pace.Judge
+	detector      *pace.Detector
 	triedTransfer bool // handOverIfDegraded has tried a leadership transfer in this term, so it resigns next time
 
-	tried     time.Time // when probes were last requested
-	ballast   int       // bytes of padding in the last requested probes
+	probed    time.Time // when probes were last requested
+	padding   int       // bytes of padding in the last requested probes
 	longest   int       // size in bytes of the longest message that any voter has sent since the last probes
 	wrote     int       // number of rounds since the last probes in which the log has grown
 	lastIndex uint64    // the leader's last log index at the previous round
-	waits     bool      // a periodic reply is overdue on a link between two voters that both report
-	allTry    bool      // every reporting voter runs a release that supports probes
+	linkLate  bool      // a periodic reply is overdue on a link between two voters that both report
+	allProbe  bool      // every reporting voter runs a release that supports probes
 }
 
 type datedReport struct {
@@ -33,68 +33,68 @@ type datedReport struct {
 }
 
 const (
-	reportLasts = 4 * time.Second // how long a voter's report stays in use; a lossy link delays many beyond their round
-	busyTrials  = 2 * time.Second // time between probes while the log grows and nothing is suspicious
-	idleTrials  = 4 * time.Second
+	reportTTL         = 4 * time.Second // how long a voter's report stays in use; a lossy link delays many beyond their round
+	busyProbeInterval = 2 * time.Second // time between probes while the log grows and nothing is suspicious
+	idleProbeInterval = 4 * time.Second
 )
 
-func newRounds(term uint64, known []pace.Case) *rounds {
-	return &rounds{term: term, latest: map[string]datedReport{}, judge: pace.NewJudge(known)}
+func newRounds(term uint64, known []pace.Suspect) *rounds {
+	return &rounds{term: term, latest: map[string]datedReport{}, detector: pace.NewDetector(known)}
 }
 
 // next returns the plan for the coming round, given the leader's last and committed log indexes. It requests probes in
 // every round while something is suspicious: an entry has stayed uncommitted for a round, a link is late, or a verdict
 // may be about to change.
-func (s *rounds) next(lastIndex, commitIndex uint64) trial.Order {
-	doubt := commitIndex < s.lastIndex || s.waits || !s.judge.IsSettled()
+func (s *rounds) next(lastIndex, commitIndex uint64) trial.Plan {
+	suspicious := commitIndex < s.lastIndex || s.linkLate || !s.detector.IsSettled()
 	if lastIndex > s.lastIndex {
 		s.wrote++
 	}
 	s.lastIndex = lastIndex
-	order := trial.Order{Term: s.term, Ballast: s.ballast, Cases: s.judge.Cases()}
-	switch since := time.Since(s.tried); {
-	case !s.allTry:
-		return order
-	case doubt, s.wrote > 1 && since >= busyTrials, !s.judge.IsCalm() && since >= idleTrials:
-		order.Exchanges = pace.Exchanges
-	case since >= idleTrials:
-		order.Exchanges = 1
+	plan := trial.Plan{Term: s.term, Padding: s.padding, Suspects: s.detector.Suspects()}
+	switch since := time.Since(s.probed); {
+	case !s.allProbe:
+		return plan
+	case suspicious, s.wrote > 1 && since >= busyProbeInterval, !s.detector.IsCalm() && since >= idleProbeInterval:
+		plan.Exchanges = pace.Exchanges
+	case since >= idleProbeInterval:
+		plan.Exchanges = 1
 	default:
-		return order
+		return plan
 	}
-	if !doubt && s.judge.IsCalm() { // under suspicion the padding stays, because it may be what a link drops
-		s.ballast = 0
+	if !suspicious && s.detector.IsCalm() { // under suspicion the padding stays, because it may be what a link drops
+		s.padding = 0
 	}
-	s.ballast = min(max(s.ballast, s.longest), pace.MaxBallast)
-	s.tried, s.longest, s.wrote = time.Now(), 0, 0
-	order.Ballast = s.ballast
-	return order
+	s.padding = min(max(s.padding, s.longest), pace.MaxPadding)
+	s.probed, s.longest, s.wrote = time.Now(), 0, 0
+	plan.Padding = s.padding
+	return plan
 }
 
 // add passes the reports of a round to the detector, and returns the table that it has built from each voter's latest
 // report. While any voter runs an earlier release, only the disks are compared, and only by TypicalWrite, which that
 // release reports too.
 func (s *rounds) add(reports map[string]trial.Report, need int, load pace.Load) pace.Table {
-	s.waits, s.allTry = false, true
+	s.linkLate, s.allProbe = false, true
 	for id, report := range reports {
 		s.latest[id] = datedReport{report, time.Now()}
 		s.longest = max(s.longest, report.Longest)
-		s.waits = s.waits || slices.ContainsFunc(report.Late, func(id string) bool { return reports[id].Links != nil })
+		s.linkLate = s.linkLate || slices.ContainsFunc(report.Late, func(id string) bool { return reports[id].Links != nil })
 	}
-	maps.DeleteFunc(s.latest, func(_ string, report datedReport) bool { return time.Since(report.at) > reportLasts })
+	maps.DeleteFunc(s.latest, func(_ string, report datedReport) bool { return time.Since(report.at) > reportTTL })
 	for _, report := range s.latest {
-		s.allTry = s.allTry && report.Links != nil
+		s.allProbe = s.allProbe && report.Links != nil
 	}
 	table := pace.Table{Rows: map[string]pace.Row{}, Need: need}
 	for id, report := range s.latest {
 		switch {
 		case report.Full: // a voter with a full disk acknowledges nothing, so it gets no row
-		case s.allTry:
+		case s.allProbe:
 			table.Rows[id] = report.Row
 		case report.TypicalWrite > 0:
 			table.Rows[id] = pace.Row{Disk: report.TypicalWrite}
 		}
 	}
-	s.judge.Add(table, load, time.Now())
+	s.detector.Add(table, load, time.Now())
 	return table
 }

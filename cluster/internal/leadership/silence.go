@@ -116,7 +116,7 @@ func (el *elector) watchSilence(r consensus.Raft) {
 		if silent {
 			switch r.State() {
 			case raft.Follower:
-				el.History.Suspect(timeline.Loss{Leader: leader, Cause: status.Silence, Since: r.LastContact()}, now)
+				el.Timeline.Suspect(timeline.Loss{Leader: leader, Cause: status.Silence, Since: r.LastContact()}, now)
 				el.replaceSilentLeader(r, leader)
 			case raft.Candidate:
 				el.forgetLeader(leader)
@@ -185,7 +185,7 @@ var errNotSilent = errors.New("the leader of the term is not silent")
 // errNotSilent. The leader "" counts as silent if this node has heard no leader since it started. A node that is
 // campaigning, leading or in a later term always returns its state.
 func (el *elector) silentLog(leader string, term uint64) (standing.LogState, error) {
-	state, err := el.Standings.Own()
+	state, err := el.PeerStatus.Own()
 	if err != nil || state.Term > term || state.Campaigning {
 		return state, err // this state tells the asker's bestLog that no further election is needed
 	}

@@ -15,7 +15,7 @@ import (
 
 // handOverForStalledDisk has another voter campaign while a write to this leader's log is stalled. The other voters may
 // then receive no entries to write, so they are asked for a test write, which shows whether their disks are any better.
-func (m *monitor) leaveStalledDisk(r consensus.Raft, voters []*bus.Link, need int) error {
+func (m *monitor) handOverForStalledDisk(r consensus.Raft, voters []*bus.Link, need int) error {
 	write, _ := m.Dir.Health.Stalled()
 	successor := m.bestCandidate(voters, need)
 	still, stalledFor := m.Dir.Health.Stalled()
@@ -23,7 +23,7 @@ func (m *monitor) leaveStalledDisk(r consensus.Raft, voters []*bus.Link, need in
 	if successor == nil || isOver || r.State() != raft.Leader || r.CurrentTerm() != m.rounds.term {
 		return nil
 	}
-	m.History.HandingOver(diskStalled, stalledFor, successor)
+	m.Timeline.HandingOver(diskStalled, stalledFor, successor)
 	_, err := successor.Call(rpc.Campaign, consensus.Leadership{Leader: m.NodeID, Term: m.rounds.term}.Encode(), m.ElectionTimeout)
 	return err
 }
@@ -60,6 +60,6 @@ func (m *monitor) handleLogAfterProbe(*wire.Decoder) bus.RespondFunc {
 		if err := m.Dir.Storage.Probe(); err != nil {
 			return standing.LogState{}, err
 		}
-		return m.Standings.Own()
+		return m.PeerStatus.Own()
 	})
 }

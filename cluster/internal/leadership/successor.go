@@ -54,7 +54,7 @@ func (t *Transfer) successor(ids []string) string {
 // wouldStay reports whether a voter would keep leadership if it got it: its clock is known to be correct, and it is not
 // degraded.
 func (t *Transfer) wouldStay(id string) bool {
-	return t.Clocks.IsRight(id) && !t.Trials.IsLimping(pace.Subject{Node: id})
+	return t.Clocks.IsRight(id) && !t.Probes.IsDegraded(pace.Subject{Node: id})
 }
 
 // lastingSuccessor chooses a successor like Transfer.successor. But a node that a scale-down can remove

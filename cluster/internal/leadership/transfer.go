@@ -23,9 +23,9 @@ import (
 type Transfer struct {
 	*Deps
 
-	transferring base.Mutex // held while Raft transfers leadership, and forever after Stop
-	leaving      base.Mutex // held while the goroutine of handOverForQuarantine runs
-	leftForClock time.Time  // time of the last attempt of handOverForClockSkew, the only user of this field
+	transferring       base.Mutex // held while Raft transfers leadership, and forever after Stop
+	quarantineHandover base.Mutex // held while the goroutine of handOverForQuarantine runs
+	lastClockHandover  time.Time  // time of the last attempt of handOverForClockSkew, the only user of this field
 }
 
 // ToBest hands leadership to the voter that is the best successor, if this node leads. Client requests wait during the
@@ -108,7 +108,7 @@ func (t *Transfer) Lead(ctx context.Context) error {
 		case err != nil:
 			return err
 		}
-		wait := route.Retry
+		wait := route.RetryInterval
 		if l := t.Peers.Link(leader); l != nil {
 			asked = true
 			var e wire.Encoder
@@ -170,7 +170,7 @@ func (t *Transfer) transferTo(id, why string) error {
 		return ErrNotVoter
 	}
 	t.Log.Info("transferring leadership", "to", id, "reason", why)
-	t.History.HandingOver(why, 0)
+	t.Timeline.HandingOver(why, 0)
 	t.Transport.Hurry(id)
 	if !t.keepsUp(r, id) {
 		return errBehind

@@ -36,22 +36,22 @@ type Watcher struct {
 // Deps lists the dependencies of a Watcher and its parts.
 type Deps struct {
 	*base.Env
-	Dir       *datadir.Dir
-	Bus       *bus.Bus
-	Peers     *bus.Peers
-	Group     *consensus.Group
-	Leader    *route.Leader
-	Distance  *route.Distance
-	Replica   *replica.Replica
-	Forks     *fork.Guard
-	Standings *standing.Tracker
-	History   *events.History
-	Trials    *trial.Runner
-	Clocks    Clock
-	Transport Transport
-	Proposer  Proposer
-	Writer    Writer
-	Scale     member.Scale // names the orchestrator's set of replicas; the zero value without an orchestrator
+	Dir        *datadir.Dir
+	Bus        *bus.Bus
+	Peers      *bus.Peers
+	Group      *consensus.Group
+	Leader     *route.Leader
+	Distance   *route.Distance
+	Replica    *replica.Replica
+	Forks      *fork.Guard
+	PeerStatus *standing.Tracker
+	Timeline   *events.SharedTimeline
+	Probes     *trial.Runner
+	Clocks     Clock
+	Transport  Transport
+	Proposer   Proposer
+	Writer     Writer
+	Scale      member.Scale // names the orchestrator's set of replicas; the zero value without an orchestrator
 
 	ProcessorUse func() float64 // returns the fraction of its CPUs that the process has used since the last call; may be nil
 }
@@ -89,10 +89,10 @@ type Writer interface {
 func New(deps Deps) *Watcher {
 	w := &Watcher{Deps: deps}
 	w.elector = &elector{Deps: &w.Deps, silence: silenceDetector{timeout: deps.ElectionTimeout}}
-	w.Transfer = &Transfer{Deps: &w.Deps, transferring: base.NewMutex(), leaving: base.NewMutex()}
+	w.Transfer = &Transfer{Deps: &w.Deps, transferring: base.NewMutex(), quarantineHandover: base.NewMutex()}
 	w.monitor = &monitor{Deps: &w.Deps, transfer: w.Transfer}
 	w.Peers.OnLinkDown(w.elector.linkDown)
-	w.Clocks.AfterRound(w.Transfer.leaveToBetterClock)
+	w.Clocks.AfterRound(w.Transfer.handOverForClockSkew)
 	w.Bus.Register(rpc.FinalLog, bus.Waits, w.elector.handleFinalLog)
 	w.Bus.Register(rpc.Silent, bus.Queued, w.elector.handleSilent)
 	w.Bus.Register(rpc.Campaign, bus.Waits, w.elector.handleCampaign)
@@ -139,13 +139,13 @@ func (w *Watcher) FollowLeader(r consensus.Raft) {
 	known := w.knownLeader(r)
 	if known.Leader == w.NodeID && w.Replica.Quarantined() {
 		known.Leader = ""
-		w.Transfer.leaveQuarantined()
+		w.Transfer.handOverForQuarantine()
 	}
 	if !w.Leader.Set(known.Leader) {
 		return
 	}
-	elected := w.History.Follow(known.Leader, known.Term, time.Now())
-	w.History.Record(elected...)
+	elected := w.Timeline.Follow(known.Leader, known.Term, time.Now())
+	w.Timeline.Record(elected...)
 	w.logLeader(known, elected)
 }
 

@@ -82,7 +82,7 @@ func (l *Limiter) watchMemory() {
 func (l *Limiter) hellos() []bus.Hello {
 	var hellos []bus.Hello
 	for _, id := range l.Group.MemberIDs() {
-		said := l.Peers.Said(id)
+		said := l.Peers.LastHello(id)
 		if id == l.NodeID {
 			said = bus.Hello{NodeID: id, Memory: l.Memory}
 		}

@@ -10,7 +10,7 @@ import "holdfast/cluster/internal/bus"
 //   - old values that a snapshot still needs while new ones replace them;
 //   - log entries, and the clients' buffers.
 const (
-	programBytes = 64 << 20
+	processBytes = 64 << 20
 	keysPart     = 0.5
 	minKeysBytes = 16 << 20
 )
@@ -33,7 +33,7 @@ func forKeys(m bus.Memory, nodes []bus.Memory) int64 {
 	if m.Keys > 0 || m.Bytes == 0 {
 		return m.Keys
 	}
-	return max(int64(float64(perNode(m, nodes)-programBytes)*keysPart), minKeysBytes)
+	return max(int64(float64(perNode(m, nodes)-processBytes)*keysPart), minKeysBytes)
 }
 
 // memoryOf returns the memory that each member reports in its hello. It skips members whose hello is the zero value,

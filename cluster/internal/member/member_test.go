@@ -12,27 +12,27 @@ import (
 	"holdfast/test/kit/need"
 )
 
-func TestFormation(t *testing.T) {
+func TestBootstrapSteps(t *testing.T) {
 	others := []string{"b", "c"}
 	for _, test := range []struct {
-		what     string
-		sighting Sighting
-		want     Step
-		follows  bool
+		what      string
+		discovery Discovery
+		want      Step
+		follows   bool
 	}{
-		{"the lowest of enough nodes", Sighting{Self: "a", NewNodes: others}, Found, true},
-		{"another of enough nodes", Sighting{Self: "d", NewNodes: others}, AwaitNodes, true},
-		{"too few nodes", Sighting{Self: "a", NewNodes: others[:1]}, AwaitNodes, true},
-		{"too few nodes and a doubt", Sighting{Self: "a", Doubts: 1}, AwaitNodes, false},
-		{"enough nodes and a doubt", Sighting{Self: "a", NewNodes: others, Doubts: 1}, AwaitAnswers, false},
-		{"a member among new nodes", Sighting{Self: "a", NewNodes: others, Members: 1, Doubts: 1}, Join, false},
-		{"a superseded node and a member", Sighting{Superseded: true, Members: 1}, Join, false},
-		{"a superseded node among new ones", Sighting{Self: "a", NewNodes: others, Superseded: true}, AwaitMember, false},
-		{"a new node beside a superseded one", Sighting{Self: "a", NewNodes: others, Rejoining: true}, AwaitRejoining, false},
-		{"an extra replica", Sighting{Self: "a", NewNodes: others, Extra: true}, AwaitCluster, false},
+		{"the lowest of enough nodes", Discovery{Self: "a", NewNodes: others}, Bootstrap, true},
+		{"another of enough nodes", Discovery{Self: "d", NewNodes: others}, AwaitNodes, true},
+		{"too few nodes", Discovery{Self: "a", NewNodes: others[:1]}, AwaitNodes, true},
+		{"too few nodes and a doubt", Discovery{Self: "a", Inconclusive: 1}, AwaitNodes, false},
+		{"enough nodes and a doubt", Discovery{Self: "a", NewNodes: others, Inconclusive: 1}, AwaitAnswers, false},
+		{"a member among new nodes", Discovery{Self: "a", NewNodes: others, Members: 1, Inconclusive: 1}, Join, false},
+		{"a superseded node and a member", Discovery{Superseded: true, Members: 1}, Join, false},
+		{"a superseded node among new ones", Discovery{Self: "a", NewNodes: others, Superseded: true}, AwaitMember, false},
+		{"a new node beside a superseded one", Discovery{Self: "a", NewNodes: others, Rejoining: true}, AwaitRejoining, false},
+		{"an extra replica", Discovery{Self: "a", NewNodes: others, Extra: true}, AwaitCluster, false},
 	} {
-		test.sighting.Expect = 3
-		if got, follows := test.sighting.Next(), test.sighting.MayFollow(); got != test.want || follows != test.follows {
+		test.discovery.Expect = 3
+		if got, follows := test.discovery.Next(), test.discovery.MayFollow(); got != test.want || follows != test.follows {
 			t.Errorf("%s: step %d, follows %v; want %d, %v", test.what, got, follows, test.want, test.follows)
 		}
 	}
@@ -122,7 +122,7 @@ func TestBinds(t *testing.T) {
 		{Refusal{Text: Forgotten}, true, false, false},
 		{Refusal{Text: Superseded + "the node was removed"}, true, false, false},
 		{Refusal{Text: DuplicateID, Leads: true}, true, false, false},
-		{Refusal{Text: Forgotten, Unplaced: true}, false, false, false},
+		{Refusal{Text: Forgotten, NoPosition: true}, false, false, false},
 		{Refusal{Text: Outdated}, true, true, false},
 		{Refusal{Text: OldCopy}, true, true, true},
 		{Refusal{Text: DuplicateID}, true, true, true},
@@ -146,7 +146,7 @@ func TestStreak(t *testing.T) {
 	}
 }
 
-func TestWitness(t *testing.T) {
+func TestCopyDetector(t *testing.T) {
 	common := epoch.History{}.Begin(epoch.Epoch{Term: 2, First: 2, Stamp: 1})
 	right := common.Begin(epoch.Epoch{Term: 3, First: 50, Stamp: 2}).EndAt(100)
 	forked := common.Begin(epoch.Epoch{Term: 3, First: 50, Stamp: 3}).EndAt(900)
@@ -168,33 +168,33 @@ func TestWitness(t *testing.T) {
 		{"the directory on record", Claim{Directory: "e", History: &old, OnRecord: "e"}, ""},
 	} {
 		for _, dialled := range []bool{false, true} {
-			var w Witness
-			w.Dialled(Mark{}, Claim{ID: "n", Boot: 1, Directory: "d"})
+			var w CopyDetector
+			w.Dialled(HighWaterMark{}, Claim{ID: "n", Boot: 1, Directory: "d"})
 			w.Saw("n", "d", Progress{Term: 3, Acked: 100, Applied: 90, Committed: right.At(90)})
 			test.claim.ID, test.claim.Boot = "n", 2
-			judge := w.Accepted
+			evaluate := w.Accepted
 			if dialled {
-				judge = func(c Claim) error { return w.Dialled(w.Of("n"), c) }
+				evaluate = func(c Claim) error { return w.Dialled(w.Of("n"), c) }
 			}
-			if err := judge(test.claim); (err == nil) != (test.want == "") || err != nil && !strings.HasPrefix(err.Error(), test.want) {
+			if err := evaluate(test.claim); (err == nil) != (test.want == "") || err != nil && !strings.HasPrefix(err.Error(), test.want) {
 				t.Errorf("%s (dialled: %v): got %v, want %q", test.what, dialled, err, test.want)
 			}
-			if err := judge(Claim{ID: "n", Boot: 3, Directory: "d", Term: 3, LastIndex: 100, History: &right}); err != nil {
+			if err := evaluate(Claim{ID: "n", Boot: 3, Directory: "d", Term: 3, LastIndex: 100, History: &right}); err != nil {
 				t.Errorf("the right directory after %s: %v", test.what, err)
 			}
 		}
 	}
 }
 
-func TestWitnessKeepsTheLatestFormerMembers(t *testing.T) {
-	var w Witness
+func TestCopyDetectorKeepsTheLatestFormerMembers(t *testing.T) {
+	var w CopyDetector
 	for i := range uint64(maxFormer + 3) {
-		w.Dialled(Mark{}, Claim{ID: fmt.Sprint(i), Boot: 1, Directory: "d"})
+		w.Dialled(HighWaterMark{}, Claim{ID: fmt.Sprint(i), Boot: 1, Directory: "d"})
 		w.Saw(fmt.Sprint(i), "d", Progress{Applied: i})
 	}
 	isMember := func(id string) bool { return id == "0" }
-	marks := w.TakeUnsaved(isMember)
-	if len(marks) != maxFormer+1 || marks["0"].Directory == "" || marks["2"].Directory != "" || w.TakeUnsaved(isMember) != nil {
-		t.Errorf("the marks are %v", marks)
+	highWaterMarks := w.TakeUnsaved(isMember)
+	if len(highWaterMarks) != maxFormer+1 || highWaterMarks["0"].Directory == "" || highWaterMarks["2"].Directory != "" || w.TakeUnsaved(isMember) != nil {
+		t.Errorf("the marks are %v", highWaterMarks)
 	}
 }

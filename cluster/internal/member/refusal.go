@@ -28,17 +28,17 @@ type Refusal struct {
 
 	// Leads means that the refusing node is the leader. It and the following fields describe the refusing node as the
 	// refused node sees it.
-	Leads    bool
-	Contains bool // the refusing node's log has everything that the refused node knows to be committed
-	Unplaced bool // the refusing node's release reports no log position, so Contains is a guess
-	Stale    bool // the refusing node itself runs from an old copy of its data directory
+	Leads      bool
+	Contains   bool // the refusing node's log has everything that the refused node knows to be committed
+	NoPosition bool // the refusing node's release reports no log position, so Contains is a guess
+	Stale      bool // the refusing node itself runs from an old copy of its data directory
 }
 
 func (r Refusal) is(prefix string) bool { return strings.HasPrefix(r.Text, prefix) }
 
 // IsFatal reports whether the refused node stops at the first such refusal: its cluster was replaced, or its data
 // directory is superseded.
-func (r Refusal) Ends() bool { return r.is(ReplacedCluster) || r.is(Superseded) }
+func (r Refusal) IsFatal() bool { return r.is(ReplacedCluster) || r.is(Superseded) }
 
 // Removes reports whether the refusal says that the cluster has removed the refused node, or has put another process in
 // its place.
@@ -56,7 +56,7 @@ func (r Refusal) Binds() bool {
 		return true
 	case r.is(Outdated):
 		return !r.Stale
-	case r.is(Forgotten) && r.Unplaced:
+	case r.is(Forgotten) && r.NoPosition:
 		return false // ignore it: a removed node that keeps running does no harm, unlike a second process with a member's id
 	case r.is(Superseded), r.Removes():
 		return !r.Stale && r.Contains

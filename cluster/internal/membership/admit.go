@@ -29,17 +29,17 @@ func (m *Manager) admit(h bus.Hello) error {
 	}
 	m.admitting.Lock() // two processes with the same id must not both be admitted
 	defer m.admitting.Unlock()
-	if err := m.Gate.CheckHello(h); err != nil {
+	if err := m.PeerFilter.CheckHello(h); err != nil {
 		return &bus.Refusal{Text: err.Error()}
 	}
-	if boot, ok := m.admitted[h.NodeID]; ok && boot != h.Boot && m.Gate.OtherProcessAnswers(h) {
+	if boot, ok := m.admitted[h.NodeID]; ok && boot != h.Boot && m.PeerFilter.OtherProcessAnswers(h) {
 		return &bus.Refusal{Text: gate.ErrOtherProcess(h).Error()}
 	}
 	if err := m.checkAgreement(h); err != nil {
 		return err
 	}
 	if !m.Replica.Formed() { // raise the version first, so that a new cluster records data directories from its first admission on
-		if err := m.raiseVersion(append(m.Formation.Followers(), h)...); err != nil {
+		if err := m.raiseVersion(append(m.Bootstrap.Followers(), h)...); err != nil {
 			return err
 		}
 	}

@@ -27,7 +27,7 @@ func (m *Manager) Forget(ctx context.Context, id string) error {
 	}
 	var e wire.Encoder
 	e.String(id)
-	return m.Leader.Tell(ctx, rpc.Forget, e.Buf)
+	return m.Leader.CallWithRetry(ctx, rpc.Forget, e.Buf)
 }
 
 func (m *Manager) handleForget(fields *wire.Decoder) bus.RespondFunc {

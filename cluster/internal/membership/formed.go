@@ -39,7 +39,7 @@ func (m *Manager) checkAgreement(joining ...bus.Hello) error {
 	if m.Replica.Formed() {
 		return nil
 	}
-	disagreement := m.Formation.Disagreement(joining...)
+	disagreement := m.Bootstrap.Disagreement(joining...)
 	if disagreement == nil {
 		return nil
 	}
@@ -58,7 +58,7 @@ const firstUsersOrigin = "(first users)"
 // commitFirstUsers puts the initial ACL users into the log. The leader calls it before it declares the cluster formed,
 // so the users precede every client request, and are never loaded again.
 func (m *Manager) commitFirstUsers() error {
-	users := m.Formation.FoundingUsers()
+	users := m.Bootstrap.BootstrapUsers()
 	if users == nil {
 		return nil
 	}

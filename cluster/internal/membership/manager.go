@@ -38,23 +38,23 @@ type Manager struct {
 // Deps lists the dependencies of a Manager.
 type Deps struct {
 	*base.Env
-	Dir       *datadir.Dir
-	Bus       *bus.Bus
-	Peers     *bus.Peers
-	Group     *consensus.Group
-	Leader    *route.Leader
-	Replica   *replica.Replica
-	Versions  *version.Tracker
-	History   *events.History
-	Clocks    Clock
-	Proposer  Proposer
-	Index     Quorum
-	Gate      Gate
-	Formation Formation
-	Machine   *fsm.Machine
-	Scale     member.Scale              // names the orchestrator's set of replicas; the zero value without an orchestrator
-	Ready     func() error              // returns nil once this node serves clients and votes
-	HandOver  func(time.Duration) error // transfers leadership to another node within the given time
+	Dir        *datadir.Dir
+	Bus        *bus.Bus
+	Peers      *bus.Peers
+	Group      *consensus.Group
+	Leader     *route.Leader
+	Replica    *replica.Replica
+	Versions   *version.Tracker
+	Timeline   *events.SharedTimeline
+	Clocks     Clock
+	Proposer   Proposer
+	Index      Quorum
+	PeerFilter PeerFilter
+	Bootstrap  Bootstrap
+	Machine    *fsm.Machine
+	Scale      member.Scale              // names the orchestrator's set of replicas; the zero value without an orchestrator
+	Ready      func() error              // returns nil once this node serves clients and votes
+	HandOver   func(time.Duration) error // transfers leadership to another node within the given time
 
 	// BootstrapExpect and Replicas are the settings of the same names in cluster.Config.
 	BootstrapExpect int
@@ -81,16 +81,16 @@ type Quorum interface {
 }
 
 // PeerFilter checks whether a node that asks to join may be admitted. peerfilter.Filter implements it.
-type Gate interface {
+type PeerFilter interface {
 	CheckHello(h bus.Hello) error
 	OtherProcessAnswers(h bus.Hello) bool
 }
 
 // Bootstrap knows with which nodes and ACL users this node has bootstrapped its cluster, and whether the nodes agree
 // enough to complete it. bootstrap.Coordinator implements it.
-type Formation interface {
+type Bootstrap interface {
 	Disagreement(joining ...bus.Hello) error
-	FoundingUsers() *fsm.Users
+	BootstrapUsers() *fsm.Users
 	Followers() []bus.Hello
 }
 
@@ -123,7 +123,7 @@ func (m *Manager) awaitChange(change raft.IndexFuture, kind, id, why string) err
 	case errors.Is(err, storage.ErrNotStored):
 		m.Fail(fmt.Errorf("membership change not written: %w", err))
 	case err == nil && why != "":
-		m.History.Record(status.Event{At: time.Now(), Kind: kind, Node: id, Index: change.Index(), Detail: why})
+		m.Timeline.Record(status.Event{At: time.Now(), Kind: kind, Node: id, Index: change.Index(), Detail: why})
 	}
 	return err
 }

@@ -26,7 +26,7 @@ import (
 // standIn is the gate, the quorum, the proposer and the formation of a test.
 type standIn struct {
 	Proposer
-	Formation
+	Bootstrap
 	refusal, noQuorum error
 	disagreement      error
 	otherProcess      bool
@@ -41,7 +41,7 @@ func (s standIn) Depart(string) error                { return s.noQuorum }
 
 func newManager(rig *parttest.Rig, s standIn) *Manager {
 	return New(Deps{Env: rig.Env, Dir: rig.Dir, Bus: rig.Bus, Peers: rig.Peers, Group: rig.Group, Leader: rig.Leader, Replica: rig.Replica,
-		Versions: rig.Versions, History: rig.History, Machine: rig.Machine, Gate: s, Index: s, Proposer: s, Formation: s, BootstrapExpect: 1})
+		Versions: rig.Versions, Timeline: rig.Timeline, Machine: rig.Machine, PeerFilter: s, Index: s, Proposer: s, Bootstrap: s, BootstrapExpect: 1})
 }
 
 func wantRequests(t *testing.T, rig *parttest.Rig, want string) {

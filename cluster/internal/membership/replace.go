@@ -17,7 +17,7 @@ import (
 // present.
 func (m *Manager) askVoters() (voters []member.Presence) {
 	others, _ := m.Group.OtherVoters()
-	ctx, cancel := context.WithTimeout(m.Ctx, m.Scaled(bus.ProbeTimeout))
+	ctx, cancel := context.WithTimeout(m.Ctx, m.Scaled(bus.QueryTimeout))
 	defer cancel()
 	answered := map[string]bool{}
 	for l := range bus.CallAll(ctx, m.Peers.Links(others), rpc.Term, nil) {

@@ -86,8 +86,8 @@ func (l *Ledger) NoteAppending(entries []*raft.Log) {
 
 // OfferAfter returns the commit offer to send to the member to, directly after the request sent, or nil if none may be
 // made. It waits until the request's last entry is on this node's disk, and records the offer before returning it.
-func (l *Ledger) Behind(sent *raft.AppendEntriesRequest, to *bus.Hello) *raft.AppendEntriesRequest {
-	if len(sent.Entries) == 0 || !l.pays() {
+func (l *Ledger) OfferAfter(sent *raft.AppendEntriesRequest, to *bus.Hello) *raft.AppendEntriesRequest {
+	if len(sent.Entries) == 0 || !l.worthwhile() {
 		return nil
 	}
 	last := sent.Entries[len(sent.Entries)-1]
@@ -111,7 +111,7 @@ func (l *Ledger) Behind(sent *raft.AppendEntriesRequest, to *bus.Hello) *raft.Ap
 
 // worthwhile reports whether the cluster version supports commit offers, and the followers are so far away that the
 // saved round trip outweighs the extra message.
-func (l *Ledger) pays() bool {
+func (l *Ledger) worthwhile() bool {
 	return l.Distance.Plan().Distant && l.Machine.Version() >= fsm.VersionCommitOffers
 }
 

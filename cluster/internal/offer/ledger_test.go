@@ -59,7 +59,7 @@ func TestConditions(t *testing.T) {
 		}, false},
 		"a voter is far behind": {3, func(r rig, _ request) {
 			r.Replica.NoteAnswered(1000)
-			standing.Of(r.Peers.Link("n3")).Saw(standing.LogState{}.Encode(), r.Standings.Milestone())
+			standing.Of(r.Peers.Link("n3")).Saw(standing.LogState{}.Encode(), r.PeerStatus.Milestone())
 		}, false},
 		"an earlier cluster version": {3, func(r rig, _ request) { r.Offers.Machine = fsm.New() }, false},
 		"nearby nodes":               {3, func(r rig, _ request) { r.Distance.Set(100 * time.Microsecond) }, false},
@@ -71,8 +71,8 @@ func TestConditions(t *testing.T) {
 				if test.change != nil {
 					test.change(r, sent)
 				}
-				offer := r.Offers.Behind(sent, &r.Others["n2"].Says)
-				recorded := r.Offers.Made().Reach("n2", 3)
+				offer := r.Offers.OfferAfter(sent, &r.Others["n2"].Says)
+				recorded := r.Offers.Made().Covers("n2", 3)
 				if (offer != nil) != test.want || recorded != test.want {
 					t.Fatalf("got %+v; recorded: %v", offer, recorded)
 				}
@@ -85,7 +85,7 @@ func TestConditions(t *testing.T) {
 }
 
 // A read goes on without an entry that does not commit only if no recipient can have answered that.
-func TestSettle(t *testing.T) {
+func TestResolve(t *testing.T) {
 	const silent = 0
 	for name, test := range map[string]struct {
 		stored    uint64 // by n3; n2 lacks the entry
@@ -110,14 +110,14 @@ func TestSettle(t *testing.T) {
 				rig.Start("n1")
 				third := rig.Others["n3"].Says
 				third.Directory = test.directory
-				rig.Offers.Behind(rig.Distant(2), &third)
-				rig.Offers.Behind(rig.Distant(2), &rig.Others["n2"].Says)
+				rig.Offers.OfferAfter(rig.Distant(2), &third)
+				rig.Offers.OfferAfter(rig.Distant(2), &rig.Others["n2"].Says)
 				if test.meanwhile != nil {
 					time.AfterFunc(time.Second, func() { test.meanwhile(rig) })
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 				defer cancel()
-				if err := rig.Offers.Settle(ctx, rig.Offers.Made()); err != test.want {
+				if err := rig.Offers.Resolve(ctx, rig.Offers.Made()); err != test.want {
 					t.Errorf("got %v, want %v", err, test.want)
 				}
 			})
@@ -130,7 +130,7 @@ func TestOffersBelongToTheirTerm(t *testing.T) {
 	parttest.Run(t, 3, func(t *testing.T, rig *parttest.Rig) {
 		rig.Start("n1")
 		to := &rig.Others["n2"].Says
-		rig.Offers.Behind(rig.Distant(8), to)
+		rig.Offers.OfferAfter(rig.Distant(8), to)
 		rig.Offers.WaitDurable = func(index uint64) error {
 			if index == 9 {
 				rig.Elect("n1", parttest.Term+2)
@@ -138,11 +138,11 @@ func TestOffersBelongToTheirTerm(t *testing.T) {
 				if got := rig.Offers.Made().Last(); got != 0 {
 					t.Errorf("a new term begins with offer %d", got)
 				}
-				rig.Offers.Behind(rig.Distant(4), to)
+				rig.Offers.OfferAfter(rig.Distant(4), to)
 			}
 			return nil
 		}
-		rig.Offers.Behind(rig.Distant(9), to)
+		rig.Offers.OfferAfter(rig.Distant(9), to)
 		if got := rig.Offers.Made().Last(); got != 4 {
 			t.Errorf("got %d, want 4", got)
 		}

@@ -43,7 +43,7 @@ func (o Offers) Last() (index uint64) {
 }
 
 // Covers reports whether the node id was offered the entry at index or a later one.
-func (o Offers) Reach(id string, index uint64) bool {
+func (o Offers) Covers(id string, index uint64) bool {
 	return slices.ContainsFunc(o.to, func(r recipient) bool { return r.id == id && r.index >= index })
 }
 
@@ -60,13 +60,13 @@ func (l *Ledger) Made() Offers {
 
 // commitGrace is how much longer than a round trip an offered entry may take to commit, before Resolve asks its
 // recipients whether they have stored it.
-const lateBy = 5 * time.Millisecond
+const commitGrace = 5 * time.Millisecond
 
 // Resolve waits until raft's commit index covers every entry from which a recipient of the open offers may have
 // answered clients before the call. Usually the offered entries commit within a moment. If they do not, as with full or
 // stalled disks, it asks the recipients where their logs end, and ignores what they have not stored. It returns an
 // error if this node's leadership in the offers' term ends, or ctx does.
-func (l *Ledger) Settle(ctx context.Context, open Offers) error {
+func (l *Ledger) Resolve(ctx context.Context, open Offers) error {
 	r := l.Group.Raft()
 	for open.Last() > r.CommitIndex() {
 		if r.State() != raft.Leader || r.CurrentTerm() != open.term {
@@ -75,7 +75,7 @@ func (l *Ledger) Settle(ctx context.Context, open Offers) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		soon, cancel := context.WithTimeout(ctx, l.Distance.RoundTrip()+lateBy)
+		soon, cancel := context.WithTimeout(ctx, l.Distance.RoundTrip()+commitGrace)
 		err := l.Replica.Wait(soon, open.Last(), 0)
 		cancel()
 		if err == nil {
@@ -91,7 +91,7 @@ func (l *Ledger) Settle(ctx context.Context, open Offers) error {
 // in place. A recipient's commit index would not do, because a restart forgets that. An answer counts only if it comes
 // from the data directory that received the offer.
 func (l *Ledger) lowerToStored(ctx context.Context, recipients []recipient) {
-	ctx, cancel := context.WithTimeout(ctx, l.Scaled(bus.ProbeTimeout))
+	ctx, cancel := context.WithTimeout(ctx, l.Scaled(bus.QueryTimeout))
 	defer cancel()
 	go func(last uint64) { // stop asking once the entry is applied, so that a dead recipient does not hold up the read
 		l.Replica.Wait(ctx, last, 0)

@@ -42,30 +42,32 @@ const (
 	Round = 500 * time.Millisecond
 
 	// SlowThreshold is the lowest latency that can count as slow. A busy scheduler alone causes shorter delays.
-	Noticeable = 20 * time.Millisecond
+	SlowThreshold = 20 * time.Millisecond
 
 	// StallThreshold is the latency from which work counts as not being done at all.
-	Standstill = 900 * time.Millisecond
+	StallThreshold = 900 * time.Millisecond
 
-	slowTimes    = 3
-	stalledTimes = 10
+	slowFactor  = 3
+	stallFactor = 10
 )
 
 // Slow reports whether a latency is at least SlowThreshold, and at least three times the baseline, which is the latency
 // of the best alternative.
-func Slow(takes, could time.Duration) bool { return takes >= Noticeable && takes >= slowTimes*could }
+func Slow(latency, baseline time.Duration) bool {
+	return latency >= SlowThreshold && latency >= slowFactor*baseline
+}
 
 // Stalled reports whether a latency has reached the stall threshold while the best alternative, whose latency is
 // baseline, stays below the threshold and is at least ten times as fast.
-func Stalled(takes, could, standstill time.Duration) bool {
-	return takes >= standstill && could < standstill && takes >= stalledTimes*could
+func Stalled(latency, baseline, stallThreshold time.Duration) bool {
+	return latency >= stallThreshold && baseline < stallThreshold && latency >= stallFactor*baseline
 }
 
 // Record remembers in which of the last 16 rounds a node, link or path was slow, and whether that makes it degraded.
 // The zero value describes a healthy one.
 type Record struct {
-	Rounds uint16 // one bit per round, set if the round was slow; the lowest bit is the latest round
-	Limps  bool   // set once 11 of the 16 rounds were slow; cleared by 5 good rounds in a row
+	Rounds   uint16 // one bit per round, set if the round was slow; the lowest bit is the latest round
+	Degraded bool   // set once 11 of the 16 rounds were slow; cleared by 5 good rounds in a row
 }
 
 const (
@@ -79,7 +81,7 @@ func (r *Record) Add(slow bool) {
 	if slow {
 		r.Rounds |= 1
 	}
-	r.Limps = r.Limps || bits.OnesCount16(r.Rounds) >= slowRounds
+	r.Degraded = r.Degraded || bits.OnesCount16(r.Rounds) >= slowRounds
 	if bits.TrailingZeros16(r.Rounds) >= calmRounds {
 		*r = Record{}
 	}

@@ -25,8 +25,8 @@ func (t Table) link(a, b string) time.Duration { return max(t.Rows[a].Links[b], 
 func (t Table) bestLink() (best time.Duration) {
 	for a := range t.Rows {
 		for b := range t.Rows {
-			if takes := t.link(a, b); takes > 0 && (best == 0 || takes < best) {
-				best = takes
+			if latency := t.link(a, b); latency > 0 && (best == 0 || latency < best) {
+				best = latency
 			}
 		}
 	}
@@ -53,8 +53,8 @@ func (t Table) commit(leader, without string) (time.Duration, bool) {
 // part. found is false if no majority is left.
 func (t Table) best(without string) (best time.Duration, found bool) {
 	for id := range t.Rows {
-		if takes, ok := t.commit(id, without); ok && (!found || takes < best) {
-			best, found = takes, true
+		if latency, ok := t.commit(id, without); ok && (!found || latency < best) {
+			best, found = latency, true
 		}
 	}
 	return best, found
@@ -65,7 +65,7 @@ func (t Table) best(without string) (best time.Duration, found bool) {
 func (t Table) Successors(leader string) (ids []string) {
 	best, _ := t.best(leader)
 	for id := range t.Rows {
-		if takes, ok := t.commit(id, leader); ok && !Slow(takes, best) {
+		if latency, ok := t.commit(id, leader); ok && !Slow(latency, best) {
 			ids = append(ids, id)
 		}
 	}
@@ -79,27 +79,27 @@ type Subject struct{ Node, Peer string }
 func Between(a, b string) Subject { return Subject{min(a, b), max(a, b)} }
 
 // Slowdown says how much slower a node or link is than the best alternative.
-type Limp struct {
+type Slowdown struct {
 	Subject
 	// Latency is the estimated commit latency with the node as leader, or the link's probe latency. Baseline is the
 	// best commit latency without the node or, for a link, of the whole cluster.
-	Takes, Could time.Duration
-	Disk         bool // the node's own disk, and not its links, determines Latency
+	Latency, Baseline time.Duration
+	Disk              bool // the node's own disk, and not its links, determines Latency
 }
 
 // Slow returns the nodes and links that are slow in this round. A node is slow if it would be a slow leader compared
 // with the best majority without it. A link is slow compared with the cluster's best commit latency.
-func (t Table) Slow() map[Subject]Limp {
-	slow := map[Subject]Limp{}
+func (t Table) Slow() map[Subject]Slowdown {
+	slow := map[Subject]Slowdown{}
 	overall, hasMajority := t.best("")
 	for id, row := range t.Rows {
-		takes, _ := t.commit(id, "")
-		if could, ok := t.best(id); ok && Slow(takes, could) {
-			slow[Subject{Node: id}] = Limp{Subject{Node: id}, takes, could, takes == row.Disk}
+		latency, _ := t.commit(id, "")
+		if baseline, ok := t.best(id); ok && Slow(latency, baseline) {
+			slow[Subject{Node: id}] = Slowdown{Subject{Node: id}, latency, baseline, latency == row.Disk}
 		}
 		for peer := range t.Rows {
 			if hasMajority && Slow(t.link(id, peer), overall) {
-				slow[Between(id, peer)] = Limp{Subject: Between(id, peer), Takes: t.link(id, peer), Could: overall}
+				slow[Between(id, peer)] = Slowdown{Subject: Between(id, peer), Latency: t.link(id, peer), Baseline: overall}
 			}
 		}
 	}

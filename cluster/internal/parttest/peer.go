@@ -86,13 +86,13 @@ func Numbers(numbers ...uint64) []byte {
 }
 
 // openFilter is a bus.PeerFilter that accepts every node.
-type openGate struct{ own *Peer }
+type openFilter struct{ own *Peer }
 
-func (g openGate) Hello(string) bus.Hello                    { return g.own.Says }
-func (openGate) CheckHello(bus.Hello) error                  { return nil }
-func (openGate) Introduced(bus.Hello)                        {}
-func (openGate) HeedVerdict(bus.Hello)                       {}
-func (g openGate) Expect(_, _ string) func(bus.Hello) error  { return g.CheckHello }
-func (g openGate) ExpectMember(string) func(bus.Hello) error { return g.CheckHello }
-func (openGate) Rejected(string, bus.Hello, error)           {}
-func (openGate) DialFailed(string, error, *slog.Logger)      {}
+func (g openFilter) Hello(string) bus.Hello                    { return g.own.Says }
+func (openFilter) CheckHello(bus.Hello) error                  { return nil }
+func (openFilter) Introduced(bus.Hello)                        {}
+func (openFilter) HandleExclusion(bus.Hello)                   {}
+func (g openFilter) Expect(_, _ string) func(bus.Hello) error  { return g.CheckHello }
+func (g openFilter) ExpectMember(string) func(bus.Hello) error { return g.CheckHello }
+func (openFilter) Rejected(string, bus.Hello, error)           {}
+func (openFilter) DialFailed(string, error, *slog.Logger)      {}

@@ -33,21 +33,21 @@ import (
 
 // Rig holds the real lower-level parts of the node under test, n1, together with its scripted Raft and peers.
 type Rig struct {
-	Env       *base.Env
-	Dir       *datadir.Dir
-	Bus       *bus.Bus
-	Peers     *bus.Peers
-	Group     *consensus.Group
-	Leader    *route.Leader
-	Distance  *route.Distance
-	Machine   *fsm.Machine
-	Replica   *replica.Replica
-	Versions  *version.Tracker
-	Forks     *fork.Guard
-	Standings *standing.Tracker
-	History   *events.History
-	Trials    *trial.Runner
-	Offers    *offer.Ledger
+	Env        *base.Env
+	Dir        *datadir.Dir
+	Bus        *bus.Bus
+	Peers      *bus.Peers
+	Group      *consensus.Group
+	Leader     *route.Leader
+	Distance   *route.Distance
+	Machine    *fsm.Machine
+	Replica    *replica.Replica
+	Versions   *version.Tracker
+	Forks      *fork.Guard
+	PeerStatus *standing.Tracker
+	Timeline   *events.SharedTimeline
+	Probes     *trial.Runner
+	Offers     *offer.Ledger
 
 	Raft     *Raft
 	Others   map[string]*Peer // the scripted peers, by id: n2, n3 and so on
@@ -93,11 +93,11 @@ func newRig(t *testing.T, voters int) *Rig {
 	r.Replica = replica.New(replica.Deps{Env: r.Env, Dir: r.Dir, Leader: r.Leader, Machine: r.Machine})
 	r.Versions = version.New(version.Deps{Env: r.Env, Dir: r.Dir, Peers: r.Peers, Group: r.Group, Machine: r.Machine})
 	r.Forks = fork.New(fork.Deps{Env: r.Env, Dir: r.Dir, Group: r.Group, Leader: r.Leader})
-	r.Standings = standing.New(standing.Deps{
+	r.PeerStatus = standing.New(standing.Deps{
 		Env: r.Env, Dir: r.Dir, Bus: r.Bus, Peers: r.Peers, Group: r.Group, Replica: r.Replica, Forks: r.Forks, Machine: r.Machine,
 	})
-	r.History = events.New(events.Deps{Env: r.Env, Bus: r.Bus, Peers: r.Peers})
-	r.Trials = trial.New(trial.Deps{Env: r.Env, Dir: r.Dir, Bus: r.Bus, Peers: r.Peers, Group: r.Group, Leader: r.Leader})
+	r.Timeline = events.New(events.Deps{Env: r.Env, Bus: r.Bus, Peers: r.Peers})
+	r.Probes = trial.New(trial.Deps{Env: r.Env, Dir: r.Dir, Bus: r.Bus, Peers: r.Peers, Group: r.Group, Leader: r.Leader})
 	r.Offers = offer.New(offer.Deps{
 		Env:   r.Env,
 		Peers: r.Peers, Group: r.Group, Distance: r.Distance, Replica: r.Replica, Machine: r.Machine, WaitDurable: r.Dir.Storage.WaitDurable,
@@ -142,9 +142,9 @@ func (r *Rig) Start(leader string) {
 	r.Machine.Apply(r.Commit(raft.LogCommand, formed), formed)
 	r.Replica.NoteTerm(Term)
 	r.Elect(leader, Term)
-	r.Bus.Start(openGate{r.self})
+	r.Bus.Start(openFilter{r.self})
 	for id, p := range r.Others {
-		p.Bus.Start(openGate{p})
+		p.Bus.Start(openFilter{p})
 		r.Peers.Reach(id, p.Says.Bus)
 	}
 	wait.Until(r.t, "all links", func() bool { return len(r.Peers.AllLinks()) == len(r.Others) })

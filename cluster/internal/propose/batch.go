@@ -10,7 +10,7 @@ import (
 )
 
 // pendingBatch is a batch of requests at the leader that has not been answered yet, with the callback for its answer.
-type batch struct {
+type pendingBatch struct {
 	outbox.Batch
 	answer func(outbox.Answer, error) // called exactly once, with the batch's results or an error
 }
@@ -25,7 +25,7 @@ func (p *Proposer) Submit(b outbox.Batch, answer func(outbox.Answer, error)) {
 	p.mu.Lock()
 	full := len(p.batches) >= maxBatches
 	if !full && p.Leader.IsSelf() {
-		p.batches = append(p.batches, batch{b, answer})
+		p.batches = append(p.batches, pendingBatch{b, answer})
 		p.mu.Unlock()
 		p.wake.Send()
 		return
@@ -49,18 +49,18 @@ func (p *Proposer) handlePropose(fields *wire.Decoder, respond func([]byte, erro
 
 // ownBatch wraps a batch from the leader's own outbox. Its callback only resends the batch after an error, because the
 // outbox gets the replies directly when this node applies the entry.
-func (p *Proposer) ownBatch(own outbox.Batch) batch {
+func (p *Proposer) ownBatch(own outbox.Batch) pendingBatch {
 	resendIfLost := func(_ outbox.Answer, err error) {
 		if err != nil {
 			p.Outbox.Resend(own.ID)
 		}
 	}
-	return batch{own, resendIfLost}
+	return pendingBatch{own, resendIfLost}
 }
 
 // rankOf returns a batch's sort key within the next entry: 0 if its sender had a whole batch deferred and so goes
 // first, and otherwise 1.
-func (p *Proposer) turnOf(b batch) int {
+func (p *Proposer) rankOf(b pendingBatch) int {
 	if p.deferred[b.Section.Incarnation] {
 		return 0
 	}
@@ -69,8 +69,8 @@ func (p *Proposer) turnOf(b batch) int {
 
 // noteDeferred gives the sender of b priority in the next entry, if the state machine has deferred b from its first
 // request on.
-func (p *Proposer) noteTurn(b batch, fates fsm.Fates) {
-	if fates.At(0) != fsm.FateDeferred || b.BeginsInChain() {
+func (p *Proposer) noteDeferred(b pendingBatch, outcomes fsm.Fates) {
+	if outcomes.At(0) != fsm.FateDeferred || b.BeginsInChain() {
 		// A chained request may be deferred because of its predecessor, which is no sign of a full entry.
 		return
 	}
@@ -87,7 +87,7 @@ const maxRequestsBytes = storage.MaxEntryBytes - 1<<20
 // takeRequests returns the batches for the next entry: one from the leader's own outbox, and those that others have
 // submitted. reap reports whether an entry is wanted even without requests. If possible, the leader's own requests and
 // those of others get separate entries after a deferral, because the other side's requests may be the slow ones.
-func (p *Proposer) takeRequests() (own outbox.Batch, others []batch, reap bool) {
+func (p *Proposer) takeRequests() (own outbox.Batch, others []pendingBatch, reap bool) {
 	ownDeferred := p.deferred[p.Outbox.Incarnation()]
 	onlyOthersDeferred := len(p.deferred) > 0 && !ownDeferred
 	if !p.othersLeftOut && !onlyOthersDeferred {
@@ -107,7 +107,7 @@ func (p *Proposer) takeRequests() (own outbox.Batch, others []batch, reap bool) 
 // takeSubmitted dequeues batches of other nodes and agents for an entry that already holds present bytes of requests.
 // It takes batches up to an outbox.EntryWeight of room, but at least one unless that would exceed maxRequestsBytes,
 // which noRoom reports. It also returns and clears the WantReap flag.
-func (p *Proposer) takeSubmitted(room, present int) (taken []batch, noRoom, reap bool) {
+func (p *Proposer) takeSubmitted(room, present int) (taken []pendingBatch, noRoom, reap bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n := 0

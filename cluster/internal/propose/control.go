@@ -11,9 +11,9 @@ import (
 // control is a queued control entry: a log entry without client requests, such as the registration or departure of a
 // node or agent, or the end of bootstrap.
 type control struct {
-	encode func(at fsm.Millis) []byte
-	done   chan<- error // receives the result of the commit; buffered, so the send never blocks
-	shares bool         // may commit together with similar entries, since it changes neither clock nor cluster version
+	encode     func(at fsm.Millis) []byte
+	done       chan<- error // receives the result of the commit; buffered, so the send never blocks
+	concurrent bool         // may commit together with similar entries, since it changes neither clock nor cluster version
 }
 
 // ProposeAndWait commits a control entry (one without client requests), which encode builds from the leader's time. It
@@ -22,10 +22,10 @@ func (p *Proposer) ProposeAndWait(encode func(at fsm.Millis) []byte) error {
 	return p.proposeControl(encode, false)
 }
 
-func (p *Proposer) proposeControl(encode func(at fsm.Millis) []byte, shares bool) error {
+func (p *Proposer) proposeControl(encode func(at fsm.Millis) []byte, concurrent bool) error {
 	done := make(chan error, 1)
 	p.mu.Lock()
-	p.control = append(p.control, control{encode, done, shares})
+	p.control = append(p.control, control{encode, done, concurrent})
 	p.mu.Unlock()
 	p.wake.Send()
 	select {
@@ -61,7 +61,7 @@ func (p *Proposer) takeControls() []control {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	count := min(len(p.control), 1)
-	for count < min(len(p.control), transport.MaxAppendEntries) && p.control[0].shares && p.control[count].shares {
+	for count < min(len(p.control), transport.MaxAppendEntries) && p.control[0].concurrent && p.control[count].concurrent {
 		count++
 	}
 	taken := p.control[:count]

@@ -15,10 +15,10 @@ import (
 )
 
 // inflightEntry tracks a log entry from when the proposer hands it to raft until its batches are answered.
-type entry struct {
-	batches  []batch // the batches in the entry; none in a control entry
-	requests int     // total number of requests in the entry
-	senders  int     // local connections plus batches of other nodes and agents, for outbox.Delay
+type inflightEntry struct {
+	batches  []pendingBatch // the batches in the entry; none in a control entry
+	requests int            // total number of requests in the entry
+	senders  int            // local connections plus batches of other nodes and agents, for outbox.Delay
 	began    time.Time
 	future   raft.ApplyFuture // raft's result for the entry; nil if raft has not started
 	applied  chan struct{}    // closed when future has completed; nil if the proposer waits for it synchronously
@@ -26,15 +26,15 @@ type entry struct {
 
 // proposeEntry encodes batches as one log entry and hands it to raft. It returns when the next entry may be proposed;
 // if only one may be in flight, that is after this one has been applied and answered.
-func (p *Proposer) proposeEntry(batches []batch, senders int) {
+func (p *Proposer) proposeEntry(batches []pendingBatch, senders int) {
 	data, requests := p.encodeEntry(batches)
-	e := &entry{batches: batches, requests: requests, senders: senders}
+	e := &inflightEntry{batches: batches, requests: requests, senders: senders}
 	p.inFlight = append(p.inFlight, e)
 	p.publishReads()
 	p.giveToRaft(e, data)
 	limit := p.Distance.Plan().Entries()
 	p.spacer.Note(limit)
-	room := roomBehind(batches, limit.Window)
+	room := allowedInFlight(batches, limit.Window)
 	if room > 0 && e.future != nil {
 		e.applied = make(chan struct{})
 		go func() {
@@ -49,7 +49,7 @@ func (p *Proposer) proposeEntry(batches []batch, senders int) {
 
 // allowedInFlight returns how many entries may still be in flight when the entry after one with these batches is
 // proposed. It is 0 if any batch is large or may be slow: see outbox.Batch.Room.
-func roomBehind(batches []batch, window int) int {
+func allowedInFlight(batches []pendingBatch, window int) int {
 	room := window - 1
 	for _, b := range batches {
 		writes := outbox.Batch{Section: b.Section, ReplyBytes: b.ReplyBytes}
@@ -75,7 +75,7 @@ func (p *Proposer) awaitEntries(left int) {
 		if e.applied != nil {
 			<-e.applied // wait for the watching goroutine, since two goroutines must not use a raft future at once
 		}
-		index, results, err := p.outcome(e)
+		index, results, err := p.awaitResults(e)
 		p.inFlight = slices.Delete(p.inFlight, 0, 1)
 		p.publishReads()
 		if err == nil {
@@ -92,11 +92,11 @@ func (p *Proposer) awaitEntries(left int) {
 }
 
 // answer splits the results of the entry at index among its batches, and calls each batch's callback.
-func (p *Proposer) answer(batches []batch, index uint64, results []fsm.Result) {
+func (p *Proposer) answer(batches []pendingBatch, index uint64, results []fsm.Result) {
 	for _, b := range batches {
 		answer := AnswerOf(index, results[:b.Section.Count])
-		p.Routes.Add(routes.Entry, b.Section.Count, Answered(answer))
-		p.noteTurn(b, answer.Fates)
+		p.Routes.Add(routes.Entry, b.Section.Count, CountAnswered(answer))
+		p.noteDeferred(b, answer.Fates)
 		results = results[b.Section.Count:]
 		answer.Reads = repliesToReads(b.Reads)
 		b.answer(answer, nil)
@@ -114,7 +114,7 @@ func AnswerOf(index uint64, results []fsm.Result) outbox.Answer {
 }
 
 // CountAnswered returns how many requests of an answer were not deferred by the state machine.
-func Answered(answer outbox.Answer) (count int) {
+func CountAnswered(answer outbox.Answer) (count int) {
 	for i := range answer.Replies {
 		if answer.Fates.At(i) != fsm.FateDeferred {
 			count++
@@ -126,12 +126,12 @@ func Answered(answer outbox.Answer) (count int) {
 // Commit replicates an encoded entry that holds the given number of requests, bypassing the proposer's queues. It waits
 // until this node has applied the entry, and returns its log index and results.
 func (p *Proposer) Commit(data []byte, requests int) (index uint64, results []fsm.Result, err error) {
-	e := &entry{requests: requests}
+	e := &inflightEntry{requests: requests}
 	p.giveToRaft(e, data)
-	return p.outcome(e)
+	return p.awaitResults(e)
 }
 
-func (p *Proposer) giveToRaft(e *entry, data []byte) {
+func (p *Proposer) giveToRaft(e *inflightEntry, data []byte) {
 	e.began = time.Now()
 	p.proposedBytes.Add(int64(len(data)))
 	if r := p.Group.Raft(); r != nil {
@@ -141,7 +141,7 @@ func (p *Proposer) giveToRaft(e *entry, data []byte) {
 
 // awaitResults waits until an entry has been applied, and returns its log index and the results of its requests. After
 // an error the entry may still be applied. Resending its requests is safe, because they have ids.
-func (p *Proposer) outcome(e *entry) (index uint64, results []fsm.Result, err error) {
+func (p *Proposer) awaitResults(e *inflightEntry) (index uint64, results []fsm.Result, err error) {
 	future := e.future
 	if future == nil {
 		return 0, nil, base.ErrNotLeader
@@ -168,7 +168,7 @@ func (p *Proposer) outcome(e *entry) (index uint64, results []fsm.Result, err er
 
 // encodeEntry encodes a log entry with one section per batch, the cluster's time and a random seed. count is the total
 // number of requests.
-func (p *Proposer) encodeEntry(batches []batch) (data []byte, count int) {
+func (p *Proposer) encodeEntry(batches []pendingBatch) (data []byte, count int) {
 	sections := append(make([]fsm.Section, 0, 1+len(batches)), fsm.Marks(p.Versions.Current())...)
 	for _, b := range batches {
 		sections = append(sections, b.Section)

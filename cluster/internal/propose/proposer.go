@@ -78,16 +78,16 @@ type Proposer struct {
 	commits       status.Recorder
 
 	mu      sync.Mutex
-	batches []batch   // queue of submitted batches that are in no entry yet; at most maxBatches
-	control []control // queue of control entries, in arrival order
-	reap    bool      // whether an entry is wanted even without requests: see WantReap
+	batches []pendingBatch // queue of submitted batches that are in no entry yet; at most maxBatches
+	control []control      // queue of control entries, in arrival order
+	reap    bool           // whether an entry is wanted even without requests: see WantReap
 
 	// Only the run goroutine uses the fields below.
-	inFlight []*entry // entries handed to raft and not answered yet, in log order
-	spacer   overlap.Spacer
-	spaced   *time.Timer // fires when spacer allows the next entry
-	delay    outbox.Delay
-	memory   []byte // buffer that is reused for the leader's own requests in each entry
+	inFlight    []*inflightEntry // entries handed to raft and not answered yet, in log order
+	spacer      overlap.Spacer
+	spacerTimer *time.Timer // fires when spacer allows the next entry
+	delay       outbox.Delay
+	memory      []byte // buffer that is reused for the leader's own requests in each entry
 
 	// The fields below prevent starvation: whoever was left out of the last entry goes first in the next. Only the run
 	// goroutine uses them.
@@ -165,12 +165,12 @@ func (p *Proposer) WantReap() {
 // run proposes entries and answers their batches until the node closes.
 func (p *Proposer) run() {
 	defer close(p.ended)
-	p.spaced = time.NewTimer(0)
-	defer p.spaced.Stop()
+	p.spacerTimer = time.NewTimer(0)
+	defer p.spacerTimer.Stop()
 	for {
 		select {
 		case <-p.wake:
-		case <-p.spaced.C:
+		case <-p.spacerTimer.C:
 		case <-p.oldestApplied():
 			p.awaitEntries(len(p.inFlight) - 1)
 		case <-p.Ctx.Done():
@@ -228,7 +228,7 @@ func (p *Proposer) proposeNext() bool {
 	}
 	p.delay.WaitAtMost(p.Distance.Plan().Entries().Linger, p.waiting, p.wake)
 	if wait := p.spacer.Wait(); wait > 0 && len(p.inFlight) > 0 {
-		p.spaced.Reset(wait)
+		p.spacerTimer.Reset(wait)
 		return false
 	}
 	if len(p.deferred) > 0 {
@@ -245,7 +245,7 @@ func (p *Proposer) proposeNext() bool {
 	if own.ID != 0 {
 		batches = append(batches, p.ownBatch(own))
 	}
-	slices.SortStableFunc(batches, func(a, b batch) int { return p.turnOf(a) - p.turnOf(b) })
+	slices.SortStableFunc(batches, func(a, b pendingBatch) int { return p.rankOf(a) - p.rankOf(b) })
 	p.deferred = nil
 	p.proposeEntry(batches, own.Senders()+len(others))
 	return true

@@ -16,8 +16,8 @@ import (
 
 // readAsFollower runs read-only commands on this node's copy if it has applied the leader's read index, and at the
 // leader otherwise. It gives up when changed is closed, which signals a change of leader.
-func (r *Reader) readFollowing(ctx context.Context, leader string, changed <-chan struct{}, calls []fsm.Call, scope fsm.ReadScope) (outcome, error) {
-	var got outcome
+func (r *Reader) readAsFollower(ctx context.Context, leader string, changed <-chan struct{}, calls []fsm.Call, scope fsm.ReadScope) (readResult, error) {
+	var got readResult
 	var ran bool
 	switch {
 	case r.Distance.Plan().Distant: // sending the commands with the index request is cheaper than a second round trip
@@ -34,7 +34,7 @@ func (r *Reader) readFollowing(ctx context.Context, leader string, changed <-cha
 		point, err := r.Index.FromLeader(ctx)
 		if err != nil {
 			r.Routes.Add(routes.ReadIndex, len(calls), 0)
-			return outcome{}, err
+			return readResult{}, err
 		}
 		got, ran = r.readHere(point, calls, scope)
 		r.Routes.Add(routes.ReadIndex, len(calls), len(got.replies))
@@ -51,14 +51,14 @@ func (r *Reader) readFollowing(ctx context.Context, leader string, changed <-cha
 
 // readHere runs read-only commands on this follower's copy. ran is false if the copy has not reached the read point or
 // is quarantined, or if a command meets an expired key that no entry has removed yet.
-func (r *Reader) readHere(point readindex.Point, calls []fsm.Call, scope fsm.ReadScope) (got outcome, ran bool) {
+func (r *Reader) readHere(point readindex.Point, calls []fsm.Call, scope fsm.ReadScope) (got readResult, ran bool) {
 	if r.Machine.Index() >= point.Index && !r.Replica.Quarantined() {
 		replies, index, due := r.Machine.ReadIndexed(point.Now, rand.Uint64(), calls, scope)
 		if due == 0 {
-			return outcome{replies: replies, index: index}, true
+			return readResult{replies: replies, index: index}, true
 		}
 	}
-	return outcome{}, false
+	return readResult{}, false
 }
 
 // awaitOffered waits until this node has applied index, an entry whose commit the leader has offered (see package
@@ -76,12 +76,12 @@ func (r *Reader) awaitOffered(ctx context.Context, index uint64) {
 // this node has applied that index or is about to. readAtLeader gives up when changed is closed, which signals a change
 // of leader.
 func (r *Reader) readAtLeader(ctx context.Context, leader string, changed <-chan struct{}, calls []fsm.Call, scope fsm.ReadScope,
-	orIndex bool) (outcome, error) {
+	orIndex bool) (readResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.CommitTimeout)
 	defer cancel()
 	l := r.Peers.Link(leader)
 	if l == nil {
-		return outcome{}, bus.ErrLinkDown
+		return readResult{}, bus.ErrLinkDown
 	}
 	var e wire.Encoder
 	kind := rpc.Read
@@ -91,14 +91,14 @@ func (r *Reader) readAtLeader(ctx context.Context, leader string, changed <-chan
 	}
 	e.Uint(uint64(scope.Limit()))
 	fsm.AppendCalls(&e, calls)
-	appended := r.Index.AppendAsker(&e)
+	appended := r.Index.AppendRequester(&e)
 	if appended {
 		fsm.AppendNoTouch(&e, calls)
 	}
 	type result struct {
-		outcome
-		fates fsm.Fates
-		err   error
+		readResult
+		outcomes fsm.Fates
+		err      error
 	}
 	done := make(chan result, 1)
 	l.Send(kind, e.Buf, func(answer []byte, err error) {
@@ -108,7 +108,7 @@ func (r *Reader) readAtLeader(ctx context.Context, leader string, changed <-chan
 		if d.Left() > 0 {
 			o.runAt = readindex.DecodePoint(&d)
 		}
-		o.fates = fsm.ReadFates(&d)
+		o.outcomes = fsm.ReadFates(&d)
 		if d.Left() > 0 {
 			o.index = d.Uint()
 		}
@@ -117,12 +117,12 @@ func (r *Reader) readAtLeader(ctx context.Context, leader string, changed <-chan
 	})
 	select {
 	case o := <-done:
-		o.fates.Tell(calls)
-		return o.outcome, o.err
+		o.outcomes.Tell(calls)
+		return o.readResult, o.err
 	case <-changed:
-		return outcome{}, base.ErrNotLeader
+		return readResult{}, base.ErrNotLeader
 	case <-ctx.Done():
-		return outcome{}, ctx.Err()
+		return readResult{}, ctx.Err()
 	}
 }
 
@@ -135,7 +135,7 @@ func (r *Reader) handleReadOrIndex(fields *wire.Decoder) bus.RespondFunc {
 func (r *Reader) respondToRead(fields *wire.Decoder, applied uint64) bus.RespondFunc {
 	scope := fsm.ScopeOf(int(fields.Uint()))
 	calls := fsm.ReadCalls(fields)
-	from := readindex.ReadAsker(fields)
+	from := readindex.ReadRequester(fields)
 	from.Applied = applied
 	fsm.ReadNoTouch(fields, calls)
 	return func() ([]byte, error) {
@@ -144,12 +144,12 @@ func (r *Reader) respondToRead(fields *wire.Decoder, applied uint64) bus.Respond
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), r.CommitTimeout)
 		defer cancel()
-		fates := fsm.AskFates(calls)
-		got, err := r.readLeading(ctx, from, calls, scope)
+		outcomes := fsm.AskFates(calls)
+		got, err := r.readAsLeader(ctx, from, calls, scope)
 		var e wire.Encoder
 		fsm.AppendReplies(&e, got.replies)
 		got.runAt.Encode(&e)
-		fsm.AppendFates(&e, fates[:len(got.replies)])
+		fsm.AppendFates(&e, outcomes[:len(got.replies)])
 		e.Uint(got.index)
 		return e.Buf, err
 	}

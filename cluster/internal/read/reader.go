@@ -33,20 +33,20 @@ type Reader struct {
 // Deps holds the dependencies and settings of a Reader.
 type Deps struct {
 	*base.Env
-	Bus       *bus.Bus
-	Peers     *bus.Peers
-	Group     *consensus.Group
-	Leader    *route.Leader
-	Distance  *route.Distance
-	Replica   *replica.Replica
-	Standings *standing.Tracker
-	Clocks    Clock
-	Transport Pacer
-	Proposer  Proposer
-	Index     *readindex.Index
-	Machine   *fsm.Machine
-	Outbox    *outbox.Outbox
-	Seeded    bool // whether a new cluster starts from a backup: see cluster.Config.Seed
+	Bus        *bus.Bus
+	Peers      *bus.Peers
+	Group      *consensus.Group
+	Leader     *route.Leader
+	Distance   *route.Distance
+	Replica    *replica.Replica
+	PeerStatus *standing.Tracker
+	Clocks     Clock
+	Transport  Pacer
+	Proposer   Proposer
+	Index      *readindex.Index
+	Machine    *fsm.Machine
+	Outbox     *outbox.Outbox
+	Seeded     bool // whether a new cluster starts from a backup: see cluster.Config.Seed
 
 	// FirstUsers is the setting of the same name in cluster.Config.
 	FirstUsers *fsm.Users
@@ -89,7 +89,7 @@ func (r *Reader) Read(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope
 }
 
 // readResult holds either the replies of a read, or the read point at which a follower should run the read itself.
-type outcome struct {
+type readResult struct {
 	replies []fsm.Reply
 	index   uint64          // log index of the state that the replies come from; 0 if unknown
 	runAt   readindex.Point // read point at which the follower should run the read; zero if the read has run
@@ -104,16 +104,16 @@ func (r *Reader) ReadIndexed(ctx context.Context, calls []fsm.Call, scope fsm.Re
 	start := time.Now()
 	for {
 		leader, changed := r.Leader.Current()
-		var got outcome
+		var got readResult
 		err := error(outbox.ErrNoLeader)
 		switch {
 		case !r.Replica.Formed():
 			err = base.ErrNotFormed
 		case leader == r.NodeID:
-			got, err = r.readLeading(ctx, readindex.Asker{}, calls, scope)
+			got, err = r.readAsLeader(ctx, readindex.Requester{}, calls, scope)
 			r.Routes.Add(routes.LeaderRead, len(calls), len(got.replies))
 		case leader != "":
-			got, err = r.readFollowing(ctx, leader, changed, calls, scope)
+			got, err = r.readAsFollower(ctx, leader, changed, calls, scope)
 		}
 		if err == nil || base.IsUnstorable(err) {
 			return got.replies, got.index, err
@@ -148,26 +148,26 @@ func (r *Reader) ReadLocal(ctx context.Context, calls []fsm.Call, scope fsm.Read
 
 // readAsLeader runs read-only commands at the leader, for itself or for the follower from. It returns only the read
 // point if that follower can run the commands itself.
-func (r *Reader) readLeading(ctx context.Context, from readindex.Asker, calls []fsm.Call, scope fsm.ReadScope) (outcome, error) {
+func (r *Reader) readAsLeader(ctx context.Context, from readindex.Requester, calls []fsm.Call, scope fsm.ReadScope) (readResult, error) {
 	for {
-		point, reaches, err := r.Index.ForAsker(ctx, from)
+		point, readsLocally, err := r.Index.ForRequester(ctx, from)
 		if err != nil {
-			return outcome{}, err
+			return readResult{}, err
 		}
-		if reaches {
-			return outcome{runAt: point}, nil
+		if readsLocally {
+			return readResult{runAt: point}, nil
 		}
 		if err := r.waitApplied(ctx, point.Index, 0); err != nil {
-			return outcome{}, err
+			return readResult{}, err
 		}
 		replies, index, due := r.Machine.ReadIndexed(point.Now, rand.Uint64(), calls, scope)
 		if due == 0 {
-			return outcome{replies: replies, index: index}, nil
+			return readResult{replies: replies, index: index}, nil
 		}
 		// A command met a key whose deadline has passed, but which no entry has removed yet.
 		if refusal := r.Proposer.Refusal(); refusal != nil {
 			replies, err = r.readWithFullDisks(point.Now, calls, scope, refusal)
-			return outcome{replies: replies}, err
+			return readResult{replies: replies}, err
 		}
 		r.Proposer.WantReap()
 		// Bound the wait, because the key is no longer expired if the clocks are set back.
@@ -175,7 +175,7 @@ func (r *Reader) readLeading(ctx context.Context, from readindex.Asker, calls []
 		err = r.waitApplied(reaped, 0, due)
 		cancel()
 		if err != nil {
-			return outcome{}, err
+			return readResult{}, err
 		}
 	}
 }

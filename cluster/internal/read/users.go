@@ -60,7 +60,7 @@ func (r *Reader) LearnUsers(ctx context.Context) (caughtUp bool, err error) {
 // all other nodes instead, because its link to the leader may be the cause.
 func (r *Reader) askUsers() ([]byte, error) {
 	timeout := r.Scaled(readindex.Timeout)
-	if !r.Standings.LeftBehind() {
+	if !r.PeerStatus.LeftBehind() {
 		return r.Leader.Call(rpc.Users, nil, timeout)
 	}
 	ctx, cancel := context.WithTimeout(r.Ctx, timeout)

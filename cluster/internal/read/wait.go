@@ -28,7 +28,7 @@ func (r *Reader) Wait(ctx context.Context, wantHere, wantOthers int) (here, othe
 		return stored || s.Applied >= point.Index
 	}
 	for {
-		if own, err := r.Standings.Own(); err == nil && has(own) {
+		if own, err := r.PeerStatus.Own(); err == nil && has(own) {
 			here = 1
 		}
 		others = 0
@@ -36,7 +36,7 @@ func (r *Reader) Wait(ctx context.Context, wantHere, wantOthers int) (here, othe
 		if wantOthers > majority {
 			r.Transport.Hurry(voters...)
 		}
-		round, cancel := context.WithTimeout(r.Ctx, r.Scaled(bus.ProbeTimeout))
+		round, cancel := context.WithTimeout(r.Ctx, r.Scaled(bus.QueryTimeout))
 		for _, answer := range bus.CallAll(round, r.Peers.Links(voters), rpc.LogState, nil) {
 			if state, err := standing.Decode(answer); err == nil && has(state) {
 				others++

@@ -11,34 +11,34 @@ import (
 
 // batchers spreads reads over several batcher values so that their RPCs overlap. Between distant nodes, a read then
 // need not wait for the previous RPC to return before its own is sent.
-type lanes struct {
-	window func() int // returns how many RPCs may be in flight, which is the number of batchers in use
-	lanes  [overlap.MaxReads]batcher
+type batchers struct {
+	window   func() int // returns how many RPCs may be in flight, which is the number of batchers in use
+	batchers [overlap.MaxReads]batcher
 }
 
-func newLanes(window func() int, start func(done func(Point, error))) *lanes {
-	l := &lanes{window: window}
-	for i := range l.lanes {
-		l.lanes[i].start = start
+func newBatchers(window func() int, start func(done func(Point, error))) *batchers {
+	l := &batchers{window: window}
+	for i := range l.batchers {
+		l.batchers[i].start = start
 	}
 	return l
 }
 
 // confirm returns a read point from an RPC that is sent after the call. It uses an idle batcher, or else the one whose
 // RPC has been in flight longest.
-func (l *lanes) confirm(ctx context.Context) (Point, error) {
-	best := &l.lanes[0]
+func (l *batchers) confirm(ctx context.Context) (Point, error) {
+	best := &l.batchers[0]
 	for i := 1; i < l.window(); i++ {
-		if l.lanes[i].busySince().Before(best.busySince()) {
-			best = &l.lanes[i]
+		if l.batchers[i].busySince().Before(best.busySince()) {
+			best = &l.batchers[i]
 		}
 	}
 	return best.confirm(ctx)
 }
 
-func (l *lanes) abort(sentBefore time.Time, err error) {
-	for i := range l.lanes {
-		l.lanes[i].abort(sentBefore, err)
+func (l *batchers) abort(sentBefore time.Time, err error) {
+	for i := range l.batchers {
+		l.batchers[i].abort(sentBefore, err)
 	}
 }
 
@@ -54,7 +54,7 @@ type batcher struct {
 	waiting []chan result
 	spare   []chan result      // empty slice whose memory is reused for waiting
 	done    func(Point, error) // completes the in-flight RPC; nil if there is none
-	asked   time.Time          // when the in-flight RPC was sent
+	sentAt  time.Time          // when the in-flight RPC was sent
 }
 
 type result struct {
@@ -102,7 +102,7 @@ func (b *batcher) send() {
 			go b.sendNext(batch)
 		})
 	}
-	b.done, b.asked = done, time.Now()
+	b.done, b.sentAt = done, time.Now()
 	b.mu.Unlock()
 	b.start(done)
 }
@@ -125,14 +125,14 @@ func (b *batcher) busySince() time.Time {
 	if b.done == nil {
 		return time.Time{}
 	}
-	return b.asked
+	return b.sentAt
 }
 
 // abort fails the reads of the in-flight RPC with err, unless that RPC was sent after sentBefore.
 func (b *batcher) abort(sentBefore time.Time, err error) {
 	b.mu.Lock()
 	done := b.done
-	if done == nil || b.asked.After(sentBefore) {
+	if done == nil || b.sentAt.After(sentBefore) {
 		b.mu.Unlock()
 		return
 	}

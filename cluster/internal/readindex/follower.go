@@ -31,7 +31,7 @@ func (x *Index) requestReadIndex(done func(Point, error)) {
 		return
 	}
 	var e wire.Encoder
-	x.AppendAsker(&e)
+	x.AppendRequester(&e)
 	l.Send(rpc.ReadIndex, e.Buf, func(answer []byte, err error) {
 		d := wire.Decoder{Buf: answer}
 		point := DecodePoint(&d)
@@ -44,7 +44,7 @@ func (x *Index) requestReadIndex(done func(Point, error)) {
 
 // Requester identifies a follower that asks the leader for a read index, with the follower's term as of after its reads
 // arrived. It is zero for the leader's own reads, and for a node of an older version.
-type Asker struct {
+type Requester struct {
 	id      string
 	term    uint64
 	Applied uint64 // the follower's applied index, if it prefers to run the reads itself; otherwise 0
@@ -52,7 +52,7 @@ type Asker struct {
 
 // AppendRequester appends this node's id and current term to e, for ReadRequester. It appends nothing and returns false
 // if raft has not started.
-func (x *Index) AppendAsker(e *wire.Encoder) (appended bool) {
+func (x *Index) AppendRequester(e *wire.Encoder) (appended bool) {
 	r := x.Group.Raft()
 	if r != nil {
 		e.String(x.NodeID)
@@ -63,17 +63,17 @@ func (x *Index) AppendAsker(e *wire.Encoder) (appended bool) {
 
 // ReadRequester decodes what AppendRequester has written, and returns the zero Requester if the message has no more
 // fields.
-func ReadAsker(fields *wire.Decoder) Asker {
+func ReadRequester(fields *wire.Decoder) Requester {
 	if fields.Left() == 0 {
-		return Asker{}
+		return Requester{}
 	}
-	return Asker{id: fields.String(), term: fields.Uint()}
+	return Requester{id: fields.String(), term: fields.Uint()}
 }
 
 // AtLeader returns a read point at the leader, on behalf of from. Its index is committed, unless from.Applied is set:
 // see ForRequester.
-func (x *Index) AtLeader(ctx context.Context, from Asker) (Point, error) {
-	point, _, err := x.ForAsker(ctx, from)
+func (x *Index) AtLeader(ctx context.Context, from Requester) (Point, error) {
+	point, _, err := x.ForRequester(ctx, from)
 	return point, err
 }
 
@@ -81,7 +81,7 @@ func (x *Index) AtLeader(ctx context.Context, from Asker) (Point, error) {
 // call (see package offer). readsLocally reports that the requester has applied the point's index or is about to, and
 // should run the reads itself. Only then may the index be one that was merely offered and never commits; otherwise
 // ForRequester waits until the offers are resolved.
-func (x *Index) ForAsker(ctx context.Context, from Asker) (point Point, reaches bool, err error) {
+func (x *Index) ForRequester(ctx context.Context, from Requester) (point Point, readsLocally bool, err error) {
 	offers := x.Offers.Made()
 	point, err = x.confirmed(ctx, from)
 	if err != nil {
@@ -89,7 +89,7 @@ func (x *Index) ForAsker(ctx context.Context, from Asker) (point Point, reaches 
 	}
 	committed := point.Index
 	point.Index = max(committed, offers.Last())
-	keepsUp := offers.Reach(from.id, committed) && from.Applied+usualLag >= committed
+	keepsUp := offers.Covers(from.id, committed) && from.Applied+usualLag >= committed
 	commitsFirst := point.Index > committed && keepsUp
 	if from.Applied > 0 && (from.Applied >= point.Index || commitsFirst) {
 		return point, true, nil
@@ -99,7 +99,7 @@ func (x *Index) ForAsker(ctx context.Context, from Asker) (point Point, reaches 
 	}
 	ctx, cancel := x.Leader.UntilChange(ctx)
 	defer cancel()
-	if err := x.Offers.Settle(ctx, offers); err != nil {
+	if err := x.Offers.Resolve(ctx, offers); err != nil {
 		return Point{}, false, err
 	}
 	point.Index = x.Replica.LastCommand(x.Group.Raft())
@@ -112,7 +112,7 @@ const usualLag = 3
 
 // confirmed confirms that this node still leads, and returns a read point at the last command that it knows to be
 // committed. It asks a quorum, unless the requester's term already proves leadership.
-func (x *Index) confirmed(ctx context.Context, from Asker) (Point, error) {
+func (x *Index) confirmed(ctx context.Context, from Requester) (Point, error) {
 	if r := x.Group.Raft(); from.id != "" && x.isQuorumWith(r, from.id, from.term) {
 		return Point{x.Replica.LastCommand(r), x.Clocks.Now()}, nil
 	}
@@ -120,7 +120,7 @@ func (x *Index) confirmed(ctx context.Context, from Asker) (Point, error) {
 }
 
 func (x *Index) handleReadIndex(fields *wire.Decoder) bus.RespondFunc {
-	from := ReadAsker(fields)
+	from := ReadRequester(fields)
 	return func() ([]byte, error) {
 		if !x.Leader.IsSelf() {
 			return nil, base.ErrNotLeader

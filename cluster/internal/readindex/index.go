@@ -48,8 +48,8 @@ import (
 type Index struct {
 	Deps
 
-	quorumReads  *lanes        // used at the leader: batches the rounds that confirm its leadership
-	readIndexes  *lanes        // used at a follower: batches the read index requests to the leader
+	quorumReads  *batchers     // used at the leader: batches the rounds that confirm its leadership
+	readIndexes  *batchers     // used at a follower: batches the read index requests to the leader
 	roundNumber  atomic.Uint64 // counts the quorum rounds, to rotate which voters are asked first
 	knowsCommits atomic.Bool   // whether this node has caught up since its start, so raft's commit index is usable
 }
@@ -87,8 +87,8 @@ type Pacer interface {
 func New(deps Deps) *Index {
 	x := &Index{Deps: deps}
 	window := func() int { return x.Distance.Plan().Reads() }
-	x.quorumReads = newLanes(window, x.startQuorumRound)
-	x.readIndexes = newLanes(window, x.requestReadIndex)
+	x.quorumReads = newBatchers(window, x.startQuorumRound)
+	x.readIndexes = newBatchers(window, x.requestReadIndex)
 	x.Leader.OnChange(func() {
 		x.quorumReads.abort(time.Now(), base.ErrNotLeader)
 		x.readIndexes.abort(time.Now(), base.ErrNotLeader)
@@ -139,7 +139,7 @@ func (x *Index) Current(ctx context.Context) (Point, error) {
 		err := error(outbox.ErrNoLeader)
 		switch leader {
 		case x.NodeID:
-			point, err = x.AtLeader(ctx, Asker{})
+			point, err = x.AtLeader(ctx, Requester{})
 		case "":
 		default:
 			point, err = x.readIndexes.confirm(ctx)

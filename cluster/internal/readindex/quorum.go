@@ -69,7 +69,7 @@ func (x *Index) askQuorum(r consensus.Raft, term uint64, done func(Point, error)
 	// Ask only as many voters as a majority needs, and rotate among them from round to round.
 	first := int(x.roundNumber.Add(1)) % len(links)
 	links = slices.Concat(links[first:], links[:first])
-	round := quorumRound{term: term, timeout: x.Scaled(bus.ProbeTimeout), finish: finish, missing: need}
+	round := quorumRound{term: term, timeout: x.Scaled(bus.QueryTimeout), finish: finish, missing: need}
 	if x.Distance.Plan().Distant {
 		need = len(links) // between distant nodes, ask all voters and take the fastest responses
 	}
@@ -79,9 +79,9 @@ func (x *Index) askQuorum(r consensus.Raft, term uint64, done func(Point, error)
 // isQuorumWith reports whether a follower's read index request alone proves this node's leadership, so that no quorum
 // round is needed. The requester sends its term after its reads have arrived. If both nodes are in that term and
 // together a majority, no other node had been elected by then.
-func (x *Index) isQuorumWith(r consensus.Raft, asker string, term uint64) bool {
+func (x *Index) isQuorumWith(r consensus.Raft, requester string, term uint64) bool {
 	others, need := x.Group.OtherVoters()
-	isMajority := need == 1 && slices.Contains(others, asker)
+	isMajority := need == 1 && slices.Contains(others, requester)
 	leadsTerm := r != nil && r.State() == raft.Leader && r.CurrentTerm() == term
 	return isMajority && leadsTerm && x.Replica.AppliedTerm() == term
 }

@@ -49,7 +49,7 @@ func TestQuorumDecides(t *testing.T) {
 				rig.Start("n1")
 				command := rig.Commit(raft.LogCommand, fsm.AppendCheck(nil, 1))
 				rig.Commit(raft.LogBarrier, nil) // never reaches the machine, so no read may wait for it
-				point, err := x.AtLeader(t.Context(), Asker{})
+				point, err := x.AtLeader(t.Context(), Requester{})
 				if err != test.want {
 					t.Fatalf("got %v, want %v", err, test.want)
 				}
@@ -112,24 +112,24 @@ func TestFollowerAsksNextLeader(t *testing.T) {
 
 // A node that asks for a read index is a majority together with the leader, if both are voters of the same
 // term. A node of another term may have elected another leader already.
-func TestAskerIsQuorum(t *testing.T) {
+func TestRequesterIsQuorum(t *testing.T) {
 	for name, test := range map[string]struct {
 		voters  int
 		leader  string
 		ownTerm uint64
-		asker   Asker
+		asker   Requester
 		want    bool
 	}{
-		"a voter":         {3, "n1", term, Asker{id: "n2", term: term}, true},
-		"a voter of five": {5, "n1", term, Asker{id: "n2", term: term}, false},
-		"a voter that has elected another leader":    {3, "n1", term, Asker{id: "n2", term: term + 1}, false},
-		"a voter that does not know this leader yet": {3, "n1", term, Asker{id: "n2", term: term - 1}, false},
-		"a stranger":                              {3, "n1", term, Asker{id: "x", term: term}, false},
-		"the leader itself":                       {3, "n1", term, Asker{id: "n1", term: term}, false},
-		"a version that tells no term":            {3, "n1", term, Asker{}, false},
-		"at a node that does not lead":            {3, "n2", term, Asker{id: "n2", term: term}, false},
-		"at a leader that was just elected again": {3, "n1", term + 1, Asker{id: "n2", term: term + 1}, false},
-		"the same, from its last term":            {3, "n1", term + 1, Asker{id: "n2", term: term}, false},
+		"a voter":         {3, "n1", term, Requester{id: "n2", term: term}, true},
+		"a voter of five": {5, "n1", term, Requester{id: "n2", term: term}, false},
+		"a voter that has elected another leader":    {3, "n1", term, Requester{id: "n2", term: term + 1}, false},
+		"a voter that does not know this leader yet": {3, "n1", term, Requester{id: "n2", term: term - 1}, false},
+		"a stranger":                              {3, "n1", term, Requester{id: "x", term: term}, false},
+		"the leader itself":                       {3, "n1", term, Requester{id: "n1", term: term}, false},
+		"a version that tells no term":            {3, "n1", term, Requester{}, false},
+		"at a node that does not lead":            {3, "n2", term, Requester{id: "n2", term: term}, false},
+		"at a leader that was just elected again": {3, "n1", term + 1, Requester{id: "n2", term: term + 1}, false},
+		"the same, from its last term":            {3, "n1", term + 1, Requester{id: "n2", term: term}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			parttest.Run(t, test.voters, func(t *testing.T, rig *parttest.Rig) {
@@ -147,22 +147,22 @@ func TestAskerIsQuorum(t *testing.T) {
 // A follower may have answered an entry that it was offered. Only one that is about to apply it gets its index before it commits.
 func TestIndexIncludesOffers(t *testing.T) {
 	for name, test := range map[string]struct {
-		asker  Asker
+		asker  Requester
 		atOnce bool
 	}{
-		"the leader":                {Asker{}, false},
-		"the recipient":             {Asker{"n2", term, 1}, true},
-		"the recipient, for a WAIT": {Asker{"n2", term, 0}, false},
-		"another follower":          {Asker{"n3", term, 1}, false},
+		"the leader":                {Requester{}, false},
+		"the recipient":             {Requester{"n2", term, 1}, true},
+		"the recipient, for a WAIT": {Requester{"n2", term, 0}, false},
+		"another follower":          {Requester{"n3", term, 1}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			parttest.Run(t, 3, func(t *testing.T, rig *parttest.Rig) {
 				x := newIndex(rig)
 				rig.Others["n3"].Answer(rpc.Term, parttest.Numbers(term, 1))
 				rig.Start("n1")
-				rig.Offers.Behind(rig.Distant(2), &rig.Others["n2"].Says)
+				rig.Offers.OfferAfter(rig.Distant(2), &rig.Others["n2"].Says)
 				commit := time.AfterFunc(time.Second, func() { rig.Commit(raft.LogCommand, nil) })
-				point, reaches, err := x.ForAsker(t.Context(), test.asker)
+				point, reaches, err := x.ForRequester(t.Context(), test.asker)
 				atOnce := commit.Stop()
 				if err != nil || point.Index != 2 || atOnce != test.atOnce || reaches != atOnce {
 					t.Errorf("got %v, %v, %v; before the commit: %v", point, reaches, err, atOnce)
@@ -186,8 +186,8 @@ func TestTermEndsAfterConfirmation(t *testing.T) {
 		x := newIndex(rig)
 		x.Clocks = deposingClock{rig}
 		rig.Start("n1")
-		rig.Offers.Behind(rig.Distant(2), &rig.Others["n2"].Says)
-		if point, err := x.AtLeader(t.Context(), Asker{id: "n3", term: term}); err != base.ErrNotLeader {
+		rig.Offers.OfferAfter(rig.Distant(2), &rig.Others["n2"].Says)
+		if point, err := x.AtLeader(t.Context(), Requester{id: "n3", term: term}); err != base.ErrNotLeader {
 			t.Errorf("got %v, %v", point, err)
 		}
 	})

@@ -76,8 +76,8 @@ func decodeCheck(b []byte) (check, error) {
 // The leader waits for the other nodes' digests for digestTimeoutFactor times as long as its own digest took, plus
 // digestTimeout.
 const (
-	digestPatience = 4
-	digestTimeout  = 5 * time.Second
+	digestTimeoutFactor = 4
+	digestTimeout       = 5 * time.Second
 )
 
 // watchDigests runs on every node until it closes. While the node leads, it starts a divergence check whenever one is
@@ -121,7 +121,7 @@ func (q *Quarantine) Compare(r consensus.Raft) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(q.Ctx, digestPatience*time.Since(began)+q.Scaled(digestTimeout))
+	ctx, cancel := context.WithTimeout(q.Ctx, digestTimeoutFactor*time.Since(began)+q.Scaled(digestTimeout))
 	defer cancel()
 	sums := q.askDigests(ctx, c.index)
 	sums[q.NodeID] = own

@@ -38,16 +38,16 @@ const (
 
 	// After each chunk of the snapshot, the hashing pauses for digestPauseFactor times as long as the chunk took, but
 	// at most maxPause. Clients therefore compete for the CPU with at most one chunk at a time.
-	digestRest = 9
-	maxRest    = 50 * time.Millisecond
+	digestPauseFactor = 9
+	maxPause          = 50 * time.Millisecond
 
 	// digestIntervalFactor is the minimum time between two digests, as a multiple of the last digest's CPU time. It
 	// limits hashing to 1 % of a core.
-	digestShare = 100
+	digestIntervalFactor = 100
 
 	// maxWorkPerByte caps the time per byte of a chunk that counts as CPU time. A chunk that took longer has been
 	// waiting for a processor.
-	slowestByte = 100 * time.Nanosecond
+	maxWorkPerByte = 100 * time.Nanosecond
 )
 
 var errNoDigest = errors.New("this node has no digest of that index")
@@ -73,7 +73,7 @@ func (d *digests) freeze(index uint64) {
 func (d *digests) hash(s *fsm.Snapshot, result *digest) {
 	defer s.Release()
 	sum := sha1.New()
-	paced := &pacedWriter{to: sum, rest: digestRest, closing: d.Ctx.Done(), began: time.Now(), stop: d.MemoryShort}
+	paced := &pacedWriter{to: sum, pauseFactor: digestPauseFactor, closing: d.Ctx.Done(), began: time.Now(), stop: d.MemoryShort}
 	_, err := s.WriteTo(paced)
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -123,18 +123,18 @@ func (d *digests) find(index uint64) *digest {
 func (d *digests) due(interval time.Duration) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return !d.hashing && time.Since(d.last) >= max(interval, digestShare*d.cost)
+	return !d.hashing && time.Since(d.last) >= max(interval, digestIntervalFactor*d.cost)
 }
 
 // pacedWriter is a writer that pauses after each chunk, so that other work on the machine does not wait long for the
 // CPU.
 type pacedWriter struct {
-	to      io.Writer
-	rest    int // length of each pause as a multiple of the time that the chunk took; capped at maxPause
-	closing <-chan struct{}
-	stop    func() bool   // optional; if it returns true, Write fails with errNoDigest
-	began   time.Time     // when the work on the current chunk began
-	worked  time.Duration // estimated CPU time of all chunks so far
+	to          io.Writer
+	pauseFactor int // length of each pause as a multiple of the time that the chunk took; capped at maxPause
+	closing     <-chan struct{}
+	stop        func() bool   // optional; if it returns true, Write fails with errNoDigest
+	began       time.Time     // when the work on the current chunk began
+	worked      time.Duration // estimated CPU time of all chunks so far
 }
 
 func (p *pacedWriter) Write(piece []byte) (int, error) {
@@ -143,8 +143,8 @@ func (p *pacedWriter) Write(piece []byte) (int, error) {
 	}
 	n, err := p.to.Write(piece)
 	took := time.Since(p.began)
-	p.worked += min(took, time.Duration(len(piece))*slowestByte)
-	timer := time.NewTimer(min(time.Duration(p.rest)*took, maxRest))
+	p.worked += min(took, time.Duration(len(piece))*maxWorkPerByte)
+	timer := time.NewTimer(min(time.Duration(p.pauseFactor)*took, maxPause))
 	defer timer.Stop()
 	select {
 	case <-timer.C:

@@ -101,7 +101,7 @@ func (q *Quarantine) fetchState(leader string) (*fsm.Machine, error) {
 	defer conn.Close()
 	stop := context.AfterFunc(q.Ctx, func() { conn.Close() })
 	defer stop()
-	conn.Expect(q.Scaled(bus.WriteTimeout))
+	conn.SetIdleTimeout(q.Scaled(bus.WriteTimeout))
 	fresh := fsm.New()
 	return fresh, fresh.Restore(conn)
 }
@@ -110,7 +110,7 @@ func (q *Quarantine) fetchState(leader string) (*fsm.Machine, error) {
 func (q *Quarantine) sendState(conn net.Conn) error {
 	snapshot := q.Replica.Frozen()
 	defer snapshot.Release()
-	_, err := snapshot.WriteTo(&pacedWriter{to: conn, rest: 1, closing: q.Ctx.Done(), began: time.Now()})
+	_, err := snapshot.WriteTo(&pacedWriter{to: conn, pauseFactor: 1, closing: q.Ctx.Done(), began: time.Now()})
 	if err != nil {
 		q.Log.Warn("sending the state failed", "to", conn.RemoteAddr(), "error", err)
 		return err
@@ -139,6 +139,6 @@ func (q *Quarantine) acceptState(conn *bus.Conn, theirs bus.Hello, refused error
 	if err := q.Bus.AnswerHello(conn, theirs, refused); err != nil {
 		return err
 	}
-	conn.Expect(q.Scaled(bus.WriteTimeout))
+	conn.SetIdleTimeout(q.Scaled(bus.WriteTimeout))
 	return q.sendState(conn)
 }

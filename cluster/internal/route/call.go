@@ -11,7 +11,7 @@ import (
 )
 
 // RetryInterval is the pause before a failed RPC is sent to the same leader again.
-const Retry = 20 * time.Millisecond
+const RetryInterval = 20 * time.Millisecond
 
 // Call sends an RPC to the leader and waits for the response; if this node leads, it runs the handler directly. Call
 // gives up when the leader changes, because a frozen leader neither responds nor closes its link.
@@ -40,7 +40,7 @@ func (r *Leader) call(leader string, stop <-chan struct{}, kind byte, payload []
 
 // CallWithRetry has the leader carry out an idempotent RPC, and retries with each new leader until the commit timeout.
 // Its errors are fit for clients: a refusal becomes an ERR, and a timeout outbox.ErrUncertain.
-func (r *Leader) Tell(ctx context.Context, kind byte, payload []byte) error {
+func (r *Leader) CallWithRetry(ctx context.Context, kind byte, payload []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, r.CommitTimeout)
 	defer cancel()
 	for {
@@ -53,7 +53,7 @@ func (r *Leader) Tell(ctx context.Context, kind byte, payload []byte) error {
 		case errors.As(err, &refused):
 			return outbox.NewError("ERR", refused.Text)
 		}
-		if r.WaitChange(ctx, changed, Retry) != nil || r.IsClosing() {
+		if r.WaitChange(ctx, changed, RetryInterval) != nil || r.IsClosing() {
 			return outbox.ErrUncertain
 		}
 	}

@@ -50,8 +50,8 @@ func (r *Leader) Set(leader string) bool {
 	if !r.replace(leader) {
 		return false
 	}
-	for _, tell := range r.watchers {
-		tell()
+	for _, callback := range r.watchers {
+		callback()
 	}
 	return true
 }

@@ -38,7 +38,7 @@ const (
 	ReadOrIndex                        // Read that may return a read index in place of replies: applied index, then as Read
 	Snapshotting                       // stagger snapshots: nothing -> whether the node is taking a snapshot, or is about to
 	Round                              // run a round of latency probes: probe.Plan -> probe.Report
-	Trial                              // one exchange of a latency probe: response length, padding -> that many bytes
+	Probe                              // one exchange of a latency probe: response length, padding -> that many bytes
 	Appeal                             // ask a voter to seek leadership for the sender's agents: urgency -> nothing, once it has asked
 	Yield                              // like Lead, after an Appeal, but the leader may refuse: node id, urgency -> nothing
 	Resign                             // ask for a resigning leader's replacement: leader, term -> nothing, once a voter campaigns

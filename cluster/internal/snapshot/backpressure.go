@@ -10,7 +10,7 @@ const (
 
 	// maxApplyPause limits the total time for which one snapshot may keep a node from applying entries. Clients cannot
 	// wait for a disk that is slower than that.
-	longestPause = 3 * time.Second
+	maxApplyPause = 3 * time.Second
 )
 
 // AwaitMemory must be called before each entry is applied. It blocks while this node is short of memory and writing a
@@ -18,7 +18,7 @@ const (
 // memory with each key that it writes. Clients of other nodes notice the pause only if this node leads.
 func (s *Scheduler) AwaitMemory() {
 	if !s.holdsSnapshot.Load() {
-		s.pauseLeft = longestPause
+		s.pauseLeft = maxApplyPause
 		return
 	}
 	for s.pauseLeft > 0 && s.MemoryShort() && s.holdsSnapshot.Load() && !s.IsClosing() {

@@ -27,7 +27,7 @@ import (
 type Scheduler struct {
 	Deps
 
-	turn          base.Mutex                    // held while a snapshot is taken or installed, so that only one runs at a time
+	snapshotMu    base.Mutex                    // held while a snapshot is taken or installed, so that only one runs at a time
 	keepFrom      atomic.Pointer[func() uint64] // callback set by KeepLog; nil if there is none
 	claimed       atomic.Bool                   // whether this node has announced its next snapshot to the others: see claimTurn
 	effort        atomic.Int64                  // total replay cost, in bytes, of the entries applied since the start
@@ -38,10 +38,10 @@ type Scheduler struct {
 	mu sync.Mutex
 
 	// The next four fields describe the newest snapshot, and are guarded by mu.
-	last       time.Time // when the newest snapshot was taken
-	index      uint64    // index of the last entry in the newest snapshot
-	size       int64     // size of the newest snapshot in bytes
-	effortThen int64     // value of effort when the newest snapshot was taken
+	last             time.Time // when the newest snapshot was taken
+	index            uint64    // index of the last entry in the newest snapshot
+	size             int64     // size of the newest snapshot in bytes
+	effortAtSnapshot int64     // value of effort when the newest snapshot was taken
 
 	// The next four fields describe the latest attempt to take a snapshot, and are guarded by mu.
 	saving  bool
@@ -51,7 +51,7 @@ type Scheduler struct {
 
 	saves int // number of snapshots taken since the node started
 
-	places []place // samples of the log's growth, oldest first: see trailing
+	positions []logPosition // samples of the log's growth, oldest first: see trailing
 }
 
 // Deps holds the dependencies and settings of a Scheduler.
@@ -72,7 +72,7 @@ type Deps struct {
 
 // New returns a Scheduler, and registers its RPC handler with the bus.
 func New(deps Deps) *Scheduler {
-	s := &Scheduler{Deps: deps, turn: base.NewMutex()}
+	s := &Scheduler{Deps: deps, snapshotMu: base.NewMutex()}
 	s.Bus.Register(rpc.Snapshotting, bus.Inline, s.handleSnapshotting)
 	return s
 }
@@ -94,8 +94,8 @@ func (s *Scheduler) SetMemory(bytes int64) { s.memoryShare.Store(bytes) }
 // nothing if the node closes first. install must call stored once the leader's snapshot is on disk.
 func (s *Scheduler) Installing(install func(stored func())) {
 	select {
-	case s.turn <- struct{}{}:
-		defer s.turn.Unlock()
+	case s.snapshotMu <- struct{}{}:
+		defer s.snapshotMu.Unlock()
 		install(s.load)
 	case <-s.Ctx.Done():
 	}
@@ -130,7 +130,7 @@ func (s *Scheduler) run() {
 		case <-s.Ctx.Done():
 			return
 		}
-		s.notePlace()
+		s.notePosition()
 		wait -= snapshotInterval
 		if wait > 0 || !s.due() || s.Replica.Quarantined() {
 			continue
@@ -161,7 +161,7 @@ func (s *Scheduler) due() bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	applied, enough := s.effort.Load()-s.effortThen, s.enough()
+	applied, enough := s.effort.Load()-s.effortAtSnapshot, s.dueAfterBytes()
 	if s.Replica.Behind(s.Machine.Index()) {
 		enough *= 2
 	}
@@ -176,7 +176,7 @@ const logFactor = 4
 // dueAfterBytes returns after how many bytes of log the next snapshot is due: at least SnapshotBytes and the size of
 // the last snapshot, if memory allows. logFactor applies to at most SnapshotBytes of a large snapshot, because a
 // restart has to replay that log.
-func (s *Scheduler) enough() int64 {
+func (s *Scheduler) dueAfterBytes() int64 {
 	least := s.SnapshotBytes
 	return s.withinMemory(max(least, s.size, logFactor*min(s.size, least)))
 }
@@ -199,8 +199,8 @@ func (s *Scheduler) Save() error {
 	if s.Replica.Quarantined() {
 		return base.ErrDiverged
 	}
-	s.turn.Lock()
-	defer s.turn.Unlock()
+	s.snapshotMu.Lock()
+	defer s.snapshotMu.Unlock()
 	applied := s.effort.Load()
 	if err := s.setTrailing(r); err != nil {
 		return err
@@ -215,7 +215,7 @@ func (s *Scheduler) Save() error {
 	s.took = time.Since(s.began)
 	if err == nil {
 		s.saves++
-		s.effortThen, s.last = applied, time.Now()
+		s.effortAtSnapshot, s.last = applied, time.Now()
 	}
 	s.mu.Unlock()
 	s.load()

@@ -37,7 +37,7 @@ func TestLogBetweenSnapshots(t *testing.T) {
 	} {
 		s := &Scheduler{Deps: Deps{SnapshotBytes: 100}, size: test.size}
 		s.SetMemory(test.memory)
-		if got := s.enough(); got != test.want {
+		if got := s.dueAfterBytes(); got != test.want {
 			t.Errorf("%+v: got %d", test, got)
 		}
 	}

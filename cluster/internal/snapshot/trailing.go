@@ -8,7 +8,7 @@ func (s *Scheduler) KeepLog(from func() uint64) { s.keepFrom.Store(&from) }
 
 // logPosition pairs an applied log index with the total bytes of entries applied up to it, so that a size of log can be
 // converted to a number of entries.
-type place struct {
+type logPosition struct {
 	index uint64
 	bytes int64
 }
@@ -20,12 +20,12 @@ func (s *Scheduler) trailingBytes() int64 {
 
 // notePosition samples the applied index and byte count, if the log has grown by a sixteenth of trailingBytes since the
 // last sample.
-func (s *Scheduler) notePlace() {
+func (s *Scheduler) notePosition() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now := place{s.Machine.Index(), s.effort.Load()}
-	if last := len(s.places) - 1; last < 0 || now.bytes-s.places[last].bytes >= s.trailingBytes()/16 {
-		s.places = append(s.places, now)
+	now := logPosition{s.Machine.Index(), s.effort.Load()}
+	if last := len(s.positions) - 1; last < 0 || now.bytes-s.positions[last].bytes >= s.trailingBytes()/16 {
+		s.positions = append(s.positions, now)
 	}
 }
 
@@ -52,13 +52,13 @@ func (s *Scheduler) trailing(last uint64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	from := s.effort.Load() - s.trailingBytes()
-	for len(s.places) > 1 && s.places[1].bytes <= from {
-		s.places = s.places[1:]
+	for len(s.positions) > 1 && s.positions[1].bytes <= from {
+		s.positions = s.positions[1:]
 	}
-	if len(s.places) == 0 || s.places[0].bytes > from || s.places[0].index >= last {
+	if len(s.positions) == 0 || s.positions[0].bytes > from || s.positions[0].index >= last {
 		return wanted
 	}
-	return min(wanted, last-s.places[0].index)
+	return min(wanted, last-s.positions[0].index)
 }
 
 // setTrailing sets raft's TrailingLogs to the result of trailing. Raft counts those entries from the end of the log

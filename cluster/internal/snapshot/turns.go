@@ -23,8 +23,8 @@ const largeSnapshot = 32 << 20
 func (s *Scheduler) needsTurn() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	applied := s.effort.Load() - s.effortThen
-	return s.size >= largeSnapshot && applied < 2*s.enough()
+	applied := s.effort.Load() - s.effortAtSnapshot
+	return s.size >= largeSnapshot && applied < 2*s.dueAfterBytes()
 }
 
 // claimTurn reports whether this node may take a snapshot now, because no other voter that responds is taking one. A
@@ -33,7 +33,7 @@ func (s *Scheduler) needsTurn() bool {
 func (s *Scheduler) claimTurn() bool {
 	time.Sleep(rand.N(snapshotInterval)) // random delay, so that two nodes that have collided do not collide again
 	s.claimed.Store(true)
-	ctx, cancel := context.WithTimeout(s.Ctx, s.Scaled(bus.ProbeTimeout))
+	ctx, cancel := context.WithTimeout(s.Ctx, s.Scaled(bus.QueryTimeout))
 	defer cancel()
 	others, _ := s.Group.OtherVoters()
 	for _, answer := range bus.CallAll(ctx, s.Peers.Links(others), rpc.Snapshotting, nil) {
@@ -55,13 +55,13 @@ func (s *Scheduler) handleSnapshotting(*wire.Decoder) bus.RespondFunc {
 }
 
 // maxSyncPause bounds the pause after one fsync of a snapshot, since a stalled fsync says little about the next.
-const longestPace = time.Second
+const maxSyncPause = time.Second
 
 // pace is called after each fsync of a snapshot, with the bytes written so far and the duration of the fsync. Beyond
 // largeSnapshot, it pauses for that duration, so a slow disk gets longer pauses. A node that is short of memory does
 // not pause, because the snapshot keeps old values alive.
 func (s *Scheduler) pace(written int64, fsync time.Duration) {
 	if written > largeSnapshot && !s.MemoryShort() && !s.IsClosing() {
-		time.Sleep(min(fsync, longestPace))
+		time.Sleep(min(fsync, maxSyncPause))
 	}
 }

@@ -11,10 +11,10 @@ import (
 const (
 	// maxStandstill is how long a node that lacks entries may apply nothing, or hear no majority, before it counts as
 	// left behind. Together with the polling Interval it stays below three seconds.
-	stillFor = 1500 * time.Millisecond
+	maxStandstill = 1500 * time.Millisecond
 	// maxLag is how far, in time, a node that does apply entries may trail its peers before it counts as left behind.
-	longestLag = 5 * time.Second
-	maxGoals   = 64
+	maxLag     = 5 * time.Second
+	maxTargets = 64
 )
 
 // LeftBehind reports whether the cluster is making progress without this node, so that nothing may be answered on the
@@ -22,21 +22,21 @@ const (
 // applies them too slowly. A node that hears nothing from a whole majority must assume the same, unless it knows that
 // those nodes are down.
 func (t *Tracker) LeftBehind() bool {
-	still, lag := t.chase.behind(t.Machine.Index())
-	return still > t.Scaled(stillFor) || lag > t.Scaled(longestLag) || t.isCutOff()
+	still, lag := t.lagTracker.behind(t.Machine.Index())
+	return still > t.Scaled(maxStandstill) || lag > t.Scaled(maxLag) || t.isCutOff()
 }
 
 // isCutOff reports whether this node has lost its leader, and the voters that are unreachable or silent, but not known
 // to be down, could form a majority without it.
 func (t *Tracker) isCutOff() bool {
 	r := t.Group.Raft()
-	if r == nil || r.State() == raft.Leader || min(time.Since(r.LastContact()), time.Since(t.Started)) < t.Scaled(stillFor) {
+	if r == nil || r.State() == raft.Leader || min(time.Since(r.LastContact()), time.Since(t.Started)) < t.Scaled(maxStandstill) {
 		return false
 	}
 	others, need := t.Group.OtherVoters()
 	unknown := 0
 	for _, id := range others {
-		if l := t.Peers.Link(id); l == nil && t.Peers.IsOutOfReach(id) || l != nil && l.IsLate(t.Scaled(stillFor)) {
+		if l := t.Peers.Link(id); l == nil && t.Peers.IsOutOfReach(id) || l != nil && l.IsLate(t.Scaled(maxStandstill)) {
 			unknown++
 		}
 	}
@@ -52,45 +52,45 @@ func (t *Tracker) furthest() (applied uint64) {
 }
 
 // lagTracker measures for how long this node has trailed the log indexes that other members have applied.
-type chase struct {
+type lagTracker struct {
 	mu      sync.Mutex
-	goals   []Milestone // indexes that a peer has applied and this node has not, ascending, each with the time first seen
+	targets []Milestone // indexes that a peer has applied and this node has not, ascending, each with the time first seen
 	applied uint64
 	moved   time.Time // when this node's applied index was last seen to change
 }
 
 // saw records the highest index that other members have applied, theirs, and this node's own applied index. It drops
 // targets beyond theirs, because they may belong to another log history.
-func (c *chase) saw(theirs, own uint64) {
+func (c *lagTracker) saw(theirs, own uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advance(own)
-	c.goals = slices.DeleteFunc(c.goals, func(goal Milestone) bool { return goal.index > theirs })
-	switch last := len(c.goals) - 1; {
-	case theirs <= own, last >= 0 && theirs <= c.goals[last].index:
-	case len(c.goals) == maxGoals:
-		c.goals[last].index = theirs
+	c.targets = slices.DeleteFunc(c.targets, func(target Milestone) bool { return target.index > theirs })
+	switch last := len(c.targets) - 1; {
+	case theirs <= own, last >= 0 && theirs <= c.targets[last].index:
+	case len(c.targets) == maxTargets:
+		c.targets[last].index = theirs
 	default:
-		c.goals = append(c.goals, Milestone{at: time.Now(), index: theirs})
+		c.targets = append(c.targets, Milestone{at: time.Now(), index: theirs})
 	}
 }
 
-func (c *chase) advance(own uint64) {
+func (c *lagTracker) advance(own uint64) {
 	if own != c.applied {
 		c.applied, c.moved = own, time.Now()
-		c.goals = slices.DeleteFunc(c.goals, func(goal Milestone) bool { return goal.index <= own })
+		c.targets = slices.DeleteFunc(c.targets, func(target Milestone) bool { return target.index <= own })
 	}
 }
 
 // behind takes this node's applied index. lag is how long the node has lacked an entry that a peer has applied, and
 // still is the part of that time since the node last applied anything. Both are 0 if it lacks nothing.
-func (c *chase) behind(own uint64) (still, lag time.Duration) {
+func (c *lagTracker) behind(own uint64) (still, lag time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advance(own)
-	if len(c.goals) == 0 {
+	if len(c.targets) == 0 {
 		return 0, 0
 	}
-	lag = time.Since(c.goals[0].at)
+	lag = time.Since(c.targets[0].at)
 	return min(lag, time.Since(c.moved)), lag
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestChase(t *testing.T) {
+func TestLagTracker(t *testing.T) {
 	for name, test := range map[string]struct {
 		theirs, own []uint64 // second by second
 		still, lag  time.Duration
@@ -18,7 +18,7 @@ func TestChase(t *testing.T) {
 		"another history has gone":  {[]uint64{900, 900, 5}, []uint64{5, 5, 5}, 0, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var c chase
+			var c lagTracker
 			for i := range test.own {
 				time.Sleep(time.Second)
 				c.saw(test.theirs[i], test.own[i])

@@ -20,9 +20,9 @@ import (
 type Member struct {
 	mu       sync.Mutex
 	answered time.Time // when the member last answered; before its first answer, when the link was opened
-	answer   workAnswer
+	answer   statusAnswer
 	lag      uint64    // number of committed entries that the member had not applied at its last answer
-	owes     Milestone // oldest milestone that the member has not been seen to reach; zero if there is none
+	pending  Milestone // oldest milestone that the member has not been seen to reach; zero if there is none
 	reached  time.Time // time of the latest milestone that the member has reached
 }
 
@@ -32,10 +32,10 @@ func Of(l *bus.Link) *Member {
 }
 
 const (
-	answerLasts = 3 * Interval // how long an answer shows that a member is alive; one late answer changes nothing
+	answerTTL = 3 * Interval // how long an answer shows that a member is alive; one late answer changes nothing
 	// milestoneTTL is how long a reached milestone shows that a member stores entries. Under load, a member shows that
 	// it has reached a milestone only in the following answer.
-	milestoneLasts = 5 * Interval
+	milestoneTTL = 5 * Interval
 )
 
 // Milestone is a log index that was known to be committed at a certain time. A working member reaches it soon
@@ -54,14 +54,14 @@ func (m Milestone) ReachedBy(s LogState) bool {
 }
 
 // statusAnswer is the full answer to rpc.LogState: a node's LogState, and which members it cannot hear.
-type workAnswer struct {
+type statusAnswer struct {
 	LogState
 	unheard []string // ids of the members that do not answer the node; earlier releases neither send nor read the list
 }
 
-func decodeWorkAnswer(b []byte) (workAnswer, error) {
+func decodeStatusAnswer(b []byte) (statusAnswer, error) {
 	d := wire.Decoder{Buf: b}
-	a := workAnswer{LogState: readLogState(&d)}
+	a := statusAnswer{LogState: readLogState(&d)}
 	if d.Left() > 0 {
 		for range d.Count() {
 			a.unheard = append(a.unheard, d.String())
@@ -73,7 +73,7 @@ func decodeWorkAnswer(b []byte) (workAnswer, error) {
 // Saw records the member's answer to rpc.LogState, and reports whether the answer shows that the member has reached the
 // milestone latest.
 func (s *Member) Saw(answer []byte, latest Milestone) bool {
-	a, err := decodeWorkAnswer(answer)
+	a, err := decodeStatusAnswer(answer)
 	if err != nil {
 		return false
 	}
@@ -83,12 +83,12 @@ func (s *Member) Saw(answer []byte, latest Milestone) bool {
 	s.lag = latest.index - min(a.Applied, latest.index)
 	switch {
 	case latest.ReachedBy(a.LogState):
-		s.reached, s.owes = latest.at, Milestone{}
+		s.reached, s.pending = latest.at, Milestone{}
 		return true
-	case s.owes.at.IsZero():
-		s.owes = latest
-	case s.owes.ReachedBy(a.LogState):
-		s.reached, s.owes = s.owes.at, latest
+	case s.pending.at.IsZero():
+		s.pending = latest
+	case s.pending.ReachedBy(a.LogState):
+		s.reached, s.pending = s.pending.at, latest
 	}
 	return false
 }
@@ -102,14 +102,14 @@ func (s *Member) Missed(m Milestone) {
 		s.answered = time.Time{}
 	}
 	if s.reached.Before(m.at) {
-		s.reached, s.owes = time.Time{}, m
+		s.reached, s.pending = time.Time{}, m
 	}
 }
 
 func (s *Member) answers(env *base.Env) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return time.Since(s.answered) < env.Scaled(answerLasts)
+	return time.Since(s.answered) < env.Scaled(answerTTL)
 }
 
 // Overdue reports whether the member has stopped answering or storing entries. A newly connected member that has yet to
@@ -117,9 +117,9 @@ func (s *Member) answers(env *base.Env) bool {
 func (s *Member) Overdue(env *base.Env) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	owesLong := !s.owes.at.IsZero() && time.Since(s.owes.at) > env.Scaled(Interval)
-	silent := time.Since(s.answered) >= env.Scaled(answerLasts)
-	stuck := owesLong && time.Since(s.reached) >= env.Scaled(milestoneLasts)
+	pendingLong := !s.pending.at.IsZero() && time.Since(s.pending.at) > env.Scaled(Interval)
+	silent := time.Since(s.answered) >= env.Scaled(answerTTL)
+	stuck := pendingLong && time.Since(s.reached) >= env.Scaled(milestoneTTL)
 	return silent || stuck
 }
 
@@ -143,7 +143,7 @@ func (s *Member) Impaired() bool {
 func (s *Member) Describe(env *base.Env, m *health.Member) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	m.Linked, m.Answers = true, time.Since(s.answered) < env.Scaled(answerLasts)
-	m.Stores = time.Since(s.reached) < env.Scaled(milestoneLasts)
+	m.Linked, m.Answers = true, time.Since(s.answered) < env.Scaled(answerTTL)
+	m.Stores = time.Since(s.reached) < env.Scaled(milestoneTTL)
 	m.Unfit, m.Unheard, m.Lag = s.answer.Unfit, s.answer.unheard, s.lag
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // A log counts by its entries, not by its length, and work counts only for a while.
-func TestStanding(t *testing.T) {
+func TestMemberStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Member
 		for i, step := range []struct {

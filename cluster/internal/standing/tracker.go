@@ -24,21 +24,21 @@ import (
 type Tracker struct {
 	Deps
 
-	chase    chase
-	watching sync.WaitGroup // tracks the polling and saving goroutines, which must end before the storage closes
+	lagTracker lagTracker
+	watching   sync.WaitGroup // tracks the polling and saving goroutines, which must end before the storage closes
 }
 
 // Deps lists the dependencies of a Tracker.
 type Deps struct {
 	*base.Env
-	Dir     *datadir.Dir
-	Bus     *bus.Bus
-	Peers   *bus.Peers
-	Group   *consensus.Group
-	Replica *replica.Replica
-	Forks   *fork.Guard
-	Machine *fsm.Machine
-	Witness *member.Witness
+	Dir          *datadir.Dir
+	Bus          *bus.Bus
+	Peers        *bus.Peers
+	Group        *consensus.Group
+	Replica      *replica.Replica
+	Forks        *fork.Guard
+	Machine      *fsm.Machine
+	CopyDetector *member.CopyDetector
 }
 
 // New returns a Tracker, and registers its messages with the bus.
@@ -52,18 +52,18 @@ func New(deps Deps) *Tracker {
 // Load restores the peers' high-water marks from disk into the CopyDetector. It must be called before any connection to
 // another node is opened.
 func (t *Tracker) Load() {
-	var marks map[string]member.Mark
-	if err := t.Dir.Storage.LoadPeers(&marks); err != nil {
+	var highWaterMarks map[string]member.HighWaterMark
+	if err := t.Dir.Storage.LoadPeers(&highWaterMarks); err != nil {
 		t.Log.Warn("log positions of the other members ignored; an old copy of one of them may go unnoticed", "error", err)
 	}
-	t.Witness.Load(marks)
+	t.CopyDetector.Load(highWaterMarks)
 }
 
 // Start begins to poll the other members and to save their log positions. Saving has its own goroutine, because a node
 // whose disk hangs must keep polling.
 func (t *Tracker) Start() {
 	t.watching.Go(func() { t.repeat(Interval, t.askPositions) })
-	t.watching.Go(func() { t.repeat(witnessSaves*Interval, t.savePositions) })
+	t.watching.Go(func() { t.repeat(intervalsPerSave*Interval, t.savePositions) })
 }
 
 // Close waits for the Tracker's goroutines and saves the log positions a last time. The node must be closing, and its
@@ -76,8 +76,8 @@ func (t *Tracker) Close() {
 }
 
 const (
-	Interval     = time.Second // time between two status polls of each member
-	witnessSaves = 5           // the peers' high-water marks are written to disk once in this many Intervals
+	Interval         = time.Second // time between two status polls of each member
+	intervalsPerSave = 5           // the peers' high-water marks are written to disk once in this many Intervals
 )
 
 func (t *Tracker) repeat(period time.Duration, do func()) {
@@ -100,11 +100,11 @@ func (t *Tracker) savePositions() {
 	if err := t.Dir.Storage.SaveCommitted(); err != nil {
 		t.LimitedLog.Warn("committed position not saved", "error", err)
 	}
-	marks := t.Witness.TakeUnsaved(t.Group.IsMember)
-	if marks == nil {
+	highWaterMarks := t.CopyDetector.TakeUnsaved(t.Group.IsMember)
+	if highWaterMarks == nil {
 		return
 	}
-	if err := t.Dir.Storage.SavePeers(marks); err != nil {
+	if err := t.Dir.Storage.SavePeers(highWaterMarks); err != nil {
 		t.LimitedLog.Warn("log positions of the other members not saved", "error", err)
 	}
 }
@@ -112,20 +112,20 @@ func (t *Tracker) savePositions() {
 // askPositions polls all connected members for their log state, and updates their peer status and high-water marks. The
 // leader also raises the high-water marks with each acknowledged entry: see transport.Transport.AppendEntries.
 func (t *Tracker) askPositions() {
-	ctx, cancel := context.WithTimeout(t.Ctx, t.Scaled(bus.ProbeTimeout))
+	ctx, cancel := context.WithTimeout(t.Ctx, t.Scaled(bus.QueryTimeout))
 	defer cancel()
-	t.chase.saw(t.furthest(), t.Machine.Index()) // updates the lag even if no member answers this poll
+	t.lagTracker.saw(t.furthest(), t.Machine.Index()) // updates the lag even if no member answers this poll
 	for l, answer := range bus.CallAll(ctx, t.Peers.AllLinks(), rpc.LogState, nil) {
 		state, err := Decode(answer)
 		if err != nil {
 			continue
 		}
 		Of(l).Saw(answer, t.Milestone())
-		t.chase.saw(t.furthest(), t.Machine.Index())
+		t.lagTracker.saw(t.furthest(), t.Machine.Index())
 		// A member with a conflicting log history runs from an old copy. What it commits there must not raise its
 		// high-water mark, or its right directory would be refused if the operator brought that back.
 		if own, _ := t.Dir.Storage.History(); !own.Contradicts(state.committed) {
-			t.Witness.Saw(l.Peer.NodeID, l.Peer.Directory, member.Progress{Term: state.Term, Applied: state.Applied, Committed: state.committed})
+			t.CopyDetector.Saw(l.Peer.NodeID, l.Peer.Directory, member.Progress{Term: state.Term, Applied: state.Applied, Committed: state.committed})
 		}
 	}
 }

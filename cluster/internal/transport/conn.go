@@ -12,23 +12,23 @@ import (
 // its last byte has arrived.
 type requestConn struct {
 	*bus.Conn
-	patience time.Duration
+	idleTimeout time.Duration
 }
 
 // minWriteRate, in bytes per second, is the slowest disk speed allowed for when the timeout of a large request is
 // extended.
-const slowestDisk = 4 << 20
+const minWriteRate = 4 << 20
 
 func (c *requestConn) SetDeadline(t time.Time) error {
-	c.patience = time.Until(t)
-	c.Expect(c.patience)
+	c.idleTimeout = time.Until(t)
+	c.SetIdleTimeout(c.idleTimeout)
 	return nil
 }
 
 func (c *requestConn) Write(b []byte) (int, error) {
 	if len(b) > 64<<10 {
-		c.patience += time.Duration(len(b)) * time.Second / slowestDisk
-		c.Expect(c.patience)
+		c.idleTimeout += time.Duration(len(b)) * time.Second / minWriteRate
+		c.SetIdleTimeout(c.idleTimeout)
 	}
 	return c.Conn.Write(b)
 }

@@ -40,8 +40,8 @@ func entrySenderOf(l *bus.Link) *entrySender {
 }
 
 const (
-	askAppend byte = 1 // an AppendEntries request; the only frame that gets a response
-	tellOffer byte = 2 // a commit offer (see package offer): the same payload, but no response
+	appendFrame byte = 1 // an AppendEntries request; the only frame that gets a response
+	offerFrame  byte = 2 // a commit offer (see package offer): the same payload, but no response
 
 	maxAppendBytes = 2 << 20 // maximum payload size of a frame on an entrySender's connection
 )
@@ -71,14 +71,14 @@ func (t *Transport) appendEntries(to *bus.Process, request *raft.AppendEntriesRe
 // offerCommit sends a commit offer (see package offer) directly after the request sent, if one may be made. An offer
 // goes only to the member's verified process, and only once that has accepted this term's log history.
 func (t *Transport) offerCommit(conn *entryConn, to *bus.Process, sent *raft.AppendEntriesRequest) {
-	if conn.boot != to.Boot || followedTerm(to).Load() != sent.Term {
+	if conn.boot != to.Boot || acceptedHistoryOf(to).Load() != sent.Term {
 		return
 	}
-	offer := t.Offers.Behind(sent, &to.Hello)
+	offer := t.Offers.OfferAfter(sent, &to.Hello)
 	if offer == nil {
 		return
 	}
-	if err := conn.write(tellOffer, offer, t.DeliveryTimeout()); err != nil {
+	if err := conn.write(offerFrame, offer, t.DeliveryTimeout()); err != nil {
 		conn.Close() // the next read or write on the connection reports the failure
 	}
 }
@@ -101,7 +101,7 @@ func (t *Transport) takeEntryConn(id string) (*bus.Link, *entryConn) {
 // heartbeats.
 func fitsEntryConn(request *raft.AppendEntriesRequest) bool {
 	const numbers = 128 // upper bound on the bytes of the numeric fields of a request or an entry
-	bytes := numbers + len(request.ID) + len(request.Addr) + len(*fork.OfferField(request))
+	bytes := numbers + len(request.ID) + len(request.Addr) + len(*fork.HistoryField(request))
 	for _, entry := range request.Entries {
 		bytes += numbers + len(entry.Data) + len(entry.Extensions)
 	}
@@ -161,7 +161,7 @@ func (s *entrySender) close() {
 
 // acceptEntries serves an accepted entry connection, passing its AppendEntries requests to raft until it breaks.
 func (t *Transport) acceptEntries(accepted *bus.Conn, theirs bus.Hello, refused error) error {
-	conn := t.streams.countRaft(accepted, theirs.Boot)
+	conn := t.streams.trackRaftConn(accepted, theirs.Boot)
 	defer conn.Close()
 	if refused == nil {
 		refused = t.streams.refuseRaft(theirs)
@@ -189,7 +189,7 @@ func newEntryConn(conn net.Conn) *entryConn {
 // ask sends an AppendEntries request without waiting for the response. It resets the connection's timeout, which
 // applies to this request and all earlier unanswered ones.
 func (c *entryConn) ask(request *raft.AppendEntriesRequest, timeout time.Duration) error {
-	return c.write(askAppend, request, timeout)
+	return c.write(appendFrame, request, timeout)
 }
 
 func (c *entryConn) write(kind byte, request *raft.AppendEntriesRequest, timeout time.Duration) error {
@@ -208,7 +208,7 @@ func (c *entryConn) response() (none raft.AppendEntriesResponse, err error) {
 func (c *entryConn) serve(ctx context.Context, to chan<- raft.RPC) error {
 	responses := make(chan raft.RPCResponse, 1)
 	for {
-		kind, err := c.receive(askAppend, tellOffer)
+		kind, err := c.receive(appendFrame, offerFrame)
 		if err != nil {
 			return err
 		}
@@ -223,7 +223,7 @@ func (c *entryConn) serve(ctx context.Context, to chan<- raft.RPC) error {
 		}
 		select {
 		case response := <-responses:
-			if kind == tellOffer {
+			if kind == offerFrame {
 				continue
 			}
 			if err := c.answer(response); err != nil {

@@ -28,7 +28,7 @@ func appendEntriesRequest(buf []byte, r *raft.AppendEntriesRequest) []byte {
 		e.Uint(uint64(entry.AppendedAt.Unix()))
 		e.Uint(uint64(entry.AppendedAt.Nanosecond()))
 	}
-	if field := *fork.OfferField(r); fork.IsOffer(field) { // the log history goes last, where earlier releases ignore it
+	if field := *fork.HistoryField(r); fork.HasHistory(field) { // the log history goes last, where earlier releases ignore it
 		e.Bytes(field)
 	}
 	return e.Buf
@@ -47,7 +47,7 @@ func decodeEntriesRequest(payload []byte) (*raft.AppendEntriesRequest, error) {
 		})
 	}
 	if d.Left() > 0 {
-		*fork.OfferField(r) = copyBytes(&d)
+		*fork.HistoryField(r) = copyBytes(&d)
 	}
 	return r, d.Err
 }

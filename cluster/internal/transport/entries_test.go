@@ -95,9 +95,9 @@ func testWrongEntries(t *testing.T, rig *parttest.Rig) {
 	request, _ := exampleAppend()
 	request.Term = maxNumber + 1
 	for name, frame := range map[string][]byte{
-		"malformed":    bus.AppendFrame(nil, askAppend, 0, []byte("x")),
+		"malformed":    bus.AppendFrame(nil, appendFrame, 0, []byte("x")),
 		"another kind": bus.AppendFrame(nil, bus.ResponseOK, 0, appendEntriesRequest(nil, request)),
-		"too long":     append(binary.BigEndian.AppendUint32(nil, maxAppendBytes+1), bus.AppendFrame(nil, askAppend, 0, nil)[4:]...),
+		"too long":     append(binary.BigEndian.AppendUint32(nil, maxAppendBytes+1), bus.AppendFrame(nil, appendFrame, 0, nil)[4:]...),
 	} {
 		raw, _, err := other.Bus.Dial(rpc.EntriesConn, address, "", 5*time.Second)
 		if err != nil {

@@ -132,7 +132,7 @@ func (f *filter) install(rpc raft.RPC, stored func()) {
 	case response := <-installed:
 		if result, ok := response.Response.(*raft.InstallSnapshotResponse); ok && result.Success {
 			request := rpc.Command.(*raft.InstallSnapshotRequest)
-			history, _ := fork.Offered(request.Leader)
+			history, _ := fork.DecodeHistory(request.Leader)
 			f.Dir.Storage.Installed(request.LastLogIndex, request.LastLogTerm, history)
 			stored()
 		}
@@ -149,7 +149,7 @@ func (f *filter) missedPromotion(candidate []byte, lastTerm, lastIndex uint64) b
 	if server, member := f.Group.Member(string(candidate)); member && server.Suffrage == raft.Voter {
 		return false
 	}
-	own, err := f.Standings.Own()
+	own, err := f.PeerStatus.Own()
 	return err == nil && own.Before(standing.LogState{LastTerm: lastTerm, LastIndex: lastIndex})
 }
 

@@ -27,20 +27,20 @@ type idling struct {
 
 // followerProgress is the state that idling attaches to the link to a follower.
 type followerProgress struct {
-	heard atomic.Int64 // time of the last heartbeat acknowledgement, in nanoseconds since Env.Started; 0 if none or failed
+	lastAck atomic.Int64 // time of the last heartbeat acknowledgement, in nanoseconds since Env.Started; 0 if none or failed
 }
 
 func progressOf(l *bus.Link) *followerProgress { return bus.Slot[followerProgress](&l.Slots, nil) }
 
 // heartbeatInterval returns raft's longest pause between a heartbeat's response and the next heartbeat. The shortest
 // pause is half as long.
-func (i *idling) beat() time.Duration { return i.ElectionTimeout / 5 }
+func (i *idling) heartbeatInterval() time.Duration { return i.ElectionTimeout / 5 }
 
 // sinceHeartbeatAck returns how long ago the follower on link l acknowledged a heartbeat, or consensus.Never if it did
 // not acknowledge the latest one.
-func (i *idling) unheard(l *bus.Link) time.Duration {
-	if heard := progressOf(l).heard.Load(); heard != 0 {
-		return time.Since(i.Started) - time.Duration(heard)
+func (i *idling) sinceHeartbeatAck(l *bus.Link) time.Duration {
+	if lastAck := progressOf(l).lastAck.Load(); lastAck != 0 {
+		return time.Since(i.Started) - time.Duration(lastAck)
 	}
 	return consensus.Never
 }
@@ -52,7 +52,7 @@ func (i *idling) alignHeartbeat(id string) {
 	if changed == nil || l == nil {
 		return
 	}
-	if wait := tick.Until(time.Now(), i.beat()); wait <= i.beat()/2 && i.unheard(l)+wait <= i.beat() {
+	if wait := tick.Until(time.Now(), i.heartbeatInterval()); wait <= i.heartbeatInterval()/2 && i.sinceHeartbeatAck(l)+wait <= i.heartbeatInterval() {
 		select {
 		case <-time.After(wait):
 		case <-*changed:
@@ -66,11 +66,11 @@ func (i *idling) alignHeartbeat(id string) {
 func (i *idling) heartbeat(id string, acknowledged bool) {
 	l := i.Peers.Link(id)
 	if l != nil && acknowledged {
-		progressOf(l).heard.Store(int64(time.Since(i.Started)))
+		progressOf(l).lastAck.Store(int64(time.Since(i.Started)))
 		return
 	}
 	if l != nil {
-		progressOf(l).heard.Store(0)
+		progressOf(l).lastAck.Store(0)
 	}
 	i.wake()
 }
@@ -94,7 +94,7 @@ func (i *idling) upToDate(id string, request *raft.AppendEntriesRequest) *bus.Li
 func (i *idling) withhold(l *bus.Link, request *raft.AppendEntriesRequest) (stale bool) {
 	for r := i.Group.Raft(); r.State() == raft.Leader && r.CurrentTerm() == request.Term; {
 		changed := i.next()
-		if i.unheard(l) > 3*i.beat()/2 {
+		if i.sinceHeartbeatAck(l) > 3*i.heartbeatInterval()/2 {
 			return true
 		}
 		if i.upToDate(l.Peer.NodeID, request) != l {
@@ -102,7 +102,7 @@ func (i *idling) withhold(l *bus.Link, request *raft.AppendEntriesRequest) (stal
 		}
 		select {
 		case <-changed:
-		case <-tick.Next(i.beat()):
+		case <-tick.Next(i.heartbeatInterval()):
 		case <-i.Ctx.Done():
 			return false
 		}

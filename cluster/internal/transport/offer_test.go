@@ -23,11 +23,11 @@ func TestRecipientOfOffer(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			parttest.Run(t, 3, func(t *testing.T, rig *parttest.Rig) {
 				rig.Start("n1")
-				transport := &Transport{Deps: Deps{Env: rig.Env, Offers: rig.Offers, Witness: &member.Witness{}}}
+				transport := &Transport{Deps: Deps{Env: rig.Env, Offers: rig.Offers, CopyDetector: &member.CopyDetector{}}}
 				to := &bus.Process{Hello: rig.Others["n2"].Says}
 				to.Directory = "d"
-				transport.Witness.Load(map[string]member.Mark{"n2": {Directory: "d"}})
-				followedTerm(to).Store(test.followed)
+				transport.CopyDetector.Load(map[string]member.HighWaterMark{"n2": {Directory: "d"}})
+				acceptedHistoryOf(to).Store(test.followed)
 				near, far := net.Pipe()
 				conn := newEntryConn(near)
 				conn.boot = test.boot
@@ -38,7 +38,7 @@ func TestRecipientOfOffer(t *testing.T) {
 				if sent, _ := io.ReadAll(far); (len(sent) > 0) != test.want {
 					t.Errorf("sent %q", sent)
 				}
-				if marks := transport.Witness.TakeUnsaved(func(string) bool { return true }); len(marks) > 0 {
+				if marks := transport.CopyDetector.TakeUnsaved(func(string) bool { return true }); len(marks) > 0 {
 					t.Errorf("the witness has %v", marks)
 				}
 			})

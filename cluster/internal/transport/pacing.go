@@ -27,8 +27,8 @@ func newPacing() *pacing {
 }
 
 const (
-	pacingDelay = 5 * time.Millisecond
-	neededFor   = 100 * time.Millisecond
+	pacingDelay   = 5 * time.Millisecond
+	hurryDuration = 100 * time.Millisecond
 
 	// Requests above these limits are not delayed: they gain little from more entries, and their follower may be
 	// catching up.
@@ -74,7 +74,7 @@ func (p *pacing) need(ids ...string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, id := range ids {
-		p.needed[id] = time.Now().Add(neededFor)
+		p.needed[id] = time.Now().Add(hurryDuration)
 		if end, ok := p.delayed[id]; ok {
 			end.Send()
 		}

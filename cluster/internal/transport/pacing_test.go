@@ -29,7 +29,7 @@ func testPacing(t *testing.T) {
 		{"a long entry", []*raft.Log{{Index: commitIndex, Data: make([]byte, maxPacedBytes+1)}}, nil, 0},
 		{"it is needed", committed, func(p *pacing) { p.need("a") }, 0},
 		{"another one is needed", committed, func(p *pacing) { p.need("b") }, pacingDelay},
-		{"it was needed some time ago", committed, func(p *pacing) { p.need("a"); time.Sleep(neededFor) }, pacingDelay},
+		{"it was needed some time ago", committed, func(p *pacing) { p.need("a"); time.Sleep(hurryDuration) }, pacingDelay},
 		{"it is needed meanwhile", committed, func(p *pacing) { soon(func() { p.need("a") }) }, time.Millisecond},
 		{"a request to another one fails", committed, func(p *pacing) { soon(p.endDelays) }, time.Millisecond},
 	} {

@@ -70,7 +70,7 @@ func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest, response *r
 		return nil, consensus.ErrPipelineEnded
 	}
 	t := p.transport
-	offered := len(request.Entries)
+	requested := len(request.Entries)
 	err := t.prepare(request)
 	if err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest, response *r
 	}
 	// End the pipeline if the follower has a backlog, which raft would send through a pipeline no faster than new
 	// entries arrive.
-	backlog := offered >= MaxAppendEntries || len(request.Entries) < offered
+	backlog := requested >= MaxAppendEntries || len(request.Entries) < requested
 	last := backlog || !t.Distance.Plan().Distant
 	if !last && p.send(call) {
 		return call, nil
@@ -105,7 +105,7 @@ func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest, response *r
 // an idle follower, or there is no connection.
 func (p *pipeline) send(call *appendCall) bool {
 	id, request := string(p.id), call.request
-	if !fitsEntryConn(request) || followedTerm(call.to).Load() != request.Term || p.transport.idling.upToDate(id, request) != nil {
+	if !fitsEntryConn(request) || acceptedHistoryOf(call.to).Load() != request.Term || p.transport.idling.upToDate(id, request) != nil {
 		return false
 	}
 	if p.conn == nil {

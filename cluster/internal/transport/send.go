@@ -42,7 +42,7 @@ func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, 
 	if err := t.Dir.Health.Unfit(); err != nil {
 		return err // an unfit node must not campaign, and without pre-votes raft does not
 	}
-	if t.defersElection() {
+	if t.holdsOffElection() {
 		return raft.ErrLeadershipLost
 	}
 	_, err := t.call(id, func(*bus.Process) error {
@@ -53,15 +53,15 @@ func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, 
 
 // holdOffTimeouts is for how many election timeouts a former leader leaves the election to the other voters. Raft's
 // timers may need two rounds.
-const deferredTimeouts = 5
+const holdOffTimeouts = 5
 
 // holdsOffElection reports whether this node should not campaign, because it led until recently and the other connected
 // voters are a majority without it. A leader that has lost its lease over lossy links has the longest log, so it would
 // often win again, and its clients would keep waiting.
-func (t *Transport) defersElection() bool {
+func (t *Transport) holdsOffElection() bool {
 	others, need := t.Group.OtherVoters()
 	led := t.lastHeartbeat.Load()
-	return led != nil && time.Since(*led) < deferredTimeouts*t.ElectionTimeout && len(t.Peers.Links(others)) > need
+	return led != nil && time.Since(*led) < holdOffTimeouts*t.ElectionTimeout && len(t.Peers.Links(others)) > need
 }
 
 // AppendEntries implements raft.Transport.
@@ -116,29 +116,31 @@ func (t *Transport) prepare(args *raft.AppendEntriesRequest) (err error) {
 // acknowledged records that a member's process has stored the entries of a request, so that an old copy of its data
 // directory can be recognized later.
 func (t *Transport) acknowledged(by *bus.Process, args *raft.AppendEntriesRequest) {
-	t.Witness.Saw(by.NodeID, by.Directory, member.Progress{Term: args.Term, Acked: args.PrevLogEntry + uint64(len(args.Entries))})
+	t.CopyDetector.Saw(by.NodeID, by.Directory, member.Progress{Term: args.Term, Acked: args.PrevLogEntry + uint64(len(args.Entries))})
 }
 
 // acceptedHistory is the last term in which a follower's process has accepted the history of this node's log: see
 // forkguard.EncodeHistory.
 type acceptedHistory struct{ atomic.Uint64 }
 
-func followedTerm(p *bus.Process) *acceptedHistory { return bus.Slot[acceptedHistory](&p.Slots, nil) }
+func acceptedHistoryOf(p *bus.Process) *acceptedHistory {
+	return bus.Slot[acceptedHistory](&p.Slots, nil)
+}
 
 // sendEntries sends an AppendEntries request, on the entrySender's connection if possible. It attaches the history of
 // this node's log, unless the process has already accepted that in this term.
 func (t *Transport) sendEntries(id raft.ServerID, target raft.ServerAddress, to *bus.Process, args raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse) error {
 	complete := false
-	if followedTerm(to).Load() != args.Term {
-		*fork.OfferField(&args), complete = fork.Offer(t.Dir.Storage, args.Term)
+	if acceptedHistoryOf(to).Load() != args.Term {
+		*fork.HistoryField(&args), complete = fork.EncodeHistory(t.Dir.Storage, args.Term)
 	}
 	sent, err := t.appendEntries(to, &args, resp)
 	if !sent {
 		err = t.NetworkTransport.AppendEntries(id, target, &args, resp)
 	}
 	if err == nil && resp.Success && complete {
-		followedTerm(to).Store(args.Term)
+		acceptedHistoryOf(to).Store(args.Term)
 	}
 	return err
 }
@@ -153,7 +155,7 @@ const maxRequestBytes = 32 << 20
 // InstallSnapshot implements raft.Transport.
 func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest,
 	resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	args.Leader, _ = fork.Offer(t.Dir.Storage, args.Term)
+	args.Leader, _ = fork.EncodeHistory(t.Dir.Storage, args.Term)
 	_, err := t.call(id, func(*bus.Process) error { return t.NetworkTransport.InstallSnapshot(id, target, args, resp, data) })
 	if err != nil {
 		if file, ok := data.(io.Closer); ok {

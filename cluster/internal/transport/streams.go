@@ -115,7 +115,7 @@ func (s *streams) acceptRaft(accepted *bus.Conn, theirs bus.Hello, refused error
 		accepted.Close()
 		return err
 	}
-	conn := s.countRaft(accepted, theirs.Boot)
+	conn := s.trackRaftConn(accepted, theirs.Boot)
 	select {
 	case s.accepted <- conn:
 		return nil
@@ -133,7 +133,7 @@ type raftConns struct {
 
 // trackRaftConn adds an accepted connection to the raftConns of the process boot, and returns a wrapper whose Close
 // removes it. Raft closes a connection only when everything that arrived on it is in the log.
-func (s *streams) countRaft(conn net.Conn, boot uint64) net.Conn {
+func (s *streams) trackRaftConn(conn net.Conn, boot uint64) net.Conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	conns := s.raftOf[boot]

@@ -61,21 +61,21 @@ type Transport struct {
 // Deps holds the dependencies of a Transport.
 type Deps struct {
 	*base.Env
-	Dir       *datadir.Dir
-	Address   *bus.Address
-	Bus       *bus.Bus
-	Peers     *bus.Peers
-	Group     *consensus.Group
-	Leader    *route.Leader
-	Distance  *route.Distance
-	Replica   *replica.Replica
-	Versions  *version.Tracker
-	Forks     *fork.Guard
-	Standings *standing.Tracker
-	Snapshots Snapshots
-	Offers    *offer.Ledger
-	Machine   *fsm.Machine
-	Witness   *member.Witness
+	Dir          *datadir.Dir
+	Address      *bus.Address
+	Bus          *bus.Bus
+	Peers        *bus.Peers
+	Group        *consensus.Group
+	Leader       *route.Leader
+	Distance     *route.Distance
+	Replica      *replica.Replica
+	Versions     *version.Tracker
+	Forks        *fork.Guard
+	PeerStatus   *standing.Tracker
+	Snapshots    Snapshots
+	Offers       *offer.Ledger
+	Machine      *fsm.Machine
+	CopyDetector *member.CopyDetector
 }
 
 // Snapshots keeps the installation of the leader's snapshot from overlapping with a snapshot that this node takes: see

@@ -14,37 +14,37 @@ import (
 // leader's verdicts, and is answered with a Report. Its encoding is:
 //
 //	term | exchanges | padding | count | { node | peer | latency ns | baseline ns | disk | rounds | degraded }
-type Order struct {
+type Plan struct {
 	Term      uint64 // the leader's term; 0 if the sender does not lead and only wants the report
 	Exchanges int    // round trips in the probe of each other voter; 0 requests no probes
-	Ballast   int    // bytes of padding in the first exchange of each probe
-	Cases     []pace.Case
+	Padding   int    // bytes of padding in the first exchange of each probe
+	Suspects  []pace.Suspect
 }
 
-func (o Order) encode() []byte {
+func (o Plan) encode() []byte {
 	var e wire.Encoder
 	e.Uint(o.Term)
 	e.Uint(uint64(o.Exchanges))
-	e.Uint(uint64(o.Ballast))
-	e.Uint(uint64(len(o.Cases)))
-	for _, c := range o.Cases {
+	e.Uint(uint64(o.Padding))
+	e.Uint(uint64(len(o.Suspects)))
+	for _, c := range o.Suspects {
 		e.String(c.Node)
 		e.String(c.Peer)
-		e.Uint(uint64(c.Takes))
-		e.Uint(uint64(c.Could))
+		e.Uint(uint64(c.Latency))
+		e.Uint(uint64(c.Baseline))
 		e.Bool(c.Disk)
 		e.Uint(uint64(c.Rounds))
-		e.Bool(c.Limps)
+		e.Bool(c.Degraded)
 	}
 	return e.Buf
 }
 
-func readOrder(d *wire.Decoder) Order {
-	o := Order{Term: d.Uint(), Exchanges: int(min(d.Uint(), pace.Exchanges)), Ballast: readBytes(d)}
+func readPlan(d *wire.Decoder) Plan {
+	o := Plan{Term: d.Uint(), Exchanges: int(min(d.Uint(), pace.Exchanges)), Padding: readBytes(d)}
 	for range d.Count() {
 		subject := pace.Subject{Node: d.String(), Peer: d.String()}
-		limp := pace.Limp{Subject: subject, Takes: readTime(d), Could: readTime(d), Disk: d.Bool()}
-		o.Cases = append(o.Cases, pace.Case{Limp: limp, Record: pace.Record{Rounds: uint16(d.Uint()), Limps: d.Bool()}})
+		slowdown := pace.Slowdown{Subject: subject, Latency: readTime(d), Baseline: readTime(d), Disk: d.Bool()}
+		o.Suspects = append(o.Suspects, pace.Suspect{Slowdown: slowdown, Record: pace.Record{Rounds: uint16(d.Uint()), Degraded: d.Bool()}})
 	}
 	return o
 }
@@ -70,9 +70,9 @@ func (r Report) encode() []byte {
 	e.Uint(uint64(r.Longest))
 	e.Uint(uint64(r.Disk))
 	e.Uint(uint64(len(r.Links)))
-	for id, takes := range r.Links {
+	for id, latency := range r.Links {
 		e.String(id)
-		e.Uint(uint64(takes))
+		e.Uint(uint64(latency))
 		e.Bool(slices.Contains(r.Late, id))
 	}
 	return e.Buf
@@ -95,7 +95,7 @@ func readReport(d *wire.Decoder) Report {
 	return r
 }
 
-func readBytes(d *wire.Decoder) int { return int(min(d.Uint(), pace.MaxBallast)) }
+func readBytes(d *wire.Decoder) int { return int(min(d.Uint(), pace.MaxPadding)) }
 
 // readTime decodes a duration and caps it at an hour, so that multiplying it cannot overflow.
 func readTime(d *wire.Decoder) time.Duration { return time.Duration(min(d.Uint(), uint64(time.Hour))) }

@@ -22,19 +22,19 @@ import (
 // With padding, the messages are large enough to expose a link that drops big packets. onlyNode means that the agent
 // has no other node to fail over to; if the link to the leader is degraded or slow to answer, this node then asks
 // another voter to take over leadership (see appeal).
-func (r *Runner) TryPath(ctx context.Context, ballast, onlyNode bool) error {
-	ctx, cancel := context.WithTimeout(ctx, r.Scaled(pace.Standstill))
+func (r *Runner) ProbePath(ctx context.Context, padding, onlyNode bool) error {
+	ctx, cancel := context.WithTimeout(ctx, r.Scaled(pace.StallThreshold))
 	defer cancel()
 	leader, changed := r.Leader.Current()
 	if onlyNode {
 		unusable := leader
-		if r.IsLimping(pace.Between(r.NodeID, leader)) {
+		if r.IsDegraded(pace.Between(r.NodeID, leader)) {
 			go r.appeal(unusable, false)
 		}
-		defer time.AfterFunc(r.Scaled(pace.Standstill)/3, func() { r.appeal(unusable, true) }).Stop()
+		defer time.AfterFunc(r.Scaled(pace.StallThreshold)/3, func() { r.appeal(unusable, true) }).Stop()
 	}
-	for !r.reaches(ctx, leader, changed, ballast) {
-		if r.Leader.WaitChange(ctx, changed, route.Retry) != nil {
+	for !r.reaches(ctx, leader, changed, padding) {
+		if r.Leader.WaitChange(ctx, changed, route.RetryInterval) != nil {
 			return outbox.ErrNoLeader
 		}
 		leader, changed = r.Leader.Current()
@@ -44,14 +44,14 @@ func (r *Runner) TryPath(ctx context.Context, ballast, onlyNode bool) error {
 
 // reaches reports whether one round trip succeeds to the leader or, if this node leads, to enough voters for a quorum.
 // It gives up when the leader changes or ctx ends.
-func (r *Runner) reaches(ctx context.Context, leader string, changed <-chan struct{}, ballast bool) bool {
+func (r *Runner) reaches(ctx context.Context, leader string, changed <-chan struct{}, padding bool) bool {
 	ids, need := r.Group.OtherVoters()
 	if leader != r.NodeID {
 		ids, need = []string{leader}, 1
 	}
 	outcomes := make(chan error, len(ids))
 	for _, id := range ids {
-		go func() { outcomes <- r.echo(ctx, id, ballast) }()
+		go func() { outcomes <- r.echo(ctx, id, padding) }()
 	}
 	for left := len(ids); need > 0 && left > 0; left-- {
 		select {
@@ -74,17 +74,17 @@ const maxEchoes = 256
 
 // echo performs one round trip to a member on behalf of an agent. Concurrent padded probes share a single exchange, so
 // that the probes of many agents cannot saturate a link.
-func (r *Runner) echo(ctx context.Context, id string, ballast bool) error {
+func (r *Runner) echo(ctx context.Context, id string, padding bool) error {
 	known, _ := r.echoes.LoadOrStore(id, semaphore.NewWeighted(maxEchoes))
-	places := known.(*semaphore.Weighted)
-	if err := places.Acquire(ctx, 1); err != nil {
+	slots := known.(*semaphore.Weighted)
+	if err := slots.Acquire(ctx, 1); err != nil {
 		return err
 	}
-	defer places.Release(1)
-	if !ballast {
+	defer slots.Release(1)
+	if !padding {
 		return r.exchange(r.forAgents, id, 0, 0)
 	}
-	_, err, _ := r.ballasted.Do(id, func() (any, error) { return nil, r.exchange(r.forAgents, id, pace.JumboBytes, pace.JumboBytes) })
+	_, err, _ := r.paddedEchoes.Do(id, func() (any, error) { return nil, r.exchange(r.forAgents, id, pace.JumboBytes, pace.JumboBytes) })
 	return err
 }
 
@@ -118,9 +118,9 @@ func (r *Runner) handleAppeal(fields *wire.Decoder) bus.RespondFunc {
 	urgent := fields.Bool()
 	return func() ([]byte, error) {
 		leader, _ := r.Leader.Current()
-		began, standstill := time.Now(), r.Scaled(pace.Standstill)
+		began, stallThreshold := time.Now(), r.Scaled(pace.StallThreshold)
 		err := r.exchange(r.forAgents, leader, pace.JumboBytes, pace.JumboBytes)
-		if err != nil || !pace.Stalled(standstill, time.Since(began), standstill) {
+		if err != nil || !pace.Stalled(stallThreshold, time.Since(began), stallThreshold) {
 			return nil, errNoBetter
 		}
 		var e wire.Encoder

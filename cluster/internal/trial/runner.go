@@ -30,17 +30,17 @@ type Runner struct {
 	// Separate connections for plans and reports, for the probes between voters, and for the probes on behalf of
 	// agents. A padded message that the network drops can block its connection for good, so these uses must not share
 	// one.
-	forRounds, forOrders, forAgents *bus.SideLinks
+	forRounds, forProbes, forAgents *bus.SideLinks
 
-	checking  atomic.Bool // a check that the data directory exists is running; a hung file system must block only one thread
-	echoes    sync.Map    // member id -> *semaphore.Weighted that bounds the exchanges on behalf of agents
-	appealing atomic.Bool
-	ballasted singleflight.Group // merges concurrent padded exchanges with the same member, keyed by its id
+	checking     atomic.Bool // a check that the data directory exists is running; a hung file system must block only one thread
+	echoes       sync.Map    // member id -> *semaphore.Weighted that bounds the exchanges on behalf of agents
+	appealing    atomic.Bool
+	paddedEchoes singleflight.Group // merges concurrent padded exchanges with the same member, keyed by its id
 
-	mu      sync.Mutex
-	gauges  map[string]*pace.Gauge // probe timer of the link to each other voter, by node id
-	cases   []pace.Case
-	ordered time.Time // when the last plan arrived, and with it the suspects
+	mu        sync.Mutex
+	timers    map[string]*pace.ProbeTimer // probe timer of the link to each other voter, by node id
+	suspects  []pace.Suspect
+	plannedAt time.Time // when the last plan arrived, and with it the suspects
 }
 
 // Deps lists the dependencies of a Runner.
@@ -55,21 +55,21 @@ type Deps struct {
 
 // New returns a Runner, and registers its messages with the bus.
 func New(deps Deps) *Runner {
-	r := &Runner{Deps: deps, forRounds: deps.Peers.Side(), forOrders: deps.Peers.Side(), forAgents: deps.Peers.Side()}
+	r := &Runner{Deps: deps, forRounds: deps.Peers.Side(), forProbes: deps.Peers.Side(), forAgents: deps.Peers.Side()}
 	r.Bus.Register(rpc.Disk, bus.Queued, r.handleDisk)
 	r.Bus.Register(rpc.Round, bus.Inline, r.handleRound)
-	r.Bus.Register(rpc.Trial, bus.Inline, handleTrial)
+	r.Bus.Register(rpc.Probe, bus.Inline, handleProbe)
 	r.Bus.Register(rpc.Appeal, bus.Waits, r.handleAppeal)
 	return r
 }
 
 // Round sends a plan to the voters in others, and executes it at this node too. It returns, by node id, this node's
 // report and the reports that arrive within an election timeout.
-func (r *Runner) Round(order Order, others []string) map[string]Report {
-	reports := map[string]Report{r.NodeID: r.follow(order)}
+func (r *Runner) Round(plan Plan, others []string) map[string]Report {
+	reports := map[string]Report{r.NodeID: r.execute(plan)}
 	answers := make(chan Report, len(others))
 	for _, id := range others {
-		go func() { answers <- r.ask(id, order) }()
+		go func() { answers <- r.ask(id, plan) }()
 	}
 	timeout := time.NewTimer(r.ElectionTimeout)
 	defer timeout.Stop()
@@ -87,7 +87,7 @@ func (r *Runner) Round(order Order, others []string) map[string]Report {
 }
 
 // ask sends a plan to one voter and returns its report. The report's Link is nil if no valid answer arrives.
-func (r *Runner) ask(id string, order Order) Report {
+func (r *Runner) ask(id string, plan Plan) Report {
 	l, err := r.forRounds.Open(id)
 	if err != nil {
 		return Report{}
@@ -96,7 +96,7 @@ func (r *Runner) ask(id string, order Order) Report {
 	if l.Peer.Supports() < fsm.VersionTrials {
 		kind = rpc.Disk
 	}
-	answer, err := r.forRounds.Call(id, kind, order.encode(), r.DeliveryTimeout())
+	answer, err := r.forRounds.Call(id, kind, plan.encode(), r.DeliveryTimeout())
 	fields := wire.Decoder{Buf: answer}
 	report := readReport(&fields)
 	if err == nil && fields.Err == nil {
@@ -106,40 +106,40 @@ func (r *Runner) ask(id string, order Order) Report {
 }
 
 func (r *Runner) handleRound(fields *wire.Decoder) bus.RespondFunc {
-	order := readOrder(fields)
-	return func() ([]byte, error) { return r.follow(order).encode(), nil }
+	plan := readPlan(fields)
+	return func() ([]byte, error) { return r.execute(plan).encode(), nil }
 }
 
 // execute returns this node's report with the results of earlier probes. Unless the plan's term is outdated, it also
 // stores the plan's suspects and starts its probes in the background.
-func (r *Runner) follow(order Order) Report {
+func (r *Runner) execute(plan Plan) Report {
 	report := Report{DiskReport: r.diskReport(), Gone: r.Dir.Health.Gone() != nil}
 	report.Row = pace.Row{Disk: r.Dir.Health.LatestWrites(), Links: map[string]time.Duration{}}
-	if own := r.Group.Raft(); own == nil || order.Term < own.CurrentTerm() {
+	if own := r.Group.Raft(); own == nil || plan.Term < own.CurrentTerm() {
 		return report
 	}
 	report.Longest = r.Bus.TakeLongest()
 	others, _ := r.Group.OtherVoters()
-	gauges := make(map[string]*pace.Gauge, len(others))
+	timers := make(map[string]*pace.ProbeTimer, len(others))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, id := range others {
-		g := r.gauges[id]
+		g := r.timers[id]
 		if g == nil {
-			g = &pace.Gauge{}
+			g = &pace.ProbeTimer{}
 		}
-		gauges[id] = g
-		report.Links[id] = g.Read()
-		if order.Exchanges > 0 || g.Owes() {
-			go g.Try(r.Ctx, max(order.Exchanges, 1), order.Ballast, func(ballast int) error {
-				return r.exchange(r.forOrders, id, ballast, 0)
+		timers[id] = g
+		report.Links[id] = g.Latency()
+		if plan.Exchanges > 0 || g.AwaitsReply() {
+			go g.Run(r.Ctx, max(plan.Exchanges, 1), plan.Padding, func(padding int) error {
+				return r.exchange(r.forProbes, id, padding, 0)
 			})
 		}
 		if l := r.Peers.Link(id); l != nil && l.IsLate(pace.Round/10) {
 			report.Late = append(report.Late, id)
 		}
 	}
-	r.gauges, r.cases, r.ordered = gauges, order.Cases, time.Now()
+	r.timers, r.suspects, r.plannedAt = timers, plan.Suspects, time.Now()
 	return report
 }
 
@@ -151,12 +151,12 @@ func (r *Runner) exchange(links *bus.SideLinks, id string, there, back int) erro
 	}
 	var e wire.Encoder
 	e.Uint(uint64(back))
-	_, err := links.Call(id, rpc.Trial, append(e.Buf, make([]byte, there)...), r.DeliveryTimeout())
+	_, err := links.Call(id, rpc.Probe, append(e.Buf, make([]byte, there)...), r.DeliveryTimeout())
 	return err
 }
 
-func handleTrial(fields *wire.Decoder) bus.RespondFunc {
-	wanted := min(fields.Uint(), pace.MaxBallast)
+func handleProbe(fields *wire.Decoder) bus.RespondFunc {
+	wanted := min(fields.Uint(), pace.MaxPadding)
 	return func() ([]byte, error) { return make([]byte, wanted), nil }
 }
 
@@ -183,23 +183,23 @@ func (r *Runner) diskReport() rpc.DiskReport {
 
 // verdictTTL is how long a node trusts the suspects in the leader's last plan. It is long enough to outlast an
 // election.
-const verdictLasts = 5 * time.Second
+const verdictTTL = 5 * time.Second
 
 // Suspects returns the recently slow nodes and links according to the leader, or nil if no plan has arrived within
 // verdictTTL. The caller must not modify the result.
-func (r *Runner) Cases() []pace.Case {
+func (r *Runner) Suspects() []pace.Suspect {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if time.Since(r.ordered) > r.Scaled(verdictLasts) {
+	if time.Since(r.plannedAt) > r.Scaled(verdictTTL) {
 		return nil
 	}
-	return r.cases
+	return r.suspects
 }
 
 // Degraded returns the nodes and links that the leader considers degraded.
-func (r *Runner) Limps() []pace.Limp { return pace.Verdict(r.Cases()) }
+func (r *Runner) Degraded() []pace.Slowdown { return pace.Verdict(r.Suspects()) }
 
 // IsDegraded reports whether the leader considers a node or link degraded.
-func (r *Runner) IsLimping(subject pace.Subject) bool {
-	return slices.ContainsFunc(r.Limps(), func(limp pace.Limp) bool { return limp.Subject == subject })
+func (r *Runner) IsDegraded(subject pace.Subject) bool {
+	return slices.ContainsFunc(r.Degraded(), func(slowdown pace.Slowdown) bool { return slowdown.Subject == subject })
 }

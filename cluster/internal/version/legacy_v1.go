@@ -9,7 +9,7 @@ func (t *Tracker) beforeFirstEntry() fsm.Version {
 	for _, id := range t.Group.MemberIDs() {
 		if id == t.NodeID {
 			v = min(v, t.Allowed())
-		} else if h := t.Peers.Said(id); h.NodeID != "" {
+		} else if h := t.Peers.LastHello(id); h.NodeID != "" {
 			v = min(v, h.Allows())
 		}
 	}

@@ -13,16 +13,16 @@ import (
 type forwarder struct {
 	*Deps
 
-	relay *relay
-	wake  base.Signal
+	batchSender *batchSender
+	wake        base.Signal
 
 	memory []byte // buffer that is reused for the encoded requests of each batch
 
-	mu       sync.Mutex
-	epoch    uint64 // incremented by reset, so that late answers do not change inFlight
-	inFlight int    // number of unanswered batches of the current generation
-	room     int    // the next batch is sent only while inFlight is at most this: see outbox.Batch.Room
-	delay    outbox.Delay
+	mu              sync.Mutex
+	generation      uint64 // incremented by reset, so that late answers do not change inFlight
+	inFlight        int    // number of unanswered batches of the current generation
+	allowedInFlight int    // the next batch is sent only while inFlight is at most this: see outbox.Batch.Room
+	delay           outbox.Delay
 }
 
 // reset stops counting the in-flight batches, so that the next one can be sent at once. It is called when the leader
@@ -30,7 +30,7 @@ type forwarder struct {
 func (f *forwarder) reset() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.epoch++
+	f.generation++
 	f.inFlight, f.delay = 0, outbox.Delay{}
 }
 
@@ -47,7 +47,7 @@ func (f *forwarder) run() {
 
 func (f *forwarder) send() {
 	f.mu.Lock()
-	epoch, full, last := f.epoch, f.inFlight > f.room, f.delay
+	generation, full, last := f.generation, f.inFlight > f.allowedInFlight, f.delay
 	f.mu.Unlock()
 	leader, _ := f.Leader.Current()
 	if leader == "" || leader == f.NodeID || full {
@@ -59,20 +59,20 @@ func (f *forwarder) send() {
 	}
 	limit := f.Distance.Plan().Batches()
 	last.WaitAtMost(limit.Linger, f.Outbox.WakeAt, f.wake)
-	b := f.take(epoch, limit.Window)
+	b := f.take(generation, limit.Window)
 	if b.ID == 0 {
 		return
 	}
 	start := time.Now()
-	f.relay.send(l, b, b.Numbers(), func(answer outbox.Answer, err error) { f.answered(b, epoch, start, answer, err) })
+	f.batchSender.send(l, b, b.Numbers(), func(answer outbox.Answer, err error) { f.answered(b, generation, start, answer, err) })
 }
 
 // take returns the next batch from the outbox, and counts it as in flight. It returns a batch with ID 0 if there is
 // nothing to send, or if the forwarder has been reset since the given generation.
-func (f *forwarder) take(epoch uint64, window int) outbox.Batch {
+func (f *forwarder) take(generation uint64, window int) outbox.Batch {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.epoch != epoch {
+	if f.generation != generation {
 		f.Outbox.WakeAt(1)
 		f.wake.Send()
 		return outbox.Batch{}
@@ -80,24 +80,24 @@ func (f *forwarder) take(epoch uint64, window int) outbox.Batch {
 	b := f.Outbox.Take(f.MaxEntryBytes, &f.memory)
 	if b.ID != 0 {
 		f.inFlight++
-		f.room = b.Room(window)
+		f.allowedInFlight = b.Room(window)
 	}
 	return b
 }
 
 // noteEnded counts a batch as no longer in flight, unless the forwarder has been reset since the generation in which it
 // was sent.
-func (f *forwarder) noteEnded(epoch uint64) {
+func (f *forwarder) noteEnded(generation uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.epoch == epoch {
+	if f.generation == generation {
 		f.inFlight--
 	}
 }
 
 // answered handles the result of a batch that was sent at start: it delivers the replies to the outbox, or schedules a
 // resend after an error.
-func (f *forwarder) answered(b outbox.Batch, epoch uint64, start time.Time, answer outbox.Answer, err error) {
+func (f *forwarder) answered(b outbox.Batch, generation uint64, start time.Time, answer outbox.Answer, err error) {
 	if err == nil {
 		f.Replica.NoteAnswered(answer.Index)
 		waiting := f.Outbox.WakeAt(1)
@@ -105,7 +105,7 @@ func (f *forwarder) answered(b outbox.Batch, epoch uint64, start time.Time, answ
 		f.mu.Lock()
 		f.delay.Answered(b.Senders()+waiting, start)
 		f.mu.Unlock()
-		f.noteEnded(epoch)
+		f.noteEnded(generation)
 		f.wake.Send()
 		return
 	}
@@ -116,5 +116,5 @@ func (f *forwarder) answered(b outbox.Batch, epoch uint64, start time.Time, answ
 	// batches if it has just lost leadership or does not know yet that it has won an election, so pause briefly for
 	// that news to arrive.
 	time.AfterFunc(2*time.Millisecond, func() { f.Outbox.Resend(b.ID) })
-	f.noteEnded(epoch)
+	f.noteEnded(generation)
 }

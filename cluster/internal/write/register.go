@@ -22,7 +22,7 @@ func (w *Writer) register() {
 			w.Outbox.Register(incarnation)
 			return
 		}
-		w.Leader.WaitChange(w.Ctx, changed, route.Retry)
+		w.Leader.WaitChange(w.Ctx, changed, route.RetryInterval)
 	}
 }
 

@@ -25,8 +25,8 @@ import (
 // Writer replicates the requests of this node's clients.
 type Writer struct {
 	Deps
-	relay     *relay
-	forwarder *forwarder
+	batchSender *batchSender
+	forwarder   *forwarder
 }
 
 // Deps holds the dependencies and settings of a Writer.
@@ -57,8 +57,8 @@ type Reader interface {
 
 // New returns a Writer, registers its RPC handlers with the bus, and starts timing out pending requests.
 func New(deps Deps) *Writer {
-	w := &Writer{Deps: deps, relay: &relay{routes: &deps.Routes, waiting: map[requestID]*relayed{}}}
-	w.forwarder = &forwarder{Deps: &w.Deps, relay: w.relay, wake: base.NewSignal()}
+	w := &Writer{Deps: deps, batchSender: &batchSender{routes: &deps.Routes, waiting: map[requestID]*inflightBatch{}}}
+	w.forwarder = &forwarder{Deps: &w.Deps, batchSender: w.batchSender, wake: base.NewSignal()}
 	w.Peers.OnLinkUp(func(*bus.Link) { w.forwarder.wake.Send() })
 	w.Leader.OnChange(w.resend)
 	go w.expireRequests() // requests must time out even before this node is a member
@@ -95,7 +95,7 @@ func (w *Writer) Write(ctx context.Context, group []fsm.Request, limit int) ([]f
 	if err != nil || len(replies) > 0 {
 		return replies, err
 	}
-	count, refusal, err := w.Screen(ctx, group, false)
+	count, refusal, err := w.ScreenVersion(ctx, group, false)
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +126,7 @@ func (w *Writer) Submit(leader string, batch outbox.Batch, numbers []uint64, don
 	if leader == w.NodeID {
 		w.Proposer.Submit(batch, done)
 	} else if l := w.Peers.Link(leader); l != nil {
-		w.relay.send(l, batch, numbers, done)
+		w.batchSender.send(l, batch, numbers, done)
 	} else {
 		done(outbox.Answer{}, outbox.ErrNoLeader)
 	}
@@ -136,7 +136,7 @@ func (w *Writer) Submit(leader string, batch outbox.Batch, numbers []uint64, don
 // entry that it has applied at index.
 func (w *Writer) Applied(index uint64, results []fsm.Result) {
 	w.Outbox.Applied(index, results, nil)
-	w.relay.applied(index, results)
+	w.batchSender.applied(index, results)
 	w.Distance.NoteApplied(len(results))
 }
 
@@ -166,7 +166,7 @@ func (w *Writer) SplitTouches(group []fsm.Request, limit int) (count int, logged
 //
 // The error is outbox.ErrNoLeader if this node cannot learn the current cluster version. It must not be turned into a
 // reply, because a resent request may already have run.
-func (w *Writer) Screen(ctx context.Context, group []fsm.Request, logsReads bool) (count int, refusal fsm.Reply, err error) {
+func (w *Writer) ScreenVersion(ctx context.Context, group []fsm.Request, logsReads bool) (count int, refusal fsm.Reply, err error) {
 	v := w.Versions.Current()
 	for i, r := range group {
 		if r.Read && !logsReads {

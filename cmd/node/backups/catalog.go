@@ -12,7 +12,7 @@ import (
 // catalog is the inventory of a destination: its backups, labels and archive segments. It is parsed from file names
 // alone.
 type catalog struct {
-	backups  []entry // sorted newest first
+	backups  []backupFile // sorted newest first
 	labels   []label
 	segments map[string][]segment // keyed by log chain id; each slice is sorted by the index at which a segment begins
 	// ends holds the segments that end markers name: see segment.endName.
@@ -49,18 +49,18 @@ func (d destination) catalog(ctx context.Context) (*catalog, error) {
 }
 
 func catalogOf(names []string) *catalog {
-	c := &catalog{backups: entriesOf(names), segments: map[string][]segment{}, names: names}
+	c := &catalog{backups: backupFilesOf(names), segments: map[string][]segment{}, names: names}
 	for _, name := range names {
 		if s, ok := parseSegment(name); ok {
-			c.segments[s.chain] = append(c.segments[s.chain], s)
+			c.segments[s.logChain] = append(c.segments[s.logChain], s)
 		} else if s, ok := parseEnd(name); ok {
 			c.ends = append(c.ends, s)
 		} else if l, ok := parseLabel(name); ok {
 			c.labels = append(c.labels, l)
 		}
 	}
-	for _, chain := range c.segments {
-		slices.SortFunc(chain, func(a, b segment) int { return cmp.Or(cmp.Compare(a.after, b.after), cmp.Compare(a.Index, b.Index)) })
+	for _, logChain := range c.segments {
+		slices.SortFunc(logChain, func(a, b segment) int { return cmp.Or(cmp.Compare(a.after, b.after), cmp.Compare(a.Index, b.Index)) })
 	}
 	return c
 }
@@ -68,8 +68,8 @@ func catalogOf(names []string) *catalog {
 // label returns the label of a backup. If the backup has none (release 0.1.0 writes no labels), it returns a label
 // derived from the backup's name, and false. Attempts within the same second produce several labels for one name; the
 // label with the highest index describes the stored file.
-func (c *catalog) label(e entry) (_ label, found bool) {
-	best := label{backup: e, chain: noChain, Position: Position{Time: e.at}, watch: maxWatchInterval}
+func (c *catalog) label(e backupFile) (_ label, found bool) {
+	best := label{backup: e, logChain: noLogChain, Position: Position{Time: e.at}, watchInterval: maxWatchInterval}
 	for _, l := range c.labels {
 		if l.backup.name == e.name && l.Index >= best.Index {
 			best, found = l, true
@@ -81,12 +81,12 @@ func (c *catalog) label(e entry) (_ label, found bool) {
 // contiguousSegments returns the longest sequence of segments that continues the log after index without a gap.
 // logChain holds the sorted segments of one log chain. They may overlap, if a new leader did not know of its
 // predecessor's last segment.
-func follow(chain []segment, index uint64) (path []segment) {
+func contiguousSegments(logChain []segment, index uint64) (path []segment) {
 	for {
 		var best segment
-		for ; len(chain) > 0 && chain[0].after <= index; chain = chain[1:] {
-			if chain[0].Index > best.Index {
-				best = chain[0]
+		for ; len(logChain) > 0 && logChain[0].after <= index; logChain = logChain[1:] {
+			if logChain[0].Index > best.Index {
+				best = logChain[0]
 			}
 		}
 		if best.Index <= index {
@@ -99,22 +99,22 @@ func follow(chain []segment, index uint64) (path []segment) {
 
 // unchangedUntil returns the last position at which the labelled backup alone is the cluster's state: the index of its
 // last entry, and the time at which the backup was made, because no entry was applied in between.
-func (l label) still() Position { return Position{l.Index, later(l.Time, l.backup.at)} }
+func (l label) unchangedUntil() Position { return Position{l.Index, later(l.Time, l.backup.at)} }
 
 // reach returns the latest position that can be restored from the labelled backup and the segments that follow it.
 func (c *catalog) reach(l label) Position {
-	p := l.still()
-	for _, s := range follow(c.segments[l.chain], l.Index) {
+	p := l.unchangedUntil()
+	for _, s := range contiguousSegments(c.segments[l.logChain], l.Index) {
 		p = Position{s.Index, later(p.Time, s.Time)}
 	}
 	return p
 }
 
 // end returns the last position that a log chain is known to have reached, according to its segments and end markers.
-func (c *catalog) end(chain string) (last Position) {
-	for _, segments := range [][]segment{c.segments[chain], c.ends} {
+func (c *catalog) end(logChain string) (last Position) {
+	for _, segments := range [][]segment{c.segments[logChain], c.ends} {
 		for _, s := range segments {
-			if s.chain == chain && s.Index > last.Index {
+			if s.logChain == logChain && s.Index > last.Index {
 				last = s.Position
 			}
 		}
@@ -125,9 +125,9 @@ func (c *catalog) end(chain string) (last Position) {
 // retainedUntil returns the index up to which archive segments are retained together with the labelled backup. This is
 // the index of the next backup in the same log chain, even if that backup has been removed, or math.MaxUint64 if there
 // is no next backup.
-func (c *catalog) stretch(of label) (last uint64) {
+func (c *catalog) retainedUntil(of label) (last uint64) {
 	for _, l := range c.labels {
-		isNext := l.chain == of.chain && l.backup.number == of.backup.number+1
+		isNext := l.logChain == of.logChain && l.backup.number == of.backup.number+1
 		if isNext && l.backup.number <= c.backups[0].number && !c.hasFailed(l) {
 			last = max(last, l.Index)
 		}
@@ -142,12 +142,12 @@ func (c *catalog) hasFailed(l label) bool {
 }
 
 func (c *catalog) hasNumber(number int) bool {
-	return slices.ContainsFunc(c.backups, func(e entry) bool { return e.number == number })
+	return slices.ContainsFunc(c.backups, func(e backupFile) bool { return e.number == number })
 }
 
 // hasHole reports whether a segment is missing from the part of the archive that is retained with the labelled backup.
 func (c *catalog) hasHole(l label) bool {
-	return c.reach(l).Index < min(c.stretch(l), c.end(l.chain).Index)
+	return c.reach(l).Index < min(c.retainedUntil(l), c.end(l.logChain).Index)
 }
 
 // checkNewest looks for labels of backups that are newer than newest, the newest existing backup, and that a restore up
@@ -156,10 +156,10 @@ func (c *catalog) hasHole(l label) bool {
 // entries.
 func (c *catalog) checkNewest(newest label, reached uint64) (missing string, err error) {
 	for _, l := range c.labels {
-		if l.backup.number <= newest.backup.number || l.chain == newest.chain && l.Index <= reached {
+		if l.backup.number <= newest.backup.number || l.logChain == newest.logChain && l.Index <= reached {
 			continue
 		}
-		if end := c.end(l.chain); l.chain != newest.chain && end.Index != 0 {
+		if end := c.end(l.logChain); l.logChain != newest.logChain && end.Index != 0 {
 			return "", fmt.Errorf("the archive goes on to %v, but its backup %s is not finished, or has been removed", end, l.backup.name)
 		}
 		missing = l.backup.name
@@ -184,15 +184,15 @@ func (w Window) has(p Point) bool { return p.compare(w.From) >= 0 && p.compare(w
 
 // windows returns the restorable ranges of the log, oldest first. Backups share a window if the archive connects them.
 func (c *catalog) windows() (all []Window) {
-	chain := noChain
+	logChain := noLogChain
 	for _, e := range slices.Backward(c.backups) {
 		l, _ := c.label(e)
-		continues := l.chain != noChain && l.chain == chain && l.Index <= all[len(all)-1].To.Index
+		continues := l.logChain != noLogChain && l.logChain == logChain && l.Index <= all[len(all)-1].To.Index
 		if !continues {
 			all = append(all, Window{From: l.Position})
 		}
 		all[len(all)-1].To = c.reach(l)
-		chain = l.chain
+		logChain = l.logChain
 	}
 	return all
 }
@@ -203,7 +203,7 @@ func (c *catalog) unbrokenSince() (since Position) {
 	newest, _ := c.label(c.backups[0])
 	for i, e := range c.backups {
 		l, _ := c.label(e)
-		if l.chain != newest.chain || e.number < newest.backup.number-i || c.hasHole(l) {
+		if l.logChain != newest.logChain || e.number < newest.backup.number-i || c.hasHole(l) {
 			break
 		}
 		since = l.Position

@@ -196,7 +196,7 @@ func (s faultyStore) Put(ctx context.Context, name string, r io.Reader, size int
 	s.c.mu.Lock()
 	onPut := s.c.onPut
 	s.c.mu.Unlock()
-	if onPut == nil || !entryName.MatchString(name) {
+	if onPut == nil || !backupFileName.MatchString(name) {
 		return s.Store.Put(ctx, name, r, size)
 	}
 	return onPut(ctx, func(r io.Reader) error { return s.Store.Put(ctx, name, r, size) }, r)

@@ -73,9 +73,9 @@ func (d destination) list(ctx context.Context, folder, after string) ([]string, 
 }
 
 // listBackups returns the scheduled backups in the destination, newest first.
-func (d destination) entries(ctx context.Context) ([]entry, error) {
+func (d destination) listBackups(ctx context.Context) ([]backupFile, error) {
 	names, err := d.list(ctx, "", "")
-	return entriesOf(names), err
+	return backupFilesOf(names), err
 }
 
 // lacks reports whether a successful listing shows that the named backup does not exist. A failed GET cannot prove
@@ -111,7 +111,7 @@ func (d destination) putBytes(ctx context.Context, name string, data []byte) err
 // write streams a file of any size to the store. It encrypts the file for the recipient to, unless to is nil.
 func (d destination) write(ctx context.Context, name string, content func(io.Writer) (int64, error), to age.Recipient) error {
 	r, w := io.Pipe()
-	ctx, progress := watch(ctx, r)
+	ctx, progress := watchForStall(ctx, r)
 	defer progress.stop()
 	written := make(chan struct{})
 	go func() {
@@ -145,7 +145,7 @@ func encode(w io.Writer, content func(io.Writer) (int64, error), to age.Recipien
 // read fetches a file, decrypts it if necessary, and passes the plain text to load. It returns the file's stored size
 // in bytes.
 func (d destination) read(ctx context.Context, name string, load func(io.Reader) error) (size int64, err error) {
-	ctx, progress := watch(ctx, nil)
+	ctx, progress := watchForStall(ctx, nil)
 	defer progress.stop()
 	file, err := d.Get(ctx, name)
 	if err == nil {
@@ -162,7 +162,7 @@ func (d destination) read(ctx context.Context, name string, load func(io.Reader)
 // decode decrypts a stored file if necessary and passes the plain text to load. It distinguishes errors of the store,
 // which may be transient, from damage: an otherwise unclassified error about bytes that did arrive becomes
 // fsm.ErrDamagedBackup.
-func (d destination) decode(stored *watched, load func(io.Reader) error) error {
+func (d destination) decode(stored *stallReader, load func(io.Reader) error) error {
 	const magic = "age-encryption.org/"
 	in := bufio.NewReader(stored)
 	var plain io.Reader = in
@@ -205,7 +205,7 @@ func causeOr(ctx context.Context, err error) error {
 
 // stallReader wraps a reader, counts the bytes read, and cancels its context when nothing has been read for
 // stallTimeout.
-type watched struct {
+type stallReader struct {
 	r      io.Reader
 	bytes  int64
 	err    error // first read error other than io.EOF; every later Read returns it
@@ -214,12 +214,12 @@ type watched struct {
 	timer  *time.Timer
 }
 
-func watch(ctx context.Context, r io.Reader) (context.Context, *watched) {
+func watchForStall(ctx context.Context, r io.Reader) (context.Context, *stallReader) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	return ctx, &watched{r: r, ctx: ctx, cancel: cancel, timer: time.AfterFunc(stallTimeout, func() { cancel(errStalled) })}
+	return ctx, &stallReader{r: r, ctx: ctx, cancel: cancel, timer: time.AfterFunc(stallTimeout, func() { cancel(errStalled) })}
 }
 
-func (w *watched) Read(p []byte) (n int, err error) {
+func (w *stallReader) Read(p []byte) (n int, err error) {
 	if w.err == nil {
 		w.err = w.ctx.Err()
 	}
@@ -235,7 +235,7 @@ func (w *watched) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
-func (w *watched) stop() {
+func (w *stallReader) stop() {
 	w.timer.Stop()
 	w.cancel(nil)
 }

@@ -17,8 +17,8 @@ type manual struct {
 	succeeded []string // the last backups of clusters whose successors lack some of their writes
 
 	past     map[string]storedFile
-	backups  []entry           // that exist, the newest first
-	withKeys []entry           // of those
+	backups  []backupFile      // that exist, the newest first
+	withKeys []backupFile      // of those
 	labels   map[string]label  // by the name of every backup that has existed
 	next     map[string]uint64 // by the name of a backup, the index of the one that was made after it in its chain
 }
@@ -26,8 +26,8 @@ type manual struct {
 // read takes in what a destination has and has had.
 func (m *manual) read(files, past map[string]storedFile) {
 	m.past = past
-	m.backups = entriesOf(slices.Collect(maps.Keys(files)))
-	m.withKeys = slices.DeleteFunc(slices.Clone(m.backups), func(e entry) bool { return e.keys == 0 })
+	m.backups = backupFilesOf(slices.Collect(maps.Keys(files)))
+	m.withKeys = slices.DeleteFunc(slices.Clone(m.backups), func(e backupFile) bool { return e.keys == 0 })
 	m.labels = map[string]label{}
 	for _, name := range slices.Concat(slices.Collect(maps.Keys(files)), slices.Collect(maps.Keys(past))) {
 		l, ok := parseLabel(name)
@@ -39,7 +39,7 @@ func (m *manual) read(files, past map[string]storedFile) {
 	m.next = map[string]uint64{}
 	for _, e := range m.backups {
 		for _, l := range m.labels {
-			if l.chain == m.labels[e.name].chain && l.backup.number == e.number+1 {
+			if l.logChain == m.labels[e.name].logChain && l.backup.number == e.number+1 {
 				m.next[e.name] = max(m.next[e.name], l.Index)
 			}
 		}
@@ -53,13 +53,13 @@ func (m *manual) explain(name string, file storedFile) string {
 	l, isLabel := parseLabel(name)
 	s, isSegment := parseSegment(name)
 	end, isEnd := parseEnd(name)
-	isLitter := strings.HasSuffix(name, store.PartialSuffix) || claimName.MatchString(name)
+	isLeftover := strings.HasSuffix(name, store.PartialSuffix) || claimName.MatchString(name)
 	switch {
 	case isBackup && m.isRecent(e, m.backups):
 		return "recent backup"
 	case isBackup && m.isRecent(e, m.withKeys):
 		return "recent backup with keys"
-	case isBackup && e.keys > 0 && !m.hasBackup(func(later entry) bool { return later.number > e.number && 2*later.keys > e.keys }):
+	case isBackup && e.keys > 0 && !m.hasBackup(func(later backupFile) bool { return later.number > e.number && 2*later.keys > e.keys }):
 		return "backup kept for its keys"
 	case slices.Contains(m.succeeded, name):
 		return "backup kept for its writes"
@@ -71,9 +71,9 @@ func (m *manual) explain(name string, file storedFile) string {
 		return "log of a backup"
 	case isEnd && m.followsBackup(end):
 		return "end marker in the log of a backup"
-	case isLitter && age <= time.Hour:
+	case isLeftover && age <= time.Hour:
 		return "claim or partial file of the last hour"
-	case isLitter && time.Since(m.past[strings.TrimSuffix(name, refusedSuffix)].gone) <= checkDelay:
+	case isLeftover && time.Since(m.past[strings.TrimSuffix(name, refusedSuffix)].gone) <= checkDelay:
 		return "answer to a claim that has just been removed"
 	case age < m.lock:
 		return "locked"
@@ -81,17 +81,17 @@ func (m *manual) explain(name string, file storedFile) string {
 	return ""
 }
 
-func (m *manual) hasBackup(matches func(entry) bool) bool {
+func (m *manual) hasBackup(matches func(backupFile) bool) bool {
 	return slices.ContainsFunc(m.backups, matches)
 }
 
 func (m *manual) hasNumber(n int) bool {
-	return m.hasBackup(func(e entry) bool { return e.number == n })
+	return m.hasBackup(func(e backupFile) bool { return e.number == n })
 }
 
 // isRecent reports whether a backup is among the newest of some, or the last in one of their last intervals.
-func (m *manual) isRecent(e entry, among []entry) bool {
-	lasts := slices.CompactFunc(slices.Clone(among), func(a, b entry) bool { return a.at.Truncate(m.Every).Equal(b.at.Truncate(m.Every)) })
+func (m *manual) isRecent(e backupFile, among []backupFile) bool {
+	lasts := slices.CompactFunc(slices.Clone(among), func(a, b backupFile) bool { return a.at.Truncate(m.Every).Equal(b.at.Truncate(m.Every)) })
 	return slices.Contains(among[:min(m.Keep, len(among))], e) || slices.Contains(lasts[:min(m.Keep, len(lasts))], e)
 }
 
@@ -100,9 +100,9 @@ func (m *manual) followsBackup(s segment) bool {
 	if !s.Time.Before(m.labels[m.backups[0].name].Time) {
 		return true
 	}
-	return m.hasBackup(func(e entry) bool {
+	return m.hasBackup(func(e backupFile) bool {
 		own := m.labels[e.name]
 		next, hasNext := m.next[e.name]
-		return own.chain == s.chain && s.Index > own.Index && (!hasNext || s.after < next)
+		return own.logChain == s.logChain && s.Index > own.Index && (!hasNext || s.after < next)
 	})
 }

@@ -286,7 +286,7 @@ func (m *month) checkHistory(past map[string]storedFile) {
 		has[e.at.Truncate(m.manual.Every)] = true
 	}
 	oldest := time.Now().Truncate(m.manual.Every).Add(-time.Duration(m.manual.Keep-1) * m.manual.Every)
-	for _, e := range entriesOf(slices.Collect(maps.Keys(past))) {
+	for _, e := range backupFilesOf(slices.Collect(maps.Keys(past))) {
 		if !past[e.name].cut && !e.at.Before(oldest) && !has[e.at.Truncate(m.manual.Every)] {
 			m.t.Errorf("at %v the interval of %s has no backup left", time.Now(), e.name)
 		}

@@ -34,7 +34,7 @@ const (
 )
 
 // backupFile describes a scheduled backup, as parsed from its file name.
-type entry struct {
+type backupFile struct {
 	name   string
 	series string // id shared by the backups of a cluster and of all clusters recovered or restored from it
 	number int    // sequence number; it orders the backups of a series regardless of clocks
@@ -42,14 +42,14 @@ type entry struct {
 	keys   int
 }
 
-func (e entry) encrypted() bool { return strings.HasSuffix(e.name, encryptedSuffix) }
+func (e backupFile) encrypted() bool { return strings.HasSuffix(e.name, encryptedSuffix) }
 
 const (
 	timeLayout  = "20060102T150405Z"
 	clockLayout = "20060102T150405.000Z"
 )
 
-var entryName = regexp.MustCompile(`^holdfast-([0-9a-f]{8})-(\d{6,18})-(\d{8}T\d{6}Z)-(\d{1,18})keys\.rdb(\.age)?$`)
+var backupFileName = regexp.MustCompile(`^holdfast-([0-9a-f]{8})-(\d{6,18})-(\d{8}T\d{6}Z)-(\d{1,18})keys\.rdb(\.age)?$`)
 
 func seriesOf(clusterID string) string {
 	origin, _ := status.Lineage(clusterID)
@@ -64,59 +64,59 @@ func nameOf(series string, number int, at time.Time, keys int, encrypted bool) s
 	return name
 }
 
-func parseName(name string) (e entry, ok bool) {
-	m := entryName.FindStringSubmatch(name)
+func parseName(name string) (e backupFile, ok bool) {
+	m := backupFileName.FindStringSubmatch(name)
 	if m == nil {
-		return entry{}, false
+		return backupFile{}, false
 	}
 	at, err := time.Parse(timeLayout, m[3])
-	e = entry{name: name, series: m[1], at: at}
+	e = backupFile{name: name, series: m[1], at: at}
 	e.number, _ = strconv.Atoi(m[2]) // cannot fail: the pattern limits both numbers to 18 digits
 	e.keys, _ = strconv.Atoi(m[4])
 	return e, err == nil
 }
 
 // backupFilesOf returns the scheduled backups among the given file names, newest first.
-func entriesOf(names []string) (entries []entry) {
+func backupFilesOf(names []string) (backups []backupFile) {
 	for _, name := range names {
 		if e, ok := parseName(name); ok {
-			entries = append(entries, e)
+			backups = append(backups, e)
 		}
 	}
-	slices.SortFunc(entries, func(a, b entry) int { return cmp.Or(cmp.Compare(b.number, a.number), cmp.Compare(b.name, a.name)) })
-	return entries
+	slices.SortFunc(backups, func(a, b backupFile) int { return cmp.Or(cmp.Compare(b.number, a.number), cmp.Compare(b.name, a.name)) })
+	return backups
 }
 
 // foreign returns the newest backup that does not belong to the given series, and so was written by an unrelated
 // cluster.
-func foreign(entries []entry, series string) (entry, bool) {
-	i := slices.IndexFunc(entries, func(e entry) bool { return e.series != series })
+func foreign(backups []backupFile, series string) (backupFile, bool) {
+	i := slices.IndexFunc(backups, func(e backupFile) bool { return e.series != series })
 	if i < 0 {
-		return entry{}, false
+		return backupFile{}, false
 	}
-	return entries[i], true
+	return backups[i], true
 }
 
 // label is a marker file whose name records where a backup lies in the log. It is written before its backup. It is kept
 // after its backup has been removed for as long as the preceding backup exists, because it shows where that backup's
 // segments end.
 type label struct {
-	backup   entry
-	chain    string // id of the log chain whose segments can be replayed on the backup; noLogChain without an archive
+	backup   backupFile
+	logChain string // id of the log chain whose segments can be replayed on the backup; noLogChain without an archive
 	Position        // log position of the backup's snapshot
 
-	watch time.Duration // how often the cluster that wrote the backup checks for takeover claims
-	first bool          // the preceding backup is from another cluster and may have writes that this backup lacks
+	watchInterval time.Duration // how often the cluster that wrote the backup checks for takeover claims
+	first         bool          // the preceding backup is from another cluster and may have writes that this backup lacks
 }
 
 // noLogChain replaces the log chain id in the label of a backup that was made without a log archive.
-const noChain = "none"
+const noLogChain = "none"
 
 var labelName = regexp.MustCompile(`^labels/(.*)\.([0-9a-f]{16}|none)-(\d{1,19})-([\dT.]{19}Z)-(\d{1,2})s(-first)?$`)
 
 func (l label) name() string {
-	return fmt.Sprintf("%s%s.%s-%d-%s-%.0fs%s", labelFolder, l.backup.name, l.chain, l.Index, l.Time.UTC().Format(clockLayout),
-		l.watch.Seconds(), suffixIf(l.first, "-first"))
+	return fmt.Sprintf("%s%s.%s-%d-%s-%.0fs%s", labelFolder, l.backup.name, l.logChain, l.Index, l.Time.UTC().Format(clockLayout),
+		l.watchInterval.Seconds(), suffixIf(l.first, "-first"))
 }
 
 func suffixIf(wanted bool, suffix string) string {
@@ -132,20 +132,20 @@ func parseLabel(name string) (l label, ok bool) {
 		return label{}, false
 	}
 	l.backup, ok = parseName(m[1])
-	l.chain = m[2]
+	l.logChain = m[2]
 	l.first = m[6] != ""
 	l.Index, _ = strconv.ParseUint(m[3], 10, 64) // a parse error is caught below, by comparing the rebuilt name
 	l.Time, _ = time.Parse(clockLayout, m[4])
-	l.watch, _ = time.ParseDuration(m[5] + "s")
+	l.watchInterval, _ = time.ParseDuration(m[5] + "s")
 	return l, ok && l.name() == name
 }
 
 // segment describes one file of the log archive. The file holds the log entries with indexes in (after, Index].
 type segment struct {
-	chain     string // id of the log chain: an unbroken run of segments that one cluster wrote
+	logChain  string // id of the log chain: an unbroken run of segments that one cluster wrote
 	after     uint64
 	Position         // index of the last entry, and the latest timestamp of any entry in the segment
-	mark      uint32 // entryChecksum of the last entry
+	checksum  uint32 // entryChecksum of the last entry
 	flushes   bool
 	encrypted bool
 }
@@ -154,12 +154,12 @@ var segmentName = regexp.MustCompile(`^log/([0-9a-f]{16})-(\d{12,19})-after(\d{1
 
 // segmentsFrom returns the name after which to start a listing in order to get the segments of a log chain that end at
 // or after index. The log chain's earlier segments sort before this name.
-func segmentsFrom(chain string, index uint64) string {
-	return fmt.Sprintf("%s%s-%012d", logFolder, chain, index)
+func segmentsFrom(logChain string, index uint64) string {
+	return fmt.Sprintf("%s%s-%012d", logFolder, logChain, index)
 }
 
 func (s segment) name() string {
-	return fmt.Sprintf("%s-after%d-%s-%08x%s.zst%s", segmentsFrom(s.chain, s.Index), s.after, s.Time.UTC().Format(clockLayout), s.mark,
+	return fmt.Sprintf("%s-after%d-%s-%08x%s.zst%s", segmentsFrom(s.logChain, s.Index), s.after, s.Time.UTC().Format(clockLayout), s.checksum,
 		suffixIf(s.flushes, "-flush"), suffixIf(s.encrypted, encryptedSuffix))
 }
 
@@ -168,12 +168,12 @@ func parseSegment(name string) (s segment, ok bool) {
 	if m == nil {
 		return segment{}, false
 	}
-	s = segment{chain: m[1], flushes: m[6] != "", encrypted: m[7] != ""}
+	s = segment{logChain: m[1], flushes: m[6] != "", encrypted: m[7] != ""}
 	s.Index, _ = strconv.ParseUint(m[2], 10, 64) // a parse error is caught below, by comparing the rebuilt name
 	s.after, _ = strconv.ParseUint(m[3], 10, 64)
 	s.Time, _ = time.Parse(clockLayout, m[4])
-	mark, _ := strconv.ParseUint(m[5], 16, 32)
-	s.mark = uint32(mark)
+	checksum, _ := strconv.ParseUint(m[5], 16, 32)
+	s.checksum = uint32(checksum)
 	return s, s.after < s.Index && s.name() == name
 }
 

@@ -93,11 +93,11 @@ func (o *Overview) noteNewest(c *catalog, newest label) {
 // awaitsArchive reports whether the newest backup is in the same log chain as its predecessor, but the entries between
 // the two have not all been archived yet.
 func (c *catalog) awaitsArchive(newest label) bool {
-	if newest.chain == noChain || len(c.backups) < 2 {
+	if newest.logChain == noLogChain || len(c.backups) < 2 {
 		return false
 	}
 	before, _ := c.label(c.backups[1])
-	return before.chain == newest.chain && c.end(newest.chain).Index < newest.Index
+	return before.logChain == newest.logChain && c.end(newest.logChain).Index < newest.Index
 }
 
 func (o *Overview) readFlushes(ctx context.Context, d destination, c *catalog) error {

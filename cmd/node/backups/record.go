@@ -85,13 +85,13 @@ func RecordOf(node Settings) Record { return decodeSetting[Record](node, fsm.Bac
 
 // owns reports whether this cluster is still the destination's only writer: either there is no backup, or the record
 // names the newest backup and no clone of the cluster has been detected. backups must be sorted newest first.
-func (r Record) owns(entries []entry) bool {
-	return len(entries) == 0 || !r.Cloned && slices.Contains([]string{r.Name, r.Pending, r.Former, r.Follows}, entries[0].name)
+func (r Record) owns(backups []backupFile) bool {
+	return len(backups) == 0 || !r.Cloned && slices.Contains([]string{r.Name, r.Pending, r.Former, r.Follows}, backups[0].name)
 }
 
 // endLogChain ends the current log chain and records the gap with its reason. The archive then restarts from a new
 // backup.
-func (r *Record) endChain(why string) {
+func (r *Record) endLogChain(why string) {
 	if r.Log.ID != "" {
 		r.Gap = Incident{time.Now().UTC(), fmt.Sprintf("it ends at %s, since %.500s", FormatTime(r.Log.Time), why)}
 	}

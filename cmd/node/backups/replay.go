@@ -27,7 +27,7 @@ type State struct {
 	destination destination
 	segments    []segment // segments of the backup's log chain, except those found unreadable
 	end         Position  // last position that the backup's log chain is known to have reached
-	mark        uint32    // entryChecksum of the last replayed entry; 0 before the first
+	checksum    uint32    // entryChecksum of the last replayed entry; 0 before the first
 	damage      error     // error of the last unreadable segment; reset once another segment has been replayed
 	lastFlush   Flush
 	unlisted    bool                        // the backup may have an archive, but the destination has not been listed
@@ -36,16 +36,16 @@ type State struct {
 
 // attachArchive gives the state the segments of its backup's log chain, so that replay can apply them. base is the
 // backup's label.
-func (s *State) follow(c *catalog, base label) {
-	s.segments = slices.Clone(c.segments[base.chain])
-	s.end = c.end(base.chain)
+func (s *State) attachArchive(c *catalog, base label) {
+	s.segments = slices.Clone(c.segments[base.logChain])
+	s.end = c.end(base.logChain)
 }
 
 // replay applies archived entries up to the point until. passed reports that it stopped at an entry beyond that point.
 // If passed is false, replay ran out of usable segments, and State.fault tells whether that was before the end of the
 // archive.
 func (s *State) replay(ctx context.Context, until Point) (passed bool, err error) {
-	for f := range s.destination.readAhead(ctx, follow(s.segments, s.Index)) {
+	for f := range s.destination.readAhead(ctx, contiguousSegments(s.segments, s.Index)) {
 		if f.err == nil && !s.isContinuedBy(f) {
 			f.err = fmt.Errorf("%s: %w", s.destination.Address(f.name()), errOtherHistory)
 		}
@@ -74,20 +74,20 @@ func (s *State) replay(ctx context.Context, until Point) (passed bool, err error
 // isContinuedBy reports whether a fetched segment continues the state's history: it must contain or directly follow the
 // last applied entry, and have the same checksum for that entry. A checksum of 0 is unknown and matches any other.
 func (s *State) isContinuedBy(f fetched) bool {
-	mark := f.before
+	checksum := f.before
 	i := slices.IndexFunc(f.entries, func(a archived) bool { return a.index == s.Index })
 	if i >= 0 {
-		mark = markOf(f.entries[i].data)
+		checksum = entryChecksum(f.entries[i].data)
 	} else if f.after != s.Index {
 		return false
 	}
-	return mark == 0 || s.mark == 0 || mark == s.mark
+	return checksum == 0 || s.checksum == 0 || checksum == s.checksum
 }
 
 func (s *State) apply(entry archived) {
 	s.Machine.Apply(entry.index, entry.data)
 	s.Position = Position{entry.index, later(s.Time, entry.position().Time)}
-	s.mark = markOf(entry.data)
+	s.checksum = entryChecksum(entry.data)
 	s.Entries++
 	flushes := s.Machine.Flushes(entry.index - 1)
 	if len(flushes) > 0 {

@@ -152,7 +152,7 @@ func (r *Restore) Read(ctx context.Context) (*State, error) {
 		return nil, finalf("the label of %s is missing, so its archive cannot be found; nothing was restored. "+
 			"The latest restorable time is %v: name that file to restore it alone", r.destination.Address(name), state.Position)
 	case isBase && labelled:
-		state.follow(c, base)
+		state.attachArchive(c, base)
 	case isBase:
 		state.unlisted = r.name != "" && r.until.IsEnd()
 	}
@@ -184,7 +184,7 @@ func (r *Restore) catalog(ctx context.Context) (*catalog, error) {
 // that time lies just before the backup itself. If no restorable window contains the point, byNameTime returns a
 // Restore of that backup alone; in all other cases it returns r.
 func (r *Restore) byNameTime(c *catalog) *Restore {
-	i := slices.IndexFunc(c.backups, func(e entry) bool { return e.at.Equal(r.until.time) && (r.name == "" || r.name == e.name) })
+	i := slices.IndexFunc(c.backups, func(e backupFile) bool { return e.at.Equal(r.until.time) && (r.name == "" || r.name == e.name) })
 	if i < 0 || slices.ContainsFunc(c.windows(), func(w Window) bool { return w.has(r.until) }) {
 		return r
 	}
@@ -218,16 +218,16 @@ func (r *Restore) choose(c *catalog) (string, error) {
 			reaching = append(reaching, l)
 		}
 	}
-	chained := slices.DeleteFunc(slices.Clone(reaching), func(l label) bool { return l.chain == noChain })
-	if i := slices.IndexFunc(chained, func(l label) bool { return l.chain != chained[0].chain }); i >= 0 {
+	withArchive := slices.DeleteFunc(slices.Clone(reaching), func(l label) bool { return l.logChain == noLogChain })
+	if i := slices.IndexFunc(withArchive, func(l label) bool { return l.logChain != withArchive[0].logChain }); i >= 0 {
 		return "", finalf("%v is ambiguous, because a restored cluster reuses the indexes after its restore point: "+
 			"give a time, or also name the backup, %s or %s",
-			r.until, r.destination.Address(chained[0].backup.name), r.destination.Address(chained[i].backup.name))
+			r.until, r.destination.Address(withArchive[0].backup.name), r.destination.Address(withArchive[i].backup.name))
 	}
 	if len(earlier) == 0 {
 		return "", finalf("no backup is as old as %v: the earliest restorable time is %v", r.until, c.windows()[0].From)
 	}
-	return slices.Concat(chained, reaching, earlier)[0].backup.name, nil
+	return slices.Concat(withArchive, reaching, earlier)[0].backup.name, nil
 }
 
 func (r *Restore) load(ctx context.Context, name string) (state *State, isBase bool, err error) {
@@ -260,7 +260,7 @@ func (r *Restore) replay(ctx context.Context, state *State, c *catalog, base lab
 	if err != nil {
 		return err
 	}
-	reached := Position{state.Index, later(state.Time, base.still().Time)}
+	reached := Position{state.Index, later(state.Time, base.unchangedUntil().Time)}
 	if passed || r.until.compare(reached) <= 0 {
 		return nil
 	}
@@ -289,7 +289,7 @@ func (r *Restore) older(ctx context.Context, name string) string {
 		return fmt.Sprintf("Older backups are unknown: %v", err)
 	}
 	bad, scheduled := parseName(name)
-	i := slices.IndexFunc(c.backups, func(e entry) bool {
+	i := slices.IndexFunc(c.backups, func(e backupFile) bool {
 		return !scheduled || e.series == bad.series && (e.number < bad.number || e.number == bad.number && e.name < bad.name)
 	})
 	switch {

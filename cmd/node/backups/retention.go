@@ -25,7 +25,7 @@ func (c *catalog) protection(i int) string {
 	switch {
 	case slices.ContainsFunc(c.labels, func(l label) bool { return l.first && l.backup.number == e.number+1 }):
 		return keptForWrites
-	case i > 0 && e.keys > 0 && !slices.ContainsFunc(c.backups[:i], func(newer entry) bool { return 2*newer.keys > e.keys }):
+	case i > 0 && e.keys > 0 && !slices.ContainsFunc(c.backups[:i], func(newer backupFile) bool { return 2*newer.keys > e.keys }):
 		return keptForKeys
 	}
 	return ""
@@ -34,7 +34,7 @@ func (c *catalog) protection(i int) string {
 // recent returns the names of the backups to keep: the Keep newest, and the last backup of each of the Keep newest
 // intervals that have one. The second rule keeps backups outside the schedule from shortening the history. backups must
 // be sorted newest first.
-func (c Config) recent(backups []entry) map[string]bool {
+func (c Config) recent(backups []backupFile) map[string]bool {
 	names := map[string]bool{}
 	intervals := map[time.Time]bool{}
 	for i, e := range backups {
@@ -57,7 +57,7 @@ type surplus struct {
 // to only the backups that have keys, so that empty backups cannot displace them.
 func (c *catalog) surplusBackups(config Config) (files []surplus) {
 	recent := config.recent(c.backups)
-	recentWithKeys := config.recent(slices.DeleteFunc(slices.Clone(c.backups), func(e entry) bool { return e.keys == 0 }))
+	recentWithKeys := config.recent(slices.DeleteFunc(slices.Clone(c.backups), func(e backupFile) bool { return e.keys == 0 }))
 	for i, e := range slices.Backward(c.backups) {
 		if !recent[e.name] && !recentWithKeys[e.name] && c.protection(i) == "" {
 			files = append(files, surplus{e.name, e.at})
@@ -69,21 +69,21 @@ func (c *catalog) surplusBackups(config Config) (files []surplus) {
 // surplusLog returns the end markers, segments and labels that no retained backup needs. End markers precede segments
 // in the result.
 func (c *catalog) surplusLog() (files []surplus) {
-	type stretch struct {
-		chain       string
+	type logRange struct {
+		logChain    string
 		after, last uint64
 	}
-	var kept []stretch
+	var kept []logRange
 	for _, e := range c.backups {
 		l, _ := c.label(e)
-		kept = append(kept, stretch{l.chain, l.Index, c.stretch(l)})
+		kept = append(kept, logRange{l.logChain, l.Index, c.retainedUntil(l)})
 	}
 	newest, _ := c.label(c.backups[0])
 	isSurplus := func(s segment) bool {
 		// A segment that is not older than the newest backup may belong to a log chain whose first backup is still
 		// being uploaded. Keep it, unless it is dated far in the future by a wrong clock.
-		isLater := !s.Time.Before(newest.Time) && time.Until(s.Time) < litterAge
-		return !isLater && !slices.ContainsFunc(kept, func(k stretch) bool { return k.chain == s.chain && s.Index > k.after && s.after < k.last })
+		isLater := !s.Time.Before(newest.Time) && time.Until(s.Time) < leftoverAge
+		return !isLater && !slices.ContainsFunc(kept, func(k logRange) bool { return k.logChain == s.logChain && s.Index > k.after && s.after < k.last })
 	}
 	for _, s := range c.ends {
 		if isSurplus(s) {
@@ -112,11 +112,11 @@ func (c *catalog) needs(l label) bool {
 
 // leftoverAge is the age at which a takeover claim or a partial file counts as abandoned. It exceeds the duration of a
 // claim and of an upload. Uploading a backup may take longer, but never runs concurrently with prune.
-const litterAge = time.Hour
+const leftoverAge = time.Hour
 
 // leftovers returns the partial files and takeover claims that killed nodes have left behind: those dated more than
 // leftoverAge in the past or, because of a wrong clock, in the future.
-func (c *catalog) litter() (files []surplus) {
+func (c *catalog) leftovers() (files []surplus) {
 	for _, name := range c.names {
 		if claim, isAnswer := strings.CutSuffix(name, refusedSuffix); isAnswer && slices.Contains(c.names, claim) {
 			continue // keep a refusal while its claim exists, or else the claim might be refused again
@@ -129,7 +129,7 @@ func (c *catalog) litter() (files []surplus) {
 			end, _ := parseEnd(m[1])
 			at = cmp.Or(e.at, l.backup.at, s.Time, end.Time, claimTime(m[1]))
 		}
-		if !at.IsZero() && time.Since(at).Abs() > litterAge {
+		if !at.IsZero() && time.Since(at).Abs() > leftoverAge {
 			files = append(files, surplus{name, at})
 		}
 	}
@@ -147,8 +147,8 @@ func (d destination) prune(ctx context.Context, newest string, config Config) (*
 		return nil, fmt.Errorf("%s is not the newest backup in the listing", d.Address(newest))
 	}
 	removed, backupsErr := d.removeAll(ctx, c.surplusBackups(config), config)
-	c.backups = slices.DeleteFunc(c.backups, func(e entry) bool { return removed[e.name] })
-	_, logErr := d.removeAll(ctx, slices.Concat(c.surplusLog(), c.litter()), config)
+	c.backups = slices.DeleteFunc(c.backups, func(e backupFile) bool { return removed[e.name] })
+	_, logErr := d.removeAll(ctx, slices.Concat(c.surplusLog(), c.leftovers()), config)
 	return c, cmp.Or(backupsErr, logErr)
 }
 

@@ -48,9 +48,9 @@ func TestExtraBackupsDoNotShortenTheHistory(t *testing.T) {
 func TestLogIsPrunedWithItsBase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, s, dir, _ := archiving(t, Access{})
-		litter := []string{"claim-19990101T000000Z-0123456789abcdef", "log/0123456789abcdef-000000000009-after1-19990101T000000.000Z-00000000.zst.12.partial"}
+		leftovers := []string{"claim-19990101T000000Z-0123456789abcdef", "log/0123456789abcdef-000000000009-after1-19990101T000000.000Z-00000000.zst.12.partial"}
 		os.Mkdir(filepath.Join(dir, "log"), 0o700)
-		for _, name := range append(litter, "log/mine.txt") {
+		for _, name := range append(leftovers, "log/mine.txt") {
 			os.WriteFile(filepath.Join(dir, name), nil, 0o600)
 		}
 		c.work(5 * every)
@@ -98,7 +98,7 @@ func leftOver(t *testing.T, names []string) (s *memoryStore, prune func(store.St
 }
 
 func segmentAt(at time.Time) segment {
-	return segment{chain: "0123456789abcdef", Position: Position{1, at}}
+	return segment{logChain: "0123456789abcdef", Position: Position{1, at}}
 }
 
 func TestLeftoversOfEveryKindAreRemoved(t *testing.T) {
@@ -107,7 +107,7 @@ func TestLeftoversOfEveryKindAreRemoved(t *testing.T) {
 			at := time.Now().Add(offset)
 			backup, _ := parseName(nameOf(seriesOf("c1"), 1, at, 1, false))
 			claim := "claim-" + at.UTC().Format(timeLayout) + "-0123456789abcdef"
-			names := []string{label{backup: backup, chain: noChain}.name(), segmentAt(at).name(), segmentAt(at).endName(), claim, claim + refusedSuffix}
+			names := []string{label{backup: backup, logChain: noLogChain}.name(), segmentAt(at).name(), segmentAt(at).endName(), claim, claim + refusedSuffix}
 			for _, name := range append(names, backup.name) {
 				names = append(names, name+".12"+store.PartialSuffix)
 			}

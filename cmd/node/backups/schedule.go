@@ -105,7 +105,7 @@ func (s *Schedule) Start(node Node) (stop func()) {
 	go func() {
 		defer close(done)
 		var looking sync.WaitGroup
-		looking.Go(func() { s.keepLooking(ctx) })
+		looking.Go(func() { s.watchVisibility(ctx) })
 		for ctxtime.Sleep(ctx, s.poll) {
 			if number := node.LeaderTerm(); number != 0 {
 				s.lead(ctx, number)
@@ -133,7 +133,7 @@ func (s *Schedule) Record() Record {
 
 // watchVisibility periodically calls checkVisible until ctx ends. It runs on every node, so that a node with an
 // unshared folder or wrong credentials is noticed before it becomes the leader.
-func (s *Schedule) keepLooking(ctx context.Context) {
+func (s *Schedule) watchVisibility(ctx context.Context) {
 	var sought string
 	next := time.Now()
 	for ctxtime.Sleep(ctx, min(time.Second, s.Every/2)) {
@@ -142,7 +142,7 @@ func (s *Schedule) keepLooking(ctx context.Context) {
 			continue
 		}
 		sought = name
-		why := errorText(s.look(ctx, name))
+		why := errorText(s.checkVisible(ctx, name))
 		before := s.unseen.Swap(&why)
 		if why == "" {
 			next = time.Now().Add(s.auditInterval())
@@ -157,13 +157,13 @@ func (s *Schedule) keepLooking(ctx context.Context) {
 
 // checkVisible returns an error unless this node can read its key file, list the destination, and find the named backup
 // or a later one there.
-func (s *Schedule) look(ctx context.Context, name string) error {
+func (s *Schedule) checkVisible(ctx context.Context, name string) error {
 	if _, _, err := s.destination.identities(); err != nil {
 		return err
 	}
-	entries, err := s.destination.entries(ctx)
+	backups, err := s.destination.listBackups(ctx)
 	sought, named := parseName(name)
-	if err != nil || !named || slices.ContainsFunc(entries, func(e entry) bool { return e == sought || e.number > sought.number }) {
+	if err != nil || !named || slices.ContainsFunc(backups, func(e backupFile) bool { return e == sought || e.number > sought.number }) {
 		return err
 	}
 	return fmt.Errorf("%s is not there: is the destination shared by all nodes, and does something else remove files?",

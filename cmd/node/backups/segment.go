@@ -38,13 +38,13 @@ var errOtherHistory = errors.New("it does not continue this log: two copies of o
 
 // entryChecksum returns the CRC-32 of a log entry. It distinguishes the entry from one that a clone of the cluster has
 // written at the same index.
-func markOf(entry []byte) uint32 { return crc32.ChecksumIEEE(entry) }
+func entryChecksum(entry []byte) uint32 { return crc32.ChecksumIEEE(entry) }
 
 // draft is the archive segment that is being filled and compressed in memory, before its upload.
 type draft struct {
 	segment
-	writes bool // the draft contains a client's write, and not only housekeeping entries
-	effort int  // size so far, for comparison with segmentBytes
+	writes       bool // the draft contains a client's write, and not only housekeeping entries
+	countedBytes int  // size so far, for comparison with segmentBytes
 
 	encoder    *zstd.Encoder
 	compressed bytes.Buffer
@@ -63,17 +63,17 @@ func newEncoder() *zstd.Encoder {
 // newDraft starts the segment that follows the entry at index after, whose entryChecksum is checksum. It resets encoder
 // and uses it exclusively until the draft is sealed. Writes to the encoder cannot fail, because its output goes to
 // memory.
-func newDraft(encoder *zstd.Encoder, chain string, after uint64, mark uint32) *draft {
-	d := &draft{segment: segment{chain: chain, after: after, Position: Position{Index: after}, mark: mark}, encoder: encoder}
+func newDraft(encoder *zstd.Encoder, logChain string, after uint64, checksum uint32) *draft {
+	d := &draft{segment: segment{logChain: logChain, after: after, Position: Position{Index: after}, checksum: checksum}, encoder: encoder}
 	encoder.Reset(&d.compressed)
 	d.scratch.String(segmentMagic)
-	d.scratch.String(chain)
+	d.scratch.String(logChain)
 	d.scratch.Uint(after)
-	d.scratch.Uint(uint64(mark))
+	d.scratch.Uint(uint64(checksum))
 	return d
 }
 
-func (d *draft) full() bool { return d.effort >= segmentBytes }
+func (d *draft) full() bool { return d.countedBytes >= segmentBytes }
 
 func (d *draft) add(index uint64, entry []byte, flushes []fsm.Flush) {
 	e := &d.scratch
@@ -88,10 +88,10 @@ func (d *draft) add(index uint64, entry []byte, flushes []fsm.Flush) {
 		e.Uint(uint64(f.Keys))
 	}
 	d.Position = Position{index, later(d.Time, timeOf(fsm.TimeOf(entry)))}
-	d.mark = markOf(entry)
+	d.checksum = entryChecksum(entry)
 	d.flushes = d.flushes || len(flushes) > 0
 	d.writes = d.writes || !fsm.IsHousekeeping(entry)
-	d.effort += entryBytes + len(entry)
+	d.countedBytes += entryBytes + len(entry)
 }
 
 // seal completes the draft and returns the compressed file. It may be called repeatedly, but no entry may be added
@@ -143,9 +143,9 @@ func decodeSegment(plain []byte, s segment) (c content, err error) {
 	if magic != segmentMagic && strings.HasPrefix(magic, "holdfast-log ") {
 		return content{}, fsm.ErrUnsupported
 	}
-	chain := d.String()
+	logChain := d.String()
 	after := d.Uint()
-	if magic != segmentMagic || chain != s.chain || after != s.after {
+	if magic != segmentMagic || logChain != s.logChain || after != s.after {
 		return content{}, fsm.ErrDamagedBackup
 	}
 	c.before = uint32(d.Uint())
@@ -165,7 +165,7 @@ func decodeSegment(plain []byte, s segment) (c content, err error) {
 		c.entries = append(c.entries, next)
 		last = next
 	}
-	if d.Err != nil || last.index != s.Index || markOf(last.data) != s.mark {
+	if d.Err != nil || last.index != s.Index || entryChecksum(last.data) != s.checksum {
 		return content{}, fsm.ErrDamagedBackup
 	}
 	return c, nil

@@ -26,17 +26,17 @@ type term struct {
 
 	mayWrite atomic.Bool // this cluster owns the destination, according to the last survey or takeover
 
-	mu           sync.Mutex
-	record       Record
-	complete     time.Time // latest time up to which the archive is known to contain every write
-	archiveError string
-	surveyError  string
+	mu            sync.Mutex
+	record        Record
+	completeUntil time.Time // latest time up to which the archive is known to contain every write
+	archiveError  string
+	surveyError   string
 }
 
 // lead makes backups, archives the log and replicates the record while this node is the leader in the Raft term number.
 // It returns when that leadership or ctx ends.
 func (s *Schedule) lead(ctx context.Context, number uint64) {
-	t := &term{Schedule: s, number: number, complete: time.Now()}
+	t := &term{Schedule: s, number: number, completeUntil: time.Now()}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -90,7 +90,7 @@ func (t *term) begin() {
 		r.Redo = true
 	}
 	if t.LogEvery == 0 {
-		r.endChain("a leader had no backup-log-every")
+		r.endLogChain("a leader had no backup-log-every")
 	}
 	r.Cluster = cluster
 	r.To = to
@@ -158,11 +158,11 @@ func (t *term) survey(ctx context.Context) (names []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	entries := entriesOf(names)
-	key, refusal := t.checkSeries(entries)
+	backups := backupFilesOf(names)
+	key, refusal := t.checkSeries(backups)
 	owns := false
 	t.update(func(r *Record) {
-		owns = r.owns(entries) && !r.Barred
+		owns = r.owns(backups) && !r.Barred
 		isListingCurrent := r.Name == before.Name && r.Pending == before.Pending && r.Follows == before.Follows
 		if refusal != nil {
 			t.mayWrite.Store(false)
@@ -193,15 +193,15 @@ func (t *term) noteChanges(r *Record, names []string, key string) {
 
 // checkSeries returns the fingerprint of this node's encryption key. It fails if the destination has backups of an
 // unrelated cluster, or if the backups are encrypted and this node has no usable key.
-func (t *term) checkSeries(entries []entry) (key string, err error) {
+func (t *term) checkSeries(backups []backupFile) (key string, err error) {
 	// Backups of an unrelated cluster most likely mean that this cluster has started empty by mistake. Its backups must
 	// neither displace the existing ones nor become the latest.
-	if e, found := foreign(entries, t.series); found {
+	if e, found := foreign(backups, t.series); found {
 		return "", fmt.Errorf("%s is a backup of another cluster: start a new cluster from it with restore-from, or choose another backup-to",
 			t.destination.Address(e.name))
 	}
 	_, recipient, err := t.destination.identities()
-	if err == nil && recipient == nil && t.isEncrypted(entries) {
+	if err == nil && recipient == nil && t.isEncrypted(backups) {
 		err = fmt.Errorf("the backups in %s are encrypted, and this node has no backup-key-file: set it, or choose another backup-to",
 			t.destination.Address(""))
 	}
@@ -210,7 +210,7 @@ func (t *term) checkSeries(entries []entry) (key string, err error) {
 
 // isEncrypted reports whether the newest of the listed backups, or the last backup in the record, is encrypted. The
 // record is consulted because this node may see an unshared folder that lacks the other nodes' backups.
-func (t *term) isEncrypted(entries []entry) bool {
+func (t *term) isEncrypted(backups []backupFile) bool {
 	last, _ := parseName(t.get().Name)
-	return last.encrypted() || len(entries) > 0 && entries[0].encrypted()
+	return last.encrypted() || len(backups) > 0 && backups[0].encrypted()
 }

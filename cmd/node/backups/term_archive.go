@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	maxArchiveRetry = 5 * time.Second
-	lastSegmentTime = 2 * time.Second // time allowed for a leader's final upload at the end of its term
+	maxArchiveRetry    = 5 * time.Second
+	lastSegmentTimeout = 2 * time.Second // time allowed for a leader's final upload at the end of its term
 	// flushDelay replaces Config.LogEvery as the interval since the previous segment if a segment contains a FLUSHDB or
 	// FLUSHALL, because an operator will soon want to undo that flush.
 	flushDelay = time.Second
@@ -57,12 +57,12 @@ const (
 // docs/internals/transfer.md#chains.
 type archiver struct {
 	*term
-	encoder *zstd.Encoder
-	draft   *draft    // segment being filled or uploaded; nil between segments, or without a log chain
-	cut     time.Time // when the last stored segment was sealed
-	sealed  time.Time // when the current draft was sealed
-	audited time.Time
-	lastEnd string // file name of the last stored segment's end marker
+	encoder    *zstd.Encoder
+	draft      *draft    // segment being filled or uploaded; nil between segments, or without a log chain
+	lastSealed time.Time // when the last stored segment was sealed
+	sealed     time.Time // when the current draft was sealed
+	audited    time.Time
+	lastEnd    string // file name of the last stored segment's end marker
 }
 
 // archive uploads log segments until ctx ends with the leader's term. It then tries to upload the remaining entries,
@@ -80,7 +80,7 @@ func (t *term) archive(ctx context.Context) {
 			t.noteArchiveError(err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastSegmentTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastSegmentTimeout)
 	defer cancel()
 	if err := a.finish(ctx); err != nil {
 		t.log.Warn("could not archive this leader's last entries; the next leader will", "error", err)
@@ -123,7 +123,7 @@ func (t *term) archiveState() (lag time.Duration, why string) {
 	if !t.mayWrite.Load() || t.record.Log.Base == 0 {
 		why = cmp.Or(t.surveyError, t.record.Error, why)
 	}
-	return time.Since(t.complete), why
+	return time.Since(t.completeUntil), why
 }
 
 // advance audits the archive if an audit is due, and then fills and uploads segments until no more are due.
@@ -160,7 +160,7 @@ func (a *archiver) advance(ctx context.Context) error {
 // therefore waits for that leader's final upload, and resumes from a later end marker if there is one. If there is
 // none, the archive has a gap and the log chain ends.
 func (a *archiver) skipOrEnd(ctx context.Context, cause error) error {
-	ctxtime.Sleep(ctx, lastSegmentTime)
+	ctxtime.Sleep(ctx, lastSegmentTimeout)
 	names, err := a.destination.list(ctx, labelFolder, "")
 	if err != nil {
 		return err
@@ -170,14 +170,14 @@ func (a *archiver) skipOrEnd(ctx context.Context, cause error) error {
 	a.draft = nil
 	a.update(func(r *Record) {
 		for _, end := range ends {
-			if r.Log.ID == d.chain && end.chain == d.chain && end.Index > max(d.Index, r.Log.Index) {
-				r.Log.Position, r.Log.Mark = end.Position, end.mark
+			if r.Log.ID == d.logChain && end.logChain == d.logChain && end.Index > max(d.Index, r.Log.Index) {
+				r.Log.Position, r.Log.Mark = end.Position, end.checksum
 				cause = nil
 			}
 		}
 	})
 	a.audited = time.Time{} // forces an audit, which checks that no segment before the new position is missing
-	a.endChain(d.chain, func(Chain) error { return cause })
+	a.endLogChain(d.logChain, func(Chain) error { return cause })
 	return nil
 }
 
@@ -185,20 +185,20 @@ func (a *archiver) noteComplete(at time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.record.Log.Base != 0 {
-		a.complete = at
+		a.completeUntil = at
 	}
 }
 
 // fill appends newly applied log entries to the draft until it is full, and starts a draft if there is none. It drops
 // the draft if there is no log chain, or if this cluster does not own the destination.
 func (a *archiver) fill() error {
-	chain := a.get().Log
-	if chain.ID == "" || !a.mayWrite.Load() {
+	logChain := a.get().Log
+	if logChain.ID == "" || !a.mayWrite.Load() {
 		a.draft = nil
 		return nil
 	}
-	if a.draft == nil || a.draft.chain != chain.ID {
-		a.draft = newDraft(a.encoder, chain.ID, chain.Index, chain.Mark)
+	if a.draft == nil || a.draft.logChain != logChain.ID {
+		a.draft = newDraft(a.encoder, logChain.ID, logChain.Index, logChain.Mark)
 	}
 	d := a.draft
 	applied, _ := a.node.Applied()
@@ -230,7 +230,7 @@ func (a *archiver) isDue() bool {
 	d := a.draft
 	_, snapshot := a.node.Applied()
 	inSnapshot := d.Index > d.after && snapshot > d.after
-	since := time.Since(a.cut)
+	since := time.Since(a.lastSealed)
 	writesDue := d.writes && since >= a.LogEvery-a.poll/2
 	flushDue := d.flushes && since >= flushDelay
 	return d.sealed || d.full() || inSnapshot || writesDue || flushDue
@@ -264,8 +264,8 @@ func (a *archiver) store(ctx context.Context) error {
 		}
 	}
 	a.update(func(r *Record) {
-		if r.Log.ID == d.chain {
-			r.Log.Position, r.Log.Mark = d.Position, d.mark
+		if r.Log.ID == d.logChain {
+			r.Log.Position, r.Log.Mark = d.Position, d.checksum
 		}
 	})
 	if !d.full() {
@@ -275,7 +275,7 @@ func (a *archiver) store(ctx context.Context) error {
 		a.destination.remove(ctx, a.lastEnd) // if this fails, retention removes the old end marker later
 	}
 	a.draft = nil
-	a.cut = a.sealed
+	a.lastSealed = a.sealed
 	a.lastEnd = d.endName()
 	return nil
 }
@@ -291,14 +291,14 @@ func (d *draft) compare(stored io.Reader) error {
 // endLogChain ends the log chain with the given id, if it is still the current one and fault returns an error for it.
 // If that error shows that a clone of this cluster has written to the log chain, the clone may still be running, so
 // this cluster stops writing until it has taken over the destination again.
-func (t *term) endChain(id string, fault func(Chain) error) {
+func (t *term) endLogChain(id string, fault func(Chain) error) {
 	t.update(func(r *Record) {
 		err := fault(r.Log)
 		if r.Log.ID != id || err == nil {
 			return
 		}
 		t.log.Error("the archive has a gap; starting again from a new backup", "after", r.Log.Time, "error", err)
-		r.endChain(err.Error())
+		r.endLogChain(err.Error())
 		if errors.Is(err, errOtherHistory) {
 			r.Cloned = true
 			t.mayWrite.Store(false)
@@ -309,15 +309,15 @@ func (t *term) endChain(id string, fault func(Chain) error) {
 // audit lists the current log chain, and ends it if the label of its last backup or a later segment is missing, or if
 // it has a segment that this cluster did not write.
 func (t *term) audit(ctx context.Context) error {
-	chain := t.get().Log
-	if chain.ID == "" {
+	logChain := t.get().Log
+	if logChain.ID == "" {
 		return nil
 	}
 	labels, err := t.destination.list(ctx, labelFolder, labelFolder+"holdfast-")
 	if err != nil {
 		return err
 	}
-	segments, err := t.destination.list(ctx, logFolder, segmentsFrom(chain.ID, chain.Base))
+	segments, err := t.destination.list(ctx, logFolder, segmentsFrom(logChain.ID, logChain.Base))
 	if err != nil {
 		return err
 	}
@@ -326,11 +326,11 @@ func (t *term) audit(ctx context.Context) error {
 	}
 	// The listing also includes the log chains whose ids sort later, which may have days of segments. Drop their names
 	// before parsing.
-	segments = slices.DeleteFunc(segments, func(name string) bool { return !strings.HasPrefix(name, logFolder+chain.ID) })
+	segments = slices.DeleteFunc(segments, func(name string) bool { return !strings.HasPrefix(name, logFolder+logChain.ID) })
 	c := catalogOf(slices.Concat(labels, segments))
-	fault := cmp.Or(t.checkHistory(c.segments[chain.ID]), c.checkChain(chain))
-	t.endChain(chain.ID, func(now Chain) error {
-		if now.Base != chain.Base {
+	fault := cmp.Or(t.checkHistory(c.segments[logChain.ID]), c.checkLogChain(logChain))
+	t.endLogChain(logChain.ID, func(now Chain) error {
+		if now.Base != logChain.Base {
 			return nil // a backup was verified meanwhile, so retention may have removed files during the listing
 		}
 		return fault
@@ -345,7 +345,7 @@ func (t *term) checkHistory(segments []segment) error {
 	applied, _ := t.node.Applied()
 	for _, s := range segments {
 		entry, err := t.node.Entry(s.Index)
-		if s.Index > applied || err == nil && markOf(entry) != s.mark {
+		if s.Index > applied || err == nil && entryChecksum(entry) != s.checksum {
 			return fmt.Errorf("%s: %w", s.name(), errOtherHistory)
 		}
 	}
@@ -354,15 +354,15 @@ func (t *term) checkHistory(segments []segment) error {
 
 // checkLogChain returns an error if the catalog lacks the label of the log chain's last verified backup, or a segment
 // between that backup and the recorded end of the archive.
-func (c *catalog) checkChain(chain Chain) error {
-	if chain.Base == 0 {
+func (c *catalog) checkLogChain(logChain Chain) error {
+	if logChain.Base == 0 {
 		return nil
 	}
-	i := slices.IndexFunc(c.labels, func(l label) bool { return l.chain == chain.ID && l.Index == chain.Base })
+	i := slices.IndexFunc(c.labels, func(l label) bool { return l.logChain == logChain.ID && l.Index == logChain.Base })
 	if i < 0 {
 		return errors.New("the label of the last backup is missing from the store")
 	}
-	if reached := c.reach(c.labels[i]); reached.Index < chain.Index {
+	if reached := c.reach(c.labels[i]); reached.Index < logChain.Index {
 		return fmt.Errorf("the segment after %v is missing from the store", reached)
 	}
 	return nil

@@ -178,7 +178,7 @@ func TestBucketThatReplacesNoFile(t *testing.T) {
 	})
 }
 
-func TestMissingPieceEndsTheChain(t *testing.T) {
+func TestMissingPieceEndsTheLogChain(t *testing.T) {
 	for _, pattern := range []string{"log/*", "labels/holdfast-*"} {
 		synctest.Test(t, func(t *testing.T) {
 			c, s, dir, _ := archiving(t, Access{})
@@ -253,7 +253,7 @@ func TestNoSilentOlderState(t *testing.T) {
 	})
 }
 
-func TestChainWithoutItsBackupIsNotPassedOver(t *testing.T) {
+func TestLogChainWithoutItsBackupIsNotPassedOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _, dir, stop := archiving(t, Access{})
 		c.do("SET k v2")

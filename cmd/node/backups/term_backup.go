@@ -91,7 +91,7 @@ func (t *term) prepare(ctx context.Context, insist bool) (last int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	entries := entriesOf(names)
+	backups := backupFilesOf(names)
 	if t.mayWrite.Load() {
 		err = t.audit(ctx) // the backup must not join a log chain that is broken or that a clone has written to
 	}
@@ -102,12 +102,12 @@ func (t *term) prepare(ctx context.Context, insist bool) (last int, err error) {
 		return 0, err
 	}
 	for _, name := range names {
-		if m := unfinished.FindStringSubmatch(name); m != nil && entryName.MatchString(m[1]) {
+		if m := unfinished.FindStringSubmatch(name); m != nil && backupFileName.MatchString(m[1]) {
 			t.destination.remove(ctx, name) // only frees space, so a failure is harmless
 		}
 	}
 	r := t.get()
-	for _, e := range append(entries, entriesOf([]string{r.Name, r.Follows})...) {
+	for _, e := range append(backups, backupFilesOf([]string{r.Name, r.Follows})...) {
 		last = max(last, e.number)
 	}
 	return last, nil
@@ -126,11 +126,11 @@ func (t *term) write(ctx context.Context, number int) error {
 	}
 	defer snapshot.Release()
 	before := t.get()
-	l := label{chain: noChain, Position: Position{snapshot.Index(), timeOf(snapshot.Clock())}, watch: t.watchInterval(), first: before.Lacks}
+	l := label{logChain: noLogChain, Position: Position{snapshot.Index(), timeOf(snapshot.Clock())}, watchInterval: t.watchInterval(), first: before.Lacks}
 	l.backup, _ = parseName(nameOf(t.series, number, time.Now(), snapshot.Keys(), recipient != nil))
 	content := snapshot.WriteBackup
 	if t.LogEvery > 0 {
-		l.chain = cmp.Or(before.Log.ID, randomID())
+		l.logChain = cmp.Or(before.Log.ID, randomID())
 		content = snapshot.WriteBase
 	}
 	if err := t.destination.touch(ctx, l.name()); err != nil {
@@ -140,10 +140,10 @@ func (t *term) write(ctx context.Context, number int) error {
 		r.Pending = l.backup.name
 		r.Key = fingerprint(recipient)
 		r.Redo = false
-		if before.Log.ID == "" && l.chain != noChain {
-			r.Log = Chain{ID: l.chain, Position: l.Position}
+		if before.Log.ID == "" && l.logChain != noLogChain {
+			r.Log = Chain{ID: l.logChain, Position: l.Position}
 		}
-		if r.Log.ID == l.chain {
+		if r.Log.ID == l.logChain {
 			r.Log.PendingBase = l.Index
 		}
 	})
@@ -193,7 +193,7 @@ func (t *term) confirm(ctx context.Context) error {
 	return err
 }
 
-func (t *term) check(ctx context.Context, e entry) (size int64, err error) {
+func (t *term) check(ctx context.Context, e backupFile) (size int64, err error) {
 	if e.name == "" {
 		return 0, fmt.Errorf("the pending backup has no valid name: %w", fs.ErrNotExist)
 	}

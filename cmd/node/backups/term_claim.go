@@ -44,7 +44,7 @@ func (t *term) takeOver(ctx context.Context, insist bool) error {
 	newest, labelled := c.label(c.backups[0])
 	t.update(func(r *Record) {
 		r.Claims = true
-		r.endChain("another cluster may have written " + newest.backup.name)
+		r.endLogChain("another cluster may have written " + newest.backup.name)
 	})
 	defer t.update(func(r *Record) { r.Claims = false })
 	// A cluster of release 0.1.0 writes no labels and answers no claims. If it has made a backup after this cluster's
@@ -80,7 +80,7 @@ func (t *term) takeOver(ctx context.Context, insist bool) error {
 // refused the claim or has made a backup meanwhile, which is the only sign of life from a cluster of release 0.1.0.
 func (t *term) claim(ctx context.Context, newest label) (refused bool, err error) {
 	name := newClaim()
-	wait := 2*newest.watch + claimSlack
+	wait := 2*newest.watchInterval + claimSlack
 	t.log.Info("another cluster wrote the newest backup; waiting to see whether it still runs before taking over the destination",
 		"file", t.destination.Address(newest.backup.name), "wait", wait)
 	defer func() { // if a removal fails, retention removes the file later
@@ -98,8 +98,8 @@ func (t *term) claim(ctx context.Context, newest label) (refused bool, err error
 		if err != nil {
 			return false, err
 		}
-		entries := entriesOf(names)
-		if slices.Contains(names, name+refusedSuffix) || len(entries) > 0 && entries[0].number > newest.backup.number {
+		backups := backupFilesOf(names)
+		if slices.Contains(names, name+refusedSuffix) || len(backups) > 0 && backups[0].number > newest.backup.number {
 			return true, nil
 		}
 	}

@@ -19,12 +19,12 @@ type Undo struct {
 }
 
 // laterHistory summarizes what the log archive shows after the state that is being imported.
-type sequel struct {
+type laterHistory struct {
 	flushes []Position
 	between bool // clients wrote between the imported state and the first flush
 }
 
-func (q *sequel) noteEntry(entry archived, flushes []fsm.Flush) {
+func (q *laterHistory) noteEntry(entry archived, flushes []fsm.Flush) {
 	if len(flushes) > 0 {
 		q.flushes = append(q.flushes, entry.position())
 	} else if q.flushes == nil && !fsm.IsHousekeeping(entry.data) {
@@ -46,9 +46,9 @@ func (s *State) UndoAll() *Undo {
 func (s *State) Undo(ctx context.Context) (*Undo, error) {
 	from, keys := s.Position, s.Machine.BeginUndo()
 	if s.unlisted {
-		s.followAfterAll(ctx)
+		s.findArchive(ctx)
 	}
-	var q sequel
+	var q laterHistory
 	s.onApply = q.noteEntry
 	if _, err := s.replay(ctx, Point{}); err != nil {
 		return nil, fmt.Errorf("read the logouts after %v: %w; nothing was imported, so repeat the command", s.Position, err)
@@ -62,7 +62,7 @@ func (s *State) Undo(ctx context.Context) (*Undo, error) {
 
 // findArchive lists the destination and attaches the log archive of a backup that was restored by its file name. A
 // failure only adds a warning, because permission to read that one file must be enough to import it.
-func (s *State) followAfterAll(ctx context.Context) {
+func (s *State) findArchive(ctx context.Context) {
 	c, err := s.destination.catalog(ctx)
 	if err != nil {
 		s.Warnings = append(s.Warnings, fmt.Sprintf("the archive was not read: %v", err))
@@ -70,13 +70,13 @@ func (s *State) followAfterAll(ctx context.Context) {
 	}
 	e, _ := parseName(s.Backup)
 	if base, labelled := c.label(e); labelled {
-		s.follow(c, base)
+		s.attachArchive(c, base)
 	}
 }
 
 // notes returns messages that tell the operator which logouts an undo takes into account. from is the position of the
 // imported state, and to is where the replay of the archive ended.
-func (q *sequel) notes(from, to Position) []string {
+func (q *laterHistory) notes(from, to Position) []string {
 	if q.flushes == nil {
 		return []string{fmt.Sprintf("logouts and revokes are known up to %v, so sessions that ended after that %s", from, comeBack)}
 	}

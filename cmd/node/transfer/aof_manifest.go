@@ -30,7 +30,7 @@ func redisFiles(path string) (files []string, listed bool, err error) {
 		}
 		path = manifests[0]
 	case !strings.HasSuffix(path, ".manifest"):
-		return []string{path}, false, checkWhole(path)
+		return []string{path}, false, checkNotPartial(path)
 	}
 	files, err = readManifest(path)
 	return files, true, err
@@ -64,7 +64,7 @@ func noManifest(dir string) error {
 
 // checkNotPartial refuses to import a single file of an appendonlydir if its manifest lists other non-empty files,
 // which hold the rest of the data.
-func checkWhole(path string) error {
+func checkNotPartial(path string) error {
 	for _, manifest := range manifestsIn(filepath.Dir(path)) {
 		files, _ := readManifest(manifest) // error ignored: a broken manifest says nothing about this file
 		if !slices.Contains(files, filepath.Clean(path)) {

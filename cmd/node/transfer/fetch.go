@@ -24,7 +24,7 @@ import (
 // URL, Fetch connects with the TLS configuration secure. It fails if nothing arrives for the duration timeout, or if
 // ctx ends. It does not validate the file: see fsm.ReadDump. options are extra arguments for REPLCONF, which the server
 // must accept.
-func Fetch(ctx context.Context, from string, secure *tls.Config, patience time.Duration, to io.Writer, options ...string) error {
+func Fetch(ctx context.Context, from string, secure *tls.Config, timeout time.Duration, to io.Writer, options ...string) error {
 	u, err := typed.ParseURL(from)
 	if err != nil {
 		return fmt.Errorf("--from is no URL: %w", err)
@@ -35,7 +35,7 @@ func Fetch(ctx context.Context, from string, secure *tls.Config, patience time.D
 	}
 	defer nc.Close()
 	defer context.AfterFunc(ctx, func() { nc.Close() })()
-	err = fetch(respconn.New(patientConn{nc, patience}), u, to, options)
+	err = fetch(respconn.New(timeoutConn{nc, timeout}), u, to, options)
 	if ctx.Err() != nil {
 		err = ctx.Err()
 	}
@@ -49,13 +49,13 @@ func Fetch(ctx context.Context, from string, secure *tls.Config, patience time.D
 var errEndedEarly = fmt.Errorf("the connection ended too early: %w", io.ErrUnexpectedEOF)
 
 // timeoutConn wraps a connection, and applies a timeout to each read and write.
-type patientConn struct {
-	nc       net.Conn
-	patience time.Duration
+type timeoutConn struct {
+	nc      net.Conn
+	timeout time.Duration
 }
 
-func (c patientConn) Read(p []byte) (int, error) {
-	c.nc.SetReadDeadline(time.Now().Add(c.patience))
+func (c timeoutConn) Read(p []byte) (int, error) {
+	c.nc.SetReadDeadline(time.Now().Add(c.timeout))
 	n, err := c.nc.Read(p)
 	if errors.Is(err, io.EOF) {
 		err = errEndedEarly
@@ -63,8 +63,8 @@ func (c patientConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (c patientConn) Write(p []byte) (int, error) {
-	c.nc.SetWriteDeadline(time.Now().Add(c.patience))
+func (c timeoutConn) Write(p []byte) (int, error) {
+	c.nc.SetWriteDeadline(time.Now().Add(c.timeout))
 	return c.nc.Write(p)
 }
 
@@ -89,8 +89,8 @@ func fetch(c *respconn.Conn, u typed.URL, to io.Writer, options []string) error 
 	if err != nil {
 		return err
 	}
-	if mark, ok := strings.CutPrefix(header, "$EOF:"); ok && len(mark) > 0 {
-		return copyUpTo(to, c, []byte(mark))
+	if eofMarker, ok := strings.CutPrefix(header, "$EOF:"); ok && len(eofMarker) > 0 {
+		return copyUpTo(to, c, []byte(eofMarker))
 	}
 	length, err := strconv.ParseInt(strings.TrimPrefix(header, "$"), 10, 64)
 	if err != nil || length < 0 {
@@ -119,7 +119,7 @@ func ask(c *respconn.Conn, words ...string) (string, error) {
 }
 
 // copyUpTo copies a stream that ends with eofMarker, without the marker itself.
-func copyUpTo(to io.Writer, from io.Reader, mark []byte) error {
+func copyUpTo(to io.Writer, from io.Reader, eofMarker []byte) error {
 	buf, kept := make([]byte, 256<<10), 0 // kept counts the bytes held back because they may begin the EOF marker
 	for {
 		n, err := from.Read(buf[kept:])
@@ -127,11 +127,11 @@ func copyUpTo(to io.Writer, from io.Reader, mark []byte) error {
 			return err
 		}
 		kept += n
-		if bytes.HasSuffix(buf[:kept], mark) {
-			_, err := to.Write(buf[:kept-len(mark)])
+		if bytes.HasSuffix(buf[:kept], eofMarker) {
+			_, err := to.Write(buf[:kept-len(eofMarker)])
 			return err
 		}
-		if sure := kept - len(mark); sure > 0 {
+		if sure := kept - len(eofMarker); sure > 0 {
 			if _, err := to.Write(buf[:sure]); err != nil {
 				return err
 			}

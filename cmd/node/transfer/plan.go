@@ -75,7 +75,7 @@ func (r *run) check(ctx context.Context, server keycopy.Server, p plan) (err err
 	case capacity > 0 && p.bytes > capacity && p.longest <= r.longest:
 		return fmt.Errorf("the keys need more than %d bytes, and the target's maxmemory is %d; nothing was written", p.bytes, capacity)
 	}
-	_, err = migrate.Import{Target: server, Gate: p.gate, AllowStale: r.AllowStale, Patience: r.Patience}.Check(ctx)
+	_, err = migrate.Import{Target: server, Gate: p.gate, AllowStale: r.AllowStale, RetryTimeout: r.Patience}.Check(ctx)
 	return err
 }
 

@@ -137,7 +137,7 @@ func (r *run) open(ctx context.Context, source Source) (err error) {
 	r.plan = planOf(source)
 	r.merger = newMerger(r.Options, r.plan)
 	r.target, err = keycopy.Open(ctx, keycopy.Options{Target: server, Prefix: r.Prefix, Replace: r.Replace, DryRun: r.DryRun,
-		Records: r.plan.undo != nil, NeedsRecords: r.plan.hasRecords, Batch: r.BatchKeys, Patience: r.Patience, Report: r.count})
+		Records: r.plan.undo != nil, NeedsRecords: r.plan.hasRecords, Batch: r.BatchKeys, RetryTimeout: r.Patience, Report: r.count})
 	if err != nil {
 		return err
 	}

@@ -105,7 +105,7 @@ func (t *Tree[T]) own(n *Node[T]) *Node[T] {
 
 // recordsInverse announces one change, and reports whether the caller must record its inverse for a rollback. After
 // many changes it saves the whole tree and continues under a new owner instead: see Owner.Plan.
-func (t *Tree[T]) records() bool {
+func (t *Tree[T]) recordsInverse() bool {
 	inverse, fork := t.owner.Plan(1)
 	if fork {
 		was := *t
@@ -117,7 +117,7 @@ func (t *Tree[T]) records() bool {
 
 // Set adds an item, or replaces the one that equals it.
 func (t *Tree[T]) Set(item T) (old T, replaced bool) {
-	inverse := t.records()
+	inverse := t.recordsInverse()
 	old, replaced = t.insert(item)
 	switch was := old; {
 	case inverse && replaced:
@@ -207,7 +207,7 @@ func (t *Tree[T]) Delete(key T) (item T, ok bool) {
 	if _, there := t.Get(key); !there {
 		return item, false
 	}
-	inverse := t.records()
+	inverse := t.recordsInverse()
 	t.root = t.own(t.root)
 	item = t.deleteIn(t.root, key)
 	t.shrink()

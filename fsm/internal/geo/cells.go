@@ -12,12 +12,12 @@ type Cell struct {
 
 // cellOf returns the cell at the given level that contains p.
 func cellOf(p Point, level int) Cell {
-	return Cell{level, share(p.Longitude, MaxLongitude, level), share(p.Latitude, MaxLatitude, level)}
+	return Cell{level, gridIndex(p.Longitude, MaxLongitude, level), gridIndex(p.Latitude, MaxLatitude, level)}
 }
 
 // gridIndex divides the range from -most to most into 2^level equal parts, and returns the index of the part that
 // contains coordinate.
-func share(coordinate, most float64, level int) uint32 {
+func gridIndex(coordinate, most float64, level int) uint32 {
 	return uint32((coordinate + most) / (most + most) * float64(uint64(1)<<level))
 }
 

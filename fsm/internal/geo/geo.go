@@ -84,7 +84,7 @@ func (p Point) LatitudeDistance(q Point) float64 {
 // 90 degrees. A score has no bits for the last character, which is therefore always 0.
 func (p Point) Geohash() string {
 	const alphabet = "0123456789bcdefghjkmnpqrstuvwxyz"
-	number := Cell{finest, share(p.Longitude, MaxLongitude, finest), share(p.Latitude, 90, finest)}.number()
+	number := Cell{finest, gridIndex(p.Longitude, MaxLongitude, finest), gridIndex(p.Latitude, 90, finest)}.number()
 	text := []byte("00000000000")
 	for i := range 10 {
 		text[i] = alphabet[number>>(47-5*i)&31]

@@ -14,25 +14,25 @@ import (
 //	bytes u32 | count u16, 65535 for many | { element | its length, backwards } | 0xff
 //
 // The length after an element is for reading backwards: see AppendListpackBackLength.
-func UnpackListpack(piece []byte, visit func(element []byte) error) error {
-	if len(piece) < 7 {
-		return Corrupt("listpack", piece, len(piece), "truncated header")
+func UnpackListpack(blob []byte, visit func(element []byte) error) error {
+	if len(blob) < 7 {
+		return Corrupt("listpack", blob, len(blob), "truncated header")
 	}
-	if size := binary.LittleEndian.Uint32(piece); uint64(size) != uint64(len(piece)) {
-		return Corrupt("listpack", piece, 0, fmt.Sprintf("header declares %d bytes", size))
+	if size := binary.LittleEndian.Uint32(blob); uint64(size) != uint64(len(blob)) {
+		return Corrupt("listpack", blob, 0, fmt.Sprintf("header declares %d bytes", size))
 	}
-	d := wire.Decoder{Buf: piece, At: 6}
+	d := wire.Decoder{Buf: blob, At: 6}
 	count := 0
 	var digits [20]byte
-	for d.Left() > 0 && piece[d.At] != 0xff {
+	for d.Left() > 0 && blob[d.At] != 0xff {
 		from := d.At
 		element, ok := listpackElement(&d, digits[:0])
 		if !ok {
-			return Corrupt("listpack", piece, from, fmt.Sprintf("invalid element starting with %#x", piece[from]))
+			return Corrupt("listpack", blob, from, fmt.Sprintf("invalid element starting with %#x", blob[from]))
 		}
 		end := d.At
 		if back := AppendListpackBackLength(nil, end-from); !bytes.Equal(d.Fixed(len(back)), back) {
-			return Corrupt("listpack", piece, end, "element back-length mismatch")
+			return Corrupt("listpack", blob, end, "element back-length mismatch")
 		}
 		if err := visit(element); err != nil {
 			return err
@@ -40,10 +40,10 @@ func UnpackListpack(piece []byte, visit func(element []byte) error) error {
 		count++
 	}
 	if d.Left() != 1 {
-		return Corrupt("listpack", piece, d.At, "missing or misplaced terminator")
+		return Corrupt("listpack", blob, d.At, "missing or misplaced terminator")
 	}
-	if n := int(binary.LittleEndian.Uint16(piece[4:])); n != 65535 && n != count {
-		return Corrupt("listpack", piece, 4, fmt.Sprintf("header declares %d elements, found %d", n, count))
+	if n := int(binary.LittleEndian.Uint16(blob[4:])); n != 65535 && n != count {
+		return Corrupt("listpack", blob, 4, fmt.Sprintf("header declares %d elements, found %d", n, count))
 	}
 	return nil
 }

@@ -10,9 +10,9 @@ import "fmt"
 // Unpacker decodes a collection that Redis has serialized as a single string. It passes each element to visit,
 // integers in decimal; the slice is valid only during that call. It validates the whole string, and its error
 // names the offset of the corruption.
-type Unpacker func(piece []byte, visit func(element []byte) error) error
+type Unpacker func(blob []byte, visit func(element []byte) error) error
 
 // Corrupt returns the error for a blob, a serialized collection in the named encoding, that is invalid at offset at.
-func Corrupt(encoding string, piece []byte, at int, problem string) error {
-	return fmt.Errorf("%s of %d bytes, corrupt at offset %d: %s", encoding, len(piece), at, problem)
+func Corrupt(encoding string, blob []byte, at int, problem string) error {
+	return fmt.Errorf("%s of %d bytes, corrupt at offset %d: %s", encoding, len(blob), at, problem)
 }

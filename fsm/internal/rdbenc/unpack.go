@@ -7,11 +7,11 @@ import (
 // Packed reads a string that holds a serialized collection, such as a listpack, decodes it with unpack, and calls visit
 // for each element.
 func (r *Reader) Packed(unpack Unpacker, visit func(element []byte) error) error {
-	piece, err := r.String()
+	blob, err := r.String()
 	if err != nil {
 		return err
 	}
-	return unpack(piece, visit)
+	return unpack(blob, visit)
 }
 
 // PackedGroups is like Packed, but calls visit with groups of size consecutive elements, such as a field and its value.

@@ -14,28 +14,28 @@ import (
 //	{ size of the element before | element } | 0xff
 //
 // A size is one byte, or 0xfe and 4 bytes.
-func UnpackZiplist(piece []byte, visit func(element []byte) error) error {
-	if len(piece) < 11 {
-		return Corrupt("ziplist", piece, len(piece), "truncated header")
+func UnpackZiplist(blob []byte, visit func(element []byte) error) error {
+	if len(blob) < 11 {
+		return Corrupt("ziplist", blob, len(blob), "truncated header")
 	}
-	if size := binary.LittleEndian.Uint32(piece); uint64(size) != uint64(len(piece)) {
-		return Corrupt("ziplist", piece, 0, fmt.Sprintf("header declares %d bytes", size))
+	if size := binary.LittleEndian.Uint32(blob); uint64(size) != uint64(len(blob)) {
+		return Corrupt("ziplist", blob, 0, fmt.Sprintf("header declares %d bytes", size))
 	}
-	d := wire.Decoder{Buf: piece, At: 10}
+	d := wire.Decoder{Buf: blob, At: 10}
 	count, last, before := 0, 10, 0
 	var digits [20]byte
-	for d.Left() > 0 && piece[d.At] != 0xff {
+	for d.Left() > 0 && blob[d.At] != 0xff {
 		last = d.At
 		size := int(d.Byte())
 		if size == 0xfe {
 			size = int(littleEndian(&d, 4))
 		}
 		if d.Err == nil && size != before {
-			return Corrupt("ziplist", piece, last, fmt.Sprintf("previous element has %d bytes, not %d", before, size))
+			return Corrupt("ziplist", blob, last, fmt.Sprintf("previous element has %d bytes, not %d", before, size))
 		}
 		element, ok := ziplistElement(&d, digits[:0])
 		if !ok {
-			return Corrupt("ziplist", piece, last, "invalid or truncated element")
+			return Corrupt("ziplist", blob, last, "invalid or truncated element")
 		}
 		before = d.At - last
 		if err := visit(element); err != nil {
@@ -44,13 +44,13 @@ func UnpackZiplist(piece []byte, visit func(element []byte) error) error {
 		count++
 	}
 	if d.Left() != 1 {
-		return Corrupt("ziplist", piece, d.At, "missing or misplaced terminator")
+		return Corrupt("ziplist", blob, d.At, "missing or misplaced terminator")
 	}
-	if tail := binary.LittleEndian.Uint32(piece[4:]); uint64(tail) != uint64(last) {
-		return Corrupt("ziplist", piece, 4, fmt.Sprintf("header puts the last element at %d, found at %d", tail, last))
+	if tail := binary.LittleEndian.Uint32(blob[4:]); uint64(tail) != uint64(last) {
+		return Corrupt("ziplist", blob, 4, fmt.Sprintf("header puts the last element at %d, found at %d", tail, last))
 	}
-	if n := int(binary.LittleEndian.Uint16(piece[8:])); n != 65535 && n != count {
-		return Corrupt("ziplist", piece, 8, fmt.Sprintf("header declares %d elements, found %d", n, count))
+	if n := int(binary.LittleEndian.Uint16(blob[8:])); n != 65535 && n != count {
+		return Corrupt("ziplist", blob, 8, fmt.Sprintf("header declares %d elements, found %d", n, count))
 	}
 	return nil
 }

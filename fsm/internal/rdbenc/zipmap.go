@@ -12,10 +12,10 @@ import (
 //	count u8, 254 for many | { length | name | length | unused u8 | value | unused bytes } | 0xff
 //
 // A length is one byte below 254, or 254 and 4 bytes.
-func UnpackZipmap(piece []byte, visit func(element []byte) error) error {
-	d := wire.Decoder{Buf: piece}
+func UnpackZipmap(blob []byte, visit func(element []byte) error) error {
+	d := wire.Decoder{Buf: blob}
 	n, count := d.Byte(), 0
-	for d.Left() > 0 && piece[d.At] != 0xff {
+	for d.Left() > 0 && blob[d.At] != 0xff {
 		from := d.At
 		name := d.Fixed(zipmapLength(&d))
 		size := zipmapLength(&d)
@@ -23,7 +23,7 @@ func UnpackZipmap(piece []byte, visit func(element []byte) error) error {
 		value := d.Fixed(size)
 		d.Fixed(int(unused))
 		if d.Err != nil {
-			return Corrupt("zipmap", piece, from, "truncated field")
+			return Corrupt("zipmap", blob, from, "truncated field")
 		}
 		for _, element := range [][]byte{name, value} {
 			if err := visit(element); err != nil {
@@ -33,10 +33,10 @@ func UnpackZipmap(piece []byte, visit func(element []byte) error) error {
 		count++
 	}
 	if d.Left() != 1 {
-		return Corrupt("zipmap", piece, d.At, "missing or misplaced terminator")
+		return Corrupt("zipmap", blob, d.At, "missing or misplaced terminator")
 	}
 	if n < 254 && int(n) != count {
-		return Corrupt("zipmap", piece, 0, fmt.Sprintf("header declares %d fields, found %d", n, count))
+		return Corrupt("zipmap", blob, 0, fmt.Sprintf("header declares %d fields, found %d", n, count))
 	}
 	return nil
 }

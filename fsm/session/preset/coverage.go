@@ -112,7 +112,7 @@ func (c coverage) problemAt(r, read *Reading, user string) string {
 		return "have a second login at %s, which the policy does not read"
 	case canContradict(r, read) && !c.byFramework && areShared(c.ids, r.values):
 		return "differ at %s although the policy finds one user in them, so a revoke can log out several people"
-	case (isLogin || mayBeLogin && !c.accompany(r)) && r.holdsFor(isSpared):
+	case (isLogin || mayBeLogin && !c.coOccurWith(r)) && r.holdsFor(isSpared):
 		return "hold this id at %s, which the policy does not take for their user"
 	}
 	return ""

@@ -16,7 +16,7 @@ func (f Finding) doubtAboutPrefix(place *place, prefixes int) string {
 	users := slices.Compact(slices.DeleteFunc(slices.Clone(f.ids), func(id string) bool { return id == "" }))
 	namesUser := f.Preset.Shape == "" && len(users) == 1 && slices.Contains(parts, users[0])
 	isRandom := func(part string) bool {
-		return len(part) >= leastID && strings.ContainsAny(part, digits+capitals) && !speaksOfSessions(part)
+		return len(part) >= minIDLength && strings.ContainsAny(part, digits+capitals) && !speaksOfSessions(part)
 	}
 	holdsID := f.Preset.Shape == "" && f.Recognized == 1 && slices.ContainsFunc(strings.Split(f.Prefix, ":"), isRandom)
 	switch {
@@ -37,8 +37,8 @@ func (f Finding) doubtAboutPrefix(place *place, prefixes int) string {
 // those are mistaken for sessions if the framework's values have no signature.
 func (f Finding) doubtAboutIDs(prefixes map[string][]string) string {
 	for _, s := range f.sessions {
-		lacksSigns := f.Preset.isKnownByKey() || s.begins("a:")
-		if lacksSigns && !f.Preset.isDefault(f.Prefix) &&
+		lacksSignature := f.Preset.isKnownByKey() || s.begins("a:")
+		if lacksSignature && !f.Preset.isDefault(f.Prefix) &&
 			slices.ContainsFunc(prefixes[s.endOfID()], func(other string) bool { return !strings.HasPrefix(other, f.Prefix) }) {
 			return "another prefix has the same ids, so these keys may be other data. If they are sessions, give --prefix"
 		}
@@ -46,7 +46,7 @@ func (f Finding) doubtAboutIDs(prefixes map[string][]string) string {
 	return ""
 }
 
-func (s Sample) endOfID() string { return s.Key[max(0, len(s.Key)-leastID):] }
+func (s Sample) endOfID() string { return s.Key[max(0, len(s.Key)-minIDLength):] }
 
 // doubtAboutRecords returns a doubt if the guessed path finds a user in values that are not sessions of the framework.
 func (f Finding) doubtAboutRecords(r *reader) string {
@@ -61,7 +61,7 @@ func (f Finding) doubtAboutRecords(r *reader) string {
 // IsFaint reports whether only a preset's default prefix suggests that the keys are sessions, while neither their
 // values nor their ids do.
 func (f Finding) IsFaint() bool {
-	hasID := func(s Sample) bool { return len(s.Key) >= len(f.Prefix)+leastID }
+	hasID := func(s Sample) bool { return len(s.Key) >= len(f.Prefix)+minIDLength }
 	return f.Recognized == 0 && f.Doubt != "" && (f.Prefix == "" || !slices.ContainsFunc(f.samples, hasID))
 }
 

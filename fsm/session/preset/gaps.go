@@ -32,7 +32,7 @@ func Gaps(samples []Sample, rules *session.Rules, user string) (all []Gap) {
 	for _, f := range DetectWith(samples, Hints{Rules: rules}) {
 		excess := f.excess(rules)
 		if f.prefixDoubt != "" { // shorten a doubtful prefix, because it may contain part of a session id
-			f.Prefix = f.Prefix[:strings.Index(f.Prefix[:min(len(f.Prefix), leastID)], ":")+1]
+			f.Prefix = f.Prefix[:strings.Index(f.Prefix[:min(len(f.Prefix), minIDLength)], ":")+1]
 		}
 		for _, g := range append(f.Gaps(rules, user), excess...) {
 			if !slices.Contains(all, g) && len(all) < 4*maxApplications {

@@ -46,7 +46,7 @@ type family struct {
 func headOf(key string) string {
 	parts := strings.SplitAfter(key, ":")
 	for i, part := range slices.Backward(parts) {
-		if len(part) >= leastID {
+		if len(part) >= minIDLength {
 			return strings.Join(parts[:i], "")
 		}
 	}

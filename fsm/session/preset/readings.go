@@ -95,7 +95,7 @@ func (s *survey) add(r *Reading, value string) {
 	}
 	if r.values == nil {
 		r.values = map[int]string{}
-		isCookie := len(value) >= leastID && strings.HasSuffix(s.session.Key, value)
+		isCookie := len(value) >= minIDLength && strings.HasSuffix(s.session.Key, value)
 		if !isCookie && !encoded.MatchString(value) {
 			r.User = value
 		}

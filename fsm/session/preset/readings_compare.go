@@ -49,7 +49,7 @@ func (u users) isFlaggedOut(at int) bool {
 }
 
 // coOccurWith reports whether any session has both a user in u and a value at the entry r.
-func (u users) accompany(r *Reading) bool {
+func (u users) coOccurWith(r *Reading) bool {
 	return r.holdsFor(func(at int, _ string) bool { return u.ids[at] != "" })
 }
 

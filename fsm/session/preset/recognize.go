@@ -30,7 +30,7 @@ func (r *reader) recognizes(s Sample) bool {
 		// Check the shape of the id, because Laravel's cache can hold encrypted values too.
 		return r.shape.Match(s.Key[max(0, len(s.Key)-r.idLengths[0]):])
 	}
-	if !r.hasSigns(s) {
+	if !r.hasSignature(s) {
 		return false
 	}
 	found := r.find(s)
@@ -39,7 +39,7 @@ func (r *reader) recognizes(s Sample) bool {
 
 // hasSignature reports whether a sample has the framework's signature: something that it adds to every session, or to
 // every login.
-func (p *Preset) hasSigns(s Sample) bool {
+func (p *Preset) hasSignature(s Sample) bool {
 	switch p.Name {
 	case "express":
 		passport := s.begins(`{"passport":{`) && strings.Contains(s.Key, ":") && !s.isKoas()

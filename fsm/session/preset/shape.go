@@ -9,7 +9,7 @@ import (
 )
 
 // minIDLength is the length in bytes below which an id is not random enough to be a session id.
-const leastID = 16
+const minIDLength = 16
 
 // alphabets lists the character classes that shapeOf tries for session ids, the narrowest first. They are coarse,
 // because a few sampled ids cannot show that a character never occurs, unless the ids are hexadecimal.
@@ -47,7 +47,7 @@ func (p *Preset) shapeOf(prefix string, sessions []Sample) (shape, doubt string)
 		candidates = append([]string{phpAlphabet}, candidates...)
 	}
 	for _, alphabet := range candidates {
-		if least >= leastID && fits(alphabet+lengths) {
+		if least >= minIDLength && fits(alphabet+lengths) {
 			return alphabet + lengths, doubt
 		}
 	}

@@ -185,7 +185,7 @@ func fuzz(f *testing.F, name string, check func(*testing.T, []byte)) {
 			if (r.Outcome == User) != (len(r.User) > 0) || len(r.User) > MaxUserBytes || name != "rails" && r.Work > 1000*(len(value)+1) {
 				t.Fatalf("%s: %v", path, r)
 			}
-			checkMarks(t, path, value)
+			checkFencingTokens(t, path, value)
 		}
 		if check != nil {
 			check(t, value)

@@ -9,10 +9,10 @@ import (
 // pipeline maps a client's requests to the requests that are sent in their place, which lack the local touches and have
 // GRANT commands added.
 type pipeline struct {
-	steps []step
-	sent  []fsm.Request
-	asks  []ask
-	open  int // index of the first candidate for which no GRANT has been added to sent yet
+	steps      []step
+	sent       []fsm.Request
+	candidates []candidate
+	open       int // index of the first candidate for which no GRANT has been added to sent yet
 }
 
 // step says where the reply to one of the client's requests comes from.
@@ -22,14 +22,14 @@ type step struct {
 }
 
 // candidate is a command of a pipeline that may yield a grant for its key.
-type ask struct {
+type candidate struct {
 	slot          *slot
 	key           []byte
 	sent, grantAt int  // indexes of the command and of its GRANT in pipeline.sent
 	isGet         bool // the command is a GET, so its reply is the key's value
-	ended         bool // a later command of the same pipeline invalidates the grant
+	invalidated   bool // a later command of the same pipeline invalidates the grant
 	granted       bool // the replies have yielded a grant, so cachedGrant is filled in
-	held          held
+	cachedGrant   cachedGrant
 }
 
 // BeginPipeline begins a Use for a client's pipeline, which has one command in each request. It returns the requests to
@@ -38,7 +38,7 @@ type ask struct {
 //
 // The first request is always sent, so that any reply from the Store answers at least one of the client's commands. The
 // caller should therefore answer leading touches with Answer first.
-func (m *Memory) BeginPipeline(c Client, group []fsm.Request) (Use, []fsm.Request) {
+func (m *Cache) BeginPipeline(c Client, group []fsm.Request) (Use, []fsm.Request) {
 	u := m.lock()
 	t := u.table
 	if t == nil {
@@ -50,7 +50,7 @@ func (m *Memory) BeginPipeline(c Client, group []fsm.Request) (Use, []fsm.Reques
 	for i, r := range group {
 		var reply fsm.Reply
 		reply, r.NeedsLog = t.answer(c.User(), &r, now)
-		if reply != nil && i > 0 && t.slotOf(r.Calls[0].Args[1]).asked != u.tick {
+		if reply != nil && i > 0 && t.slotOf(r.Calls[0].Args[1]).requestedAt != u.tick {
 			// The touch is local, unless this pipeline has a read of its key ahead of it, which may show a newer state.
 			p.steps[i].local = reply
 		} else {
@@ -58,8 +58,8 @@ func (m *Memory) BeginPipeline(c Client, group []fsm.Request) (Use, []fsm.Reques
 		}
 	}
 	p.sendGrant(c)
-	for i := range p.asks {
-		p.asks[i].ended = p.asks[i].slot.asked != u.tick
+	for i := range p.candidates {
+		p.candidates[i].invalidated = p.candidates[i].slot.requestedAt != u.tick
 	}
 	return u, p.sent
 }
@@ -71,25 +71,25 @@ func (u Use) Rewrites() bool { return u.table != nil }
 // database share a GRANT. That is added before the next write, because the Store may stop at the write.
 func (u Use) send(c Client, r fsm.Request, now time.Time) (place int) {
 	p, call := &u.pipeline, r.Calls[0]
-	if p.open < len(p.asks) && (!r.Read || call.DB != p.asks[p.open].held.db) {
+	if p.open < len(p.candidates) && (!r.Read || call.DB != p.candidates[p.open].cachedGrant.db) {
 		p.sendGrant(c)
 	}
 	place = len(p.sent)
 	p.sent = append(p.sent, r)
-	asks, isGet := u.table.asks(c, call)
+	asks, isGet := u.table.isCandidate(c, call)
 	if !asks || !r.Read {
-		u.endGrants(&r)
+		u.invalidateGrants(&r)
 	}
 	if !asks {
 		return place
 	}
-	if p.asks == nil {
-		p.asks = make([]ask, 0, len(p.steps))
+	if p.candidates == nil {
+		p.candidates = make([]candidate, 0, len(p.steps))
 	}
 	s := u.table.slotOf(call.Args[1])
-	s.asked = u.tick
-	begun := held{db: call.DB, user: c.User(), sent: now, tick: u.tick}
-	p.asks = append(p.asks, ask{slot: s, key: call.Args[1], sent: place, isGet: isGet, held: begun})
+	s.requestedAt = u.tick
+	begun := cachedGrant{db: call.DB, user: c.User(), sent: now, tick: u.tick}
+	p.candidates = append(p.candidates, candidate{slot: s, key: call.Args[1], sent: place, isGet: isGet, cachedGrant: begun})
 	if !r.Read {
 		p.sendGrant(c)
 	}
@@ -100,7 +100,7 @@ func (u Use) send(c Client, r fsm.Request, now time.Time) (place int) {
 // session stores use, each of which counts as an access to the key, as the touch would. HSET and HMSET are candidates
 // too, because Spring Session writes the time of access between its read and its touch: that write invalidates the
 // read's grant, and yields one for the state that it leaves.
-func (t *table) asks(c Client, call fsm.Call) (asks, isGet bool) {
+func (t *table) isCandidate(c Client, call fsm.Call) (asks, isGet bool) {
 	if len(call.Args) < 2 || !t.prefixes.Match(call.Args[1]) || len(call.Args[1]) > maxKeyBytes || call.NoTouch || c.ReadsStale() {
 		return false, false
 	}
@@ -117,7 +117,7 @@ func (t *table) asks(c Client, call fsm.Call) (asks, isGet bool) {
 
 // sendGrant appends one GRANT for all candidates that have none yet, if there are any.
 func (p *pipeline) sendGrant(c Client) {
-	open := p.asks[p.open:]
+	open := p.candidates[p.open:]
 	if len(open) == 0 {
 		return
 	}
@@ -126,8 +126,8 @@ func (p *pipeline) sendGrant(c Client) {
 		open[i].grantAt = len(p.sent)
 		args = append(args, open[i].key)
 	}
-	p.sent = append(p.sent, fsm.Request{Read: true, Calls: []fsm.Call{{DB: open[0].held.db, Args: args}}})
-	p.open = len(p.asks)
+	p.sent = append(p.sent, fsm.Request{Read: true, Calls: []fsm.Call{{DB: open[0].cachedGrant.db, Args: args}}})
+	p.open = len(p.candidates)
 }
 
 // EndPipeline ends a Use from BeginPipeline. replies are the Store's replies to a prefix of the requests that were
@@ -157,27 +157,27 @@ func (u Use) EndPipeline(replies []fsm.Reply) (merged []fsm.Reply, local int) {
 func (p *pipeline) learn(replies []fsm.Reply) {
 	var memory [32]fsm.Grant
 	var grants []fsm.Grant // what remains of the current GRANT's reply, beginning with the grant of candidate i
-	for i := range p.asks {
-		a := &p.asks[i]
+	for i := range p.candidates {
+		a := &p.candidates[i]
 		if a.grantAt >= len(replies) {
 			return
 		}
-		if i == 0 || a.grantAt != p.asks[i-1].grantAt {
+		if i == 0 || a.grantAt != p.candidates[i-1].grantAt {
 			grants = fsm.AppendGrants(memory[:0], replies[a.grantAt])
 		}
 		if len(grants) == 0 {
 			continue
 		}
-		a.held.grant, grants = grants[0], grants[1:]
+		a.cachedGrant.grant, grants = grants[0], grants[1:]
 		reply := replies[a.sent]
 		value := reply.Payload()
-		if a.ended || a.held.grant.Deadline == 0 || reply.IsError() || a.isGet && value == nil {
+		if a.invalidated || a.cachedGrant.grant.Deadline == 0 || reply.IsError() || a.isGet && value == nil {
 			continue
 		}
-		a.held.key = string(a.key)
+		a.cachedGrant.key = string(a.key)
 		a.granted = true
 		if a.isGet {
-			a.held.value = digest(value)
+			a.cachedGrant.value = digest(value)
 		}
 	}
 }
@@ -187,15 +187,15 @@ func (p *pipeline) learn(replies []fsm.Reply) {
 // either may have seen the later state, so the slot then keeps its grant only if the new one agrees with it. The caller
 // holds mu.
 func (u Use) remember() {
-	for _, a := range u.pipeline.asks {
-		was := &a.slot.held
+	for _, a := range u.pipeline.candidates {
+		was := &a.slot.cachedGrant
 		switch {
 		case !a.granted:
-			*was = held{}
+			*was = cachedGrant{}
 		case !a.slot.since(u.tick):
-			*was = a.held
-		case was.key != a.held.key || was.db != a.held.db || was.value != a.held.value || was.grant.Deadline != a.held.grant.Deadline:
-			*was = held{}
+			*was = a.cachedGrant
+		case was.key != a.cachedGrant.key || was.db != a.cachedGrant.db || was.value != a.cachedGrant.value || was.grant.Deadline != a.cachedGrant.grant.Deadline:
+			*was = cachedGrant{}
 		}
 	}
 }

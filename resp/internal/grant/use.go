@@ -6,57 +6,57 @@ import "holdfast/fsm"
 // and no read that overlaps it yields a new grant for them. It must be ended before the commands are answered, whatever
 // their outcome.
 type Use struct {
-	memory  *Memory
-	table   *table // the Cache's table when the Use began; nil if there was no local touch policy
-	*marked        // nil if table is nil
+	cache     *Cache
+	table     *table // the Cache's table when the Use began; nil if there was no local touch policy
+	*useState        // nil if table is nil
 }
 
 // useState is what a Use has recorded in its table, and has to undo or complete when it ends.
-type marked struct {
+type useState struct {
 	tick     uint64
 	running  []*changes // the trackers whose count of in-flight commands this Use has raised
 	pipeline pipeline
 }
 
 // Begin begins a Use for requests that are sent unchanged, so that they neither yield grants nor are answered locally.
-func (m *Memory) Begin(requests ...fsm.Request) Use {
+func (m *Cache) Begin(requests ...fsm.Request) Use {
 	u := m.lock()
 	if u.table == nil {
 		return u
 	}
 	defer u.table.mu.Unlock()
 	for i := range requests {
-		u.endGrants(&requests[i])
+		u.invalidateGrants(&requests[i])
 	}
 	return u
 }
 
 // BeginAny begins a Use for a command that may change any key. It invalidates all grants.
-func (m *Memory) BeginAny() Use {
+func (m *Cache) BeginAny() Use {
 	u := m.lock()
 	if u.table == nil {
 		return u
 	}
 	defer u.table.mu.Unlock()
-	u.mark(&u.table.all)
+	u.beginChange(&u.table.all)
 	return u
 }
 
 // lock returns a new Use. If the Use has a table, that table's mu is locked, and the caller must unlock it.
-func (m *Memory) lock() Use {
+func (m *Cache) lock() Use {
 	t := m.table.Load()
 	if t == nil {
-		return Use{memory: m}
+		return Use{cache: m}
 	}
 	t.mu.Lock()
 	t.tick++
-	return Use{m, t, &marked{tick: t.tick}}
+	return Use{m, t, &useState{tick: t.tick}}
 }
 
 // invalidateGrants invalidates the grants of the keys that a request may change or show.
-func (u Use) endGrants(r *fsm.Request) {
+func (u Use) invalidateGrants(r *fsm.Request) {
 	if r.Stage.Number != 0 { // a staged transaction's commands came with earlier requests, so its keys are unknown
-		u.mark(&u.table.all)
+		u.beginChange(&u.table.all)
 	}
 	for _, call := range r.Calls {
 		args := call.Args
@@ -75,21 +75,21 @@ func (u Use) endGrants(r *fsm.Request) {
 		cmd.KeysIn(args, func(key []byte, _ fsm.KeyRange) {
 			named = true
 			if u.table.prefixes.Match(key) {
-				u.endGrant(u.table.slotOf(key))
+				u.invalidateGrant(u.table.slotOf(key))
 			}
 		})
 		if cmd.Group == "scripting" || cmd.Keys.Derived || !named && cmd.Writes(args) {
-			u.mark(&u.table.all)
+			u.beginChange(&u.table.all)
 		}
 	}
 }
 
-func (u Use) endGrant(s *slot) {
-	s.held, s.asked = held{}, 0
-	u.mark(&s.changes)
+func (u Use) invalidateGrant(s *slot) {
+	s.cachedGrant, s.requestedAt = cachedGrant{}, 0
+	u.beginChange(&s.changes)
 }
 
-func (u Use) mark(c *changes) {
+func (u Use) beginChange(c *changes) {
 	c.running++
 	c.last = u.tick
 	u.running = append(u.running, c)
@@ -100,9 +100,9 @@ func (u Use) End() { u.end(nil) }
 
 // end ends the Use. For a pipeline, it caches the grants in replies, the replies to the requests that were sent.
 func (u Use) end(replies []fsm.Reply) {
-	if u.memory.table.Load() != u.table {
+	if u.cache.table.Load() != u.table {
 		// The policies have changed, and the new table does not know this Use, so invalidate all its grants.
-		u.memory.BeginAny().End()
+		u.cache.BeginAny().End()
 	}
 	t := u.table
 	if t == nil {
@@ -119,7 +119,7 @@ func (u Use) end(replies []fsm.Reply) {
 	for _, c := range u.running {
 		c.last = t.tick
 	}
-	for _, a := range u.pipeline.asks {
+	for _, a := range u.pipeline.candidates {
 		a.slot.last = t.tick
 	}
 }

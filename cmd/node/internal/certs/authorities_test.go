@@ -30,18 +30,18 @@ func TestAuthorityExpiry(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
-	var refusals Refusals
+func TestReloadErrors(t *testing.T) {
+	var refusals ReloadErrors
 	broken := errors.New("no key")
-	mended := Watched(&refusals, func() (int, error) { return 0, broken })
+	fixed := Watched(&refusals, func() (int, error) { return 0, broken })
 	other := Watched(&refusals, func() (int, error) { return 0, errors.New("no CA") })
-	mended()
+	fixed()
 	other()
 	if got, want := refusals.All(), []string{"no CA", "no key"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	broken = nil
-	mended()
+	fixed()
 	if got, want := refusals.All(), []string{"no CA"}; !slices.Equal(got, want) {
 		t.Errorf("after mending one: got %q, want %q", got, want)
 	}

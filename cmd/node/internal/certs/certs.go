@@ -19,10 +19,10 @@ import (
 
 // Files names the files for TLS between this node and its clients.
 type Files struct {
-	Cert, Key string // paths of this node's certificate with its chain, and of its private key
-	CA        string // path of the CA bundle that verifies client certificates; "" if clients need none
-	Clients   tls.ClientAuthType
-	Refusals  *Refusals // records failed reloads of these files; may be nil
+	Cert, Key    string // paths of this node's certificate with its chain, and of its private key
+	CA           string // path of the CA bundle that verifies client certificates; "" if clients need none
+	Clients      tls.ClientAuthType
+	ReloadErrors *ReloadErrors // records failed reloads of these files; may be nil
 }
 
 // Configs holds the TLS configurations that result from one load of the certificate files. See Files.Open.
@@ -70,7 +70,7 @@ func (c Configs) CheckHTTPClient(state tls.ConnectionState) error {
 
 // Open loads the certificate files, and returns a Source that reloads them when they change. See Reloaded.
 func (s Files) Open(log *slog.Logger) (Source, error) {
-	return Reloaded(log, s.files(), Watched(s.Refusals, s.load))
+	return Reloaded(log, s.files(), Watched(s.ReloadErrors, s.load))
 }
 
 // files lists the non-empty paths, which are watched for changes.

@@ -40,7 +40,7 @@ func (l tlsListener) Accept() (net.Conn, error) {
 	if !l.plain {
 		return tls.Server(below, l.config()), nil
 	}
-	return &eitherConn{rereadConn: rereadConn{Conn: below}, config: l.config}, nil
+	return &optionalTLSConn{rereadConn: rereadConn{Conn: below}, config: l.config}, nil
 }
 
 // redirectConn is the raw connection underneath TLS, with writes that can be redirected. That lets package resp queue
@@ -61,7 +61,7 @@ func (c *redirectConn) RedirectWrites(w io.Writer) net.Conn {
 
 // optionalTLSConn is a server connection that uses TLS or plaintext, whichever the client begins with. The first byte
 // decides: a TLS handshake begins with 0x16, which neither Redis commands nor HTTP requests do.
-type eitherConn struct {
+type optionalTLSConn struct {
 	rereadConn
 	config func() *tls.Config
 	begun  bool                     // whether the client's first byte has been read
@@ -77,7 +77,7 @@ const (
 
 // Handshake waits for the client's first byte, and performs the TLS handshake if that byte begins one. It must not run
 // concurrently with Read.
-func (c *eitherConn) Handshake() error {
+func (c *optionalTLSConn) Handshake() error {
 	if c.begun {
 		return nil
 	}
@@ -97,7 +97,7 @@ func (c *eitherConn) Handshake() error {
 	return secure.HandshakeContext(ctx)
 }
 
-func (c *eitherConn) Read(p []byte) (int, error) {
+func (c *optionalTLSConn) Read(p []byte) (int, error) {
 	if !c.begun {
 		if err := c.Handshake(); err != nil {
 			return 0, err
@@ -109,14 +109,14 @@ func (c *eitherConn) Read(p []byte) (int, error) {
 	return c.rereadConn.Read(p)
 }
 
-func (c *eitherConn) Write(p []byte) (int, error) {
+func (c *optionalTLSConn) Write(p []byte) (int, error) {
 	if secure := c.tls.Load(); secure != nil {
 		return secure.Write(p)
 	}
 	return c.Conn.Write(p)
 }
 
-func (c *eitherConn) Close() error {
+func (c *optionalTLSConn) Close() error {
 	if secure := c.tls.Load(); secure != nil {
 		return secure.Close()
 	}
@@ -124,7 +124,7 @@ func (c *eitherConn) Close() error {
 }
 
 // ConnectionState returns the TLS state, or the zero value for a plaintext connection.
-func (c *eitherConn) ConnectionState() tls.ConnectionState {
+func (c *optionalTLSConn) ConnectionState() tls.ConnectionState {
 	if secure := c.tls.Load(); secure != nil {
 		return secure.ConnectionState()
 	}
@@ -133,7 +133,7 @@ func (c *eitherConn) ConnectionState() tls.ConnectionState {
 
 // CloseWrite sends a TLS client the alert that no more data follows. It does nothing on a plaintext connection, which
 // the caller half-closes through NetConn.
-func (c *eitherConn) CloseWrite() error {
+func (c *optionalTLSConn) CloseWrite() error {
 	if secure := c.tls.Load(); secure != nil {
 		return secure.CloseWrite()
 	}
@@ -141,7 +141,7 @@ func (c *eitherConn) CloseWrite() error {
 }
 
 // NetConn returns the underlying connection, like tls.Conn.NetConn.
-func (c *eitherConn) NetConn() net.Conn { return c.Conn }
+func (c *optionalTLSConn) NetConn() net.Conn { return c.Conn }
 
 // rereadConn is a connection whose Read first returns bytes that were already consumed from it, such as the byte that
 // was read to detect TLS.

@@ -128,14 +128,14 @@ func (f settingsFile) has(name string) bool {
 func (f settingsFile) value(flag *kong.Flag, line settingsLine) (string, error) {
 	value, err := normalize(flag, line.value)
 	if f.role == AgentRole && IsPath(flag) && value != "" && !filepath.IsAbs(value) {
-		value = f.beside(value)
+		value = f.resolvePath(value)
 	}
 	return value, err
 }
 
 // resolvePath resolves a relative path against the settings file's directory. If the settings file is a symbolic link
 // and the path exists only beside the link's target, it returns that location instead.
-func (f settingsFile) beside(relative string) string {
+func (f settingsFile) resolvePath(relative string) string {
 	path := filepath.Join(filepath.Dir(f.path), relative)
 	target, err := filepath.EvalSymlinks(f.path)
 	if err == nil && !exists(path) && exists(filepath.Dir(target), relative) {

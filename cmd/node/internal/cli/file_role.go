@@ -48,10 +48,10 @@ func isNodesLine(line conf.Line) bool { return line.Name == "nodes" }
 
 // connectionSettings are the only settings that a tool takes from an agent's file. Other settings, such as http, mean
 // something different to a tool.
-var reachSettings = []string{"nodes", "user", "password", "password-file", "tls", "tls-ca", "tls-cert", "tls-key"}
+var connectionSettings = []string{"nodes", "user", "password", "password-file", "tls", "tls-ca", "tls-cert", "tls-key"}
 
 // appliesTo reports whether the file's setting name applies to the flag of that name in the given subcommand. Tools
 // take only connectionSettings from an agent's file.
-func (f settingsFile) serves(command, name string) bool {
-	return f.role != AgentRole || command == string(AgentRole) || slices.Contains(reachSettings, name)
+func (f settingsFile) appliesTo(command, name string) bool {
+	return f.role != AgentRole || command == string(AgentRole) || slices.Contains(connectionSettings, name)
 }

@@ -22,8 +22,8 @@ type BusCredentials struct {
 	PeerCA     string `group:"Between nodes" name:"peer-ca" help:"Verify the certificates of the other nodes with this CA bundle." placeholder:"FILE"`
 	PeerName   string `group:"Between nodes" help:"Require this DNS name in the certificate of every node. Set it if the CA also signs for others." placeholder:"NAME"`
 
-	Upgrade  Upgrade         `kong:"-"` // the result of Readings.ApplyFormerRules
-	Refusals *certs.Refusals `kong:"-"` // records the files that could not be reloaded; may be nil
+	Upgrade      Upgrade             `kong:"-"` // the result of Readings.ApplyFormerRules
+	ReloadErrors *certs.ReloadErrors `kong:"-"` // records the files that could not be reloaded; may be nil
 }
 
 // Load returns a function that yields the current bus credentials, reloading their files when they change. It returns
@@ -40,7 +40,7 @@ func (s *BusCredentials) Load(log *slog.Logger) (func() *peertls.Credentials, er
 			return nil, errors.New("certificates between nodes need --peer-cert, --peer-key and --peer-ca")
 		}
 		read := func() (*peertls.Credentials, error) { return readCertificates(files) }
-		return certs.Reloaded(log, []string{files.Certificate, files.Key, files.CA}, certs.Watched(s.Refusals, read))
+		return certs.Reloaded(log, []string{files.Certificate, files.Key, files.CA}, certs.Watched(s.ReloadErrors, read))
 	case s.Secret != "":
 		c, err := s.Upgrade.fromSecrets([]byte(s.Secret), []byte(cmp.Or(s.Upgrade.secret, s.Secret)))
 		if err != nil {
@@ -51,7 +51,7 @@ func (s *BusCredentials) Load(log *slog.Logger) (func() *peertls.Credentials, er
 	case s.SecretFile != "":
 		data, _ := text.ReadFile(s.SecretFile) // if this read fails, readSecret reports the error
 		warnOfQuotes(log, data)
-		return certs.Reloaded(log, []string{s.SecretFile}, certs.Watched(s.Refusals, s.readSecret))
+		return certs.Reloaded(log, []string{s.SecretFile}, certs.Watched(s.ReloadErrors, s.readSecret))
 	}
 	return nil, nil
 }

@@ -48,7 +48,7 @@ func (rs *Readings) warnOfOtherVariables() {
 func (rs *Readings) warnOfAgentLines() {
 	for _, r := range rs.all {
 		name := r.flag.Name
-		isDropped := rs.file.has(name) && !rs.file.serves(rs.ctx.Command(), name)
+		isDropped := rs.file.has(name) && !rs.file.appliesTo(rs.ctx.Command(), name)
 		if isDropped && r.source == nowhere && name != "http" {
 			rs.warnIgnoring(rs.file.lines[name].origin, "a tool takes only the connection settings from an agent's file; give --"+name)
 		}
@@ -57,7 +57,7 @@ func (rs *Readings) warnOfAgentLines() {
 
 // WithoutTLS warns that the TLS settings have no effect; a tool calls it when it connects in plaintext. Certificate
 // settings from a node's file or environment get no warning, since they are meant for the node itself.
-func (r *Reach) WithoutTLS() {
+func (r *ClusterFlags) WithoutTLS() {
 	if r.TLS && r.sources["tls"] == variable {
 		r.readings.ignore("tls", "it applies only to --nodes; for this address, give --tls")
 	}

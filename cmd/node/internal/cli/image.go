@@ -12,7 +12,7 @@ const ImageListen = "HOLDFAST_IMAGE_LISTEN"
 // resolveImageListen decides what --listen is if its value comes from the container image's variable ImageListen. An
 // agent in protected mode ignores that variable, because it admits only local clients. Any other process lets the
 // variable override the settings file, but with a warning, since the operator has not set it.
-func (rs *Readings) weighImageListen() {
+func (rs *Readings) resolveImageListen() {
 	listen := rs.of("listen")
 	if listen == nil || listen.origin != ImageListen {
 		return

@@ -117,12 +117,12 @@ func Read(ctx *kong.Context, warn func(string)) (*Readings, error) {
 	}
 	for _, flag := range flags {
 		var file settingsFile
-		if rs.file.serves(ctx.Command(), flag.Name) {
+		if rs.file.appliesTo(ctx.Command(), flag.Name) {
 			file = rs.file
 		}
 		rs.all = append(rs.all, read(ctx, flag, file))
 	}
-	rs.weighImageListen()
+	rs.resolveImageListen()
 	rs.warnOfOtherVariables()
 	rs.warnOfAgentLines()
 	return rs, nil
@@ -203,7 +203,7 @@ func (rs *Readings) Apply() error {
 	if err := errors.Join(append(faults, rs.file.unknown)...); err != nil {
 		return err
 	}
-	if r := reachOf(rs.ctx); r != nil {
+	if r := clusterFlagsOf(rs.ctx); r != nil {
 		return r.complete(rs)
 	}
 	return nil

@@ -41,7 +41,7 @@ func isUnsettled(dir string) bool { return HoldsNode(dir) && !exists(dir, Settle
 
 // ApplyFormerRules restores the values that an earlier release would have read, if the node's data directory comes from
 // such a release and lacks SettledFile. See Upgrade.
-func (rs *Readings) HonourFormer() (u Upgrade) {
+func (rs *Readings) ApplyFormerRules() (u Upgrade) {
 	dir := rs.of("dir")
 	if !isUnsettled(dir.former) && !isUnsettled(cmp.Or(dir.value, dir.flag.Default)) {
 		return u

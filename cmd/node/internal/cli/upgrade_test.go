@@ -28,7 +28,7 @@ func parse(t *testing.T, args ...string) (settings, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Serve.Upgrade = readings.HonourFormer()
+	c.Serve.Upgrade = readings.ApplyFormerRules()
 	err = readings.Apply()
 	return c.Serve, err
 }

@@ -78,7 +78,7 @@ func (r *request) userName() string { return cmp.Or(r.name, "default") }
 // authenticated restricts a handler to ACL users, identified by HTTP basic authentication or by the login cookie. It
 // checks the password on every request, so a login ends when the password is changed or the user is disabled or
 // deleted.
-func identified(h handler) handler {
+func authenticated(h handler) handler {
 	return func(r *request) (any, error) {
 		token := r.token()
 		if name, password, ok := r.BasicAuth(); ok {

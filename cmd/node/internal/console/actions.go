@@ -69,7 +69,7 @@ func forgetMember(r *request) (any, error) {
 // ifAuthoritative wraps an action on sessions so that it is refused while a migration makes the old Redis the
 // authoritative side, and the cluster only a copy. From cluster version 4 on, the state machine also refuses such
 // actions itself.
-func onTruth(h handler) handler {
+func ifAuthoritative(h handler) handler {
 	return func(r *request) (any, error) {
 		if r.console.isCopy() {
 			return nil, fsm.ErrStale

@@ -35,7 +35,7 @@ type mayStop struct {
 
 // withHealth returns m with its state and its may-stop verdict filled in from the health check's facts. A member that
 // has joined since the facts were collected counts as down.
-func (m member) judged(facts *health.Facts) member {
+func (m member) withHealth(facts *health.Facts) member {
 	known, _ := facts.Member(m.ID)
 	m.Up = known.Answers
 	m.State = facts.State(known)
@@ -62,7 +62,7 @@ func describeCluster(r *request) (any, error) {
 	checked := make(chan *health.Facts, 1)
 	// Run the health check concurrently with collectReports, because each may wait for a hung node.
 	go func() { checked <- r.console.Node.Health(r.Context()) }()
-	reports, traffic := r.console.ask(r.console.Node.Membership().Members)
+	reports, traffic := r.console.collectReports(r.console.Node.Membership().Members)
 	facts := <-checked
 	s := r.console.Node.Membership() // read the membership again, because a node may have died meanwhile
 	members, events := []member{}, []event{}
@@ -78,7 +78,7 @@ func describeCluster(r *request) (any, error) {
 			shown.Report = &own
 			shown.Lag = own.Lag + unknown
 		}
-		members = append(members, shown.judged(facts))
+		members = append(members, shown.withHealth(facts))
 	}
 	slices.SortFunc(members, func(a, b member) int { return strings.Compare(a.ID, b.ID) })
 	for _, e := range s.Events {

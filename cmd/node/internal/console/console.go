@@ -41,16 +41,16 @@ type Config struct {
 // so even a node without an HTTP port has a Console.
 type Console struct {
 	Config
-	mux        *http.ServeMux
-	limitedLog *slog.Logger // rate-limited logger for events that any remote client can trigger
-	cookie     string       // name of the login cookie; unique per node, because browsers share cookies between a host's ports
-	refs       cipher.AEAD  // encrypts key names into opaque references: see seal
-	pipes      *pipeListener
-	logins     logins
-	survey     survey
-	minutes    minutes
-	own        atomic.Pointer[report] // this node's prepared report for the other consoles: see refresh
-	refreshing atomic.Bool
+	mux         *http.ServeMux
+	limitedLog  *slog.Logger // rate-limited logger for events that any remote client can trigger
+	cookie      string       // name of the login cookie; unique per node, because browsers share cookies between a host's ports
+	refs        cipher.AEAD  // encrypts key names into opaque references: see seal
+	pipes       *pipeListener
+	logins      logins
+	reportCache reportCache
+	minutes     minutes
+	own         atomic.Pointer[report] // this node's prepared report for the other consoles: see refresh
+	refreshing  atomic.Bool
 
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -81,8 +81,8 @@ func (c *Console) routes() {
 	c.mux.HandleFunc("/api/", func(w http.ResponseWriter, r *http.Request) {
 		respond(w, nil, &apiError{http.StatusNotFound, "ERR no such route, or not with this method"})
 	})
-	c.mux.Handle("POST /api/v1/login", c.open(login))
-	c.mux.Handle("POST /api/v1/logout", c.open(logout))
+	c.mux.Handle("POST /api/v1/login", c.public(login))
+	c.mux.Handle("POST /api/v1/logout", c.public(logout))
 	for pattern, h := range map[string]handler{
 		"GET /api/v1/me": me,
 		// Browsers send Origin with a POST, so the page uses this route to learn early whether its actions will pass
@@ -100,18 +100,18 @@ func (c *Console) routes() {
 		"POST /api/v1/slowlog/reveal":   audited(revealSlowLog),
 		"POST /api/v1/keys/value":       showValue,
 		"POST /api/v1/keys/reveal":      audited(revealValue, "db"),
-		"POST /api/v1/sessions/revoke":  audited(onTruth(revokeSessions), "user", "handle", "all", "prefix", "block"),
+		"POST /api/v1/sessions/revoke":  audited(ifAuthoritative(revokeSessions), "user", "handle", "all", "prefix", "block"),
 		"POST /api/v1/sessions/explain": explainSession,
 		"POST /api/v1/sessions/unfence": audited(liftFence, "user", "handle"),
 		"POST /api/v1/policies":         audited(setPolicy, "prefix", "kind", "value"),
-		"POST /api/v1/policies/preset":  audited(onTruth(setPreset), "name", "prefix", "path", "guest", "shape"),
+		"POST /api/v1/policies/preset":  audited(ifAuthoritative(setPreset), "name", "prefix", "path", "guest", "shape"),
 		"POST /api/v1/cluster/leader":   audited(moveLeader, "id"),
 		"POST /api/v1/cluster/forget":   audited(forgetMember, "id"),
 		"POST /api/v1/backup":           audited(sendBackup),
 		"GET /api/v1/backups":           withSchedule("info", showBackups),
 		"POST /api/v1/backups":          audited(withSchedule("bgsave", askForBackup), "takeOver"),
 	} {
-		c.mux.Handle(pattern, c.open(identified(h)))
+		c.mux.Handle(pattern, c.public(authenticated(h)))
 	}
 }
 
@@ -153,11 +153,11 @@ type object = map[string]any
 const maxBodyBytes = 1 << 20
 
 // public adapts a handler to HTTP without requiring a login: it serves every client that protected mode admits.
-func (c *Console) open(h handler) http.Handler {
+func (c *Console) public(h handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, httpRequest *http.Request) {
 		httpRequest.Body = http.MaxBytesReader(w, httpRequest.Body, maxBodyBytes)
 		r := &request{Request: httpRequest, w: w, console: c}
-		defer r.hangUp()
+		defer r.closeConn()
 		var result any
 		err := r.admit()
 		if err == nil {
@@ -189,7 +189,7 @@ func respond(w http.ResponseWriter, result any, err error) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	if err != nil {
-		refusal := explain(err)
+		refusal := toAPIError(err)
 		code, text, _ := strings.Cut(refusal.text, " ")
 		w.WriteHeader(refusal.status)
 		result = object{"code": code, "error": text}

@@ -25,7 +25,7 @@ func badRequest(format string, args ...any) error {
 }
 
 // toAPIError converts an error, such as a Redis error reply, to an apiError whose HTTP status matches the error's code.
-func explain(err error) *apiError {
+func toAPIError(err error) *apiError {
 	if known, ok := errors.AsType[*apiError](err); ok {
 		return known
 	}

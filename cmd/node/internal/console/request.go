@@ -58,7 +58,7 @@ func (r *request) connect() (redis.Conn, error) {
 	return r.conn, nil
 }
 
-func (r *request) hangUp() {
+func (r *request) closeConn() {
 	if r.pipe != nil {
 		r.pipe.Close()
 	}

@@ -27,7 +27,7 @@ import (
 // Command holds the flags of "holdfast drill". The flags that inject faults have no environment variables, so that only
 // the command line can enable them.
 type Command struct {
-	cli.Reach
+	cli.ClusterFlags
 	For      time.Duration `env:"-" default:"1m" help:"Test a deployed cluster for this long, at most a day."`
 	Prefix   string        `env:"-" default:"holdfast:drill:" help:"Begin the drill's keys with this, for a user who may use only some keys."`
 	Handover bool          `env:"-" help:"Transfer leadership of the deployed cluster, about every 20 s."`
@@ -127,7 +127,7 @@ func (c *Command) Run(parsed *kong.Context) error {
 }
 
 const (
-	rest = 50 * time.Millisecond // pause between two rounds of a load client's commands
+	roundInterval = 50 * time.Millisecond // pause between two rounds of a load client's commands
 
 	// replyTimeout is how long the drill waits for a reply. It exceeds the 10 s after which nodes and agents answer
 	// with an error themselves.

@@ -35,7 +35,7 @@ func (c *Command) drillDeployed() (*drill.Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	faults, err := c.newBreaker(s, cluster)
+	faults, err := c.newFaultInjector(s, cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -44,25 +44,25 @@ func (c *Command) drillDeployed() (*drill.Report, error) {
 	if faults == nil {
 		fmt.Println("drill: no fault is injected, so stop the leader yourself and bring it back; Ctrl-C ends the drill early")
 	}
-	if err := s.checkWhole(s.servers[0].addr); err != nil {
+	if err := s.checkAllUp(s.servers[0].addr); err != nil {
 		fmt.Println("drill: the cluster is not fully up yet, which it must be at the end:", drill.Printable(err.Error()))
 	}
 	report := c.observe(s, faults, prefix)
 	report.Served = s.served()
 	report.Settings.Add("Addresses", "%s, with %d clients at each", strings.Join(s.addrs(), ", "), deployedClients)
 	report.Settings.Add("Keys", "%s*", prefix)
-	c.qualify(report, s)
+	c.addRemarks(report, s)
 	return report, nil
 }
 
 // observe runs the load against a deployed store until --for has elapsed and every injected fault is repaired, and
 // returns the report. faults is nil if the drill injects no faults.
-func (c *Command) observe(s *store, faults *breaker, prefix string) *drill.Report {
+func (c *Command) observe(s *store, faults *faultInjector, prefix string) *drill.Report {
 	ctx, stop := interruptible()
 	watching, endWatch := context.WithCancel(context.Background())
 	failovers := s.watchLeader(watching)
 	run := drill.Begin(os.Stdout, s.addrs(), drill.Options{
-		Clients: deployedClients, Interval: rest, Prefix: prefix, TTL: c.For + ttlMargin, Dial: s.dial, Mortal: s.nodes,
+		Clients: deployedClients, Interval: roundInterval, Prefix: prefix, TTL: c.For + ttlMargin, Dial: s.dial, MayGoDown: s.nodes,
 	})
 	shortened := announceInterrupt(ctx, run)
 	var observer sync.WaitGroup
@@ -76,7 +76,7 @@ func (c *Command) observe(s *store, faults *breaker, prefix string) *drill.Repor
 	if err == nil {
 		ctxtime.Sleep(ctx, time.Until(end))
 	}
-	missing := s.awaitWhole(ctx, run, gracePeriod)
+	missing := s.awaitAllUp(ctx, run, gracePeriod)
 	why := shortened()
 	stop() // nothing is left to repair, so another interrupt may terminate the process
 	endWatch()
@@ -93,10 +93,10 @@ func (c *Command) observe(s *store, faults *breaker, prefix string) *drill.Repor
 
 // addRemarks adds caveats to the report that its counters do not show, for example that no failover happened. It also
 // marks the drill as unfinished if --break never caused a failover.
-func (c *Command) qualify(r *drill.Report, s *store) {
+func (c *Command) addRemarks(r *drill.Report, s *store) {
 	remark := func(text string) { r.Remarks = append(r.Remarks, text) }
 	if r.Missing == nil && r.Unfinished == nil {
-		remark(wholeRemarks[s.kind])
+		remark(allUpRemarks[s.kind])
 	}
 	switch {
 	case s.kind == unknownKind:

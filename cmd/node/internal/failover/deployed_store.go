@@ -17,11 +17,11 @@ import (
 
 // store is the system under test: the Holdfast nodes, agents or Redis servers at the drill's addresses.
 type store struct {
-	servers []server
-	nodes   []string // addresses of the servers that are not agents
-	kind    storeKind
-	probe   string         // key that the drill uses for its preflight and liveness checks
-	evicted map[string]int // evicted_keys counter at the start of the drill, keyed by address
+	servers  []server
+	nodes    []string // addresses of the servers that are not agents
+	kind     storeKind
+	probeKey string         // key that the drill uses for its preflight and liveness checks
+	evicted  map[string]int // evicted_keys counter at the start of the drill, keyed by address
 }
 
 type storeKind int
@@ -36,16 +36,16 @@ const (
 // violated guarantee: a missing permission, a read-only replica, addresses of separate stores, or a policy that may end
 // the drill's keys early.
 func openStore(cluster cli.Cluster, prefix string) (*store, error) {
-	s := &store{probe: prefix + "probe", evicted: map[string]int{}}
+	s := &store{probeKey: prefix + "probe", evicted: map[string]int{}}
 	dialer := drill.Dialer{User: cluster.User, Password: cluster.Password, TLS: cluster.TLS, Timeout: replyTimeout}
 	for _, addr := range slices.Compact(slices.Sorted(slices.Values(cluster.Nodes))) {
 		at := server{addr: addr, dialer: dialer}
-		count, err := at.tryCommands(s.probe)
+		count, err := at.tryCommands(s.probeKey)
 		if err != nil {
 			port := portkind.Port{Address: addr, Kind: portkind.Client, TLS: cluster.TLS != nil}
 			return nil, portkind.Explain(context.Background(), fmt.Errorf("%s: %w%s", addr, err, advice(err)), port)
 		}
-		defer at.do("DEL", s.probe)
+		defer at.do("DEL", s.probeKey)
 		s.add(at)
 		if count != int64(len(s.servers)) {
 			return nil, fmt.Errorf("%s lacks a key that was written at %s: the addresses must belong to one cluster", addr, s.servers[0].addr)
@@ -54,7 +54,7 @@ func openStore(cluster cli.Cluster, prefix string) (*store, error) {
 	if s.kind == redisKind {
 		return s, nil
 	}
-	return s, s.servers[0].checkPolicies(s.probe)
+	return s, s.servers[0].checkPolicies(s.probeKey)
 }
 
 func (s *store) add(at server) {

@@ -15,9 +15,9 @@ const ownClients = 10 // number of load clients per node
 
 // ownFault describes how to break a node of the cluster that the drill has started, and how to repair it.
 type ownFault struct {
-	verb          string
-	breaks, mends func(*ownNode) error
-	back          string
+	verb            string
+	breaks, repairs func(*ownNode) error
+	returnKind      string
 }
 
 var pause = ownFault{"pause", (*ownNode).pause, (*ownNode).resume, drill.Resume}
@@ -58,7 +58,7 @@ func (c *Command) drillOwn() (*drill.Report, error) {
 		report.Remarks = append(report.Remarks, "The nodes' data and logs are in "+dir+".")
 		return report, nil
 	}
-	report.Remarks = append(report.Remarks, wholeRemarks[holdfastKind])
+	report.Remarks = append(report.Remarks, allUpRemarks[holdfastKind])
 	return report, os.RemoveAll(dir)
 }
 
@@ -72,10 +72,10 @@ func runOwn(ctx context.Context, dir string, flags []string) (*drill.Report, err
 		return nil, err
 	}
 	fmt.Println("drill: a pause is the longest that any client of the surviving nodes waited for a reply")
-	run := drill.Begin(os.Stdout, cluster.store.addrs(), drill.Options{Clients: ownClients, Interval: rest, Dial: cluster.store.dial})
+	run := drill.Begin(os.Stdout, cluster.store.addrs(), drill.Options{Clients: ownClients, Interval: roundInterval, Dial: cluster.store.dial})
 	shortened := announceInterrupt(ctx, run)
-	order, err := cluster.inflictAll(ctx, run)
-	missing := cluster.store.awaitWhole(ctx, run, gracePeriod)
+	order, err := cluster.injectAll(ctx, run)
+	missing := cluster.store.awaitAllUp(ctx, run, gracePeriod)
 	report := run.Finish(run.Serving())
 	report.Missing = missing
 	report.Unfinished = errors.Join(err, report.Unfinished)
@@ -85,11 +85,11 @@ func runOwn(ctx context.Context, dir string, flags []string) (*drill.Report, err
 
 // injectAll injects each fault that this machine supports, and returns the names of their kinds. If ctx ends, it
 // finishes the fault in progress and stops.
-func (c *ownCluster) inflictAll(ctx context.Context, run *drill.Run) (made []string, err error) {
-	if err := run.Rest(); err != nil {
+func (c *ownCluster) injectAll(ctx context.Context, run *drill.Run) (made []string, err error) {
+	if err := run.MeasureBaseline(); err != nil {
 		return nil, err
 	}
-	made = []string{drill.Calm}
+	made = []string{drill.NoFault}
 	for _, plan := range plans() {
 		leader, follower, err := c.roles(ctx)
 		if ctx.Err() != nil {
@@ -100,7 +100,7 @@ func (c *ownCluster) inflictAll(ctx context.Context, run *drill.Run) (made []str
 		}
 		step := plan(leader, follower)
 		made = append(made, step.Kind)
-		if err := run.Inflict(step); err != nil {
+		if err := run.Inject(step); err != nil {
 			return made, fmt.Errorf("%s: %w", step.Victim, err)
 		}
 	}
@@ -112,7 +112,7 @@ type plan func(leader, follower *ownNode) drill.Step
 
 func plans() (all []plan) {
 	for _, f := range ownFaults {
-		if f.back == drill.Rejoin && !lan.Inside() {
+		if f.returnKind == drill.Rejoin && !lan.Inside() {
 			continue
 		}
 		all = append(all,
@@ -145,9 +145,9 @@ func pauseBriefly(leader, _ *ownNode) drill.Step {
 
 func (f ownFault) step(role string, n *ownNode) drill.Step {
 	return drill.Step{
-		Kind: f.verb + "-" + role, Victim: n.id, Addr: n.addr, Return: f.back,
+		Kind: f.verb + "-" + role, Victim: n.id, Addr: n.addr, Return: f.returnKind,
 		Break:      func() error { return f.breaks(n) },
-		Mend:       func() error { return f.mends(n) },
+		Repair:     func() error { return f.repairs(n) },
 		AwaitReady: func() error { return n.awaitReady(context.Background()) },
 	}
 }

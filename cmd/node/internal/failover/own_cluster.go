@@ -28,7 +28,7 @@ type ownCluster struct {
 }
 
 func newOwnCluster(dir string, flags []string) (*ownCluster, error) {
-	c := &ownCluster{store: store{kind: holdfastKind, probe: "probe"}}
+	c := &ownCluster{store: store{kind: holdfastKind, probeKey: "probe"}}
 	base, places, err := c.openNetwork()
 	if err != nil {
 		return nil, err
@@ -123,7 +123,7 @@ func (c *ownCluster) close() {
 
 // roles waits until one node is the leader and another node follows it, and returns both.
 func (c *ownCluster) roles(ctx context.Context) (leader, follower *ownNode, err error) {
-	err = retry.Poll(ctx, drill.Patience, func() error {
+	err = retry.Poll(ctx, drill.HangTimeout, func() error {
 		for i, n := range c.nodes {
 			leader, follower = n, c.nodes[(i+1)%ownNodes]
 			if leader.info("raft")["raft_role"] == "leader" && follower.info("raft")["raft_leader_id"] == leader.id {

@@ -31,7 +31,7 @@ type ownNode struct {
 func (n *ownNode) logFile() string { return filepath.Join(n.dir, n.id+".log") }
 
 func (n *ownNode) start() error {
-	program, err := os.Executable()
+	binary, err := os.Executable()
 	if err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func (n *ownNode) start() error {
 		return err
 	}
 	defer log.Close()
-	cmd := exec.Command(program, n.args...)
+	cmd := exec.Command(binary, n.args...)
 	cmd.Env = []string{} // empty: variables of systemd or Kubernetes would make the child act as the host's real node
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = childAttributes()
@@ -63,7 +63,7 @@ func (n *ownNode) start() error {
 
 // awaitReady waits until the node answers a read, which it does only once it has caught up with a leader.
 func (n *ownNode) awaitReady(ctx context.Context) error {
-	return retry.Poll(ctx, drill.Patience, func() error {
+	return retry.Poll(ctx, drill.HangTimeout, func() error {
 		select {
 		case <-n.ended:
 			log, _ := os.ReadFile(n.logFile())
@@ -101,7 +101,7 @@ func (n *ownNode) end(signal syscall.Signal) error {
 	select {
 	case <-n.ended:
 		return nil
-	case <-time.After(drill.Patience):
+	case <-time.After(drill.HangTimeout):
 		return fmt.Errorf("%s does not exit", n.id)
 	}
 }

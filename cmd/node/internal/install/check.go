@@ -103,7 +103,7 @@ func stage(files fileSet, redirect *strings.Replacer) (*os.File, error) {
 			data = f.present
 		}
 		if isSettings(f.name) {
-			data = []byte(redirect.Replace(string(plain(data))))
+			data = []byte(redirect.Replace(string(asUTF8(data))))
 		}
 		if err := os.WriteFile(filepath.Join(dir, f.name), data, 0o644); err != nil {
 			return nil, err

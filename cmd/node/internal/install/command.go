@@ -69,7 +69,7 @@ func (c *Command) Run() error {
 		return fmt.Errorf("%w; the service can still start, so fix that error and run this again", err)
 	}
 	if isActive(i.name) {
-		i.sayWhatRemains(files.changed())
+		i.printNextSteps(files.changed())
 		return systemctl("enable", "--quiet", i.name)
 	}
 	if err := i.start(); err != nil {
@@ -86,7 +86,7 @@ func (c *Command) Run() error {
 func (i installation) prepare() (fileSet, error) {
 	present := i.settings(i.unit, onHost)
 	offered := i.settings(nil, func(name string) string { return filepath.Join(i.folder, name) })
-	isUpdate, err := i.admit(present, offered)
+	isUpdate, err := i.checkIdentity(present, offered)
 	if err != nil {
 		return nil, fmt.Errorf("%w\nBefore you copy another folder to %s, rename this one, or scp -r would merge the two", err, i.folder)
 	}
@@ -110,7 +110,7 @@ func (i installation) prepare() (fileSet, error) {
 	return files, i.allowBackups(result.values["backup-to"])
 }
 
-func (i installation) sayWhatRemains(changed []string) {
+func (i installation) printNextSteps(changed []string) {
 	if len(changed) == 0 {
 		fmt.Println(i.name, "keeps running. Changed files: none.")
 		return

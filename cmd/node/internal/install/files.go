@@ -132,7 +132,7 @@ func (files fileSet) replace(gid int) error {
 	for _, f := range files {
 		if f.changes() && hasPrivateKey(f.present) && filepath.Ext(f.name) == ".key" {
 			final := f
-			f.offered = slices.Concat(plain(f.present), []byte("\n"), plain(f.offered))
+			f.offered = slices.Concat(asUTF8(f.present), []byte("\n"), asUTF8(f.offered))
 			final.present = f.offered
 			keys = append(keys, final)
 		}
@@ -186,10 +186,10 @@ func (files fileSet) revert(gid int) error {
 	return previous.replace(gid)
 }
 
-func hasPrivateKey(data []byte) bool { return bytes.Contains(plain(data), []byte("PRIVATE KEY")) }
+func hasPrivateKey(data []byte) bool { return bytes.Contains(asUTF8(data), []byte("PRIVATE KEY")) }
 
 // asUTF8 converts the contents of a text file to UTF-8. It returns data unchanged if it is not text.
-func plain(data []byte) []byte {
+func asUTF8(data []byte) []byte {
 	decoded, err := text.Decode(data)
 	if err != nil {
 		return data

@@ -20,7 +20,7 @@ import (
 // checkIdentity refuses a folder that would take the host's service out of its cluster, or back to outdated secrets.
 // present and offered are the settings on the host and in the folder. isUpdate reports whether the host has an earlier
 // version of the same folder.
-func (i installation) admit(present, offered settings) (isUpdate bool, err error) {
+func (i installation) checkIdentity(present, offered settings) (isUpdate bool, err error) {
 	ours, ourErr := ReadManifest(onHost(i.manifest))
 	theirs, theirErr := ReadManifest(offered.locate(onHost(i.manifest)))
 	if err := cmp.Or(theirErr, ourErr); err != nil {

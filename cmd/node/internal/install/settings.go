@@ -20,7 +20,7 @@ type Reader func(args []string) map[string]string
 
 // fileLocator maps the name of a file in /etc/holdfast to the path from which to read it: the installed file, or a
 // version that is about to replace it.
-type view func(name string) string
+type fileLocator func(name string) string
 
 func onHost(name string) string { return filepath.Join(etc, name) }
 
@@ -40,7 +40,7 @@ var (
 
 // settings returns the values that the service would read if its files were where files locates them. It includes the
 // arguments and variables that an operator has added to the systemd unit; a nil unit stands for the packaged one.
-func (i installation) settings(unit precheck.Unit, files view) settings {
+func (i installation) settings(unit precheck.Unit, files fileLocator) settings {
 	s := settings{variables: map[string]string{}}
 	s.locate = func(path string) string {
 		if dir := filepath.Dir(path); dir == etc || dir == i.folder {

@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	clockLife    = 5 * time.Second      // how long a measurement of a server's clock stays valid
-	clockSamples = 3                    // maximum samples per measurement; the fastest round trip counts
-	clockGood    = 5 * time.Millisecond // a round trip this short needs no further sample
+	clockMaxAge        = 5 * time.Second      // how long a measurement of a server's clock stays valid
+	clockSamples       = 3                    // maximum samples per measurement; the fastest round trip counts
+	clockGoodRoundTrip = 5 * time.Millisecond // a round trip this short needs no further sample
 )
 
 // clock converts deadlines between a server's clock and this machine's. The zero value stands for a server that does
@@ -23,7 +23,7 @@ type clock struct {
 
 // syncClocks measures the clock offset of each primary whose last measurement is older than clockMaxAge.
 func (s *side) syncClocks(ctx context.Context) error {
-	if err := s.ensureKnown(ctx); err != nil || s.major < 7 {
+	if err := s.ensureDiscovered(ctx); err != nil || s.major < 7 {
 		return err
 	}
 	now := command{"TIME"}
@@ -31,11 +31,11 @@ func (s *side) syncClocks(ctx context.Context) error {
 		now = command{"EVAL_RO", "return redis.call('TIME')", 0}
 	}
 	for _, address := range s.primaries {
-		if time.Since(s.clocks[address].measured) < clockLife {
+		if time.Since(s.clocks[address].measured) < clockMaxAge {
 			continue
 		}
 		best, fastest := clock{measured: time.Now()}, time.Second // a sample slower than 1 s is too imprecise to use
-		for i := 0; i < clockSamples && fastest > clockGood; i++ {
+		for i := 0; i < clockSamples && fastest > clockGoodRoundTrip; i++ {
 			asked, c := time.Now(), newCall("", now)
 			if err := s.at(ctx, address, anyDB, c); err != nil {
 				return err

@@ -116,15 +116,15 @@ func (c *Copier) compare(ctx context.Context, db DB, items []*item) error {
 	for i, it := range items {
 		copies[i] = &item{key: c.options.Prefix + it.key}
 	}
-	ours, err := reader{c.source, db.From, c.pace}.digests(ctx, items)
+	ours, err := reader{c.source, db.From, c.throttle}.digests(ctx, items)
 	if err != nil {
 		return err
 	}
-	theirs, err := reader{c.target, db.To, c.pace}.digests(ctx, copies)
+	theirs, err := reader{c.target, db.To, c.throttle}.digests(ctx, copies)
 	if err != nil {
 		return err
 	}
-	marked, err := c.differByMarks(ctx, db, items, func(i int) bool {
+	marked, err := c.differByFencingTokens(ctx, db, items, func(i int) bool {
 		a, b := ours[items[i]], theirs[copies[i]]
 		return items[i].kind == "string" && copies[i].kind == "string" && a != nil && b != nil && a.sum != b.sum
 	})
@@ -163,7 +163,7 @@ func (c *Copier) compare(ctx context.Context, db DB, items []*item) error {
 			a.outcome = Equal
 		}
 	}
-	if err := c.excuseDeadlines(ctx, db, timed); err != nil {
+	if err := c.exemptDeadlines(ctx, db, timed); err != nil {
 		return err
 	}
 	for _, it := range undecided(timed) {
@@ -174,7 +174,7 @@ func (c *Copier) compare(ctx context.Context, db DB, items []*item) error {
 
 // exemptDeadlines takes items that differ only in their deadlines, and marks as Equal those under a policy of the
 // target that shortens deadlines (LIFETIME, IDLE or PROBATION).
-func (c *Copier) excuseDeadlines(ctx context.Context, db DB, items []*item) error {
+func (c *Copier) exemptDeadlines(ctx context.Context, db DB, items []*item) error {
 	if !c.writer.policies {
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 
 // Copy copies the source's keys that match Options.Match to the target, and reports the outcome for each key.
 func (c *Copier) Copy(ctx context.Context, db DB) error {
-	if err := c.persist(ctx, func() error { return c.checkDistinct(ctx, db) }); err != nil {
+	if err := c.retryCall(ctx, func() error { return c.checkDistinct(ctx, db) }); err != nil {
 		return err
 	}
 	return c.scanSource(ctx, db, func(ctx context.Context, db DB, items []*item) error {
@@ -150,7 +150,7 @@ func (c *Copier) copy(ctx context.Context, db DB, items []*item) error {
 			return err
 		}
 	}
-	from := reader{c.source, db.From, c.pace}
+	from := reader{c.source, db.From, c.throttle}
 	if err := from.survey(ctx, items); err != nil {
 		return err
 	}
@@ -190,7 +190,7 @@ func (c *Copier) failForeign(items []*item) {
 // their type or the source's ACL. It reads no values.
 func (c *Copier) Survey(ctx context.Context, db DB) error {
 	return c.scanSource(ctx, db, func(ctx context.Context, db DB, items []*item) error {
-		if err := (reader{c.source, db.From, c.pace}).types(ctx, items); err != nil {
+		if err := (reader{c.source, db.From, c.throttle}).types(ctx, items); err != nil {
 			return err
 		}
 		c.failForeign(items)
@@ -258,7 +258,7 @@ func (c *Copier) copyGroup(ctx context.Context, from reader, db DB, items []*ite
 // refusal to list them is passed to Options.Notice.
 func (c *Copier) CopyFunctions(ctx context.Context) error {
 	var libraries *call
-	err := c.persist(ctx, func() error {
+	err := c.retryCall(ctx, func() error {
 		libraries = newCall("", command{"FUNCTION", "LIST", "WITHCODE"})
 		return c.source.run(ctx, anyDB, libraries)
 	})
@@ -286,7 +286,7 @@ func (c *Copier) loadLibrary(ctx context.Context, it *item, code any) error {
 	case replace:
 		load = command{"FUNCTION", "LOAD", "REPLACE", code}
 	}
-	if err := c.target.ensureKnown(ctx); err != nil {
+	if err := c.target.ensureDiscovered(ctx); err != nil {
 		return err
 	}
 	it.outcome = Present
@@ -298,7 +298,7 @@ func (c *Copier) loadLibrary(ctx context.Context, it *item, code any) error {
 			return err
 		case refusedWith(loaded.refusal, "ERR Library "), len(list(loaded.replies[0])) > 0 && !replace:
 		case loaded.refusal != nil:
-			it.fail(c.target.blame(loaded.refusal))
+			it.fail(c.target.asKeyError(loaded.refusal))
 			return nil
 		default:
 			it.outcome = Copied

@@ -31,7 +31,7 @@ func (l *link) exchangeGuarded(ctx context.Context, guard func(redis.Conn, int) 
 		case errors.Is(err, redis.ErrNil):
 			return Stop(errGuard)
 		case err == nil:
-			return shareOut(results, calls)
+			return distributeReplies(results, calls)
 		case len(queued) == len(calls):
 			return err
 		}
@@ -65,11 +65,11 @@ func (l *link) queue(calls []*call) error {
 	if err != nil {
 		return err
 	}
-	return shareOut(replies, calls)
+	return distributeReplies(replies, calls)
 }
 
 // distributeReplies assigns to each call the replies to its commands, in order, and records its first error reply.
-func shareOut(replies []any, calls []*call) error {
+func distributeReplies(replies []any, calls []*call) error {
 	for _, c := range calls {
 		if len(replies) < len(c.commands) {
 			return errors.New("a transaction has too few replies")

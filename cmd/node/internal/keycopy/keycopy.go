@@ -25,7 +25,7 @@ type Options struct {
 	DryRun        bool          // report what would happen, but write nothing
 	Batch         int           // keys per pipeline; 0 means 512
 	Rate          int           // limit on keys, or pieces of large values, per second; 0 means no limit
-	Patience      time.Duration // how long to keep retrying without progress; 0 means one attempt
+	RetryTimeout  time.Duration // how long to keep retrying without progress; 0 means one attempt
 
 	// DistrustEmpty makes Prune fail if the source database has no keys. An empty source usually is the wrong server,
 	// or a server that has restarted without its data.
@@ -111,10 +111,10 @@ func Open(ctx context.Context, o Options) (*Copier, error) {
 		o.Batch = min(o.Batch, max(o.Rate/10, 1))
 	}
 	c := &Copier{options: o, source: newSide("source", o.Source), target: newSide("target", o.Target), refusedDumps: map[string]bool{}}
-	c.writer = writer{side: c.target, prefix: o.Prefix, replace: o.Replace, litter: map[string]bool{}}
-	c.target.greet, c.target.guard = o.OnTarget, o.Guard
+	c.writer = writer{side: c.target, prefix: o.Prefix, replace: o.Replace, leftovers: map[string]bool{}}
+	c.target.onConnect, c.target.guard = o.OnTarget, o.Guard
 	c.source.tracked, c.target.tracked = o.Tracked, o.Tracked
-	err := c.persist(ctx, func() error {
+	err := c.retryCall(ctx, func() error {
 		err := c.discover(ctx)
 		reply, _ := errors.AsType[redis.Error](err)
 		if err == nil || isTemporary(reply) {
@@ -183,7 +183,7 @@ func (c *Copier) each(ctx context.Context, db DB, keys []string, run step) error
 func (c *Copier) eachItem(ctx context.Context, db DB, all []*item, run step) error {
 	for items := range slices.Chunk(all, c.options.Batch) {
 		items = where(items, func(it *item) bool { return c.options.Skip == nil || !c.options.Skip(db.From, it.key) })
-		if err := c.pace(ctx, len(items)); err != nil {
+		if err := c.throttle(ctx, len(items)); err != nil {
 			return err
 		}
 		left := len(items)
@@ -239,7 +239,7 @@ func (c *Copier) retry(ctx context.Context, attempt func() (progress bool, err e
 		if errors.Is(err, errChanged) && failures < 3 {
 			continue
 		}
-		if time.Since(since) >= c.options.Patience {
+		if time.Since(since) >= c.options.RetryTimeout {
 			return err
 		}
 		if failures == 0 {
@@ -252,12 +252,12 @@ func (c *Copier) retry(ctx context.Context, attempt func() (progress bool, err e
 }
 
 // retryCall is Copier.retry for an attempt that cannot make partial progress.
-func (c *Copier) persist(ctx context.Context, attempt func() error) error {
+func (c *Copier) retryCall(ctx context.Context, attempt func() error) error {
 	return c.retry(ctx, func() (bool, error) { return false, attempt() })
 }
 
 // throttle waits until Options.Rate allows more work, and then charges n keys or pieces against the rate.
-func (c *Copier) pace(ctx context.Context, n int) error {
+func (c *Copier) throttle(ctx context.Context, n int) error {
 	if c.options.Rate <= 0 {
 		return nil
 	}

@@ -134,7 +134,7 @@ func TestRetries(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			server := scripted(func(line string) string { return map[string]string{"TYPE k": test.reply}[line] })
-			c, begun := open(t, Options{Source: server, Target: server, Replace: true, Patience: time.Minute}), time.Now()
+			c, begun := open(t, Options{Source: server, Target: server, Replace: true, RetryTimeout: time.Minute}), time.Now()
 			err := c.CopyKeys(t.Context(), DB{}, []string{"k"})
 			if took := time.Since(begun); !strings.HasPrefix(fmt.Sprint(err), test.want) || took >= time.Minute != test.waits || took > 2*time.Minute {
 				t.Errorf("%s: got %v after %v, want %s", test.reply, err, took, test.want)
@@ -165,7 +165,7 @@ func TestTemporaryKeysShareTheSlot(t *testing.T) {
 	// The slots are redis-server's replies to CLUSTER KEYSLOT.
 	for key, slot := range map[string]int{"123456789": 12739, "a{123456789}b{c}": 12739, "": 0, "foo": 12182, "{foo}{": 12182} {
 		for _, beside := range []bool{false, true} {
-			w := writer{side: &side{owners: []string{}}, beside: beside}
+			w := writer{side: &side{owners: []string{}}, tagAsSuffix: beside}
 			if name := w.temporaryFor(key); hashslot.Of(key) != slot || hashslot.Of(name) != slot {
 				t.Errorf("%q is in slot %d and %q in %d, want %d", key, hashslot.Of(key), name, hashslot.Of(name), slot)
 			}

@@ -12,13 +12,13 @@ type command []any
 
 // call is one command, or several commands that normally run as a transaction, together with their replies.
 type call struct {
-	key      string // routing key, which selects the node in a Redis Cluster
-	commands []command
-	writes   bool
-	loose    bool  // send the commands without MULTI and EXEC
-	replies  []any // set when the call has run; at least one reply per command
-	atomic   bool  // the commands ran inside a successful EXEC
-	refusal  error // first error reply; it fails only this call, not the pipeline
+	key           string // routing key, which selects the node in a Redis Cluster
+	commands      []command
+	writes        bool
+	noTransaction bool  // send the commands without MULTI and EXEC
+	replies       []any // set when the call has run; at least one reply per command
+	atomic        bool  // the commands ran inside a successful EXEC
+	refusal       error // first error reply; it fails only this call, not the pipeline
 }
 
 func newCall(key string, commands ...command) *call { return &call{key: key, commands: commands} }
@@ -29,14 +29,14 @@ func newWrite(key string, commands ...command) *call {
 
 // link is a connection to one node of the source or target.
 type link struct {
-	conn    redis.Conn
-	db      int
-	process string // the server's run_id, or else a random id; SCAN cursors are valid only while it is the same
-	plain   bool   // send reads without MULTI, because Redis 7.0 refuses transactions at maxmemory
+	conn       redis.Conn
+	db         int
+	process    string // the server's run_id, or else a random id; SCAN cursors are valid only while it is the same
+	plainReads bool   // send reads without MULTI, because Redis 7.0 refuses transactions at maxmemory
 }
 
 func (l *link) isTransaction(c *call) bool {
-	return len(c.commands) > 1 && !c.loose && (c.writes || !l.plain)
+	return len(c.commands) > 1 && !c.noTransaction && (c.writes || !l.plainReads)
 }
 
 // exchange sends calls in one pipeline and stores their replies in them. After an error the link is unusable.

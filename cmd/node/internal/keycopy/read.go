@@ -74,8 +74,8 @@ func (v *value) large() bool {
 // reader reads values from one database of the source or target.
 type reader struct {
 	*side
-	db   int
-	pace func(context.Context, int) error
+	db       int
+	throttle func(context.Context, int) error
 }
 
 // deadlineOf returns the command that reads a key's deadline: PEXPIRETIME if the server's clock is known, and otherwise
@@ -87,7 +87,7 @@ func (r reader) deadlineOf(key string) command {
 // withDeadline returns a call that runs the command read and then reads the key's deadline.
 func (r reader) withDeadline(key string, read command) *call {
 	c := newCall(key, read, r.deadlineOf(key))
-	c.loose = r.tracked
+	c.noTransaction = r.tracked
 	return c
 }
 
@@ -154,7 +154,7 @@ func (r reader) dumps(ctx context.Context, items []*item, refused func(*item, er
 		func(it *item) *call { return r.withDeadline(it.key, command{"DUMP", it.key}) },
 		func(it *item, c *call) {
 			if c.refusal != nil {
-				refused(it, r.blame(c.refusal))
+				refused(it, r.asKeyError(c.refusal))
 				return
 			}
 			it.dump, _ = c.replies[0].([]byte)
@@ -179,7 +179,7 @@ func (r reader) whole(ctx context.Context, items []*item) error {
 			case refusedWith(c.refusal, "WRONGTYPE"):
 				changed = true
 			case c.refusal != nil:
-				it.fail(r.blame(c.refusal))
+				it.fail(r.asKeyError(c.refusal))
 			default:
 				it.elements = elementsOf(it.kind, c.replies[0])
 				r.setDeadline(it, c.replies[1], asked)
@@ -244,7 +244,7 @@ func (r reader) fieldDeadlines(ctx context.Context, items []*item) error {
 			if refusedWith(c.refusal, "ERR unknown command") {
 				r.noFieldTTLs = true
 			} else if c.refusal != nil {
-				it.fail(r.blame(c.refusal))
+				it.fail(r.asKeyError(c.refusal))
 			}
 			for i, e := range it.elements {
 				if ttl, ok := nth(c.replies[0], i).(int64); ok && ttl != -1 {
@@ -267,7 +267,7 @@ func (r reader) do(ctx context.Context, key string, args ...any) (any, error) {
 	case refusedWith(c.refusal, "WRONGTYPE"), refusedWith(c.refusal, "NOGROUP"), refusedWith(c.refusal, "ERR no such key"):
 		return nil, errChanged
 	case c.refusal != nil:
-		return nil, r.blame(c.refusal)
+		return nil, r.asKeyError(c.refusal)
 	}
 	return c.replies[0], nil
 }
@@ -285,7 +285,7 @@ type sink interface {
 func (r reader) pieces(ctx context.Context, it *item, to sink) (err error) {
 	count := min(max(pieceBytes*it.length/max(it.size, 1), 1), pieceElements)
 	add := func(elements []element) error {
-		if err := r.pace(ctx, 1); err != nil || len(elements) == 0 {
+		if err := r.throttle(ctx, 1); err != nil || len(elements) == 0 {
 			return err
 		}
 		return to.add(ctx, elements)
@@ -321,7 +321,7 @@ func (r reader) finish(ctx context.Context, it *item) (steady bool, err error) {
 	case err != nil || end.refusal == errAborted:
 		return false, err
 	case end.refusal != nil:
-		return false, r.blame(end.refusal)
+		return false, r.asKeyError(end.refusal)
 	case text(end.replies[0]) != it.kind:
 		return false, errChanged
 	}
@@ -385,7 +385,7 @@ func (r reader) scanPieces(ctx context.Context, it *item, count int64, add func(
 		case "0":
 			return nil
 		case "":
-			return r.blame(fmt.Errorf("the reply to %s has no cursor", kinds[it.kind].scan))
+			return r.asKeyError(fmt.Errorf("the reply to %s has no cursor", kinds[it.kind].scan))
 		}
 	}
 }

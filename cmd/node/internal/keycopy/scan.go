@@ -31,9 +31,9 @@ func (c *Copier) TargetDatabases(ctx context.Context) (map[int]int64, error) {
 }
 
 func (c *Copier) databases(ctx context.Context, s *side) (sizes map[int]int64, err error) {
-	err = c.persist(ctx, func() error {
+	err = c.retryCall(ctx, func() error {
 		sizes = map[int]int64{}
-		if err := s.ensureKnown(ctx); err != nil {
+		if err := s.ensureDiscovered(ctx); err != nil {
 			return err
 		}
 		for _, address := range s.primaries {
@@ -92,7 +92,7 @@ func (c *Copier) scanTarget(ctx context.Context, db DB, run step) error {
 	return c.scan(ctx, c.target, db.To, globEscapes.Replace(c.options.Prefix)+c.options.Match, func(found []string) error {
 		var keys []string
 		for _, name := range found {
-			if key, ok := strings.CutPrefix(name, c.options.Prefix); ok && !strings.Contains(name, temporaryMark) {
+			if key, ok := strings.CutPrefix(name, c.options.Prefix); ok && !strings.Contains(name, temporaryTag) {
 				keys = append(keys, key)
 			}
 		}
@@ -105,7 +105,7 @@ func (c *Copier) scanTarget(ctx context.Context, db DB, run step) error {
 // or if slots have moved, because keys may have moved to a node that was already scanned.
 func (c *Copier) scan(ctx context.Context, s *side, db int, match string, visit func([]string) error) error {
 	discover := func() error { return s.discover(ctx) }
-	if err := c.persist(ctx, discover); err != nil {
+	if err := c.retryCall(ctx, discover); err != nil {
 		return err
 	}
 	for range maxRescans {
@@ -121,7 +121,7 @@ func (c *Copier) scan(ctx context.Context, s *side, db int, match string, visit 
 			}
 		}
 		if s.owners != nil {
-			if err := c.persist(ctx, discover); err != nil {
+			if err := c.retryCall(ctx, discover); err != nil {
 				return err
 			}
 		}
@@ -139,9 +139,9 @@ func (c *Copier) scanNode(ctx context.Context, s *side, address string, db int, 
 	var keys []string
 	for cursor, process := "0", ""; ; {
 		var page *call
-		err := c.persist(ctx, func() error {
+		err := c.retryCall(ctx, func() error {
 			page = nil
-			if !s.known {
+			if !s.discovered {
 				if err := s.discover(ctx); err != nil || !slices.Contains(s.primaries, address) {
 					return err
 				}
@@ -168,7 +168,7 @@ func (c *Copier) scanNode(ctx context.Context, s *side, address string, db int, 
 			ready -= ready % c.options.Batch
 		}
 		if ready == 0 {
-			err = c.pace(ctx, 1)
+			err = c.throttle(ctx, 1)
 		} else {
 			err = visit(keys[:ready])
 		}

@@ -26,16 +26,16 @@ const anyDB = -1 // database argument for commands that need no SELECT
 
 // side holds the connections to the source or the target, and what is known about that server.
 type side struct {
-	name      string
-	server    Server
-	links     map[string]*link            // open connections, keyed by address; "" is the first URL that answers
-	known     bool                        // discover has succeeded since the connections were last closed
-	owners    []string                    // address of each hash slot's primary; nil unless this is a Redis Cluster
-	primaries []string                    // addresses of the nodes that together have all keys
-	clocks    map[string]clock            // clock offset of each primary, keyed by address
-	greet     func(redis.Conn) error      // runs on each new connection; may be nil
-	guard     func(redis.Conn, int) error // runs before each pipeline of writes; may be nil: see Options.Guard
-	tracked   bool                        // read values and deadlines without transactions: see Options.Tracked
+	name       string
+	server     Server
+	links      map[string]*link            // open connections, keyed by address; "" is the first URL that answers
+	discovered bool                        // discover has succeeded since the connections were last closed
+	owners     []string                    // address of each hash slot's primary; nil unless this is a Redis Cluster
+	primaries  []string                    // addresses of the nodes that together have all keys
+	clocks     map[string]clock            // clock offset of each primary, keyed by address
+	onConnect  func(redis.Conn) error      // runs on each new connection; may be nil
+	guard      func(redis.Conn, int) error // runs before each pipeline of writes; may be nil: see Options.Guard
+	tracked    bool                        // read values and deadlines without transactions: see Options.Tracked
 
 	major       int  // major version that HELLO reports; 0 before Redis 6
 	modules     bool // HELLO lists at least one module
@@ -56,7 +56,7 @@ func (s *side) close() {
 	}
 	clear(s.links)
 	clear(s.clocks)
-	s.known = false
+	s.discovered = false
 }
 
 // failed closes all connections, rotates the URLs so that the next attempt tries another one first, and returns err
@@ -93,7 +93,7 @@ func (s *side) discover(ctx context.Context) error {
 			return s.final("list the nodes of the Redis Cluster", slots.refusal)
 		}
 		s.owners, s.primaries = nil, []string{""}
-		s.known = true
+		s.discovered = true
 		return nil
 	}
 	owners := make([]string, hashslot.Count)
@@ -110,12 +110,12 @@ func (s *side) discover(ctx context.Context) error {
 	}
 	s.owners = owners
 	s.primaries = slices.Compact(slices.Sorted(slices.Values(owners)))
-	s.known = true
+	s.discovered = true
 	return nil
 }
 
-func (s *side) ensureKnown(ctx context.Context) error {
-	if s.known {
+func (s *side) ensureDiscovered(ctx context.Context) error {
+	if s.discovered {
 		return nil
 	}
 	return s.discover(ctx)
@@ -131,7 +131,7 @@ func (s *side) ownerOf(key string) string {
 
 // run sends each call to the node that owns its key, in one pipeline per node.
 func (s *side) run(ctx context.Context, db int, calls ...*call) error {
-	if err := s.ensureKnown(ctx); err != nil {
+	if err := s.ensureDiscovered(ctx); err != nil {
 		return err
 	}
 	byNode := map[string][]*call{}
@@ -152,7 +152,7 @@ func (s *side) run(ctx context.Context, db int, calls ...*call) error {
 func (s *side) ask(ctx context.Context, db int, items []*item, build func(*item) *call, use func(*item, []any)) error {
 	return s.try(ctx, db, items, build, func(it *item, c *call) {
 		if c.refusal != nil {
-			it.fail(s.blame(c.refusal))
+			it.fail(s.asKeyError(c.refusal))
 		} else {
 			use(it, c.replies)
 		}
@@ -184,7 +184,9 @@ func (s *side) try(ctx context.Context, db int, items []*item, build func(*item)
 // keyError wraps a server's refusal that fails one key, but does not stop the copy.
 type keyError struct{ error }
 
-func (s *side) blame(refusal error) error { return keyError{fmt.Errorf("%s: %w", s.name, refusal)} }
+func (s *side) asKeyError(refusal error) error {
+	return keyError{fmt.Errorf("%s: %w", s.name, refusal)}
+}
 
 // at runs calls on the node at address, in the database db. Writes go through the side's guard, if it has one.
 func (s *side) at(ctx context.Context, address string, db int, calls ...*call) error {
@@ -261,13 +263,13 @@ func (s *side) link(ctx context.Context, address string) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.greet != nil {
-		if err := s.greet(conn); err != nil {
+	if s.onConnect != nil {
+		if err := s.onConnect(conn); err != nil {
 			conn.Close()
 			return nil, Stop(err)
 		}
 	}
-	l := &link{conn: conn, process: rand.Text(), plain: s.full}
+	l := &link{conn: conn, process: rand.Text(), plainReads: s.full}
 	info := newCall("", command{"INFO", "server"})
 	noTouch := newCall("", command{"CLIENT", "NO-TOUCH", "ON"}) // if supported, keeps reads from counting as use of a session
 	if err := l.exchange(ctx, noTouch, info); err != nil {

@@ -30,7 +30,7 @@ func (c *Copier) Store(ctx context.Context, db int, values []Value) error {
 			items = undecided(items) // all items remain if the target refuses SESSION RESTORE
 		}
 		if c.options.DryRun {
-			return c.pretend(ctx, db, items)
+			return c.dryRunStore(ctx, db, items)
 		}
 		for _, it := range items {
 			it.value = given[it].value()
@@ -46,7 +46,7 @@ func (v Value) value() value {
 	return value{kind: "string", elements: []element{{verb: "SET", args: []any{v.Content}}}, deadline: v.Deadline, exact: true}
 }
 
-func (c *Copier) pretend(ctx context.Context, db DB, items []*item) error {
+func (c *Copier) dryRunStore(ctx context.Context, db DB, items []*item) error {
 	if c.options.Replace {
 		return c.onTarget(ctx, db, items, "EXISTS", Copied, Copied)
 	}
@@ -56,7 +56,7 @@ func (c *Copier) pretend(ctx context.Context, db DB, items []*item) error {
 // StoreLibrary loads a function library at the target, and passes the outcome to Options.Report.
 func (c *Copier) StoreLibrary(ctx context.Context, name string, code []byte) error {
 	it := &item{key: name}
-	if err := c.persist(ctx, func() error { return c.loadLibrary(ctx, it, code) }); err != nil {
+	if err := c.retryCall(ctx, func() error { return c.loadLibrary(ctx, it, code) }); err != nil {
 		return err
 	}
 	c.report(Event{DB: -1, Key: it.key, Outcome: it.outcome, Detail: it.detail})

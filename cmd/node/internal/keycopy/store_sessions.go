@@ -29,7 +29,7 @@ func (c *Copier) restoreSessions(ctx context.Context, db int, items []*item, giv
 		case refusedWith(refusal, "ERR unknown "), strings.Contains(refusal.Error(), "needs cluster version"), deniesCommand(refusal):
 			c.recordsRefused = refusal
 		default:
-			it.fail(c.target.blame(refusal))
+			it.fail(c.target.asKeyError(refusal))
 		}
 	})
 	if c.options.NeedsRecords && deniesCommand(c.recordsRefused) {

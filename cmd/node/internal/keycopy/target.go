@@ -10,7 +10,7 @@ import (
 // TryDatabase returns a permanent error if the target does not have the database db. The error names the setting to
 // raise.
 func (c *Copier) TryDatabase(ctx context.Context, db int) error {
-	return c.persist(ctx, func() error { return c.target.at(ctx, "", db) })
+	return c.retryCall(ctx, func() error { return c.target.at(ctx, "", db) })
 }
 
 // CheckDatabase is like TryDatabase, for an import that has not written anything yet. Its error says so, and suggests
@@ -25,7 +25,7 @@ func (c *Copier) CheckDatabase(ctx context.Context, db int) error {
 
 // Longest returns the length in bytes of the longest argument that the target accepts (proto-max-bulk-len).
 func (c *Copier) Longest(ctx context.Context) (int, error) {
-	err := c.persist(ctx, func() error { return c.writer.learnLongest(ctx) })
+	err := c.retryCall(ctx, func() error { return c.writer.learnLongest(ctx) })
 	return c.writer.longest, err
 }
 
@@ -51,7 +51,7 @@ func (w *writer) learnLongest(ctx context.Context) error {
 // Capacity returns the target's maxmemory in bytes. It returns 0 if the target has no limit, evicts keys, is sharded or
 // does not reveal its settings.
 func (c *Copier) Capacity(ctx context.Context) (bytes int64, err error) {
-	err = c.persist(ctx, func() error {
+	err = c.retryCall(ctx, func() error {
 		policy, err := c.target.setting(ctx, "maxmemory-policy")
 		if err != nil || policy != "noeviction" || c.target.owners != nil {
 			return err

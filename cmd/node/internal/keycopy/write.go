@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	temporaryMark = "holdfast-import:" // part of the name of every temporary key
-	temporaryTTL  = 10 * time.Minute   // TTL of a temporary key after its last piece, in case the copier dies
+	temporaryTag = "holdfast-import:" // part of the name of every temporary key
+	temporaryTTL = 10 * time.Minute   // TTL of a temporary key after its last piece, in case the copier dies
 )
 
 // writer writes values to the target. A value that takes several commands is staged: it is built under a temporary key
@@ -27,10 +27,10 @@ type writer struct {
 	prefix  string
 	replace bool
 
-	longest  int             // longest argument that the target accepts, in bytes; 0 until first needed
-	beside   bool            // the ACL denies keys that begin with temporaryTag, so it follows the real key's name
-	unstaged bool            // the ACL denies a staging command, so Store writes directly and cannot detect fences
-	litter   map[string]bool // temporary keys that may still exist at the target, for sweep to delete
+	longest     int             // longest argument that the target accepts, in bytes; 0 until first needed
+	tagAsSuffix bool            // the ACL denies keys that begin with temporaryTag, so it follows the real key's name
+	unstaged    bool            // the ACL denies a staging command, so Store writes directly and cannot detect fences
+	leftovers   map[string]bool // temporary keys that may still exist at the target, for sweep to delete
 }
 
 // store writes items whose values have been read completely, and sets their outcomes. If the target refuses a value,
@@ -54,7 +54,7 @@ func (w *writer) store(ctx context.Context, db int, items []*item, refused func(
 		case refusedWith(c.refusal, "BUSYKEY"), refusedWith(c.refusal, "WRONGTYPE"):
 			it.outcome = Present
 		case c.refusal != nil:
-			refused(it, w.blame(c.refusal))
+			refused(it, w.asKeyError(c.refusal))
 		case hasWritten(c):
 			it.outcome = Copied
 		default:
@@ -75,10 +75,10 @@ func (w *writer) store(ctx context.Context, db int, items []*item, refused func(
 		switch {
 		case c.refusal == nil:
 			filled = append(filled, it)
-		case w.renames(it, c.refusal), w.unstages(it, c.refusal):
+		case w.retryWithSuffix(it, c.refusal), w.retryUnstaged(it, c.refusal):
 			again = true
 		default:
-			refused(it, w.blame(c.refusal))
+			refused(it, w.asKeyError(c.refusal))
 		}
 	})
 	if err == nil {
@@ -145,7 +145,7 @@ func (w *writer) clockFor(it *item, key string) clock {
 func (w *writer) fill(it *item, commands func(key string) []command) *call {
 	if it.temporary == "" {
 		it.temporary = w.temporaryFor(w.prefix + it.key)
-		w.litter[it.temporary] = true
+		w.leftovers[it.temporary] = true
 	}
 	key := it.temporary
 	return newWrite(key, slices.Concat([]command{{"EXISTS", key}}, commands(key), []command{{"PEXPIRE", key, temporaryTTL.Milliseconds()}})...)
@@ -154,8 +154,8 @@ func (w *writer) fill(it *item, commands func(key string) []command) *call {
 // temporaryFor returns a new temporary name in the same hash slot as key. Names are never reused, because a piece from
 // a failed attempt may still arrive at the target.
 func (w *writer) temporaryFor(key string) string {
-	name := temporaryMark + rand.Text()
-	if w.beside {
+	name := temporaryTag + rand.Text()
+	if w.tagAsSuffix {
 		name = key + ":" + name
 	}
 	if w.owners == nil {
@@ -170,19 +170,19 @@ func (w *writer) temporaryFor(key string) string {
 
 // retryWithSuffix reports whether refusal shows that the ACL denies the name of an item's temporary key. If so, it sets
 // tagAsSuffix, so that a retry uses a name that begins with the real key.
-func (w *writer) renames(it *item, refusal error) bool {
+func (w *writer) retryWithSuffix(it *item, refusal error) bool {
 	keyDenied := refusedWith(refusal, "NOPERM") && strings.Contains(refusal.Error(), "key")
-	otherName := strings.HasPrefix(it.temporary, temporaryMark) && !strings.HasPrefix(w.prefix+it.key, temporaryMark)
+	otherName := strings.HasPrefix(it.temporary, temporaryTag) && !strings.HasPrefix(w.prefix+it.key, temporaryTag)
 	if !keyDenied || !otherName {
 		return false
 	}
-	w.beside = true
+	w.tagAsSuffix = true
 	return true
 }
 
 // retryUnstaged reports whether refusal shows that the ACL denies a staging command for a value that was passed to
 // Copier.Store. If so, it sets unstaged, so that a retry writes the value without a temporary key.
-func (w *writer) unstages(it *item, refusal error) bool {
+func (w *writer) retryUnstaged(it *item, refusal error) bool {
 	denied := it.exact && deniesCommand(refusal)
 	w.unstaged = w.unstaged || denied
 	return denied
@@ -245,11 +245,11 @@ func (w *writer) commit(ctx context.Context, db int, items []*item) error {
 		switch {
 		case refusedWith(c.refusal, "ERR no such key") && it.exact && !it.deadline.IsZero() && time.Until(it.deadline) < Tolerance:
 			it.outcome = Gone // the key has just expired, and a retry would get the same deadline from the file
-		case refusedWith(c.refusal, "ERR no such key"), w.unstages(it, c.refusal):
+		case refusedWith(c.refusal, "ERR no such key"), w.retryUnstaged(it, c.refusal):
 			// Retry: the temporary key was evicted, its deadline has just passed, or the ACL denies staging.
 			vanished = true
 		case c.refusal != nil:
-			it.fail(w.blame(c.refusal))
+			it.fail(w.asKeyError(c.refusal))
 			return
 		case renamed == int64(0):
 			it.outcome = Present
@@ -258,7 +258,7 @@ func (w *writer) commit(ctx context.Context, db int, items []*item) error {
 		default:
 			it.outcome = Copied
 		}
-		delete(w.litter, it.temporary)
+		delete(w.leftovers, it.temporary)
 	})
 	if err == nil && vanished {
 		return errChanged
@@ -270,10 +270,10 @@ func (w *writer) commit(ctx context.Context, db int, items []*item) error {
 // expire.
 func (w *writer) sweep(ctx context.Context, db int) {
 	var calls []*call
-	for key := range w.litter {
+	for key := range w.leftovers {
 		calls = append(calls, newCall(key, command{"DEL", key}))
 	}
-	clear(w.litter)
+	clear(w.leftovers)
 	if calls != nil {
 		w.run(ctx, db, calls...)
 	}
@@ -295,7 +295,7 @@ func (w *writer) checkLengths(ctx context.Context, dump []byte, elements []eleme
 		return err
 	}
 	if longest > w.longest {
-		return w.blame(fmt.Errorf("an argument of %d bytes, above its proto-max-bulk-len of %d", longest, w.longest))
+		return w.asKeyError(fmt.Errorf("an argument of %d bytes, above its proto-max-bulk-len of %d", longest, w.longest))
 	}
 	return nil
 }
@@ -333,10 +333,10 @@ func (s stage) add(ctx context.Context, elements []element) error {
 		switch err := s.run(ctx, s.db, piece); {
 		case err != nil:
 			return err
-		case s.renames(s.it, piece.refusal), begun && piece.replies[0] == int64(0):
+		case s.retryWithSuffix(s.it, piece.refusal), begun && piece.replies[0] == int64(0):
 			return errChanged
 		case piece.refusal != nil:
-			return s.blame(piece.refusal)
+			return s.asKeyError(piece.refusal)
 		}
 		elements = elements[n:]
 	}

@@ -99,7 +99,7 @@ func (c *cluster) startAgent() error {
 	}
 	err := c.poll(func() error {
 		if !c.agent.isRunning() {
-			return c.agent.lastWords()
+			return c.agent.reportExit()
 		}
 		if _, err := send(c.address(0), "", answerTimeout, "EXISTS x"); err != nil {
 			return fmt.Errorf("the agent does not serve; its log is %s", c.agent.file(".log"))

@@ -93,7 +93,7 @@ func (Command) Run(ctx *kong.Context) error {
 		defer lock.Close()
 		syscall.Flock(int(lock.Fd()), syscall.LOCK_EX)
 	}
-	if err := s.recall(); err != nil {
+	if err := s.loadRecord(); err != nil {
 		return err
 	}
 	base := newCluster(s).runningBase()

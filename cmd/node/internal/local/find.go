@@ -15,7 +15,7 @@ type Found struct {
 func Find() Found {
 	f := Found{Up: invocation() + " up"}
 	s, err := readSettings()
-	if err != nil || s.recall() != nil {
+	if err != nil || s.loadRecord() != nil {
 		return f
 	}
 	s.base = newCluster(s).runningBase()

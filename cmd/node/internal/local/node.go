@@ -77,7 +77,7 @@ func (p *process) get(path string) (string, error) {
 func (p *process) ready() error {
 	_, err := p.get("/readyz")
 	if !p.isRunning() {
-		return p.lastWords()
+		return p.reportExit()
 	}
 	if err != nil {
 		return fmt.Errorf("%s is not ready: %w", p.title, err)

@@ -34,7 +34,7 @@ type process struct {
 }
 
 func (s settings) poll(check func() error) error {
-	return retry.Poll(context.Background(), s.patience, check)
+	return retry.Poll(context.Background(), s.timeout, check)
 }
 
 func (p *process) file(suffix string) string { return filepath.Join(p.dir, p.name+suffix) }
@@ -89,7 +89,7 @@ func (p *process) launch() error {
 		return err
 	}
 	defer log.Close()
-	cmd := exec.Command(p.program, p.args...)
+	cmd := exec.Command(p.binary, p.args...)
 	cmd.Env = slices.Concat(inherited(harmless), inherited(tuning), p.env)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // A new session shields the process from Ctrl-C and from the terminal's hangup.
@@ -101,7 +101,7 @@ func (p *process) launch() error {
 }
 
 // reportExit prints the last log lines of a process that has exited, and returns a retry.Final error that says so.
-func (p *process) lastWords() error {
+func (p *process) reportExit() error {
 	const shownLines = 3
 	text, _ := os.ReadFile(p.file(".log"))
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")

@@ -28,10 +28,10 @@ const (
 // settings holds the configuration of "holdfast local", from the environment variables that Command.Help lists and from
 // the directory's saved record.
 type settings struct {
-	record          // the effective values: the saved record, overridden by the variables
-	last     record // the record as saved in the directory; its dir is "" if none is saved
-	program  string
-	patience time.Duration
+	record         // the effective values: the saved record, overridden by the variables
+	last    record // the record as saved in the directory; its dir is "" if none is saved
+	binary  string
+	timeout time.Duration
 }
 
 // record holds the settings with which a directory's cluster was started. It is saved in that directory for later
@@ -56,7 +56,7 @@ var passwordFlag = regexp.MustCompile(`--requirepass(?:=|\s+)(\S+)`)
 
 // loadRecord completes s with the base port, flags and password that the directory has saved, unless environment
 // variables override them.
-func (s *settings) recall() error {
+func (s *settings) loadRecord() error {
 	s.last.base = defaultBase
 	data, err := os.ReadFile(s.dir + recordFile)
 	if err == nil {
@@ -102,7 +102,7 @@ func variable(name, remembered string) string {
 
 // readSettings reads the settings that are never saved in the directory: its path, the timeout and the binary.
 func readSettings() (s settings, err error) {
-	s.patience, err = typed.Duration(cmp.Or(os.Getenv("HOLDFAST_PATIENCE"), "60"))
+	s.timeout, err = typed.Duration(cmp.Or(os.Getenv("HOLDFAST_PATIENCE"), "60"))
 	if err != nil {
 		return s, fmt.Errorf("HOLDFAST_PATIENCE: %w", err)
 	}
@@ -114,9 +114,9 @@ func readSettings() (s settings, err error) {
 		}
 		s.dir = filepath.Join(here, s.dir)
 	}
-	s.program = os.Getenv("HOLDFAST_BIN")
-	if s.program == "" {
-		s.program, err = os.Executable()
+	s.binary = os.Getenv("HOLDFAST_BIN")
+	if s.binary == "" {
+		s.binary, err = os.Executable()
 	}
 	return s, err
 }

@@ -23,7 +23,7 @@ func (c *cluster) demonstrate() error {
 	key := fmt.Sprint("holdfast:up:", os.Getpid())
 	reply := c.show(1, "SET "+key+" hello EX 600")
 	if reply == "OK" {
-		defer send(c.address(1), c.password, c.patience, "DEL "+key)
+		defer send(c.address(1), c.password, c.timeout, "DEL "+key)
 		reply = c.show(2, "GET "+key)
 	}
 	if reply == "hello" {
@@ -42,7 +42,7 @@ func (c *cluster) demonstrate() error {
 
 // show sends a Redis command to node i, prints the command with its reply, and returns the reply.
 func (c *cluster) show(i int, command string) string {
-	reply, err := redis.String(send(c.address(i), c.password, c.patience, command))
+	reply, err := redis.String(send(c.address(i), c.password, c.timeout, command))
 	switch {
 	case errors.Is(err, redis.ErrNil):
 		reply = nilReply

@@ -24,7 +24,7 @@ func (m *Migrator) Abort(ctx context.Context) error {
 			m.say("No migration is under way. Run this again with --from, or the agents keep recording changed keys at the source.")
 			return nil
 		}
-		if _, err := m.guarded(ctx, []string{"DEL", gateKey, marksKey, takenKey, notesKey}); err != nil {
+		if _, err := m.guarded(ctx, []string{"DEL", gateKey, changedSetKey, takenSetKey, notesKey}); err != nil {
 			return err
 		}
 		m.say("No migration is under way. The source keeps its data, without the migration's own keys.")

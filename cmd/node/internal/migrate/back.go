@@ -68,7 +68,7 @@ func (m *Migrator) checkSameSource(context.Context) error {
 	case recorded.URL.DB != m.Source.URL.DB:
 		return refuse("the migration was from %s: name the same database, or none, as that URL does", m.record.Source)
 	case !m.isRecordedSource():
-		return outsiders{refuse("the migration was from %s, and this Redis shows no sign of it", m.record.Source)}
+		return overridable{refuse("the migration was from %s, and this Redis shows no sign of it", m.record.Source)}
 	}
 	return nil
 }
@@ -77,17 +77,17 @@ func (m *Migrator) checkSameSource(context.Context) error {
 // short deadlines, and the source, which has no policies, would never extend them.
 func (m *Migrator) checkLimits(ctx context.Context) error {
 	policies, err := m.policies(ctx)
-	var cures []string
+	var fixes []string
 	for _, prefix := range slices.Sorted(maps.Keys(policies)) {
 		for pair := range slices.Chunk(policies[prefix], 2) {
 			if slices.Contains([]string{"idle", "lifetime", "probation"}, pair[0]) && pair[1] != "off" {
-				cures = append(cures, fmt.Sprintf("POLICY DEL %q %s", prefix, pair[0]))
+				fixes = append(fixes, fmt.Sprintf("POLICY DEL %q %s", prefix, pair[0]))
 			}
 		}
 	}
-	if cures != nil {
-		return outsiders{refuse("policies have shortened the sessions' TTLs, and Redis, which has no policies, would not extend them. "+
-			"First give the sessions their own TTLs back: %s", strings.Join(cures, "; "))}
+	if fixes != nil {
+		return overridable{refuse("policies have shortened the sessions' TTLs, and Redis, which has no policies, would not extend them. "+
+			"First give the sessions their own TTLs back: %s", strings.Join(fixes, "; "))}
 	}
 	return err
 }
@@ -99,7 +99,7 @@ func (m *Migrator) prepareBack(ctx context.Context) error {
 		return err
 	}
 	m.notes = notes{OneDatabase: m.Source.URL.DB >= 0, Process: m.notes.Process, Databases: m.notes.Databases}
-	if err := m.setGate(ctx, m.ownGate(gateClosed), []string{"UNLINK", marksKey, takenKey}, m.setNotes()); err != nil {
+	if err := m.setGate(ctx, m.ownGate(gateClosed), []string{"UNLINK", changedSetKey, takenSetKey}, m.setNotes()); err != nil {
 		return err
 	}
 	if err := m.checkAll(ctx, m.awaitAgents); err != nil { // must precede the first write to the source's keys
@@ -119,7 +119,7 @@ func (m *Migrator) prepareBack(ctx context.Context) error {
 	return m.catchUp(ctx, m.Hold/8, m.drainCluster)
 }
 
-const agentPatience = 15 * time.Second
+const agentTimeout = 15 * time.Second
 
 // awaitAgents waits until every agent has confirmed that it can serve from this source (see Relay.confirm). It refuses
 // after agentTimeout.
@@ -131,7 +131,7 @@ func (m *Migrator) awaitAgents(ctx context.Context) error {
 		}
 		var silent []string
 		for _, a := range agents {
-			ready, err := redis.Bool(m.atSource(ctx, "SISMEMBER", marksKey, readyMark+m.record.Owner+" "+a.process))
+			ready, err := redis.Bool(m.atSource(ctx, "SISMEMBER", changedSetKey, readyMemberPrefix+m.record.Owner+" "+a.process))
 			if err != nil {
 				return err
 			}
@@ -142,8 +142,8 @@ func (m *Migrator) awaitAgents(ctx context.Context) error {
 		if silent == nil {
 			return nil
 		}
-		if time.Since(since) > agentPatience {
-			return outsiders{refuse("these agents do not reach this Redis, are denied a client's subscription there, or are too old "+
+		if time.Since(since) > agentTimeout {
+			return overridable{refuse("these agents do not reach this Redis, are denied a client's subscription there, or are too old "+
 				"for a rollback, so their clients would get errors: %s. See their logs", some(silent))}
 		}
 	}
@@ -193,8 +193,8 @@ func (m *Migrator) checkArrived(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	differing = slices.DeleteFunc(differing, func(mark string) bool {
-		_, key, _ := parseMark(mark)
+	differing = slices.DeleteFunc(differing, func(member string) bool {
+		_, key, _ := parseMember(member)
 		_, changed := slices.BinarySearch(names, key)
 		return changed || all
 	})
@@ -202,13 +202,13 @@ func (m *Migrator) checkArrived(ctx context.Context) error {
 		return err
 	}
 	reason := "keys have changed at the source since they were copied: " + someKeys(differing)
-	if err := m.remember(ctx, &m.notes.RefusedBack, reason); err != nil {
+	if err := m.recordRefusal(ctx, &m.notes.RefusedBack, reason); err != nil {
 		return err
 	}
-	if err := m.copying.marked(ctx, differing); err != nil {
+	if err := m.copying.copyMembers(ctx, differing); err != nil {
 		return err
 	}
-	return outsiders{refuse("%s. Look for its clients, and for eviction. Another attempt needs --discard", reason)}
+	return overridable{refuse("%s. Look for its clients, and for eviction. Another attempt needs --discard", reason)}
 }
 
 // holdBack performs the hold of a rollback: it makes the cluster refuse client commands, copies the last changes, and
@@ -256,7 +256,7 @@ func (m *Migrator) copyRestBack(ctx context.Context) error {
 	held := m.ownGate(gateHeld)
 	held.limit = m.Hold
 	m.notes.Process = m.server.process()
-	return m.setGate(ctx, held, []string{"UNLINK", marksKey}, m.setNotes())
+	return m.setGate(ctx, held, []string{"UNLINK", changedSetKey}, m.setNotes())
 }
 
 // giveUpBack returns to the phase Switched after a failed rollback, so that agents stop their frequent polling and
@@ -264,7 +264,7 @@ func (m *Migrator) copyRestBack(ctx context.Context) error {
 func (m *Migrator) giveUpBack(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), replyTimeout)
 	defer cancel()
-	m.runAtCluster(ctx, func() error { return m.leaveWayBack(ctx) }) // does nothing if another command has taken over
+	m.runAtCluster(ctx, func() error { return m.cancelRollback(ctx) }) // does nothing if another command has taken over
 	m.run(ctx, func() error {
 		if m.record.Phase != status.Switched || !m.hasGate() {
 			return nil

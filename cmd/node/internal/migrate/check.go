@@ -76,7 +76,7 @@ func (m *Migrator) inspect(ctx context.Context, verbose bool) error {
 		line := func(verdict, text string) { m.say("%-9s %-13s %s", verdict, subject.name, text) }
 		found, err := subject.look(ctx)
 		switch {
-		case errors.As(err, new(outsiders)) && m.Force:
+		case errors.As(err, new(overridable)) && m.Force:
 			line("ignored", err.Error())
 		case m.isRefusal(err):
 			obstacles++
@@ -131,7 +131,7 @@ func (m *Migrator) inspectRole(ctx context.Context) (f finding, err error) {
 	if len(channels) == 0 {
 		return f, nil
 	}
-	name := cmp.Or(m.overhearName(ctx), anyMaster)
+	name := cmp.Or(m.discoverMasterName(ctx), anyMaster)
 	f.notes, err = m.adviseOnName(ctx, name)
 	f.notes = slices.Insert(f.notes, 0, "Sentinels watch the source. So that agents follow its failover even if it stays down, name them: "+
 		sentinelsForm+name)
@@ -142,9 +142,9 @@ func (m *Migrator) inspectRole(ctx context.Context) (f finding, err error) {
 // usefulCommands has an optional command and the consequence of lacking it.
 var (
 	neededCommands = []string{
-		"GET " + gateKey, "SET " + gateKey + " x", "GET " + notesKey, "SET " + notesKey + " x", "DEL " + probeKey, "EXISTS " + marksKey,
-		"SADD " + marksKey + " x", "SISMEMBER " + marksKey + " x", "RENAMENX " + marksKey + " " + takenKey, "SSCAN " + takenKey + " 0",
-		"UNLINK " + takenKey, "SCAN 0", "TYPE " + gateKey, "PTTL " + gateKey,
+		"GET " + gateKey, "SET " + gateKey + " x", "GET " + notesKey, "SET " + notesKey + " x", "DEL " + probeKey, "EXISTS " + changedSetKey,
+		"SADD " + changedSetKey + " x", "SISMEMBER " + changedSetKey + " x", "RENAMENX " + changedSetKey + " " + takenSetKey, "SSCAN " + takenSetKey + " 0",
+		"UNLINK " + takenSetKey, "SCAN 0", "TYPE " + gateKey, "PTTL " + gateKey,
 	}
 	usefulCommands = [][2]string{
 		{"INFO", "a restart, a replica or a lack of memory may go unnoticed"},
@@ -215,12 +215,12 @@ func (m *Migrator) probe(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	err = c.arm(ctx)
+	err = c.watchGate(ctx)
 	if err == nil {
 		err = c.probe(ctx, c.gate.isOpen() && m.record.Truth() != status.Cluster) // no write after a switch, as signsOfUse would count it
 	}
 	if err == nil {
-		err = c.rehearseWrite(ctx)
+		err = c.checkWritable(ctx)
 	}
 	if err != nil {
 		return fmt.Errorf("agents cannot serve from the source: %w", err)
@@ -261,7 +261,7 @@ func (m *Migrator) inspectDatabases(ctx context.Context) (f finding, err error) 
 // checkOtherGates refuses to copy databases that were already switched to another cluster. It looks for gate keys in
 // all of dbs, because a migration whose URL named a different database keeps its gate there.
 func (m *Migrator) checkOtherGates(ctx context.Context, dbs []int) error {
-	source, err := readStanding(ctx, m.sourceServer(), dbs)
+	source, err := readMigrationState(ctx, m.sourceServer(), dbs)
 	if slices.ContainsFunc(source.gates, func(g gate) bool { return !g.isOpen() && g.id != m.record.ID }) {
 		return refuse("some of the keys are out of date since a switch to another cluster: end the URL with a database that is still in use")
 	}
@@ -296,10 +296,10 @@ func (m *Migrator) inspectTypes(ctx context.Context) (f finding, err error) {
 			}
 		},
 	}
-	databases, survey, cure := m.sourceDatabases, (*keycopy.Copier).Survey, "Delete the values of modules, and let the user read all keys"
+	databases, survey, fix := m.sourceDatabases, (*keycopy.Copier).Survey, "Delete the values of modules, and let the user read all keys"
 	if m.back {
 		o.Source, o.Target = o.Target, o.Source
-		databases, survey, cure = m.databases, (*keycopy.Copier).Copy, "Let the source's user write all keys"
+		databases, survey, fix = m.databases, (*keycopy.Copier).Copy, "Let the source's user write all keys"
 	}
 	copier, err := keycopy.Open(ctx, o)
 	if err != nil {
@@ -316,7 +316,7 @@ func (m *Migrator) inspectTypes(ctx context.Context) (f finding, err error) {
 		}
 	}
 	if failed != nil {
-		return f, refuse("%s cannot be copied: %s. %s", plural.Of(len(failed), "key"), some(failed), cure)
+		return f, refuse("%s cannot be copied: %s. %s", plural.Of(len(failed), "key"), some(failed), fix)
 	}
 	return f, nil
 }
@@ -372,7 +372,7 @@ func (m *Migrator) inspectAgents(ctx context.Context) (f finding, err error) {
 	}
 	f.fine = fmt.Sprintf("%d connected", len(agents))
 	switch err := m.checkSources(ctx); {
-	case errors.As(err, new(outsiders)):
+	case errors.As(err, new(overridable)):
 		f.notes = []string{fmt.Sprintf("The switch will refuse: %v.", err)}
 	case err != nil:
 		return f, err

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	markBytes = 100 // approximate memory that one member of the set of changed keys takes at the source
-	mebibyte  = 1 << 20
+	memberBytes = 100 // approximate memory that one member of the set of changed keys takes at the source
+	mebibyte    = 1 << 20
 )
 
 // footprint is the memory usage of the source or the cluster, from INFO. All numbers are 0 if INFO is denied.
@@ -51,9 +51,9 @@ func freeMemory(info string) float64 {
 
 // roomFor returns how many bytes are available on this side for a copy of the authoritative side, counting the memory
 // of the keys that the copy replaces.
-func (f footprint) roomFor(truth footprint) float64 {
+func (f footprint) roomFor(authoritative footprint) float64 {
 	if f.shared { // be conservative: the keys in the other databases may be the large ones
-		return f.free + min(f.bytes, truth.bytes*f.keys/max(truth.keys, 1))
+		return f.free + min(f.bytes, authoritative.bytes*f.keys/max(authoritative.keys, 1))
 	}
 	return f.free + f.bytes
 }
@@ -65,22 +65,22 @@ func (m *Migrator) inspectMemory(ctx context.Context) (f finding, err error) {
 	if err != nil {
 		return f, err
 	}
-	truth := footprintOf(status.Source, m.server.info, m.moves)
+	authoritative := footprintOf(status.Source, m.server.info, m.moves)
 	target := footprintOf(status.Cluster, info, func(int) bool { return true })
 	if m.back {
-		truth, target = target, truth
+		authoritative, target = target, authoritative
 	}
 	f.fine = fmt.Sprintf("the keys take about %.0f MiB at the %s, and the %s's maxmemory is %.0f MiB",
-		truth.bytes/mebibyte, truth.side, target.side, target.limit/mebibyte)
-	if room := target.roomFor(truth); target.limit > 0 && truth.bytes > room {
-		return f, m.overfilling("%s, which leaves them about %.0f MiB. Once full, it evicts any of its keys or refuses writes: "+
+		authoritative.bytes/mebibyte, authoritative.side, target.side, target.limit/mebibyte)
+	if room := target.roomFor(authoritative); target.limit > 0 && authoritative.bytes > room {
+		return f, m.memoryRefusal("%s, which leaves them about %.0f MiB. Once full, it evicts any of its keys or refuses writes: "+
 			"raise its maxmemory, or pass --force to try", f.fine, max(room, 0)/mebibyte)
 	}
 	switch {
 	case m.server.info == "":
 		f.notes = []string{"The source does not tell how much memory it has, or how much its keys take."}
 	case !m.back:
-		f.notes, err = m.checkRoomForMarks(truth)
+		f.notes, err = m.checkRoomForChangedSet(authoritative)
 	}
 	return f, err
 }
@@ -94,9 +94,9 @@ func (m *Migrator) moves(db int) bool {
 }
 
 // memoryRefusal returns a refusal for lack of memory. --force overrides it only if Options.Overfill is set.
-func (m *Migrator) overfilling(format string, args ...any) error {
+func (m *Migrator) memoryRefusal(format string, args ...any) error {
 	if m.Overfill {
-		return outsiders{refuse(format, args...)}
+		return overridable{refuse(format, args...)}
 	}
 	return refuse(format, args...)
 }
@@ -104,14 +104,14 @@ func (m *Migrator) overfilling(format string, args ...any) error {
 // checkRoomForChangedSet checks that the set of changed keys would fit into the source's memory if every key were
 // written. If not, it returns a note, or refuses to start if other applications share the source. It never refuses a
 // migration in progress, because only copying shrinks the set.
-func (m *Migrator) checkRoomForMarks(source footprint) (notes []string, err error) {
-	if source.limit == 0 || source.free >= source.keys*markBytes {
+func (m *Migrator) checkRoomForChangedSet(source footprint) (notes []string, err error) {
+	if source.limit == 0 || source.free >= source.keys*memberBytes {
 		return nil, nil
 	}
 	lack := fmt.Sprintf("has about %s left below maxmemory, and the set of changed keys takes about %d bytes for each key that is written",
-		plural.Of(int64(max(source.free, 0)), "byte"), markBytes)
+		plural.Of(int64(max(source.free, 0)), "byte"), memberBytes)
 	if source.shared && !m.record.UnderWay() {
-		return nil, m.overfilling("the source %s, at the cost of the applications in its other databases: raise its maxmemory, "+
+		return nil, m.memoryRefusal("the source %s, at the cost of the applications in its other databases: raise its maxmemory, "+
 			"or run start with --force and --follow, which keeps the set small", lack)
 	}
 	return []string{fmt.Sprintf("The source %s. Raise maxmemory, or run start with --follow, which keeps the set small.", lack)}, nil

@@ -14,17 +14,17 @@ import (
 )
 
 // helloTimeout is how long to wait for a Sentinel's hello message. It exceeds the two seconds between such messages.
-const helloPatience = 2500 * time.Millisecond
+const helloTimeout = 2500 * time.Millisecond
 
 // discoverMasterName returns the name under which Sentinels monitor the source, or "" if it cannot find out. It reads
 // the name from the hello messages that the Sentinels publish at the source.
-func (m *Migrator) overhearName(ctx context.Context) string {
+func (m *Migrator) discoverMasterName(ctx context.Context) string {
 	c, err := m.Source.dial(ctx, 2)
 	if err != nil {
 		return ""
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(ctx, helloPatience)
+	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
 	if _, err := c.do(ctx, "SUBSCRIBE", "__sentinel__:hello"); err != nil {
 		return ""

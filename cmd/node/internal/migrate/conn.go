@@ -25,14 +25,14 @@ import (
 // an agent's pool, it has the database Source.home selected and a WATCH on the gate key.
 type conn struct {
 	*respconn.Conn
-	nc       net.Conn
-	address  string
-	info     string // reply to INFO when the connection was opened; "" if INFO is denied
-	place    place  // identifies the source's server process; set by Relay.verifyServer
-	protocol int
-	gate     gate      // value of the gate when the current WATCH began
-	armed    time.Time // when the gate was last watched and read
-	dbs      []uint8   // databases other than Source.home that the source is known to have
+	nc         net.Conn
+	address    string
+	info       string  // reply to INFO when the connection was opened; "" if INFO is denied
+	backend    backend // identifies the source's server process; set by Relay.verifyServer
+	protocol   int
+	gate       gate      // value of the gate when the current WATCH began
+	gateReadAt time.Time // when the gate was last watched and read
+	dbs        []uint8   // databases other than Source.home that the source is known to have
 }
 
 const dialTimeout = 3 * time.Second
@@ -170,7 +170,7 @@ func errorOf(reply fsm.Reply) error {
 }
 
 // watchGate drops the connection's watches, watches the gate key anew, and reads its value into c.gate.
-func (c *conn) arm(ctx context.Context) error {
+func (c *conn) watchGate(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	_, err := c.pipeline(ctx, nil)
@@ -184,7 +184,7 @@ func (c *conn) pipeline(ctx context.Context, commands [][][]byte) (replies []fsm
 		c.Add(args...)
 	}
 	c.AddWords("UNWATCH")
-	c.addArm()
+	c.addWatchGate()
 	if err := c.flush(ctx); err != nil {
 		return nil, err
 	}
@@ -198,15 +198,15 @@ func (c *conn) pipeline(ctx context.Context, commands [][][]byte) (replies []fsm
 	if _, err := c.result(); err != nil {
 		return replies, err
 	}
-	return replies, c.readArm()
+	return replies, c.readWatchGate()
 }
 
-func (c *conn) addArm() {
+func (c *conn) addWatchGate() {
 	c.AddWords("WATCH", gateKey)
 	c.AddWords("GET", gateKey)
 }
 
-func (c *conn) readArm() error {
+func (c *conn) readWatchGate() error {
 	if _, err := c.result(); err != nil {
 		return err
 	}
@@ -214,7 +214,7 @@ func (c *conn) readArm() error {
 	if err != nil {
 		return err
 	}
-	c.armed = time.Now()
+	c.gateReadAt = time.Now()
 	c.gate, err = parseGate(respconn.Text(reply))
 	return err
 }
@@ -228,7 +228,7 @@ func (c *conn) transact(ctx context.Context, commands [][][]byte) (fsm.Reply, er
 		c.Add(args...)
 	}
 	c.AddWords("EXEC")
-	c.addArm()
+	c.addWatchGate()
 	if err := c.flush(ctx); err != nil {
 		return nil, err
 	}
@@ -245,7 +245,7 @@ func (c *conn) transact(ctx context.Context, commands [][][]byte) (fsm.Reply, er
 			outcome = reply
 		}
 	}
-	return outcome, c.readArm()
+	return outcome, c.readWatchGate()
 }
 
 // write runs one of the migration's own commands, unless the gate has changed since it was read. If the source is at
@@ -262,7 +262,7 @@ func (c *conn) write(ctx context.Context, args [][]byte) error {
 // probe tests that the source accepts an agent's kind of transaction, with keys of several hash slots and, if writes is
 // set, a write command. It modifies no data.
 func (c *conn) probe(ctx context.Context, writes bool) error {
-	commands := [][][]byte{respconn.Args("EXISTS", marksKey), respconn.Args("EXISTS", takenKey)}
+	commands := [][][]byte{respconn.Args("EXISTS", changedSetKey), respconn.Args("EXISTS", takenSetKey)}
 	if writes {
 		commands = append(commands, respconn.Args("DEL", probeKey))
 	}
@@ -288,7 +288,7 @@ func (c *conn) probe(ctx context.Context, writes bool) error {
 
 // checkWritable tests whether the source accepts writes without executing any, because Redis already refuses a write
 // when it is queued. It leaves the transaction open, so the connection must be closed afterwards.
-func (c *conn) rehearseWrite(ctx context.Context) error {
+func (c *conn) checkWritable(ctx context.Context) error {
 	_, err := c.do(ctx, "MULTI")
 	if err == nil {
 		_, err = c.do(ctx, "DEL", probeKey)

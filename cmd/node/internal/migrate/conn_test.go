@@ -104,7 +104,7 @@ func TestNotReadyIsNoAnswer(t *testing.T) {
 		for _, code := range []string{"LOADING", "BUSY"} {
 			m := &Migrator{Source: scripted(t, map[string]string{line: "-" + code + " not yet"}), Out: io.Discard}
 			err := probe(m)
-			m.hangUp()
+			m.disconnect()
 			if !strings.Contains(fmt.Sprint(err), code) || retry.IsFinal(err) {
 				t.Errorf("%s to %s: got %v, want an error that is worth another attempt", code, line, err)
 			}

@@ -13,24 +13,24 @@ import (
 
 // The keys that a migration keeps at the source, in the database Source.home.
 const (
-	gateKey  = "holdfast:move"       // holds the gate (see type gate); every transaction of an agent watches this key
-	marksKey = "holdfast:move:marks" // set of changed keys: those that agents have written since they were last copied
-	takenKey = "holdfast:move:taken" // the set of changed keys, renamed to this name while its keys are being copied
-	notesKey = "holdfast:move:notes" // holds the migration's notes (see type notes) as JSON
-	probeKey = "holdfast:move:probe" // never exists; deleting it tests that the source accepts writes
+	gateKey       = "holdfast:move"       // holds the gate (see type gate); every transaction of an agent watches this key
+	changedSetKey = "holdfast:move:marks" // set of changed keys: those that agents have written since they were last copied
+	takenSetKey   = "holdfast:move:taken" // the set of changed keys, renamed to this name while its keys are being copied
+	notesKey      = "holdfast:move:notes" // holds the migration's notes (see type notes) as JSON
+	probeKey      = "holdfast:move:probe" // never exists; deleting it tests that the source accepts writes
 )
 
 // Special members of the set of changed keys. Unlike the members that memberOf returns, they do not name a key.
 const (
-	intactMark  = "intact"  // sentinel whose presence proves that the set has not been evicted or flushed
-	scriptsMark = "scripts" // a script has run, and may have written keys that it did not declare
-	hashMark    = "script " // prefix of a member that has the hash of a script called with EVALSHA
-	readyMark   = "ready "  // prefix of "OWNER PROCESS", by which an agent confirms that it is ready for a rollback
+	intactMember      = "intact"  // sentinel whose presence proves that the set has not been evicted or flushed
+	scriptsMember     = "scripts" // a script has run, and may have written keys that it did not declare
+	hashMemberPrefix  = "script " // prefix of a member that has the hash of a script called with EVALSHA
+	readyMemberPrefix = "ready "  // prefix of "OWNER PROCESS", by which an agent confirms that it is ready for a rollback
 )
 
 // IsOwnKey reports whether key is one of the keys that a migration keeps at the source. Those keys are never copied.
 func IsOwnKey(_ int, key string) bool {
-	return key == gateKey || key == marksKey || key == takenKey || key == notesKey
+	return key == gateKey || key == changedSetKey || key == takenSetKey || key == notesKey
 }
 
 // IsGate reports whether key is the gate, the key at a Redis that records its part in a migration.
@@ -72,10 +72,10 @@ func (n notes) String() string {
 
 // memberOf returns the member of the set of changed keys that stands for a key: its database number, a space and its
 // name.
-func markOf(db int, key []byte) []byte { return append([]byte(strconv.Itoa(db)+" "), key...) }
+func memberOf(db int, key []byte) []byte { return append([]byte(strconv.Itoa(db)+" "), key...) }
 
-func parseMark(mark string) (db int, key string, ok bool) {
-	number, key, ok := strings.Cut(mark, " ")
+func parseMember(member string) (db int, key string, ok bool) {
+	number, key, ok := strings.Cut(member, " ")
 	db, err := strconv.Atoi(number)
 	return db, key, ok && err == nil
 }
@@ -139,8 +139,8 @@ var (
 	errOutOfDate      = refuse("the source is out of date since a switch that this cluster has no record of. %s", afterRestore)
 	errMayBeOutOfDate = refuse("the source may be out of date, because it is held by a switch that this cluster has no record of. %s",
 		afterRestore)
-	errBehind = refuse("the source has lost what holdfast migrate back has copied, as in a restart: run that again")
-	errLeft   = refuse("the source has returned to its state at an earlier switch, and so lacks every later write: restore its newest data. " +
+	errBehind   = refuse("the source has lost what holdfast migrate back has copied, as in a restart: run that again")
+	errFellBack = refuse("the source has returned to its state at an earlier switch, and so lacks every later write: restore its newest data. " +
 		"To go on with it as it is, which revives sessions that have ended since, pass --discard to holdfast migrate start or abort")
 )
 
@@ -169,7 +169,7 @@ func (g gate) staleness(record status.Migration) error {
 	case g.state == gateClosed && foreign:
 		return errOutOfDate
 	case g.state == gateClosed && record.Truth() != status.Cluster:
-		return errLeft
+		return errFellBack
 	}
 	return nil
 }

@@ -25,12 +25,12 @@ type Import struct {
 	Gate      string         // value of the gate key (see IsGate) in the imported file; "" if there is none
 	Target    keycopy.Server
 
-	AllowStale bool
-	Patience   time.Duration // how long to retry while a server is unavailable, such as a cluster without a leader
+	AllowStale   bool
+	RetryTimeout time.Duration // how long to retry while a server is unavailable, such as a cluster without a leader
 }
 
 // migrationState is what one server, a cluster or a Redis, reveals about its part in a migration.
-type standing struct {
+type migrationState struct {
 	record   status.Migration // the migration record, if the server is a cluster
 	relaysTo []Source         // sources to which a cluster's agents relay, if the user may list them
 	gates    []gate           // the gates at a Redis whose migrations cover the databases being checked
@@ -39,8 +39,8 @@ type standing struct {
 // Check refuses an import that would write to a cluster holding only a migration's copy, or read from a side that is
 // out of date. If the import goes from a cluster to the Redis from which that cluster has switched, and so amounts to a
 // rollback, Check returns that Redis.
-func (i Import) Check(ctx context.Context) (wayBack *Source, err error) {
-	to, err := i.standingOf(ctx, i.Target, nil)
+func (i Import) Check(ctx context.Context) (rollbackTo *Source, err error) {
+	to, err := i.migrationStateOf(ctx, i.Target, nil)
 	if err != nil {
 		return nil, fmt.Errorf("target: %w", err)
 	}
@@ -48,12 +48,12 @@ func (i Import) Check(ctx context.Context) (wayBack *Source, err error) {
 		return nil, fmt.Errorf("the target is a copy of %s, which is authoritative (phase %s), so the imported keys would be lost: "+
 			"import there, or first run holdfast migrate switch or holdfast migrate abort", to.record.Source, to.record.Phase)
 	}
-	var from standing
+	var from migrationState
 	if g, _ := parseGate(i.Gate); g.state != "" {
 		from.gates = []gate{g}
 	}
 	if len(i.Source.URLs) > 0 {
-		from, err = i.standingOf(ctx, i.Source, i.Databases)
+		from, err = i.migrationStateOf(ctx, i.Source, i.Databases)
 		if err != nil {
 			return nil, fmt.Errorf("source: %w", err)
 		}
@@ -71,7 +71,7 @@ func (i Import) Check(ctx context.Context) (wayBack *Source, err error) {
 	case relayed && !i.AllowStale:
 		return nil, errors.New("the agents of the source relay to the target, so the target is authoritative. The import would bring back " +
 			"sessions that have ended there, and with --replace or --mirror undo its writes. To import all the same, pass --allow-stale")
-	case (from.isShut() || to.hasLeft(i.Source, from, i.Databases)) && !i.AllowStale:
+	case (from.isShut() || to.hasSwitchedFrom(i.Source, from, i.Databases)) && !i.AllowStale:
 		return nil, errors.New("the source has been out of date since holdfast migrate switch. The import would bring back sessions " +
 			"that have ended since, and with --replace or --mirror undo all newer writes. To import it all the same, pass --allow-stale")
 	case from.record.Truth() != status.Cluster:
@@ -81,35 +81,35 @@ func (i Import) Check(ctx context.Context) (wayBack *Source, err error) {
 	if err != nil {
 		return nil, err
 	}
-	to, err = i.standingOf(ctx, i.Target, []int{left.home()})
-	if err != nil || !from.hasLeft(i.Target, to, []int{left.home()}) {
+	to, err = i.migrationStateOf(ctx, i.Target, []int{left.home()})
+	if err != nil || !from.hasSwitchedFrom(i.Target, to, []int{left.home()}) {
 		return nil, err
 	}
-	wayBack = &Source{URL: i.Target.URLs[0], TLS: i.Target.TLS}
-	wayBack.URL.DB = left.URL.DB
-	return wayBack, nil
+	rollbackTo = &Source{URL: i.Target.URLs[0], TLS: i.Target.TLS}
+	rollbackTo.URL.DB = left.URL.DB
+	return rollbackTo, nil
 }
 
 // isRelayedTo reports whether the import's source is a cluster in no migration whose agents serve their clients from
 // the import's target. It returns false if the target's gate is shut, as it is when the cluster was restored from a
 // backup after a switch.
-func (i Import) isRelayedTo(ctx context.Context, cluster standing) (bool, error) {
+func (i Import) isRelayedTo(ctx context.Context, cluster migrationState) (bool, error) {
 	at := slices.IndexFunc(cluster.relaysTo, func(s Source) bool { return s.URL.Address == i.Target.URLs[0].Address })
 	if at < 0 {
 		return false, nil
 	}
-	to, err := i.standingOf(ctx, i.Target, []int{cluster.relaysTo[at].home()})
+	to, err := i.migrationStateOf(ctx, i.Target, []int{cluster.relaysTo[at].home()})
 	return !to.isShut(), err
 }
 
 // isShut reports whether a Redis has a held or closed gate, which means that a switch has, or may have, made it stale.
-func (s standing) isShut() bool {
+func (s migrationState) isShut() bool {
 	return slices.ContainsFunc(s.gates, func(g gate) bool { return !g.isOpen() })
 }
 
 // hasSwitchedFrom reports whether the cluster with the state s has switched from any of the databases dbs at server,
 // whose own state is old. It recognizes that Redis by its gate, or else by its address.
-func (s standing) hasLeft(server keycopy.Server, old standing, dbs []int) bool {
+func (s migrationState) hasSwitchedFrom(server keycopy.Server, old migrationState, dbs []int) bool {
 	if s.record.Truth() != status.Cluster {
 		return false
 	}
@@ -120,10 +120,10 @@ func (s standing) hasLeft(server keycopy.Server, old standing, dbs []int) bool {
 	return len(server.URLs) > 0 && server.URLs[0].Address == left.URL.Address && slices.ContainsFunc(dbs, left.covers)
 }
 
-func (i Import) standingOf(ctx context.Context, server keycopy.Server, dbs []int) (s standing, err error) {
+func (i Import) migrationStateOf(ctx context.Context, server keycopy.Server, dbs []int) (s migrationState, err error) {
 	for since := time.Now(); ; ctxtime.Sleep(ctx, 10*retryInterval) {
-		s, err = readStanding(ctx, server, dbs)
-		if err == nil || retry.IsFinal(err) || ctx.Err() != nil || time.Since(since) > i.Patience {
+		s, err = readMigrationState(ctx, server, dbs)
+		if err == nil || retry.IsFinal(err) || ctx.Err() != nil || time.Since(since) > i.RetryTimeout {
 			return s, err
 		}
 		server.URLs = slices.Concat(server.URLs[1:], server.URLs[:1])
@@ -133,7 +133,7 @@ func (i Import) standingOf(ctx context.Context, server keycopy.Server, dbs []int
 // readMigrationState asks a server for its migration record and for the gates that cover dbs. It treats a denied
 // command as a negative answer, because a Redis has no record, and a user who may not read the gate is not the
 // migration's user.
-func readStanding(ctx context.Context, server keycopy.Server, dbs []int) (s standing, err error) {
+func readMigrationState(ctx context.Context, server keycopy.Server, dbs []int) (s migrationState, err error) {
 	c, err := server.Connect(ctx)
 	if err != nil {
 		return s, err

@@ -11,9 +11,9 @@ import (
 func refuse(format string, args ...any) error { return retry.Final(fmt.Errorf(format, args...)) }
 
 // overridable wraps a refusal that --force overrides.
-type outsiders struct{ error }
+type overridable struct{ error }
 
-func (o outsiders) Unwrap() error { return o.error }
+func (o overridable) Unwrap() error { return o.error }
 
 // some joins the first few names for a message, and says how many more there are.
 func some(names []string) string {
@@ -33,10 +33,10 @@ func shorten(key string) string {
 	return fmt.Sprintf("%q", key)
 }
 
-func someKeys(marks []string) string {
+func someKeys(members []string) string {
 	var names []string
-	for _, mark := range marks {
-		_, key, _ := parseMark(mark)
+	for _, member := range members {
+		_, key, _ := parseMember(member)
 		names = append(names, shorten(key))
 	}
 	return some(names)

@@ -84,8 +84,8 @@ type Options struct {
 }
 
 const (
-	maxFailures = 10
-	patience    = time.Minute // how long to retry an unavailable cluster, or the source during the first copy
+	maxFailures  = 10
+	retryTimeout = time.Minute // how long to retry an unavailable cluster, or the source during the first copy
 )
 
 var (
@@ -100,14 +100,14 @@ func (m *Migrator) say(format string, args ...any) { fmt.Fprintf(m.Out, format+"
 func (m *Migrator) run(ctx context.Context, attempt func() error) error {
 	m.name = cmp.Or(m.name, rand.Text())
 	m.failures = 0
-	defer m.hangUp()
+	defer m.disconnect()
 	err := m.connect(ctx)
 	notReady := keycopy.Code(err) != "" && !m.isRefusal(err)
 	if err != nil && !notReady { // do not retry the first connection, so that a wrong address is reported at once
 		return err
 	}
 	for {
-		err := m.look(ctx)
+		err := m.refresh(ctx)
 		if err == nil {
 			err = attempt()
 		}
@@ -115,7 +115,7 @@ func (m *Migrator) run(ctx context.Context, attempt func() error) error {
 		if err == nil || m.isRefusal(err) || ctx.Err() != nil || m.failures == maxFailures {
 			return err
 		}
-		m.hangUp()
+		m.disconnect()
 		m.say("%v; retrying", err)
 		ctxtime.Sleep(ctx, 50*time.Millisecond<<min(m.failures, 7))
 	}
@@ -148,7 +148,7 @@ func (m *Migrator) connect(ctx context.Context) (err error) {
 	return m.connectSource(ctx)
 }
 
-func (m *Migrator) hangUp() {
+func (m *Migrator) disconnect() {
 	for _, c := range []redis.Conn{m.source, m.cluster} {
 		if c != nil {
 			c.Close()
@@ -162,7 +162,7 @@ func (m *Migrator) hangUp() {
 
 // refresh reads the source's gate and notes and then the cluster's record, and refuses if they do not fit each other or
 // this run. The gate must be read before the record: see the invariant on the type gate.
-func (m *Migrator) look(ctx context.Context) error {
+func (m *Migrator) refresh(ctx context.Context) error {
 	if m.Source.isGiven() {
 		if err := m.readSource(ctx); err != nil {
 			return err
@@ -235,15 +235,15 @@ func (m *Migrator) ownGate(state string) gate {
 
 // begin takes ownership of the migration, sets the gate so that agents track the keys they write, and opens a copier
 // from the source to the cluster.
-func (m *Migrator) begin(ctx context.Context, phase status.Phase, patience time.Duration) error {
+func (m *Migrator) begin(ctx context.Context, phase status.Phase, retryTimeout time.Duration) error {
 	if err := m.claim(ctx, phase); err != nil {
 		return err
 	}
 	m.notes = notes{OneDatabase: m.Source.URL.DB >= 0, Process: m.server.process(), RefusedSwitch: m.notes.RefusedSwitch}
-	if err := m.setGate(ctx, m.ownGate(gateMarking), []string{"SADD", marksKey, intactMark}, m.setNotes()); err != nil {
+	if err := m.setGate(ctx, m.ownGate(gateMarking), []string{"SADD", changedSetKey, intactMember}, m.setNotes()); err != nil {
 		return err
 	}
-	return m.openCopier(ctx, patience)
+	return m.openCopier(ctx, retryTimeout)
 }
 
 // endHold ends the hold by recording the phase outcome, with a single compare-and-set. An agent may have abandoned the
@@ -265,9 +265,9 @@ var errHoldEnded = errors.New("an agent ended the hold")
 func (m *Migrator) checkAll(ctx context.Context, checks ...func(context.Context) error) error {
 	for _, check := range checks {
 		switch err := check(ctx); {
-		case errors.As(err, new(outsiders)) && m.Force:
+		case errors.As(err, new(overridable)) && m.Force:
 			m.say("Ignored because of --force: %v", err)
-		case errors.As(err, new(outsiders)):
+		case errors.As(err, new(overridable)):
 			return fmt.Errorf("%w (--force overrides this check)", err)
 		case err != nil:
 			return err

@@ -30,7 +30,7 @@ func (m *Migrator) atCluster(ctx context.Context, name string, args ...any) (any
 			return reply, nil
 		case name == "MIGRATION" && strings.HasPrefix(err.Error(), "ERR unknown command"):
 			return nil, refuse("%s is not a Holdfast node of 0.1.0 or later: are --from and --to swapped?", m.Cluster.URLs[0])
-		case keycopy.IsDenied(err), ctx.Err() != nil, time.Since(since) > patience:
+		case keycopy.IsDenied(err), ctx.Err() != nil, time.Since(since) > retryTimeout:
 			return nil, refuse("cluster: %w", err)
 		}
 	}
@@ -193,7 +193,7 @@ func (m *Migrator) checkAgents(ctx context.Context) error {
 		}
 	}
 	if names != nil {
-		return outsiders{refuse("these agents lack --migrate-from, or are too old for it: %s", some(names))}
+		return overridable{refuse("these agents lack --migrate-from, or are too old for it: %s", some(names))}
 	}
 	return err
 }
@@ -201,7 +201,7 @@ func (m *Migrator) checkAgents(ctx context.Context) error {
 func (m *Migrator) checkDirectClients(ctx context.Context) error {
 	_, direct, err := m.clients(ctx)
 	if direct != nil {
-		return outsiders{refuse("these clients use the cluster without an agent, and would read a stale copy "+
+		return overridable{refuse("these clients use the cluster without an agent, and would read a stale copy "+
 			"and have their writes refused: %s", some(direct))}
 	}
 	return err
@@ -218,7 +218,7 @@ func (m *Migrator) checkSources(ctx context.Context) error {
 		}
 	}
 	if names != nil {
-		return outsiders{refuse("these agents relay to an address other than %s, which may be another Redis: %s",
+		return overridable{refuse("these agents relay to an address other than %s, which may be another Redis: %s",
 			m.Source, some(names))}
 	}
 	return err

@@ -43,7 +43,7 @@ type largeKey struct {
 
 // explanation returns a clause that names the key as a cause of a slow copy, to append to a message. It returns "" for
 // the zero largeKey.
-func (k largeKey) blame() string {
+func (k largeKey) explanation() string {
 	if k.length == 0 {
 		return ""
 	}
@@ -53,14 +53,14 @@ func (k largeKey) blame() string {
 
 // openCopier opens the copier from the source to the cluster. Its connection makes the cluster check, with each write,
 // that this attempt still owns the migration.
-func (m *Migrator) openCopier(ctx context.Context, patience time.Duration) error {
+func (m *Migrator) openCopier(ctx context.Context, retryTimeout time.Duration) error {
 	owner := m.record.Owner
 	asOwner := func(conn redis.Conn) error {
 		_, err := conn.Do("MIGRATION", "FENCE", owner)
 		return err
 	}
 	return m.open(ctx, keycopy.Options{
-		Source: m.sourceServer(), Target: m.Cluster, Patience: patience,
+		Source: m.sourceServer(), Target: m.Cluster, RetryTimeout: retryTimeout,
 		OnTarget: onlyOnce(asOwner), MayRemove: m.checkGate,
 	})
 }
@@ -76,7 +76,7 @@ func (m *Migrator) openBackCopier(ctx context.Context) error {
 		return m.guardWrites(c, db)
 	}
 	return m.open(ctx, keycopy.Options{
-		Source: m.Cluster, Target: m.sourceServer(), Patience: patience, Guard: guard,
+		Source: m.Cluster, Target: m.sourceServer(), RetryTimeout: retryTimeout, Guard: guard,
 		MayRemove:     func(ctx context.Context) error { return m.checkFlush(ctx, m.copying.pruned) },
 		OnTarget:      onlyOnce(func(redis.Conn) error { return nil }),
 		KeepFunctions: m.Source.URL.DB >= 0,
@@ -124,7 +124,7 @@ func (c *copying) report(ctx context.Context, e keycopy.Event) {
 		}
 		c.failure = cmp.Or(c.failure, refuse("key %s cannot be copied: %s", shorten(e.Key), cmp.Or(e.Detail, "a fence drops it")))
 	case keycopy.Missing, keycopy.Extra, keycopy.Differs:
-		c.differing = append(c.differing, string(markOf(e.DB, []byte(e.Key))))
+		c.differing = append(c.differing, string(memberOf(e.DB, []byte(e.Key))))
 	case keycopy.Copied:
 		if c.counting && e.DB >= 0 { // count only keys; a function library has DB -1
 			c.copied++
@@ -206,18 +206,18 @@ func (c *copying) all(ctx context.Context) error {
 
 // copyMembers copies the keys that the given members of the set of changed keys name, and removes those that the
 // authoritative side does not have. It also handles the special members about scripts.
-func (c *copying) marked(ctx context.Context, marks []string) error {
+func (c *copying) copyMembers(ctx context.Context, members []string) error {
 	keys := map[int][]string{}
 	hashes := map[string]bool{}
-	for _, mark := range marks {
-		if db, key, ok := parseMark(mark); ok && c.migrator.Source.covers(db) {
+	for _, member := range members {
+		if db, key, ok := parseMember(member); ok && c.migrator.Source.covers(db) {
 			keys[db] = append(keys[db], key)
 		}
-		if hash, ok := strings.CutPrefix(mark, hashMark); ok && !c.seenScripts[hash] {
+		if hash, ok := strings.CutPrefix(member, hashMemberPrefix); ok && !c.seenScripts[hash] {
 			c.seenScripts[hash] = true
 			hashes[hash] = true
 		}
-		c.scripts = c.scripts || mark == scriptsMark
+		c.scripts = c.scripts || member == scriptsMember
 	}
 	for db, keys := range keys {
 		if err := c.do(ctx, func(ctx context.Context) error { return c.CopyKeys(ctx, keycopy.DB{From: db, To: db}, keys) }); err != nil {
@@ -248,7 +248,7 @@ func (m *Migrator) catchUp(ctx context.Context, short time.Duration, drain func(
 			return err
 		}
 		if took > time.Second {
-			m.say("Catching up takes %v%s.", took.Round(time.Millisecond), m.copying.largest.blame())
+			m.say("Catching up takes %v%s.", took.Round(time.Millisecond), m.copying.largest.explanation())
 		}
 		if took > best-best/10 {
 			setbacks++

@@ -16,7 +16,7 @@ const lostGate = "the source has lost its data or a part of it, as in a restart,
 
 // suspectLoss returns a reason to suspect that the source, although it is authoritative, has lost keys. It returns ""
 // if nothing suggests a loss.
-func (m *Migrator) doubt(ctx context.Context) (string, error) {
+func (m *Migrator) suspectLoss(ctx context.Context) (string, error) {
 	switch {
 	case !m.isRecordedSource():
 		return "the cluster has a copy of another Redis, " + m.record.Source, nil
@@ -38,17 +38,17 @@ func (m *Migrator) doubt(ctx context.Context) (string, error) {
 
 // halved returns the databases in which the authoritative side has less than half as many keys as the stale side, which
 // suggests a flush. Testing for an empty database would not work, because a running application refills it at once.
-func halved(truth, stale map[int]int64) (dbs []int) {
+func halved(authoritative, stale map[int]int64) (dbs []int) {
 	for _, db := range slices.Sorted(maps.Keys(stale)) {
-		if 2*truth[db] < stale[db] {
+		if 2*authoritative[db] < stale[db] {
 			dbs = append(dbs, db)
 		}
 	}
 	return dbs
 }
 
-func describeHalved(truth status.Side, db int) string {
-	return fmt.Sprintf("the %s has lost more than half of the keys in database %d, as in a flush", truth, db)
+func describeHalved(authoritative status.Side, db int) string {
+	return fmt.Sprintf("the %s has lost more than half of the keys in database %d, as in a flush", authoritative, db)
 }
 
 // checkLoss must run before anything deletes keys from the cluster's copy or opens the gate. Unless Options.Discard is
@@ -69,31 +69,31 @@ func (m *Migrator) checkLoss(ctx context.Context) error {
 		return refuse("without --from, nothing shows that the source still has its data, so the cluster's %s may be the only copy. "+
 			"Give --from, or delete the copy with --discard", plural.Of(keys, "key"))
 	}
-	doubt, err := m.doubt(ctx)
+	doubt, err := m.suspectLoss(ctx)
 	if err != nil || doubt == "" {
 		return err
 	}
-	survivors, err := m.survivors(ctx)
-	if err != nil || len(survivors) == 0 {
+	onlyInCluster, err := m.onlyInCluster(ctx)
+	if err != nil || len(onlyInCluster) == 0 {
 		return err
 	}
-	cure := "To put such keys back into the source, run holdfast import redis --allow-stale from the cluster to it; " +
+	fix := "To put such keys back into the source, run holdfast import redis --allow-stale from the cluster to it; " +
 		"that also revives sessions which have ended since the last copy"
 	if !m.isRecordedSource() { // the given Redis may be unrelated, so do not advise importing into it
-		cure = "To keep them, name that Redis"
+		fix = "To keep them, name that Redis"
 	}
 	return refuse("%s. Only the cluster has %s, which this would delete: %s. %s. To delete them, pass --discard",
-		doubt, plural.Of(len(survivors), "key"), someKeys(survivors), cure)
+		doubt, plural.Of(len(onlyInCluster), "key"), someKeys(onlyInCluster), fix)
 }
 
 // onlyInCluster returns the keys that the cluster has and the source lacks, encoded by memberOf. It omits keys in the
 // set of changed keys, which an agent's client may have deleted.
-func (m *Migrator) survivors(ctx context.Context) (marks []string, err error) {
+func (m *Migrator) onlyInCluster(ctx context.Context) (members []string, err error) {
 	copier, err := keycopy.Open(ctx, keycopy.Options{
 		Source: m.sourceServer(), Target: m.Cluster, DryRun: true, Skip: IsOwnKey,
 		Report: func(e keycopy.Event) {
 			if e.Outcome != keycopy.Gone {
-				marks = append(marks, string(markOf(e.DB, []byte(e.Key))))
+				members = append(members, string(memberOf(e.DB, []byte(e.Key))))
 			}
 		},
 	})
@@ -110,8 +110,8 @@ func (m *Migrator) survivors(ctx context.Context) (marks []string, err error) {
 			return nil, err
 		}
 	}
-	slices.Sort(marks)
-	return m.unmarked(ctx, slices.Compact(marks))
+	slices.Sort(members)
+	return m.untracked(ctx, slices.Compact(members))
 }
 
 // checkDatabasesBack determines which of the source's databases a rollback will overwrite, and stores them in m.notes.

@@ -96,7 +96,7 @@ func (m *Migrator) setNotes() []string { return []string{"SET", notesKey, m.note
 // sourceDatabases returns the number of keys in each non-empty database of the source that the migration covers. The
 // migration's own keys are not counted.
 func (m *Migrator) sourceDatabases(ctx context.Context) (map[int]int64, error) {
-	own, err := redis.Int64(m.atSource(ctx, "EXISTS", gateKey, marksKey, takenKey, notesKey))
+	own, err := redis.Int64(m.atSource(ctx, "EXISTS", gateKey, changedSetKey, takenSetKey, notesKey))
 	if err != nil && !keycopy.IsDenied(err) {
 		return nil, err
 	}
@@ -203,13 +203,13 @@ func (m *Migrator) setGate(ctx context.Context, next gate, with ...[]string) err
 // acknowledged all of its keys.
 func (m *Migrator) drain(ctx context.Context) error {
 	for {
-		replies, err := m.guarded(ctx, []string{"RENAMENX", marksKey, takenKey}, []string{"SADD", marksKey, intactMark})
+		replies, err := m.guarded(ctx, []string{"RENAMENX", changedSetKey, takenSetKey}, []string{"SADD", changedSetKey, intactMember})
 		if err != nil {
 			return err
 		}
 		renamed, err := redis.Bool(replies[0], nil)
 		if err != nil {
-			return errMarksLost
+			return errChangedSetLost
 		}
 		if err := m.copyTaken(ctx); err != nil || renamed {
 			// If the rename did not happen, the set just copied was left by an earlier attempt, and the current set
@@ -219,7 +219,7 @@ func (m *Migrator) drain(ctx context.Context) error {
 	}
 }
 
-var errMarksLost = errors.New("the source has evicted or lost " + marksKey)
+var errChangedSetLost = errors.New("the source has evicted or lost " + changedSetKey)
 
 const scanCount = 1000
 
@@ -228,41 +228,41 @@ const scanCount = 1000
 func (m *Migrator) copyTaken(ctx context.Context) error {
 	intact := false
 	for cursor, more := "0", true; more; more = cursor != "0" {
-		var marks []string
-		page, err := redis.Values(m.atSource(ctx, "SSCAN", takenKey, cursor, "COUNT", scanCount))
+		var members []string
+		page, err := redis.Values(m.atSource(ctx, "SSCAN", takenSetKey, cursor, "COUNT", scanCount))
 		if err == nil {
-			_, err = redis.Scan(page, &cursor, &marks)
+			_, err = redis.Scan(page, &cursor, &members)
 		}
 		if err == nil {
-			err = m.copying.marked(ctx, marks)
+			err = m.copying.copyMembers(ctx, members)
 		}
 		if err != nil {
 			return err
 		}
-		intact = intact || slices.Contains(marks, intactMark)
+		intact = intact || slices.Contains(members, intactMember)
 	}
-	replies, err := m.guarded(ctx, []string{"UNLINK", takenKey})
+	replies, err := m.guarded(ctx, []string{"UNLINK", takenSetKey})
 	if err == nil && (!intact || replies[0] != int64(1)) {
-		return errMarksLost
+		return errChangedSetLost
 	}
 	return err
 }
 
 // untracked returns the given members that are in neither the source's set of changed keys nor the renamed set that is
 // being copied.
-func (m *Migrator) unmarked(ctx context.Context, marks []string) (missing []string, err error) {
-	for batch := range slices.Chunk(marks, scanCount) {
+func (m *Migrator) untracked(ctx context.Context, members []string) (missing []string, err error) {
+	for batch := range slices.Chunk(members, scanCount) {
 		var commands [][]string
-		for _, mark := range batch {
-			commands = append(commands, []string{"SISMEMBER", marksKey, mark}, []string{"SISMEMBER", takenKey, mark})
+		for _, member := range batch {
+			commands = append(commands, []string{"SISMEMBER", changedSetKey, member}, []string{"SISMEMBER", takenSetKey, member})
 		}
 		replies, err := m.guarded(ctx, commands...)
 		if err != nil {
 			return nil, err
 		}
-		for i, mark := range batch {
+		for i, member := range batch {
 			if replies[2*i] != int64(1) && replies[2*i+1] != int64(1) {
-				missing = append(missing, mark)
+				missing = append(missing, member)
 			}
 		}
 	}

@@ -51,7 +51,7 @@ func (m *Migrator) writingClients(ctx context.Context) (writers []string, err er
 func (m *Migrator) checkClients(ctx context.Context) error {
 	writers, err := m.writingClients(ctx)
 	if writers != nil {
-		return outsiders{refuse("these clients write to the source without an agent: %s", some(writers))}
+		return overridable{refuse("these clients write to the source without an agent: %s", some(writers))}
 	}
 	return err
 }
@@ -60,7 +60,7 @@ func (m *Migrator) checkClients(ctx context.Context) error {
 // switch or roll back are refused too. They would otherwise find nothing wrong: a client that bypasses the agents, such
 // as a cron job, may be idle by then, and the keys that it wrote have been copied again. With Options.Force, nothing is
 // stored.
-func (m *Migrator) remember(ctx context.Context, note *string, reason string) error {
+func (m *Migrator) recordRefusal(ctx context.Context, note *string, reason string) error {
 	if m.Force {
 		return nil
 	}
@@ -93,7 +93,7 @@ func (m *Migrator) writeCalls(ctx context.Context) (map[string]int64, error) {
 
 // recordBaseline saves the source's time, run_id and write counters in the notes after a switch. Nobody should use the
 // source from then on, and recentUse compares against this baseline.
-func (m *Migrator) noteSilence(ctx context.Context) (err error) {
+func (m *Migrator) recordBaseline(ctx context.Context) (err error) {
 	m.notes.Writes, err = m.writeCalls(ctx)
 	if err != nil {
 		return err
@@ -205,7 +205,7 @@ func (m *Migrator) usedKeys(ctx context.Context, quiet int64) (signs []string, e
 }
 
 // usedIn returns the keys of a database that have been idle for less than the given seconds, encoded by memberOf.
-func usedIn(c redis.Conn, db int, seconds int64) (marks []string, err error) {
+func usedIn(c redis.Conn, db int, seconds int64) (members []string, err error) {
 	if _, err := c.Do("SELECT", db); err != nil && db != 0 {
 		return nil, err
 	}
@@ -230,9 +230,9 @@ func usedIn(c redis.Conn, db int, seconds int64) (marks []string, err error) {
 				return nil, err
 			}
 			if err == nil && idle < seconds && !IsOwnKey(db, key) {
-				marks = append(marks, string(markOf(db, []byte(key))))
+				members = append(members, string(memberOf(db, []byte(key))))
 			}
 		}
 	}
-	return marks, nil
+	return members, nil
 }

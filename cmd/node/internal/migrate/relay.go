@@ -59,7 +59,7 @@ type Relay struct {
 	mu               sync.Mutex
 	idle             []*conn
 	server           string                // conn.server of the verified source process: see verifyServer
-	place            place                 // number assigned to the verified source process
+	backend          backend               // number assigned to the verified source process
 	watchedAtCluster map[uint64]bool       // watch numbers of the clients whose WATCH went to the cluster
 	watches          map[uint64]*conn      // source connection of each client WATCH, by its number; nil if EXEC must abort
 	logins           map[resp.Upstream]int // number of clients that are logged in as each user
@@ -215,7 +215,7 @@ func (r *Relay) tryAdmit(ctx context.Context, protocol int) (*conn, error) {
 	g := c.gate
 	r.put(c)
 	select {
-	case result := <-r.holds.DoChan(g.String(), func() (any, error) { return nil, r.outwait(g) }):
+	case result := <-r.holds.DoChan(g.String(), func() (any, error) { return nil, r.awaitGate(g) }):
 		return nil, result.Err
 	case <-ctx.Done():
 		return nil, errHeld
@@ -224,8 +224,8 @@ func (r *Relay) tryAdmit(ctx context.Context, protocol int) (*conn, error) {
 
 // awaitGate handles a held or closed gate. It waits until the gate's owner has no hold in progress, and then reopens
 // the gate unless the cluster is authoritative. It returns an error if the gate shows that the source is stale.
-func (r *Relay) outwait(g gate) error {
-	record, err := r.outwaitHold(g.owner, g.limit)
+func (r *Relay) awaitGate(g gate) error {
+	record, err := r.awaitHoldEnd(g.owner, g.limit)
 	if err != nil || record.Truth() == status.Cluster {
 		return err
 	}
@@ -237,7 +237,7 @@ func (r *Relay) outwait(g gate) error {
 
 // awaitHoldEnd polls the cluster's record until owner has no hold in progress, and returns that record. It abandons a
 // hold that lasts longer than limit, because the holdfast migrate that began it may have died.
-func (r *Relay) outwaitHold(owner string, limit time.Duration) (status.Migration, error) {
+func (r *Relay) awaitHoldEnd(owner string, limit time.Duration) (status.Migration, error) {
 	for since := time.Now(); r.ctx.Err() == nil; ctxtime.Sleep(r.ctx, 2*time.Millisecond) {
 		overdue := ""
 		if time.Since(since) > limit+holdGrace {
@@ -271,13 +271,13 @@ func (r *Relay) ifStill(g gate, problem error) error {
 
 // awaitClusterHold refreshes the record after the cluster has refused a request as stale. If a rollback's hold is in
 // progress, it waits until the hold has ended, with either outcome.
-func (r *Relay) outwaitCluster(ctx context.Context) error {
+func (r *Relay) awaitClusterHold(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.config.Timeout)
 	defer cancel()
 	record, err := r.ask(ctx, "")
 	if err == nil && record.Phase == status.HoldingBack {
 		select {
-		case result := <-r.holds.DoChan(record.Owner, func() (any, error) { return r.outwaitHold(record.Owner, record.Hold) }):
+		case result := <-r.holds.DoChan(record.Owner, func() (any, error) { return r.awaitHoldEnd(record.Owner, record.Hold) }):
 			err = result.Err
 		case <-ctx.Done():
 			err = errHeld

@@ -21,10 +21,10 @@ type transaction struct {
 	at       []int // index in commands of each client call's command
 	db       uint8 // database that is selected after the commands so far
 	// members holds what the transaction must add to the source's set of changed keys.
-	marks    [][]byte
-	first    int   // number of the migration's own commands that are sent before commands
-	writes   bool  // the transaction has side effects, so it must not be repeated if its reply is lost
-	unmarked error // why the set of changed keys cannot record the effect, as with FLUSHDB; nil if it can
+	members     [][]byte
+	first       int   // number of the migration's own commands that are sent before commands
+	writes      bool  // the transaction has side effects, so it must not be repeated if its reply is lost
+	untrackable error // why the set of changed keys cannot record the effect, as with FLUSHDB; nil if it can
 }
 
 // newTransaction translates a group of requests for a connection that has the database home selected. It inserts SELECT
@@ -38,7 +38,7 @@ func newTransaction(group []fsm.Request, home uint8) *transaction {
 			}
 			t.at = append(t.at, len(t.commands))
 			t.commands = append(t.commands, call.Args)
-			t.mark(call)
+			t.track(call)
 		}
 	}
 	t.use(home)
@@ -59,7 +59,7 @@ func (t *transaction) use(db uint8) {
 
 // track collects the keys that a call may change, for the set of changed keys. Changing only a key's deadline counts as
 // a change.
-func (t *transaction) mark(call fsm.Call) {
+func (t *transaction) track(call fsm.Call) {
 	args := call.Args
 	cmd, err := fsm.Lookup(args)
 	if err != nil || cmd.Group == "pubsub" {
@@ -70,28 +70,28 @@ func (t *transaction) mark(call fsm.Call) {
 		return
 	}
 	t.writes = true
-	cmd.KeysIn(args, func(key []byte, _ fsm.KeyRange) { t.marks = append(t.marks, markOf(int(call.DB), key)) })
-	markIn := func(db, key []byte) {
+	cmd.KeysIn(args, func(key []byte, _ fsm.KeyRange) { t.members = append(t.members, memberOf(int(call.DB), key)) })
+	trackIn := func(db, key []byte) {
 		if n, err := strconv.ParseInt(string(db), 10, 32); err == nil && n >= 0 {
-			t.marks = append(t.marks, markOf(int(n), key))
+			t.members = append(t.members, memberOf(int(n), key))
 		}
 	}
 	switch {
 	case cmd.Name == "MOVE":
-		markIn(args[2], args[1])
+		trackIn(args[2], args[1])
 	case cmd.Name == "COPY":
 		for i := 3; i+1 < len(args); i++ {
 			if strings.EqualFold(string(args[i]), "DB") {
-				markIn(args[i+1], args[2])
+				trackIn(args[i+1], args[2])
 			}
 		}
 	case cmd.Group == "scripting" && cmd.Container == "":
-		t.marks = append(t.marks, []byte(scriptsMark))
+		t.members = append(t.members, []byte(scriptsMember))
 		if cmd.Name == "EVALSHA" {
-			t.marks = append(t.marks, []byte(hashMark+strings.ToLower(string(args[1]))))
+			t.members = append(t.members, []byte(hashMemberPrefix+strings.ToLower(string(args[1]))))
 		}
 	case cmd.Keys == (fsm.KeySpec{}) && cmd.Container != "SCRIPT":
-		t.unmarked = fsm.NewError("ERR", fmt.Sprintf("'%s' is refused during a migration from Redis", cmd.FullName()))
+		t.untrackable = fsm.NewError("ERR", fmt.Sprintf("'%s' is refused during a migration from Redis", cmd.FullName()))
 	}
 }
 
@@ -124,7 +124,7 @@ var errAgain = errors.New("try again")
 // runAs calls runOn, first replacing EVALSHA with EVAL for the user's scripts that the source may lack: see
 // upstream.withScripts.
 func (r *Relay) runAs(ctx context.Context, u upstream, c *conn, group []fsm.Request) ([]fsm.Reply, error) {
-	return u.withScripts(ctx, c.place, group, func(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
+	return u.withScripts(ctx, c.backend, group, func(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
 		return r.runOn(ctx, c, group)
 	})
 }
@@ -138,13 +138,13 @@ func (r *Relay) runOn(ctx context.Context, c *conn, group []fsm.Request) ([]fsm.
 		r.drop(c)
 		return nil, errAgain
 	}
-	if c.gate.state == gateMarking && t.unmarked != nil {
-		rejection = fsm.ErrorReply(t.unmarked)
+	if c.gate.state == gateMarking && t.untrackable != nil {
+		rejection = fsm.ErrorReply(t.untrackable)
 	}
 	if rejection != nil {
 		defer c.Close() // do not pool the connection, which may carry a client's WATCH
 		seen := c.gate
-		if err := c.arm(ctx); err != nil || c.gate != seen { // a switch may have made the rejection obsolete
+		if err := c.watchGate(ctx); err != nil || c.gate != seen { // a switch may have made the rejection obsolete
 			return nil, errAgain
 		}
 		return rejected(group, rejection), nil
@@ -172,8 +172,8 @@ func (r *Relay) runOn(ctx context.Context, c *conn, group []fsm.Request) ([]fsm.
 // fullScript, the commands that the source would serve to a direct client, unless the client watches keys.
 func (t *transaction) run(ctx context.Context, c *conn, group []fsm.Request) (fsm.Reply, error) {
 	commands, expected := t.commands, c.gate
-	if c.gate.state == gateMarking && len(t.marks) > 0 {
-		commands = slices.Insert(slices.Clip(commands), 0, append(respconn.Args("SADD", marksKey), t.marks...))
+	if c.gate.state == gateMarking && len(t.members) > 0 {
+		commands = slices.Insert(slices.Clip(commands), 0, append(respconn.Args("SADD", changedSetKey), t.members...))
 	}
 	t.first = len(commands) - len(t.commands)
 	reply, err := c.transact(ctx, commands)
@@ -184,7 +184,7 @@ func (t *transaction) run(ctx context.Context, c *conn, group []fsm.Request) (fs
 		return fsm.NilArray, nil
 	case all(group, isPlainRead):
 		return c.readUnguarded(ctx, commands)
-	case len(t.marks) > maxScriptWords || !all(callsOf(group), func(call fsm.Call) bool { return fitsScript(call, c.protocol) }):
+	case len(t.members) > maxScriptWords || !all(callsOf(group), func(call fsm.Call) bool { return fitsScript(call, c.protocol) }):
 		return reply, nil
 	}
 	evaluated, err := c.evaluate(ctx, t.first, commands)

@@ -26,7 +26,7 @@ func (r *Relay) poll() {
 		case status.Switched:
 			if time.Since(usedSource) > 2*pollInterval { // the delay lets the source's last Pub/Sub messages arrive
 				r.closeIdle(0)
-				r.pubsub.hangUp()
+				r.pubsub.disconnect()
 			}
 		case status.Returning:
 			if record.Owner != confirmed {
@@ -38,7 +38,7 @@ func (r *Relay) poll() {
 			}
 			pause = returnInterval
 		case status.HoldingBack:
-			r.outwaitCluster(r.ctx) // an error is ignored, because the next round tries again
+			r.awaitClusterHold(r.ctx) // an error is ignored, because the next round tries again
 			pause = returnInterval
 		default:
 			r.report(r.probe())
@@ -113,7 +113,7 @@ func (r *Relay) confirm(record status.Migration) error {
 	if err := r.followSubscriptions(ctx); err != nil {
 		return err
 	}
-	return c.write(ctx, respconn.Args("SADD", marksKey, readyMark+record.Owner+" "+r.config.Process))
+	return c.write(ctx, respconn.Args("SADD", changedSetKey, readyMemberPrefix+record.Owner+" "+r.config.Process))
 }
 
 // Ready returns an error while the source is authoritative and its last probe has failed, so that a wrong

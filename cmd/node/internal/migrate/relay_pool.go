@@ -18,8 +18,8 @@ func (r *Relay) take(ctx context.Context, protocol int) (*conn, error) {
 	if c == nil {
 		return r.connect(ctx, protocol)
 	}
-	if time.Since(c.armed) > freshTime || !c.gate.isOpen() {
-		if err := c.arm(ctx); err != nil {
+	if time.Since(c.gateReadAt) > freshTime || !c.gate.isOpen() {
+		if err := c.watchGate(ctx); err != nil {
 			r.drop(c)
 			return nil, err
 		}
@@ -45,9 +45,9 @@ func (r *Relay) connect(ctx context.Context, protocol int) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = c.arm(ctx)
+	err = c.watchGate(ctx)
 	if err == nil {
-		err = r.adopt(ctx, c)
+		err = r.verifyServer(ctx, c)
 	}
 	if err != nil {
 		c.Close()
@@ -59,10 +59,10 @@ func (r *Relay) connect(ctx context.Context, protocol int) (*conn, error) {
 // verifyServer checks a server process of the source against the cluster's record before the Relay first uses it. After
 // a restart or a failover, the source may show an earlier, open gate although a hold has begun or the switch is
 // complete.
-func (r *Relay) adopt(ctx context.Context, c *conn) error {
+func (r *Relay) verifyServer(ctx context.Context, c *conn) error {
 	r.mu.Lock()
 	known := r.server == c.server()
-	c.place = r.place
+	c.backend = r.backend
 	r.mu.Unlock()
 	if known {
 		return nil
@@ -82,7 +82,7 @@ func (r *Relay) adopt(ctx context.Context, c *conn) error {
 		return errors.New("the source does not show the hold that the cluster has recorded")
 	}
 	if seen := c.gate; seen.isBehind(record) {
-		if err := c.arm(ctx); err != nil || c.gate != seen {
+		if err := c.watchGate(ctx); err != nil || c.gate != seen {
 			return cmp.Or(err, errChanged)
 		}
 		return errBehind
@@ -91,8 +91,8 @@ func (r *Relay) adopt(ctx context.Context, c *conn) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.server = c.server()
-	r.place++
-	c.place = r.place
+	r.backend++
+	c.backend = r.backend
 	return nil
 }
 
@@ -122,7 +122,7 @@ func (r *Relay) closeIdle(after time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.idle = slices.DeleteFunc(r.idle, func(c *conn) bool {
-		old := time.Since(c.armed) >= after
+		old := time.Since(c.gateReadAt) >= after
 		if old {
 			c.Close()
 		}

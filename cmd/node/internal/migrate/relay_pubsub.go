@@ -284,7 +284,7 @@ func subscriptionOf(reply fsm.Reply) (s subscription, isMessage bool) {
 	return s, false
 }
 
-func (p *pubsub) hangUp() {
+func (p *pubsub) disconnect() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.conn != nil {
@@ -296,7 +296,7 @@ func (p *pubsub) close() {
 	p.mu.Lock()
 	p.closed, p.clients = true, nil
 	p.mu.Unlock()
-	p.hangUp()
+	p.disconnect()
 }
 
 // Hides reports whether a Pub/Sub message from the cluster must be withheld from clients. That applies to keyspace

@@ -29,13 +29,13 @@ type scriptID struct{ user, hash string }
 
 // backend identifies where commands run: the cluster (inCluster), or one server process of the source. Those processes
 // are numbered from 1.
-type place int
+type backend int
 
-const inCluster place = -1
+const inCluster backend = -1
 
 type script struct {
 	source []byte
-	at     place // the backend that is known to have the script cached
+	at     backend // the backend that is known to have the script cached
 	used   uint64
 }
 
@@ -48,9 +48,9 @@ const (
 
 // withScripts runs a group at a backend through run. Beforehand it replaces EVALSHA with EVAL for cached scripts that
 // the backend may lack, and afterwards it caches the scripts that the group contains.
-func (u upstream) withScripts(ctx context.Context, at place, group []fsm.Request, run runner) ([]fsm.Reply, error) {
+func (u upstream) withScripts(ctx context.Context, at backend, group []fsm.Request, run runner) ([]fsm.Reply, error) {
 	s := &u.relay.scripts
-	group = s.spellOut(u.UserName(), at, group)
+	group = s.inlineSources(u.UserName(), at, group)
 	replies, err := run(ctx, group)
 	for i, reply := range replies {
 		ran := !reply.IsError() && group[i].Stage.Number == 0 && !(group[i].Multi && respconn.IsNull(reply))
@@ -96,7 +96,7 @@ func (u upstream) loadAtCluster(source []byte) {
 
 // inlineSources replaces each EVALSHA with an EVAL if the script is cached and the backend may lack it. It does not
 // modify group, but returns a copy if a call has to change.
-func (s *scripts) spellOut(user string, at place, group []fsm.Request) []fsm.Request {
+func (s *scripts) inlineSources(user string, at backend, group []fsm.Request) []fsm.Request {
 	for i, request := range group {
 		for j, call := range request.Calls {
 			name := "EVAL"
@@ -117,7 +117,7 @@ func (s *scripts) spellOut(user string, at place, group []fsm.Request) []fsm.Req
 
 // missing returns the text of a cached script, unless the backend is known to have that script. It returns nil in that
 // case, or if the script is not cached.
-func (s *scripts) missing(id scriptID, at place) []byte {
+func (s *scripts) missing(id scriptID, at backend) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	known := s.known[id]
@@ -134,7 +134,7 @@ func (s *scripts) missing(id scriptID, at place) []byte {
 
 // learn caches a script that was sent to a backend; cached says that the backend has kept it. learn reports whether the
 // script should also be loaded into the cluster.
-func (s *scripts) learn(user string, source []byte, at place, cached bool) (load bool) {
+func (s *scripts) learn(user string, source []byte, at backend, cached bool) (load bool) {
 	sum := sha1.Sum(source)
 	id := scriptID{user, hex.EncodeToString(sum[:])}
 	s.mu.Lock()

@@ -10,7 +10,7 @@ import (
 	"holdfast/fsm"
 )
 
-func TestMarks(t *testing.T) {
+func TestTrackedKeys(t *testing.T) {
 	for command, want := range map[string]string{
 		"GET k":                   "",
 		"PUBLISH c m":             "",
@@ -31,8 +31,8 @@ func TestMarks(t *testing.T) {
 		"XREADGROUP GROUP g c STREAMS s >": "2 s",
 	} {
 		tx := newTransaction(requestsOf([]fsm.Call{{DB: 2, Args: respconn.Args(strings.Fields(command)...)}}), 0)
-		got := string(bytes.Join(tx.marks, []byte(",")))
-		if tx.unmarked != nil {
+		got := string(bytes.Join(tx.members, []byte(",")))
+		if tx.untrackable != nil {
 			got = "refused"
 		}
 		if got != want {

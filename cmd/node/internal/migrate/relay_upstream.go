@@ -67,19 +67,19 @@ func (u upstream) route(ctx context.Context, group []fsm.Request, atSource, atCl
 			}
 			return replies, err
 		}
-		replies, fates, err := u.runAtCluster(ctx, group, atCluster)
-		first := slices.Index(fates, fsm.FateStale)
+		replies, outcomes, err := u.runAtCluster(ctx, group, atCluster)
+		first := slices.Index(outcomes, fsm.FateStale)
 		switch {
 		case err != nil || first < 0 || group[first].Stage.Number != 0:
 			return replies, err
-		case !mayRepeat(group[first:], fates[first:]):
+		case !mayRepeat(group[first:], outcomes[first:]):
 			return replies, nil
 		case first > 0:
 			return replies[:first], nil
 		case group[0].Watch != 0: // abort the transaction, as if a watched key had changed
 			return one(fsm.NilArray, nil)
 		}
-		if err := u.relay.outwaitCluster(ctx); err != nil {
+		if err := u.relay.awaitClusterHold(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -87,23 +87,23 @@ func (u upstream) route(ctx context.Context, group []fsm.Request, atSource, atCl
 
 // runAtCluster runs a prefix of the group's requests at the cluster, and returns the reply and the outcome of each.
 func (u upstream) runAtCluster(ctx context.Context, group []fsm.Request, run runner) ([]fsm.Reply, fsm.Fates, error) {
-	asking, fates := slices.Clone(group), make(fsm.Fates, len(group))
+	asking, outcomes := slices.Clone(group), make(fsm.Fates, len(group))
 	for i := range asking {
-		asking[i].Fate = &fates[i]
+		asking[i].Fate = &outcomes[i]
 	}
 	replies, err := u.withScripts(ctx, inCluster, asking, run)
 	for i, reply := range replies {
-		fates[i] = fates[i].Or(reply)
-		group[i].Fate.Set(fates[i])
+		outcomes[i] = outcomes[i].Or(reply)
+		group[i].Fate.Set(outcomes[i])
 	}
-	return replies, fates[:len(replies)], err
+	return replies, outcomes[:len(replies)], err
 }
 
 // mayRepeat reports whether the requests may be sent again: each was either refused as stale, or is a SCRIPT command,
 // which is harmless to repeat. The outcomes can be mixed, because a hold can end between two parts of a resent group.
-func mayRepeat(group []fsm.Request, fates fsm.Fates) bool {
-	for i, fate := range fates {
-		if fate != fsm.FateStale && !isCommand(group[i], "SCRIPT") {
+func mayRepeat(group []fsm.Request, outcomes fsm.Fates) bool {
+	for i, outcome := range outcomes {
+		if outcome != fsm.FateStale && !isCommand(group[i], "SCRIPT") {
 			return false
 		}
 	}

@@ -14,13 +14,13 @@ import (
 // staleSounding is a cluster that answers everything with the text of fsm.ErrStale, and states a fate for each request.
 type staleSounding struct {
 	resp.Upstream
-	fates fsm.Fates
+	outcomes fsm.Fates
 }
 
 func (staleSounding) UserName() string { return "default" }
 
 func (c staleSounding) Read(_ context.Context, calls []fsm.Call, _ int) ([]fsm.Reply, error) {
-	c.fates.Tell(calls)
+	c.outcomes.Tell(calls)
 	return slices.Repeat([]fsm.Reply{fsm.ErrorReply(fsm.ErrStale)}, len(calls)), nil
 }
 
@@ -29,17 +29,17 @@ func (c staleSounding) Write(ctx context.Context, group []fsm.Request, limit int
 }
 
 // The relay leaves a request to be sent again if the cluster has refused it, and not if a script has only answered so.
-func TestRelayGoesByFate(t *testing.T) {
+func TestRelayGoesByOutcome(t *testing.T) {
 	r := &Relay{}
 	r.known.Store(&status.Migration{Phase: status.Switched})
 	for second, want := range map[fsm.Fate]int{fsm.FateAnswered: 2, fsm.FateStale: 1, fsm.FateUnstated: 1} {
-		u := r.Wrap(staleSounding{fates: fsm.Fates{fsm.FateAnswered, second}})
+		u := r.Wrap(staleSounding{outcomes: fsm.Fates{fsm.FateAnswered, second}})
 		calls := slices.Repeat([]fsm.Call{{Args: respconn.Args("FCALL_RO", "f", "0")}}, 2)
 		written, _ := u.Write(t.Context(), requestsOf(calls), 1000)
-		fates := fsm.AskFates(calls)
+		outcomes := fsm.AskFates(calls)
 		read, _ := u.Read(t.Context(), calls, 1000)
-		if len(written) != want || len(read) != want || fates[0] != fsm.FateAnswered {
-			t.Errorf("fate %d: %d writes and %d reads are answered, want %d; the caller hears %v", second, len(written), len(read), want, fates)
+		if len(written) != want || len(read) != want || outcomes[0] != fsm.FateAnswered {
+			t.Errorf("fate %d: %d writes and %d reads are answered, want %d; the caller hears %v", second, len(written), len(read), want, outcomes)
 		}
 	}
 }

@@ -91,7 +91,7 @@ func (r *Relay) unwatch(ctx context.Context, number uint64) (fsm.Reply, error) {
 		return nil, errSwitched
 	}
 	if c != nil {
-		if err := c.arm(ctx); err == nil {
+		if err := c.watchGate(ctx); err == nil {
 			r.put(c)
 		} else {
 			c.Close()

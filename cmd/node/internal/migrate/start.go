@@ -19,7 +19,7 @@ func (m *Migrator) Start(ctx context.Context) error {
 			return err
 		}
 		if copied && m.hasGate() { // the first copy is complete, and the previous attempt failed during --follow
-			if err := m.begin(ctx, status.Copied, patience); err != nil {
+			if err := m.begin(ctx, status.Copied, retryTimeout); err != nil {
 				return err
 			}
 			return m.follow(ctx)
@@ -54,7 +54,7 @@ func (m *Migrator) follow(ctx context.Context) error {
 
 func (m *Migrator) firstCopy(ctx context.Context) error {
 	m.notes.RefusedSwitch = ""
-	if err := m.begin(ctx, status.Copying, patience); err != nil {
+	if err := m.begin(ctx, status.Copying, retryTimeout); err != nil {
 		return err
 	}
 	if err := m.copying.all(ctx); err != nil {

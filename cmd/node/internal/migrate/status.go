@@ -28,7 +28,7 @@ func (m *Migrator) Status(ctx context.Context) error {
 	}
 	err := m.run(ctx, func() error { return m.describeSource(ctx) })
 	forgotten := m.record.Truth() == "" && m.gate.staleness(m.record) != nil
-	if err == nil || forgotten || m.record.Truth() == status.Source || errors.As(err, new(outsiders)) {
+	if err == nil || forgotten || m.record.Truth() == status.Source || errors.As(err, new(overridable)) {
 		return err
 	}
 	m.say("The source was not examined: %v", err) // not an error: an unused source may have been shut down
@@ -104,7 +104,7 @@ func (m *Migrator) describeWriters(ctx context.Context) error {
 		signs = append(signs, "its writers include "+some(writers))
 	}
 	if signs != nil {
-		return outsiders{refuse("somebody has used the old Redis since the switch, and the cluster lacks what was written there: %s",
+		return overridable{refuse("somebody has used the old Redis since the switch, and the cluster lacks what was written there: %s",
 			strings.Join(signs, "; "))}
 	}
 	m.say("No write to the old Redis was found since the switch.")

@@ -15,7 +15,7 @@ import (
 // Switch makes the cluster authoritative, pausing client commands while it copies the last changed keys. If it cannot,
 // the source stays authoritative. It also cancels a rollback that is in progress.
 func (m *Migrator) Switch(ctx context.Context) error {
-	if err := m.runAtCluster(ctx, func() error { return m.leaveWayBack(ctx) }); err != nil {
+	if err := m.runAtCluster(ctx, func() error { return m.cancelRollback(ctx) }); err != nil {
 		return err
 	}
 	return m.run(ctx, func() error {
@@ -43,7 +43,7 @@ func (m *Migrator) Switch(ctx context.Context) error {
 
 // cancelRollback ends a rollback that is in progress, and leaves the cluster authoritative. It does not contact the
 // source, whose loss may be the reason for canceling.
-func (m *Migrator) leaveWayBack(ctx context.Context) error {
+func (m *Migrator) cancelRollback(ctx context.Context) error {
 	if m.record.Phase != status.Returning && m.record.Phase != status.HoldingBack {
 		return nil
 	}
@@ -81,7 +81,7 @@ func (m *Migrator) prepare(ctx context.Context) error {
 		return err
 	}
 	m.copying.scripts = false // the comparison will find any undeclared keys that scripts have written so far
-	if err := m.checkAll(ctx, m.checkUnmarked, m.checkWriters, m.checkAgents, m.checkSources, m.copySettings); err != nil {
+	if err := m.checkAll(ctx, m.checkUntracked, m.checkWriters, m.checkAgents, m.checkSources, m.copySettings); err != nil {
 		return err
 	}
 	return m.catchUp(ctx, m.Hold/8, m.drain)
@@ -90,23 +90,23 @@ func (m *Migrator) prepare(ctx context.Context) error {
 // checkUntracked compares both sides, and refuses if a key differs that is not in the set of changed keys. An agent
 // adds a key to that set in the transaction that writes it, so something else has changed such a key. The key is copied
 // again whether or not --force overrides the refusal.
-func (m *Migrator) checkUnmarked(ctx context.Context) error {
+func (m *Migrator) checkUntracked(ctx context.Context) error {
 	differing, err := m.copying.compare(ctx)
 	if err != nil {
 		return err
 	}
-	marks, err := m.unmarked(ctx, differing)
-	if err != nil || marks == nil {
+	members, err := m.untracked(ctx, differing)
+	if err != nil || members == nil {
 		return err
 	}
-	reason := "keys have changed without an agent since they were copied: " + someKeys(marks)
-	if err := m.remember(ctx, &m.notes.RefusedSwitch, reason); err != nil {
+	reason := "keys have changed without an agent since they were copied: " + someKeys(members)
+	if err := m.recordRefusal(ctx, &m.notes.RefusedSwitch, reason); err != nil {
 		return err
 	}
-	if err := m.copying.marked(ctx, marks); err != nil {
+	if err := m.copying.copyMembers(ctx, members); err != nil {
 		return err
 	}
-	return outsiders{refuse("%s. Look for clients without an agent, eviction, and scripts with undeclared keys. %s", reason, startAgain)}
+	return overridable{refuse("%s. Look for clients without an agent, eviction, and scripts with undeclared keys. %s", reason, startAgain)}
 }
 
 const startAgain = "Once that is fixed, run holdfast migrate start again"
@@ -116,13 +116,13 @@ const startAgain = "Once that is fixed, run holdfast migrate start again"
 func (m *Migrator) checkWriters(ctx context.Context) error {
 	err := m.checkClients(ctx)
 	switch {
-	case errors.As(err, new(outsiders)):
-		if err := m.remember(ctx, &m.notes.RefusedSwitch, err.Error()); err != nil {
+	case errors.As(err, new(overridable)):
+		if err := m.recordRefusal(ctx, &m.notes.RefusedSwitch, err.Error()); err != nil {
 			return err
 		}
 		return fmt.Errorf("%w. %s", err, startAgain)
 	case err == nil && m.notes.RefusedSwitch != "":
-		return outsiders{refuse("an earlier switch was refused because %s. %s", m.notes.RefusedSwitch, startAgain)}
+		return overridable{refuse("an earlier switch was refused because %s. %s", m.notes.RefusedSwitch, startAgain)}
 	}
 	return err
 }
@@ -175,7 +175,7 @@ func (m *Migrator) withinHold(ctx context.Context, last func(context.Context) er
 	case errors.Is(err, errCopiesAll):
 		return fmt.Errorf("the last copy takes longer than --hold %v: %w", m.Hold, errCopiesAll)
 	}
-	return fmt.Errorf("the last copy takes longer than --hold %v%s", m.Hold, m.copying.largest.blame())
+	return fmt.Errorf("the last copy takes longer than --hold %v%s", m.Hold, m.copying.largest.explanation())
 }
 
 // copyRest sets the gate to held and copies the remaining changed keys. If a script has run since the comparison, it
@@ -200,7 +200,7 @@ func (m *Migrator) copyRest(ctx context.Context, held gate) error {
 // closeGate sets the gate to closed after a switch, so that no agent serves from the source even if the cluster loses
 // its record. It also records a baseline of the source, so that later writers can be detected.
 func (m *Migrator) closeGate(ctx context.Context) error {
-	if err := m.setGate(ctx, m.ownGate(gateClosed), []string{"UNLINK", marksKey, takenKey}); err != nil {
+	if err := m.setGate(ctx, m.ownGate(gateClosed), []string{"UNLINK", changedSetKey, takenSetKey}); err != nil {
 		return err
 	}
 	if m.notes.Databases == nil {
@@ -210,5 +210,5 @@ func (m *Migrator) closeGate(ctx context.Context) error {
 		}
 		m.notes.Databases = slices.Sorted(maps.Keys(sizes))
 	}
-	return m.noteSilence(ctx)
+	return m.recordBaseline(ctx)
 }

@@ -111,13 +111,13 @@ func isMissing(path string) bool {
 }
 
 // willBeCreated reports whether dir is missing, but systemd will create it when it starts the service.
-func (s Service) willGet(dir string) bool {
+func (s Service) willBeCreated(dir string) bool {
 	return s.packaged != nil && (dir == StateDir || dir == runtimeDir) && isMissing(dir)
 }
 
 // CanCreateIn returns an error if the service could not create a file in dir.
 func (s Service) CanCreateIn(dir string) error {
-	if s.willGet(dir) {
+	if s.willBeCreated(dir) {
 		return nil
 	}
 	return access(dir+"/", unix.W_OK|unix.X_OK)
@@ -127,7 +127,7 @@ func (s Service) CanCreateIn(dir string) error {
 // nearest existing parent.
 func (s Service) CanMake(dir string) error {
 	dir = filepath.Clean(dir)
-	for isMissing(dir) && !s.willGet(dir) && dir != filepath.Dir(dir) {
+	for isMissing(dir) && !s.willBeCreated(dir) && dir != filepath.Dir(dir) {
 		dir = filepath.Dir(dir)
 	}
 	return s.CanCreateIn(dir)

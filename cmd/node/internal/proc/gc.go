@@ -49,10 +49,10 @@ func growing(before, live uint64) bool { return live >= largeHeap && live >= bef
 
 // GCTuner sets how far the heap grows between two garbage collections, unless GOGC is set.
 type GCTuner struct {
-	mu     sync.Mutex
-	paused bool
-	live   uint64    // live heap bytes after the last collection
-	looked time.Time // when MemoryShort last forced a collection
+	mu         sync.Mutex
+	paused     bool
+	live       uint64    // live heap bytes after the last collection
+	lastForced time.Time // when MemoryShort last forced a collection
 }
 
 // Watch makes the tuner adjust the GOGC percentage after every collection from here on. It does not block.
@@ -157,9 +157,9 @@ func (t *GCTuner) MemoryShort() bool {
 	// collection might otherwise notice that memory has become free.
 	const interval = 250 * time.Millisecond
 	t.mu.Lock()
-	look := time.Since(t.looked) > interval
+	look := time.Since(t.lastForced) > interval
 	if look {
-		t.looked = time.Now()
+		t.lastForced = time.Now()
 	}
 	t.mu.Unlock()
 	if look {

@@ -36,10 +36,10 @@ func TestStalledLogBlocksNobody(t *testing.T) {
 	})
 }
 
-type brokenWriter struct{ mended atomic.Bool }
+type brokenWriter struct{ fixed atomic.Bool }
 
 func (w *brokenWriter) Write(p []byte) (int, error) {
-	if !w.mended.Load() {
+	if !w.fixed.Load() {
 		return 0, syscall.EPIPE
 	}
 	return len(p), nil
@@ -52,7 +52,7 @@ func TestFailedLinesAreCounted(t *testing.T) {
 		var reports []int
 		q := NewLogQueue(&w, func(n int) { reports = append(reports, n) })
 		for i := range 5 {
-			w.mended.Store(i >= 3)
+			w.fixed.Store(i >= 3)
 			io.WriteString(q, "line\n")
 		}
 		if len(reports) != 1 || reports[0] != 3 {

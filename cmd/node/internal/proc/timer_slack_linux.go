@@ -39,13 +39,13 @@ func SetTimerSlack() {
 	if err != nil || time.Duration(slack) != usualTimerSlack {
 		return // keep a timer slack that somebody has chosen deliberately
 	}
-	program, err := os.Executable()
+	binary, err := os.Executable()
 	if err != nil {
 		return
 	}
 	if err := unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0, 0, 0); err != nil {
 		return
 	}
-	unix.Exec(program, os.Args, append(os.Environ(), startedAgain+"=1")) // Exec returns only if it fails
+	unix.Exec(binary, os.Args, append(os.Environ(), startedAgain+"=1")) // Exec returns only if it fails
 	unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(usualTimerSlack), 0, 0, 0)
 }

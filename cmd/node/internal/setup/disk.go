@@ -44,7 +44,7 @@ func (d *deployment) write(files map[string][]byte) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.Checksums)) {
 		if files[name] == nil && filepath.IsLocal(name) {
-			if err := d.withdraw(name); err != nil {
+			if err := d.removeObsolete(name); err != nil {
 				return err
 			}
 		}
@@ -105,7 +105,7 @@ func (p *plan) isEdited(name string, present, data []byte) bool {
 }
 
 // removeObsolete deletes a generated file that no host needs any more, unless the operator has edited it.
-func (d *deployment) withdraw(name string) error {
+func (d *deployment) removeObsolete(name string) error {
 	path, written := filepath.Join(d.Out, name), d.Checksums[name]
 	delete(d.Checksums, name)
 	switch filepath.Base(name) {

@@ -104,7 +104,7 @@ func (d *deployment) files() (map[string][]byte, error) {
 		}
 		for _, name := range f.rendered {
 			var b bytes.Buffer
-			if err := templates.ExecuteTemplate(&b, name, page{d.plan, f.host, f.name, password}); err != nil {
+			if err := templates.ExecuteTemplate(&b, name, templateData{d.plan, f.host, f.name, password}); err != nil {
 				return nil, err
 			}
 			files[filepath.Join(f.name, name)] = b.Bytes()
@@ -134,7 +134,7 @@ func (d *deployment) copyOf(original string) ([]byte, error) {
 }
 
 // templateData is the data with which the template of a host's file is executed.
-type page struct {
+type templateData struct {
 	*plan
 	Host     host
 	User     string // the ACL user, in a client's folder

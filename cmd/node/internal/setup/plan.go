@@ -29,9 +29,9 @@ const (
 
 // plan is the state that "holdfast init" carries from one run to the next. It is stored as JSON in the folder private/.
 type plan struct {
-	Hosts    []host            `json:"hosts"`
-	Founders int               `json:"founders"`          // the nodes' bootstrap-expect, which adding a host must not change
-	Backups  map[string]string `json:"backups,omitempty"` // the nodes' backup settings, by name
+	Hosts           []host            `json:"hosts"`
+	BootstrapExpect int               `json:"founders"`          // the nodes' bootstrap-expect, which adding a host must not change
+	Backups         map[string]string `json:"backups,omitempty"` // the nodes' backup settings, by name
 
 	Applications []string `json:"applications,omitempty"` // applications added with --application, beside the built-in one
 
@@ -102,8 +102,8 @@ func (p *plan) setHosts(lists []string, mayRelocate bool) (isRelocated bool, err
 			"If those hosts are lost, add --restore-from to restore the cluster on the new ones", p.Nodes())
 	case len(named) < fewestHosts:
 		return false, errors.New("--hosts: want at least three, such as db1,db2,db3, because fewer nodes survive no failure")
-	case p.Founders == 0 || len(named) < p.Founders || isRelocated:
-		p.Founders = len(named)
+	case p.BootstrapExpect == 0 || len(named) < p.BootstrapExpect || isRelocated:
+		p.BootstrapExpect = len(named)
 	}
 	p.Hosts = append(kept, without(named, kept)...)
 	return isRelocated, nil

@@ -88,7 +88,7 @@ func (d *deployment) rebuildPlan() (err error) {
 			"restore the latter's folder from %s on a host of that application", d.Path("operator/cluster.conf"), d.Path("application/agent.conf"), etc)
 	}
 	node := d.settingsIn(d.Contact().ID(), nodeSettingsFile)
-	d.Founders, err = strconv.Atoi(cmp.Or(node["bootstrap-expect"], "3"))
+	d.BootstrapExpect, err = strconv.Atoi(cmp.Or(node["bootstrap-expect"], "3"))
 	if err != nil || node["requirepass"] == "" {
 		return fmt.Errorf("%s lacks a valid holdfast.conf; copy the files of %s on that node's host into it", d.Path(d.Contact().ID()), etc)
 	}

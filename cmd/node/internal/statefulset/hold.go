@@ -16,10 +16,10 @@ type Answer struct {
 }
 
 const (
-	holdInterval = time.Second      // time between two polls in Hold; also the resolution of Pod.Deadline
-	podsTimeout  = 5 * time.Second  // bounds one reading of all pods from the API server
-	patience     = 10 * time.Second // how long Hold waits for a node that gives no Answer; longer than an election
-	stopTime     = time.Minute      // end of the grace period that is reserved for the node to drain and leave the cluster
+	holdInterval  = time.Second      // time between two polls in Hold; also the resolution of Pod.Deadline
+	podsTimeout   = 5 * time.Second  // bounds one reading of all pods from the API server
+	answerTimeout = 10 * time.Second // how long Hold waits for a node that gives no Answer; longer than an election
+	stopReserve   = time.Minute      // end of the grace period that is reserved for the node to drain and leave the cluster
 )
 
 // Hold blocks until the pod named self can stop without costing the cluster its majority, or until it is clear that the
@@ -52,13 +52,13 @@ func Hold(self string, readPods func(context.Context) ([]Pod, error), ask func()
 		switch {
 		case err == nil:
 			answered = time.Now()
-		case time.Since(answered) >= patience:
+		case time.Since(answered) >= answerTimeout:
 			return fmt.Errorf("stopping unchecked: %w", err)
 		}
 		if err == nil && settled && answer.MayStop && !waitsInLine(own, pods, answer.Working) {
 			return nil
 		}
-		if own.isDeleted() && time.Since(begun) >= own.Grace-stopTime {
+		if own.isDeleted() && time.Since(begun) >= own.Grace-stopReserve {
 			return errors.New("stopping although the cluster may need this node: the grace period is running out")
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 // connsPerMessage is the most connections that one Unix socket message carries. Linux allows 253 descriptors in a
 // message, and one of them is the file with the connections' states.
-const perMessage = 252
+const connsPerMessage = 252
 
 // Pass hands client connections over to the next agent process through systemd, closes them in this process, and
 // returns how many it has handed over.
@@ -42,7 +42,7 @@ func (s *Store) Pass(all []resp.Detached) (passed int) {
 		s.report(err)
 		return 0
 	}
-	for some := range slices.Chunk(all, perMessage) {
+	for some := range slices.Chunk(all, connsPerMessage) {
 		if err := send(pair[0], some); err != nil {
 			s.report(err)
 			break
@@ -90,7 +90,7 @@ func (s *Store) Receive(attach func(resp.Detached)) {
 
 // receive returns the descriptors in the next message on the socket queue, or none if no message is waiting.
 func receive(queue int) ([]int, error) {
-	control := make([]byte, syscall.CmsgSpace(4*(perMessage+1)))
+	control := make([]byte, syscall.CmsgSpace(4*(connsPerMessage+1)))
 	_, length, _, _, err := syscall.Recvmsg(queue, make([]byte, 1), control, syscall.MSG_DONTWAIT)
 	if err == syscall.EAGAIN {
 		return nil, nil

@@ -20,7 +20,7 @@ import (
 // nodeAPI is a client of a node's HTTP API (docs/reference/api.md), with its flags. Subcommands embed it. The flags
 // have the same names as a node's, so that a node's environment and settings file configure the tool too.
 type nodeAPI struct {
-	cli.Reach
+	cli.ClusterFlags
 	HTTP        string        `name:"http" help:"Ask the node that has this --http address, instead of finding one through --nodes. Default: ${default}." default:"127.0.0.1:8080" placeholder:"[https://]HOST:PORT"`
 	Requirepass string        `hidden:"" placeholder:"PASSWORD"` // the fallback password: see cli.ClusterFlags.Login
 	Timeout     time.Duration `env:"-" help:"Give up when the node has not answered for this long." default:"40s"`
@@ -90,7 +90,7 @@ func (a *nodeAPI) find(ctx context.Context) (*endpoint, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	if !uses {
-		return namedEndpoint(ctx, &a.Reach, a.HTTP)
+		return namedEndpoint(ctx, &a.ClusterFlags, a.HTTP)
 	}
 	if a.nodes == nil {
 		nodes, err := a.Resolve()
@@ -136,7 +136,7 @@ func (a *nodeAPI) call(ctx context.Context, method, route string, form url.Value
 	transport := http.Transport{TLSClientConfig: a.at.tls, DisableKeepAlives: true}
 	response, err := transport.RoundTrip(request)
 	if err != nil {
-		return unanswered(ctx, target, err)
+		return noResponseError(ctx, target, err)
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes))
@@ -153,7 +153,7 @@ func (a *nodeAPI) call(ctx context.Context, method, route string, form url.Value
 }
 
 // noResponseError turns err, the failure of an HTTP request that got no response, into advice for the operator.
-func unanswered(ctx context.Context, target url.URL, err error) error {
+func noResponseError(ctx context.Context, target url.URL, err error) error {
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return fmt.Errorf("%s refuses the connection: is a node running with --http at that address?", target.Host)
@@ -169,7 +169,7 @@ func refusal(status int, body []byte) error {
 	var answer struct{ Code, Error string }
 	err := json.Unmarshal(body, &answer)
 	isConsole := err == nil && answer.Code != ""
-	text := inert(answer.Code + " " + answer.Error)
+	text := terminalSafe(answer.Code + " " + answer.Error)
 	if !isConsole {
 		text = excerpt(status, body)
 	}
@@ -188,5 +188,5 @@ func refusal(status int, body []byte) error {
 
 // excerpt formats the status and the beginning of an unrecognized HTTP response, for an error message.
 func excerpt(status int, body []byte) string {
-	return inert(fmt.Sprintf("HTTP %d %.200s", status, strings.TrimSpace(string(body))))
+	return terminalSafe(fmt.Sprintf("HTTP %d %.200s", status, strings.TrimSpace(string(body))))
 }

@@ -56,7 +56,7 @@ func TestRouteOfALaterRelease(t *testing.T) {
 	}
 }
 
-func TestRefusalOfPlainHTTPNamesTheCure(t *testing.T) {
+func TestRefusalOfPlainHTTPNamesTheFix(t *testing.T) {
 	address := serving(t, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "needs https", http.StatusForbidden) })
 	if err := runCommand(t, "status", "--http", address); !strings.Contains(fmt.Sprint(err), "--http https://") {
 		t.Errorf("got %v", err)

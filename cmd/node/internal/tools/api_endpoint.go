@@ -44,36 +44,36 @@ func baseURL(address string) (url.URL, error) {
 }
 
 // endpointAt returns the endpoint at an HTTP address, without credentials.
-func endpointAt(reach *cli.Reach, address string) (at *endpoint, err error) {
+func endpointAt(clusterFlags *cli.ClusterFlags, address string) (at *endpoint, err error) {
 	at = new(endpoint)
 	at.base, err = baseURL(address)
 	if err != nil {
 		return nil, err
 	}
-	at.tls, err = reach.LocalHTTPS(address)
-	if err == nil && at.tls == nil && (at.base.Scheme == "https" || reach.AddsTLS(address)) {
-		at.tls, err = reach.Secure()
+	at.tls, err = clusterFlags.LocalHTTPS(address)
+	if err == nil && at.tls == nil && (at.base.Scheme == "https" || clusterFlags.AddsTLS(address)) {
+		at.tls, err = clusterFlags.Secure()
 	}
 	if err == nil && at.tls == nil {
-		reach.WithoutTLS()
+		clusterFlags.WithoutTLS()
 	}
 	return at, err
 }
 
 // namedEndpoint returns the endpoint at address, the value of --http, with the tool's credentials.
-func namedEndpoint(ctx context.Context, reach *cli.Reach, address string) (*endpoint, error) {
-	at, err := endpointAt(reach, address)
+func namedEndpoint(ctx context.Context, clusterFlags *cli.ClusterFlags, address string) (*endpoint, error) {
+	at, err := endpointAt(clusterFlags, address)
 	if err != nil {
 		return nil, fmt.Errorf("--http: %w", err)
 	}
 	if at.base.User != nil {
 		return nil, errors.New("--http: an address takes no user or password: set --user and HOLDFAST_PASSWORD")
 	}
-	isOnlyByFile := at.tls != nil && at.base.Scheme == "http" && !reach.AddsTLS(address)
+	isOnlyByFile := at.tls != nil && at.base.Scheme == "http" && !clusterFlags.AddsTLS(address)
 	if isOnlyByFile && servesPlain(ctx, at.base) {
 		at.tls = nil
 	}
-	at.user, at.password, err = reach.Login()
+	at.user, at.password, err = clusterFlags.Login()
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +140,7 @@ func askServerInfo(ctx context.Context, node keycopy.Server) (serverInfo, error)
 	defer conn.Close()
 	text, err := redis.String(redis.DoContext(conn, ctx, "INFO", "server"))
 	if err != nil {
-		return info, fmt.Errorf("ask %s for its HTTP port: %s", node.URLs[0].Address, inert(err.Error()))
+		return info, fmt.Errorf("ask %s for its HTTP port: %s", node.URLs[0].Address, terminalSafe(err.Error()))
 	}
 	info.fields = infotext.Fields(text)
 	return info, nil

@@ -26,7 +26,7 @@ import (
 // backupCommand is "holdfast backup", which writes a backup to a file or to standard output.
 type backupCommand struct {
 	File string `arg:"" help:"Write to this file, or with - to standard output. An existing file is replaced only once the backup is complete."`
-	cli.Reach
+	cli.ClusterFlags
 	From    string        `help:"Read from this server, instead of one of --nodes. Write rediss:// for TLS. Default: ${default}." default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT"`
 	Full    bool          `env:"-" help:"Include the ACL users, settings, policies and scripts."`
 	Timeout time.Duration `env:"-" aliases:"patience" help:"Give up when the node sends nothing for this long." default:"1m"`
@@ -123,7 +123,7 @@ func (b *backupCommand) fetch(ctx context.Context, out io.Writer) error {
 		defer bar.Finish()
 		out = io.MultiWriter(out, bar.ProgressBar) // the progress bar counts the bytes that are written to it
 	}
-	from, err := oneServer(ctx, &b.Reach, "", b.From, b.Timeout)
+	from, err := oneServer(ctx, &b.ClusterFlags, "", b.From, b.Timeout)
 	if err != nil {
 		return err
 	}

@@ -214,9 +214,9 @@ func (n *backupsNow) await(request uint64) error {
 		case err != nil:
 			return fmt.Errorf("the backup was asked for, but its outcome is unknown: %w", err)
 		case last.Answered >= request && last.Error != "":
-			return fmt.Errorf("the backup failed: %s", inert(last.Error))
+			return fmt.Errorf("the backup failed: %s", terminalSafe(last.Error))
 		case last.Answered >= request:
-			fmt.Printf("%s, %d bytes, verified\n", inert(last.Name), last.Bytes)
+			fmt.Printf("%s, %d bytes, verified\n", terminalSafe(last.Name), last.Bytes)
 			return nil
 		case last.Claims && !toldOfClaim:
 			fmt.Fprintln(os.Stderr, "The newest backup is another cluster's. Waiting to see whether that cluster lives.")

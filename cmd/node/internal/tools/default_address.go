@@ -16,7 +16,7 @@ import (
 
 // refusesConnection reports whether connecting to address is refused, which means that nothing listens there. After any
 // other outcome, such as a timeout, the tool keeps its default address.
-func refuses(address string) bool {
+func refusesConnection(address string) bool {
 	conn, err := socket.DialContext(context.Background(), address, time.Second)
 	if err == nil {
 		conn.Close()
@@ -27,14 +27,14 @@ func refuses(address string) bool {
 // replaceDefault falls back to the cluster of "holdfast local" if the user gave no address and nothing listens at the
 // default HTTP address. If that fallback is not allowed or no such cluster runs, it returns an error with advice.
 func (a *nodeAPI) replaceDefault() error {
-	if a.nodes != nil || !a.LacksAddress("http") || !refuses(a.HTTP) {
+	if a.nodes != nil || !a.LacksAddress("http") || !refusesConnection(a.HTTP) {
 		return nil
 	}
 	found := local.Find()
 	if a.givesVerdict || len(found.Nodes) == 0 {
 		return fmt.Errorf("%w\nA node has an HTTP port only if it is started with one, as in: holdfast --http %s", noAddress(a.HTTP, found), a.HTTP)
 	}
-	nodes, err := useLocal(&a.Reach, a.HTTP, found)
+	nodes, err := useLocal(&a.ClusterFlags, a.HTTP, found)
 	if err == nil {
 		a.nodes = &nodes
 	}
@@ -43,14 +43,14 @@ func (a *nodeAPI) replaceDefault() error {
 
 // useLocal returns the cluster of "holdfast local up" in place of refused, a default address at which nothing listens,
 // and says so on standard error. If none of that cluster's nodes is running, the error says what to type.
-func useLocal(reach *cli.Reach, refused string, found local.Found) (cli.Cluster, error) {
+func useLocal(clusterFlags *cli.ClusterFlags, refused string, found local.Found) (cli.Cluster, error) {
 	if len(found.Nodes) == 0 {
 		return cli.Cluster{}, noAddress(refused, found)
 	}
 	fmt.Fprintf(os.Stderr, "holdfast: nothing listens at %s, so using the local cluster in %s (--nodes %s)\n",
 		refused, found.Dir, strings.Join(found.Nodes, ","))
-	reach.Nodes = found.Nodes
-	c, err := reach.Resolve()
+	clusterFlags.Nodes = found.Nodes
+	c, err := clusterFlags.Resolve()
 	if c.User == "" && c.Password == "" {
 		c.Password = found.Password
 	}

@@ -21,7 +21,7 @@ import (
 // healthCommand is "holdfast health", the readiness check for containers that have no shell and no curl.
 type healthCommand struct {
 	Address string `arg:"" optional:"" help:"Ask the node or agent that has this --http address. Write https://HOST:PORT for TLS." placeholder:"HOST:PORT"`
-	cli.Reach
+	cli.ClusterFlags
 	Timeout time.Duration `help:"Wait this long for the connection, and as long again for the response." default:"2s"`
 }
 
@@ -41,7 +41,7 @@ func (h *healthCommand) Run() error {
 		if err := h.CheckArgument(); err != nil {
 			return err
 		}
-		at, err := endpointAt(&h.Reach, h.Address)
+		at, err := endpointAt(&h.ClusterFlags, h.Address)
 		if err != nil {
 			return fmt.Errorf("<address>: %w", err)
 		}
@@ -64,7 +64,7 @@ func (h *healthCommand) askNodes() error {
 	server := nodes.Server()
 	server.Timeout = h.Timeout
 	var faults []error
-	for _, node := range each(server) {
+	for _, node := range splitServers(server) {
 		at, err := findEndpoint(context.Background(), node)
 		if err != nil {
 			faults = append(faults, err)
@@ -81,7 +81,7 @@ func (h *healthCommand) ask(at *endpoint) error {
 	response, err := client.Get(target.String())
 	if err != nil {
 		// Unwrap the error, because its wrapper quotes the URL, which may hold a credential.
-		return unanswered(context.Background(), target, errors.Unwrap(err))
+		return noResponseError(context.Background(), target, errors.Unwrap(err))
 	}
 	defer response.Body.Close()
 	body, _ := io.ReadAll(io.LimitReader(response.Body, 4096)) // after a read error, evaluate whatever has arrived
@@ -96,7 +96,7 @@ func readiness(status int, body []byte) error {
 	case status == http.StatusOK && text == "ok":
 		return nil
 	case status == http.StatusServiceUnavailable && text != "":
-		return errors.New("not ready: " + inert(text))
+		return errors.New("not ready: " + terminalSafe(text))
 	}
 	return fmt.Errorf("the answer is not a Holdfast node's or agent's, so check the address: %s", excerpt(status, body))
 }

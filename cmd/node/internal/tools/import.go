@@ -43,7 +43,7 @@ The exit status is 0 if only expired keys, existing keys and ended sessions were
 
 // importFlags holds the flags that all subcommands of "holdfast import" share.
 type importFlags struct {
-	cli.Reach
+	cli.ClusterFlags
 	To         []string      `help:"Connect to this URL, instead of --nodes. Write rediss:// for TLS. Repeat the flag to add nodes to fail over to. Default: ${default}." sep:"none" default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
 	Prefix     string        `env:"-" help:"Put this prefix before every key." default:"${prefix}"`
 	DB         int           `env:"-" name:"db" help:"Write into this database. Default: the one in --to, otherwise the one in the source." default:"-1" placeholder:"N"`
@@ -61,7 +61,7 @@ func (f *importFlags) run(source transfer.Source) error {
 	if f.Batch < 1 {
 		return fmt.Errorf("batch %d: want at least 1", f.Batch)
 	}
-	to, err := servers(&f.Reach, "to", f.To)
+	to, err := servers(&f.ClusterFlags, "to", f.To)
 	if err != nil {
 		return err
 	}

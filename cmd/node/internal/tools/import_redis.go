@@ -69,10 +69,10 @@ func (i *importRedis) options() (o keycopy.Options, db keycopy.DB, err error) {
 		return o, db, fmt.Errorf("the source is no URL: %w", err)
 	}
 	o = keycopy.Options{Match: i.Match, Prefix: i.Prefix, Replace: i.Replace || i.Mirror, DryRun: i.DryRun, DistrustEmpty: true,
-		Batch: i.Batch, Rate: i.Rate, Patience: i.Timeout, Skip: migrate.IsOwnKey}
+		Batch: i.Batch, Rate: i.Rate, RetryTimeout: i.Timeout, Skip: migrate.IsOwnKey}
 	o.Source.URLs = []typed.URL{source}
 	db.From = source.DB
-	o.Target, err = servers(&i.Reach, "to", i.To)
+	o.Target, err = servers(&i.ClusterFlags, "to", i.To)
 	if err != nil {
 		return o, db, err
 	}
@@ -90,10 +90,10 @@ type liveImport struct {
 	out, messages io.Writer
 	terminal      bool
 
-	copier    *keycopy.Copier
-	wentBack  bool // whether the copy was run as the rollback of a migration
-	databases []keycopy.DB
-	total     int64 // number of source keys in those databases; -1 if unknown, as with --match
+	copier     *keycopy.Copier
+	rolledBack bool // whether the copy was run as the rollback of a migration
+	databases  []keycopy.DB
+	total      int64 // number of source keys in those databases; -1 if unknown, as with --match
 
 	counts    map[keycopy.Outcome]int // keys by outcome in the current phase
 	done, end int64                   // the progress bar's position and total; end is -1 if unknown
@@ -121,7 +121,7 @@ func (r *liveImport) run(ctx context.Context, o keycopy.Options, named keycopy.D
 		return nil
 	}
 	err = r.verify(ctx)
-	if err != nil && r.wentBack {
+	if err != nil && r.rolledBack {
 		return fmt.Errorf("%w. The target is nevertheless authoritative again, and what the application has written to it since "+
 			"also counts as a difference", err)
 	}
@@ -132,7 +132,7 @@ func (r *liveImport) run(ctx context.Context, o keycopy.Options, named keycopy.D
 // whole cluster onto the Redis that it migrated from amounts to a rollback, so write runs that case as "migrate back",
 // which records it.
 func (r *liveImport) write(ctx context.Context, o keycopy.Options, named keycopy.DB) error {
-	check := migrate.Import{Source: o.Source, Target: o.Target, AllowStale: r.AllowStale, Patience: r.Timeout}
+	check := migrate.Import{Source: o.Source, Target: o.Target, AllowStale: r.AllowStale, RetryTimeout: r.Timeout}
 	for _, db := range slices.Backward(r.databases) { // check the highest database first, so that an error says how many the target needs
 		if err := r.copier.CheckDatabase(ctx, db.To); err != nil {
 			return err
@@ -152,7 +152,7 @@ func (r *liveImport) write(ctx context.Context, o keycopy.Options, named keycopy
 		r.say("note: this rolls back a migration, so without --dry-run it runs as holdfast migrate back --force")
 		return r.copy(ctx)
 	}
-	return r.goBack(ctx, *old, o.Source)
+	return r.rollBack(ctx, *old, o.Source)
 }
 
 // mirrorsAll reports whether the command mirrors every key that a migration has moved. migrated is the migration's
@@ -162,7 +162,7 @@ func (r *liveImport) mirrorsAll(migrated int, named keycopy.DB) bool {
 	return r.Mirror && r.Match == "" && r.Prefix == "" && covers(named.From) && covers(named.To)
 }
 
-func (r *liveImport) goBack(ctx context.Context, old migrate.Source, cluster keycopy.Server) error {
+func (r *liveImport) rollBack(ctx context.Context, old migrate.Source, cluster keycopy.Server) error {
 	r.say("note: this rolls back a migration, so it runs as holdfast migrate back --force")
 	options := migrate.Options{Rate: r.Rate, Hold: time.Minute, Force: true}
 	migrator := migrate.Migrator{Source: old, Cluster: cluster, Out: r.out, Options: options}
@@ -174,7 +174,7 @@ func (r *liveImport) goBack(ctx context.Context, old migrate.Source, cluster key
 	if err != nil {
 		return fmt.Errorf("%w (for its flags, run holdfast migrate back itself)", err)
 	}
-	r.wentBack = true
+	r.rolledBack = true
 	return nil
 }
 

@@ -64,13 +64,13 @@ func (a *nodeAPI) mayStop(ctx context.Context, id string) (string, error) {
 		case m.MayStop == nil:
 			return "", errors.New("cannot tell: the node that was asked runs an earlier release; ask an upgraded one with --http")
 		case m.MayStop.Yes:
-			return fmt.Sprintf("%s may stop. %s", inert(m.ID), inert(m.MayStop.Reason)), nil
+			return fmt.Sprintf("%s may stop. %s", terminalSafe(m.ID), terminalSafe(m.MayStop.Reason)), nil
 		default:
-			return "", fmt.Errorf("%s must not stop. %s", inert(m.ID), inert(m.MayStop.Reason))
+			return "", fmt.Errorf("%s must not stop. %s", terminalSafe(m.ID), terminalSafe(m.MayStop.Reason))
 		}
 	}
 	if id == "" {
 		return "", errors.New("cannot tell: the node that was asked is not a member yet")
 	}
-	return "", fmt.Errorf("cannot tell: the node that was asked knows no member %s", inert(id))
+	return "", fmt.Errorf("cannot tell: the node that was asked knows no member %s", terminalSafe(id))
 }

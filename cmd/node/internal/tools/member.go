@@ -47,7 +47,7 @@ func (r *memberRemove) Run(m *memberCommand) error {
 	if err := m.post(context.Background(), "cluster/forget", url.Values{"id": {r.ID}}, &struct{}{}); err != nil {
 		return err
 	}
-	fmt.Println(inert(r.ID), "is removed; drop it from --join of the other nodes")
+	fmt.Println(terminalSafe(r.ID), "is removed; drop it from --join of the other nodes")
 	return nil
 }
 
@@ -60,7 +60,7 @@ func (h *memberHandover) Run(m *memberCommand) error {
 	if err != nil {
 		return err
 	}
-	fmt.Println(inert(leader), "leads")
+	fmt.Println(terminalSafe(leader), "leads")
 	return nil
 }
 

@@ -46,7 +46,7 @@ and HOLDFAST_PASSWORD. The source gets only the password in its URL.`
 type migrateFlags struct {
 	From string `help:"Name the old Redis as the agents' --migrate-from does. Write rediss:// for TLS, and redis+sentinel://HOST,HOST/NAME under Sentinel. With DB, only that database moves." placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
 	cli.SourceTLS
-	cli.Reach
+	cli.ClusterFlags
 	To []string `help:"Connect to this URL, instead of --nodes. Write rediss:// for TLS. Repeat the flag to add nodes to fail over to. Default: ${default}." sep:"none" default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT"`
 }
 
@@ -88,7 +88,7 @@ func (f *migrateFlags) migrator(o migrate.Options) (m *migrate.Migrator, err err
 			return nil, err
 		}
 	}
-	m.Cluster, err = servers(&f.Reach, "to", f.To)
+	m.Cluster, err = servers(&f.ClusterFlags, "to", f.To)
 	if err != nil {
 		return nil, err
 	}

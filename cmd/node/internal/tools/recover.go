@@ -55,7 +55,7 @@ func (r *recoverCommand) Run() error {
 	defer node.Close()
 	switch {
 	case r.Confirm == "" && node.Interrupted:
-		fmt.Printf("An earlier run was interrupted. The node cannot start until this has finished:\n\n%s\n", r.confirmed(node))
+		fmt.Printf("An earlier run was interrupted. The node cannot start until this has finished:\n\n%s\n", r.confirmCommand(node))
 		return nil
 	case !node.Interrupted && !node.NeedsOthers():
 		if cluster.IsReplaced(r.Confirm, node.ClusterID) {
@@ -140,7 +140,7 @@ func (r *recoverCommand) checkUser() error {
 
 // confirmCommand returns the command line that performs the recovery: this run's flags for the node and the bus, plus
 // --confirm. It omits --secret, which is never printed.
-func (r *recoverCommand) confirmed(node *cluster.Remains) string {
+func (r *recoverCommand) confirmCommand(node *cluster.Remains) string {
 	line := "    holdfast recover"
 	for _, flag := range [][2]string{
 		{"dir", r.Dir}, {"config", r.Config}, {"join", strings.Join(r.Join, ",")}, {"ignore", strings.Join(r.Ignore, ",")},
@@ -187,7 +187,7 @@ Otherwise this node can become a new cluster.
 	if r.SecretFile == "" {
 		fmt.Print("- No --secret-file was given, so the secret stays the same. Give the file if the nodes have one.\n")
 	}
-	fmt.Printf("\nNothing was changed. To go on:\n\n%s\n", r.confirmed(node))
+	fmt.Printf("\nNothing was changed. To go on:\n\n%s\n", r.confirmCommand(node))
 }
 
 func (r *recoverCommand) recover(node *cluster.Remains) error {

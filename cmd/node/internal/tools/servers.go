@@ -19,21 +19,21 @@ import (
 // servers returns the servers that a tool connects to: urls, the value of its own flag (such as "to"), or else --nodes
 // or --config. If the user named none and nothing listens at the default address, it returns the cluster of "holdfast
 // local".
-func servers(reach *cli.Reach, flag string, urls []string) (keycopy.Server, error) {
-	prefersURLs, err := reach.Prefers(flag)
+func servers(clusterFlags *cli.ClusterFlags, flag string, urls []string) (keycopy.Server, error) {
+	prefersURLs, err := clusterFlags.Prefers(flag)
 	if err != nil {
 		return keycopy.Server{}, err
 	}
 	var nodes cli.Cluster
 	switch {
-	case reach.LacksAddress(flag) && refuses(defaultAddress(urls)):
-		nodes, err = useLocal(reach, defaultAddress(urls), local.Find())
-	case prefersURLs || !reach.NamesCluster():
-		return serversAt(reach, flag, urls)
+	case clusterFlags.LacksAddress(flag) && refusesConnection(defaultAddress(urls)):
+		nodes, err = useLocal(clusterFlags, defaultAddress(urls), local.Find())
+	case prefersURLs || !clusterFlags.NamesCluster():
+		return serversAt(clusterFlags, flag, urls)
 	default:
-		nodes, err = reach.Resolve()
+		nodes, err = clusterFlags.Resolve()
 	}
-	reach.WillUse(nodes.Server())
+	clusterFlags.WillUse(nodes.Server())
 	return nodes.Server(), err
 }
 
@@ -42,25 +42,25 @@ func defaultAddress(urls []string) string { return strings.TrimPrefix(urls[0], "
 
 // oneServer is like servers, for a tool that reads from a single server. A positional argument overrides from, the
 // value of --from. Among several nodes it picks the first that can serve a read.
-func oneServer(ctx context.Context, reach *cli.Reach, argument, from string, timeout time.Duration) (keycopy.Server, error) {
+func oneServer(ctx context.Context, clusterFlags *cli.ClusterFlags, argument, from string, timeout time.Duration) (keycopy.Server, error) {
 	if argument != "" {
-		if err := reach.CheckArgument(); err != nil {
+		if err := clusterFlags.CheckArgument(); err != nil {
 			return keycopy.Server{}, err
 		}
-		reach.OverrideByArgument("from")
-		return serversAt(reach, "from", []string{argument})
+		clusterFlags.OverrideByArgument("from")
+		return serversAt(clusterFlags, "from", []string{argument})
 	}
-	all, err := servers(reach, "from", []string{from})
+	all, err := servers(clusterFlags, "from", []string{from})
 	if err != nil || len(all.URLs) == 1 {
 		return all, err
 	}
 	all.Timeout = timeout
-	return firstAnswer(ctx, all, ifReads)
+	return firstAnswer(ctx, all, ifReadable)
 }
 
 // ifReadable returns node, and an error unless the node can serve a read, which it cannot if it is down or has no
 // majority.
-func ifReads(ctx context.Context, node keycopy.Server) (keycopy.Server, error) {
+func ifReadable(ctx context.Context, node keycopy.Server) (keycopy.Server, error) {
 	conn, err := node.Connect(ctx)
 	if err != nil {
 		return node, err
@@ -73,41 +73,41 @@ func ifReads(ctx context.Context, node keycopy.Server) (keycopy.Server, error) {
 	return node, nil
 }
 
-func serversAt(reach *cli.Reach, flag string, urls []string) (server keycopy.Server, err error) {
+func serversAt(clusterFlags *cli.ClusterFlags, flag string, urls []string) (server keycopy.Server, err error) {
 	for _, text := range urls {
 		u, err := typed.ParseURL(text)
 		if err != nil {
 			return server, fmt.Errorf("--%s is no URL: %w", flag, err)
 		}
-		u.TLS = u.TLS || reach.AddsTLS(text)
+		u.TLS = u.TLS || clusterFlags.AddsTLS(text)
 		server.URLs = append(server.URLs, u)
 	}
 	if slices.ContainsFunc(server.URLs, func(u typed.URL) bool { return u.TLS }) {
-		server.TLS, err = reach.Secure()
+		server.TLS, err = clusterFlags.Secure()
 		if err != nil {
 			return server, err
 		}
 	} else {
-		reach.WithoutTLS()
+		clusterFlags.WithoutTLS()
 	}
-	reach.WillUse(server)
-	return server, lendLogin(reach, server)
+	clusterFlags.WillUse(server)
+	return server, addClusterLogin(clusterFlags, server)
 }
 
 // addClusterLogin fills the cluster's credentials into the URLs of server, if none has its own. A URL may name any
 // Redis, so the server first has to show that it is Holdfast. If tls is set, URLs without TLS get no credentials.
-func lendLogin(reach *cli.Reach, server keycopy.Server) error {
-	isUnfit := func(u typed.URL) bool { return u.User != "" || u.Password != "" || reach.TLS && !u.TLS }
+func addClusterLogin(clusterFlags *cli.ClusterFlags, server keycopy.Server) error {
+	isUnfit := func(u typed.URL) bool { return u.User != "" || u.Password != "" || clusterFlags.TLS && !u.TLS }
 	if slices.ContainsFunc(server.URLs, isUnfit) {
 		return nil
 	}
-	user, password, err := reach.Login()
+	user, password, err := clusterFlags.Login()
 	if err != nil || user+password == "" {
 		return err
 	}
 	// The error is ignored, because the tool itself reports a server that is down.
-	greeting, _ := firstAnswer(context.Background(), server, greet)
-	if greeting.isHoldfast && (greeting.needsLogin || user != "") {
+	serverTraits, _ := firstAnswer(context.Background(), server, probeServer)
+	if serverTraits.isHoldfast && (serverTraits.needsLogin || user != "") {
 		for i := range server.URLs {
 			server.URLs[i].User, server.URLs[i].Password = user, password
 		}
@@ -116,12 +116,12 @@ func lendLogin(reach *cli.Reach, server keycopy.Server) error {
 }
 
 // serverTraits is what can be learned about a server without logging in.
-type greeting struct{ isHoldfast, needsLogin bool }
+type serverTraits struct{ isHoldfast, needsLogin bool }
 
 // probeServer finds out, without logging in, whether a server is Holdfast and whether it requires a login. It sends
 // Holdfast's command POLICY without arguments, and relies on the order in which Redis and Holdfast check a command: its
 // name, its arity, and only then the login.
-func greet(ctx context.Context, server keycopy.Server) (g greeting, err error) {
+func probeServer(ctx context.Context, server keycopy.Server) (g serverTraits, err error) {
 	conn, err := server.Connect(ctx)
 	if err != nil {
 		return g, err
@@ -152,7 +152,7 @@ func wholeURLs(server keycopy.Server) (urls []string) {
 }
 
 // splitServers returns one keycopy.Server for each URL of all.
-func each(all keycopy.Server) (single []keycopy.Server) {
+func splitServers(all keycopy.Server) (single []keycopy.Server) {
 	for _, u := range all.URLs {
 		one := all
 		one.URLs = []typed.URL{u}
@@ -163,7 +163,7 @@ func each(all keycopy.Server) (single []keycopy.Server) {
 
 // hedgeDelay is how long firstAnswer waits for one node before it also asks the next. A node that hangs or has lost
 // power would otherwise cost a whole timeout.
-const headStart = 500 * time.Millisecond
+const hedgeDelay = 500 * time.Millisecond
 
 // firstAnswer calls ask for each server in turn, starting the next call after a failure or after hedgeDelay. It returns
 // the first success, or all errors joined. Because calls overlap, ask must have no side effects, and must return when
@@ -175,7 +175,7 @@ func firstAnswer[T any](ctx context.Context, all keycopy.Server, ask func(contex
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	unasked := each(all)
+	unasked := splitServers(all)
 	answers := make(chan answer, len(unasked))
 	var faults []error
 	for len(faults) < len(all.URLs) {
@@ -193,7 +193,7 @@ func firstAnswer[T any](ctx context.Context, all keycopy.Server, ask func(contex
 				return a.value, nil
 			}
 			faults = append(faults, a.err)
-		case <-time.After(headStart):
+		case <-time.After(hedgeDelay):
 		}
 	}
 	return none, errors.Join(faults...)

@@ -26,7 +26,7 @@ type sessionsCommand struct {
 // proposes or applies that framework's preset of session policies.
 type detectCommand struct {
 	URL string `arg:"" optional:"" name:"url" help:"Sample this store, instead of the one in --from."`
-	cli.Reach
+	cli.ClusterFlags
 	From    string        `help:"Sample this node, agent or Redis server, instead of one of --nodes. Write rediss:// for TLS. Without DB, all databases are sampled. Default: ${default}." default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
 	Apply   bool          `env:"-" help:"Set the preset, and the touch policy where it saves writes. Where the samples leave doubt, no preset is set."`
 	Prefix  string        `env:"-" help:"Sample only the keys under this prefix, and treat it as the session prefix. Give it if sessions are rare among the keys."`
@@ -49,7 +49,7 @@ func (d *detectCommand) Run() error {
 	if d.Samples < 1 {
 		return fmt.Errorf("samples %d: want at least 1", d.Samples)
 	}
-	from, err := oneServer(context.Background(), &d.Reach, d.URL, d.From, d.Timeout)
+	from, err := oneServer(context.Background(), &d.ClusterFlags, d.URL, d.From, d.Timeout)
 	if err != nil {
 		return err
 	}

@@ -46,7 +46,7 @@ func isExempt(w io.Writer, f preset.Finding, sampled transfer.Sampled) bool {
 // advise prints the commands that would protect the sessions of f, a finding in which users were identified. If the
 // policies in force do as well, it says so instead.
 func advise(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
-	s := newSituation(f, sampled)
+	s := newAssessment(f, sampled)
 	rule, tried := s.rule, s.tried
 	if rule.User != "" {
 		defer s.printCaveats(w)
@@ -79,7 +79,7 @@ func advise(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 
 // printCaveats prints the doubts about a working session policy that only the operator can resolve: an ambiguous path
 // to the user id, or a missing SHAPE.
-func (s *situation) printCaveats(w io.Writer) {
+func (s *assessment) printCaveats(w io.Writer) {
 	if s.works() && s.found.Choices != nil {
 		fmt.Fprintf(w, "The session policy has USER %s. Check that unless you chose it yourself, because %s.\n", preset.Quote(s.rule.User), s.found.Doubt)
 	}
@@ -133,7 +133,7 @@ func commandLines(f preset.Finding, sampled transfer.Sampled) (lines string) {
 	commands := f.Commands()
 	if f.Preset.MarksLogins && f.HasNeighbours(sampled.Samples) {
 		// without a SHAPE, the preset's login MARK would also be written into other keys
-		commands = [][]string{newSituation(f, transfer.Sampled{}).amendment()}
+		commands = [][]string{newAssessment(f, transfer.Sampled{}).amendment()}
 	}
 	for _, command := range commands {
 		lines += "    " + cliLine(command) + "\n"
@@ -152,7 +152,7 @@ func adviseTouch(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 
 // shortcomings lists the ways in which the session rule in force is worse than the detected framework's preset. Each
 // item completes the sentence "The policy in force ...".
-func (s *situation) shortcomings() (faults []string) {
+func (s *assessment) shortcomings() (faults []string) {
 	rule, f := s.rule, s.found
 	switch {
 	case !s.works() && s.tried.Users < f.Users:

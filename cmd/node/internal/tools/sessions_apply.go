@@ -51,7 +51,7 @@ func (d *detectCommand) apply(w io.Writer, conn redis.Conn, sampled transfer.Sam
 	for _, f := range findings {
 		printFinding(w, f)
 		if !isExempt(w, f, sampled) {
-			s := newSituation(f, sampled)
+			s := newAssessment(f, sampled)
 			failures = append(failures, d.protect(w, conn, s, s.objection(db), s.doubt(stats[s.rule.Prefix])))
 		}
 	}
@@ -73,7 +73,7 @@ func checkApplicable(sampled transfer.Sampled) error {
 // protect sets the policies of one application. objection and doubt are the results of the assessment's methods of
 // those names: a non-empty objection prevents all changes, and a non-empty doubt all but the TOUCH policy. Either makes
 // protect print advice and return an error.
-func (d *detectCommand) protect(w io.Writer, conn redis.Conn, s *situation, objection, doubt string) error {
+func (d *detectCommand) protect(w io.Writer, conn redis.Conn, s *assessment, objection, doubt string) error {
 	prefix := preset.Quote(s.found.Prefix)
 	undecided := fmt.Errorf("the sessions under the prefix %s need your decision", prefix)
 	if objection != "" {
@@ -87,7 +87,7 @@ func (d *detectCommand) protect(w io.Writer, conn redis.Conn, s *situation, obje
 		adviseByHand(w, s.found, s.sampled)
 		return errors.Join(err, undecided)
 	}
-	if err := d.carryOut(w, conn, s); err != nil {
+	if err := d.applyPolicies(w, conn, s); err != nil {
 		return fmt.Errorf("prefix %s: %w", prefix, err)
 	}
 	return nil
@@ -96,7 +96,7 @@ func (d *detectCommand) protect(w io.Writer, conn redis.Conn, s *situation, obje
 // setTouch sets the TOUCH policy for the assessed sessions if that saves writes. TOUCH ignores a SHAPE and so affects
 // every key under the prefix. If the prefix is not clearly reserved for sessions, setTouch therefore at most proposes
 // the policy.
-func setTouch(w io.Writer, conn redis.Conn, s *situation) error {
+func setTouch(w io.Writer, conn redis.Conn, s *assessment) error {
 	touch, ok := s.sampled.ProposeTouch(s.found)
 	if !ok || s.rule.Prefix != s.found.Prefix {
 		return nil
@@ -115,7 +115,7 @@ func setTouch(w io.Writer, conn redis.Conn, s *situation) error {
 	return nil
 }
 
-func (d *detectCommand) carryOut(w io.Writer, conn redis.Conn, s *situation) error {
+func (d *detectCommand) applyPolicies(w io.Writer, conn redis.Conn, s *assessment) error {
 	command, shown := s.change()
 	if command == nil {
 		fmt.Fprintln(w, "The session policy in force stays.")

@@ -14,7 +14,7 @@ import (
 
 // assessment compares one framework's detected sessions with the session policies in force, to decide what --apply
 // changes. --apply adds the policies that are missing, and replaces only those that do not work.
-type situation struct {
+type assessment struct {
 	found   preset.Finding
 	sampled transfer.Sampled
 	rules   *session.Rules
@@ -23,8 +23,8 @@ type situation struct {
 	gaps    []preset.Gap
 }
 
-func newSituation(f preset.Finding, sampled transfer.Sampled) *situation {
-	s := &situation{found: f, sampled: sampled, rules: session.Compile(sampled.Policies)}
+func newAssessment(f preset.Finding, sampled transfer.Sampled) *assessment {
+	s := &assessment{found: f, sampled: sampled, rules: session.Compile(sampled.Policies)}
 	s.rule, s.tried = f.InForce(s.rules)
 	s.rule = cmp.Or(s.rule, &session.Rule{Prefix: f.Prefix, App: f.Prefix})
 	s.gaps = f.Gaps(s.rules, "")
@@ -33,11 +33,11 @@ func newSituation(f preset.Finding, sampled transfer.Sampled) *situation {
 
 // works reports whether the rule in force identifies users in the sampled sessions, and has no gap through which a
 // revoke would miss any.
-func (s *situation) works() bool { return s.tried.Users > 0 && len(s.gaps) == 0 }
+func (s *assessment) works() bool { return s.tried.Users > 0 && len(s.gaps) == 0 }
 
 // isSet reports whether the rule in force has a policy of the given kind, such as "fence". A policy inherited from a
 // shorter prefix counts only if the rule works, because otherwise a new USER policy will end that inheritance.
-func (s *situation) isSet(kind string) bool {
+func (s *assessment) isSet(kind string) bool {
 	return slices.ContainsFunc(s.sampled.Policies, func(p session.Policy) bool {
 		inherited := s.works() && strings.HasPrefix(s.rule.Prefix, p.Prefix) && len(p.Prefix) >= len(s.rule.App)
 		return p.Kind == kind && (p.Prefix == s.rule.Prefix || inherited)
@@ -46,7 +46,7 @@ func (s *situation) isSet(kind string) bool {
 
 // guest returns the user id that the application seems to store for anonymous visitors, and that still needs a GUEST
 // policy. It returns "" if there is none.
-func (s *situation) guest() string {
+func (s *assessment) guest() string {
 	f := s.found
 	if s.works() {
 		f = s.tried
@@ -59,7 +59,7 @@ func (s *situation) guest() string {
 
 // objection returns why --apply must set no policy at all for these sessions, as a clause that follows "because", or
 // "". db is the database that the operator has named, or negative.
-func (s *situation) objection(db int) string {
+func (s *assessment) objection(db int) string {
 	switch {
 	case db >= 0 && len(s.found.Databases()) > 1 && !s.works():
 		return fmt.Sprintf("a policy applies in every database, and keys of this form also lie outside database %d", db)
@@ -73,7 +73,7 @@ func (s *situation) objection(db int) string {
 
 // doubt returns why --apply must not set the session policies, although it may set TOUCH, as a clause that follows
 // "because", or "". stats describes the prefix of the rule in force.
-func (s *situation) doubt(stats prefixStats) string {
+func (s *assessment) doubt(stats prefixStats) string {
 	outer := s.rules.Match(s.found.Prefix)
 	switch {
 	case s.guest() != "" && s.sampled.Version < fsm.VersionGuests:
@@ -94,7 +94,7 @@ func (s *situation) doubt(stats prefixStats) string {
 
 // change returns the Redis command that sets the session policies, or nil if none is needed. shown has the equivalent
 // commands to print for the operator.
-func (s *situation) change() (command []string, shown [][]string) {
+func (s *assessment) change() (command []string, shown [][]string) {
 	// A whole preset would overwrite policies that the operator has chosen.
 	chosen := slices.ContainsFunc([]string{"user", "shape", "guest", "fence", "mark"}, s.isSet)
 	switch f := s.found; {
@@ -115,7 +115,7 @@ func (s *situation) change() (command []string, shown [][]string) {
 
 // amendment returns a POLICY SET command with only those options of the framework's preset that the rule in force
 // needs, or nil if it needs none.
-func (s *situation) amendment() []string {
+func (s *assessment) amendment() []string {
 	p := s.found.Preset
 	p.Shape = cmp.Or(s.found.Shape, p.Shape)
 	policies, err := p.MarkedPolicies(s.found.Guess)
@@ -138,7 +138,7 @@ func (s *situation) amendment() []string {
 }
 
 // needs reports whether the rule in force has to get the preset's policy of the given kind and value.
-func (s *situation) needs(kind, value string) bool {
+func (s *assessment) needs(kind, value string) bool {
 	switch p := s.found.Preset; {
 	case kind == "fence":
 		// A rule that does not work also gets the fence mode that suits the framework.
@@ -153,14 +153,14 @@ func (s *situation) needs(kind, value string) bool {
 
 // lacksShape reports whether the rule in force works, but lacks the detected SHAPE (the form of the session ids), and
 // so also applies to other keys under its prefix.
-func (s *situation) lacksShape() bool {
+func (s *assessment) lacksShape() bool {
 	isChosen := s.rule.Shape.String() != "" && s.rule.Shape.String() != s.found.Preset.Shape
 	return s.works() && !isChosen && s.found.Shape != "" && s.found.Recognized > 0 && s.rule.Prefix == s.found.Prefix
 }
 
 // mayNarrow reports whether the rule in force lacks the detected SHAPE (see lacksShape), and adding it is certain to
 // exclude no session.
-func (s *situation) mayNarrow() bool {
+func (s *assessment) mayNarrow() bool {
 	inherits := func(r *session.Rule) bool { return r != s.rule && r.App == s.rule.App }
 	own := slices.DeleteFunc(slices.Clone(s.sampled.Samples), func(sample preset.Sample) bool { return s.rules.Match(sample.Key) != s.rule })
 	hasMore := keysOf(preset.Try(s.rule, own)) > keysOf(s.tried) // the rule also covers sessions under a longer prefix

@@ -75,15 +75,15 @@ type stopVerdict struct {
 }
 
 func (v *clusterView) print(out io.Writer) error {
-	fmt.Fprintln(out, inert(v.Health.Summary))
+	fmt.Fprintln(out, terminalSafe(v.Health.Summary))
 	if v.Health.Remedy != "" {
-		fmt.Fprintln(out, inert(v.Health.Remedy))
+		fmt.Fprintln(out, terminalSafe(v.Health.Remedy))
 	}
 	for _, f := range v.Health.Findings[min(1, len(v.Health.Findings)):] { // skip the first finding, which the summary above repeats
-		fmt.Fprintf(out, "Also (%s): %s %s\n", inert(f.Level), inert(f.Summary), inert(f.Remedy))
+		fmt.Fprintf(out, "Also (%s): %s %s\n", terminalSafe(f.Level), terminalSafe(f.Summary), terminalSafe(f.Remedy))
 	}
 	for _, hint := range v.Hints {
-		fmt.Fprintln(out, "Hint:", inert(hint))
+		fmt.Fprintln(out, "Hint:", terminalSafe(hint))
 	}
 	fmt.Fprintln(out)
 	return printMembers(out, v.Members)
@@ -99,9 +99,9 @@ func printMembers(out io.Writer, members []memberView) error {
 			if r.MemoryLimit > 0 {
 				memory += fmt.Sprint("/", r.MemoryLimit>>20)
 			}
-			figures = fmt.Sprintf("%d\t%s MiB\t%d\t%s", m.Lag, memory, len(r.Agents), inert(r.Version))
+			figures = fmt.Sprintf("%d\t%s MiB\t%d\t%s", m.Lag, memory, len(r.Agents), terminalSafe(r.Version))
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", inert(m.ID), inert(cmp.Or(m.Address, "-")), m.role(), m.state(), figures)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", terminalSafe(m.ID), terminalSafe(cmp.Or(m.Address, "-")), m.role(), m.state(), figures)
 	}
 	return w.Flush()
 }
@@ -119,7 +119,7 @@ func (m memberView) role() string {
 func (m memberView) state() string {
 	switch {
 	case m.State != "":
-		return inert(m.State)
+		return terminalSafe(m.State)
 	case !m.Up:
 		return "down"
 	case m.Diverged:
@@ -139,7 +139,7 @@ func printJSON(value any) error {
 
 // terminalSafe returns text from the network, quoted if it has unprintable characters that could control the terminal
 // or break a table.
-func inert(text string) string {
+func terminalSafe(text string) string {
 	if strings.ContainsFunc(text, func(r rune) bool { return !strconv.IsPrint(r) }) {
 		return strconv.Quote(text)
 	}

@@ -1,0 +1,125 @@
+// Package events shares the timeline of elections and membership changes between the nodes.
+package events
+
+import (
+	"time"
+
+	"holdfast/cluster/internal/base"
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/rpc"
+	"holdfast/cluster/status"
+	"holdfast/cluster/timeline"
+	"holdfast/fsm"
+	"holdfast/fsm/wire"
+)
+
+// SharedTimeline shares a node's timeline of elections and membership changes with the other nodes. It sends each event
+// when it happens, and all events over each new link, so the timeline survives as long as any node runs. It waits for
+// no answers.
+type SharedTimeline struct {
+	Deps
+
+	*timeline.Timeline
+}
+
+// Deps lists the dependencies of a SharedTimeline.
+type Deps struct {
+	*base.Env
+	Bus   *bus.Bus
+	Peers *bus.Peers
+}
+
+// New returns a SharedTimeline, and registers its messages with the bus.
+func New(deps Deps) *SharedTimeline {
+	h := &SharedTimeline{Deps: deps, Timeline: timeline.New(deps.NodeID, 4*deps.ElectionTimeout)}
+	h.Peers.OnLinkUp(h.greet)
+	h.Bus.Register(rpc.Events, bus.Inline, h.handleEvents)
+	h.Bus.Register(rpc.HandingOver, bus.Inline, h.handleHandingOver)
+	return h
+}
+
+// Record adds events to this node's timeline, and sends them to all connected nodes.
+func (h *SharedTimeline) Record(events ...status.Event) {
+	if len(events) > 0 {
+		h.Merge(events)
+		h.tellAll(rpc.Events, encodeEvents(events))
+	}
+}
+
+// HandingOver tells all nodes that this leader is about to give up leadership, and why, because it may have exited
+// before the election ends. since is how long it has been unable to commit writes. The announcement is also sent on the
+// side links in sides, so that it precedes the next message there.
+func (h *SharedTimeline) HandingOver(why string, since time.Duration, sides ...*bus.Link) {
+	var e wire.Encoder
+	e.String(h.NodeID)
+	e.String(why)
+	e.Uint(uint64(since))
+	h.noteTransfer(h.NodeID, why, since)
+	for _, l := range append(h.Peers.AllLinks(), sides...) {
+		h.tell(l, rpc.HandingOver, e.Buf)
+	}
+}
+
+func (h *SharedTimeline) noteTransfer(leader, why string, since time.Duration) {
+	now := time.Now()
+	h.Suspect(timeline.Loss{Leader: leader, Cause: status.Transfer, Detail: why, Since: now.Add(-since)}, now)
+}
+
+func (h *SharedTimeline) handleHandingOver(fields *wire.Decoder) bus.RespondFunc {
+	leader, why, since := fields.String(), fields.String(), time.Duration(fields.Uint())
+	return func() ([]byte, error) {
+		h.noteTransfer(leader, why, since)
+		return nil, nil
+	}
+}
+
+// greet sends the whole timeline over a new link.
+func (h *SharedTimeline) greet(l *bus.Link) {
+	if events := h.Events(); len(events) > 0 {
+		h.tell(l, rpc.Events, encodeEvents(events))
+	}
+}
+
+func (h *SharedTimeline) tellAll(kind byte, payload []byte) {
+	for _, l := range h.Peers.AllLinks() {
+		h.tell(l, kind, payload)
+	}
+}
+
+func (*SharedTimeline) tell(l *bus.Link, kind byte, payload []byte) {
+	if l.Peer.Supports() >= fsm.VersionHistory {
+		l.Send(kind, payload, func([]byte, error) {})
+	}
+}
+
+// encodeEvents returns the payload of rpc.Events:
+//
+//	count | { Unix nanoseconds | kind | node | term | index | previous | cause | detail | nanoseconds waited }
+func encodeEvents(events []status.Event) []byte {
+	var e wire.Encoder
+	e.Uint(uint64(len(events)))
+	for _, event := range events {
+		e.Uint(uint64(event.At.UnixNano()))
+		e.String(event.Kind)
+		e.String(event.Node)
+		e.Uint(event.Term)
+		e.Uint(event.Index)
+		e.String(event.Previous)
+		e.String(event.Cause)
+		e.String(event.Detail)
+		e.Uint(uint64(event.Waited))
+	}
+	return e.Buf
+}
+
+func (h *SharedTimeline) handleEvents(d *wire.Decoder) bus.RespondFunc {
+	events := make([]status.Event, min(d.Count(), timeline.MaxEvents))
+	for i := range events {
+		events[i] = status.Event{At: time.Unix(0, int64(d.Uint())), Kind: d.String(), Node: d.String(), Term: d.Uint(), Index: d.Uint(),
+			Previous: d.String(), Cause: d.String(), Detail: d.String(), Waited: time.Duration(d.Uint())}
+	}
+	return func() ([]byte, error) {
+		h.Merge(events)
+		return nil, nil
+	}
+}

@@ -1,0 +1,56 @@
+package keycopy
+
+import (
+	"context"
+	"strings"
+
+	"holdfast/fsm/session/scan"
+)
+
+// differByFencingTokens returns the items whose value at the target differs from the source only by a session mark, the
+// small number that the target's MARK policy adds to a session value. differs reports whether the string values of
+// items[i] differ at all.
+func (c *Copier) differByFencingTokens(ctx context.Context, db DB, items []*item, differs func(i int) bool) (map[*item]bool, error) {
+	var suspects []*item
+	for i, it := range items {
+		if c.writer.policies && it.outcome == "" && differs(i) {
+			suspects = append(suspects, it)
+		}
+	}
+	paths := map[*item]scan.Path{}
+	err := c.target.try(ctx, db.To, suspects, c.testPolicies, func(it *item, test *call) {
+		values := map[string]string{}
+		for _, policy := range list(test.replies[0]) {
+			values[text(nth(policy, 1))] = text(nth(policy, 2))
+		}
+		marks := values["mark"] != "" && !strings.EqualFold(values["mark"], "off")
+		if path, err := scan.ParsePath(values["user"]); err == nil && marks {
+			paths[it] = path
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	suspects = where(suspects, func(it *item) bool { return paths[it].String() != "" })
+
+	// A value longer than scan.MaxValueBytes never gets a session mark, so reading only its beginning is enough.
+	read := func(s *side, db int, prefix string) (values map[*item]string, err error) {
+		values = map[*item]string{}
+		get := func(it *item) *call { return newCall("", command{"GETRANGE", prefix + it.key, 0, scan.MaxValueBytes}) }
+		err = s.try(ctx, db, suspects, get, func(it *item, got *call) { values[it] = text(got.replies[0]) })
+		return values, err
+	}
+	originals, err := read(c.source, db.From, "")
+	if err != nil {
+		return nil, err
+	}
+	copies, err := read(c.target, db.To, c.options.Prefix)
+	var scanner scan.Scanner
+	marked := map[*item]bool{}
+	for it, copied := range copies {
+		mark := scanner.Mark(paths[it], []byte(copied))
+		expected, _ := scanner.WithMark(paths[it], []byte(originals[it]), mark.Number)
+		marked[it] = mark.Number != 0 && string(expected) == copied
+	}
+	return marked, err
+}

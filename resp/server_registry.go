@@ -1,0 +1,154 @@
+package resp
+
+import (
+	"container/list"
+	"slices"
+	"sync"
+	"time"
+
+	"holdfast/fsm"
+)
+
+// connRegistry has the connections of a server, and keeps their number within the limits. It is safe for concurrent
+// use.
+//
+// A connection that has not authenticated does not count against Config.MaxClients. It is closed after
+// Config.AuthTimeout, whatever it does, and earlier if there are more than maxUnauthenticated of them or a new
+// connection needs its file descriptor.
+type connRegistry struct {
+	env *environment
+
+	mu              sync.Mutex
+	conns           map[int64]*conn          // all connections, by client id
+	unauthenticated map[*socket]pendingLogin // the connections that have not authenticated
+	byAge           list.List                // the sockets in unauthenticated, oldest first
+}
+
+// pendingLogin is the state of a connection that has not authenticated.
+type pendingLogin struct {
+	place *list.Element // the connection's element in connRegistry.byAge
+	timer *time.Timer   // closes the connection after Config.AuthTimeout
+}
+
+const maxUnauthenticated = 1000
+
+var errMaxClients = fsm.NewError("ERR", "max number of clients reached")
+
+func newConnRegistry(env *environment) *connRegistry {
+	return &connRegistry{env: env, conns: map[int64]*conn{}, unauthenticated: map[*socket]pendingLogin{}}
+}
+
+// add registers a new connection, or returns errMaxClients.
+func (r *connRegistry) add(c *conn) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if c.login.authenticated && r.isFull() {
+		r.env.stats.rejected.Add(1)
+		return errMaxClients
+	}
+	if most := r.env.cfg.MaxConnections; most > 0 && len(r.conns) >= most {
+		r.closeOldestUnauthenticated() // an unauthenticated connection exists, because maxclients is below MaxConnections
+	}
+	r.conns[c.id] = c
+	if !c.login.authenticated {
+		r.addUnauthenticated(c.socket)
+	}
+	return nil
+}
+
+func (r *connRegistry) remove(sock *socket) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.conns, sock.id)
+	r.removeUnauthenticated(sock)
+}
+
+// setAuthenticated notes that a connection has logged in or out, or returns errMaxClients.
+func (r *connRegistry) setAuthenticated(sock *socket, yes bool) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case !yes:
+		r.addUnauthenticated(sock)
+	case r.isFull():
+		r.env.stats.rejected.Add(1)
+		return errMaxClients
+	default:
+		r.removeUnauthenticated(sock)
+	}
+	return nil
+}
+
+// all lists the connections in the order of their ids.
+func (r *connRegistry) all() []*conn {
+	r.mu.Lock()
+	conns := make([]*conn, 0, len(r.conns))
+	for _, c := range r.conns {
+		conns = append(conns, c)
+	}
+	r.mu.Unlock()
+	slices.SortFunc(conns, func(a, b *conn) int { return int(a.id - b.id) })
+	return conns
+}
+
+// open lists the connections, except those that have had their last reply.
+func (r *connRegistry) open() []*conn {
+	return slices.DeleteFunc(r.all(), func(c *conn) bool { return c.lingering.Load() })
+}
+
+// wakeAll interrupts each connection's wait for input.
+func (r *connRegistry) wakeAll() {
+	for _, c := range r.all() {
+		c.wake()
+	}
+}
+
+func (r *connRegistry) closeUnauthenticated() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for len(r.unauthenticated) > 0 {
+		r.closeOldestUnauthenticated()
+	}
+}
+
+// isNearlyFull reports whether nine tenths of maxclients are in use. The node then turns away agents that merely want a
+// nearer node, and keeps the rest for clients that have no other node, and for the agents that it already serves.
+func (r *connRegistry) isNearlyFull() bool {
+	most := r.env.settings.Load().maxClients
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.conns)-len(r.unauthenticated) >= most-most/10
+}
+
+// isFull reports whether the number of authenticated connections has reached maxclients. The caller holds r.mu, as for
+// the methods below.
+func (r *connRegistry) isFull() bool {
+	return len(r.conns)-len(r.unauthenticated) >= r.env.settings.Load().maxClients
+}
+
+func (r *connRegistry) addUnauthenticated(sock *socket) {
+	r.unauthenticated[sock] = pendingLogin{r.byAge.PushBack(sock), time.AfterFunc(r.env.cfg.AuthTimeout, sock.kill)}
+	if len(r.unauthenticated) > maxUnauthenticated {
+		r.closeOldestUnauthenticated()
+	}
+}
+
+func (r *connRegistry) removeUnauthenticated(sock *socket) {
+	if pending, ok := r.unauthenticated[sock]; ok {
+		r.byAge.Remove(pending.place)
+		pending.timer.Stop()
+		delete(r.unauthenticated, sock)
+	}
+}
+
+func (r *connRegistry) closeOldestUnauthenticated() {
+	oldest := r.byAge.Front()
+	if oldest == nil {
+		return
+	}
+	sock := oldest.Value.(*socket)
+	r.removeUnauthenticated(sock)
+	delete(r.conns, sock.id)
+	r.env.stats.rejected.Add(1)
+	sock.kill()
+}
