@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"holdfast/cluster/internal/standing"
+	"holdfast/cluster/internal/peerstatus"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
 	"holdfast/test/kit/fuzztest"
@@ -63,8 +63,8 @@ func FuzzReplies(f *testing.F) {
 			if got := fsm.ReadReplies(&again); again.Err != nil || fmt.Sprint(got) != fmt.Sprint(replies) {
 				t.Errorf("%q, encoded and decoded %q, %v", replies, got, again.Err)
 			}
-			if s, err := standing.Decode(data); err == nil {
-				if again, err := standing.Decode(s.Encode()); err != nil || again != s {
+			if s, err := peerstatus.Decode(data); err == nil {
+				if again, err := peerstatus.Decode(s.Encode()); err != nil || again != s {
 					t.Errorf("%+v, encoded and decoded %+v, %v", s, again, err)
 				}
 			}

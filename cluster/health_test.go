@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"holdfast/cluster/health"
-	"holdfast/cluster/internal/standing"
+	"holdfast/cluster/internal/peerstatus"
 	"holdfast/fsm"
 )
 
@@ -34,7 +34,7 @@ func TestHealthOfIdleCluster(t *testing.T) { synctest.Test(t, testHealthOfIdleCl
 func testHealthOfIdleCluster(t *testing.T) {
 	c := newCluster(t, 3, func(config *Config) { config.DigestInterval = 0 })
 	c.write(0, "SET holdfast:health mine")
-	time.Sleep(2 * standing.Interval)
+	time.Sleep(2 * peerstatus.Interval)
 	leader := c.nodes[c.leader()]
 	before := leader.group.CommitIndex()
 	for range 600 {
@@ -64,7 +64,7 @@ func testHealthOfHungFollower(t *testing.T) {
 	leader := c.leader()
 	hung := c.nodes[(leader+1)%3]
 	host, _, _ := strings.Cut(hung.config.Bus, ":")
-	time.Sleep(2 * standing.Interval)
+	time.Sleep(2 * peerstatus.Interval)
 	c.lan.SetHeld(host, true)
 	defer c.lan.SetHeld(host, false)
 	for _, most := range []time.Duration{2400 * time.Millisecond, 400 * time.Millisecond} {
@@ -94,7 +94,7 @@ func testHealthOfQuarantinedFollower(t *testing.T) {
 	q.stop(asked) // it forgets the last comparison
 	q.start(asked)
 	q.write(asked, "DEL nothing")
-	time.Sleep(2 * standing.Interval)
+	time.Sleep(2 * peerstatus.Interval)
 	if got := q.wantFindings(asked, fmt.Sprint("diverged n", i+1)).FailuresTolerated(); got != 0 {
 		t.Errorf("%d failures are tolerated, want 0", got)
 	}

@@ -3,7 +3,7 @@ package cluster
 import (
 	"fmt"
 
-	"holdfast/cluster/internal/formation"
+	"holdfast/cluster/internal/bootstrap"
 	"holdfast/cluster/internal/member"
 	"holdfast/cluster/status"
 )
@@ -17,7 +17,7 @@ import (
 // nodes of a lost cluster that theirs was replaced.
 func successorID(clusterID string) string {
 	origin, generation := status.Lineage(clusterID)
-	return fmt.Sprintf("%s-%d-%s", origin, generation+1, formation.NewClusterID()[:16])
+	return fmt.Sprintf("%s-%d-%s", origin, generation+1, bootstrap.NewClusterID()[:16])
 }
 
 // SplitOrdinal splits a node id of the form SET-ORDINAL, such as the name of a StatefulSet's pod. ok is false for any

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"holdfast/cluster/internal/consensus"
-	"holdfast/cluster/internal/epoch"
+	"holdfast/cluster/internal/loghistory"
 	"holdfast/cluster/internal/snapshot"
 	"holdfast/cluster/storage"
 	"holdfast/fsm"
@@ -38,7 +38,7 @@ type Remains struct {
 	Superseded string
 
 	directory string
-	committed epoch.Position
+	committed loghistory.Position
 	peers     []string // the members' bus addresses, as recorded when the directory was superseded
 	recovery  *storage.Recovery
 	machine   *fsm.Machine

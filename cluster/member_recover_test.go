@@ -12,7 +12,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"holdfast/cluster/internal/formation"
+	"holdfast/cluster/internal/bootstrap"
 	"holdfast/cluster/storage"
 )
 
@@ -190,7 +190,7 @@ func remainsIn(t *testing.T, config Config) *Remains {
 }
 
 func TestLineage(t *testing.T) {
-	first := formation.NewClusterID()
+	first := bootstrap.NewClusterID()
 	second := successorID(first)
 	third := successorID(second)
 	for _, test := range []struct {
@@ -200,7 +200,7 @@ func TestLineage(t *testing.T) {
 		{first, second, true}, {first, third, true}, {second, third, true},
 		{second, first, false}, {third, second, false}, {first, first, false},
 		{successorID(first), second, false}, // two nodes that are left were recovered: neither is right
-		{formation.NewClusterID(), second, false}, {"", second, false}, {first, "", false},
+		{bootstrap.NewClusterID(), second, false}, {"", second, false}, {first, "", false},
 	} {
 		if got := IsReplaced(test.lost, test.by); got != test.want {
 			t.Errorf("%q replaced by %q: %v", test.lost, test.by, got)

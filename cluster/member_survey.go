@@ -11,9 +11,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/internal/bootstrap"
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/consensus"
-	"holdfast/cluster/internal/formation"
 	"holdfast/cluster/peertls"
 	"holdfast/cluster/socket"
 	"holdfast/cluster/storage"
@@ -79,7 +79,7 @@ func (s Survey) ask(ctx context.Context, names []string) (answers []bus.Hello, r
 	var wg sync.WaitGroup
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		wg.Go(func() {
-			addresses, _ := formation.Resolve(ctx, name)
+			addresses, _ := bootstrap.Resolve(ctx, name)
 			for _, address := range addresses {
 				if slices.Contains(s.Ignore, name) || slices.Contains(s.Ignore, address) {
 					continue

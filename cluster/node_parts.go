@@ -10,20 +10,22 @@ import (
 	"holdfast/cluster/internal/apply"
 	"holdfast/cluster/internal/base"
 	"holdfast/cluster/internal/blocking"
+	"holdfast/cluster/internal/bootstrap"
 	"holdfast/cluster/internal/broadcast"
 	"holdfast/cluster/internal/bus"
-	"holdfast/cluster/internal/checkup"
 	"holdfast/cluster/internal/clock"
 	"holdfast/cluster/internal/consensus"
 	"holdfast/cluster/internal/datadir"
 	"holdfast/cluster/internal/events"
-	"holdfast/cluster/internal/fork"
-	"holdfast/cluster/internal/formation"
-	"holdfast/cluster/internal/gate"
+	"holdfast/cluster/internal/forkguard"
+	"holdfast/cluster/internal/healthcheck"
 	"holdfast/cluster/internal/leadership"
 	"holdfast/cluster/internal/maxmemory"
 	"holdfast/cluster/internal/membership"
 	"holdfast/cluster/internal/offer"
+	"holdfast/cluster/internal/peerfilter"
+	"holdfast/cluster/internal/peerstatus"
+	"holdfast/cluster/internal/probe"
 	"holdfast/cluster/internal/propose"
 	"holdfast/cluster/internal/read"
 	"holdfast/cluster/internal/readindex"
@@ -31,9 +33,7 @@ import (
 	"holdfast/cluster/internal/replica"
 	"holdfast/cluster/internal/route"
 	"holdfast/cluster/internal/snapshot"
-	"holdfast/cluster/internal/standing"
 	"holdfast/cluster/internal/transport"
-	"holdfast/cluster/internal/trial"
 	"holdfast/cluster/internal/version"
 	"holdfast/cluster/internal/write"
 	"holdfast/cluster/lograte"
@@ -92,13 +92,13 @@ func (n *Node) wireReplication(socket net.Listener) {
 		Env: n.env, Dir: n.dir, Peers: n.peers, Group: n.group, Machine: n.machine,
 		MaxClusterVersion: n.config.MaxClusterVersion,
 	})
-	n.forks = fork.New(fork.Deps{Env: n.env, Dir: n.dir, Group: n.group, Leader: n.leader})
-	n.peerStatus = standing.New(standing.Deps{
+	n.forks = forkguard.New(forkguard.Deps{Env: n.env, Dir: n.dir, Group: n.group, Leader: n.leader})
+	n.peerStatus = peerstatus.New(peerstatus.Deps{
 		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Replica: n.replica, Forks: n.forks,
 		Machine: n.machine, CopyDetector: &n.copyDetector,
 	})
 	n.timeline = events.New(events.Deps{Env: n.env, Bus: n.bus, Peers: n.peers})
-	n.probes = trial.New(trial.Deps{Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader})
+	n.probes = probe.New(probe.Deps{Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader})
 	n.clocks = clock.New(clock.Deps{
 		Env: n.env, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Distance: n.distance,
 		Machine: n.machine, Own: n.config.Clock, MaxClockSkew: n.config.MaxClockSkew,
@@ -171,18 +171,18 @@ func (n *Node) wireControl() {
 		Replica: n.replica, Clocks: n.clocks, Snapshots: n.snapshots, Leadership: n.leadership, Machine: n.machine,
 		MemoryShort: n.config.MemoryShort, DigestInterval: n.config.DigestInterval,
 	})
-	n.peerFilter = gate.New(gate.Deps{
+	n.peerFilter = peerfilter.New(peerfilter.Deps{
 		Env: n.env, Dir: n.dir, Address: n.address, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader,
 		Versions: n.versions, Index: n.index, CopyDetector: &n.copyDetector, Memory: bus.Memory(n.config.Memory),
 		Orchestrated: n.config.Replicas != nil, BootstrapExpect: n.config.BootstrapExpect, SeedSettings: n.config.SeedSettings,
 	})
-	n.bootstrap = formation.New(formation.Deps{
+	n.bootstrap = bootstrap.New(bootstrap.Deps{
 		Env: n.env, Dir: n.dir, Address: n.address, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader,
 		Versions: n.versions, PeerFilter: n.peerFilter, Machine: n.machine, Scale: n.config.scale(n.env.NodeID), Join: n.config.Join,
 		BootstrapForce: n.config.BootstrapForce, BootstrapExpect: n.config.BootstrapExpect,
 		FirstUsers: n.config.FirstUsers, Seed: n.config.Seed, SeedSettings: n.config.SeedSettings, SeedSettingsOf: n.config.SeedSettingsOf,
 	})
-	n.checker = checkup.New(checkup.Deps{
+	n.checker = healthcheck.New(healthcheck.Deps{
 		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Replica: n.replica,
 		Forks: n.forks, PeerStatus: n.peerStatus, Clocks: n.clocks, Snapshots: n.snapshots, Index: n.index, Probes: n.probes,
 		Writer: n.writer, Bootstrap: n.bootstrap, Machine: n.machine, Outbox: n.outbox, Status: n.Status, Distance: n.distance,

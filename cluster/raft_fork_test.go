@@ -11,10 +11,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"holdfast/cluster/internal/bus"
-	"holdfast/cluster/internal/epoch"
-	"holdfast/cluster/internal/fork"
+	"holdfast/cluster/internal/forkguard"
+	"holdfast/cluster/internal/loghistory"
 	"holdfast/cluster/internal/member"
-	"holdfast/cluster/internal/standing"
+	"holdfast/cluster/internal/peerstatus"
 	"holdfast/cluster/storage"
 	"holdfast/fsm/wire"
 )
@@ -24,19 +24,19 @@ import (
 func TestLeaderOfAnotherHistory(t *testing.T) {
 	type sent struct {
 		last    raft.Log // the follower's last entry, which it has committed
-		history epoch.History
+		history loghistory.History
 		term    uint64 // later than the follower's
 	}
-	offering := func(term uint64, h epoch.History) *raft.AppendEntriesRequest {
+	offering := func(term uint64, h loghistory.History) *raft.AppendEntriesRequest {
 		e := wire.Encoder{Buf: []byte{0}}
 		h.Encode(&e)
 		r := &raft.AppendEntriesRequest{Term: term}
-		*fork.HistoryField(r) = e.Buf
+		*forkguard.HistoryField(r) = e.Buf
 		return r
 	}
 	for name, request := range map[string]func(sent) any{
 		"its history has another epoch": func(s sent) any {
-			h := s.history.EndAt(s.last.Index - 1).Begin(epoch.Epoch{Term: s.term, First: s.last.Index, Stamp: 1})
+			h := s.history.EndAt(s.last.Index - 1).Begin(loghistory.Epoch{Term: s.term, First: s.last.Index, Stamp: 1})
 			return offering(s.term, h)
 		},
 		"its history has the same numbers": func(s sent) any {
@@ -105,7 +105,7 @@ func testResumedLoneCopy(t *testing.T) {
 	then.Refusal = member.Forgotten
 	n := c.open(c.newcomer("n2"))
 	c.eventually(n.Ready)
-	time.Sleep(2 * standing.Interval)
+	time.Sleep(2 * peerstatus.Interval)
 	resumed := c.lone("n1", c.newAddress())
 	listener, err := resumed.Listen(resumed.Bus)
 	if err != nil {

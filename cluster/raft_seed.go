@@ -5,13 +5,13 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"holdfast/cluster/internal/formation"
+	"holdfast/cluster/internal/bootstrap"
 	"holdfast/cluster/internal/snapshot"
 )
 
 // bootstrapStorage initializes the empty storage of the node that bootstraps a cluster, with a Raft configuration of
 // only this node. If first is not nil, it stores that initial state as the first snapshot.
-func (n *Node) bootstrapStorage(config *raft.Config, first *formation.Seed) error {
+func (n *Node) bootstrapStorage(config *raft.Config, first *bootstrap.Seed) error {
 	disk := n.dir.Storage
 	alone := raft.Configuration{Servers: []raft.Server{{ID: config.LocalID, Address: raft.ServerAddress(n.address.Advertised())}}}
 	if first == nil {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/internal/bootstrap"
 	"holdfast/cluster/internal/consensus"
-	"holdfast/cluster/internal/formation"
 	"holdfast/cluster/internal/transport"
 )
 
@@ -42,7 +42,7 @@ func (n *Node) unlessClosing(start func() error) error {
 
 // startRaft starts raft on the open storage, and then the node's other parts. bootstrapper is true for the first node
 // of a new cluster, whose initial state is first unless that is nil.
-func (n *Node) startRaft(bootstrapper bool, first *formation.Seed) error {
+func (n *Node) startRaft(bootstrapper bool, first *bootstrap.Seed) error {
 	disk := n.dir.Storage
 	disk.SyncLate(func() bool {
 		r := n.group.Raft()

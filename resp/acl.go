@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"holdfast/fsm"
-	"holdfast/resp/internal/guess"
+	"holdfast/resp/internal/loginthrottle"
 )
 
 // accounts is a server's view of the ACL users. It checks their passwords and keeps the ACL log. It is safe for
@@ -23,7 +23,7 @@ type accounts struct {
 	defaultUser   *fsm.User                 // the user "default" that Config defines; used until the cluster stores one
 	enforcedUsers atomic.Pointer[fsm.Users] // the users that enforceACL last checked the connections against
 	ticketHolders sync.Map                  // set of the names of users whose agents may hold login tickets: see revokeDeleted
-	loginThrottle guess.Throttle
+	loginThrottle loginthrottle.Throttle
 	aclLog        aclLog
 
 	// These fields track whether the server's users are up to date. After a start, without a leader, or while the node

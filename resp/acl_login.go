@@ -8,7 +8,7 @@ import (
 
 	"holdfast/fsm"
 	"holdfast/internal/errcode"
-	"holdfast/resp/internal/guess"
+	"holdfast/resp/internal/loginthrottle"
 )
 
 // login returns the user with this name and password, or errWrongPass. After several wrong passwords it delays its
@@ -54,17 +54,17 @@ func (a *accounts) loginThrough(ctx context.Context, upstream Upstream, client n
 // throttled runs try, which checks a password, when the throttle allows it. If ctx ends first, the password counts as wrong.
 func (a *accounts) throttled(ctx context.Context, client net.Addr, name, pass string, try func() error) error {
 	var err error = errWrongPass
-	a.loginThrottle.Check(ctx, guess.Address(client), name, pass, func() guess.Verdict {
+	a.loginThrottle.Check(ctx, loginthrottle.Address(client), name, pass, func() loginthrottle.Verdict {
 		err = try()
 		switch {
 		case err == nil:
-			return guess.Right
+			return loginthrottle.Right
 		case errcode.Has(err, "WRONGPASS"), errors.Is(context.Cause(ctx), errGone):
 			// A guesser may disconnect instead of waiting for the node's delayed answer, so a disconnect counts as a
 			// wrong password.
-			return guess.Wrong
+			return loginthrottle.Wrong
 		}
-		return guess.Undecided
+		return loginthrottle.Undecided
 	})
 	return err
 }

@@ -8,7 +8,7 @@ import (
 
 	"holdfast/fsm"
 	"holdfast/resp/internal/backlog"
-	"holdfast/resp/internal/fair"
+	"holdfast/resp/internal/fairqueue"
 )
 
 // admission is an agent's backpressure: it bounds the work that the agent has in flight to the nodes, and shares that
@@ -43,9 +43,9 @@ import (
 // TestFloodSparesOthers, TestFloodInOutage and TestIdleFloodersHoldNoPermit guard this. See
 // docs/internals/replication.md#admission.
 type admission struct {
-	interactive, bulk class        // the budgets of the two classes of connections: see throttle.noteRead
-	large             fair.Budget  // memory for large commands and transactions that are being read: see largeInput
-	unread            atomic.Int64 // bytes of replies that are being written to clients: see conn.holdReplies
+	interactive, bulk class            // the budgets of the two classes of connections: see throttle.noteRead
+	large             fairqueue.Budget // memory for large commands and transactions that are being read: see largeInput
+	unread            atomic.Int64     // bytes of replies that are being written to clients: see conn.holdReplies
 	backlogs          *backlog.Pool
 }
 
@@ -53,7 +53,7 @@ type admission struct {
 // reads have a budget each, because reads can be served while writes are stuck, and stale reads while there is no
 // leader.
 type class struct {
-	writes, reads, staleReads fair.Budget
+	writes, reads, staleReads fairqueue.Budget
 	permits                   atomic.Int64 // number of permits that are held or waited for
 	slowCost                  atomic.Int64 // current surcharge for each slow write, in bytes: see throttle.noteSends
 	initialReplySize          int          // expected bytes per reply, until a connection has had its first reply
@@ -88,7 +88,7 @@ const (
 )
 
 func newAdmission(backlogs *backlog.Pool) *admission {
-	a := &admission{large: fair.Budget{Limit: largeBudget}, backlogs: backlogs}
+	a := &admission{large: fairqueue.Budget{Limit: largeBudget}, backlogs: backlogs}
 	for _, c := range []*class{&a.interactive, &a.bulk} {
 		c.writes.Limit = writeBudget
 		c.reads.Limit = readBudget
@@ -209,7 +209,7 @@ func (t *throttle) maxCommands(b *batch) int {
 // released before the replies are written, since the client may not read them.
 type permit struct {
 	class  *class // the class whose budget was charged; nil at a node, where a permit holds nothing
-	budget *fair.Budget
+	budget *fairqueue.Budget
 	cost   int
 }
 

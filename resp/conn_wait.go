@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"holdfast/resp/internal/backlog"
-	"holdfast/resp/internal/fair"
+	"holdfast/resp/internal/fairqueue"
 )
 
 // waits bounds how long a client of an agent waits for the nodes. A command has Config.CommitTimeout from its arrival,
@@ -131,7 +131,7 @@ func (w *waits) end(kind waitKind) {
 
 // take waits until it has taken cost from an admission budget. It returns false, and has taken nothing, if the commit
 // timeout expires or the client has disconnected.
-func (w *waits) take(budget *fair.Budget, cost int, kind waitKind) bool {
+func (w *waits) take(budget *fairqueue.Budget, cost int, kind waitKind) bool {
 	w.env.limitedLog.Info("throttling clients: they send more than the cluster takes", "client", w.sock.nc.RemoteAddr())
 	taken := budget.Take(w.begin(kind), cost)
 	w.end(kind)

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"holdfast/cluster/status"
-	"holdfast/resp/internal/reach"
+	"holdfast/resp/internal/advertise"
 )
 
 // at returns the places with the addresses that addressOf chooses for one client, and without the nodes that have no
@@ -49,8 +49,8 @@ func (s *socket) sentinelAddress(m status.Member) string {
 	return s.dataAddress(m)
 }
 
-func (s *socket) clientPath() reach.Client {
-	return reach.Client{TLS: s.isSecure(), From: ipOf(s.nc.RemoteAddr()), To: ipOf(s.nc.LocalAddr())}
+func (s *socket) clientPath() advertise.Client {
+	return advertise.Client{TLS: s.isSecure(), From: ipOf(s.nc.RemoteAddr()), To: ipOf(s.nc.LocalAddr())}
 }
 
 // ipOf returns the IP address of a network address, or the zero address for a Unix socket.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/resp/internal/guess"
+	"holdfast/resp/internal/loginthrottle"
 )
 
 // guestRole says who a client is before it has sent AUTH.
@@ -103,7 +103,7 @@ func (r *agentRole) authenticate(c *conn, name, password string, needsPassword b
 // checkPassword has a node check the password of a client of another protocol. It fails with CLUSTERDOWN if no node
 // answers soon.
 func (r *agentRole) checkPassword(ctx context.Context, client net.Addr, name, password string) (*fsm.User, error) {
-	ctx, cancel := context.WithTimeout(ctx, guess.LongestDelay+time.Second)
+	ctx, cancel := context.WithTimeout(ctx, loginthrottle.LongestDelay+time.Second)
 	defer cancel()
 	store, err := r.server.accounts.loginThrough(ctx, r.upstream, client, name, password)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holdfast/cluster/internal/flow"
+	"holdfast/cluster/internal/idletimeout"
 	"holdfast/cluster/respconn"
 	"holdfast/internal/agentproto"
 	"holdfast/internal/errcode"
@@ -27,7 +27,7 @@ const (
 // Any goroutine may close the connection.
 type conn struct {
 	resp   *respconn.Conn
-	socket *flow.Conn
+	socket *idletimeout.Conn
 	node   *node
 
 	runID        string        // run id of the node's process; "" before protocol 2

@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"holdfast/cluster/internal/flow"
+	"holdfast/cluster/internal/idletimeout"
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/respconn"
 	"holdfast/fsm"
@@ -57,7 +57,7 @@ func (a *Agent) openConn(ctx context.Context, n *node, keepalives bool, begin fu
 	if remote, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
 		n.endpoint.CompareAndSwap(nil, new(remote.String()))
 	}
-	c := &conn{socket: &flow.Conn{Conn: nc}, node: n, idleTimeout: a.nodes.timeout(timeout)}
+	c := &conn{socket: &idletimeout.Conn{Conn: nc}, node: n, idleTimeout: a.nodes.timeout(timeout)}
 	nc = c.socket
 	if a.config.TLS != nil {
 		nc = tls.Client(nc, a.config.TLS(n.address))

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"holdfast/cluster/internal/pace"
+	"holdfast/cluster/internal/degradation"
 	"holdfast/internal/ctxtime"
 )
 
@@ -14,7 +14,7 @@ const (
 	stuckRequest   = 400 * time.Millisecond // wait of a request that triggers a probe even within slowPause of the last
 	slowPause      = 3 * time.Second        // least interval between probes for requests that are slow but not stuck
 	declinedPause  = 2 * time.Second        // pause after a declined probe: wrong passwords slow all logins from this host
-	sampleInterval = pace.Round / 4         // interval at which comparePaths reads the latencies of the paths
+	sampleInterval = degradation.Round / 4  // interval at which comparePaths reads the latencies of the paths
 	stalledSamples = 3                      // consecutive stalled samples before a failover: after an election, paths recover one by one
 )
 
@@ -51,13 +51,13 @@ func (s *nodes) detectDegradation(current *node, moves chan<- *move, failovers c
 		}
 		best := baseline.at(time.Now())
 		isDue := waited >= stuckRequest || time.Since(probedAt) >= slowPause
-		if !isDue || !pace.Slow(waited, best) || !s.canProbe() {
+		if !isDue || !degradation.Slow(waited, best) || !s.canProbe() {
 			continue
 		}
 		switch latency := s.timePath(current.used, current, max(answerTimeout, 16*best)); {
 		case latency == 0:
 			ctxtime.Sleep(current.used, declinedPause)
-		case pace.Slow(latency, best):
+		case degradation.Slow(latency, best):
 			found := s.comparePaths(current, moves, failovers)
 			baseline.add(found, time.Now())
 		}
@@ -98,29 +98,29 @@ func (s *nodes) comparePaths(current *node, moves chan<- *move, failovers chan<-
 	ctx, cancel := context.WithCancel(current.used)
 	defer cancel()
 	own, others := s.probePaths(ctx, current)
-	var record pace.Record
+	var record degradation.Record
 	for sample, stalled := 1, 0; ctx.Err() == nil && !own.declined.Load(); sample++ {
 		ctxtime.Sleep(ctx, sampleInterval)
 		elapsed := time.Duration(sample) * sampleInterval
 		latency := own.timer.Latency()
 		better, bestLatency := fastest(others)
-		own.onlyNode.Store(better == nil && elapsed >= pace.Round)
+		own.onlyNode.Store(better == nil && elapsed >= degradation.Round)
 		stalled++
-		if better == nil || !pace.Stalled(latency, bestLatency, pace.StallThreshold) {
+		if better == nil || !degradation.Stalled(latency, bestLatency, degradation.StallThreshold) {
 			stalled = 0
 		}
 		if stalled >= stalledSamples {
 			s.proposeFailover(ctx, newNode(better.node.address), latency, failovers)
 		}
-		if elapsed%pace.Round != 0 {
+		if elapsed%degradation.Round != 0 {
 			continue
 		}
-		record.Add(better != nil && pace.Slow(latency, bestLatency))
+		record.Add(better != nil && degradation.Slow(latency, bestLatency))
 		switch {
 		case record.Degraded && better != nil && !s.isHeldDown(slowMoves):
 			s.agent.limitedLog.Warn("the path through this node is slow", "node", current.address, "takes", latency, "possible", bestLatency)
 			s.moveToFaster(current, others, latency, moves)
-		case record.IsClean() && own.serves.Load() && elapsed >= 2*pace.Round:
+		case record.IsClean() && own.serves.Load() && elapsed >= 2*degradation.Round:
 			return min(latency, bestLatency, stuckRequest/4)
 		}
 	}
@@ -154,7 +154,7 @@ func fastest(paths []*path) (best *path, latency time.Duration) {
 // moveToFaster proposes a move to the fastest node that is ready, among those whose paths are much faster than the
 // given latency.
 func (s *nodes) moveToFaster(current *node, paths []*path, latency time.Duration, moves chan<- *move) {
-	for p, bestLatency := fastest(paths); p != nil && pace.Slow(latency, bestLatency); p, bestLatency = fastest(paths) {
+	for p, bestLatency := fastest(paths); p != nil && degradation.Slow(latency, bestLatency); p, bestLatency = fastest(paths) {
 		next := newNode(p.node.address)
 		if s.openCandidate(current.used, next) && isReady(next.monitorConn) {
 			s.holdDown(slowMoves)
@@ -185,5 +185,5 @@ func (s *nodes) isSlowerPath(next, current *node) bool {
 		return false
 	}
 	latency := s.timePath(current.used, next, busyTimeout)
-	return pace.Slow(latency, 0) && pace.Slow(latency, s.timePath(current.used, current, busyTimeout))
+	return degradation.Slow(latency, 0) && degradation.Slow(latency, s.timePath(current.used, current, busyTimeout))
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"holdfast/cluster/internal/pace"
+	"holdfast/cluster/internal/degradation"
 )
 
 // monitorNode is the only place that decides to leave the node in use. It returns the reason for a failover if n
@@ -77,7 +77,7 @@ func (s *nodes) monitorNode(n *node) (next *node, m *move, why error) {
 			logins = s.startLogin(n.used, n, loginTimeout)
 		}
 		waits := n.longestWait()
-		if waits >= pace.SlowThreshold {
+		if waits >= degradation.SlowThreshold {
 			n.reportSlow(waits)
 		}
 		if waits > slowAnswer || n.monitorConn != nil && !n.hasLeader() {

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holdfast/cluster/internal/pace"
+	"holdfast/cluster/internal/degradation"
 	"holdfast/fsm"
 	"holdfast/internal/agentproto"
 	"holdfast/internal/ctxtime"
@@ -20,7 +20,7 @@ type path struct {
 	nodes    *nodes
 	node     *node // a private copy of the node, whose monitorConn carries the probes
 	inUse    *node // the node in use if the path leads through it, and otherwise nil
-	timer    pace.ProbeTimer
+	timer    degradation.ProbeTimer
 	serves   atomic.Bool // the last probe succeeded, at a node that knows a leader
 	declined atomic.Bool // the node refused the last login or probe, which says nothing about its latency
 	onlyNode atomic.Bool // no path through another node works: see agentproto.Probe
@@ -71,7 +71,7 @@ func (p *path) keepProbing(ctx context.Context) {
 		switch {
 		case p.declined.Load():
 			ctxtime.Sleep(ctx, declinedPause)
-		case latency == 0 || pace.Slow(latency, before):
+		case latency == 0 || degradation.Slow(latency, before):
 			ctxtime.Sleep(ctx, slowAnswer)
 		default:
 			ctxtime.Sleep(ctx, stuckRequest)
@@ -89,7 +89,7 @@ func (p *path) probe(ctx context.Context) {
 	if err == nil {
 		monitor := p.node.monitorConn
 		defer context.AfterFunc(ctx, monitor.Close)()
-		err = p.timer.Run(ctx, pace.Exchanges, pace.JumboBytes, p.exchange)
+		err = p.timer.Run(ctx, degradation.Exchanges, degradation.JumboBytes, p.exchange)
 	}
 	if err == nil && !p.node.hasLeader() {
 		_, err = p.nodes.agent.open(p.node.monitorConn)
@@ -106,7 +106,7 @@ func (p *path) probe(ctx context.Context) {
 // probeOnMonitorConn probes the node in use when that has reached maxclients, as happens when clients pile up at a
 // degraded node.
 func (p *path) probeOnMonitorConn(ctx context.Context) {
-	err := p.timer.Run(ctx, pace.Exchanges, pace.JumboBytes, func(padding int) error {
+	err := p.timer.Run(ctx, degradation.Exchanges, degradation.JumboBytes, func(padding int) error {
 		return p.inUse.askMonitor(ctx, agentproto.NameProbe, p.message(padding))
 	})
 	p.serves.Store(err == nil)

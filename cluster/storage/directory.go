@@ -9,7 +9,7 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 
-	"holdfast/cluster/internal/epoch"
+	"holdfast/cluster/internal/loghistory"
 )
 
 // Names of the files that hold small records. These records are not keys of the stable store, because the release of
@@ -93,7 +93,7 @@ type Superseded struct {
 
 	// Committed is the last entry that the superseded files had committed, and Witnessed the last that the refusing
 	// node had. The node may replace its files only under a leader that has both.
-	Committed, Witnessed epoch.Position `json:",omitzero"`
+	Committed, Witnessed loghistory.Position `json:",omitzero"`
 }
 
 // Supersede writes a Superseded record without committed positions to a member's data directory.

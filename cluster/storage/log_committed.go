@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"holdfast/cluster/internal/epoch"
+	"holdfast/cluster/internal/loghistory"
 )
 
 // ErrCommitted is wrapped by the error for a change that would make the node lose an entry that it knows to be
@@ -23,7 +23,7 @@ type committedLog struct {
 	snapshots raft.SnapshotStore
 
 	mu      sync.Mutex
-	history epoch.History
+	history loghistory.History
 	floor   uint64        // highest index known to be committed, even if Raft has forgotten it: see loadHistory and Installed
 	commit  func() uint64 // returns Raft's commit index; nil until TrackCommit is called
 
@@ -60,7 +60,7 @@ func (l *committedLog) StoreLogs(entries []*raft.Log) error {
 }
 
 // withEntry returns the history of a log after it has stored an entry, which may replace the entries from its index on.
-func withEntry(h epoch.History, entry *raft.Log) epoch.History {
+func withEntry(h loghistory.History, entry *raft.Log) loghistory.History {
 	if entry.Index <= h.Last {
 		h = h.EndAt(entry.Index - 1)
 	}
@@ -68,7 +68,7 @@ func withEntry(h epoch.History, entry *raft.Log) epoch.History {
 		h.Epochs = nil
 	}
 	if entry.Type == raft.LogNoop {
-		return h.Begin(epoch.Epoch{Term: entry.Term, First: entry.Index, Stamp: entry.AppendedAt.UnixNano()})
+		return h.Begin(loghistory.Epoch{Term: entry.Term, First: entry.Index, Stamp: entry.AppendedAt.UnixNano()})
 	}
 	h.Last = entry.Index
 	return h
@@ -123,12 +123,12 @@ func (s *Storage) TrackCommit(index func() uint64) {
 
 // History returns the history of the log, and the position of the last entry that is both known to be committed and on
 // disk.
-func (s *Storage) History() (epoch.History, epoch.Position) {
+func (s *Storage) History() (loghistory.History, loghistory.Position) {
 	l := s.committed
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p := l.history.At(min(l.committed(), s.Durable()))
-	if p.Epoch.Term == 0 && len(l.history.Epochs) < epoch.MaxEpochs {
+	if p.Epoch.Term == 0 && len(l.history.Epochs) < loghistory.MaxEpochs {
 		p.Epoch.Term = l.baseTerm
 	}
 	return l.history, p
@@ -137,7 +137,7 @@ func (s *Storage) History() (epoch.History, epoch.Position) {
 // CheckHistory returns an ErrCommitted if a leader's log history conflicts with this node's: it contradicts this node's
 // last committed entry, or has a different epoch for one of this node's terms. If there is no conflict, the node adopts
 // those of the leader's epochs that are older than its own history.
-func (s *Storage) CheckHistory(leader epoch.History) error {
+func (s *Storage) CheckHistory(leader loghistory.History) error {
 	own, committed := s.History()
 	if leader.Contradicts(committed) {
 		return fmt.Errorf("its log has another history at index %d: %w", committed.Index, ErrCommitted)
@@ -181,7 +181,7 @@ func (s *Storage) CheckSnapshot(index, term uint64) error {
 	// entry.
 	tooLow := index >= committed.Index && term < last
 	tooHigh := index <= committed.Index && term > last && last != 0
-	differs := index <= committed.Index && h.Contradicts(epoch.Position{Index: index, Epoch: epoch.Epoch{Term: term}})
+	differs := index <= committed.Index && h.Contradicts(loghistory.Position{Index: index, Epoch: loghistory.Epoch{Term: term}})
 	if tooLow || tooHigh || differs {
 		return fmt.Errorf("its snapshot ends with term %d at index %d: %w", term, index, ErrCommitted)
 	}
@@ -190,7 +190,7 @@ func (s *Storage) CheckSnapshot(index, term uint64) error {
 
 // Installed records that Raft has replaced the log by a leader's snapshot, which ends at the given index and term.
 // leader is that leader's log history, or the zero value if it sent none.
-func (s *Storage) Installed(index, term uint64, leader epoch.History) {
+func (s *Storage) Installed(index, term uint64, leader loghistory.History) {
 	s.committed.mu.Lock()
 	defer s.committed.mu.Unlock()
 	s.committed.history, s.committed.baseTerm = leader.EndAt(index), term

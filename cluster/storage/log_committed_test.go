@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"holdfast/cluster/internal/epoch"
+	"holdfast/cluster/internal/loghistory"
 	"holdfast/test/kit/need"
 )
 
@@ -20,7 +20,7 @@ type modelLog struct {
 	t      *testing.T
 	config Config
 
-	whole                   epoch.History
+	whole                   loghistory.History
 	term, commit            uint64
 	snapshot, saved, stored uint64 // stored is what the storage must know to be committed
 	complete, savedAll      bool   // the storage has had no reason to forget an epoch: now, and at the last record
@@ -46,7 +46,7 @@ func (m *modelLog) append(elected bool) {
 	if m.whole.Last++; elected || m.whole.Current().Term != m.term {
 		m.term++
 		entry.Term, entry.Type = m.term, raft.LogNoop
-		m.whole = m.whole.Begin(epoch.Epoch{Term: m.term, First: entry.Index, Stamp: entry.AppendedAt.UnixNano()})
+		m.whole = m.whole.Begin(loghistory.Epoch{Term: m.term, First: entry.Index, Stamp: entry.AppendedAt.UnixNano()})
 	}
 	m.must(m.Log.StoreLog(entry))
 }
@@ -140,7 +140,7 @@ func TestHistoryWithoutEpochs(t *testing.T) {
 	m.must(m.Close())
 	m.open(false)
 	m.commit = 50
-	other := m.whole.EndAt(19).Begin(epoch.Epoch{Term: 9, First: 20, Stamp: 7})
+	other := m.whole.EndAt(19).Begin(loghistory.Epoch{Term: 9, First: 20, Stamp: 7})
 	for _, err := range []error{m.CheckHistory(other), m.CheckSnapshot(45, 9)} {
 		if !errors.Is(err, ErrCommitted) {
 			t.Errorf("a leader of another history gets %v", err)
@@ -157,7 +157,7 @@ func TestInstallation(t *testing.T) {
 		m := newLongLog(t)
 		m.commit = 30
 		seen := m.whole.At(40)
-		m.whole = m.whole.EndAt(40).Begin(epoch.Epoch{Term: 2, First: 41, Stamp: 7}).EndAt(45)
+		m.whole = m.whole.EndAt(40).Begin(loghistory.Epoch{Term: 2, First: 41, Stamp: 7}).EndAt(45)
 		m.takeSnapshot(45)
 		if cleared {
 			m.must(m.Log.DeleteRange(1, 50))

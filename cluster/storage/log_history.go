@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"holdfast/cluster/internal/epoch"
+	"holdfast/cluster/internal/loghistory"
 )
 
 // SaveCommitted durably stores the log's history up to the last committed entry, if that entry has changed. The record
@@ -40,7 +40,7 @@ func (s *Storage) loadHistory(log *slog.Logger) error {
 	if last == 0 {
 		first, last = snapshot.Index+1, snapshot.Index
 	}
-	var h epoch.History
+	var h loghistory.History
 	err = readRecord(s.fs, filepath.Join(s.dir, committedFile), &h)
 	if isDamage(err) {
 		log.Warn("record of the committed entries ignored", "error", withoutAdvice(err))
@@ -65,7 +65,7 @@ func (s *Storage) loadHistory(log *slog.Logger) error {
 
 // scanEpochs extends a history up to the log's entry last. It finds the end of each term by binary search, since terms
 // never decrease, and so reads few entries.
-func scanEpochs(log raft.LogStore, h epoch.History, last uint64) (_ epoch.History, err error) {
+func scanEpochs(log raft.LogStore, h loghistory.History, last uint64) (_ loghistory.History, err error) {
 	read := func(index uint64) (entry raft.Log) {
 		err = errors.Join(err, log.GetLog(index, &entry))
 		return entry

@@ -9,8 +9,8 @@ import (
 
 	"holdfast/cluster"
 	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/proc"
-	"holdfast/cmd/node/internal/typed"
 	"holdfast/resp"
 )
 
@@ -165,7 +165,7 @@ func (s *settings) clusterConfig() (c cluster.Config, err error) {
 	if err != nil {
 		return c, err
 	}
-	c.Join, err = typed.Addresses(s.Join, busPort)
+	c.Join, err = flagvalue.Addresses(s.Join, busPort)
 	if err != nil {
 		return c, fmt.Errorf("join: %w", err)
 	}

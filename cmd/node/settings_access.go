@@ -12,7 +12,7 @@ import (
 
 	"holdfast/cmd/node/internal/certs"
 	"holdfast/cmd/node/internal/cli"
-	"holdfast/cmd/node/internal/typed"
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/resp"
 )
 
@@ -69,7 +69,7 @@ func warnOfPassword(log *slog.Logger, password, variable, mistaken string) {
 	if password == "" && os.Getenv(mistaken) != "" {
 		log.Warn("this command ignores a variable and has no password", "ignored", mistaken, "use", variable)
 	}
-	if typed.Clean(password) != password {
+	if flagvalue.Clean(password) != password {
 		log.Warn("the password has quotes or white space around it, which are part of it")
 	}
 }

@@ -24,8 +24,8 @@ var forbidden = []struct{ from, to, why string }{
 	{"holdfast/cluster/storage", "net", "what is on the disk does not depend on other nodes"},
 	{"holdfast/cluster/health", "holdfast net os github.com/hashicorp", "the judgement is a function of its facts"},
 	{"holdfast/cluster/internal/member", "net github.com/hashicorp holdfast/cluster/storage", "decisions are functions of their facts"},
-	{"holdfast/cluster/internal/epoch", "net github.com/hashicorp holdfast/cluster/storage", "decisions are functions of their facts"},
-	{"holdfast/cluster/internal/pace", "holdfast net github.com/hashicorp", "nodes and agents share the judgement, and it knows no causes"},
+	{"holdfast/cluster/internal/loghistory", "net github.com/hashicorp holdfast/cluster/storage", "decisions are functions of their facts"},
+	{"holdfast/cluster/internal/degradation", "holdfast net github.com/hashicorp", "nodes and agents share the judgement, and it knows no causes"},
 	{"holdfast/cluster/internal/bus", "github.com/hashicorp holdfast/cluster/storage", "the bus knows no feature: parts register their messages"},
 	{"holdfast/cluster/agent", "holdfast/cluster/storage", "an agent stores nothing"},
 	{"holdfast/cluster/outbox", "holdfast/cluster/storage", "agents have an outbox, but no log"},
@@ -38,12 +38,12 @@ var forbidden = []struct{ from, to, why string }{
 // parts are the packages below partsDir, a layer on each line, from the lowest to the highest. A part may import only those before
 // it, so it can be read without those behind it. docs/internals/architecture.md draws the same layers.
 var parts = strings.Fields(`
-	base priority epoch flow pace
+	base priority loghistory idletimeout degradation
 	bus rpc member datadir
-	consensus route replica version fork standing events trial clock
+	consensus route replica version forkguard peerstatus events probe clock
 	snapshot offer transport
 	propose readindex read write agents blocking broadcast
-	maxmemory leadership repair gate formation checkup membership
+	maxmemory leadership repair peerfilter bootstrap healthcheck membership
 	apply
 	parttest`)
 

@@ -36,8 +36,8 @@ var accessMutations = []mutation{
 		pkg: "cluster/health", test: "TestRefusalsAreFewAndLast",
 	}, {
 		name: "answer wrong passwords at once",
-		file: "resp/internal/guess/throttle.go", old: "time.Now())-time.Since(begun))", new: "begun)-time.Hour)",
-		pkg: "resp/internal/guess", test: "TestWrongPasswordsAreSlow",
+		file: "resp/internal/loginthrottle/throttle.go", old: "time.Now())-time.Since(begun))", new: "begun)-time.Hour)",
+		pkg: "resp/internal/loginthrottle", test: "TestWrongPasswordsAreSlow",
 	}, {
 		name: "believe old users after a start",
 		file: "resp/conn_login.go", old: "l.provisional = !l.accounts.current.Load()", new: "l.provisional = false",

@@ -136,7 +136,7 @@ var durabilityMutations = []mutation{
 		pkg: "test/sim", test: "TestOldCopy",
 	}, {
 		name: "found a cluster beside one that hangs",
-		file: "cluster/internal/formation/discovery.go", old: "if !force && ", new: "if false && ",
+		file: "cluster/internal/bootstrap/discovery.go", old: "if !force && ", new: "if false && ",
 		pkg: "test/sim", test: "TestNoClusterWhileAnAddressHangs",
 	}, {
 		name: "recover beside a living majority",
@@ -148,7 +148,7 @@ var durabilityMutations = []mutation{
 		pkg: "cluster/storage", test: "TestCommittedEntriesStay",
 	}, {
 		name: "follow a leader of another history",
-		file: "cluster/internal/fork/guard.go", old: "case conflict == nil:", new: "case true:",
+		file: "cluster/internal/forkguard/guard.go", old: "case conflict == nil:", new: "case true:",
 		more: []edit{unguardedLog},
 		pkg:  "test/sim", test: "TestUnrecognisedCopies",
 	}, {

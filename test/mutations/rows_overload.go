@@ -28,8 +28,8 @@ var overloadMutations = []mutation{
 		pkg: "resp", test: "TestDeferredWritesCostMore",
 	}, {
 		name: "overload: serve waiters in their order of arrival",
-		file: "resp/internal/fair/budget.go", old: "b.clock + w.charge", new: "b.clock",
-		pkg: "resp/internal/fair", test: "TestWaitFollowsCost",
+		file: "resp/internal/fairqueue/budget.go", old: "b.clock + w.charge", new: "b.clock",
+		pkg: "resp/internal/fairqueue", test: "TestWaitFollowsCost",
 	}, {
 		name: "overload: read all large commands at once",
 		file: "resp/conn_input.go", old: "in.largeInput.grow(max(size, in.expected()))", new: "",

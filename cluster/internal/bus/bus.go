@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"holdfast/cluster/internal/base"
-	"holdfast/cluster/internal/flow"
+	"holdfast/cluster/internal/idletimeout"
 	"holdfast/cluster/peertls"
 )
 
@@ -157,7 +157,7 @@ func (b *Bus) accept(raw net.Conn, greeted func()) error {
 
 // greet performs the TLS handshake on an accepted connection, and reads its kind and the dialling node's hello.
 func (b *Bus) greet(raw net.Conn) (conn *Conn, kind byte, theirs Hello, err error) {
-	flow.SetDeliveryTimeout(raw, b.DeliveryTimeout())
+	idletimeout.SetDeliveryTimeout(raw, b.DeliveryTimeout())
 	raw.SetDeadline(time.Now().Add(b.Scaled(HelloTimeout)))
 	conn, err = b.secure(raw, true)
 	insecure := err != nil

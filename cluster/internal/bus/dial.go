@@ -5,7 +5,7 @@ import (
 	"net"
 	"time"
 
-	"holdfast/cluster/internal/flow"
+	"holdfast/cluster/internal/idletimeout"
 	"holdfast/cluster/peertls"
 )
 
@@ -81,7 +81,7 @@ func (b *Bus) connect(address string, timeout time.Duration, greet func(net.Conn
 	if err != nil {
 		return nil, err
 	}
-	flow.SetDeliveryTimeout(raw, b.DeliveryTimeout())
+	idletimeout.SetDeliveryTimeout(raw, b.DeliveryTimeout())
 	b.Address.noteLocalAddress(raw) // must precede the hello, which may advertise this address
 	raw.SetDeadline(time.Now().Add(max(timeout, 100*time.Millisecond)))
 	conn, err := b.secure(raw, false)

@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"holdfast/cluster/internal/epoch"
+	"holdfast/cluster/internal/loghistory"
 	"holdfast/cluster/peertls"
 	"holdfast/cluster/status"
 	"holdfast/fsm"
@@ -57,8 +57,8 @@ type Hello struct {
 
 	// The next three fields are zero in the hello of a release before cluster version 4.
 	AdmittedAt uint64 // the leader's last index before the sender's directory was admitted; 0 if unknown
-	History    string // encoded history.History of the sender's log: see LogHistory
-	Committed  epoch.Position
+	History    string // encoded loghistory.History of the sender's log: see LogHistory
+	Committed  loghistory.Position
 
 	// Seed and Ports are zero in the hello of release 0.2.0 and earlier.
 	Seed  string // the sender's encoded cluster.Config.SeedSettings: see EncodeSeed
@@ -73,9 +73,9 @@ type Memory struct {
 }
 
 // LogHistory decodes the history of the sender's log. It returns nil if the sender has sent none.
-func (h Hello) LogHistory() *epoch.History {
+func (h Hello) LogHistory() *loghistory.History {
 	d := wire.Decoder{Buf: []byte(h.History)}
-	history := epoch.Decode(&d)
+	history := loghistory.Decode(&d)
 	if d.Err != nil {
 		return nil
 	}
@@ -109,7 +109,7 @@ func (h Hello) SeedSettings() map[string]string {
 }
 
 // Lacks reports whether the sender's log is known not to contain the entry at position p.
-func (h Hello) Lacks(p epoch.Position) bool {
+func (h Hello) Lacks(p loghistory.Position) bool {
 	if history := h.LogHistory(); history != nil {
 		return history.Lacks(p)
 	}
@@ -179,7 +179,7 @@ func DecodeHello(b []byte) (Hello, error) {
 		h.ClientTLS = d.String()
 	}
 	if d.Left() > 0 {
-		h.AdmittedAt, h.History, h.Committed = d.Uint(), d.String(), epoch.DecodePosition(&d)
+		h.AdmittedAt, h.History, h.Committed = d.Uint(), d.String(), loghistory.DecodePosition(&d)
 	}
 	if d.Left() > 0 {
 		h.Seed = d.String()

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"holdfast/cluster/internal/flow"
+	"holdfast/cluster/internal/idletimeout"
 	"holdfast/cluster/socket"
 )
 
@@ -17,7 +17,7 @@ import (
 // TLS is layered on top of queuedConn, not below it, because a TLS connection is unusable after a write has timed out.
 type queuedConn struct {
 	net.Conn
-	watched flow.Conn // the same connection with an idle timeout, for reads and blocking writes: see Conn.SetIdleTimeout
+	watched idletimeout.Conn // the same connection with an idle timeout, for reads and blocking writes: see Conn.SetIdleTimeout
 
 	mu      sync.Mutex
 	direct  bool // true until start is called; Write then blocks instead of queueing
@@ -34,7 +34,7 @@ const (
 )
 
 func newQueuedConn(conn net.Conn) *queuedConn {
-	return &queuedConn{Conn: conn, watched: flow.Conn{Conn: conn}, direct: true}
+	return &queuedConn{Conn: conn, watched: idletimeout.Conn{Conn: conn}, direct: true}
 }
 
 func (c *queuedConn) Read(b []byte) (int, error) { return c.watched.Read(b) }
@@ -87,7 +87,7 @@ func (c *queuedConn) send(b []byte) {
 }
 
 func (c *queuedConn) flush() {
-	out := flow.Conn{Conn: c.Conn}
+	out := idletimeout.Conn{Conn: c.Conn}
 	out.SetIdleTimeout(WriteTimeout)
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 
 	"holdfast/cluster/internal/base"
 	"holdfast/cluster/internal/datadir"
-	"holdfast/cluster/internal/epoch"
+	"holdfast/cluster/internal/loghistory"
 	"holdfast/fsm/wire"
 )
 
@@ -49,9 +49,9 @@ func (g *Group) CommitIndex() uint64 {
 	return 0
 }
 
-// LogHistory returns the history that identifies this node's log (see package history), and the last position that the
+// LogHistory returns the history that identifies this node's log (see package loghistory), and the last position that the
 // node knows to be committed.
-func (g *Group) LogHistory() (epoch.History, epoch.Position) {
+func (g *Group) LogHistory() (loghistory.History, loghistory.Position) {
 	if g.Raft() == nil {
 		return g.Dir.AtStart.History, g.Dir.AtStart.Committed
 	}

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
-	"holdfast/cluster/internal/epoch"
+	"holdfast/cluster/internal/loghistory"
 	"holdfast/cluster/storage"
 	"holdfast/fsm"
 )
@@ -35,8 +35,8 @@ type Dir struct {
 // Position says how far a node's log has come: its term, last index, history and last committed entry.
 type Position struct {
 	Term, LastIndex uint64
-	History         epoch.History
-	Committed       epoch.Position
+	History         loghistory.History
+	Committed       loghistory.Position
 }
 
 // Lock locks a data directory and reads its identity. nodeID is the node id that the directory must have, or "" to

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/peerstatus"
 	"holdfast/cluster/internal/rpc"
-	"holdfast/cluster/internal/standing"
 	"holdfast/cluster/status"
 	"holdfast/cluster/timeline"
 	"holdfast/fsm/wire"
@@ -115,14 +115,14 @@ func (el *elector) provenDead(process bus.Hello, address string) bool {
 // finalLog returns the state of this node's log once the dead process with the given boot id can add nothing to it. It
 // waits up to an election timeout for Raft to drain that process's connections, because an entry may still be in flight
 // from a connection into the log.
-func (el *elector) finalLog(boot uint64) (standing.LogState, error) {
+func (el *elector) finalLog(boot uint64) (peerstatus.LogState, error) {
 	timeout := time.NewTimer(el.ElectionTimeout)
 	defer timeout.Stop()
 	select {
 	case <-el.Transport.Drained(boot):
 		return el.PeerStatus.Own()
 	case <-timeout.C:
-		return standing.LogState{}, errors.New("the leader's connection is still open")
+		return peerstatus.LogState{}, errors.New("the leader's connection is still open")
 	}
 }
 
@@ -131,7 +131,7 @@ func (el *elector) finalLog(boot uint64) (standing.LogState, error) {
 // because a firewall may be refusing only that voter's connections.
 func (el *elector) handleFinalLog(fields *wire.Decoder) bus.RespondFunc {
 	boot := fields.Uint()
-	return standing.Response(func() (standing.LogState, error) {
+	return peerstatus.Response(func() (peerstatus.LogState, error) {
 		leader, _ := el.Leader.Current()
 		if process := el.Peers.Verified(leader); process != nil && process.Boot == boot {
 			go el.disconnectIfDead(process.Hello, process.Address())

@@ -9,9 +9,9 @@ import (
 
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/consensus"
-	"holdfast/cluster/internal/pace"
+	"holdfast/cluster/internal/degradation"
+	"holdfast/cluster/internal/probe"
 	"holdfast/cluster/internal/rpc"
-	"holdfast/cluster/internal/trial"
 	"holdfast/cluster/status"
 	"holdfast/fsm/wire"
 )
@@ -29,8 +29,8 @@ const (
 // leader transfers leadership. Raft completes a transfer only if the successor receives the whole log within an
 // election timeout, so a leader that is very slow or stalled, or whose transfer has already failed, resigns instead.
 // Nothing happens during the backoff from earlier handovers. Package degradation describes the whole mechanism.
-func (m *monitor) handOverIfDegraded(r consensus.Raft, table pace.Table, reports map[string]trial.Report) error {
-	slowdown, stalled, slow := m.rounds.detector.Of(m.NodeID, m.Scaled(pace.StallThreshold))
+func (m *monitor) handOverIfDegraded(r consensus.Raft, table degradation.Table, reports map[string]probe.Report) error {
+	slowdown, stalled, slow := m.rounds.detector.Of(m.NodeID, m.Scaled(degradation.StallThreshold))
 	write, _ := m.Dir.Health.Stalled()
 	links := linksOf(reports)
 	switch {
@@ -118,7 +118,7 @@ func backoffUntil(events []status.Event, first time.Duration, now time.Time) tim
 }
 
 // linksOf returns the side links on which the other voters' reports arrived, omitting voters whose disks have stalled.
-func linksOf(reports map[string]trial.Report) (links []*bus.Link) {
+func linksOf(reports map[string]probe.Report) (links []*bus.Link) {
 	for _, report := range reports {
 		if report.Link != nil && !report.Stalled {
 			links = append(links, report.Link)

@@ -5,22 +5,22 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/cluster/internal/pace"
+	"holdfast/cluster/internal/degradation"
+	"holdfast/cluster/internal/probe"
 	"holdfast/cluster/internal/rpc"
-	"holdfast/cluster/internal/trial"
 	"holdfast/cluster/status"
 )
 
-func reportOf(disk time.Duration, links map[string]time.Duration) trial.Report {
-	return trial.Report{DiskReport: rpc.DiskReport{TypicalWrite: disk}, Row: pace.Row{Disk: disk, Links: links}}
+func reportOf(disk time.Duration, links map[string]time.Duration) probe.Report {
+	return probe.Report{DiskReport: rpc.DiskReport{TypicalWrite: disk}, Row: degradation.Row{Disk: disk, Links: links}}
 }
 
 // exchangesIn returns how many exchanges a minute of rounds orders.
-func exchangesIn(s *rounds, reports map[string]trial.Report, entriesPerRound uint64) (exchanges int) {
-	for round := range uint64(time.Minute / pace.Round) {
+func exchangesIn(s *rounds, reports map[string]probe.Report, entriesPerRound uint64) (exchanges int) {
+	for round := range uint64(time.Minute / degradation.Round) {
 		exchanges += s.next(round*entriesPerRound, round*entriesPerRound).Exchanges
-		s.add(reports, 1, pace.Load{})
-		time.Sleep(pace.Round)
+		s.add(reports, 1, degradation.Load{})
+		time.Sleep(degradation.Round)
 	}
 	return exchanges
 }
@@ -32,8 +32,8 @@ func TestRoundsBesideEarlierRelease(t *testing.T) {
 		for disk, want := range map[time.Duration]bool{time.Millisecond: false, 50 * time.Millisecond: true} {
 			s := newRounds(term, nil)
 			old := reportOf(time.Millisecond, nil)
-			exchanges := exchangesIn(s, map[string]trial.Report{"n1": reportOf(disk, far), "n2": old, "n3": old}, 10)
-			if _, _, slow := s.detector.Of("n1", pace.StallThreshold); slow != want || exchanges > 0 {
+			exchanges := exchangesIn(s, map[string]probe.Report{"n1": reportOf(disk, far), "n2": old, "n3": old}, 10)
+			if _, _, slow := s.detector.Of("n1", degradation.StallThreshold); slow != want || exchanges > 0 {
 				t.Errorf("with a disk of %v the leader is slow: %v, after %d exchanges", disk, slow, exchanges)
 			}
 		}
@@ -44,7 +44,7 @@ func TestProbesAreRare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sound := reportOf(time.Millisecond, map[string]time.Duration{})
 		sound.Late = []string{"n3"} // which is down
-		reports := map[string]trial.Report{"n1": sound, "n2": sound}
+		reports := map[string]probe.Report{"n1": sound, "n2": sound}
 		idle, busy := exchangesIn(newRounds(term, nil), reports, 0), exchangesIn(newRounds(term, nil), reports, 10)
 		if idle != 15 || busy > 120 || busy < 100 {
 			t.Errorf("%d exchanges in an idle minute, and %d in a busy one", idle, busy)

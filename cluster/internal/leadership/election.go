@@ -11,8 +11,8 @@ import (
 
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/peerstatus"
 	"holdfast/cluster/internal/rpc"
-	"holdfast/cluster/internal/standing"
 	"holdfast/fsm/wire"
 )
 
@@ -65,7 +65,7 @@ type logQuery struct {
 // replaceLeader has the voter with the best log campaign in place of the leader of the given term. mine is this node's
 // log state, and question collects those of the other voters. It returns an error if no majority answers, or if an
 // election is already in progress.
-func (el *elector) replaceLeader(leader string, term uint64, mine standing.LogState, question logQuery) error {
+func (el *elector) replaceLeader(leader string, term uint64, mine peerstatus.LogState, question logQuery) error {
 	best, err := el.bestLog(leader, term, mine, question)
 	if err != nil {
 		return err
@@ -87,7 +87,7 @@ func (el *elector) replaceLeader(leader string, term uint64, mine standing.LogSt
 // gone is the lost leader, which is not asked. Node ids break ties, so that all voters choose the same candidate.
 // Nobody wins without a majority, so bestLog waits for a majority's log states. It returns an error if they do not
 // arrive, or if another voter is already a candidate, the leader, or in a later term.
-func (el *elector) bestLog(gone string, term uint64, mine standing.LogState, question logQuery) (*bus.Link, error) {
+func (el *elector) bestLog(gone string, term uint64, mine peerstatus.LogState, question logQuery) (*bus.Link, error) {
 	others, need := el.Group.OtherVoters()
 	ctx, cancel := context.WithTimeout(el.Ctx, question.timeout)
 	defer cancel()
@@ -96,7 +96,7 @@ func (el *elector) bestLog(gone string, term uint64, mine standing.LogState, que
 	bestState, bestID := mine, el.NodeID
 	got := 0
 	for l, answer := range bus.CallAll(ctx, links, question.kind, question.payload) {
-		state, err := standing.Decode(answer)
+		state, err := peerstatus.Decode(answer)
 		if err != nil {
 			continue
 		}
@@ -165,7 +165,7 @@ func (el *elector) passCandidacy(r consensus.Raft, failed consensus.Leadership) 
 	for el.Leader.WaitChange(ctx, nil, lateLogsTimeout) == nil && r.State() == raft.Candidate && r.CurrentTerm() <= failed.Term {
 		mine, _ := el.PeerStatus.Own()
 		for l, answer := range bus.CallAll(ctx, el.Peers.Links(others), rpc.LogState, nil) {
-			state, err := standing.Decode(answer)
+			state, err := peerstatus.Decode(answer)
 			if err == nil && state.Term == failed.Term && !state.Unfit && mine.Before(state) && r.State() == raft.Candidate {
 				l.Send(rpc.Campaign, failed.Encode(), func([]byte, error) {})
 				return

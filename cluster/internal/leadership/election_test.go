@@ -11,8 +11,8 @@ import (
 
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/parttest"
+	"holdfast/cluster/internal/peerstatus"
 	"holdfast/cluster/internal/rpc"
-	"holdfast/cluster/internal/standing"
 	"holdfast/fsm/wire"
 )
 
@@ -51,8 +51,8 @@ func newWatcher(rig *parttest.Rig) (*Watcher, *standIn) {
 }
 
 // logOf returns the state of a follower's log. That of n1 has one entry.
-func logOf(entries uint64) standing.LogState {
-	return standing.LogState{Term: term, LastTerm: term, LastIndex: entries, Applied: entries}
+func logOf(entries uint64) peerstatus.LogState {
+	return peerstatus.LogState{Term: term, LastTerm: term, LastIndex: entries, Applied: entries}
 }
 
 // Raft obeys TimeoutNow in any state, so the elector has to know when an election makes no sense.
@@ -93,9 +93,9 @@ func TestWhoReplacesCrashedLeader(t *testing.T) {
 	}{
 		"equal logs go by id":                 {logOf(1).Encode(), 1, 0},
 		"the longer log":                      {logOf(2).Encode(), 0, 1},
-		"not an unfit node":                   {standing.LogState{Term: term, LastTerm: term, LastIndex: 2, Unfit: true}.Encode(), 1, 0},
-		"nobody beside a candidate or leader": {standing.LogState{Term: term, Campaigning: true}.Encode(), 0, 0},
-		"nobody after the term":               {standing.LogState{Term: term + 1}.Encode(), 0, 0},
+		"not an unfit node":                   {peerstatus.LogState{Term: term, LastTerm: term, LastIndex: 2, Unfit: true}.Encode(), 1, 0},
+		"nobody beside a candidate or leader": {peerstatus.LogState{Term: term, Campaigning: true}.Encode(), 0, 0},
+		"nobody after the term":               {peerstatus.LogState{Term: term + 1}.Encode(), 0, 0},
 		"nobody without a majority":           {nil, 0, 0},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 	"holdfast/cluster/internal/base"
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/consensus"
-	"holdfast/cluster/internal/pace"
+	"holdfast/cluster/internal/degradation"
+	"holdfast/cluster/internal/probe"
 	"holdfast/cluster/internal/rpc"
-	"holdfast/cluster/internal/trial"
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/tick"
 	"holdfast/fsm/wire"
@@ -46,7 +46,7 @@ const (
 func (m *monitor) watch(r consensus.Raft) {
 	m.Dir.Storage.CheckRoom()
 	go m.watchPresence()
-	period := pace.Round / diskChecks
+	period := degradation.Round / diskChecks
 	wasFit := true
 	var asked time.Time // when the last round began
 	for {
@@ -76,7 +76,7 @@ func (m *monitor) watch(r consensus.Raft) {
 			m.Proposer.RefuseWaiting()
 		}
 		wanted := leads || unfit != nil || m.Dir.Storage.HadNoRoom()
-		due := time.Since(asked) >= pace.Round-period/2
+		due := time.Since(asked) >= degradation.Round-period/2
 		if !wanted {
 			asked = time.Now() // delays a new leader's first round: it has more urgent work than opening side links
 		} else if due && !m.asking.Load() {
@@ -108,7 +108,7 @@ func (m *monitor) watchPresence() {
 func (m *monitor) round(r consensus.Raft) {
 	m.Dir.Storage.RecheckRoom()
 	others, need := m.Group.OtherVoters()
-	var plan trial.Plan
+	var plan probe.Plan
 	if term := r.CurrentTerm(); r.State() == raft.Leader {
 		if m.rounds == nil || m.rounds.term != term {
 			m.rounds = newRounds(term, m.Probes.Suspects())
@@ -126,7 +126,7 @@ func (m *monitor) round(r consensus.Raft) {
 		return
 	}
 	m.updateQuorumWrite(need, reports)
-	load := pace.Load{Leader: m.NodeID, Proposed: m.Proposer.TakeProposedBytes()}
+	load := degradation.Load{Leader: m.NodeID, Proposed: m.Proposer.TakeProposedBytes()}
 	if m.ProcessorUse != nil {
 		load.Processors = m.ProcessorUse()
 	}
@@ -154,7 +154,7 @@ func (m *monitor) round(r consensus.Raft) {
 // lackOfRoom returns the error with which to refuse writes if the reports show that full or missing disks leave no
 // majority that can store them, and otherwise nil. need is the number of other voters that form a majority with the
 // leader.
-func lackOfRoom(need int, reports map[string]trial.Report) (refusal error) {
+func lackOfRoom(need int, reports map[string]probe.Report) (refusal error) {
 	room := 0
 	for _, report := range reports {
 		switch {
@@ -196,7 +196,7 @@ func (m *monitor) handOverForFullDisk(others []string, need int) error {
 
 // updateQuorumWrite tells route.Distance how long a log write takes on the slowest disk of the fastest quorum, if
 // enough voters have reported their disks. need is the number of other voters that form a majority with the leader.
-func (m *monitor) updateQuorumWrite(need int, reports map[string]trial.Report) {
+func (m *monitor) updateQuorumWrite(need int, reports map[string]probe.Report) {
 	var known []time.Duration
 	for id, report := range reports {
 		if id != m.NodeID && report.TypicalWrite > 0 {

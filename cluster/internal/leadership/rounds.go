@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"holdfast/cluster/internal/pace"
-	"holdfast/cluster/internal/trial"
+	"holdfast/cluster/internal/degradation"
+	"holdfast/cluster/internal/probe"
 )
 
 // rounds is a leader's probing state for one term. It decides when the voters run probes and with how much padding, and
@@ -15,7 +15,7 @@ import (
 type rounds struct {
 	term          uint64
 	latest        map[string]datedReport // most recent report of each voter, by node id
-	detector      *pace.Detector
+	detector      *degradation.Detector
 	triedTransfer bool // handOverIfDegraded has tried a leadership transfer in this term, so it resigns next time
 
 	probed    time.Time // when probes were last requested
@@ -28,7 +28,7 @@ type rounds struct {
 }
 
 type datedReport struct {
-	trial.Report
+	probe.Report
 	at time.Time
 }
 
@@ -38,25 +38,25 @@ const (
 	idleProbeInterval = 4 * time.Second
 )
 
-func newRounds(term uint64, known []pace.Suspect) *rounds {
-	return &rounds{term: term, latest: map[string]datedReport{}, detector: pace.NewDetector(known)}
+func newRounds(term uint64, known []degradation.Suspect) *rounds {
+	return &rounds{term: term, latest: map[string]datedReport{}, detector: degradation.NewDetector(known)}
 }
 
 // next returns the plan for the coming round, given the leader's last and committed log indexes. It requests probes in
 // every round while something is suspicious: an entry has stayed uncommitted for a round, a link is late, or a verdict
 // may be about to change.
-func (s *rounds) next(lastIndex, commitIndex uint64) trial.Plan {
+func (s *rounds) next(lastIndex, commitIndex uint64) probe.Plan {
 	suspicious := commitIndex < s.lastIndex || s.linkLate || !s.detector.IsSettled()
 	if lastIndex > s.lastIndex {
 		s.wrote++
 	}
 	s.lastIndex = lastIndex
-	plan := trial.Plan{Term: s.term, Padding: s.padding, Suspects: s.detector.Suspects()}
+	plan := probe.Plan{Term: s.term, Padding: s.padding, Suspects: s.detector.Suspects()}
 	switch since := time.Since(s.probed); {
 	case !s.allProbe:
 		return plan
 	case suspicious, s.wrote > 1 && since >= busyProbeInterval, !s.detector.IsCalm() && since >= idleProbeInterval:
-		plan.Exchanges = pace.Exchanges
+		plan.Exchanges = degradation.Exchanges
 	case since >= idleProbeInterval:
 		plan.Exchanges = 1
 	default:
@@ -65,7 +65,7 @@ func (s *rounds) next(lastIndex, commitIndex uint64) trial.Plan {
 	if !suspicious && s.detector.IsCalm() { // under suspicion the padding stays, because it may be what a link drops
 		s.padding = 0
 	}
-	s.padding = min(max(s.padding, s.longest), pace.MaxPadding)
+	s.padding = min(max(s.padding, s.longest), degradation.MaxPadding)
 	s.probed, s.longest, s.wrote = time.Now(), 0, 0
 	plan.Padding = s.padding
 	return plan
@@ -74,7 +74,7 @@ func (s *rounds) next(lastIndex, commitIndex uint64) trial.Plan {
 // add passes the reports of a round to the detector, and returns the table that it has built from each voter's latest
 // report. While any voter runs an earlier release, only the disks are compared, and only by TypicalWrite, which that
 // release reports too.
-func (s *rounds) add(reports map[string]trial.Report, need int, load pace.Load) pace.Table {
+func (s *rounds) add(reports map[string]probe.Report, need int, load degradation.Load) degradation.Table {
 	s.linkLate, s.allProbe = false, true
 	for id, report := range reports {
 		s.latest[id] = datedReport{report, time.Now()}
@@ -85,14 +85,14 @@ func (s *rounds) add(reports map[string]trial.Report, need int, load pace.Load) 
 	for _, report := range s.latest {
 		s.allProbe = s.allProbe && report.Links != nil
 	}
-	table := pace.Table{Rows: map[string]pace.Row{}, Need: need}
+	table := degradation.Table{Rows: map[string]degradation.Row{}, Need: need}
 	for id, report := range s.latest {
 		switch {
 		case report.Full: // a voter with a full disk acknowledges nothing, so it gets no row
 		case s.allProbe:
 			table.Rows[id] = report.Row
 		case report.TypicalWrite > 0:
-			table.Rows[id] = pace.Row{Disk: report.TypicalWrite}
+			table.Rows[id] = degradation.Row{Disk: report.TypicalWrite}
 		}
 	}
 	s.detector.Add(table, load, time.Now())

@@ -9,8 +9,8 @@ import (
 
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/peerstatus"
 	"holdfast/cluster/internal/rpc"
-	"holdfast/cluster/internal/standing"
 	"holdfast/cluster/status"
 	"holdfast/cluster/tick"
 	"holdfast/cluster/timeline"
@@ -176,7 +176,7 @@ func (el *elector) forgetLeader(leader string) {
 
 func (el *elector) handleSilent(fields *wire.Decoder) bus.RespondFunc {
 	leader, term := fields.String(), fields.Uint()
-	return standing.Response(func() (standing.LogState, error) { return el.silentLog(leader, term) })
+	return peerstatus.Response(func() (peerstatus.LogState, error) { return el.silentLog(leader, term) })
 }
 
 var errNotSilent = errors.New("the leader of the term is not silent")
@@ -184,7 +184,7 @@ var errNotSilent = errors.New("the leader of the term is not silent")
 // silentLog returns the state of this node's log if this node does not hear the given leader either, and otherwise
 // errNotSilent. The leader "" counts as silent if this node has heard no leader since it started. A node that is
 // campaigning, leading or in a later term always returns its state.
-func (el *elector) silentLog(leader string, term uint64) (standing.LogState, error) {
+func (el *elector) silentLog(leader string, term uint64) (peerstatus.LogState, error) {
 	state, err := el.PeerStatus.Own()
 	if err != nil || state.Term > term || state.Campaigning {
 		return state, err // this state tells the asker's bestLog that no further election is needed

@@ -8,8 +8,8 @@ import (
 	"holdfast/cluster/internal/base"
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/peerstatus"
 	"holdfast/cluster/internal/rpc"
-	"holdfast/cluster/internal/standing"
 	"holdfast/fsm/wire"
 )
 
@@ -34,10 +34,10 @@ func (m *monitor) handOverForStalledDisk(r consensus.Raft, voters []*bus.Link, n
 func (m *monitor) bestCandidate(links []*bus.Link, need int) (best *bus.Link) {
 	ctx, cancel := context.WithTimeout(m.Ctx, m.ElectionTimeout)
 	defer cancel()
-	var bestState standing.LogState
+	var bestState peerstatus.LogState
 	fit := 0
 	for l, answer := range bus.CallAll(ctx, links, rpc.LogAfterProbe, nil) {
-		state, err := standing.Decode(answer)
+		state, err := peerstatus.Decode(answer)
 		if err != nil || state.Unfit || state.Term != m.rounds.term {
 			continue
 		}
@@ -53,12 +53,12 @@ func (m *monitor) bestCandidate(links []*bus.Link, need int) (best *bus.Link) {
 }
 
 func (m *monitor) handleLogAfterProbe(*wire.Decoder) bus.RespondFunc {
-	return standing.Response(func() (standing.LogState, error) {
+	return peerstatus.Response(func() (peerstatus.LogState, error) {
 		if m.Group.Raft() == nil {
-			return standing.LogState{}, base.ErrNotLeader
+			return peerstatus.LogState{}, base.ErrNotLeader
 		}
 		if err := m.Dir.Storage.Probe(); err != nil {
-			return standing.LogState{}, err
+			return peerstatus.LogState{}, err
 		}
 		return m.PeerStatus.Own()
 	})

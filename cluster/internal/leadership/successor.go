@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"holdfast/cluster/internal/bus"
-	"holdfast/cluster/internal/pace"
+	"holdfast/cluster/internal/degradation"
+	"holdfast/cluster/internal/peerstatus"
 	"holdfast/cluster/internal/rpc"
-	"holdfast/cluster/internal/standing"
 )
 
 // The choice of the next leader depends on how leadership changes:
@@ -26,13 +26,13 @@ const successorTimeout = 100 * time.Millisecond
 func (t *Transfer) successor(ids []string) string {
 	ctx, cancel := context.WithTimeout(t.Ctx, t.ElectionTimeout)
 	defer cancel()
-	var best standing.LogState
+	var best peerstatus.LogState
 	var bestID string
 	var bestStays bool
 	for l, answer := range bus.CallAll(ctx, t.Peers.Links(ids), rpc.LogState, nil) {
 		id := l.Peer.NodeID
 		stays := t.wouldStay(id)
-		state, err := standing.Decode(answer)
+		state, err := peerstatus.Decode(answer)
 		switch {
 		case err != nil || state.Unfit:
 			continue
@@ -54,7 +54,7 @@ func (t *Transfer) successor(ids []string) string {
 // wouldStay reports whether a voter would keep leadership if it got it: its clock is known to be correct, and it is not
 // degraded.
 func (t *Transfer) wouldStay(id string) bool {
-	return t.Clocks.IsRight(id) && !t.Probes.IsDegraded(pace.Subject{Node: id})
+	return t.Clocks.IsRight(id) && !t.Probes.IsDegraded(degradation.Subject{Node: id})
 }
 
 // lastingSuccessor chooses a successor like Transfer.successor. But a node that a scale-down can remove

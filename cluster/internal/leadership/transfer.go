@@ -11,9 +11,9 @@ import (
 	"holdfast/cluster/internal/base"
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/peerstatus"
 	"holdfast/cluster/internal/route"
 	"holdfast/cluster/internal/rpc"
-	"holdfast/cluster/internal/standing"
 	"holdfast/cluster/outbox"
 	"holdfast/fsm/wire"
 	"holdfast/internal/ctxtime"
@@ -227,7 +227,7 @@ func (t *Transfer) keepsUp(r consensus.Raft, id string) bool {
 	for {
 		_, changed := t.Leader.Current()
 		if l := t.Peers.Link(id); l != nil {
-			state, err := standing.Ask(l, t.ElectionTimeout)
+			state, err := peerstatus.Ask(l, t.ElectionTimeout)
 			if err == nil && state.LastTerm == term && state.LastIndex >= last {
 				return true
 			}

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"holdfast/cluster/internal/parttest"
+	"holdfast/cluster/internal/peerstatus"
 	"holdfast/cluster/internal/rpc"
-	"holdfast/cluster/internal/standing"
 	"holdfast/test/kit/wait"
 )
 
@@ -14,7 +14,7 @@ func TestWhoTakesOver(t *testing.T) {
 	unfit := logOf(9)
 	unfit.Unfit = true
 	for name, test := range map[string]struct {
-		n2, n3 standing.LogState
+		n2, n3 peerstatus.LogState
 		skewed string
 		want   string
 	}{

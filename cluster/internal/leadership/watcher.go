@@ -14,13 +14,13 @@ import (
 	"holdfast/cluster/internal/consensus"
 	"holdfast/cluster/internal/datadir"
 	"holdfast/cluster/internal/events"
-	"holdfast/cluster/internal/fork"
+	"holdfast/cluster/internal/forkguard"
 	"holdfast/cluster/internal/member"
+	"holdfast/cluster/internal/peerstatus"
+	"holdfast/cluster/internal/probe"
 	"holdfast/cluster/internal/replica"
 	"holdfast/cluster/internal/route"
 	"holdfast/cluster/internal/rpc"
-	"holdfast/cluster/internal/standing"
-	"holdfast/cluster/internal/trial"
 	"holdfast/cluster/status"
 	"holdfast/cluster/tick"
 )
@@ -43,10 +43,10 @@ type Deps struct {
 	Leader     *route.Leader
 	Distance   *route.Distance
 	Replica    *replica.Replica
-	Forks      *fork.Guard
-	PeerStatus *standing.Tracker
+	Forks      *forkguard.Guard
+	PeerStatus *peerstatus.Tracker
 	Timeline   *events.SharedTimeline
-	Probes     *trial.Runner
+	Probes     *probe.Runner
 	Clocks     Clock
 	Transport  Transport
 	Proposer   Proposer

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"holdfast/cluster/internal/epoch"
+	"holdfast/cluster/internal/loghistory"
 )
 
 // CopyDetector recognises peers that run from an old copy of their data directory, such as a VM snapshot. Such a copy
@@ -26,9 +26,9 @@ type Claim struct {
 	Boot            uint64 // random id that distinguishes the process from other runs of the same node
 	Directory       string // identity of the data directory; "" from a release before cluster version 3
 	Term, LastIndex uint64
-	AdmittedAt      uint64         // the leader's last log index before this directory was admitted; 0 if unknown
-	History         *epoch.History // history of the directory's log; nil from a release before cluster version 4
-	OnRecord        string         // the directory that the checking node's Raft configuration records for ID, or ""
+	AdmittedAt      uint64              // the leader's last log index before this directory was admitted; 0 if unknown
+	History         *loghistory.History // history of the directory's log; nil from a release before cluster version 4
+	OnRecord        string              // the directory that the checking node's Raft configuration records for ID, or ""
 }
 
 // Progress is a lower bound of what a peer's data directory holds.
@@ -38,7 +38,7 @@ type Progress struct {
 	Applied uint64 // highest log index that the peer has applied; it is committed, so no leader truncates it
 	// Committed is the last position that the peer knew to be committed. Its epoch exposes an old copy that has since
 	// grown past Term, Acked and Applied with other entries.
-	Committed epoch.Position `json:",omitzero"`
+	Committed loghistory.Position `json:",omitzero"`
 }
 
 // HighWaterMark is the furthest Progress that a CopyDetector has seen of one member's data directory.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/cluster/internal/epoch"
+	"holdfast/cluster/internal/loghistory"
 	"holdfast/test/kit/need"
 )
 
@@ -147,9 +147,9 @@ func TestStreak(t *testing.T) {
 }
 
 func TestCopyDetector(t *testing.T) {
-	common := epoch.History{}.Begin(epoch.Epoch{Term: 2, First: 2, Stamp: 1})
-	right := common.Begin(epoch.Epoch{Term: 3, First: 50, Stamp: 2}).EndAt(100)
-	forked := common.Begin(epoch.Epoch{Term: 3, First: 50, Stamp: 3}).EndAt(900)
+	common := loghistory.History{}.Begin(loghistory.Epoch{Term: 2, First: 2, Stamp: 1})
+	right := common.Begin(loghistory.Epoch{Term: 3, First: 50, Stamp: 2}).EndAt(100)
+	forked := common.Begin(loghistory.Epoch{Term: 3, First: 50, Stamp: 3}).EndAt(900)
 	old := common.EndAt(40)
 	for _, test := range []struct {
 		what  string

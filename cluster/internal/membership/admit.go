@@ -9,7 +9,7 @@ import (
 	"holdfast/cluster/internal/base"
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/consensus"
-	"holdfast/cluster/internal/gate"
+	"holdfast/cluster/internal/peerfilter"
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/status"
 	"holdfast/fsm/wire"
@@ -33,7 +33,7 @@ func (m *Manager) admit(h bus.Hello) error {
 		return &bus.Refusal{Text: err.Error()}
 	}
 	if boot, ok := m.admitted[h.NodeID]; ok && boot != h.Boot && m.PeerFilter.OtherProcessAnswers(h) {
-		return &bus.Refusal{Text: gate.ErrOtherProcess(h).Error()}
+		return &bus.Refusal{Text: peerfilter.ErrOtherProcess(h).Error()}
 	}
 	if err := m.checkAgreement(h); err != nil {
 		return err

@@ -16,8 +16,8 @@ import (
 	"holdfast/cluster/internal/consensus"
 	"holdfast/cluster/internal/member"
 	"holdfast/cluster/internal/parttest"
+	"holdfast/cluster/internal/peerstatus"
 	"holdfast/cluster/internal/rpc"
-	"holdfast/cluster/internal/standing"
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/storage"
 	"holdfast/fsm"
@@ -105,7 +105,7 @@ func TestPromotion(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			parttest.Run(t, 4, func(t *testing.T, rig *parttest.Rig) {
 				m := newManager(rig, standIn{})
-				rig.Others["n4"].Answer(rpc.LogState, standing.LogState{LastTerm: parttest.Term, LastIndex: test.entries}.Encode())
+				rig.Others["n4"].Answer(rpc.LogState, peerstatus.LogState{LastTerm: parttest.Term, LastIndex: test.entries}.Encode())
 				for _, id := range test.answering {
 					rig.Others[id].Answer(rpc.Term, parttest.Numbers(parttest.Term))
 				}

@@ -11,7 +11,7 @@ import (
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/consensus"
 	"holdfast/cluster/internal/member"
-	"holdfast/cluster/internal/standing"
+	"holdfast/cluster/internal/peerstatus"
 	"holdfast/cluster/status"
 	"holdfast/cluster/tick"
 )
@@ -131,7 +131,7 @@ func (m *Manager) reconcileMember(r consensus.Raft, server raft.Server, absent m
 
 func (m *Manager) hasCaughtUp(r consensus.Raft, l *bus.Link) bool {
 	committed := r.CommitIndex()
-	state, err := standing.Ask(l, m.Scaled(bus.QueryTimeout))
+	state, err := peerstatus.Ask(l, m.Scaled(bus.QueryTimeout))
 	return err == nil && state.LastIndex+consensus.CaughtUp >= committed && state.LastTerm != 0
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"holdfast/cluster/internal/bus"
-	"holdfast/cluster/internal/gate"
+	"holdfast/cluster/internal/peerfilter"
 	"holdfast/cluster/internal/rpc"
 	"holdfast/cluster/outbox"
 	"holdfast/fsm/wire"
@@ -66,7 +66,7 @@ func (m *Manager) followReplicas() {
 		}
 		// The superseded files of a node that was scaled away hold nothing that the cluster lacks, and every return
 		// would add another copy.
-		hasReturned := old != nil && old.Reason == gate.ErrReturned.Error() && old.ClusterID == m.Dir.ClusterID()
+		hasReturned := old != nil && old.Reason == peerfilter.ErrReturned.Error() && old.ClusterID == m.Dir.ClusterID()
 		if hasReturned && m.Ready() == nil {
 			if err := m.Dir.RemoveSuperseded(); err != nil {
 				m.Log.Warn("superseded files not removed", "error", err)

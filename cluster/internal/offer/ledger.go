@@ -38,9 +38,9 @@ import (
 	"holdfast/cluster/internal/base"
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/peerstatus"
 	"holdfast/cluster/internal/replica"
 	"holdfast/cluster/internal/route"
-	"holdfast/cluster/internal/standing"
 	"holdfast/fsm"
 )
 
@@ -132,7 +132,7 @@ func (l *Ledger) commitsWith(id string, term uint64) bool {
 // reads would stop if the healthy follower died after receiving one: nobody could tell whether it had answered clients
 // from that entry, and nobody could commit the entry.
 func (l *Ledger) anyImpaired(voters []string) bool {
-	return slices.ContainsFunc(l.Peers.Links(voters), func(link *bus.Link) bool { return standing.Of(link).Impaired() })
+	return slices.ContainsFunc(l.Peers.Links(voters), func(link *bus.Link) bool { return peerstatus.Of(link).Impaired() })
 }
 
 // record adds an offer to the ledger before it is sent. It ignores an offer of a past term, because a later leader has

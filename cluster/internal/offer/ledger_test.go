@@ -10,8 +10,8 @@ import (
 
 	"holdfast/cluster/internal/base"
 	"holdfast/cluster/internal/parttest"
+	"holdfast/cluster/internal/peerstatus"
 	"holdfast/cluster/internal/rpc"
-	"holdfast/cluster/internal/standing"
 	"holdfast/fsm"
 )
 
@@ -55,11 +55,11 @@ func TestConditions(t *testing.T) {
 			r.Offers.WaitDurable = func(uint64) error { return errors.New("fsync") }
 		}, false},
 		"a voter is unfit": {3, func(r rig, _ request) {
-			standing.Of(r.Peers.Link("n3")).Saw(standing.LogState{Unfit: true}.Encode(), standing.Milestone{})
+			peerstatus.Of(r.Peers.Link("n3")).Saw(peerstatus.LogState{Unfit: true}.Encode(), peerstatus.Milestone{})
 		}, false},
 		"a voter is far behind": {3, func(r rig, _ request) {
 			r.Replica.NoteAnswered(1000)
-			standing.Of(r.Peers.Link("n3")).Saw(standing.LogState{}.Encode(), r.PeerStatus.Milestone())
+			peerstatus.Of(r.Peers.Link("n3")).Saw(peerstatus.LogState{}.Encode(), r.PeerStatus.Milestone())
 		}, false},
 		"an earlier cluster version": {3, func(r rig, _ request) { r.Offers.Machine = fsm.New() }, false},
 		"nearby nodes":               {3, func(r rig, _ request) { r.Distance.Set(100 * time.Microsecond) }, false},

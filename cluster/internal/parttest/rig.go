@@ -17,12 +17,12 @@ import (
 	"holdfast/cluster/internal/consensus"
 	"holdfast/cluster/internal/datadir"
 	"holdfast/cluster/internal/events"
-	"holdfast/cluster/internal/fork"
+	"holdfast/cluster/internal/forkguard"
 	"holdfast/cluster/internal/offer"
+	"holdfast/cluster/internal/peerstatus"
+	"holdfast/cluster/internal/probe"
 	"holdfast/cluster/internal/replica"
 	"holdfast/cluster/internal/route"
-	"holdfast/cluster/internal/standing"
-	"holdfast/cluster/internal/trial"
 	"holdfast/cluster/internal/version"
 	"holdfast/cluster/storage"
 	"holdfast/fsm"
@@ -43,10 +43,10 @@ type Rig struct {
 	Machine    *fsm.Machine
 	Replica    *replica.Replica
 	Versions   *version.Tracker
-	Forks      *fork.Guard
-	PeerStatus *standing.Tracker
+	Forks      *forkguard.Guard
+	PeerStatus *peerstatus.Tracker
 	Timeline   *events.SharedTimeline
-	Probes     *trial.Runner
+	Probes     *probe.Runner
 	Offers     *offer.Ledger
 
 	Raft     *Raft
@@ -92,12 +92,12 @@ func newRig(t *testing.T, voters int) *Rig {
 	r.Distance = route.NewDistance(route.DistanceDeps{Env: r.Env, Peers: r.Peers, Group: r.Group, Leader: r.Leader, OwnWrite: r.Dir.Health.TypicalWrite})
 	r.Replica = replica.New(replica.Deps{Env: r.Env, Dir: r.Dir, Leader: r.Leader, Machine: r.Machine})
 	r.Versions = version.New(version.Deps{Env: r.Env, Dir: r.Dir, Peers: r.Peers, Group: r.Group, Machine: r.Machine})
-	r.Forks = fork.New(fork.Deps{Env: r.Env, Dir: r.Dir, Group: r.Group, Leader: r.Leader})
-	r.PeerStatus = standing.New(standing.Deps{
+	r.Forks = forkguard.New(forkguard.Deps{Env: r.Env, Dir: r.Dir, Group: r.Group, Leader: r.Leader})
+	r.PeerStatus = peerstatus.New(peerstatus.Deps{
 		Env: r.Env, Dir: r.Dir, Bus: r.Bus, Peers: r.Peers, Group: r.Group, Replica: r.Replica, Forks: r.Forks, Machine: r.Machine,
 	})
 	r.Timeline = events.New(events.Deps{Env: r.Env, Bus: r.Bus, Peers: r.Peers})
-	r.Probes = trial.New(trial.Deps{Env: r.Env, Dir: r.Dir, Bus: r.Bus, Peers: r.Peers, Group: r.Group, Leader: r.Leader})
+	r.Probes = probe.New(probe.Deps{Env: r.Env, Dir: r.Dir, Bus: r.Bus, Peers: r.Peers, Group: r.Group, Leader: r.Leader})
 	r.Offers = offer.New(offer.Deps{
 		Env:   r.Env,
 		Peers: r.Peers, Group: r.Group, Distance: r.Distance, Replica: r.Replica, Machine: r.Machine, WaitDurable: r.Dir.Storage.WaitDurable,

@@ -13,11 +13,11 @@ import (
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/clock"
 	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/peerstatus"
 	"holdfast/cluster/internal/readindex"
 	"holdfast/cluster/internal/replica"
 	"holdfast/cluster/internal/route"
 	"holdfast/cluster/internal/rpc"
-	"holdfast/cluster/internal/standing"
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
 	"holdfast/internal/routes"
@@ -39,7 +39,7 @@ type Deps struct {
 	Leader     *route.Leader
 	Distance   *route.Distance
 	Replica    *replica.Replica
-	PeerStatus *standing.Tracker
+	PeerStatus *peerstatus.Tracker
 	Clocks     Clock
 	Transport  Pacer
 	Proposer   Proposer

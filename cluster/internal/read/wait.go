@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/peerstatus"
 	"holdfast/cluster/internal/rpc"
-	"holdfast/cluster/internal/standing"
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
 	"holdfast/internal/ctxtime"
@@ -21,7 +21,7 @@ func (r *Reader) Wait(ctx context.Context, wantHere, wantOthers int) (here, othe
 	if err != nil {
 		return 0, 0, err
 	}
-	has := func(s standing.LogState) bool {
+	has := func(s peerstatus.LogState) bool {
 		// If a log's last entry is of the current term and not before the read index, the log contains the entry at the
 		// read index (Raft's log matching property).
 		stored := s.LastTerm == r.Group.Raft().CurrentTerm() && s.LastIndex >= point.Index
@@ -38,7 +38,7 @@ func (r *Reader) Wait(ctx context.Context, wantHere, wantOthers int) (here, othe
 		}
 		round, cancel := context.WithTimeout(r.Ctx, r.Scaled(bus.QueryTimeout))
 		for _, answer := range bus.CallAll(round, r.Peers.Links(voters), rpc.LogState, nil) {
-			if state, err := standing.Decode(answer); err == nil && has(state) {
+			if state, err := peerstatus.Decode(answer); err == nil && has(state) {
 				others++
 			}
 		}
@@ -82,7 +82,7 @@ func (r *Reader) awaitApplied(ctx context.Context, id string, index uint64) {
 		if l == nil {
 			return
 		}
-		state, err := standing.Ask(l, r.Scaled(settleTimeout))
+		state, err := peerstatus.Ask(l, r.Scaled(settleTimeout))
 		if err != nil || state.Applied >= index {
 			return
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"holdfast/cluster/internal/bus"
-	"holdfast/cluster/internal/fork"
+	"holdfast/cluster/internal/forkguard"
 	"holdfast/cluster/internal/rpc"
 	"holdfast/fsm"
 	"holdfast/internal/ctxtime"
@@ -101,7 +101,7 @@ func (t *Transport) takeEntryConn(id string) (*bus.Link, *entryConn) {
 // heartbeats.
 func fitsEntryConn(request *raft.AppendEntriesRequest) bool {
 	const numbers = 128 // upper bound on the bytes of the numeric fields of a request or an entry
-	bytes := numbers + len(request.ID) + len(request.Addr) + len(*fork.HistoryField(request))
+	bytes := numbers + len(request.ID) + len(request.Addr) + len(*forkguard.HistoryField(request))
 	for _, entry := range request.Entries {
 		bytes += numbers + len(entry.Data) + len(entry.Extensions)
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"holdfast/cluster/internal/fork"
+	"holdfast/cluster/internal/forkguard"
 	"holdfast/fsm/wire"
 )
 
@@ -28,7 +28,7 @@ func appendEntriesRequest(buf []byte, r *raft.AppendEntriesRequest) []byte {
 		e.Uint(uint64(entry.AppendedAt.Unix()))
 		e.Uint(uint64(entry.AppendedAt.Nanosecond()))
 	}
-	if field := *fork.HistoryField(r); fork.HasHistory(field) { // the log history goes last, where earlier releases ignore it
+	if field := *forkguard.HistoryField(r); forkguard.HasHistory(field) { // the log history goes last, where earlier releases ignore it
 		e.Bytes(field)
 	}
 	return e.Buf
@@ -47,7 +47,7 @@ func decodeEntriesRequest(payload []byte) (*raft.AppendEntriesRequest, error) {
 		})
 	}
 	if d.Left() > 0 {
-		*fork.HistoryField(r) = copyBytes(&d)
+		*forkguard.HistoryField(r) = copyBytes(&d)
 	}
 	return r, d.Err
 }

@@ -6,8 +6,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"holdfast/cluster/internal/fork"
-	"holdfast/cluster/internal/standing"
+	"holdfast/cluster/internal/forkguard"
+	"holdfast/cluster/internal/peerstatus"
 )
 
 // filter inspects the Raft requests of other nodes before raft sees them, and corrects or refuses those that
@@ -132,7 +132,7 @@ func (f *filter) install(rpc raft.RPC, stored func()) {
 	case response := <-installed:
 		if result, ok := response.Response.(*raft.InstallSnapshotResponse); ok && result.Success {
 			request := rpc.Command.(*raft.InstallSnapshotRequest)
-			history, _ := fork.DecodeHistory(request.Leader)
+			history, _ := forkguard.DecodeHistory(request.Leader)
 			f.Dir.Storage.Installed(request.LastLogIndex, request.LastLogTerm, history)
 			stored()
 		}
@@ -150,7 +150,7 @@ func (f *filter) missedPromotion(candidate []byte, lastTerm, lastIndex uint64) b
 		return false
 	}
 	own, err := f.PeerStatus.Own()
-	return err == nil && own.Before(standing.LogState{LastTerm: lastTerm, LastIndex: lastIndex})
+	return err == nil && own.Before(peerstatus.LogState{LastTerm: lastTerm, LastIndex: lastIndex})
 }
 
 // boundCommit limits a request's commit index to the last entry that the request proves to match the leader's log

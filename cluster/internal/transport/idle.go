@@ -8,7 +8,7 @@ import (
 
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/consensus"
-	"holdfast/cluster/internal/standing"
+	"holdfast/cluster/internal/peerstatus"
 	"holdfast/cluster/tick"
 )
 
@@ -83,7 +83,7 @@ func (i *idling) upToDate(id string, request *raft.AppendEntriesRequest) *bus.Li
 	if len(request.Entries) > 0 || last == 0 || request.PrevLogEntry != last || request.LeaderCommitIndex != last {
 		return nil
 	}
-	if r, l := i.Group.Raft(), i.Peers.Link(id); r != nil && l != nil && standing.Of(l).Applied() >= i.Replica.LastCommand(r) {
+	if r, l := i.Group.Raft(), i.Peers.Link(id); r != nil && l != nil && peerstatus.Of(l).Applied() >= i.Replica.LastCommand(r) {
 		return l
 	}
 	return nil

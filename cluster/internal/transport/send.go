@@ -10,9 +10,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"holdfast/cluster/internal/bus"
-	"holdfast/cluster/internal/fork"
+	"holdfast/cluster/internal/degradation"
+	"holdfast/cluster/internal/forkguard"
 	"holdfast/cluster/internal/member"
-	"holdfast/cluster/internal/pace"
 )
 
 // call runs request against the verified process of the member id, and returns that process. It fails if another
@@ -133,7 +133,7 @@ func (t *Transport) sendEntries(id raft.ServerID, target raft.ServerAddress, to 
 	resp *raft.AppendEntriesResponse) error {
 	complete := false
 	if acceptedHistoryOf(to).Load() != args.Term {
-		*fork.HistoryField(&args), complete = fork.EncodeHistory(t.Dir.Storage, args.Term)
+		*forkguard.HistoryField(&args), complete = forkguard.EncodeHistory(t.Dir.Storage, args.Term)
 	}
 	sent, err := t.appendEntries(to, &args, resp)
 	if !sent {
@@ -155,13 +155,13 @@ const maxRequestBytes = 32 << 20
 // InstallSnapshot implements raft.Transport.
 func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest,
 	resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	args.Leader, _ = fork.EncodeHistory(t.Dir.Storage, args.Term)
+	args.Leader, _ = forkguard.EncodeHistory(t.Dir.Storage, args.Term)
 	_, err := t.call(id, func(*bus.Process) error { return t.NetworkTransport.InstallSnapshot(id, target, args, resp, data) })
 	if err != nil {
 		if file, ok := data.(io.Closer); ok {
 			file.Close() // release the snapshot's disk space, since the wait below may outlast the snapshot
 		}
-		t.retries(string(id), args.Term).await(canInstall, min(int(args.Size), pace.JumboBytes))
+		t.retries(string(id), args.Term).await(canInstall, min(int(args.Size), degradation.JumboBytes))
 	}
 	return checkTerm(err, resp.Term)
 }

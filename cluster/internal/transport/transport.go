@@ -16,13 +16,13 @@ import (
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/consensus"
 	"holdfast/cluster/internal/datadir"
-	"holdfast/cluster/internal/fork"
+	"holdfast/cluster/internal/forkguard"
 	"holdfast/cluster/internal/member"
 	"holdfast/cluster/internal/offer"
+	"holdfast/cluster/internal/peerstatus"
 	"holdfast/cluster/internal/replica"
 	"holdfast/cluster/internal/route"
 	"holdfast/cluster/internal/rpc"
-	"holdfast/cluster/internal/standing"
 	"holdfast/cluster/internal/version"
 	"holdfast/fsm"
 )
@@ -70,8 +70,8 @@ type Deps struct {
 	Distance     *route.Distance
 	Replica      *replica.Replica
 	Versions     *version.Tracker
-	Forks        *fork.Guard
-	PeerStatus   *standing.Tracker
+	Forks        *forkguard.Guard
+	PeerStatus   *peerstatus.Tracker
 	Snapshots    Snapshots
 	Offers       *offer.Ledger
 	Machine      *fsm.Machine

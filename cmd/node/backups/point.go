@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"holdfast/cmd/node/internal/typed"
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/fsm"
 )
 
@@ -57,7 +57,7 @@ func ParsePoint(text string) (Point, error) {
 	if index, err := strconv.ParseUint(text, 10, 64); err == nil && index > 0 {
 		return Point{index: index}, nil
 	}
-	at, err := typed.Time(text)
+	at, err := flagvalue.Time(text)
 	if err != nil {
 		return Point{}, fmt.Errorf("%w, or an index that holdfast backups list shows", err)
 	}

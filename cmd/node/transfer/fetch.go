@@ -15,8 +15,8 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"holdfast/cluster/respconn"
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/keycopy"
-	"holdfast/cmd/node/internal/typed"
 )
 
 // Fetch downloads all keys of the Holdfast node or Redis server at the URL from, and writes them to the writer to as an
@@ -25,7 +25,7 @@ import (
 // ctx ends. It does not validate the file: see fsm.ReadDump. options are extra arguments for REPLCONF, which the server
 // must accept.
 func Fetch(ctx context.Context, from string, secure *tls.Config, timeout time.Duration, to io.Writer, options ...string) error {
-	u, err := typed.ParseURL(from)
+	u, err := flagvalue.ParseURL(from)
 	if err != nil {
 		return fmt.Errorf("--from is no URL: %w", err)
 	}
@@ -68,7 +68,7 @@ func (c timeoutConn) Write(p []byte) (int, error) {
 	return c.nc.Write(p)
 }
 
-func fetch(c *respconn.Conn, u typed.URL, to io.Writer, options []string) error {
+func fetch(c *respconn.Conn, u flagvalue.URL, to io.Writer, options []string) error {
 	if u.Password != "" || u.User != "" {
 		_, err := ask(c, respconn.Auth(u.User, u.Password)...)
 		if refusal, ok := err.(redis.Error); ok {

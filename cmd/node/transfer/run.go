@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/keycopy"
-	"holdfast/cmd/node/internal/typed"
 )
 
 // Options configure Run.
@@ -150,12 +150,12 @@ func (r *run) open(ctx context.Context, source Source) (err error) {
 
 // ParseTargets parses the URLs of --to. It also returns the target database: db if that is not negative, else the
 // database that the URLs name, else -1.
-func ParseTargets(to []string, db int) (nodes []typed.URL, _ int, _ error) {
+func ParseTargets(to []string, db int) (nodes []flagvalue.URL, _ int, _ error) {
 	if len(to) == 0 {
 		return nil, 0, errors.New("no node to write to")
 	}
 	for _, url := range to {
-		u, err := typed.ParseURL(url)
+		u, err := flagvalue.ParseURL(url)
 		if err != nil {
 			return nil, 0, fmt.Errorf("--to is no URL: %w", err)
 		}

@@ -14,8 +14,8 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/keycopy"
-	"holdfast/cmd/node/internal/typed"
 	"holdfast/fsm"
 	policy "holdfast/fsm/session"
 	"holdfast/fsm/session/preset"
@@ -57,12 +57,12 @@ type Sampled struct {
 // session scanner inspects, and from hashes only the fields that presets name. Errors never contain a key, because a
 // key may be a session's cookie.
 func Sample(o SampleOptions) (Sampled, error) {
-	u, err := typed.ParseURL(o.From)
+	u, err := flagvalue.ParseURL(o.From)
 	if err != nil {
 		return Sampled{}, fmt.Errorf("--from is no URL: %w", err)
 	}
 	const noLimit = 365 * 24 * time.Hour // stands for "no timeout", because keycopy.Server treats 0 as its default
-	server := keycopy.Server{URLs: []typed.URL{u}, TLS: o.TLS, Timeout: cmp.Or(o.Patience, noLimit)}
+	server := keycopy.Server{URLs: []flagvalue.URL{u}, TLS: o.TLS, Timeout: cmp.Or(o.Patience, noLimit)}
 	conn, err := server.Connect(context.Background())
 	if err != nil {
 		return Sampled{}, err

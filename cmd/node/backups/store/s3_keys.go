@@ -8,13 +8,13 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"holdfast/cmd/node/internal/typed"
+	"holdfast/cmd/node/internal/flagvalue"
 )
 
 // ErrNoCredentials is returned by every operation on a bucket for which no credentials are configured.
 var ErrNoCredentials = errors.New("no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, backup-s3-keys-file or backup-s3-iam")
 
-func variable(name string) string { return typed.Clean(os.Getenv(name)) }
+func variable(name string) string { return flagvalue.Clean(os.Getenv(name)) }
 
 // keysOf returns static credentials from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, which it looks
 // up with variable. ok is false if the id or the secret is missing.
@@ -50,7 +50,7 @@ func readKeys(path string) (*credentials.Credentials, error) {
 	if err != nil {
 		return nil, errors.New(cmp.Or(errors.Unwrap(err), err).Error()) // not wrapped: fs.ErrNotExist would mean a missing backup
 	}
-	values, err := typed.Variables(data)
+	values, err := flagvalue.Variables(data)
 	if err != nil {
 		return nil, err
 	}

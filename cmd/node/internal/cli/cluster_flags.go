@@ -8,9 +8,9 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/portkind"
-	"holdfast/cmd/node/internal/typed"
 	"holdfast/resp/text"
 )
 
@@ -50,7 +50,7 @@ type Cluster struct {
 func (c Cluster) Server() keycopy.Server {
 	server := keycopy.Server{TLS: c.TLS}
 	for _, address := range c.Nodes {
-		server.URLs = append(server.URLs, typed.URL{Address: address, TLS: c.TLS != nil, User: c.User, Password: c.Password, DB: -1})
+		server.URLs = append(server.URLs, flagvalue.URL{Address: address, TLS: c.TLS != nil, User: c.User, Password: c.Password, DB: -1})
 	}
 	return server
 }
@@ -96,7 +96,9 @@ func (r *ClusterFlags) Resolve() (c Cluster, err error) {
 }
 
 // Addresses returns the entries of --nodes as HOST:PORT, with 6379 as the default port.
-func (r *ClusterFlags) Addresses() ([]string, error) { return typed.Addresses(r.Nodes, defaultPort) }
+func (r *ClusterFlags) Addresses() ([]string, error) {
+	return flagvalue.Addresses(r.Nodes, defaultPort)
+}
 
 // Login returns the credentials with which a tool logs in. The default ACL user is returned as "", and its password
 // falls back to the local node's setting requirepass.

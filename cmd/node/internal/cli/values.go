@@ -17,7 +17,7 @@ import (
 
 	"holdfast/cluster/storage"
 	"holdfast/cmd/node/internal/console"
-	"holdfast/cmd/node/internal/typed"
+	"holdfast/cmd/node/internal/flagvalue"
 )
 
 // normalize validates a flag's value and returns it in the form that kong decodes. The flag's type and placeholder
@@ -32,23 +32,23 @@ func normalize(flag *kong.Flag, value string) (string, error) {
 	case flag.IsBool():
 		return oneOf([]string{"yes", "no"}, value)
 	case flag.Target.Type() == reflect.TypeFor[time.Duration]():
-		d, err := typed.Duration(value)
+		d, err := flagvalue.Duration(value)
 		return d.String(), err
 	case flag.Target.Type() == reflect.TypeFor[Size]():
 		return value, new(Size).UnmarshalText([]byte(value))
 	case flag.Target.CanInt(), flag.Target.CanUint():
-		n, err := strconv.ParseInt(typed.Clean(value), 0, 64)
+		n, err := strconv.ParseInt(flagvalue.Clean(value), 0, 64)
 		underflows := n < 0 && flag.Target.CanUint()
 		if err != nil || underflows {
 			return "", errors.New("want a whole number, in digits only")
 		}
 		return strconv.FormatInt(n, 10), nil
 	case flag.Group != nil && flag.Group.Key == "Backups" && strings.Contains(flag.PlaceHolder, "://"):
-		return CheckLocation(typed.Clean(value), flag.PlaceHolder)
+		return CheckLocation(flagvalue.Clean(value), flag.PlaceHolder)
 	case flag.PlaceHolder == "", strings.Contains(flag.PlaceHolder, "://"):
 		return value, nil // keep verbatim: data such as a key prefix, or a URL that the subcommand parses
 	}
-	return normalizeText(flag, typed.Clean(value))
+	return normalizeText(flag, flagvalue.Clean(value))
 }
 
 // otherSetting matches text that does not belong in a plain value: a URL, PEM (also in base64), or a credential setting
@@ -60,13 +60,13 @@ func normalizeText(flag *kong.Flag, value string) (string, error) {
 	case value == "":
 		return "", nil
 	case flag.IsSlice() && strings.HasPrefix(flag.PlaceHolder, "HOST"):
-		_, err := typed.Addresses([]string{value}, 1) // only validate, since the subcommand knows the real default port
-		if errors.Is(err, typed.ErrCredentials) && flag.Name == "nodes" {
+		_, err := flagvalue.Addresses([]string{value}, 1) // only validate, since the subcommand knows the real default port
+		if errors.Is(err, flagvalue.ErrCredentials) && flag.Name == "nodes" {
 			err = fmt.Errorf("%w: set --user, and HOLDFAST_PASSWORD or --password-file", err)
 		}
 		return value, err
 	case flag.PlaceHolder == "HOST:PORT":
-		return typed.Address(value, 0)
+		return flagvalue.Address(value, 0)
 	case flag.Name == "console-url":
 		return console.ParseURL(value)
 	case otherSetting.MatchString(value):
@@ -108,7 +108,7 @@ var synonyms = map[string]string{
 }
 
 func oneOf(choices []string, value string) (string, error) {
-	value = strings.ToLower(typed.Clean(value))
+	value = strings.ToLower(flagvalue.Clean(value))
 	for _, choice := range choices {
 		isSynonym := choice != "" && choice == synonyms[value]
 		if strings.ToLower(choice) == value || isSynonym {
@@ -192,7 +192,7 @@ func (s Size) String() string {
 }
 
 func (s *Size) UnmarshalText(text []byte) error {
-	n, err := typed.Size(string(text))
+	n, err := flagvalue.Size(string(text))
 	*s = Size(n)
 	return err
 }

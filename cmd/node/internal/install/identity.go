@@ -12,9 +12,9 @@ import (
 	"strings"
 
 	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/pemfile"
 	"holdfast/cmd/node/internal/precheck"
-	"holdfast/cmd/node/internal/typed"
 )
 
 // checkIdentity refuses a folder that would take the host's service out of its cluster, or back to outdated secrets.
@@ -125,7 +125,7 @@ func refuseOtherHost(offered settings) error {
 	if isThisHost(offered.values["advertise"]) || isThisHost(offered.values["id"]+":") {
 		return nil
 	}
-	members, _ := typed.Addresses([]string{offered.values["join"]}, 1)
+	members, _ := flagvalue.Addresses([]string{offered.values["join"]}, 1)
 	if at := slices.IndexFunc(members, isThisHost); at >= 0 {
 		name, _, _ := net.SplitHostPort(members[at])
 		return errors.New("this host is " + name + ", but this folder is another node's")

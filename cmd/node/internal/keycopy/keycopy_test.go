@@ -14,7 +14,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
-	"holdfast/cmd/node/internal/typed"
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/internal/hashslot"
 )
 
@@ -42,7 +42,7 @@ func scripted(answer func(line string) string) Server {
 			io.WriteString(nc, reply+"\r\n")
 		}
 	}
-	return Server{URLs: []typed.URL{{Address: "server:6379", DB: -1}}, Dial: func(context.Context, string) (net.Conn, error) {
+	return Server{URLs: []flagvalue.URL{{Address: "server:6379", DB: -1}}, Dial: func(context.Context, string) (net.Conn, error) {
 		near, far := net.Pipe()
 		go serve(far)
 		return near, nil

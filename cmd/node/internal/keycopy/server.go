@@ -15,8 +15,8 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"holdfast/cluster/socket"
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/retry"
-	"holdfast/cmd/node/internal/typed"
 )
 
 const (
@@ -26,8 +26,8 @@ const (
 
 // Server says how to reach a source or a target.
 type Server struct {
-	URLs []typed.URL // tried in order; one node of a Redis Cluster is enough; database numbers are ignored
-	TLS  *tls.Config // used for rediss:// URLs; nil trusts the system's root certificates
+	URLs []flagvalue.URL // tried in order; one node of a Redis Cluster is enough; database numbers are ignored
+	TLS  *tls.Config     // used for rediss:// URLs; nil trusts the system's root certificates
 
 	Timeout time.Duration // timeout for each reply; 0 means 30 seconds
 
@@ -48,7 +48,7 @@ func (s Server) Connect(ctx context.Context) (redis.Conn, error) {
 	return nil, failure
 }
 
-func (s Server) connect(ctx context.Context, u typed.URL) (redis.Conn, error) {
+func (s Server) connect(ctx context.Context, u flagvalue.URL) (redis.Conn, error) {
 	nc, err := s.dial(ctx, u)
 	if err != nil {
 		return nil, err
@@ -63,14 +63,14 @@ func (s Server) connect(ctx context.Context, u typed.URL) (redis.Conn, error) {
 	return conn, nil
 }
 
-func (s Server) dial(ctx context.Context, u typed.URL) (net.Conn, error) {
+func (s Server) dial(ctx context.Context, u flagvalue.URL) (net.Conn, error) {
 	if s.Dial != nil {
 		return s.Dial(ctx, u.Address)
 	}
 	return Dial(ctx, u, s.TLS)
 }
 
-func authenticate(conn redis.Conn, u typed.URL) (err error) {
+func authenticate(conn redis.Conn, u flagvalue.URL) (err error) {
 	switch {
 	case u.User != "":
 		_, err = conn.Do("AUTH", u.User, u.Password)
@@ -90,7 +90,7 @@ func authenticate(conn redis.Conn, u typed.URL) (err error) {
 
 // LoginError converts an error reply to AUTH into an error that does not contain the password. The error is final (see
 // retry.Final) unless the reply says that the server is temporarily unavailable.
-func LoginError(u typed.URL, reply string) error {
+func LoginError(u flagvalue.URL, reply string) error {
 	text := string(withoutArguments(redis.Error(reply)))
 	if u.Password != "" {
 		text = strings.ReplaceAll(text, u.Password, "***")
@@ -103,7 +103,7 @@ func LoginError(u typed.URL, reply string) error {
 
 // ExplainHangUp adds a hint about the usual causes, a wrong port or missing TLS, if err shows that the server closed a
 // plaintext connection at the first command. It returns any other error unchanged.
-func ExplainHangUp(u typed.URL, err error) error {
+func ExplainHangUp(u flagvalue.URL, err error) error {
 	hungUp := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
 	if hungUp && !u.TLS {
 		return fmt.Errorf("%w (the address must name a client port; if the port is for TLS, write rediss://, or give --tls with --nodes)", err)
@@ -112,7 +112,7 @@ func ExplainHangUp(u typed.URL, err error) error {
 }
 
 // Dial connects to a server, with TLS if the URL says so. config may be nil.
-func Dial(ctx context.Context, u typed.URL, config *tls.Config) (net.Conn, error) {
+func Dial(ctx context.Context, u flagvalue.URL, config *tls.Config) (net.Conn, error) {
 	nc, err := socket.DialContext(ctx, u.Address, connectTimeout)
 	if err != nil || !u.TLS {
 		return nc, err

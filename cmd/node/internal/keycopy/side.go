@@ -16,8 +16,8 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/retry"
-	"holdfast/cmd/node/internal/typed"
 	"holdfast/fsm"
 	"holdfast/internal/hashslot"
 )
@@ -287,7 +287,7 @@ func (s *side) link(ctx context.Context, address string) (*link, error) {
 // known primaries of a Redis Cluster.
 func (s *side) nodes(address string) Server {
 	server := s.server
-	node := func(address string) typed.URL {
+	node := func(address string) flagvalue.URL {
 		u := s.server.URLs[0]
 		u.Address = address
 		return u
@@ -301,7 +301,7 @@ func (s *side) nodes(address string) Server {
 		}
 		return server
 	}
-	server.URLs = []typed.URL{node(address)}
+	server.URLs = []flagvalue.URL{node(address)}
 	seed, _, _ := net.SplitHostPort(s.server.URLs[0].Address)
 	if host, _, _ := net.SplitHostPort(address); net.ParseIP(host) != nil && net.ParseIP(seed) == nil {
 		// A node that announces only its IP address must present a certificate for the host name in the configured URL.

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"holdfast/cmd/node/internal/typed"
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/internal/atomicfile"
 )
 
@@ -72,7 +72,7 @@ func (s *settings) loadRecord() error {
 		s.password = flag[1]
 	}
 	s.flags = passwordFlag.ReplaceAllString(s.flags, "")
-	s.base, err = strconv.Atoi(cmp.Or(typed.Clean(os.Getenv("HOLDFAST_BASE")), strconv.Itoa(s.last.base)))
+	s.base, err = strconv.Atoi(cmp.Or(flagvalue.Clean(os.Getenv("HOLDFAST_BASE")), strconv.Itoa(s.last.base)))
 	if err != nil || s.base < 1 || s.base > maxBase {
 		return fmt.Errorf("HOLDFAST_BASE: want a port from 1 to %d", maxBase)
 	}
@@ -102,7 +102,7 @@ func variable(name, remembered string) string {
 
 // readSettings reads the settings that are never saved in the directory: its path, the timeout and the binary.
 func readSettings() (s settings, err error) {
-	s.timeout, err = typed.Duration(cmp.Or(os.Getenv("HOLDFAST_PATIENCE"), "60"))
+	s.timeout, err = flagvalue.Duration(cmp.Or(os.Getenv("HOLDFAST_PATIENCE"), "60"))
 	if err != nil {
 		return s, fmt.Errorf("HOLDFAST_PATIENCE: %w", err)
 	}

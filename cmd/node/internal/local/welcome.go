@@ -12,7 +12,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
-	"holdfast/cmd/node/internal/typed"
+	"holdfast/cmd/node/internal/flagvalue"
 )
 
 const nilReply = "(nil)"
@@ -73,10 +73,10 @@ const script = "scripts/cluster"
 func invocation() string {
 	command := script
 	if os.Args[0] != script {
-		command = typed.ShellWord(os.Args[0]) + " local"
+		command = flagvalue.ShellWord(os.Args[0]) + " local"
 	}
 	if dir := os.Getenv("HOLDFAST_DIR"); dir != "" {
-		return "HOLDFAST_DIR=" + typed.ShellWord(dir) + " " + command
+		return "HOLDFAST_DIR=" + flagvalue.ShellWord(dir) + " " + command
 	}
 	return command
 }
@@ -104,7 +104,7 @@ func (c *cluster) explainSettings() {
 // suggest prints commands for the user to try next, which work in the printed order. The console address is that of
 // node 2, which those commands leave running.
 func (c *cluster) suggest() {
-	local, drill, client := invocation(), typed.ShellWord(os.Args[0])+" drill", "redis-cli"
+	local, drill, client := invocation(), flagvalue.ShellWord(os.Args[0])+" drill", "redis-cli"
 	if os.Args[0] == script {
 		drill = "make drill"
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"holdfast/cluster/respconn"
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/retry"
-	"holdfast/cmd/node/internal/typed"
 	"holdfast/fsm"
 	"holdfast/internal/errcode"
 	"holdfast/internal/infotext"
@@ -59,7 +59,7 @@ func (c *conn) checkOutside(cluster string) error {
 // source has restarted or failed over in between.
 func (c *conn) server() string { return c.address + " " + c.process() }
 
-func (c *conn) login(ctx context.Context, u typed.URL) error {
+func (c *conn) login(ctx context.Context, u flagvalue.URL) error {
 	if u.Password == "" && u.User == "" {
 		return nil
 	}
@@ -79,7 +79,7 @@ func (c *conn) login(ctx context.Context, u typed.URL) error {
 }
 
 // identify logs in and stores the server's reply to INFO.
-func (c *conn) identify(ctx context.Context, u typed.URL) error {
+func (c *conn) identify(ctx context.Context, u flagvalue.URL) error {
 	if err := c.login(ctx, u); err != nil {
 		return err
 	}

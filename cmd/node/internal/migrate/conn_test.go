@@ -11,9 +11,9 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/retry"
-	"holdfast/cmd/node/internal/typed"
 	"holdfast/test/kit/harness"
 )
 
@@ -33,7 +33,7 @@ func scripted(t *testing.T, replies map[string]string) Source {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
-	return Source{URL: typed.URL{Address: l.Addr().String(), DB: -1}}
+	return Source{URL: flagvalue.URL{Address: l.Addr().String(), DB: -1}}
 }
 
 // A command outwaits a source that is not ready, also at its first connection, and a fault once it has begun to work.
@@ -56,7 +56,7 @@ func TestWhatIsTriedAgain(t *testing.T) {
 			cluster := scripted(t, map[string]string{"MIGRATION GET": "$0\r\n"})
 			ctx, cancel := context.WithCancel(t.Context())
 			m := &Migrator{
-				Source: scripted(t, map[string]string{line: "-" + c.reply}), Cluster: keycopy.Server{URLs: []typed.URL{cluster.URL}},
+				Source: scripted(t, map[string]string{line: "-" + c.reply}), Cluster: keycopy.Server{URLs: []flagvalue.URL{cluster.URL}},
 				Out: canceller(cancel), owned: c.owned,
 			}
 			err := m.run(ctx, func() error { return nil })
@@ -96,7 +96,7 @@ func TestNotReadyIsNoAnswer(t *testing.T) {
 		},
 		"WATCH " + gateKey: func(m *Migrator) error { return m.probe(t.Context()) },
 		"GET " + gateKey: func(m *Migrator) error {
-			_, err := Import{Target: keycopy.Server{URLs: []typed.URL{m.Source.URL}}}.Check(t.Context())
+			_, err := Import{Target: keycopy.Server{URLs: []flagvalue.URL{m.Source.URL}}}.Check(t.Context())
 			return err
 		},
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"holdfast/cluster/respconn"
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/keycopy"
-	"holdfast/cmd/node/internal/typed"
 )
 
 var errOtherServer = errors.New("the source has restarted or failed over")
@@ -45,7 +45,7 @@ func (m *Migrator) sourceServer() keycopy.Server {
 	if m.Source.sentinels != nil {
 		named.Address = m.Source.master
 	}
-	return keycopy.Server{URLs: []typed.URL{named}, Dial: dial}
+	return keycopy.Server{URLs: []flagvalue.URL{named}, Dial: dial}
 }
 
 func (m *Migrator) connectSource(ctx context.Context) error {

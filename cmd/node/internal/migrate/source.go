@@ -14,9 +14,9 @@ import (
 	"strings"
 
 	"holdfast/cluster/respconn"
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/retry"
-	"holdfast/cmd/node/internal/typed"
 	"holdfast/fsm"
 	"holdfast/internal/errcode"
 	"holdfast/internal/infotext"
@@ -24,8 +24,8 @@ import (
 
 // Source describes the old Redis from which an application migrates. The zero value means that no source was given.
 type Source struct {
-	URL typed.URL   // a database number limits the migration to that database; with Sentinel, the address is unused
-	TLS *tls.Config // used for rediss:// URLs
+	URL flagvalue.URL // a database number limits the migration to that database; with Sentinel, the address is unused
+	TLS *tls.Config   // used for rediss:// URLs
 
 	sentinels        []string
 	master           string // name under which the Sentinels monitor the master
@@ -49,13 +49,13 @@ func ParseSource(text string) (s Source, err error) {
 		// The text after an @ would be parsed as a host, and could be printed.
 		return s, errors.New("in the parameter sentinel_password, write %40 for @")
 	}
-	parts := sentinelURL.FindStringSubmatch(typed.Clean(text))
+	parts := sentinelURL.FindStringSubmatch(flagvalue.Clean(text))
 	if parts == nil {
-		s.URL, err = typed.ParseURL(text)
+		s.URL, err = flagvalue.ParseURL(text)
 		return s, err
 	}
 	scheme, login, hosts, name, db, query := parts[1], parts[2], parts[3], parts[4], parts[5], parts[6]
-	s.sentinels, err = typed.Addresses([]string{hosts}, sentinelPort)
+	s.sentinels, err = flagvalue.Addresses([]string{hosts}, sentinelPort)
 	if err != nil {
 		return s, err
 	}
@@ -65,7 +65,7 @@ func ParseSource(text string) (s Source, err error) {
 	slices.Sort(s.sentinels)
 	s.master = name
 	s.sentinelPassword = sentinelPasswordIn(query)
-	s.URL, err = typed.ParseURL(scheme + "://" + login + "sentinel" + db + query)
+	s.URL, err = flagvalue.ParseURL(scheme + "://" + login + "sentinel" + db + query)
 	return s, err
 }
 
@@ -156,7 +156,7 @@ func (s Source) askSentinel(ctx context.Context, address string) (string, error)
 	if errcode.InReply(reply, "NOAUTH") {
 		login := s.URL
 		if s.sentinelPassword != "" {
-			login = typed.URL{Password: s.sentinelPassword}
+			login = flagvalue.URL{Password: s.sentinelPassword}
 		}
 		err = c.login(ctx, login)
 		if err == nil {

@@ -13,7 +13,7 @@ import (
 
 	"holdfast/cmd/node/backups"
 	"holdfast/cmd/node/backups/store"
-	"holdfast/cmd/node/internal/typed"
+	"holdfast/cmd/node/internal/flagvalue"
 )
 
 var (
@@ -143,7 +143,7 @@ var s3Variable = regexp.MustCompile(`^(AWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESS
 // unrelated secrets. leftOut counts the omitted variables. The result has only plain assignments, because systemd reads
 // it too, and logs any other line in full.
 func (p *plan) s3Environment(keys []byte) (lines []byte, leftOut int, err error) {
-	variables, err := typed.Variables(keys)
+	variables, err := flagvalue.Variables(keys)
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
 		setting := strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(name, "HOLDFAST_"), "_", "-"))
 		switch {

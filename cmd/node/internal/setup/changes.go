@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"holdfast/cmd/node/internal/conf"
-	"holdfast/cmd/node/internal/typed"
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/resp/text"
 )
 
@@ -113,7 +113,7 @@ func valuesOf(file string, data []byte) map[string]string {
 			values[line.Name] = strings.Join(line.Words, " ")
 		}
 	case ".env":
-		variables, _ := typed.Variables(data)
+		variables, _ := flagvalue.Variables(data)
 		for name, value := range variables {
 			if s3Variable.MatchString(name) { // skip other names, which may be a secret on a line of its own
 				values["variable "+name] = value

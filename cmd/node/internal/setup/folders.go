@@ -8,9 +8,9 @@ import (
 	"regexp"
 	"text/template"
 
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/install"
 	"holdfast/cmd/node/internal/precheck"
-	"holdfast/cmd/node/internal/typed"
 )
 
 // The names of the fixed folders below --out. In addition, each node and each added application has a folder.
@@ -40,7 +40,7 @@ var templateFiles embed.FS
 
 var templates = template.Must(template.New("").Funcs(template.FuncMap{
 	"value":         settingValue,
-	"word":          typed.ShellWord,
+	"word":          flagvalue.ShellWord,
 	"restartNode":   func() string { return install.RestartNode },
 	"moveDataAside": func() string { return moveDataAside },
 	"restartAgent":  func() string { return install.RestartAgent },

@@ -12,7 +12,7 @@ import (
 
 	"holdfast/cluster/storage"
 	"holdfast/cmd/node/internal/cli"
-	"holdfast/cmd/node/internal/typed"
+	"holdfast/cmd/node/internal/flagvalue"
 )
 
 const (
@@ -61,7 +61,7 @@ func (h host) Listen() string     { return hostPort(h.bind(), h.Port) }
 func (h host) ListenHTTP() string { return hostPort(h.bind(), httpPort) }
 
 // Remote returns the host as an scp destination, "HOST:", quoted for a shell.
-func (h host) Remote() string { return typed.ShellWord(net.JoinHostPort(h.Name, "")) }
+func (h host) Remote() string { return flagvalue.ShellWord(net.JoinHostPort(h.Name, "")) }
 
 // bind returns the host part of the node's listen addresses. That is "", for all interfaces, because a host behind NAT
 // does not own the address at which it is reached. Only a loopback host binds its own address, since such nodes share a
@@ -118,7 +118,7 @@ func (h host) isAmong(hosts []host) bool {
 }
 
 func parseHosts(lists []string, defaultPort int) (hosts []host, err error) {
-	addresses, err := typed.Addresses(lists, defaultPort)
+	addresses, err := flagvalue.Addresses(lists, defaultPort)
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/cmd/node/internal/typed"
+	"holdfast/cmd/node/internal/flagvalue"
 )
 
 // report records what a run of init has done to the folders. The template "report" derives the operator's next steps
@@ -117,5 +117,5 @@ func (d *deployment) Path(below string) string {
 	if !filepath.IsAbs(path) && (path[0] == '-' || strings.Contains(path, ":")) { // scp would mistake such a path for a flag or a host
 		path = "./" + path
 	}
-	return typed.ShellWord(path)
+	return flagvalue.ShellWord(path)
 }

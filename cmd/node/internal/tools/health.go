@@ -14,8 +14,8 @@ import (
 
 	"holdfast/cluster/socket"
 	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/local"
-	"holdfast/cmd/node/internal/typed"
 )
 
 // healthCommand is "holdfast health", the readiness check for containers that have no shell and no curl.
@@ -103,7 +103,7 @@ func readiness(status int, body []byte) error {
 
 // readyURL returns the URL of /readyz for [http[s]://][USER:PASSWORD@]HOST[:PORT][/PATH].
 func readyURL(address string) (u url.URL, err error) {
-	address = typed.Clean(address)
+	address = flagvalue.Clean(address)
 	u.Scheme = "http"
 	if scheme, rest, ok := strings.Cut(address, "://"); ok {
 		u.Scheme = strings.ToLower(scheme)
@@ -123,7 +123,7 @@ func readyURL(address string) (u url.URL, err error) {
 	}
 	host, prefix, _ := strings.Cut(address, "/")
 	u.Path = path.Join("/", strings.TrimSuffix(prefix, "readyz"), "readyz")
-	u.Host, err = typed.Address(host, port)
+	u.Host, err = flagvalue.Address(host, port)
 	return u, err
 }
 

@@ -14,11 +14,11 @@ import (
 	"github.com/mattn/go-isatty"
 
 	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/migrate"
 	"holdfast/cmd/node/internal/plural"
 	"holdfast/cmd/node/internal/portkind"
-	"holdfast/cmd/node/internal/typed"
 	"holdfast/cmd/node/transfer"
 )
 
@@ -64,13 +64,13 @@ func (i *importRedis) options() (o keycopy.Options, db keycopy.DB, err error) {
 	case i.Rate < 0:
 		return o, db, fmt.Errorf("rate %d: want keys per second, or 0 for no limit", i.Rate)
 	}
-	source, err := typed.ParseURL(from)
+	source, err := flagvalue.ParseURL(from)
 	if err != nil {
 		return o, db, fmt.Errorf("the source is no URL: %w", err)
 	}
 	o = keycopy.Options{Match: i.Match, Prefix: i.Prefix, Replace: i.Replace || i.Mirror, DryRun: i.DryRun, DistrustEmpty: true,
 		Batch: i.Batch, Rate: i.Rate, RetryTimeout: i.Timeout, Skip: migrate.IsOwnKey}
-	o.Source.URLs = []typed.URL{source}
+	o.Source.URLs = []flagvalue.URL{source}
 	db.From = source.DB
 	o.Target, err = servers(&i.ClusterFlags, "to", i.To)
 	if err != nil {

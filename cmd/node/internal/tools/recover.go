@@ -17,7 +17,7 @@ import (
 
 	"holdfast/cluster"
 	"holdfast/cmd/node/internal/cli"
-	"holdfast/cmd/node/internal/typed"
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/internal/atomicfile"
 )
 
@@ -89,8 +89,8 @@ func (r *recoverCommand) Run() error {
 // without a port gets the port of this node's bus.
 func (r *recoverCommand) checkLost(node *cluster.Remains) error {
 	_, port, _ := cli.SplitPort("bus", node.Bus())
-	join, joinErr := typed.Addresses(r.Join, port)
-	ignore, ignoreErr := typed.Addresses(r.Ignore, port)
+	join, joinErr := flagvalue.Addresses(r.Join, port)
+	ignore, ignoreErr := flagvalue.Addresses(r.Ignore, port)
 	if err := cmp.Or(joinErr, ignoreErr); err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (r *recoverCommand) confirmCommand(node *cluster.Remains) string {
 		{"secret-file", r.SecretFile}, {"peer-cert", r.PeerCert}, {"peer-key", r.PeerKey}, {"peer-ca", r.PeerCA}, {"peer-name", r.PeerName},
 	} {
 		if flag[1] != "" {
-			line += " --" + flag[0] + " " + typed.ShellWord(flag[1])
+			line += " --" + flag[0] + " " + flagvalue.ShellWord(flag[1])
 		}
 	}
 	return line + " --confirm " + node.ClusterID

@@ -7,7 +7,7 @@ import (
 
 	"holdfast/cluster"
 	"holdfast/cmd/node/backups"
-	"holdfast/cmd/node/internal/typed"
+	"holdfast/cmd/node/internal/flagvalue"
 )
 
 // listTimeout bounds the listing of the backups, so that a hung backup store does not delay a recovery.
@@ -46,5 +46,5 @@ func (r *recoverCommand) compareBackups(node *cluster.Remains) string {
 and a restore reaches %v. To keep those writes, restore instead:
 start a new cluster with --restore-from %s. A recovered cluster keeps that backup, but lacks its writes.
 
-`, newest.Name, end, typed.ShellWord(r.BackupTo))
+`, newest.Name, end, flagvalue.ShellWord(r.BackupTo))
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/local"
-	"holdfast/cmd/node/internal/typed"
 )
 
 // servers returns the servers that a tool connects to: urls, the value of its own flag (such as "to"), or else --nodes
@@ -75,14 +75,14 @@ func ifReadable(ctx context.Context, node keycopy.Server) (keycopy.Server, error
 
 func serversAt(clusterFlags *cli.ClusterFlags, flag string, urls []string) (server keycopy.Server, err error) {
 	for _, text := range urls {
-		u, err := typed.ParseURL(text)
+		u, err := flagvalue.ParseURL(text)
 		if err != nil {
 			return server, fmt.Errorf("--%s is no URL: %w", flag, err)
 		}
 		u.TLS = u.TLS || clusterFlags.AddsTLS(text)
 		server.URLs = append(server.URLs, u)
 	}
-	if slices.ContainsFunc(server.URLs, func(u typed.URL) bool { return u.TLS }) {
+	if slices.ContainsFunc(server.URLs, func(u flagvalue.URL) bool { return u.TLS }) {
 		server.TLS, err = clusterFlags.Secure()
 		if err != nil {
 			return server, err
@@ -97,7 +97,7 @@ func serversAt(clusterFlags *cli.ClusterFlags, flag string, urls []string) (serv
 // addClusterLogin fills the cluster's credentials into the URLs of server, if none has its own. A URL may name any
 // Redis, so the server first has to show that it is Holdfast. If tls is set, URLs without TLS get no credentials.
 func addClusterLogin(clusterFlags *cli.ClusterFlags, server keycopy.Server) error {
-	isUnfit := func(u typed.URL) bool { return u.User != "" || u.Password != "" || clusterFlags.TLS && !u.TLS }
+	isUnfit := func(u flagvalue.URL) bool { return u.User != "" || u.Password != "" || clusterFlags.TLS && !u.TLS }
 	if slices.ContainsFunc(server.URLs, isUnfit) {
 		return nil
 	}
@@ -155,7 +155,7 @@ func wholeURLs(server keycopy.Server) (urls []string) {
 func splitServers(all keycopy.Server) (single []keycopy.Server) {
 	for _, u := range all.URLs {
 		one := all
-		one.URLs = []typed.URL{u}
+		one.URLs = []flagvalue.URL{u}
 		single = append(single, one)
 	}
 	return single

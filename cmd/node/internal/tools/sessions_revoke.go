@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"strings"
 
-	"holdfast/cmd/node/internal/typed"
+	"holdfast/cmd/node/internal/flagvalue"
 )
 
 // revokeCommand is "holdfast sessions revoke". It runs SESSION REVOKE USER, and also warns if sessions may have been
@@ -36,7 +36,7 @@ func (r *revokeCommand) Run() error {
 		form = url.Values{"user": {r.ID}, "prefix": {*r.Prefix}}
 	}
 	if r.Block != "" {
-		block, err := typed.Duration(r.Block)
+		block, err := flagvalue.Duration(r.Block)
 		if err != nil {
 			return fmt.Errorf("--block: %w", err)
 		}

@@ -1,0 +1,258 @@
+// Package bootstrap brings a new node into an existing cluster or bootstraps a new one, and lets members find each
+// other after their addresses have changed.
+package bootstrap
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"holdfast/cluster/internal/base"
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/datadir"
+	"holdfast/cluster/internal/member"
+	"holdfast/cluster/internal/peerfilter"
+	"holdfast/cluster/internal/route"
+	"holdfast/cluster/internal/rpc"
+	"holdfast/cluster/internal/version"
+	"holdfast/cluster/outbox"
+	"holdfast/cluster/status"
+	"holdfast/fsm"
+	"holdfast/internal/ctxtime"
+)
+
+// Coordinator brings a new node into a cluster, without ever creating a second cluster by accident. It dials the
+// addresses of --join, and acts on what it finds:
+//
+//  1. If a member of a cluster answers, this node asks that cluster's leader for admission.
+//  2. If the expected number of new nodes see each other, the node with the lowest id collects promises from the
+//     others, and bootstraps a cluster of only itself. The others are then admitted like any later node, so there is
+//     only one way into a cluster. A promise is given to one node at a time, so that two nodes cannot both bootstrap.
+//  3. Nobody bootstraps while a member of an existing cluster may be behind a silent address (see
+//     discovery.inconclusive), or while the new nodes disagree about the initial state (see agreement.go).
+//
+// Client requests are refused until the cluster has its expected voters.
+//
+// A member whose disk was emptied counts as a new node, because it has lost its votes. A new node therefore starts its
+// Raft only after the leader has admitted it. TestFormationInAnyOrder and TestNoClusterWhileAnAddressHangs guard these
+// rules.
+type Coordinator struct {
+	Deps
+
+	offered atomic.Pointer[fsm.Users] // initial ACL users sent by a node that has promised to follow this one
+
+	unfollowed atomic.Pointer[string] // why this node last refused to follow a bootstrapping node, or nil: see mayFollow
+
+	strangers atomic.Pointer[[]string]
+
+	leaderless member.Streak // measures for how long attempts to be admitted have found no leader
+
+	mu         sync.Mutex
+	promised   string      // id of the node that this one has promised to follow
+	until      time.Time   // when the promise to that node expires
+	state      string      // what the bootstrap is waiting for, as readiness checks report it
+	mayPromise bool        // the last discovery showed no sign of an existing cluster, and no disagreement
+	followers  []bus.Hello // hellos of the nodes that have promised to follow this one
+}
+
+// Deps lists the dependencies of a Coordinator.
+type Deps struct {
+	*base.Env
+	Dir        *datadir.Dir
+	Address    *bus.Address
+	Bus        *bus.Bus
+	Peers      *bus.Peers
+	Group      *consensus.Group
+	Leader     *route.Leader
+	Versions   *version.Tracker
+	PeerFilter *peerfilter.Filter
+	Machine    *fsm.Machine
+	Scale      member.Scale // names the orchestrator's set of replicas; the zero value without an orchestrator
+
+	// Join and the following fields are the settings of the same names in cluster.Config.
+	Join            []string
+	BootstrapForce  bool
+	BootstrapExpect int
+	FirstUsers      *fsm.Users
+	Seed            func(context.Context) (*fsm.Machine, error)
+	SeedSettings    map[string]string
+	SeedSettingsOf  func(*fsm.Machine) map[string]string
+}
+
+// New returns a Coordinator, and registers its messages with the bus.
+func New(deps Deps) *Coordinator {
+	f := &Coordinator{Deps: deps, state: "starting"}
+	f.strangers.Store(new([]string))
+	f.Bus.Register(rpc.Promise, bus.Inline, f.handlePromise)
+	return f
+}
+
+// Start begins the background search for members to which this node has no link. Raft must be running.
+func (f *Coordinator) Start() { go f.rediscover(f.Ctx) }
+
+const (
+	discoveryInterval = 100 * time.Millisecond
+	maxElectionTime   = 4 * time.Second // a cluster that has no leader for longer is not merely electing one
+	promiseFor        = 5 * time.Second
+)
+
+// run repeats discoveries until this node has been admitted to a cluster or may bootstrap one. It returns the cluster's
+// id, and whether this node is the one that bootstraps it. It fails on a final refusal or a wrong advertised address,
+// or when ctx ends.
+func (f *Coordinator) run(ctx context.Context) (clusterID string, bootstrapper bool, err error) {
+	targets, old := f.Join, f.Dir.Superseded
+	if old != nil {
+		targets = slices.Concat(targets, old.Members)
+	}
+	if len(targets) == 0 {
+		return NewClusterID(), true, nil
+	}
+	var report stateReport
+	for {
+		found := f.discover(ctx, targets)
+		if err := f.checkAdvertise(found); err != nil {
+			found.close()
+			return "", false, err
+		}
+		clusterID, bootstrapper, err = f.try(found)
+		found.close()
+		if err == nil || f.PeerFilter.IsFinal(err) {
+			return clusterID, bootstrapper, err
+		}
+		f.setState(err.Error())
+		if report.wanted(err.Error(), time.Now()) {
+			f.Log.Log(ctx, levelOf(err), err.Error())
+		}
+		if !ctxtime.Sleep(ctx, discoveryInterval) {
+			return "", false, ctx.Err()
+		}
+	}
+}
+
+// try makes one attempt to join or bootstrap a cluster with the discovered nodes. Its error is a final refusal, or says
+// what the node is waiting for.
+func (f *Coordinator) try(found *discovery) (clusterID string, bootstrapper bool, err error) {
+	old := f.Dir.Superseded
+	members, inconclusive := found.members, found.inconclusive(f.BootstrapForce)
+	if old != nil {
+		members = slices.DeleteFunc(slices.Clone(members), func(l *bus.Link) bool {
+			return l.Peer.ClusterID != old.ClusterID && !status.IsReplaced(old.ClusterID, l.Peer.ClusterID)
+		})
+	}
+	summary := member.Discovery{
+		Self: f.NodeID, Expect: f.BootstrapExpect, Extra: f.Scale.IsExtra(f.NodeID), Superseded: old != nil,
+		NewNodes: found.newIDs(), Rejoining: found.rejoining() != "", Members: len(members), Inconclusive: len(inconclusive),
+	}
+	disagreement := f.compareNewNodes(found)
+	f.mu.Lock()
+	f.mayPromise = summary.MayFollow() && disagreement == nil
+	f.mu.Unlock()
+	if found.err != nil {
+		return "", false, found.err
+	}
+	switch summary.Next() {
+	case member.Join:
+		clusterID, err = f.join(members)
+		if errors.Is(err, outbox.ErrNoLeader) {
+			err = f.awaitLeader(found, members[0].Peer.NodeID)
+		} else if err != nil && !f.PeerFilter.IsFinal(err) {
+			err = fmt.Errorf("asking to be admitted: %w", err)
+		}
+		return clusterID, false, err
+	case member.AwaitMember:
+		return "", false, found.waiting("waiting to be admitted again (%s): no member answers. %s", old.Reason, lostDisksAdvice)
+	case member.AwaitRejoining:
+		return "", false, found.waiting("not forming a cluster, since %s has data of one and waits to be admitted again. %s",
+			found.rejoining(), lostDisksAdvice)
+	case member.AwaitCluster:
+		return "", false, found.waiting("waiting for a cluster to join: only the first %d replicas form one", member.MinReplicas)
+	case member.AwaitAnswers:
+		return "", false, found.waiting("not forming a cluster, since one may exist at %s: correct --join or the secret, or set --bootstrap-force",
+			strings.Join(inconclusive, ", "))
+	case member.Bootstrap:
+		if f.collectPromises(found) {
+			return NewClusterID(), true, nil
+		}
+	}
+	if disagreement != nil {
+		return "", false, disagreement
+	}
+	if why := f.unfollowed.Load(); why != nil && len(found.newNodes)+1 >= f.BootstrapExpect {
+		return "", false, found.waiting("%s", *why)
+	}
+	return "", false, found.waiting("waiting for new nodes to form a cluster: found %d of %d (%s)%s",
+		len(found.newNodes)+1, f.BootstrapExpect, strings.Join(found.names(), ", "), found.expectations(f.BootstrapExpect))
+}
+
+// levelOf returns the log level for a waiting state: error if only the operator can resolve it, and info if it may pass
+// by itself.
+func levelOf(state error) slog.Level {
+	if errors.Is(state, errDisagreement) {
+		return slog.LevelError
+	}
+	return slog.LevelInfo
+}
+
+// checkAdvertise returns an error if another node answers at the address that this node advertises, as after copying a
+// settings file. The leader could not reach this node there.
+func (f *Coordinator) checkAdvertise(found *discovery) error {
+	address := f.Address.Advertise
+	if other, ok := found.answered[address]; ok && other.NodeID != f.NodeID {
+		return fmt.Errorf("advertise %s leads to node %q: give this node's own address, or remove the setting", address, other.NodeID)
+	}
+	return nil
+}
+
+// awaitLeader returns the waiting state of a node that has found the member peer, but no leader. Every new cluster
+// begins without a leader, so a new node gets advice about lost disks only after maxElectionTime.
+func (f *Coordinator) awaitLeader(found *discovery, peer string) error {
+	asking := "asking to be admitted"
+	if old := f.Dir.Superseded; old != nil {
+		asking += " again (" + old.Reason + ")"
+	} else if timeout := f.Scaled(maxElectionTime); f.leaderless.Note(time.Now(), timeout) < timeout {
+		return found.waiting("%s: waiting for the cluster of %s to elect a leader", asking, peer)
+	}
+	return found.waiting("%s: %s has data of a cluster, which has no leader. %s", asking, peer, lostDisksAdvice)
+}
+
+// stateReport decides when to log what the bootstrap is waiting for: at once when the state changes, and at most every
+// ten seconds when only the list of errors after it has changed.
+type stateReport struct {
+	last string
+	at   time.Time
+}
+
+func (r *stateReport) wanted(state string, now time.Time) bool {
+	before, _, _ := strings.Cut(r.last, ";")
+	present, _, _ := strings.Cut(state, ";")
+	justReported := present == before && now.Sub(r.at) < 10*time.Second
+	if state == r.last || justReported {
+		return false
+	}
+	r.last, r.at = state, now
+	return true
+}
+
+// String returns what this node is waiting for in order to join or bootstrap a cluster.
+func (f *Coordinator) String() string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.state
+}
+
+func (f *Coordinator) setState(s string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.state = s
+}
+
+// NewClusterID returns a random cluster id of 32 hexadecimal digits.
+func NewClusterID() string { return fmt.Sprintf("%016x%016x", rand.Uint64(), rand.Uint64()) }

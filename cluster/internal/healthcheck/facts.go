@@ -1,0 +1,189 @@
+package healthcheck
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"holdfast/cluster/health"
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/peerfilter"
+	"holdfast/cluster/internal/peerstatus"
+	"holdfast/cluster/internal/rpc"
+	"holdfast/cluster/status"
+	"holdfast/cluster/storage"
+	"holdfast/fsm"
+	"holdfast/fsm/wire"
+)
+
+// KnownFacts returns what this node already knows about the members in s, without sending any request.
+func (c *Checker) KnownFacts(s *status.Status) *health.Facts {
+	f := &health.Facts{Now: time.Now(), Self: s.NodeID, Leader: s.LeaderID, Disputed: s.Disputed}
+	for _, shown := range s.Members {
+		m := health.Member{ID: shown.ID, Voter: shown.Voter, Diverged: shown.Diverged, Skew: shown.ClockSkew}
+		if shown.Self {
+			c.describeSelf(&m, s.LeaderID)
+		} else if l := c.Peers.Link(m.ID); l != nil {
+			peerstatus.Of(l).Describe(c.Env, &m)
+		} else {
+			describeRefused(&m, c.Peers.Failure(m.ID))
+			m.OutOfReach = c.Peers.IsOutOfReach(m.ID)
+		}
+		f.Members = append(f.Members, m)
+	}
+	return f
+}
+
+// describeRefused adds to m what err, the error of the last dial, shows about a member that has no link.
+func describeRefused(m *health.Member, err error) {
+	m.Joining = errors.Is(err, peerfilter.ErrNoMember)
+	m.Rejoins = errors.Is(err, peerfilter.ErrRejoins)
+	if errors.Is(err, peerfilter.ErrOtherHistory) || peerfilter.IsVerdict(err) {
+		m.Stale = err.Error()
+	}
+}
+
+func (c *Checker) describeSelf(m *health.Member, leader string) {
+	m.Linked, m.Answers, m.Stores = true, true, true
+	m.Unfit, m.Unheard = c.PeerStatus.Unfit() != nil, c.PeerStatus.Unheard()
+	if l := c.Peers.Link(leader); l != nil {
+		ahead := peerstatus.Of(l).Applied()
+		m.Lag = ahead - min(c.Machine.Index(), ahead)
+	}
+}
+
+// describeKeyspace adds the facts that come from this node's copy of the keyspace: memory, sessions, the log's clock
+// and the cluster version.
+func (c *Checker) describeKeyspace(f *health.Facts, s *status.Status) {
+	f.LogAhead = s.LogAhead
+	f.Hints = c.Machine.AuditTouches()
+	f.Memory = health.Memory{
+		Used: s.Memory.Used, Limit: s.Memory.Limit,
+		Evicts: s.Memory.Policy != "noeviction", Refuses: c.testWrites.refuses(s.Memory),
+	}
+	f.Sessions.Unreadable = s.Counts.Sessions.Unreadable
+	if at := s.Memory.SessionEvicted; at != 0 {
+		f.Sessions.LastEvicted = time.UnixMilli(int64(at))
+	}
+	audit := c.Machine.AuditSessions("")
+	for _, policy := range audit.Policies {
+		describePolicy(&f.Sessions, policy)
+	}
+	for _, gap := range audit.Gaps {
+		f.Sessions.Gaps = append(f.Sessions.Gaps, health.Gap{Problem: gap.String(), Remedy: gap.Remedy})
+	}
+	for _, m := range s.Members {
+		if m.Reachable && s.Version < fsm.LatestVersion && m.Allows <= s.Version {
+			f.HeldBackBy = append(f.HeldBackBy, m.ID)
+		}
+	}
+}
+
+func describePolicy(s *health.Sessions, audit fsm.PolicyAudit) {
+	if len(audit.Missed) > 0 {
+		audit.Warning = fmt.Sprintf("matches no session, while sessions without a policy lie under %q", audit.Missed[0])
+	}
+	if audit.Warning != "" {
+		s.Misfits = append(s.Misfits, health.Misfit{Prefix: audit.Prefix, Warning: audit.Warning})
+	}
+	if audit.Guest != "" {
+		s.Guests = append(s.Guests, health.Guest{Prefix: audit.Prefix, ID: audit.Guest, Own: audit.Guests, All: audit.Sessions})
+	}
+}
+
+// Describe sets a function that adds to this node's health report the facts that only the rest of the process knows.
+// The function is called for each report, from any goroutine.
+func (c *Checker) Describe(add func(*health.Report)) { c.describe.Store(&add) }
+
+// healthReport returns the health facts that only this node knows about itself. It does not wait for the keyspace,
+// which a script can hold.
+func (c *Checker) healthReport() health.Report {
+	free, size := c.Dir.Space()
+	diskErr := c.Dir.Health.Unfit()
+	r := health.Report{
+		Uptime: time.Since(c.Started), Stopping: c.Stopping(), Quarantined: c.Replica.Quarantined(), Forked: errorText(c.Forks.Forked()),
+		DiskError: errorText(diskErr), DiskFault: diskFault(diskErr), DiskFree: free, DiskSize: size,
+		NoRoom: size > 0 && free < uint64(c.SegmentBytes),
+		Settings: map[string]string{ // the flags that decide how the cluster behaves while this node leads
+			"election-timeout": c.ElectionTimeout.String(),
+			"max-clock-skew":   c.MaxClockSkew.String(),
+			"digest-interval":  c.DigestInterval.String(),
+		},
+	}
+	r.Leader, _ = c.Leader.Current()
+	for _, slowdown := range c.Probes.Degraded() {
+		r.Limps = append(r.Limps, health.Limp{
+			Node: slowdown.Node, Peer: slowdown.Peer, Takes: slowdown.Latency, Could: slowdown.Baseline, Disk: slowdown.Disk, Stalled: slowdown.Latency > c.DeliveryTimeout(),
+		})
+	}
+	r.Strangers = c.Bootstrap.Strangers()
+	r.SnapshotError = errorText(c.Snapshots.Report().Err)
+	if expires := c.Bus.CertificateExpires(); !expires.IsZero() {
+		r.Certificates = append(r.Certificates, health.Certificate{Name: "--peer-cert or its CA", Expires: expires})
+	}
+	if add := c.describe.Load(); add != nil {
+		(*add)(&r)
+	}
+	return r
+}
+
+// diskFault classifies an error of storage.Health.Unfit.
+func diskFault(err error) health.DiskFault {
+	switch {
+	case err == nil:
+		return ""
+	case errors.Is(err, storage.ErrFull):
+		return health.DiskFull
+	case errors.Is(err, storage.ErrStalled):
+		return health.DiskStalled
+	case errors.Is(err, storage.ErrGone):
+		return health.DiskGone
+	}
+	return health.DiskFailing
+}
+
+// askForReport returns the payload of a request for a health report. It lists the members from which this node has no
+// recent answer, so that the asked node can say whether it reaches them.
+func (c *Checker) askForReport() []byte {
+	var e wire.Encoder
+	for _, id := range c.Group.MemberIDs() {
+		if l := c.Peers.Link(id); id != c.NodeID && (l == nil || l.IsLate(c.ElectionTimeout)) {
+			e.String(id)
+		}
+	}
+	return e.Buf
+}
+
+func (c *Checker) handleHealthReport(fields *wire.Decoder) bus.RespondFunc {
+	var missed []string
+	for fields.Left() > 0 && fields.Err == nil {
+		missed = append(missed, fields.String())
+	}
+	return func() ([]byte, error) {
+		report := c.healthReport()
+		for _, l := range c.Peers.Links(missed) {
+			if c.answersNow(l) {
+				report.Reaches = append(report.Reaches, l.Peer.NodeID)
+			}
+		}
+		return json.Marshal(report)
+	}
+}
+
+// answersNow reports whether the member behind a link answers an RPC promptly. It returns false without asking if the
+// member's periodic reply is already overdue.
+func (c *Checker) answersNow(l *bus.Link) bool {
+	if l.IsLate(c.ElectionTimeout / 2) {
+		return false
+	}
+	_, err := l.Call(rpc.Term, nil, c.Scaled(overdueTimeout)+2*c.Clocks.RoundTrip(l.Peer.NodeID))
+	return err == nil
+}
+
+func errorText(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}
