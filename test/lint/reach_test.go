@@ -35,8 +35,15 @@ type declaration struct {
 	node      ast.Node
 }
 
+// bubbleStarters are the functions that run their argument in virtual time.
+var bubbleStarters = []string{"synctest.Test", "parttest.Run"}
+
 func newSources() *sources {
-	return &sources{positions: token.NewFileSet(), bubbles: map[string]bool{"synctest.Test": true, "parttest.Run": true}}
+	s := &sources{positions: token.NewFileSet(), bubbles: map[string]bool{}}
+	for _, name := range bubbleStarters {
+		s.bubbles[name] = true
+	}
+	return s
 }
 
 // keepsTime has the packages that may use time as they like, and why.
@@ -123,13 +130,13 @@ func receiverOf(f *ast.FuncDecl) string {
 	return strings.TrimPrefix(name, "*")
 }
 
-// wrapsBubble reports whether a function takes another one, and calls synctest.Test.
+// wrapsBubble reports whether a function takes another one, and calls synctest.Test or parttest.Run.
 func wrapsBubble(f *ast.FuncDecl) (wraps bool) {
 	if !strings.Contains(strings.TrimPrefix(types.ExprString(f.Type), "func"), "func(") {
 		return false
 	}
 	ast.Inspect(f, func(node ast.Node) bool {
-		if call, ok := node.(*ast.CallExpr); ok && types.ExprString(call.Fun) == "synctest.Test" {
+		if call, ok := node.(*ast.CallExpr); ok && slices.Contains(bubbleStarters, types.ExprString(call.Fun)) {
 			wraps = true
 		}
 		return !wraps

@@ -11,7 +11,7 @@ var (
 	// A field of that name, as in acl.Dialect, is no version.
 	bareVersion = regexp.MustCompile(`(fsm\.|[^.\w])Version\d+($|[^:\w])`)
 	// The column Version dates a command, which is its own name.
-	columnOrComment = regexp.MustCompile(`(Version: |from\()Version\d+|//.*`)
+	columnOrComment = regexp.MustCompile(`(Version: |sinceVersion\()Version\d+|//.*`)
 	// These files define the versions, or work out which one holds.
 	versionFiles = []string{
 		"fsm/version.go", "fsm/version_rules.go", "fsm/internal/acl/rules.go",
