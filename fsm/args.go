@@ -6,7 +6,7 @@ import (
 	"unsafe"
 )
 
-// is reports whether an argument is a keyword, in upper or lower case.
+// is reports whether arg equals keyword, ignoring case.
 func is(arg []byte, keyword string) bool {
 	return len(arg) == len(keyword) && strings.EqualFold(string(arg), keyword)
 }
@@ -40,7 +40,8 @@ func doubleArg(b []byte) (float64, error) {
 }
 
 // deadlineArg converts an expiry argument to the deadline base + n*unit, and fails on overflow. unit is in milliseconds
-// (1000 for seconds), and base is 0 for absolute times. name is the command's name, for the error.
+// (1000 for seconds). base is the current time for a TTL, and 0 for an absolute time. name is the command's name, for
+// the error.
 func deadlineArg(n int64, unit, base Millis, name string) (Millis, error) {
 	if n > math.MaxInt64/int64(unit) || n < math.MinInt64/int64(unit) {
 		return 0, ErrInvalidExpire(name)

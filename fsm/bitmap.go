@@ -12,8 +12,8 @@ func bitAt(b []byte, offset int64) int64 {
 // bitRange is the part of a string that BITCOUNT and BITPOS examine, as inclusive bit offsets.
 type bitRange struct{ first, last int64 } // the range is empty if first > last
 
-// newBitRange returns the inclusive range from start to end in a string of length bytes. start and end count bits if
-// inBits is set, and bytes otherwise; negative values count from the end of the string.
+// newBitRange returns the inclusive range from start to end in a string that is length bytes long. start and end count
+// bits if inBits is set, and bytes otherwise; negative values count from the end of the string.
 func newBitRange(start, end int64, inBits bool, length int) bitRange {
 	total := int64(length)
 	if inBits {
@@ -49,7 +49,7 @@ func (r bitRange) count(b []byte) (n int64) {
 }
 
 func (r bitRange) find(b []byte, bit int64) int64 {
-	full := byte(0) // a byte without the wanted bit value, which the search can skip whole
+	full := byte(0) // a byte in which no bit has the wanted value; the search skips such bytes
 	if bit == 0 {
 		full = 0xff
 	}

@@ -5,7 +5,8 @@ import (
 	"strconv"
 )
 
-// bitField is an integer stored inside a string: width bits from the bit offset on, most significant bit first.
+// bitField is an integer stored inside a string, as BITFIELD addresses it. It starts at the bit position offset and is
+// width bits long, with the most significant bit first.
 type bitField struct {
 	signed bool
 	width  int // size in bits: 1 to 64 if signed, otherwise 1 to 63
@@ -153,8 +154,8 @@ func (f bitField) bounds() (least, greatest int64) {
 // false if the mode is overflowFails and the sum is out of range.
 func (op bitFieldOp) fit(base, by int64) (int64, bool) {
 	least, greatest := op.bounds()
-	// If base is far out of range, the distances to the bounds wrap around, as they do in Redis. A SET of the smallest
-	// int64 therefore counts as too large for an i8.
+	// If base is far outside the field's range, its distances to the bounds overflow an int64, as they do in Redis. A
+	// SET of the smallest int64 therefore counts as too large for an i8.
 	up, down := greatest-base, least-base
 	var above, below bool
 	if op.signed {

@@ -29,7 +29,7 @@ var (
 	errBit       = NewError("ERR", "bit is not an integer or out of range")
 )
 
-// bitOffsetArg parses a bit offset into a string. Bit 0 is the most significant bit of the first byte.
+// bitOffsetArg parses the bit offset of GETBIT or SETBIT. Bit 0 is the most significant bit of the string's first byte.
 func bitOffsetArg(arg []byte) (int64, error) {
 	n, ok := ParseInt(arg)
 	if !ok || n < 0 || n>>3 >= maxStringBytes {

@@ -16,12 +16,12 @@ import (
 //
 // The exceptions are the limits for stream blocks and for sparse HyperLogLogs, which do affect the stored values.
 type encodingLimits struct {
-	hashEntries, hashValue        int // most fields of a listpack hash; most bytes of a field's name or value
+	hashEntries, hashValue        int // limits of a listpack hash: number of fields, and bytes of one field name or value
 	setInts, setEntries, setValue int
 	zsetEntries, zsetValue        int
-	listSize                      int // most elements of a listpack list; -1 to -5 limit its bytes instead, from 4 to 64 KiB
-	streamEntries, streamBytes    int // most entries and most bytes of one stream block
-	sparseBytes                   int // most bytes of a HyperLogLog in the sparse form
+	listSize                      int // maximum elements of a listpack list; -1 to -5 limit its size instead, to 4 to 64 KiB
+	streamEntries, streamBytes    int // limits of one stream block: number of entries, and bytes
+	sparseBytes                   int // maximum bytes of a HyperLogLog in the sparse form
 }
 
 // encodingSettings lists the encoding limits: each setting's name, its default in Redis, and its field in

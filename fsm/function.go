@@ -12,10 +12,10 @@ import (
 // functions is the set of function libraries (FUNCTION LOAD), which is part of the replicated state. It is immutable:
 // every change builds a new value, so a snapshot only has to keep a pointer to the old one.
 //
-// The state holds each library's source and the names that it registers, but no Lua values. Every FCALL runs the
-// library again before it calls the function. Redis runs a library once, so that a variable such as "local calls = 0"
-// keeps its value between calls. In Holdfast, such a variable would differ on a node that has just been restored from a
-// snapshot.
+// The state holds each library's source and the names that it registers, but no Lua values, so every FCALL runs the
+// library's top-level code again before it calls the function. Redis instead runs that code once, and a variable such
+// as "local calls = 0" keeps its value between calls. Holdfast cannot allow that, because the variable would be reset
+// on a node that restores a snapshot, and the nodes would diverge.
 type functions struct {
 	libraries []*library  // all libraries, sorted by name
 	all       []*function // the functions of all libraries, sorted by lower-case name
@@ -61,8 +61,8 @@ func (l *library) memory() int {
 }
 
 // newFunctions builds the set of the given libraries, and indexes their functions by name. It fails if the libraries
-// exceed maxFunctionBytes, or if two function names are equal ignoring case; the error then has the spelling of the
-// later library.
+// exceed maxFunctionBytes, or if two function names are equal ignoring case. In the second case, the error spells the
+// name as the library that comes later in the slice does.
 func newFunctions(libraries []*library) (*functions, error) {
 	f := &functions{libraries: libraries}
 	for _, l := range libraries {

@@ -193,8 +193,8 @@ func (l *library) describe(b *Builder, withCode bool) {
 	}
 }
 
-// functionStatsCommand implements FUNCTION STATS. It never reports a running function, because other commands wait
-// until a function has finished.
+// functionStatsCommand implements FUNCTION STATS. It always reports that no function is running, because other commands
+// wait while the node applies an FCALL.
 func functionStatsCommand(tx *Tx, _ [][]byte) (Reply, error) {
 	f := tx.m.functions.Load()
 	var b Builder

@@ -100,7 +100,7 @@ func (tx *Tx) readFunctions(dump []byte) (libraries []*library, err error) {
 		names[name] = true
 		libraries = append(libraries, l)
 	}
-	_, err = newFunctions(slices.Clone(libraries)) // only a check: two libraries may register the same function name
+	_, err = newFunctions(slices.Clone(libraries)) // called only to detect duplicate function names and excessive size
 	return libraries, err
 }
 
@@ -152,11 +152,11 @@ type functionReader struct {
 	libraries  []*library
 	names      map[string]bool // lower-case names of the functions so far, to detect duplicates
 	bytes      int
-	work       int // instructions used so far by the libraries that had to be run
+	work       int // Lua instructions used so far to run the libraries that are not in registered
 }
 
-// add adds the library with the given source. A library that the snapshot's AUX field does not describe comes from a
-// file of Redis, and is run to learn its functions.
+// add adds the library with the given source. If the file does not list the library's functions in an AUX field, as
+// with a file that Redis wrote, add runs the library to learn them.
 func (r *functionReader) add(source []byte) error {
 	name, err := libraryName(string(source))
 	l := r.registered[name]

@@ -106,7 +106,7 @@ func registerFunction(vm *lua.VM, args []lua.Value) []lua.Value {
 	if !isFunctionName(f.name) {
 		return raise(vm, errFunctionName)
 	}
-	if run.registered[f.lower] { // compared ignoring case: Redis accepts "a" and "A", but crashes on deleting the library
+	if run.registered[f.lower] { // names that differ only in case are refused; Redis accepts them, but crashes on deleting the library
 		return raise(vm, "Function already exists in the library")
 	}
 	vm.Allocate(functionBytes + len(f.name) + len(f.description))

@@ -129,8 +129,8 @@ func (s *geoSearch) covers(p geo.Point) (approx float64, ok bool) {
 	return s.center.ApproxDistance(p), true
 }
 
-// isWithin reports whether p and q are no more than most meters apart. approx is their approximate distance; the slow
-// exact distance is computed only if approx is too close to the limit to decide.
+// isWithin reports whether the distance between p and q is at most the limit most, in meters. approx is their
+// approximate distance; the slow exact distance is computed only if approx is too close to the limit to decide.
 func isWithin(most, approx float64, p, q geo.Point) bool {
 	order := geo.CompareApprox(approx, most)
 	return order < 0 || order == 0 && p.Distance(q) <= most

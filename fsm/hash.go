@@ -36,7 +36,7 @@ func (h *hash) clone() value {
 	return c
 }
 
-// len counts the fields, including those that have expired but are not reaped yet.
+// len counts the fields, including those that have expired but are not deleted yet.
 func (h *hash) len() int {
 	if h.tree != nil {
 		return h.tree.Len()
@@ -77,8 +77,9 @@ func (h *hash) get(name []byte) (f hashField, ok bool) {
 	return found.field(), true
 }
 
-// set adds a field, or replaces the field of the same name and returns that field's deadline as old. f is copied, and
-// must not point into this hash's memory. The caller must call updateDeadlines before h.deadlines is read again.
+// set adds the field f, or replaces the field of the same name and returns the replaced field's deadline as old. f is
+// copied, and must not point into this hash's memory. The caller must call updateDeadlines before h.deadlines is read
+// again.
 func (h *hash) set(f hashField) (old Millis, replaced bool) {
 	if f.deadline != 0 && h.deadlines == nil {
 		h.deadlines = newFieldDeadlines(h)
@@ -113,7 +114,7 @@ func (h *hash) set(f hashField) (old Millis, replaced bool) {
 	return old, replaced
 }
 
-// delete deletes the field with a name and returns its deadline.
+// delete deletes the named field, and returns the deadline that it had. ok is false if there is no such field.
 func (h *hash) delete(name []byte) (old Millis, ok bool) {
 	if h.tree == nil {
 		at, f, ok := h.find(name)

@@ -283,7 +283,7 @@ func hincrbyCommand(tx *Tx, args [][]byte) (Reply, error) {
 }
 
 func hincrbyfloatCommand(tx *Tx, args [][]byte) (Reply, error) {
-	tx.visits(10) // extra charge: long double arithmetic is slow
+	tx.visits(10) // count the slow long double arithmetic as the work of visiting 10 elements
 	tx.chargeLongDouble(args[3])
 	n, err := parseFloat(args[3])
 	if err != nil {

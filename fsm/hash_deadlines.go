@@ -7,9 +7,9 @@ import (
 	"holdfast/fsm/internal/container"
 )
 
-// fieldDeadlines tracks the deadlines of a hash's fields. Like keys, fields expire by the clock of the log: a log entry
-// deletes (reaps) the fields whose deadline is not after that clock. Until then an expired field stays in the hash, and
-// commands ignore it: see hash.liveFields.
+// fieldDeadlines tracks the deadlines of a hash's fields. Like keys, fields expire by the log's clock, which is the
+// latest leader timestamp in the applied entries. Applying an entry deletes (reaps) the fields whose deadline is not
+// after that clock. Until then an expired field stays in the hash, and commands ignore it: see hash.liveFields.
 type fieldDeadlines struct {
 	earliest Millis                       // earliest deadline of any field; orders the hashes in database.timedHashes
 	latest   Millis                       // latest deadline of any field; 0 if some field has no deadline
@@ -75,8 +75,8 @@ func (h *hash) updateDeadlines() bool {
 	return count > 0
 }
 
-// deleteExpired deletes up to most fields whose deadline is not after now, earliest first, and returns how many it
-// deleted.
+// deleteExpired deletes the fields whose deadline is not after now, earliest first, and returns how many it deleted.
+// The parameter most limits that number.
 func (h *hash) deleteExpired(now Millis, most int) (reaped int) {
 	var names [][]byte
 	if h.tree != nil {
@@ -104,7 +104,7 @@ func (h *hash) deleteExpired(now Millis, most int) (reaped int) {
 	return len(names)
 }
 
-// liveField returns the field with a name, if it has not expired.
+// liveField returns the named field. ok is false if it is missing or has expired.
 func (h *hash) liveField(tx *Tx, name []byte) (f hashField, ok bool) {
 	tx.chargeSearch(h.shape())
 	f, ok = h.get(name)
@@ -156,7 +156,8 @@ func (h *hash) liveByRank(tx *Tx, often bool) (byRank func(rank int) hashField, 
 	return h.at, n
 }
 
-// setField sets a field of a hash that the command is changing, and reports whether it is new.
+// setField sets the field f in h, the editable hash at key, and charges the command for the work. added is true if the
+// field did not exist or had expired.
 func (h *hash) setField(tx *Tx, key []byte, f hashField) (added bool) {
 	before := h.shape()
 	old, replaced := h.set(f)
@@ -164,8 +165,8 @@ func (h *hash) setField(tx *Tx, key []byte, f hashField) (added bool) {
 	return !replaced || tx.wasExpired(key, old)
 }
 
-// deleteField deletes a field of a hash that the command is changing, and reports whether it
-// existed.
+// deleteField deletes the named field from h, the editable hash at key, and charges the command for the work. It
+// returns false if the field did not exist or had expired.
 func (h *hash) deleteField(tx *Tx, key, name []byte) bool {
 	old, ok := h.removeField(tx, name)
 	return ok && !tx.wasExpired(key, old)

@@ -27,8 +27,9 @@ func fieldDeadlineArg(arg []byte, unit, base Millis, name string) (Millis, error
 	return Millis(n)*unit + base, nil
 }
 
-// askedDeadline returns the field deadline to store for a time that a command asks for. It maps 0, which would mean
-// "never", to 1, which has passed. Cluster version 1 keeps the 0.
+// askedDeadline returns the deadline to store for a hash field that a command wants to expire at the Unix time at. The
+// time 0 becomes 1, which is also in the past, because a stored deadline of 0 means "never". Cluster version 1 stores
+// the 0 unchanged.
 func (tx *Tx) askedDeadline(at Millis) Millis {
 	if tx.since(fieldsExpireAtZero) {
 		return max(at, 1)
@@ -157,7 +158,8 @@ func (c *fieldChanges) finish(tx *Tx, key []byte, h *hash, event string) {
 	h.finish(tx, key)
 }
 
-// httlCommand returns the handler of HTTL or a similar command.
+// httlCommand returns the handler of HTTL or a similar command. unit is the unit of the reply in milliseconds. The
+// reply has each field's time left, or its Unix expiry time if absolute is set.
 func httlCommand(unit Millis, absolute bool) Handler {
 	return func(tx *Tx, args [][]byte) (Reply, error) {
 		h, _, err := get[*hash](tx, args[1])
@@ -189,8 +191,8 @@ func hpersistCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return reply, err
 }
 
-// expiringFields parses "FIELDS n field ..." and replies with one integer per field: the result of visit if the
-// field has a deadline, or else the code for why it has none. h is nil if the key does not exist.
+// expiringFields parses "FIELDS n field ..." and replies with one integer per field: the result of visit if the field
+// has a deadline, and otherwise noSuchField or fieldHasNoDeadline. h is nil if the key does not exist.
 func expiringFields(tx *Tx, h *hash, args [][]byte, visit func(name, value []byte, deadline Millis) int) (Reply, error) {
 	names, err := fieldsArg(args, badFieldCount)
 	switch {

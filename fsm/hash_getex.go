@@ -42,9 +42,9 @@ func hgetdelCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return reply, nil
 }
 
-// fieldValues returns an array reply with the values of the named fields, and nil for missing ones. there is false if
-// the key does not exist. For each field that exists, it calls visit after copying the value to the reply, so visit may
-// change the hash.
+// fieldValues returns an array reply with the values of the named fields of h, and nil for missing ones. The parameter
+// there says whether h's key exists. For each existing field, fieldValues calls visit after copying the value to the
+// reply, so visit may change the hash.
 func fieldValues(tx *Tx, h *hash, there bool, names [][]byte, visit func(f hashField)) Reply {
 	var b Builder
 	b.Array(len(names))
@@ -58,7 +58,7 @@ func fieldValues(tx *Tx, h *hash, there bool, names [][]byte, visit func(f hashF
 			continue
 		}
 		b.Bulk(f.value)
-		f.name = name // f.name points into the hash's memory, which visit may change
+		f.name = name // use the caller's copy of the name, because the stored one may move when visit changes the hash
 		visit(f)
 	}
 	return b.Reply()

@@ -46,7 +46,7 @@ func pfaddCommand(tx *Tx, args [][]byte) (Reply, error) {
 	for _, element := range args[2:] {
 		register, rank := hll.RankOf(element)
 		if h.Has(register, rank) {
-			continue // most elements raise no register, so the sketch is not copied for them
+			continue // most elements change no register, and then the HyperLogLog need not be copied
 		}
 		changes = true
 		if !copied && h.IsDense() {
@@ -74,8 +74,8 @@ func pfaddCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Bool(changes), nil
 }
 
-// raiseInPlace raises a register of the dense HyperLogLog at a key. It passes Tx.openString only the few bytes that
-// change, so that the rollback log need not copy the whole string.
+// raiseInPlace increases a register of the dense HyperLogLog at a key to rank. It opens only the few bytes that change
+// with Tx.openString, so that the rollback log need not copy the whole string.
 func (tx *Tx) raiseInPlace(key []byte, register int, rank byte) error {
 	if _, err := tx.openString(key, hll.EstimateOffset, hll.HeaderBytes); err != nil {
 		return err

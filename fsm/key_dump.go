@@ -47,8 +47,9 @@ func dumpOf(v value) []byte {
 	return dump.Bytes()
 }
 
-// dumpBody checks the footer of a DUMP payload, and returns the bytes before the footer and the RDB version. current
-// says that the cluster version has the rule currentPayloads, which also admits the RDB versions of isCurrentDump.
+// dumpBody checks the footer of a DUMP payload, and returns the bytes before the footer and the RDB version. It accepts
+// the RDB versions up to that of Redis 7.4. If current is set, as it is from cluster version 3 on, it also accepts
+// those of isCurrentDump.
 func dumpBody(dump []byte, current bool) (body []byte, version int, err error) {
 	at := len(dump) - dumpFooter
 	if at < 0 {
@@ -62,15 +63,16 @@ func dumpBody(dump []byte, current bool) (body []byte, version int, err error) {
 	return dump[:at], version, nil
 }
 
-// isCurrentDump reports whether an RDB version is one of those that the rule currentPayloads added to RESTORE: Redis
-// 8.6 to 8.10, and Valkey 9. Earlier cluster versions accept what Redis 7.4 accepts. RESTORE is replayed from the log,
-// so this list must not grow with the versions that RDB files may have.
+// isCurrentDump reports whether an RDB version is one of those that RESTORE accepts only from cluster version 3 on: the
+// versions of Redis 8.6 to 8.10, and of Valkey 9. The list must stay fixed even when RDB files of later versions become
+// readable, because a RESTORE must have the same result when the log is replayed.
 func isCurrentDump(version int) bool {
 	return 13 <= version && version <= 15 || version == 80 || version == 81
 }
 
-// readDump decodes the value in a DUMP payload. most limits the total size in bytes to which its compressed strings may
-// expand. current says that the cluster version has the rule currentPayloads: see dumpBody.
+// readDump decodes the value in a DUMP payload. The parameter most limits the total size in bytes to which its
+// compressed strings may expand. current is set from cluster version 3 on: it admits newer RDB versions (see dumpBody),
+// and reports an expansion beyond the limit as errOOM instead of errData.
 func readDump(dump []byte, most int, current bool) (value, error) {
 	body, version, err := dumpBody(dump, current)
 	if err != nil {
@@ -175,11 +177,11 @@ func restoreCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return OK, nil
 }
 
-// loadPayload decodes the payload of a RESTORE with readDump, and charges a calling script for the work. Compressed
-// strings may expand to the free memory, but always to 1 MiB.
+// loadPayload decodes the payload of a RESTORE with readDump, and charges a calling script for the work. The payload's
+// compressed strings may expand to the size of the free memory or to 1 MiB, whichever is more.
 func (tx *Tx) loadPayload(payload []byte) (value, error) {
 	tx.supplement(4 * len(payload)) // charged first, because a payload may turn out to be corrupt only at its end
-	most := 1 << 20                 // reads get only this fixed limit in bytes, because many run concurrently
+	most := 1 << 20                 // bytes; a read-only Tx never gets more, because many run concurrently
 	if !tx.readOnly {
 		most = max(tx.m.room(), most)
 	}

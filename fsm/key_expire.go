@@ -2,7 +2,7 @@ package fsm
 
 import "fmt"
 
-// expireOptions are the conditions of EXPIRE.
+// expireOptions are the conditions NX, XX, GT and LT of EXPIRE and similar commands.
 type expireOptions struct{ nx, xx, gt, lt bool }
 
 func parseExpire(args [][]byte) (o expireOptions, err error) {

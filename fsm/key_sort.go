@@ -114,9 +114,9 @@ func (tx *Tx) mayReadAll(args [][]byte) bool {
 	return err == nil && tx.user.readsAllKeys(cmd, args)
 }
 
-// elements returns the elements of the list, set or sorted set v, in the order that the result has if SORT skips the
-// sorting. A set has no order that clients can rely on, so if the result is stored or goes to a script, elements
-// changes o to sort the set lexicographically even then.
+// elements returns the elements of the list, set or sorted set v, in the order in which SORT returns them if a BY
+// pattern without '*' disables sorting. A set has no order that clients can rely on. So if v is a set and the result is
+// stored or goes to a script, the method turns sorting back on in o, in lexicographical order.
 func (o *sortOptions) elements(v value, script bool) (elements [][]byte, err error) {
 	switch v := v.(type) {
 	case *list:
@@ -157,7 +157,7 @@ func (o *sortOptions) limit(n int) (first, end int) {
 
 // weighted is an element of SORT's input with the weight that it is sorted by.
 type weighted struct {
-	element, text []byte // text is the weight with ALPHA; nil if the key that BY names does not exist
+	element, text []byte // text is the sort key if ALPHA is given; nil if the key that BY names does not exist
 	number        float64
 }
 

@@ -53,8 +53,8 @@ func (l *list) ownSlice() {
 	}
 }
 
-// locate returns the number i of the chunk that holds an element index, and the element's index within that chunk. The
-// index l.n stands for the position after the last element of the last chunk.
+// locate finds the element with the given index in the list. It returns the index i of the element's chunk, and the
+// element's index within that chunk. The index l.n stands for the position after the last element of the last chunk.
 func (l *list) locate(index int) (i, within int) {
 	if index > l.n/2 { // the element is in the second half, so search from the tail
 		end := l.n
@@ -129,7 +129,7 @@ func (c *chunk) hasRoom(element []byte) bool {
 	return c.Len() == 0 || c.Len() < chunkElements && len(c.Bytes())+len(element) < chunkBytes
 }
 
-// divide splits the i-th chunk in two, before its element with the index within.
+// divide splits the i-th chunk in two. The parameter within is the number of elements that stay in the first part.
 func (l *list) divide(i, within int) {
 	first, rest := l.chunks[i].Split(within)
 	l.chunks[i] = &chunk{l.owner, first}
@@ -228,7 +228,7 @@ func (l *list) backward(index int, visit func(index int, element []byte) bool) {
 		return
 	}
 	i, within := l.locate(min(index, l.n-1))
-	offsets := make([]int, 0, chunkElements) // byte offsets of the current chunk's elements, which decode only forwards
+	offsets := make([]int, 0, chunkElements) // byte offsets of the current chunk's elements, because a chunk can be decoded only forwards
 	for index = min(index, l.n-1); i >= 0; i-- {
 		c := l.chunks[i]
 		offsets = offsets[:0]

@@ -219,7 +219,8 @@ func (tx *Tx) moveElement(source, destination []byte, from, to side) (Reply, err
 		return nil, err
 	}
 	element := bytes.Clone(l.at(l.index(from)))
-	// The source and the destination may be the same list, so the changes and events follow the same order as in Redis.
+	// Remove, push and emit the events in the same order as Redis, which matters if the source and the destination are
+	// the same list.
 	l, _, _ = edit[*list](tx, source)
 	l.remove(l.index(from), 1)
 	target, _ := getOrCreate(tx, destination, newList)

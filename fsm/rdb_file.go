@@ -17,7 +17,7 @@ type rdbReader struct {
 
 	valkey bool // the input is from Valkey 9, where types from 22 on and the opcode 0xf3 have other meanings
 
-	recounts  bool // as in Redis, accept a stream whose stored length is wrong, and count its entries
+	recounts  bool // option: as in Redis, accept a stream whose stored length is wrong, and use its actual length
 	recounted bool // the last value read was a stream whose stored length was wrong
 
 	short str // buffer that is reused for short string values: see stringValue

@@ -19,7 +19,7 @@ type DumpedKey struct {
 	Library []byte
 
 	// Record is the key's record in the session index, as an argument for SESSION RESTORE. It is set only in the keys
-	// that an Undo yields.
+	// that an Undo yields, and never in those of an RDB file or a snapshot.
 	Record []byte
 
 	// Recounted says that the value is a stream whose stored length differed from the number of its entries, and that

@@ -8,21 +8,22 @@ import (
 	"holdfast/fsm/lua"
 )
 
-// Charges, in instructions, for the commands that a script calls. They apply from cluster version 4 on, in addition to
-// or instead of those in cost.go. Version 3 charges every argument as if it were searched in a collection of medium
-// size, which is too much for the fields of a new hash and too little for the members of a large sorted set.
+// Charges, in instructions, that count against a script's limit for the commands that it calls. They apply from cluster
+// version 4 on, in addition to or instead of those in cost.go. Version 3 charges every argument as if it were searched
+// in a collection of medium size, which is too much for the fields of a new hash and too little for the members of a
+// large sorted set.
 const (
 	scriptCallWork     = 140 // per command that a script calls
 	scriptArgumentWork = 20  // per argument, for converting it from a Lua value
 	scriptPublishWork  = 400 // per published message
-	newKeyWork         = 400 // per key that a command creates, except the first, which is charged scatteredWork
+	newKeyWork         = 400 // per key that a command creates, except the first key, which costs scatteredWork
 	scanWork           = 3   // per element in a linear search of a packed collection
 	levelWork          = 8   // per binary level (log2 of the size) in a search of a tree
 	seekWork           = 8   // per listpack element of the stream block in which an entry is searched
 	errorWork          = 200 // per command that returns an error
 	geoSearchWork      = 600 // per geo search, for computing the nine cells to scan
 	flushWork          = 500 // per flushed database, which the rollback log has to keep
-	keptPerStep        = 8   // not a charge: bytes kept for a rollback that cost one instruction
+	keptPerStep        = 8   // a divisor: one instruction is charged per this many bytes kept for a rollback
 )
 
 // hasSupplements reports whether the current command was called by a script that runs with the charges of cluster
@@ -67,8 +68,8 @@ func (r *scriptRun) chargeArguments(cmd *Command, args [][]byte) {
 }
 
 // findingWork returns the instructions to charge for looking up a command's arguments in the keyspace, or in the set or
-// sorted set at its key. It omits the per-member searches of writes, which change the collection as they go, and all
-// commands on hashes. Those handlers call Tx.chargeSearch for each element instead.
+// sorted set at its key. It excludes commands on hashes, and the per-member searches of write commands, because a write
+// changes the collection's size as it runs. In both cases the handler calls Tx.chargeSearch for each element instead.
 func (r *scriptRun) findingWork(cmd *Command, args [][]byte) int {
 	const included = 4 // arguments of a sorted-set command, with its name, that scriptCallWork already covers
 	searches, passes := len(args)-2, 0
@@ -76,9 +77,10 @@ func (r *scriptRun) findingWork(cmd *Command, args [][]byte) int {
 	case len(args) < 3:
 		return 0
 	case cmd.Keys.Last < 0:
-		return lookupWork * (len(args) - 2) // each key after the first is at another place in memory
+		return lookupWork * (len(args) - 2) // one lookup for each key after the first
 	case cmd.Group == "sorted-set" || cmd.Group == "geo":
-		searches, passes = max(len(args)-included, 0), 3 // three passes: one for each end of a range, and one for its members
+		// at least three scans of a packed set: one for each end of a range, and one for its members
+		searches, passes = max(len(args)-included, 0), 3
 	case cmd.Group != "set":
 		return 0
 	}
@@ -112,8 +114,8 @@ func (tx *Tx) chargeNewSet(members int) {
 	tx.supplement(compact * compact)
 }
 
-// chargeScans charges a script for a number of searches in a set or a sorted set with size members. Only a collection
-// that is small enough to be packed is charged, because every search scans it from the beginning.
+// chargeScans charges a script for a number of searches in a set or a sorted set of the given size. The charge applies
+// only to a collection that is small enough to be packed, in which every search is a linear scan.
 func (tx *Tx) chargeScans(searches, size int) {
 	if size <= maxPacked {
 		tx.supplement(searches * size)

@@ -82,8 +82,8 @@ func redisCall(protected bool) lua.Native {
 		run := vm.Host.(*scriptRun)
 		before := vm.MemoryLeft() + run.tx.kept
 		reply, err := run.callValues(args)
-		// Bytes charged for the arguments and the encoded reply are garbage after the call, except those that the
-		// command keeps.
+		// The memory charged for the arguments and the encoded reply is garbage after the call, and is credited back to
+		// the script below. The bytes that the command keeps for a rollback (Tx.kept) stay charged.
 		garbage := before - vm.MemoryLeft() - run.tx.kept
 		if err != nil {
 			reply = ErrorReply(err)
@@ -125,8 +125,8 @@ func raise(vm *lua.VM, text string) []lua.Value {
 	return nil
 }
 
-// replyTable returns the implementation of redis.error_reply (name "err") or redis.status_reply (name "ok"). Either
-// wraps its argument in a table with the single field name.
+// replyTable returns the implementation of redis.error_reply if name is "err", or of redis.status_reply if name is
+// "ok". That function returns its argument wrapped in a table, such as {err = text}.
 func replyTable(name string) lua.Native {
 	return func(vm *lua.VM, args []lua.Value) []lua.Value {
 		if len(args) != 1 || !isString(args[0]) {

@@ -16,8 +16,9 @@ import (
 // Scripts are therefore deterministic, and bounded by counted work and memory instead of time. Package lua explains the
 // interpreter's part; the state machine keeps these rules:
 //
-//  1. Every input is replicated. The time and the seed of math.random come from the entry; the script cache, the
-//     libraries, the ACL users and the limits are state. With any local input, the nodes would diverge.
+//  1. Every input is replicated. The time comes from the log entry, and so does the seed of math.random (before cluster
+//     version 6 the seed is 0). The script cache, the libraries, the ACL users and the limits are replicated state.
+//     With any local input, the nodes would diverge.
 //  2. The commands that a script calls use the script's budgets: while Tx.script is set, Tx.charge and Tx.copies charge
 //     the VM. Otherwise a short loop of expensive commands would block the cluster. The scripts of a transaction share
 //     one instruction budget (Tx.scriptWork).
@@ -33,7 +34,7 @@ import (
 //  6. Changing a charge or a fixed limit takes a new cluster version, and old entries keep their charges (Tx.surcharge,
 //     Tx.supplement, and package luav1 for version 1). Otherwise an old log would replay to a different state.
 //
-// TestScriptLimits, TestScriptLimitsAfterSnapshot and TestScriptCharges guard these rules. See
+// TestScriptLimits guards rules 2 and 5, TestScriptLimitsAfterSnapshot rule 3, and TestScriptCharges rule 6. See
 // docs/internals/keyspace.md#scripts.
 type scriptRun struct {
 	tx    *Tx
@@ -45,7 +46,9 @@ type scriptRun struct {
 	readOnly bool
 	db       int  // database in which redis.call runs commands; a SELECT in the script changes it
 	resp3    bool // the script has selected RESP3 with redis.setresp(3)
-	wrote    bool // the script has called a write command or has the flag allow-oom, so full memory does not refuse its commands
+	// wrote exempts the script's commands from the OOM check. It is set by the script's first write command, or from
+	// the start by the flag allow-oom.
+	wrote bool
 
 	watcher ScriptWatcher
 
@@ -57,7 +60,7 @@ type scriptRun struct {
 
 var errMayWrite = NewError("ERR", "Can not execute a script with write flag using *_ro command.")
 
-// newRun checks the flags of a script or a function, creates its VM with the current limits, and makes the run
+// newRun checks the flags of a script or a function, creates its VM with the current limits, and stores the new run in
 // tx.script. readOnly is set for commands such as EVAL_RO.
 func (tx *Tx) newRun(env *lua.Environment, name string, flags lua.Flags, readOnly bool) (*scriptRun, error) {
 	switch {
@@ -75,8 +78,8 @@ func (tx *Tx) newRun(env *lua.Environment, name string, flags lua.Flags, readOnl
 		run.vm.SetLimits(tx.scriptLimits())
 	}
 	if tx.since(seededScripts) && !tx.replaying {
-		// The scripts in an append-only file keep the seed 0, because only Redis before 7.0 writes scripts there, and
-		// it seeds them with 0.
+		// Scripts that are replayed from a Redis append-only file skip this and keep the seed 0, because only Redis
+		// before 7.0 writes scripts there, and it seeds them with 0.
 		run.vm.Seed(tx.Rand().Uint64())
 	}
 	run.watch()
@@ -125,8 +128,8 @@ func (tx *Tx) callFunction(f *function, keys, args [][]byte, readOnly bool) (Rep
 	})
 }
 
-// execute calls run, which runs the Lua code, converts its result or error to a reply, and releases the VM. before is
-// the work in instructions to charge up front, for compiling.
+// execute runs the Lua code by calling run, converts the result or the error to a reply, and releases the VM. The
+// parameter before is the cost of compiling in instructions, which is charged first.
 func (r *scriptRun) execute(before int, run func() (lua.Value, error)) (Reply, error) {
 	r.vm.Charge(r.tx.scriptWork + before) // the scripts of a transaction share one instruction limit
 	result, err := run()

@@ -9,14 +9,14 @@ import (
 	"holdfast/fsm/lua"
 )
 
-// reply converts the result of a script to a reply (Redis, "Lua API", conversions).
+// reply converts the result of a script to a reply, by the conversion rules in Redis's "Lua API" reference.
 func (r *scriptRun) reply(value lua.Value) Reply {
 	var b Builder
 	r.appendReply(&b, value, 0)
 	return b.Reply()
 }
 
-const maxReplyDepth = 24 // deepest nesting of tables in a script's reply; less than connections accept
+const maxReplyDepth = 24 // deepest nesting of tables in a script's reply; below the nesting limit of connections
 
 func (r *scriptRun) appendReply(b *Builder, value lua.Value, depth int) {
 	r.vm.Charge(5)
@@ -105,7 +105,8 @@ func (r *scriptRun) appendTable(b *Builder, t *lua.Table, depth int) {
 func (r *scriptRun) grow(b *Builder, length int) {
 	b.buf = r.vm.Grow(b.buf, length+64)
 	if len(b.buf)+length > r.tx.m.requestLimits.scriptReply() {
-		// This limit cannot be reached within the fixed script memory of cluster version 2.
+		// This check needs no cluster version: a script cannot build such a long reply within the fixed memory limit of
+		// version 2.
 		panic(refusal{errLongReply})
 	}
 }

@@ -101,7 +101,7 @@ func (s *set) count(m []byte, by int) {
 	}
 }
 
-// changeForm converts the set to the form that bestForm returns, if it has another.
+// changeForm converts the set to the form that bestForm returns, unless it already has that form.
 func (s *set) changeForm() {
 	form := s.bestForm()
 	if form == s.form {
@@ -113,8 +113,8 @@ func (s *set) changeForm() {
 	}
 	insert := to.insert
 	if s.form == treeForm && form == packedForm {
-		// A tree and a packed set have the same order, so append; set.insert would hash all earlier members again for
-		// each one.
+		// The tree yields the members in the packed form's order, so append them. set.insert would hash all earlier
+		// members again to find each position.
 		insert = func(m []byte) { to.packed.Splice(len(to.packed.Bytes()), 0, m) }
 	}
 	s.each(func(m []byte) bool {
@@ -172,7 +172,7 @@ func (s *memberSearch) guess() int {
 }
 
 // step searches the current node, and returns the member with the wanted hash if the node has it. Otherwise it returns
-// nil and descends to the right child, or finishes the search at a leaf.
+// nil and descends to the child that may hold the hash, or finishes the search at a leaf.
 func (s *memberSearch) step() *member {
 	items, children := s.node.Items(), s.node.Children()
 	i := s.guess()

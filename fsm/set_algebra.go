@@ -7,7 +7,7 @@ import "slices"
 type operation func(tx *Tx, sets []*set, visit func(m []byte) bool)
 
 func union(tx *Tx, sets []*set, visit func(m []byte) bool) {
-	if tx.since(mergedUnions) { // merging changes the order of the result, so it needs a cluster version
+	if tx.since(mergedUnions) { // merging changes the order of the result's members, so cluster version 1 does not merge
 		sets = merged(tx, sets)
 	}
 	for i, s := range sets {
@@ -30,8 +30,8 @@ func union(tx *Tx, sets []*set, visit func(m []byte) bool) {
 	}
 }
 
-// merged returns the union of more than four sets as a single set, because looking up every member in each of many sets
-// would be too slow. It returns four or fewer sets unchanged.
+// merged speeds up membership tests against many sets. Given more than four sets, it returns a slice that holds only
+// their union. It returns four or fewer sets unchanged.
 func merged(tx *Tx, sets []*set) []*set {
 	if len(sets) <= 4 {
 		return sets

@@ -147,7 +147,8 @@ func smoveCommand(tx *Tx, args [][]byte) (Reply, error) {
 		return Int(1), nil
 	}
 	if tx.m.room() < 0 && !tx.exists(args[2]) {
-		// SMOVE may run in full memory, but must not create a key, which takes much more memory than a member.
+		// SMOVE is allowed when memory is full, but must not create a key then, which takes much more memory than a
+		// member.
 		return nil, errOOM
 	}
 	source, _, _ = edit[*set](tx, args[1])

@@ -116,7 +116,7 @@ func (s *stream) blockWith(id streamID) int {
 
 func (s *stream) backward(from, to streamID) iter.Seq[streamEntry] {
 	return func(yield func(streamEntry) bool) {
-		var list []streamEntry // the current block's entries, which decode only forwards
+		var list []streamEntry // buffers the current block's entries, because a block can be decoded only forwards
 		for b := range s.blocks.Backward(s.blockWith(to)) {
 			list = list[:0]
 			for e := range b.entries() {
@@ -133,8 +133,9 @@ func (s *stream) backward(from, to streamID) iter.Seq[streamEntry] {
 	}
 }
 
-// elementsBeside returns the most listpack elements that stream.find scans to look up id, for charging the work. A
-// block with a single entry counts as 1: that entry may have a million fields, but find does not examine them.
+// elementsBeside returns the maximum number of listpack elements that stream.find scans to look up id, so that the
+// command can be charged for that work. A block with a single entry counts as 1: that entry may have a million fields,
+// but find does not examine them.
 func (s *stream) elementsBeside(id streamID) int {
 	if s.blocks.Len() == 0 {
 		return 0

@@ -26,7 +26,7 @@ type streamGroup struct {
 	name   string
 	number uint64
 	last   streamID // id of the last entry delivered to the group
-	read   int64    // entries-read: how many entries were ever added up to last; or unknownRead
+	read   int64    // entries-read: entries ever added with ids up to the field last; unknownRead if not known
 }
 
 const unknownRead = -1
@@ -235,8 +235,8 @@ func (s *stream) firstID() streamID {
 	return first.id
 }
 
-// hasGapAfter reports whether XDEL has left a gap at or after id: it has deleted an entry there, and earlier entries
-// still exist. first is the stream's firstID.
+// hasGapAfter reports whether XDEL has left a gap at or after id, that is, whether it has deleted such an entry while
+// an earlier entry still exists. first is the result of stream.firstID.
 func (s *stream) hasGapAfter(id, first streamID) bool {
 	return s.n > 0 && !s.deleted.before(id) && !s.deleted.before(first)
 }
@@ -283,7 +283,7 @@ func (s *stream) advanceGroup(g *streamGroup, id, first streamID) {
 	g.last = id
 }
 
-// while returns the leading items of a sequence for which holds is true.
+// while returns the longest prefix of the sequence whose items all satisfy the predicate holds.
 func while[T any](items iter.Seq[T], holds func(T) bool) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		for item := range items {

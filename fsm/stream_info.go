@@ -132,8 +132,8 @@ func xinfoStreamCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return b.Reply(), nil
 }
 
-// writeNumbers appends the seven fields with which both forms of XINFO STREAM begin. Holdfast has no radix tree, so the
-// two fields about Redis's are derived from the number of blocks.
+// writeNumbers appends the seven fields with which XINFO STREAM begins, with or without FULL. Holdfast has no radix
+// tree, so radix-tree-keys and radix-tree-nodes are derived from the number of blocks.
 func (s *stream) writeNumbers(b *Builder) {
 	b.BulkString("length")
 	b.Int(int64(s.n))

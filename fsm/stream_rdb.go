@@ -10,20 +10,24 @@ import (
 
 func (s *stream) rdbType() byte { return rdbStream2 }
 
-// writeRDB writes a stream in the RDB format of Redis 7.0 (type 19). The right column gives the encodings:
+// writeRDB writes a stream in the RDB format of Redis 7.0 (type 19). Braces mark a repeated part, whose count precedes
+// it:
 //
-//	blocks | { first id, listpack }                                            strings
-//	entries | last id | first id | last deleted id | added                     numbers; an id is two
-//	groups | { name | last id | read |
-//	           pending | { id, delivered | deliveries } |                      16 and 8 bytes, and a number
-//	           consumers | { name | seen, [active] | pending | { id } } }      8 bytes each
+//	block count | { first id | listpack }
+//	entry count | last id | first id | last deleted id | entries-added
+//	group count | { name | last id | entries-read |
+//	                pending count | { id | delivery time | delivery count } |
+//	                consumer count | { name | seen-time | [active-time] | pending count | { id } } }
 //
-// Type 15, of Redis 5.0, lacks the first id, the last deleted id, "added" and "read". The later types, which are only
-// read, add:
+// A block's first id is a string of 16 bytes, and the id of a pending entry is 16 raw bytes. Every other id is two RDB
+// lengths. Times take 8 bytes.
 //
-//   - 21, of Redis 7.2: "active"
-//   - 26, of Redis 8.6: producers, at the end; see rdbenc.Reader.SkipProducers
-//   - 27, of Redis 8.8: released | { id }, at the end of each group
+// Type 15, of Redis 5.0, lacks the stream's first id, the last deleted id, entries-added and entries-read. The later
+// types, which Holdfast only reads, add:
+//
+//   - 21, of Redis 7.2: active-time
+//   - 26, of Redis 8.6: the state of XADD IDMP, at the end; see rdbenc.Reader.SkipProducers
+//   - 27, of Redis 8.8: count | { id } of the entries that XNACK has released, at the end of each group
 func (s *stream) writeRDB(w *rdbenc.Writer) {
 	w.Length(s.blocks.Len())
 	for b := range s.blocks.From(0) {
@@ -162,9 +166,9 @@ func (r *rdbReader) streamBlock(s *stream) error {
 	if n := s.blocks.Len(); n > 0 && (!s.last.before(b.first) || s.blocks.At(n-1).Compare(b) >= 0) {
 		return fmt.Errorf("stream blocks out of order: %s after %s", b.first, s.last)
 	}
-	// Keep the block as it is, unless it has several entries and is longer than any setting allows; then its entries
-	// are added one by one. The factor 8 allows for an entry's encoding being several times what streamBlock.hasRoom
-	// counts.
+	// Keep the block unchanged, unless it has several entries and is longer than any setting allows; such a block is
+	// rebuilt by adding its entries one by one. The factor 8 is a margin, because an encoded entry can be several times
+	// larger than the size that streamBlock.hasRoom counts for it.
 	n := b.live + b.deleted
 	asItIs := n == 1 || len(b.b) < 8*maxStreamBlockBytes
 	last := s.last
@@ -176,8 +180,8 @@ func (r *rdbReader) streamBlock(s *stream) error {
 			return fmt.Errorf("stream ids out of order: %s after %s", e.id, last)
 		}
 		last = e.id
-		// stream.add and stream.find assume that no live entry precedes the block's first id, and that a sole entry has
-		// that id.
+		// Also rebuild a block that breaks an assumption of stream.add and stream.find: that no live entry precedes the
+		// block's first id, and that a sole entry has that id.
 		asItIs = asItIs && !e.id.before(b.first) && (n > 1 || e.id == b.first)
 	}
 	if asItIs {

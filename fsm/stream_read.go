@@ -7,8 +7,8 @@ import (
 )
 
 // streamReadCommands are XREAD, XREADGROUP and the internal XAWAIT. Their handlers never block. A client blocked in
-// XREAD waits at its own node, which uses XAWAIT; one blocked in XREADGROUP waits in the replicated state, through the
-// internal command AWAIT.
+// XREAD waits at its own node, which checks for new entries with XAWAIT. A client blocked in XREADGROUP is registered
+// in the replicated state by the internal command AWAIT.
 var streamReadCommands = []Command{
 	{Name: "XAWAIT", Arity: -4, Flags: ReadOnly | Partial | Internal, Keys: KeySpec{Streams: 1}, Group: "stream", Since: notInRedis,
 		Summary: "Answers like XREAD, or with the ids after which a client has to wait for entries.", Syntax: "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",

@@ -73,7 +73,7 @@ func getReply(tx *Tx, key []byte) (Reply, error) {
 		return Nil, err
 	}
 	if tx.leavesOut(len(b)) {
-		return tx.leftOut(), nil // the reply is too large to be sent, so do not copy the value
+		return tx.leftOut(), nil // the log entry's replies have used up their memory budget, so the value is not copied
 	}
 	tx.copies(len(b))
 	return tx.replyMemory.bulk(b), nil
@@ -477,7 +477,7 @@ func addTo(tx *Tx, key []byte, n int64) (Reply, error) {
 }
 
 func incrbyfloatCommand(tx *Tx, args [][]byte) (Reply, error) {
-	tx.visits(10) // extra charge: long double arithmetic is slow
+	tx.visits(10) // count the slow long double arithmetic as the work of visiting 10 elements
 	b, ok, err := getString(tx, args[1])
 	if err != nil {
 		return nil, err

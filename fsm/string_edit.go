@@ -82,9 +82,9 @@ func (tx *Tx) appendString(key, more []byte) {
 	tx.put(key, &str{b: pieces.Append(slices.Clip(b), more)}, s.deadline)
 }
 
-// openString returns the string at a key for modification, padded with zeros to a length of at least to bytes. A
-// missing key is created. The caller may change only the bytes in the range [from:to], and only until the next change
-// of the keyspace.
+// openString returns the string at a key, so that the caller can modify the bytes in the range [from:to]. It pads a
+// shorter string with zeros up to the end of that range, and creates a missing key. The caller must not change other
+// bytes, and may use the result only until the next change of the keyspace.
 func (tx *Tx) openString(key []byte, from, to int) ([]byte, error) {
 	b, exists, err := getString(tx, key)
 	if err != nil {

@@ -27,8 +27,8 @@ const (
 	pendingBytes  = 84 // per pending entry of a consumer group, for both trees that hold it
 )
 
-// sizeClass returns the bytes that the Go runtime allocates for n bytes. Its size classes are
-// about an eighth apart.
+// sizeClass estimates the bytes that the Go runtime allocates for n bytes. It rounds n up to a multiple of 16, and
+// above 256 bytes in steps of about an eighth, like the runtime's size classes.
 func sizeClass(n int) int {
 	step := 16
 	if n > 256 {
@@ -45,8 +45,9 @@ func (o *object) memory() int {
 	return slotBytes + sizeClass(max(minBlock, headerBytes+int(o.keyLen+o.text)))
 }
 
-// countMemory returns the bytes to count for an object that enters the keyspace. A boxed object remembers that figure,
-// because its value may change in place, and forgetMemory must return the same figure when the object leaves.
+// countMemory returns the bytes to count for an object that enters the keyspace. A boxed object (one whose value is
+// allocated separately from its key) remembers that figure, because its value may change in place, and forgetMemory
+// must return the same figure when the object leaves.
 func (o *object) countMemory() int {
 	n := o.memory()
 	if o.isBoxed {

@@ -160,7 +160,7 @@ func (z *zset) add(member string, score float64) {
 	z.packed.Splice(offset, 0, []byte(member), encodeScore(score))
 }
 
-// move changes the score of an existing member, whose current score must be from.
+// move changes the score of an existing member. The parameter from must be its current score, and to is the new one.
 func (z *zset) move(member string, from, to float64) {
 	if z.byScore == nil {
 		z.remove(member, from)
@@ -218,7 +218,7 @@ func (z *zset) toTrees() {
 	items := z.list(0, z.len())
 	z.packed, z.byScore, z.byHash = container.Packed{}, container.NewTree[scored](), container.NewTree[hashedMember]()
 	for _, e := range items {
-		e.member = strings.Clone(e.member) // a substring would keep the copy of the whole packed set in memory
+		e.member = strings.Clone(e.member) // e.member is a substring of a copy of the whole packed set, and would keep that in memory
 		z.put(e)
 	}
 }

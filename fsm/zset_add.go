@@ -57,8 +57,9 @@ options:
 	return o, items, nil
 }
 
-// newScore returns the score that a member has after ZADD with the given score argument. there says whether the member
-// exists, and old is its current score if so. The second result is false if NX, XX, GT or LT prevents the update.
+// newScore returns the score that a member has after ZADD with the given score argument. The parameter there says
+// whether the member exists, and old is its current score if so. The second result is false if NX, XX, GT or LT
+// prevents the update.
 func (o zaddOptions) newScore(score, old float64, there bool) (float64, bool) {
 	if !there {
 		return score, !o.xx

@@ -203,7 +203,7 @@ func (c combination) union() []scored {
 		if in.scores == nil {
 			continue
 		}
-		c.tx.visits(in.size()) // a second charge per member, because the result is also collected and sorted
+		c.tx.visits(in.size()) // charged in addition to the key lookup's visit of each member, for collecting and sorting the result
 		for e := range in.all() {
 			score := in.weighted(e.score)
 			if i, there := at[e.member]; there {
@@ -234,7 +234,7 @@ func (c combination) inter() iter.Seq[scored] {
 				if !there {
 					continue members
 				}
-				sum = c.aggregate(sum, float64(in.weight*score)) // unlike in a union, a product of 0 and infinity stays NaN here
+				sum = c.aggregate(sum, float64(in.weight*score)) // unlike in a union, 0 times infinity is passed to the aggregate as NaN
 			}
 			if !yield(scored{sum, e.member}) {
 				return
@@ -290,7 +290,8 @@ func (c combination) chargeSearches(members int, operands []input) {
 	}
 }
 
-// evaluator computes the union, intersection or difference of a combination's operands, in any order.
+// evaluator computes the union, intersection or difference of a combination's operands. The resulting members may be in
+// any order.
 type evaluator func(combination) []scored
 
 func interMembers(c combination) []scored { return slices.Collect(c.inter()) }

@@ -106,7 +106,8 @@ var zsetCommands = []Command{
 		Cost: "O(N)+O(M*log(M)) where N is the sum of the sizes and M the size of the result", Run: algebraStoreCommand(combination.union, takesWeights, "zunionstore")},
 }
 
-// zsetReply returns the result of calling reply on the sorted set at a key, or empty if the key does not exist.
+// zsetReply calls the function reply with the sorted set at a key, and returns its result. If the key does not exist,
+// it returns the parameter empty.
 func zsetReply(tx *Tx, key []byte, empty Reply, reply func(*zset) Reply) (Reply, error) {
 	z, ok, err := get[*zset](tx, key)
 	if err != nil || !ok {
@@ -133,7 +134,7 @@ func zmscoreCommand(tx *Tx, args [][]byte) (Reply, error) {
 }
 
 // eachScore builds an array reply for a command line "COMMAND key member [member ...]". For each member it calls write
-// with the member's score, or missing if the sorted set lacks the member.
+// with the member's score, or calls missing if the sorted set lacks the member.
 func eachScore(tx *Tx, args [][]byte, write func(*Builder, float64), missing func(*Builder)) (Reply, error) {
 	z, ok, err := get[*zset](tx, args[1])
 	if err != nil {
@@ -167,7 +168,7 @@ func rankVersion(args [][]byte) Version {
 func rankCommand(reverse bool) Handler {
 	return func(tx *Tx, args [][]byte) (Reply, error) {
 		if !tx.since(rankVersion(args)) {
-			return nil, errScriptArity // only a script can use WITHSCORE before the cluster version allows it
+			return nil, errScriptArity // the cluster version lacks WITHSCORE; only a script's call gets this far
 		}
 		missing, withScore := Nil, len(args) == 4
 		switch {

@@ -119,9 +119,9 @@ type rangeQuery struct {
 	offset, limit int64 // arguments of LIMIT; a negative limit means no limit
 }
 
-// parseRangeQuery parses the arguments after the key of ZRANGE or a similar command: both bounds and the options. by
-// and reverse are implied by the command's name. general allows the options BYSCORE, BYLEX and REV to override them, as
-// in ZRANGE. store forbids WITHSCORES.
+// parseRangeQuery parses the arguments after the key of ZRANGE or a similar command: both bounds and the options. The
+// parameters by and reverse give the kind of range and the direction that the command's name implies. If general is
+// set, as for ZRANGE, the options BYSCORE, BYLEX and REV may override them. If store is set, WITHSCORES is refused.
 func parseRangeQuery(args [][]byte, by rangeBy, reverse, general, store bool) (s rangeQuery, err error) {
 	s.limit, s.reverse = -1, reverse
 	open := general && by == byRank

@@ -1,6 +1,6 @@
-// Package crc computes the CRC-64 of snapshots, with the same results as hash/crc64. For a custom polynomial, that
-// package processes short inputs bytewise and long ones 8 bytes at a time; this one uses slicing-by-16, and on
-// amd64 carry-less multiplication.
+// Package crc computes the CRC-64 of snapshots, with the same results as hash/crc64 but faster. For a custom
+// polynomial, hash/crc64 processes short inputs bytewise and long ones 8 bytes at a time. Package crc processes 16
+// bytes at a time (slicing-by-16), and uses carry-less multiplication on amd64.
 package crc
 
 import (
@@ -35,10 +35,12 @@ func (t *Table) Update(sum uint64, p []byte) uint64 {
 
 const foldBytes = 64
 
-// folded is like Table.sliced, for a p whose length is a multiple of 64. It first reduces p to 64 bytes with the same
-// remainder (Gopal et al., "Fast CRC Computation for Generic Polynomials Using PCLMULQDQ Instruction", 2009). Bits are
-// reflected, so 1 stands for x^63 and a product comes out one bit short; the folding factors are therefore x^(512+63)
-// and x^511.
+// folded is like Table.sliced, for a p whose length is a multiple of 64. It first reduces (folds) p by carry-less
+// multiplication to 64 bytes that have the same CRC (Gopal et al., "Fast CRC Computation for Generic Polynomials Using
+// PCLMULQDQ Instruction", 2009).
+//
+// The CRC's bit order is reflected: the value 1 represents the polynomial x^63, and each product is shifted by one bit.
+// To compensate, the folding factors are x^575 and x^511 instead of x^576 and x^512.
 func (t *Table) folded(sum uint64, p []byte) uint64 {
 	var zeros [foldBytes]byte
 	state := [foldBytes]byte(p)

@@ -50,7 +50,8 @@ func (vm *VM) anyArg(args []Value, n int) Value {
 	return args[n-1]
 }
 
-// text converts a string or a number to a string like the function Text, and charges for formatting a number.
+// text converts a string or a number to a string like the package-level Text, and charges the script for formatting a
+// number.
 func (vm *VM) text(v Value) (string, bool) {
 	if _, ok := v.(float64); ok {
 		vm.Charge(20)
@@ -59,8 +60,9 @@ func (vm *VM) text(v Value) (string, bool) {
 	return Text(v)
 }
 
-// Text converts a string or a number to a string like the function Text. It charges for formatting a number only from
-// cluster version 4 on, and is for the call sites that earlier versions did not charge.
+// Text converts a string or a number to a string like the package-level Text, and from cluster version 4 on charges the
+// script for formatting a number. It is for conversions that were free in earlier versions; VM.text charges in all
+// versions.
 func (vm *VM) Text(v Value) (string, bool) {
 	if _, ok := v.(float64); ok {
 		vm.Supplement(20)

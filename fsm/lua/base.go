@@ -56,8 +56,8 @@ func collectGarbage(vm *VM, args []Value) []Value {
 	return vm.one(0.)
 }
 
-// baseError implements error(value, level). A string value is prefixed with a source position: at level 1 that of the
-// call of error, at level 2 that of the call of the enclosing function, and so on.
+// baseError implements error(value, level). It prefixes a string value with a source position. Level 1 is the position
+// of the call of error, level 2 the position from which the enclosing function was called, and so on.
 func baseError(vm *VM, args []Value) []Value {
 	value, level := argument(args, 1), vm.optionalInt(args, 2, 1)
 	if text, ok := Text(value); ok && level > 0 {
@@ -68,7 +68,7 @@ func baseError(vm *VM, args []Value) []Value {
 			if f == nil {
 				break // the level is deeper than the call stack
 			}
-			if !f.direct { // a native function has called this one, and counts as a level too
+			if !f.direct { // frame f was called by a native function, which counts as a level too
 				level--
 				if level == 1 {
 					break

@@ -82,8 +82,8 @@ func (c *callExpression) prepare(f *frame) (callee Value, args []Value, code *fu
 	return callee, args, code
 }
 
-// tail executes the statement "return f(x)". If f is a Lua function, this is a proper tail call, which takes no more
-// stack: see VM.run.
+// tail executes the call as the statement "return g(x)". If g is a Lua function, this is a proper tail call, which
+// takes no more stack: see VM.run.
 func (c *callExpression) tail(f *frame) flow {
 	callee, args, code := c.prepare(f)
 	if code == nil {
@@ -96,8 +96,8 @@ func (c *callExpression) tail(f *frame) flow {
 	return tailCall
 }
 
-// evaluateAll evaluates a list of expressions, and expands the last one to all its values. The result begins with head
-// unset slots for the caller to fill, and has a capacity of at least room.
+// evaluateAll evaluates a list of expressions, and expands the last one to all its values. head is the number of unset
+// slots that the result begins with, for the caller to fill. room is the result's minimum capacity.
 func (f *frame) evaluateAll(list []operand, head, room int) []Value {
 	n := head + len(list)
 	values := f.vm.newLocals(max(n, room))
@@ -199,7 +199,7 @@ func (vm *VM) run(fn *Function, locals, varargs []Value, at *site) []Value {
 		levels := callLevels + code.depth
 		vm.enter(levels, at)
 		if vm.exceedsCache() {
-			vm.Charge(2 * vm.fetch(fn.id, 0)) // a cache miss counts twice: for the function and for its upvalue cells
+			vm.Charge(2 * vm.fetch(fn.id, 0)) // charge a modeled cache miss twice: for the function and for its upvalue cells
 		}
 		if code.arg > 0 {
 			locals[code.arg-1] = vm.argTable(varargs)

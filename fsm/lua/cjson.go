@@ -45,8 +45,8 @@ func (vm *VM) jsonSettings() *jsonSettings {
 	return vm.json
 }
 
-// jsonNumber returns a cjson configuration function for a numeric setting from 1 to most. That function stores its
-// argument if it gets one, and returns the setting's value.
+// jsonNumber returns a cjson configuration function for a numeric setting, whose valid range is 1 through the parameter
+// most. The returned function stores its argument if it gets one, and returns the setting's value.
 func jsonNumber(most int, field func(*jsonSettings) *int) Native {
 	return func(vm *VM, args []Value) []Value {
 		setting := field(vm.jsonSettings())
@@ -66,9 +66,9 @@ func (vm *VM) setJSONNumber(args []Value, n, least, most int, setting *int) {
 	*setting = value
 }
 
-// jsonSwitch returns a cjson configuration function for a setting that is "off", "on" or one of others. That function
-// stores its argument if it gets one, and returns the setting's value. A boolean stands for "off" or "on", both as
-// argument and as result.
+// jsonSwitch returns a cjson configuration function for a setting that is "off", "on" or one of the words in others.
+// The returned function stores its argument if it gets one, and returns the setting's value. A boolean stands for "off"
+// or "on", both as argument and as result.
 func jsonSwitch(field func(*jsonSettings) *string, others ...string) Native {
 	return func(vm *VM, args []Value) []Value {
 		setting := field(vm.jsonSettings())

@@ -230,7 +230,7 @@ func numberLength(s string) int {
 	return i
 }
 
-// span returns how many bytes at the beginning of s are in a set.
+// span returns the length of the longest prefix of s whose bytes are all in set.
 func span(s, set string) int { return len(s) - len(strings.TrimLeft(s, set)) }
 
 func (d *jsonDecoder) string() {

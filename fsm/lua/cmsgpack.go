@@ -66,9 +66,9 @@ func (p *packer) value(v Value, depth int) {
 	}
 }
 
-// length appends the MessagePack header of a string, an array or a map of length n. A length below small is combined
-// with the type byte first. A greater length takes one, two or four bytes, after the type byte one, two or four. one is
-// 0 for types that have no one-byte form.
+// length appends the MessagePack header of a string, an array or a map of length n. If n is less than small, the header
+// is the single byte first|n. Otherwise it is a type byte followed by n in 1, 2 or 4 bytes; the parameters one, two and
+// four are the type bytes of those forms. Pass 0 as one for a type without the 1-byte form.
 func (p *packer) length(n int, first byte, small int, one, two, four byte) {
 	switch {
 	case n < small:
@@ -145,8 +145,8 @@ func (u *unpacker) values(most int) (values []Value) {
 	return values
 }
 
-// limited implements unpack_one and unpack_limit: it decodes up to n values. They are preceded in the results by the
-// offset of the next value, or by -1 at the end of the input.
+// limited implements unpack_one and unpack_limit. It returns the offset of the next value (-1 at the end of the input),
+// followed by up to n decoded values.
 func (u *unpacker) limited(n int) []Value {
 	if u.at < 0 || n < 0 {
 		u.vm.Fail("Invalid request to unpack with offset of %d and limit of %d.", u.at, len(u.in))

@@ -20,8 +20,9 @@ type Environment struct {
 	loading    *Table // globals that a function library sees while it loads; nil in an Environment for scripts
 }
 
-// Native is a function that is implemented in Go and callable from Lua. args is valid only until it calls another
-// function. Its results are consumed before the next call, so they may be in reused memory: see VM.Results.
+// Native is a function that is implemented in Go and callable from Lua. args is valid only until the Native calls
+// another function through the VM. Its results are consumed before the VM's next call, so they may be in reused memory:
+// see VM.Results.
 type Native = func(vm *VM, args []Value) []Value
 
 // NewEnvironment returns an Environment for scripts. It has this package's libraries, and a library "redis" with the

@@ -9,7 +9,7 @@ type expression struct {
 
 	variable    reference // where the variable is stored; valid only if isVariable
 	isVariable  bool
-	object, key func(f *frame) Value // evaluate the two parts if the expression is object[key]; otherwise nil
+	object, key func(f *frame) Value // closures that evaluate the object and the key of an expression object[key]; otherwise nil
 	at          *site
 
 	concatenated *concatenation // set if the expression is a concatenation, so that a..b..c becomes one node
@@ -104,8 +104,8 @@ func (p *parser) operation(limit int) expression {
 // expressions are charged extra.
 const predictedDepth = 32
 
-// node completes an expression e with the subexpressions parts: it computes e's depth, and counts e as one step of the
-// current block.
+// node finishes compiling the expression e, whose subexpressions are parts. It computes e's depth, and adds one step
+// for e to the cost of the current block.
 func (p *parser) node(e expression, parts ...expression) expression {
 	for _, part := range parts {
 		e.depth = max(e.depth, part.depth+1)
@@ -181,9 +181,11 @@ func (p *parser) suffixed() expression {
 	}
 }
 
-// reference locates a variable at run time. A local variable has its index in frame.locals as slot. An upvalue has slot
-// -1, and its index in frame.cells as upvalue. For a global variable only global is set: the site for the error that
-// assigning to it raises.
+// reference locates a variable at run time:
+//
+//   - For a local variable, slot is its index in frame.locals.
+//   - For an upvalue, slot is -1, and upvalue is its index in frame.cells.
+//   - For a global variable, only global is set. It is the source position for the error that an assignment raises.
 type reference struct {
 	slot, upvalue int
 	global        *site

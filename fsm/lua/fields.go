@@ -93,8 +93,8 @@ func (vm *VM) get(t *Table, key Value) Value {
 	return t.get(key)
 }
 
-// element returns t[i] for a native function, without using metamethods. It charges only for a lookup outside the array
-// part, because the caller has already charged for that part.
+// element returns t[i] for a native function, without using metamethods. It charges only for a lookup in the hash part;
+// the caller is expected to charge for accesses to the array part.
 func (vm *VM) element(t *Table, i int) Value {
 	if uint(i-1) < uint(len(t.array)) {
 		return t.array[i-1]
@@ -162,10 +162,11 @@ func (vm *VM) set(t *Table, key, value Value, at *site) {
 	case newElement:
 		vm.enlarge(elementBytes)
 		vm.Surcharge(8)
-		vm.Supplement(len(t.array) >> 20) // grows with the array, because the garbage collector scans all its elements
+		vm.Supplement(len(t.array) >> 20) // the charge grows with the array's length, because the garbage collector scans all its elements
 	case newEntry:
 		vm.enlarge(entryBytes)
-		if !vm.surcharges || t.index != nil { // the cost is that of the index, so from cluster version 3 on, a table without one is exempt
+		if !vm.surcharges || t.index != nil {
+			// this charge is for updating t.index, so from cluster version 3 on, a table without one is exempt
 			vm.Charge(100)
 		}
 		if t.index != nil && (!indexed || len(t.entries) <= entries) {
@@ -176,7 +177,8 @@ func (vm *VM) set(t *Table, key, value Value, at *site) {
 	vm.holdValue(value)
 }
 
-// Set performs t[key] = value without using metamethods, and charges for it. It is for the host's native functions.
+// Set performs t[key] = value without using metamethods, and charges the script for it. It is for native functions
+// outside this package, such as redis.call.
 func (vm *VM) Set(t *Table, key, value Value) { vm.set(t, key, value, nil) }
 
 // Bytes charged for a table, for an element of its array part, and for an entry of its hash part. The last two are
@@ -187,8 +189,8 @@ const (
 	entryBytes   = 112
 )
 
-// NewTable returns an empty table with capacity for list array elements and for entries other keys, and charges for the
-// memory.
+// NewTable returns an empty table, and charges the script for its memory. list is the initial capacity of the array
+// part, and entries that of the hash part.
 func (vm *VM) NewTable(list, entries int) *Table {
 	vm.Allocate(tableBytes + 16*list + 32*entries)
 	vm.Surcharge(10)
@@ -225,7 +227,7 @@ func assignments(targets []expression, values []operand) statement {
 	return func(f *frame) flow {
 		f.vm.Supplement(2 * n)
 		free := f.vm.locals
-		places := f.vm.newLocals(3 * n) // three runs of n values: the targets' objects, their keys, and the new values
+		places := f.vm.newLocals(3 * n) // the n targets' objects, then their n keys, then the n new values
 		for i, target := range targets {
 			if target.object != nil {
 				places[i], places[n+i] = target.object(f), target.key(f)

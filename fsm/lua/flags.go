@@ -12,8 +12,8 @@ const (
 	NoCluster
 	AllowCrossSlotKeys
 
-	// Undeclared means that a script has no "#!" line. Such a script is never refused up front; instead, each command
-	// that it calls is checked.
+	// Undeclared means that a script has no "#!" line. Such a script is not refused in advance for lack of memory or in
+	// a read-only command; instead, each command that it calls is checked.
 	Undeclared
 )
 

@@ -103,7 +103,7 @@ func (vm *VM) formatValue(flags string, verb byte, args []Value, n int) string {
 		if verb|0x20 == 'g' && !strings.Contains(flags, ".") {
 			flags += ".6"
 		}
-		// Go may format a number with an extreme exponent by shifting it digit by digit.
+		// Charge extra for an extreme exponent, because Go may format such a number by shifting it digit by digit.
 		vm.Supplement(2 * max(0, exponent(f)-64, -exponent(f)-64))
 		text := fmt.Sprintf("%"+flags+string(verb), f)
 		vm.Charge(4 * len(text)) // formatting a float takes time for each digit

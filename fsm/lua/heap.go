@@ -2,17 +2,19 @@ package lua
 
 import "holdfast/fsm/internal/pieces"
 
-// heap is a deterministic model of the slowdown that a script's data size causes, which is charged from cluster version
-// 4 on. An operation that takes nanoseconds among a thousand objects takes ten times as long among millions, because
-// the garbage collector marks each of them repeatedly, and the processor misses its cache. A script with little data is
-// charged for neither.
+// heap is a deterministic model of how a script slows down as its data grows. An operation that takes nanoseconds among
+// a thousand objects takes ten times as long among millions, because the garbage collector marks each object
+// repeatedly, and the processor misses its cache. From cluster version 4 on, the script is charged steps for both
+// effects, unless it has little data.
 type heap struct {
 	made int // number of objects that the script has allocated
 	held int // number of allocated objects that a table or a function may keep alive
 
-	cacheThreshold int                 // VM.memory below which the data may exceed the processor's cache; 0 before cluster version 4
+	// cacheThreshold is the remaining memory budget (VM.memory) below which the script's data may exceed the
+	// processor's cache. It is 0 before cluster version 4, which disables the cache model.
+	cacheThreshold int
 	lastID         uint32              // last id given to a table or a function; ids stand in for addresses
-	probes         uint32              // number of lookups in tables' indexes; stands in for the hashes of keys
+	probes         uint32              // number of lookups in any Table.index so far; the cache model uses it instead of a key's hash
 	cache          *[cacheLines]uint32 // direct-mapped model of the processor's cache: the line held in each position
 }
 
@@ -26,8 +28,8 @@ const (
 	missSteps   = 50
 )
 
-// hold adds to the number of objects that the script keeps alive. An object may be stored many times, so the number is
-// capped at that of the objects allocated.
+// hold adds objects to heap.held, the number of objects that the script keeps alive. One object may be stored many
+// times, so the total is capped at the number of objects allocated.
 func (vm *VM) hold(objects int) { vm.held = min(vm.held+objects, vm.made) }
 
 // holdValue counts v as kept alive, if it is a string, a table or a function. It is called when v is stored in a table.
@@ -75,8 +77,8 @@ func (vm *VM) slot(t *Table, key Value) uint32 {
 	return vm.probes % uint32(len(t.entries))
 }
 
-// fetch loads a slot of the object id into the modeled cache. It returns the steps to charge: missSteps for a miss, and
-// 0 for a hit.
+// fetch records an access in the model of the processor's cache. id identifies a table or a function, and slot a
+// position within it. It returns the steps to charge: missSteps for a cache miss, and 0 for a hit.
 func (vm *VM) fetch(id, slot uint32) (steps int) {
 	if vm.cache == nil {
 		vm.cache = new([cacheLines]uint32)
@@ -93,10 +95,12 @@ func (vm *VM) fetch(id, slot uint32) (steps int) {
 
 const longTable = 1024
 
-// makeRoom doubles the capacity of a long table that is full. The built-in append would add only a quarter, and so copy
-// the table five times over in total, without preemption: see package pieces. Before cluster version 4 the array part
-// must still grow by append, because the moment of reallocation is observable: table.sort keeps sorting the old memory
-// if its comparison function makes the array move.
+// makeRoom doubles the capacity of a long table's array part or hash part if that part is full. The built-in append
+// would add only a quarter, which copies the table five times in total, and cannot be preempted while it copies: see
+// package pieces.
+//
+// Before cluster version 4 the array part must still grow by append, because a script can observe when it is
+// reallocated: if a comparison function makes the array grow, table.sort keeps sorting the old copy.
 func (vm *VM) makeRoom(t *Table) {
 	if n := len(t.array); n >= longTable && n == cap(t.array) && vm.limits.Supplements {
 		t.array = pieces.Grow(t.array, n)

@@ -191,8 +191,8 @@ func (l *lexer) longBracket() int {
 	return -1
 }
 
-// long reads a long string or comment such as [==[...]==], whose brackets have level equals signs. what is "string" or
-// "comment", for the error message.
+// long reads a long string or comment such as [==[...]==]. level is the number of '=' in its brackets. The parameter
+// what is "string" or "comment", for the error message.
 func (l *lexer) long(level int, what string) Value {
 	opening := "[" + strings.Repeat("=", level) + "["
 	closing := strings.ReplaceAll(opening, "[", "]")

@@ -11,20 +11,21 @@ import (
 // The limits and all charges determine the outcome of entries that are already in a log. Changing either takes a new
 // cluster version, with the old values kept for earlier entries: see docs/internals/formats.md#cluster-versions.
 const (
-	// maxSteps and maxMemory (in bytes) apply unless SetLimits is called: at cluster version 2, and while a function
-	// library is loaded to register its functions.
+	// maxSteps and maxMemory (in bytes) apply unless SetLimits is called. That is the case at cluster version 2, at
+	// later versions until the configurable limits are in force, and while a function library is loaded to register its
+	// functions.
 	maxSteps  = 30_000_000
 	maxMemory = 48 << 20
 
 	// maxLevels bounds a script's use of Go's stack, in estimated Go stack frames: see VM.enter.
 	maxLevels = 200_000
 
-	// parseBytes is the memory charged per byte of source that a script compiles at run time, which covers unfavorable
-	// sources.
+	// parseBytes is the memory charged per byte of source that a script compiles at run time. It is high enough to
+	// cover sources that compile to unusually much memory.
 	parseBytes = 100
 )
 
-// Limits are the budgets of one run of a script, and the selection of its charges.
+// Limits holds the budgets of one run of a script, and says whether the charges of cluster version 4 apply.
 type Limits struct {
 	// Steps is the most steps that the script may take; errors call them instructions. A step is the evaluation of one
 	// node of the syntax tree, at most about 7 ns. Slower operations are charged as several steps.
@@ -85,9 +86,9 @@ func (vm *VM) Supplement(steps int) {
 // Supplements reports whether the charges of cluster version 4 apply, so that VM.Supplement has an effect.
 func (vm *VM) Supplements() bool { return vm.limits.Supplements }
 
-// ChargeCopies charges for a string of the given length that is about to be copied without preemption, which can stall
-// the whole node: see package pieces. The first 16 MiB are free, and the default limit admits at most 80 MB. It applies
-// from cluster version 4 on.
+// ChargeCopies charges steps for a string of the given length in bytes that is about to be copied without preemption,
+// which can stall the whole node: see package pieces. The first 16 MiB are free, and a string of about 80 MB uses up
+// the default step limit. The charge applies from cluster version 4 on.
 func (vm *VM) ChargeCopies(bytes int) {
 	const harmless = 16 << 20
 	vm.Supplement(4 * max(0, bytes-harmless))
@@ -97,7 +98,7 @@ func (vm *VM) ChargeCopies(bytes int) {
 // subnormal. Intel's processors handle subnormal numbers in microcode, at more than a hundred cycles each. It applies
 // from cluster version 4 on.
 func (vm *VM) chargeMagnitude(f float64) {
-	const least, most = 0x1p-160, 0x1p160 // within these bounds, even the cube of a quotient is a normal number
+	const least, most = 0x1p-160, 0x1p160 // within these bounds, even the cube of a quotient of two numbers is not subnormal
 	f = math.Abs(f)
 	if f < least && f != 0 || f > most && f <= math.MaxFloat64 {
 		vm.Supplement(200)

@@ -7,7 +7,8 @@ import (
 	"holdfast/fsm/internal/pieces"
 )
 
-// operator is one use of a Lua operator in a script, with what its errors need.
+// operator is one occurrence of a Lua operator in a script, with the source position and the operand names for its
+// error messages.
 type operator struct {
 	compute func(a, b float64) float64 // computes the result for two numbers; nil if the operator is not arithmetic
 	event   string                     // name of the operator's metamethod, such as "__add"

@@ -16,7 +16,7 @@ type parser struct {
 	env     *Environment
 	chunk   string // the script's name in run-time errors
 	fn      *scope
-	nodes   int            // syntax nodes in the current block, without nested blocks; becomes its cost in steps
+	nodes   int            // nodes counts the syntax nodes in the current block, without nested blocks. It becomes block.steps.
 	level   int            // current nesting depth of blocks and expressions
 	visible map[string]int // number of local variables in scope with each name, in all enclosing functions
 }
@@ -150,8 +150,8 @@ func (p *parser) expect(text string) {
 	}
 }
 
-// expectClosing consumes the closing token text, such as "end". If that is missing, the error names the token opening
-// at the given line, unless that is the current line.
+// expectClosing consumes the closing token text, such as "end". If that token is missing, the error also names the
+// matching opening token and its line, unless that line is the current one.
 func (p *parser) expectClosing(text, opening string, line int) {
 	if !p.accept(text) {
 		if line == p.lexer.line {
@@ -224,8 +224,9 @@ func (p *parser) tooMany(limit int, what string) {
 	p.lexer.fail(p.lexer.line, fmt.Sprintf("%s has more than %d %s", where, limit, what), "")
 }
 
-// find resolves a name in the function s. It returns the local variable, or else nil and the index of an upvalue, which
-// it captures from the enclosing functions if necessary. For a global name it returns nil and -1.
+// find resolves a name in the scope s of a function. For a local variable it returns the variable. For a variable of an
+// enclosing function it returns nil and the index of the upvalue, which it adds to the function if necessary. For a
+// global name it returns nil and -1.
 func (p *parser) find(s *scope, name string) (local *variable, shared int) {
 	for i := len(s.variables) - 1; i >= 0; i-- {
 		local = s.variables[i]

@@ -15,7 +15,8 @@ type matcher struct {
 	steps    int // steps that are counted but not yet charged to the VM
 }
 
-// captured is a capture of a pattern, as a range of the subject. length may also be unfinished or positionCapture.
+// captured is a capture of a pattern, as a range of the subject string. length may also be one of the negative
+// constants unfinished and positionCapture.
 type captured struct{ start, length int }
 
 const (
@@ -140,8 +141,8 @@ func (m *matcher) matchRest(s, p int) int {
 	return s
 }
 
-// longest matches the item pattern[p:end] greedily ("*" or "+"), at least least times, and then the rest of the
-// pattern. It returns the end of the match, or -1.
+// longest matches the item pattern[p:end] greedily at index s of the subject, and then the rest of the pattern. least
+// is the minimum number of repetitions: 0 for "*" and 1 for "+". It returns the end of the match, or -1.
 func (m *matcher) longest(s, p, end, least int) int {
 	n := 0
 	for m.single(s+n, p, end) {
@@ -236,8 +237,8 @@ func (m *matcher) balanced(s, p int) int {
 	return -1
 }
 
-// frontier matches "%f[set]": the empty string between a byte outside the set and a byte in it. It returns s, or -1 if
-// there is no match, and the pattern's index after the set.
+// frontier matches "%f[set]" at index s of the subject: the empty string between a byte outside the set and a byte in
+// it. The first result is s, or -1 if there is no match. The second is the pattern's index after the set.
 func (m *matcher) frontier(s, p int) (int, int) {
 	if m.at(p) != '[' {
 		m.vm.Fail("missing '[' after '%%f' in pattern")

@@ -76,8 +76,8 @@ type lengthError string
 
 func (e lengthError) Error() string { return string(e) }
 
-// OverLimit is a marker method. It tells the host that the error comes from a limit of Holdfast, and that Redis would
-// have compiled the source.
+// OverLimit is a marker method. It tells package fsm that the error comes from a limit of Holdfast, and that Redis
+// would have compiled the source.
 func (lengthError) OverLimit() {}
 
 func (e *Environment) compileScript(source string) (*Program, error) {
@@ -87,7 +87,7 @@ func (e *Environment) compileScript(source string) (*Program, error) {
 	p := &Program{Flags: Undeclared}
 	if rest, ok := strings.CutPrefix(source, "#!"); ok {
 		first, _, ended := strings.Cut(rest, "\n")
-		if e.loading == nil { // a function library's "#!" line has no flags, and the host parses it
+		if e.loading == nil { // only scripts have flags here; package fsm parses the "#!" line of a function library
 			if err := p.declare(first, ended); err != nil {
 				return nil, err
 			}

@@ -13,7 +13,7 @@ type Table struct {
 	index    map[Value]int32 // position of each key in entries; nil while there are at most fewEntries
 	deleted  int             // number of entries with a nil value, which stay in place until Table.add compacts them
 	meta     *Table          // the metatable, or nil
-	readOnly bool            // scripts may not change the table, as with a shared library: see VM.checkWritable
+	readOnly bool            // set for the tables that all scripts share, such as libraries, and for _G: see VM.checkWritable
 	id       uint32          // identifies the table in the cache model: see VM.newID
 }
 

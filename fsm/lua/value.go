@@ -43,8 +43,8 @@ func number(f float64) Value {
 }
 
 // number returns f as a Value, for hot paths. Converting a float64 to an interface allocates, which takes longer than
-// the arithmetic, so this method allocates four numbers at a time. With larger blocks, one live number could retain
-// much more memory than it is charged for.
+// the arithmetic, so this method allocates room for four numbers at a time. With larger blocks, one live number could
+// retain much more memory than the script is charged for.
 func (vm *VM) number(f float64) Value {
 	if f < float64(len(smallNumbers)) && f > 0 && float64(int(f)) == f {
 		return smallNumbers[int(f)]
@@ -149,9 +149,9 @@ func (vm *VM) toNumber(v Value) (f float64, ok bool) {
 	return 0, false
 }
 
-// NumberSteps returns the steps to charge for parsing text as a number. It is 0 unless the number has very many digits,
-// or is near the limits of a float64. strconv.ParseFloat may have to shift such a number digit by digit, which takes up
-// to a thousand times as long as usual. For most texts that are no numbers, it is 0 too.
+// NumberSteps returns the steps to charge a script for parsing text as a number. It is 0 unless the number has more
+// than 19 digits, or an exponent near the limits of a float64. strconv.ParseFloat may have to shift such a number digit
+// by digit, which takes up to a thousand times as long as usual. Most non-numeric texts also give 0.
 func NumberSteps[T string | []byte](text T) int {
 	const fewDigits, usualExponent, mostDigits, mostExponent = 19, 280, 800, 330
 	digits, exponent, inExponent := 0, 0, false

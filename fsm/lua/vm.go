@@ -93,8 +93,8 @@ func (vm *VM) Run(p *Program, keys, args [][]byte) (Value, error) {
 	return vm.result(&Function{code: p.main}, nil)
 }
 
-// Load runs the top-level code of a function library, which registers its functions with the host. Afterwards, Call can
-// call one of those functions.
+// Load runs the top-level code of a function library, which registers its functions with redis.register_function.
+// Afterwards, Call can call one of those functions.
 func (vm *VM) Load(p *Program) error {
 	vm.loading = true
 	_, err := vm.result(&Function{code: p.main}, nil)
@@ -247,9 +247,9 @@ func (vm *VM) catch(f Value, args []Value) (results []Value, thrown *Error) {
 	return vm.call(f, args, nil), nil
 }
 
-// enter charges for a call, and reserves the Go stack frames (levels) that it needs; the caller gives them back. It
-// raises the Lua error "stack overflow" beyond maxLevels, because a process does not survive exceeding Go's stack limit
-// of 1 GB.
+// enter charges the script for a function call, and subtracts the call's estimated Go stack frames (levels) from
+// vm.levels; the caller adds them back after the call. Beyond maxLevels it raises the Lua error "stack overflow",
+// because a process does not survive exceeding Go's stack limit of 1 GB.
 func (vm *VM) enter(levels int, at *site) {
 	vm.Charge(10)
 	if vm.levels < maxLevels-shallowLevels {
@@ -263,9 +263,9 @@ func (vm *VM) enter(levels int, at *site) {
 }
 
 const (
-	shallowLevels = 2000 // calls beyond this many levels cost extra, because the stack exceeds the processor's cache
+	shallowLevels = 2000 // Go stack frames beyond which a call costs extra steps, because the stack exceeds the CPU cache
 	nativeLevels  = 10
-	callLevels    = 6 // stack levels for a call of a Lua function, in addition to its function.depth
+	callLevels    = 6 // estimated Go stack frames for a call of a Lua function, in addition to its function.depth
 )
 
 // newLocals returns n uninitialized slots for values, which the caller must set. They come from the VM's stack if it

@@ -68,7 +68,7 @@ func newVM() *vm {
 		tables.RawSetString(name, v.shifting(tables.RawGetString(name).(*lua.LFunction)))
 	}
 	library("math", mathNames, map[string]lua.LGFunction{"random": v.luaRandom, "randomseed": v.luaRandomSeed})
-	v.globals.RawSetString("os", lua.LTrue) // only reserves a position in the globals' iteration order; there is no library "os"
+	v.globals.RawSetString("os", lua.LTrue) // removed again by the next line, so scripts have no library "os"
 	v.globals.RawSetString("os", lua.LNil)
 	library("redis", nil, v.redisFunctions())
 	v.redisConstants(v.protectedTable("redis"))

@@ -69,8 +69,8 @@ func newFormat(l *lua.LState) *format {
 
 const maxIntegral = 32
 
-// number parses the decimal number at the current position of the format. If there are no digits, it returns its
-// argument.
+// number parses the decimal number at the current position of the format. If there are no digits, it returns the
+// default value that is passed in.
 func (f *format) number(otherwise int) int {
 	n, found := 0, false
 	for f.at < len(f.text) && f.text[f.at] >= '0' && f.text[f.at] <= '9' {

@@ -7,14 +7,14 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// reply converts a script's result to an encoded reply (Redis, "Lua API", conversions).
+// reply converts a script's result to an encoded reply, by the conversion rules in Redis's "Lua API" reference.
 func (v *vm) reply(value lua.LValue) []byte {
 	var b builder
 	v.appendReply(&b, value, 0)
 	return b.buf
 }
 
-const maxReplyDepth = 24 // deepest nesting of tables in a script's reply; less than connections accept
+const maxReplyDepth = 24 // deepest nesting of tables in a script's reply; below the nesting limit of connections
 
 func (v *vm) appendReply(b *builder, value lua.LValue, depth int) {
 	switch value := value.(type) {

@@ -22,9 +22,10 @@ func (o *Owner) RecordTo(log UndoLog) { o.log, o.changes = log, 0 }
 // Recording reports whether changes are recorded.
 func (o *Owner) Recording() bool { return o.log != nil }
 
-// Plan announces a number of upcoming changes, and tells the structure how to make them undoable. If inverse is true,
-// it must Record the inverse of each change. If fork is true, it must Record one function that restores its current
-// parts, and continue copy-on-write under a new Owner. Both are false if no changes are being recorded.
+// Plan announces a number of upcoming changes, and tells the owner's structure how to make them undoable. If inverse is
+// true, the structure must Record the inverse of each change. If fork is true, it must Record one function that
+// restores its current parts, and continue copy-on-write under a new Owner. Both are false if no changes are being
+// recorded.
 func (o *Owner) Plan(changes int) (inverse, fork bool) {
 	if !o.Recording() {
 		return false, false

@@ -88,7 +88,7 @@ func (p *Packed) Splice(offset, removed int, elements ...[]byte) {
 	growth := size - (end - offset)
 	fits := len(p.b)+growth <= cap(p.b)
 	if p.shared || !fits {
-		// Allocate only an eighth of spare capacity, because most collections are read more often than changed.
+		// Allocate only one eighth more than needed, because most collections are read more often than changed.
 		room := max(len(p.b), len(p.b)+growth)
 		p.b, p.shared = append(make([]byte, 0, room+room/8), p.b...), false
 	}

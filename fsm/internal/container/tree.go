@@ -33,7 +33,8 @@ type Sorted[T any] interface {
 // as the same item.
 type Ordered[T any] interface{ Compare(T) int }
 
-// Node is a node of a Tree. Callers that can guess where an item lies may search the nodes themselves.
+// Node is a node of a Tree. It is exported so that a caller that can estimate an item's position, as with evenly
+// distributed hashes, can search the nodes itself.
 type Node[T any] struct {
 	owner    *Owner     // only a tree with this owner may change the node in place
 	items    []T        // in ascending order; 1 to maxItems items, except during a change
@@ -49,7 +50,9 @@ func (n *Node[T]) Children() []*Node[T] { return n.children }
 
 const (
 	maxItems = 64
-	minItems = maxItems / 4 // a smaller node is merged; below half, so that alternating Set and Delete do not split and merge each time
+	// minItems is the size below which a node is merged with a neighbor. It is less than half of maxItems, so that
+	// alternating Set and Delete calls do not split and merge a node each time.
+	minItems = maxItems / 4
 )
 
 // NewTree returns an empty tree.
@@ -178,8 +181,8 @@ func (t *Tree[T]) split(n *Node[T], i int) {
 	t.cut(n, i, middle)
 }
 
-// cut splits the i-th child of n at the child's item with the index at, which moves up into n. The tree must own the
-// child.
+// cut splits the i-th child of n in two. The child's item at the index at becomes the separator, and moves up into n.
+// The tree must own the child.
 func (t *Tree[T]) cut(n *Node[T], i, at int) {
 	child := n.children[i]
 	item := child.items[at]

@@ -67,7 +67,7 @@ func (p Point) ApproxDistance(q Point) float64 {
 }
 
 // CompareApprox compares two approximate distances like cmp.Compare, but returns 0 if they differ by at most one
-// millionth. The caller must then compare the exact distances.
+// millionth of the larger. The caller must then compare the exact distances.
 func CompareApprox(a, b float64) int {
 	if math.Abs(a-b) <= 1e-6*max(a, b) {
 		return 0

@@ -45,7 +45,7 @@ func arcsine(sine float64) float64 {
 }
 
 // smallArcsine returns the arcsine of a value up to 0.5 in extended precision. It estimates the angle with the power
-// series, and then corrects it by the error of the estimate's sine.
+// series, and then refines the estimate by comparing its sine with the argument.
 func smallArcsine(sine doubleDouble) doubleDouble {
 	square, angle := float64(sine.high*sine.high), 0.0
 	for i := len(arcsineTerms) - 1; i >= 0; i-- {
@@ -84,8 +84,8 @@ func (a doubleDouble) value() float64         { return a.high + a.low }
 // inverse returns 1/n in extended precision.
 func inverse(n float64) doubleDouble { return doubleDouble{1 / n, math.FMA(-1/n, n, 1) / n} }
 
-// series evaluates the polynomial with the coefficients terms at x. Only the first four terms need extended precision;
-// the later ones are so small that float64 suffices.
+// series evaluates a polynomial at x. terms holds its coefficients, lowest degree first. Only the first four terms need
+// extended precision; the later ones are so small that float64 suffices.
 func (x doubleDouble) series(terms []doubleDouble) (sum doubleDouble) {
 	const exact = 4
 	for i := len(terms) - 1; i >= exact; i-- {

@@ -31,7 +31,9 @@ func match(pattern, s []byte, steps int) (matches bool, left int) {
 		return len(pattern) == 0 || len(pattern) == 1 && pattern[0] == '*', steps
 	}
 	p, i := 0, 0
-	star, retry := -1, 0 // where to backtrack: the index in pattern after the last '*', and the index in s where its match ends
+	// For backtracking, star is the index in pattern after the last '*' seen, and retry is the index in s at which the
+	// text matched by that '*' currently ends.
+	star, retry := -1, 0
 	for i < len(s) {
 		if steps <= 0 {
 			return false, 0

@@ -156,7 +156,7 @@ func (r *Registers) Estimate() int64 {
 	z += float64(m * sigma(float64(counts[0])/m))
 	const alpha = 0.721347520444481703680 // 1 / (2 ln 2)
 	estimate := math.Round(alpha * m * m / z)
-	if estimate >= 1<<63 { // an estimate this large means that a client has written the registers directly
+	if estimate >= 1<<63 { // too large for an int64, which is possible only if a client has written the registers directly
 		return math.MinInt64
 	}
 	return int64(estimate)

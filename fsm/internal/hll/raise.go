@@ -14,17 +14,18 @@ func (h Sketch) RaiseAll(r *Registers, sparseBytes int) (raised Sketch, err erro
 	return h, err
 }
 
-// Raise sets a register to rank if it is lower, and returns the resulting sketch. It may change the bytes of h.
-// sparseBytes is the length beyond which a sparse sketch becomes dense.
+// Raise sets a register to the maximum of its current value and rank, and returns the resulting sketch. It may change
+// the bytes of h. sparseBytes is the length beyond which a sparse sketch becomes dense.
 func (h Sketch) Raise(register int, rank byte, sparseBytes int) (Sketch, error) {
 	h, _, err := h.raise(firstRun, register, rank, sparseBytes)
 	return h, err
 }
 
-// raise implements Raise. It splits, merges and converts runs exactly as Redis does, so that the bytes are identical.
+// raise implements Raise. It splits, merges and converts the runs of a sparse sketch exactly as Redis does, so that the
+// bytes are identical.
 //
-// The search for the register begins at the run from. The result before is the run preceding the register's, where a
-// later search for a higher register can begin.
+// The parameter from is the run at which the search for the register starts. The result before is the run that precedes
+// the register's run; pass it as from to raise a later register without searching from the beginning.
 func (h Sketch) raise(from runStart, register int, rank byte, sparseBytes int) (raised Sketch, before runStart, err error) {
 	if h.IsDense() {
 		h.RaiseDense(register, rank)
@@ -86,8 +87,8 @@ func DenseSpan(register int) (from, to int) {
 	return from, min(from+2, denseBytes)
 }
 
-// RaiseDense sets a register of a dense sketch to rank if it is lower, in place, and then marks the cached estimate as
-// stale.
+// RaiseDense sets a register of a dense sketch to the maximum of its current value and rank, in place. If that changes
+// the register, it marks the cached estimate as stale.
 func (h Sketch) RaiseDense(register int, rank byte) {
 	if h.denseRank(register) >= rank {
 		return
@@ -123,7 +124,7 @@ type registerRun struct {
 	length int
 }
 
-// runAt decodes the run at an offset, and returns the number of its bytes.
+// runAt decodes the sparse run at the byte offset at. size is the length of its encoding in bytes.
 func (h Sketch) runAt(at int) (run registerRun, size int) {
 	switch b := h[at]; {
 	case b>>7 == 1:
@@ -156,8 +157,9 @@ type runStart struct{ at, first int } // the run's byte offset in the sketch, an
 
 var firstRun = runStart{at: HeaderBytes}
 
-// find searches a sparse sketch, starting at the run from, for the run that contains a register. before is the
-// preceding run, or from if there is none. If no run contains the register, found is the end of h.
+// find returns the position of the run that contains a register in a sparse sketch. The search starts at the position
+// from. before is the position of the preceding run, or equals from if the search passed no run. If no run contains the
+// register, found is the end of h.
 func (h Sketch) find(from runStart, register int) (found, before runStart) {
 	found, before = from, from
 	for found.at < len(h) {
@@ -171,8 +173,8 @@ func (h Sketch) find(from runStart, register int) (found, before runStart) {
 	return found, before
 }
 
-// mergeRuns merges adjacent sparse runs of equal nonzero rank. It examines only the few runs from byte offset at on
-// that one raised register can have affected.
+// mergeRuns merges adjacent sparse runs of equal nonzero rank. It starts at the byte offset at, and examines only the
+// few runs that a change of one register can have affected.
 func (h Sketch) mergeRuns(at int) Sketch {
 	for range 5 {
 		if at >= len(h) {

@@ -46,8 +46,8 @@ const (
 	OpEOF          = 0xff
 )
 
-// jones is the table of Redis's CRC-64: Jones's polynomial, reflected, without the inversions
-// of hash/crc64 at both ends.
+// jones is the lookup table of Redis's CRC-64, which uses Jones's polynomial in reflected form. Unlike hash/crc64,
+// Redis does not invert the checksum before and after an update: see UpdateCRC.
 var jones = crc.MakeTable(0x95ac9329ac4bc9b5)
 
 // UpdateCRC adds p to an RDB checksum (Redis's CRC-64), whose initial value is 0.

@@ -48,8 +48,8 @@ func UnpackListpack(blob []byte, visit func(element []byte) error) error {
 	return nil
 }
 
-// listpackElement decodes a listpack element as text, without consuming its back-length. An integer is formatted in
-// decimal into the buffer digits.
+// listpackElement decodes a listpack element as text, without consuming the length that follows it (the back-length).
+// An integer is formatted in decimal into the buffer digits.
 func listpackElement(d *wire.Decoder, digits []byte) (element []byte, ok bool) {
 	text, n, ok := ListpackValue(d)
 	if ok && text == nil {
@@ -58,8 +58,8 @@ func listpackElement(d *wire.Decoder, digits []byte) (element []byte, ok bool) {
 	return text, ok
 }
 
-// ListpackValue decodes a listpack element, without consuming its back-length. The element is the integer n if text is
-// nil. ok is false if it is invalid or truncated.
+// ListpackValue decodes a listpack element, without consuming the length that follows it (the back-length). The element
+// is the integer n if text is nil. ok is false if the element is invalid or truncated.
 func ListpackValue(d *wire.Decoder) (text []byte, n int64, ok bool) {
 	first := d.Byte()
 	switch {
@@ -87,8 +87,8 @@ func ListpackValue(d *wire.Decoder) (text []byte, n int64, ok bool) {
 	return text, n, d.Err == nil
 }
 
-// AppendListpack appends a listpack element with its back-length. Like Redis, it stores a string that is a canonical
-// decimal integer as an integer.
+// AppendListpack appends a listpack element, followed by its length (the back-length). Like Redis, it stores a string
+// that is a canonical decimal integer as an integer.
 func AppendListpack(buf, element []byte) []byte {
 	if n, ok := wire.ParseInt(element); ok {
 		return AppendListpackInt(buf, n)
@@ -106,7 +106,8 @@ func AppendListpack(buf, element []byte) []byte {
 	return AppendListpackBackLength(buf, len(buf)-from)
 }
 
-// AppendListpackInt appends an integer as a listpack element in its shortest encoding, with its back-length.
+// AppendListpackInt appends an integer as a listpack element in its shortest encoding, followed by its length (the
+// back-length).
 func AppendListpackInt(buf []byte, n int64) []byte {
 	from := len(buf)
 	switch {
@@ -146,8 +147,9 @@ func AppendListpackBackLength(buf []byte, n int) []byte {
 	return buf
 }
 
-// ListpackBackBytes returns the size in bytes of the back-length that follows a listpack element of n bytes. Redis uses
-// one byte more than necessary if all bits would be set, unless the back-length is a single byte.
+// ListpackBackBytes returns the size in bytes of the back-length that follows a listpack element of n bytes. Each byte
+// holds 7 bits of n. Like Redis, it uses one byte more than necessary for an n that would set all bits of two or more
+// bytes, such as 16383.
 func ListpackBackBytes(n int) int {
 	bytes := 1
 	for ; n > 127 && n >= 1<<(7*bytes)-1; bytes++ {

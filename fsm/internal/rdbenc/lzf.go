@@ -11,7 +11,8 @@ var errLZF = errors.New("corrupt LZF data")
 //	c >= 32  a copy of earlier output. Its length is (c>>5)+2, and if c>>5 is 7, plus the next
 //	         byte. The distance is 1 plus 13 bits: the low 5 of c and the last byte.
 func DecompressLZF(in []byte, size uint64) ([]byte, error) {
-	// Reject an impossible size before allocating: one byte of input yields at most 264 bytes of output.
+	// Reject an impossible size before allocating. The bound is generous: each LZF item takes at least one byte of
+	// input, and yields at most 264 bytes of output.
 	if size > uint64(len(in))*264+264 {
 		return nil, errLZF
 	}

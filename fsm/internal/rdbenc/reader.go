@@ -22,7 +22,7 @@ type Reader struct {
 	taken  int    // window[:taken] is consumed, but r still holds it
 
 	unpackLimit uint64 // remaining budget, in bytes, for the decompressed size of LZF strings
-	overLimit   bool   // a string of plausible size has exceeded unpackLimit: see OverLimit
+	overLimit   bool   // a compressed string that does not look corrupt has exceeded unpackLimit: see OverLimit
 }
 
 // NewReader returns a Reader of r, which should be in memory or a bufio.Reader, because most reads are small.
@@ -47,7 +47,8 @@ func (r *Reader) take(n uint64) ([]byte, bool) {
 	return b, true
 }
 
-// Release advances the underlying reader and the checksum to Offset. Call it before reading on from the underlying reader.
+// Release discards the consumed bytes from the underlying bufio.Reader, if there is one, and adds them to the checksum.
+// Call it before reading directly from the underlying reader.
 func (r *Reader) Release() {
 	if buffered, ok := r.r.(*bufio.Reader); ok {
 		r.crc = UpdateCRC(r.crc, r.window[:r.taken])

@@ -76,9 +76,10 @@ func (r *Reader) skipModuleFields() error {
 	}
 }
 
-// SkipArray skips an array of Redis 8.8:
+// SkipArray skips a value of the array type of Redis 8.8, which Holdfast does not support. The cursor of ARINSERT is
+// present only if the flag before it is 1:
 //
-//	elements | 0, or 1 and the index for ARINSERT | { index | kind | value }
+//	element count | flag | [ARINSERT cursor] | { index | kind | value }
 func (r *Reader) SkipArray() error {
 	elements, err := r.Length()
 	if err == nil {
