@@ -53,7 +53,8 @@ func (a *accounts) user(name string) *fsm.User {
 		return user
 	case name == "default":
 		return a.defaultUser
-	case name == a.role.initialUserName(): // the user of an agent that no node has accepted yet
+	case name == a.role.initialUserName():
+		// an agent's own user is unknown until a node has accepted the agent's login, so return one without permissions
 		return fsm.NewUser(name)
 	}
 	return nil

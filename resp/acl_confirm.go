@@ -56,7 +56,7 @@ func (a *accounts) fetchUsers() <-chan singleflight.Result {
 
 // learnUsers waits until this server knows the current ACL users.
 func (a *accounts) learnUsers(ctx context.Context) error {
-	for range 2 { // a shared query may have begun before this call, but the one after it cannot have
+	for range 2 { // a query that this call joins may have begun before the call, and so be outdated; a second query cannot be
 		if a.current.Load() {
 			return nil
 		}
@@ -94,8 +94,9 @@ func (c *conn) confirmLogin(stale bool) error {
 	return c.restart()
 }
 
-// isHarmless reports whether a command is unprivileged and concerns only this server's own state, so that it may run
-// under a provisional login (one that was checked against possibly stale users).
+// isHarmless reports whether a command may run under a provisional login (one that was checked against possibly stale
+// users) without rechecking that login. That holds for PING, and for the commands of this package that have the flag
+// fsm.Stale and are neither administrative nor pub/sub.
 func (r *row) isHarmless() bool {
 	needsNoLeader := r.run != nil && r.Flags&fsm.Stale != 0
 	isPrivileged := r.Flags&(fsm.Admin|fsm.PubSub) != 0

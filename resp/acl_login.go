@@ -84,7 +84,8 @@ func hasPasswordHash(user *fsm.User, hash string) (right bool) {
 }
 
 // Authorize checks whether a client of another protocol, such as HTTP, may run a command. A client without name and
-// password is the default user. The error codes are NOAUTH, WRONGPASS, NOPERM, and DENIED for protected mode.
+// password is the default user at a node, and the agent's own user at an agent. The error codes are NOAUTH, WRONGPASS,
+// NOPERM, DENIED for protected mode, and CLUSTERDOWN if an agent reaches no node.
 func (s *Server) Authorize(ctx context.Context, client net.Addr, name, pass, command string) error {
 	user := s.accounts.user(s.role.initialUserName())
 	switch {
@@ -97,7 +98,8 @@ func (s *Server) Authorize(ctx context.Context, client net.Addr, name, pass, com
 		if err != nil {
 			return err
 		}
-		if user.NoPass && s.accounts.isProtectedFrom(client) { // a user without a password accepts any, so protected mode still applies
+		if user.NoPass && s.accounts.isProtectedFrom(client) {
+			// a user without a password accepts any password, so protected mode still applies
 			return errProtected
 		}
 	case !s.role.isOpen():

@@ -31,7 +31,7 @@ type refusedLine struct {
 const (
 	maxRefusedLines = 128
 	maxRefusedArgs  = 32
-	maxRefusedTimes = 3 // denial times kept for each user and command: as many as a health finding needs
+	maxRefusedTimes = 3 // denial times kept for each user and command: as many as cluster/health needs to report the denials
 )
 
 // addRefused remembers a denied command line for Refusals.
@@ -60,7 +60,9 @@ func expectsDenial(r *row, args [][]byte) bool {
 	case "client|id", "client|maint_notifications", "client|no-touch", "client|setinfo", "client|setname", "cluster|nodes",
 		"cluster|slots", "command", "command|docs", "info", "policy|list", "policy|test", "sentinel|masters", "session|restore":
 		return true
-	case "config|get": // only for some parameters, because Spring Session does not start if its CONFIG GET is denied
+	case "config|get":
+		// a denial is expected only for these parameters; Spring Session, for one, does not start if its CONFIG GET is
+		// denied
 		ofStackExchange := []string{"databases", "replica-read-only", "slave-read-only", "timeout"}
 		ofImport := []string{"maxmemory-policy", "proto-max-bulk-len"}
 		return slices.Contains(ofStackExchange, last) || slices.Contains(ofImport, last)

@@ -60,7 +60,7 @@ type class struct {
 }
 
 const (
-	writeBudget = 4 << 20 // bytes: a few messages to a node; with less, deep pipelines lose throughput
+	writeBudget = 4 << 20 // size of a budget for writes, in bytes: a few messages to a node; with less, deep pipelines lose throughput
 	readBudget  = 4 << 20
 	largeBudget = 32 << 20
 
@@ -106,7 +106,7 @@ type throttle struct {
 	admission *admission // the agent's budgets; nil at a node
 	pause     *pause
 
-	credit    int       // earned by small reads: see noteRead; the connection is interactive if positive, and bulk if 0
+	credit    int       // earned by small reads (see noteRead); the connection counts as interactive while credit is positive, else as bulk
 	lastDecay time.Time // when credit was last halved
 	replySize int       // expected bytes of each command's reply; 0 before the first reply
 }
@@ -166,8 +166,8 @@ func (t *throttle) class() *class {
 	return &t.admission.bulk
 }
 
-// cost estimates the admission cost, in bytes, of a number of commands that took bytes of input, and of which slow are
-// slow writes. It is 0 at a node.
+// cost estimates the admission cost of some commands, in bytes, or returns 0 at a node. commands is their number, slow
+// the number of slow writes among them, and bytes their size in the input.
 func (t *throttle) cost(commands, slow, bytes int) int {
 	if t.admission == nil {
 		return 0
@@ -241,8 +241,8 @@ func (t permit) release() {
 	}
 }
 
-// takePermit waits for an admission permit for commands that throttle.cost's parameters describe. The wait counts
-// against their commit timeout. After an error they must not run.
+// takePermit waits for an admission permit for some commands; commands, slow and bytes are as for throttle.cost. The
+// wait counts against the commands' commit timeout. After an error the commands must not run.
 func (c *conn) takePermit(commands, slow, bytes int, write bool) (permit, error) {
 	cost := c.throttle.cost(commands, slow, bytes)
 	t, taken := c.throttle.tryPermit(cost, write, c.readOnly)

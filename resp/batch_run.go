@@ -25,7 +25,7 @@ func (c *conn) runBatch() {
 }
 
 // runInParts runs and answers the unanswered commands of a batch synchronously. CLIENT PAUSE, admission and long
-// replies may split them into parts, each of which waits for the one before it.
+// replies may split the commands into parts, which run one after the other.
 func (c *conn) runInParts(b *batch) {
 	endTracking := c.track(b.rows, b.calls)
 	defer endTracking()

@@ -188,7 +188,8 @@ func checkClientName(name []byte, invalid error) error {
 func (c *conn) setName(name []byte) {
 	c.profile.update(func(info *clientInfo) {
 		info.name = string(name)
-		info.store = c.login.store // an agent reports the name to its node as this store's user: see namedClients
+		// an agent reports the name to its node through this Store, and so as the client's user: see namedClients
+		info.store = c.login.store
 	})
 	c.server.nameChanged()
 }

@@ -48,9 +48,9 @@ func (c *conn) killMatching(filter killFilter) int {
 	return len(killed)
 }
 
-// killClients closes the given connections at once, except c itself, which is closed after its reply. It returns when
-// the keyspace knows that the blocked ones have stopped waiting, or the next element of a list could go to a killed
-// client.
+// killClients closes the given connections at once, except c itself, which is closed after its reply. It returns only
+// when the keyspace knows that the blocked clients among them have stopped waiting. Otherwise the next element of a
+// list could go to a killed client.
 func (c *conn) killClients(others ...*conn) {
 	for _, other := range others {
 		if other == c {

@@ -46,7 +46,8 @@ func (p *pause) start(d time.Duration, all bool) {
 	}
 }
 
-// expire ends the pause whose channel is active, unless that pause has already ended or been extended.
+// expire is the callback of a pause's timer; the parameter active is that pause's channel. It ends the pause, unless
+// the pause has already ended or been extended.
 func (p *pause) expire(active chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

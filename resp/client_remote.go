@@ -32,7 +32,7 @@ const (
 // clientReport has the named clients of one node or agent.
 type clientReport struct {
 	source string // the node's id, or the hash of the agent's secret
-	number uint64 // increases with each report; picks the newer when two nodes have one of the same agent after a failover
+	number uint64 // sequence number of the report; after a failover two nodes may have a report of one agent, and the higher wins
 	lines  string // the clients' lines for CLIENT LIST, as remoteLines has rewritten them
 
 	user     string
@@ -178,7 +178,8 @@ func (s *Server) gatherClients(ctx context.Context, except string) string {
 }
 
 // callAgentCommand sends a subcommand of AGENT to an agent's node, and returns the text of the answer, or "" after a
-// failure. The command travels inside AGENT CALL, so that a node that does not know it counts no error.
+// failure. The subcommand travels inside AGENT CALL, so that it adds nothing to the error statistics of an older node
+// that does not know it.
 func callAgentCommand(ctx context.Context, upstream Upstream, name string, message []byte) string {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()

@@ -93,8 +93,9 @@ func clusterFailover(c *conn, args [][]byte) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
-// clusterForget handles CLUSTER FORGET. It accepts the id that CLUSTER NODES shows, or the node's own name. One command
-// removes the node from the whole cluster, whereas in a Redis Cluster every node needs one.
+// clusterForget handles CLUSTER FORGET. It accepts the id that CLUSTER NODES shows, or the id that operators gave the
+// node. One command removes the node from the whole cluster, whereas in a Redis Cluster it has to be sent to every
+// node.
 func clusterForget(c *conn, args [][]byte) (fsm.Reply, error) {
 	for _, m := range c.server.store.Status().Members {
 		if id := string(args[2]); id == m.ID || id == nodeHash(m.ID) {
@@ -160,7 +161,9 @@ func clusterNodes(c *conn, args [][]byte) (fsm.Reply, error) {
 	var b strings.Builder
 	for _, m := range status.Members {
 		address := c.dataAddress(m)
-		if c.agent.opened { // an agent asks for its client, about which the agent's own connection says nothing
+		if c.agent.opened {
+			// the answer is for a client of this agent, whose network path is unknown here, so use the member's default
+			// address
 			address = m.Client
 		}
 		host, port, err := net.SplitHostPort(address)

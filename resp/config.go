@@ -37,8 +37,8 @@ type Config struct {
 	// caps MaxClients and CONFIG SET maxclients: see ClientCeiling. Default 0: no limit.
 	MaxConnections int
 
-	// AuthTimeout is how long a connection that needs to authenticate may take to do so before it is closed. Default 10
-	// s; 100 ms to 1 h.
+	// AuthTimeout is how long a connection may take to authenticate, if it has to, before it is closed. Default 10 s;
+	// 100 ms to 1 h.
 	AuthTimeout time.Duration
 
 	// CommitTimeout is how long a command at an agent may wait for the nodes, counted from its arrival. It has no
@@ -75,8 +75,9 @@ type Config struct {
 	// it is closed after StallTimeout. At least QueryBufferBytes. Default 512 MiB.
 	InflightBytes int64
 
-	// StallTimeout is how long a connection may wait for memory of InflightBytes, or hold such memory while less than 1
-	// MiB of its command arrives, before it is closed. Default 30 s; 100 ms to 1 h.
+	// StallTimeout is how long a connection may wait for memory of InflightBytes before it is closed. A connection that
+	// holds such memory is also closed if less than 1 MiB of its command arrives in this time. Default 30 s; 100 ms to
+	// 1 h.
 	StallTimeout time.Duration
 
 	// OutputTimeout is the time after which a connection is closed whose client has unread replies,
@@ -116,8 +117,9 @@ type Config struct {
 	HTTP       string
 	ConsoleURL string
 
-	// Announce is the address that clients dial, if an operator has given one. Only with it does a stopping node
-	// redirect its clients to other nodes. An agent names this address to Sentinel and Cluster clients. Default "".
+	// Announce is the address that clients dial, if an operator has given one. Only if it is set does a stopping node
+	// send another node's address to clients of CLIENT MAINT_NOTIFICATIONS. An agent names this address to Sentinel and
+	// Cluster clients. Default "".
 	Announce string
 
 	// EmulateCluster makes the server describe itself as a Redis Cluster of one shard (cluster-enabled). Default false.
@@ -132,8 +134,8 @@ type Config struct {
 	// that the cluster has stored (sentinel-names). Default "".
 	SentinelNames string
 
-	// Databases is the number of databases that the node needs (databases). At its start, it raises the cluster's
-	// setting to this number if that is lower. 0 to 256. Default 0.
+	// Databases is the number of databases that the node needs (databases). At its start, the node raises the cluster's
+	// setting to this number if the setting is lower. 0 to 256. Default 0.
 	Databases int
 
 	// TLS describes how the listeners use TLS, for CONFIG GET and INFO to show. The Server does not set up TLS itself.

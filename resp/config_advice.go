@@ -2,8 +2,8 @@ package resp
 
 import "cmp"
 
-// ParameterAdvice tells an operator what to do in place of a parameter's line in redis.conf. It returns "" if Redis has
-// no such parameter.
+// ParameterAdvice tells an operator what to do in place of a parameter's line in redis.conf. It returns "" if CONFIG
+// GET knows no such parameter.
 func ParameterAdvice(name string) string {
 	p := findParameter(name)
 	switch {

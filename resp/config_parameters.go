@@ -34,7 +34,7 @@ type parameter struct {
 	note  string                       // why an unused parameter has no effect, or why a fixed one has no other value
 }
 
-// parameters has all parameters of redis.conf, up to Redis 7.4.
+// parameters has all parameters of redis.conf up to Redis 7.4, and Holdfast's own, sorted by name.
 var parameters = sortedParameters(unusedParameters, limitParameters(), []parameter{
 	{"acl-pubsub-default", fixed, constant("resetchannels"), oneOf("allchannels", "resetchannels"), "grant channels with ACL SETUSER"},
 	{"aclfile", immutable, func(s *Server) string { return s.cfg.ACLFile }, text, ""},
@@ -164,7 +164,8 @@ func sortedParameters(lists ...[]parameter) []parameter {
 	return all
 }
 
-// agreedParameter returns a parameter of the kind agreed, which only the keyspace uses. otherwise is its default value.
+// agreedParameter returns a parameter that only the keyspace uses, and that every node must therefore support (the
+// parameterKind agreed). The argument otherwise is its default value.
 func agreedParameter(name, otherwise string, parse func(string) (string, error)) parameter {
 	return parameter{name, agreed, stored(name, otherwise), parse, ""}
 }
@@ -193,8 +194,8 @@ func isLimit(name string) bool {
 	return slices.ContainsFunc(fsm.LimitSettings(), func(l fsm.LimitSetting) bool { return l.Name == name })
 }
 
-// stored returns a function that reads the value that CONFIG SET has stored for a parameter, or otherwise if there is
-// none.
+// stored returns a function that reads the value that CONFIG SET has stored for a parameter. If there is none, the
+// function returns the argument otherwise.
 func stored(name, otherwise string) func(*Server) string {
 	return func(s *Server) string {
 		if v, ok := s.store.Setting(name); ok {
@@ -264,7 +265,7 @@ func (p *parameter) isKnownSoon(s *Server) bool {
 	return false
 }
 
-// isKnown reports whether every node supports a parameter of the kind agreed, on which the keyspace depends.
+// isKnown reports whether every node supports a parameter on which the keyspace depends (the parameterKind agreed).
 func (p *parameter) isKnown(status Status) bool {
 	if _, ok := fsm.EncodingSetting(p.name); ok {
 		return status.LimitsEncodings

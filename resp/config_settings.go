@@ -30,7 +30,8 @@ type settings struct {
 	protectedMode bool
 	migration     status.Migration
 
-	touched, touchedLocally string // the key prefixes with a touch policy, and with a local one, encoded as fsm.Prefixes
+	// key prefixes with any touch policy, and with a policy that allows local touches, each encoded as fsm.Prefixes
+	touched, touchedLocally string
 
 	slowerThan       int64 // threshold of the slow log, in microseconds; negative if the log is off
 	slowLogMax       int64

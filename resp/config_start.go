@@ -23,7 +23,7 @@ import (
 type startParameters struct {
 	stored atomic.Bool
 	err    atomic.Pointer[error] // why the attempts to store the parameters keep failing, or nil
-	known  chan struct{}         // closed once stored or err is set
+	known  chan struct{}         // closed once the outcome is known: either the field stored or the field err has been set
 }
 
 // startRetry is the pause between two attempts to store Config.SentinelNames and Config.Databases in the cluster.
@@ -66,8 +66,8 @@ func (s *Server) storeStartParameters() {
 }
 
 // awaitDatabase waits, for a limited time, while this node is still raising the cluster's number of databases to
-// Config.Databases, if that includes db. Refusing SELECT meanwhile would be harmful, because the client might then
-// write into database 0.
+// Config.Databases. It returns at once unless db is below that number. Refusing SELECT meanwhile would be harmful,
+// because the client might then write into database 0.
 func (c *conn) awaitDatabase(db uint8) {
 	if int(db) >= c.server.cfg.Databases {
 		return

@@ -74,9 +74,9 @@ func quitCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
-// readOnlyCommand handles READONLY. While Redis Cluster is emulated, only READONLY STALE has an effect. Cluster clients
-// send the plain command whether or not they read from replicas, and the node's role does not reveal which they intend,
-// because a client is never redirected from a former primary.
+// readOnlyCommand handles READONLY. While Redis Cluster is emulated, only READONLY STALE has an effect, because Cluster
+// clients send plain READONLY whether or not they want to read from replicas. Nor does this node's role reveal what
+// they want, since a former primary never redirects its clients.
 func readOnlyCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	explicit := len(args) == 2 && strings.EqualFold(string(args[1]), "STALE")
 	if len(args) > 1 && !explicit {

@@ -8,12 +8,13 @@ import (
 )
 
 // deadlockDetector distinguishes a deadlocked client from a slow reader, once the client has more to send than its
-// backlog (see readAhead) can hold. A deadlocked client is stuck in a write, so it reads nothing. The server sees a
-// read only as its socket accepting more replies.
+// backlog (see readAhead) can hold. A deadlocked client is stuck in a write, so it reads nothing. The only sign that a
+// client reads is that its socket accepts more replies.
 type deadlockDetector struct {
-	since   time.Time     // when the client first had to wait for room in its backlog
-	waited  time.Duration // sum of the requested pauses; unlike elapsed time, a busy processor does not inflate it
-	settled time.Time     // when waited reached kernelSettleTime
+	since time.Time // when the client first had to wait for room in its backlog
+	// sum of the pauses passed to waitsFor; unlike the elapsed time, this sum does not grow faster on a busy processor
+	waited  time.Duration
+	settled time.Time // when waited reached kernelSettleTime
 }
 
 const (
@@ -28,7 +29,8 @@ const (
 
 var errDeadlocked = errors.New("resp: the client's backlog is full")
 
-// waitsFor records that the client is about to wait for pause because its backlog has no room.
+// waitsFor records that the connection is about to sleep for the duration pause, because the client's backlog has no
+// room.
 func (d *deadlockDetector) waitsFor(pause time.Duration) {
 	if d.since.IsZero() {
 		d.since = time.Now()
@@ -39,9 +41,9 @@ func (d *deadlockDetector) waitsFor(pause time.Duration) {
 	}
 }
 
-// isCertain reports whether the client is deadlocked. share is the fraction of the backlog pool that it holds, and
-// lastRead is when its socket last accepted replies. A client that has read while it could not send has a separate
-// reader, so it is never deadlocked.
+// isCertain reports whether the client is deadlocked. share is the fraction of the backlog pool that the client holds,
+// and lastRead is when its socket last accepted replies. A client that has read while it could not send must read and
+// write concurrently, so it never counts as deadlocked.
 func (d *deadlockDetector) isCertain(lastRead time.Time, share float64) bool {
 	if !d.settled.IsZero() && lastRead.After(d.settled) {
 		return false
@@ -50,8 +52,8 @@ func (d *deadlockDetector) isCertain(lastRead time.Time, share float64) bool {
 	return min(time.Since(d.since), time.Since(lastRead)) > timeout
 }
 
-// closeDeadlocked closes the connection of a deadlocked client, and reports whether it did. It does not if closing
-// another connection has just made room in the backlog pool.
+// closeDeadlocked closes the connection of a deadlocked client, and reports whether it did. It leaves the connection
+// open if the closing of another one has just made room in the backlog pool.
 func (a *readAhead) closeDeadlocked() bool {
 	account := &a.sock.account
 	limit, held, total := account.Limit(), account.Held(), a.env.backlogs.Used()

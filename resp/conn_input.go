@@ -14,7 +14,7 @@ import (
 
 const (
 	firstBuffer = 4 << 10  // initial size of an input buffer, in bytes; most commands are short
-	freeBuffer  = 64 << 10 // bytes of buffers that a connection gets for free; more count against Config.InflightBytes
+	freeBuffer  = 64 << 10 // bytes of buffers that a connection may have without accounting; more count against Config.InflightBytes
 	minProgress = 1 << 20  // bytes of a long command that must arrive within each Config.StallTimeout
 )
 
@@ -75,8 +75,9 @@ func (in *input) fill(authenticated bool, silence time.Duration) error {
 	return err
 }
 
-// deadline returns the deadline of the next socket read, or zero for none. It follows from the idle timeout silence,
-// unless the client holds memory for a long command, which has to make progress within Config.StallTimeout.
+// deadline returns the deadline of the next socket read, or zero for none. Usually that is now plus silence, the idle
+// timeout. While the client holds memory for a long command, the deadline is instead the time by which the command has
+// to make progress: see Config.StallTimeout.
 func (in *input) deadline(silence time.Duration) time.Time {
 	if in.reserved > 0 {
 		if in.stallBy.IsZero() || in.w-in.stallFrom >= minProgress {
@@ -92,7 +93,7 @@ func (in *input) deadline(silence time.Duration) time.Time {
 }
 
 // followLimits gives the parser the current limits. On an agent's connection an argument may be as long as a whole
-// command, because it carries the commands of several clients.
+// command, because one argument carries the commands of several clients.
 func (in *input) followLimits(fromAgent bool) {
 	set := in.env.settings.Load()
 	in.parser.MaxBulk, in.parser.MaxArgs, in.parser.MaxInline = set.maxBulk, set.maxArguments, set.maxInline
@@ -239,7 +240,8 @@ func (in *input) linger(authenticated bool, limit time.Duration) {
 		return
 	}
 	if in.sock.sender.Drained() == nil && half.CloseWrite() != nil {
-		// The half-close is skipped while output is queued, because that may be the closing alert of TLS.
+		// The half-close has failed. It is not even tried while output is queued, because that output may be the
+		// closing alert of TLS.
 		return
 	}
 	end := time.Now().Add(limit)

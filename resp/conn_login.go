@@ -19,7 +19,7 @@ type login struct {
 
 	user          *fsm.User  // the connection's ACL user, never nil; the profile has a copy of its name
 	users         *fsm.Users // the set of all users at the last refresh; user is at least as new
-	rights        rights     // cached digest of user's permissions, for grants
+	rights        rights     // cached digest of the user's permissions, which is sent with each GRANT: see package grant
 	authenticated bool       // commands that need AUTH may run, and the connection counts against maxclients
 	provisional   bool       // the login was checked against possibly stale users, so role.confirm has to recheck it
 
@@ -70,7 +70,7 @@ func (l *login) byPassword(name, pass string) error {
 	current := l.accounts.current.Load()
 	user, hash := l.accounts.user(name), fsm.PasswordHash(pass)
 	// Repeating the password that this connection has logged in with is not a guess, so it bypasses the login throttle.
-	// An agent does so for each login of its clients.
+	// An agent repeats the password for each login of one of its clients.
 	sameLogin := l.authenticated && l.password == hash && name == l.user.Name
 	repeats := sameLogin && user != nil && user.Enabled && hasPasswordHash(user, hash)
 	if !repeats {
@@ -199,9 +199,9 @@ func (l *login) logDenial(denial *fsm.Denial, context string) {
 	l.accounts.aclLog.add(denial.Reason, context, denial.Object, l.user.Name, l.profile.describe(time.Now()))
 }
 
-// needsACLInKeyspace reports whether the user's permissions have to be checked inside the
-// keyspace, because the command line does not show every key: scripts, and SORT with BY or
-// GET.
+// needsACLInKeyspace reports whether the user's permissions have to be checked inside the keyspace, because they are
+// restricted and the command line may not show every key. That applies to scripts, and to SORT because of its options
+// BY and GET.
 func (l *login) needsACLInKeyspace(row *row) bool {
 	return row.hasOtherKeys() && !l.user.Unrestricted()
 }

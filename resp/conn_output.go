@@ -13,8 +13,7 @@ import (
 
 const outputChunk = 64 << 10 // bytes of collected replies at which they are flushed to the client
 
-// output collects replies in the client's RESP version, and writes them. It shares no state with input, and one
-// goroutine uses it at a time.
+// output collects replies in the client's RESP version, and writes them. One goroutine uses it at a time.
 //
 // It also ensures that the socket has one writer at a time: the pushQueue's goroutine once there is a queue, else an
 // agent's keepalive while that runs, else flush.
@@ -61,7 +60,7 @@ func (o *output) send(reply fsm.Reply) {
 	}
 }
 
-// push sends a message that answers no command, whatever CLIENT REPLY says.
+// push sends a push message, which answers no command, even if CLIENT REPLY has turned replies off.
 func (o *output) push(message fsm.Reply) {
 	o.buf, _ = proto.AppendReply(o.buf, message, o.version)
 	o.flush()

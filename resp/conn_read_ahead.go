@@ -11,27 +11,33 @@ import (
 
 // readAhead keeps reading from a client while its connection waits, and holds that input until it can run.
 //
-// Many clients write a whole pipeline before they read a reply. If the server stopped reading while its replies were unread, both
-// sides would wait for each other. Redis avoids that by buffering replies without a limit, but a million GETs of 500 bytes have
-// 500 MB of replies and only 60 MB of commands, while a million SETs are the other way round. So once the socket accepts no more
-// replies, a connection buffers whichever side is smaller. Both count as its backlog, within Config.BacklogBytes.
+// Many clients write a whole pipeline before they read a reply. If the server stopped reading while its replies were
+// unread, both sides would wait for each other. Redis avoids that by buffering replies without a limit, but a million
+// GETs of 500 bytes have 500 MB of replies and only 60 MB of commands, while a million SETs are the other way round. So
+// once the socket accepts no more replies, a connection buffers whichever is smaller, the replies or the commands. Both
+// count as its backlog, within Config.BacklogBytes.
 //
-//  1. Commands keep running while their replies are no longer than they are, and the replies are queued. Otherwise the connection
-//     waits for the client to read, and holds its further input unparsed. A backlog is thus hardly larger than the pipeline.
-//  2. A client's allowance grows with the time since it last read. One that reads as it writes therefore holds little, and the rest of
-//     its input stays in the kernel, which slows it down.
-//  3. At the limit, nothing more is read or run. A client that then has more to send and reads nothing is deadlocked, so it is
-//     closed within 5 s. One that reads meanwhile, or has sent everything, has Config.OutputTimeout.
-//  4. One goroutine reads at a time: the connection's, or the one that it has started for a wait.
+//  1. Commands keep running while their replies take no more bytes than the commands themselves, and the replies are
+//     queued. Beyond that, the connection waits for the client to read, and holds further input unparsed. A backlog is
+//     thus hardly larger than the pipeline.
+//  2. The limit on a client's held input grows with the time since the client last read (backlogRate). A client that
+//     reads as it writes therefore takes little memory: the rest of its input stays in the kernel, which slows it down.
+//  3. When the backlog has no room, nothing more is read or run. A client that then has more to send and reads nothing
+//     is deadlocked, and is closed after deadlockTimeout. Otherwise it would keep memory that other clients need. A
+//     client that reads meanwhile, or has sent everything, is subject only to Config.OutputTimeout.
+//  4. One goroutine reads from the socket at a time: the connection's own, or the one that readAhead.start runs during
+//     a wait. Otherwise the input could get out of order.
+//
+// TestDifferentialPipelining and TestSlowReaderKeepsOutputTimeout guard this.
 type readAhead struct {
 	env           *environment
 	sock          *socket
 	authenticated *bool // points to login.authenticated; only a client that has logged in gets more than backlog.Guaranteed
 
 	input    backlog.Queue
-	arrivals []arrival // the arrival times of input, as consecutive runs of its bytes
+	arrivals []arrival // divides the field input into consecutive runs of bytes, each with its arrival time
 
-	running  bool             // the goroutine of start is reading; false again once its stop has been called
+	running  bool             // true from a call of readAhead.start until the stop function that it returned is called
 	consumed int              // bytes that read has returned since the last call of sent
 	excess   int              // number of bytes by which the queued replies are longer than their commands
 	deadlock deadlockDetector // reset when a read finds neither held input nor queued replies
@@ -53,7 +59,8 @@ const (
 	// writes behind them.
 	inputPerExcess = 32
 
-	// stalledBuffers, in bytes, is the size of a busy connection's input and output buffers.
+	// stalledBuffers is the size of a busy connection's input and output buffers, in bytes. An agent charges it to the
+	// backlog of a client for which it has to wait: see readAhead.sent.
 	stalledBuffers = freeBuffer + 2*outputChunk
 
 	maxRoomPoll = 50 * time.Millisecond // the longest pause between two checks for room in the backlog
@@ -61,8 +68,8 @@ const (
 	maxReadSize = 16 << 10              // size in bytes up to which readAhead.run doubles its read buffer
 )
 
-// read returns held input if there is any, and otherwise reads from the socket. arrived is the time that hold was given
-// for the input, or zero.
+// read returns held input if there is any, and otherwise reads from the socket. arrived is the arrival time that
+// readAhead.hold has recorded for the input, or zero.
 func (a *readAhead) read(buf []byte) (n int, arrived time.Time, err error) {
 	if a.input.Len() == 0 {
 		n, err = a.sock.read(buf)
@@ -84,8 +91,8 @@ func (a *readAhead) read(buf []byte) (n int, arrived time.Time, err error) {
 	return n, arrived, nil
 }
 
-// hold keeps a copy of input for a later read, with the time at which it arrived. If that time is within precision of
-// the previous input's, both share the earlier record.
+// hold keeps a copy of input for a later read, with at as its arrival time. If at is within precision of the last
+// recorded arrival time, the input is recorded under that time instead.
 func (a *readAhead) hold(input []byte, at time.Time, precision time.Duration) {
 	last := len(a.arrivals) - 1
 	if last < 0 || at.Sub(a.arrivals[last].at).Abs() > precision {
@@ -216,8 +223,8 @@ func (a *readAhead) run(over <-chan struct{}, enough func() bool) error {
 	return nil
 }
 
-// stalledSince returns since when the connection has made no progress. If replies are queued, that is when the client
-// last read. Otherwise the client is blocked, and the result is begun, the start of the wait.
+// stalledSince returns the time since which the connection has made no progress. If replies are queued, that is when
+// the client last read. Otherwise it is begun, the time at which the connection began to wait.
 func (a *readAhead) stalledSince(begun time.Time) time.Time {
 	if a.sock.sender.Drained() == nil {
 		return begun

@@ -8,7 +8,7 @@ import (
 )
 
 func selectCommand(c *conn, args [][]byte) (fsm.Reply, error) {
-	if !c.executing { // in EXEC, keep the number of databases by which the transaction's commands were assigned to theirs
+	if !c.executing { // during EXEC, c.databases must not change: the transaction's keyspace commands got their databases under that value
 		if err := c.learnDatabases(askedDatabase(args[1])); err != nil {
 			return nil, err
 		}

@@ -162,8 +162,8 @@ func (s *socket) isBroken() (broken bool) {
 	return broken
 }
 
-// isReset reports whether a TCP connection is broken. It is always false for a Unix socket, which also breaks when a
-// client sends its command and closes in an orderly way.
+// isReset reports whether a TCP connection is broken: see isBroken. It is always false for a Unix socket, because that
+// looks broken even after the client has sent its command and closed in an orderly way.
 func (s *socket) isReset() bool { return !isUnix(s.nc) && s.isBroken() }
 
 var errStopping = errors.New("resp: server is stopping")
@@ -256,8 +256,8 @@ func (s *socket) localAddress() string {
 	return s.nc.LocalAddr().String()
 }
 
-// clientHost returns the client's IP address, or "" if it has none. places.find uses it to assign the client to a node,
-// because it is the same at every node.
+// clientHost returns the client's IP address, or "" if it has none. places.find assigns clients to nodes by this
+// address, because every node sees the same one.
 func (s *socket) clientHost() string {
 	ip := ipOf(s.nc.RemoteAddr())
 	if !ip.IsValid() {

@@ -23,7 +23,7 @@ type waits struct {
 	sock    *socket
 	profile *profile
 	ahead   *readAhead
-	bounded bool // at a node, the Store enforces deadlines itself, so only waits of the kind forEver are handled here
+	bounded bool // the Store enforces deadlines itself, as at a node, so this type handles only waits of the kind forEver
 
 	ctx    context.Context // context of the current and later waits; it is replaced only after it has been cancelled
 	cancel context.CancelCauseFunc
@@ -36,8 +36,8 @@ type waits struct {
 	timed    atomic.Bool   // a wait with a deadline is in progress
 	followed bool          // the input buffer has more bytes behind the current command
 
-	over    chan struct{} // end sends on it to stop the goroutine of watch
-	watched chan struct{} // watch sends on it when it returns
+	over    chan struct{} // waits.end sends on this channel to stop the goroutine of waits.watch
+	watched chan struct{} // waits.watch sends on this channel when it returns
 	expiry  *time.Timer   // cancels the wait at its deadline; nil unless watch has started the timer
 }
 
@@ -63,8 +63,8 @@ const (
 	forEver // a wait without a deadline, as in WAIT
 )
 
-// grace returns how long a wait lasts before the connection is watched. It covers a failover, so that even then a
-// client that sends a command and disconnects has the command run, as in Redis.
+// grace returns the grace period: how long a wait lasts before waits.watch begins to look for a disconnect. The period
+// covers a failover, so that even then the command of a client that sends it and disconnects is run, as in Redis.
 func (w *waits) grace() time.Duration { return min(time.Second, w.env.cfg.CommitTimeout/10) }
 
 // begin starts a wait, and returns the context for the call of the Store. The caller must call end with the same kind
@@ -175,8 +175,8 @@ func (w *waits) watch() {
 }
 
 // endsWithInput reports whether a client that closes its sending side during the current wait counts as disconnected.
-// As in Redis, it does during a wait that may never end. It also does during a login that no command follows, or
-// clients that retry in an outage would pile up connections to the nodes.
+// As in Redis, that is so in a WAIT or WAITAOF, which may never end. It is also so during a login that no command
+// follows, because clients that retry in an outage would otherwise pile up connections to the nodes.
 func (w *waits) endsWithInput() bool {
 	switch w.profile.lastName() {
 	case "wait", "waitaof":
@@ -207,8 +207,8 @@ func (w *waits) hasRoom() bool {
 	return held < backlog.Guaranteed || held < maxAhead && w.env.backlogs.Used() < allAhead
 }
 
-// read reads from the client, beginning with held input, and updates spent. Input that was held behind a command that
-// timed out has used up its commit timeout since its arrival, whereas other input gets the whole timeout.
+// read reads from the client, beginning with held input, and updates waits.spent. For input that was held behind a
+// command that timed out, the commit timeout counts from the input's arrival. Other input gets the whole timeout.
 func (w *waits) read(buf []byte) (int, error) {
 	n, arrived, err := w.ahead.read(buf)
 	if arrived.IsZero() {

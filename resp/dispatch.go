@@ -7,11 +7,13 @@ import (
 	"holdfast/fsm"
 )
 
-// dispatch handles one command, which took size bytes of input. It looks up the command's row
-// and checks the arity and the user's permissions. Then it does one of three things:
+// dispatch handles one command, which took size bytes of input. It looks up the command's row and checks the arity and
+// the user's permissions. Then it does one of four things:
+//
 //   - After MULTI, it queues the command.
-//   - If the command belongs to the keyspace or publishes a message, it adds the command to the batch.
-//   - If it is another command of this package, it runs the command at once.
+//   - If the command may block, as BLPOP does, it runs the earlier commands, and then waits for this one.
+//   - If it is another keyspace command, or publishes a message, dispatch adds it to the command batch.
+//   - If it is another command of this package, dispatch runs it at once.
 func (c *conn) dispatch(args [][]byte, size int) {
 	row, err := c.commands().lookup(args)
 	if err == errNoCluster && c.emulates() {

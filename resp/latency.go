@@ -12,8 +12,8 @@ import (
 	"holdfast/fsm"
 )
 
-// latencyEvents has the events that took longer than latency-monitor-threshold. There are few
-// kinds of events, and each kind keeps a limited number of samples.
+// latencyEvents has the events whose duration has reached latency-monitor-threshold. There are few kinds of events, and
+// each kind keeps a limited number of samples.
 type latencyEvents struct {
 	mu     sync.Mutex
 	events map[string]*latencyEvent // keyed by the event's name

@@ -6,10 +6,10 @@ import (
 	"holdfast/cluster/status"
 )
 
-// checkLeftBehind handles a lagging node, which does not learn of changes (Status.LeftBehind); is and was give that
-// state now and at the previous call. While the node lags, it disconnects the clients that take silence to mean that
-// nothing has changed: tracking, subscribed and blocked ones. A caching client then drops its copies, and an agent
-// checks its node at once.
+// checkLeftBehind disconnects clients while the node lags, and so does not learn of changes. The parameters is and was
+// are Status.LeftBehind now and at the previous call. It disconnects the clients that take silence to mean that nothing
+// has changed: tracking, subscribed and blocked ones. A caching client then drops its copies, and an agent checks its
+// node at once.
 func (s *Server) checkLeftBehind(is, was bool) {
 	switch {
 	case is && !was:

@@ -20,8 +20,9 @@ const (
 	// moveTime is how long a stopping node waits at most for clients to move after MOVING.
 	moveTime = 5 * time.Second
 
-	// silentTime is how long a stopping node waits for a client that stays idle after MOVING, because connection pools
-	// do not look at idle connections. A client that moves at once needs less time.
+	// silentTime is how long a stopping node waits for a client that stays idle after MOVING. Such a client may not
+	// move at all, because connection pools do not read from idle connections. A client that moves at once needs less
+	// time.
 	silentTime = time.Second
 
 	// settleTime is how long a stopping node stays after the last client has moved. A pool that finds its connections
@@ -29,16 +30,17 @@ const (
 	// handshake.
 	settleTime = 250 * time.Millisecond
 
-	// returnSeconds is the time in a MOVING message with an address. Some clients return to the old address after that
-	// time, by when the node should be running again.
+	// returnSeconds is the field seconds of a MOVING message that has an address. Some clients return to the old
+	// address after that time, by when the node should be running again.
 	returnSeconds = 30
 
-	// reconnectSeconds is the time in a MOVING message without an address. Clients reconnect to the address that they
-	// know after half of this time, which must be less than moveTime.
+	// reconnectSeconds is the field seconds of a MOVING message without an address. Clients reconnect to the address
+	// that they know after half of this time, and that half must be less than moveTime.
 	reconnectSeconds = 6
 )
 
-// maintenance is a connection's state of CLIENT MAINT_NOTIFICATIONS. state is one of the constants from moveOff on.
+// maintenance is a connection's state of CLIENT MAINT_NOTIFICATIONS. state is moveOff, moveWanted, moveSent or
+// moveSentNoAddress.
 type maintenance struct {
 	state    atomic.Int32
 	endpoint string // MOVING-ENDPOINT-TYPE: the kind of address that the client wants in MOVING
@@ -157,7 +159,9 @@ func (c *conn) moveMessage() (message fsm.Reply, next int32) {
 	switch {
 	case c.subs.sub != nil || c.out.version != 3: // client libraries do not move their subscriptions, and MOVING needs RESP3
 		return nil, moveOff
-	case c.maintenance.endpoint == "none": // omit the address only on request: node-redis exits if it gets none without having asked
+	case c.maintenance.endpoint == "none":
+		// omit the address only on request, because node-redis exits at a MOVING without an address that it has not
+		// asked for
 		b.Push(4)
 		b.BulkString("MOVING")
 		b.Int(s.moving.Load())

@@ -10,8 +10,8 @@ import (
 )
 
 // changedKeys collects the names of changed keys for a migration back to Redis, which polls them with MIGRATION
-// CHANGES. In a migration from Redis, the markers that agents write at the source serve the same purpose. It serves
-// only the connection that has polled last.
+// CHANGES. Only the connection that has polled last gets the names. A migration from Redis finds its changed keys by
+// the markers that agents write at the source instead.
 type changedKeys struct {
 	mu     sync.Mutex
 	reader *socket         // the connection that has polled last; nil if there is none

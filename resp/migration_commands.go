@@ -10,7 +10,8 @@ import (
 	"holdfast/fsm"
 )
 
-// migrationCommands are the nodes' part of a migration from Redis: see docs/internals/transfer.md#migration.
+// migrationCommands are the nodes' part of a migration from Redis or back to it: see
+// docs/internals/transfer.md#migration.
 var migrationCommands = []localCommand{{
 	Command: fsm.Command{Name: "MIGRATION", Arity: -2, Group: "server", Since: "Holdfast",
 		Summary: "Carries the internal protocol of holdfast migrate.", Cost: "Depends on subcommand."},
@@ -76,9 +77,9 @@ func setMigration(c *conn, condition string, record status.Migration) (fsm.Reply
 	return c.writeRequest(requestOf(args))
 }
 
-// agentMigration handles AGENT MIGRATION, and answers with the migration's record. If the record is in a hold, the
-// phase in which agents hold back commands for a switch, and the message names the record's owner, it first abandons
-// that hold. Any user may do so, because it is always safe.
+// agentMigration handles AGENT MIGRATION, and answers with the migration's record. If the migration is in a hold (a
+// phase in which agents hold back commands until traffic is switched) and message is the migration's owner, it first
+// abandons that hold. Any user may do so, because it is always safe.
 func agentMigration(c *conn, message []byte) ([]byte, error) {
 	reply, err := migrationGet(c, nil)
 	now, _ := status.ParseMigration(replyText(reply))
@@ -135,7 +136,8 @@ func (a *agentLink) checkSide(row *row) error {
 	case a.migratesFrom.Load() == nil && known.Truth() == status.Source:
 		return errTakesNoPart
 	case a.migratesFrom.Load() == nil || known.Truth() != "" || row.run != nil || row.RunsOnCopy():
-		// Commands with a handler in this package are let through too, which includes WATCH and UNAWAIT.
+		// Commands with a handler in this package are let through too. That includes WATCH, and UNAWAIT, which is
+		// checked as a PING.
 		return nil
 	case migrationOf(a.login.store).Truth() != "":
 		return nil

@@ -103,7 +103,7 @@ func (c *conn) awaitOldestInflight() {
 	}
 	if !f.isComplete() { // the wait was cancelled because the client has disconnected
 		c.closeAfterReply()
-		c.kill() // if the client still read, it would take a later reply for that of a dropped batch
+		c.kill() // close the socket, because a client that is still reading would take a later reply for the reply to a dropped batch
 		c.inflight.drop()
 	}
 	c.answerCompleted()

@@ -57,7 +57,8 @@ type inflightQueue struct {
 	commands int              // number of commands in list, including those with early replies
 	bytes    int              // total input size of the batches in list
 	chain    sendChained      // appends to the chain of the batches in list; nil if list is empty or has reads outside the log
-	minIndex uint64           // the lowest log index that the next read in list may have seen: its predecessor's
+	// the log index that the last answered read has seen; the next read in list must have seen at least this index
+	minIndex uint64
 
 	// These fields are nil unless list has reads outside the log.
 	heldBytes   *atomic.Int64   // bytes of the replies that completed reads in list hold
@@ -69,8 +70,8 @@ type inflightQueue struct {
 // the next batch.
 const maxInflightBatches = 64
 
-// maxSlowInflightBatches replaces maxInflightBatches for reads of whole collections outside the log, whose size nobody
-// checks. At an agent, each such batch takes a connection to the node.
+// maxSlowInflightBatches replaces maxInflightBatches for batches that read whole collections outside the log, where the
+// size of a collection is not checked. At an agent, each such batch occupies a connection to the node.
 const maxSlowInflightBatches = 8
 
 // inflightBatch is a command batch that has been sent to the Store, and not yet answered to the client. It shares no

@@ -103,8 +103,8 @@ func (t *traffic) noteFallback() {
 // is not suspended after a fallback.
 func (t *traffic) isShared() bool { return t.overlaps != 0 && t.backoffLeft == 0 }
 
-// isBusy reports whether at least half of the last 32 batches have overlapped. Waiting for each other would then cost
-// them more than going through the log.
+// isBusy reports whether at least half of the last 32 batches have overlapped. Making a write wait for the reads before
+// it would then cost more than sending those reads through the log.
 func (t *traffic) isBusy() bool { return bits.OnesCount32(t.overlaps) >= 16 }
 
 // prefersTouches reports whether the client is better off without overlapping, because a touch policy keeps its touches

@@ -35,12 +35,12 @@ const (
 	maxBroken  = 2
 	maxSilence = time.Second
 
-	// rejoinDelay is how long a node has to answer before it returns to the placement list, unless the list is empty. A
-	// node that crashes at each start therefore moves no clients.
+	// rejoinDelay is how long a node has to keep answering the leader's broadcasts before it returns to the placement
+	// list, unless the list is empty. A node that crashes at each start therefore moves no clients.
 	rejoinDelay = time.Second
 
-	// maxIntervalsWithoutList is after how many placementIntervals without a list from a leader a node takes itself off
-	// its own list, because it may be cut off from the other nodes.
+	// maxIntervalsWithoutList is how many placementIntervals a node waits for a placement list from a leader. It then
+	// takes itself off its own copy of the list, because it may be cut off from the other nodes.
 	maxIntervalsWithoutList = 30
 )
 
@@ -87,12 +87,14 @@ func (p places) without(id string) places {
 type placement struct {
 	self string // this node's id
 
-	mu                   sync.Mutex
-	places               places
-	term                 uint64 // term of the leader that has sent the list
-	leader               string // with Redis Cluster emulated, the leader known when the list came, which may precede news of a new one
-	intervalsWithoutList int    // placementIntervals since the last list arrived
-	open                 bool   // this node is ready to accept clients
+	mu     sync.Mutex
+	places places
+	term   uint64 // term of the leader that has sent the list
+	// the leader's id as this node knew it when the list arrived, to notice a new primary; "" unless Redis Cluster is
+	// emulated
+	leader               string
+	intervalsWithoutList int  // placementIntervals since the last list arrived
+	open                 bool // this node is ready to accept clients
 
 	urgent atomic.Bool // a node has announced that it is stopping, so the leader broadcasts at its next interval
 }
@@ -131,7 +133,7 @@ type liveness struct {
 // runPlacement maintains the list of the nodes that accept clients, until the server stops. At the leader it broadcasts
 // the list, and at other nodes it notices when no list arrives.
 func (s *Server) runPlacement() {
-	var leading uint64 // the term in which this node, as leader, has collected seen
+	var leading uint64 // the term in which this node, as leader, has filled the map seen
 	var seen map[string]*liveness
 	for interval := 0; ; interval++ {
 		select {

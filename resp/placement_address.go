@@ -35,7 +35,7 @@ func (s *socket) dataAddress(m status.Member) string {
 		address = m.ClientTLS
 	}
 	if !m.Self && address == s.env.cfg.listener() {
-		return "" // another host has the same loopback address, which would lead the client to this node
+		return "" // the member has this node's listening address, such as a loopback one, so dialing it would reach this node instead
 	}
 	return address
 }

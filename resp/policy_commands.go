@@ -109,7 +109,7 @@ func parsePresetOptions(p preset.Preset, args [][]byte) (presetOptions, error) {
 // expand returns the POLICY SET that a preset stands for.
 func (o presetOptions) expand(p preset.Preset, version fsm.Version) ([]string, error) {
 	policiesOf := p.MarkedPolicies
-	if version == fsm.VersionSessionMarks-1 { // this version lacks the policy MARK, and earlier versions refuse every preset
+	if version == fsm.VersionSessionMarks-1 { // cluster version 3 lacks the policy MARK; earlier versions refuse every preset anyway
 		policiesOf = p.Policies
 	}
 	policies, err := policiesOf(o.path)
@@ -127,7 +127,7 @@ func (o presetOptions) expand(p preset.Preset, version fsm.Version) ([]string, e
 	}
 	if version >= fsm.VersionLastingTrials {
 		if o.path != "" {
-			words = append(words, "user", "") // clear USER, so that PATH also replaces one that was set by hand
+			words = append(words, "user", "") // clear the policy USER, so that the preset's PATH also replaces a USER that was set by hand
 		}
 		words = append(words, fsm.PresetOption, p.Name)
 	}

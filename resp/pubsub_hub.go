@@ -189,9 +189,9 @@ func confirmation(verb string, name fsm.Reply, count int) fsm.Reply {
 	return b.Reply()
 }
 
-// maxMatching limits the steps spent on matching a channel against all patterns. Nobody else can publish meanwhile, and
-// for keyspace events the node applies no log entries. Usual names need a few steps for each pattern, but a name of
-// 100,000 bytes could need billions.
+// maxMatching limits the steps spent on matching a channel name against all patterns. During the matching nobody else
+// can publish, and if the message is a keyspace event, the node applies no log entries. Usual names need a few steps
+// for each pattern, but a name of 100,000 bytes could need billions.
 const maxMatching = 50_000_000
 
 // usualMatching is how many matching steps a message gets for each pattern, even if earlier messages of the same log

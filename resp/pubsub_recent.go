@@ -26,9 +26,9 @@ type messageSource struct {
 	last    uint64 // the number of the last message
 	dropped uint64 // the messages up to this number have been dropped from replayBuffer.list
 	heard   time.Time
-	changed uint64 // the value of replayBuffer.changes when last was set
+	changed uint64 // the value of replayBuffer.changes when the field last was updated
 
-	droppedHeard time.Time // when the message whose number is in dropped had arrived
+	droppedHeard time.Time // arrival time of the newest dropped message, the one with the number dropped
 }
 
 type recentMessage struct {
@@ -57,8 +57,8 @@ const (
 	logSource = "log"
 )
 
-// maxRetired bounds replayBuffer.retired, the map that keeps a node that was frozen for longer than sourceTime from
-// causing a duplicate message.
+// maxRetired limits the number of sources in replayBuffer.retired. That map recognizes a duplicate message from a
+// source that has been forgotten, as when a node was frozen for longer than sourceTime.
 const maxRetired = 16 << 10
 
 func newReplayBuffer() replayBuffer {

@@ -13,7 +13,7 @@ var errTooManySubscriptions = fsm.NewError("ERR", "too many subscriptions")
 type subscriber struct {
 	*pushQueue
 	profile *profile
-	store   Store  // the connection's Store at its first subscription; an agent subscribes as that Store's user
+	store   Store  // the connection's Store when its current subscriptions began; an agent subscribes at its node as that Store's user
 	user    string // the user whose quota the subscriptions are charged to
 	agent   bool   // the connection is an agent's, so it stands for many clients, and gets each message's position
 	told    uint64 // replayBuffer.changes as of the positions last sent to the agent: see positionsSince; guarded by hub.mu

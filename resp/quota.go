@@ -17,8 +17,8 @@ type userQuota struct {
 
 const awaitedKeySize = 400 // bytes that each key of a blocking command takes in addition to its name
 
-// take charges bytes to a user from a pool of most bytes, and reports whether they fit. A user may hold no more than
-// remains free. After success, the caller must call give later.
+// take charges bytes to a user, and reports whether they fit. most is the size of the pool that all users share, and a
+// user may hold no more than then remains free in it. After success, the caller must call give later.
 func (k *userQuota) take(user string, bytes, most int64) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()

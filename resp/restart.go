@@ -65,9 +65,10 @@ type barrier struct {
 	lifted chan struct{} // closed when the attempt is abandoned because a client is slow, so that the others resume
 }
 
-// Detach is Shutdown for an agent that may have a successor: it returns the ordinary connections instead of closing them. First it
-// waits for slow clients, such as one in WAIT or one that does not read, while it serves the others. That wait and the shutdown each
-// last no longer than timeout. The connections are valid even if there is an error.
+// Detach is Shutdown for an agent that may have a successor. It returns the connections that can be passed on, instead
+// of closing them; those with TLS, their own login or subscriptions cannot. First it waits for slow clients, such as
+// one in WAIT or one that does not read, while it serves the others. That wait and the shutdown each last no longer
+// than timeout. The returned connections are valid even if there is an error.
 func (s *Server) Detach(timeout time.Duration) ([]Detached, error) {
 	s.detacher.on.Store(true)
 	s.awaitSlowClients(time.Now().Add(timeout))
@@ -181,8 +182,8 @@ func (c *conn) passBarrier() error {
 	return nil
 }
 
-// awaitSent waits until the kernel has sent all replies, or the connection is broken. A connection that a restart
-// closes does this before the barrier, because it has no time to linger afterwards.
+// awaitSent waits until the kernel has sent all replies, or the connection is broken. A connection that will be closed
+// in an agent's restart calls it before it reaches the restart barrier, because there is no time to linger afterwards.
 func (c *conn) awaitSent() {
 	for backlog.HasUnsent(c.raw) && !c.isBroken() {
 		time.Sleep(pollInterval)

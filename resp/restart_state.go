@@ -92,7 +92,9 @@ func (c *conn) restoreState(state *connState) {
 		info.noEvict, info.noTouch = state.NoEvict, state.NoTouch
 	})
 	if len(state.Input) > 0 {
-		c.ahead.hold(state.Input, time.Now(), 0) // restore the input first, because a wait for a node below would read newer input ahead
+		// restore the input first, because requeuing the transaction may wait for a node, and would then read newer
+		// input ahead
+		c.ahead.hold(state.Input, time.Now(), 0)
 	}
 	if state.Multi {
 		c.multi = &transaction{env: c.env, user: state.User, aborted: state.Aborted}

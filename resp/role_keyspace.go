@@ -11,8 +11,8 @@ import (
 
 // keyspaceRole is what commands need of the keyspace beyond a Store.
 type keyspaceRole interface {
-	// boundsWaits reports whether the Store enforces deadlines on its calls itself, as at a node. Otherwise the type
-	// waits does.
+	// boundsWaits reports whether the Store enforces deadlines on its calls itself, as at a node. Otherwise conn.waits
+	// enforces them.
 	boundsWaits() bool
 
 	// partBytes returns the size of the parts in which a large transaction is replicated: see writeStaged.
@@ -21,9 +21,10 @@ type keyspaceRole interface {
 	// trySelect returns the reply of the up-to-date keyspace to a SELECT, which shows whether the database exists.
 	trySelect(c *conn, args [][]byte) (fsm.Reply, error)
 
-	// publish broadcasts a prefix of some PUBLISH and SPUBLISH commands to all nodes, at least one, and returns their
-	// replies. An agent sends them as the user of the Store as. Messages are not written to the log. As in Redis, a
-	// message reaches only clients that are subscribed when it is sent.
+	// publish broadcasts the messages of a prefix of calls, which are PUBLISH and SPUBLISH commands, to all nodes. It
+	// returns the replies to that prefix, at least one. The parameter as is the client's Store, through which an agent
+	// sends the messages. Messages are not written to the log. As in Redis, a message reaches only clients that are
+	// subscribed when it is sent.
 	publish(ctx context.Context, as Store, calls []fsm.Call) ([]fsm.Reply, error)
 
 	// awaitChanges returns nil once the server has been notified of the changed keys of every write that it has a reply

@@ -55,7 +55,8 @@ type Server struct {
 	saving      atomic.Bool  // a client's SAVE or BGSAVE is running
 	dumps       atomic.Int32 // number of RDB files that are being sent
 	lastDump    atomic.Pointer[Dump]
-	lastWatchID atomic.Uint64 // the last number given to a watch, a blocked client or a staged transaction
+	// the last number under which a WATCH, a blocked client or a staged transaction was made known to the keyspace
+	lastWatchID atomic.Uint64
 
 	detacher         detacher
 	leaving          atomic.Bool   // Shutdown has begun, and clients are being sent to other nodes: see leave
@@ -65,8 +66,8 @@ type Server struct {
 	startDraining    context.CancelFunc
 	cancelBackground context.CancelFunc
 
-	// mu guards listeners and lastID. It is also held to set stopping, after which no listener is added, and a
-	// connection only during Detach.
+	// mu guards listeners and lastID. It is also held to set stopping. Once stopping is set, no listener is added, and
+	// connections are added only during Detach.
 	mu        sync.Mutex
 	listeners []net.Listener
 	lastID    int64

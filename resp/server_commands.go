@@ -86,9 +86,9 @@ func waitAOFCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	return b.Reply(), err
 }
 
-// waitForDisks waits until the acknowledged writes are on this node's disk if here is 1, and on the disks of as many
-// other nodes as others says. milliseconds is the client's timeout argument, where 0 means no limit. It returns the
-// numbers reached.
+// waitForDisks waits until the acknowledged writes are on enough disks: on this node's if here is 1, and on those of at
+// least others other nodes. milliseconds is the client's timeout argument, where 0 means no limit. It returns how many
+// disks of each kind have the writes.
 func (c *conn) waitForDisks(here, others int64, milliseconds []byte) (onOwn, onOthers int, err error) {
 	timeout, err := parseTimeout(milliseconds)
 	if err != nil {

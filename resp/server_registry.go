@@ -47,7 +47,7 @@ func (r *connRegistry) add(c *conn) error {
 		return errMaxClients
 	}
 	if most := r.env.cfg.MaxConnections; most > 0 && len(r.conns) >= most {
-		r.closeOldestUnauthenticated() // an unauthenticated connection exists, because maxclients is below MaxConnections
+		r.closeOldestUnauthenticated() // there is an unauthenticated connection to close, because maxclients is kept below MaxConnections
 	}
 	r.conns[c.id] = c
 	if !c.login.authenticated {
@@ -120,12 +120,13 @@ func (r *connRegistry) isNearlyFull() bool {
 	return len(r.conns)-len(r.unauthenticated) >= most-most/10
 }
 
-// isFull reports whether the number of authenticated connections has reached maxclients. The caller holds r.mu, as for
-// the methods below.
+// isFull reports whether the number of authenticated connections has reached maxclients. The caller holds r.mu.
 func (r *connRegistry) isFull() bool {
 	return len(r.conns)-len(r.unauthenticated) >= r.env.settings.Load().maxClients
 }
 
+// addUnauthenticated starts a connection's Config.AuthTimeout, and closes the oldest unauthenticated connection if
+// there are too many. The caller holds r.mu.
 func (r *connRegistry) addUnauthenticated(sock *socket) {
 	r.unauthenticated[sock] = pendingLogin{r.byAge.PushBack(sock), time.AfterFunc(r.env.cfg.AuthTimeout, sock.kill)}
 	if len(r.unauthenticated) > maxUnauthenticated {
@@ -133,6 +134,7 @@ func (r *connRegistry) addUnauthenticated(sock *socket) {
 	}
 }
 
+// removeUnauthenticated undoes addUnauthenticated, if that was called for the connection. The caller holds r.mu.
 func (r *connRegistry) removeUnauthenticated(sock *socket) {
 	if pending, ok := r.unauthenticated[sock]; ok {
 		r.byAge.Remove(pending.place)
@@ -141,6 +143,8 @@ func (r *connRegistry) removeUnauthenticated(sock *socket) {
 	}
 }
 
+// closeOldestUnauthenticated closes the connection that has been unauthenticated longest, if any. The caller holds
+// r.mu.
 func (r *connRegistry) closeOldestUnauthenticated() {
 	oldest := r.byAge.Front()
 	if oldest == nil {

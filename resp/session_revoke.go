@@ -59,8 +59,8 @@ func (c *conn) revokeStep(command [][]byte, cursor string, options [][]byte) (st
 	return step, err
 }
 
-// withBefore returns the options with BEFORE set to before. Giving all steps the time of the first ensures that a user
-// who logs in later stays logged in.
+// withBefore returns the options of SESSION REVOKEALL with BEFORE set to before. All steps of the command get the time
+// that the first step has used, so that a user who logs in later stays logged in.
 func withBefore(options [][]byte, before int64) [][]byte {
 	fixed := [][]byte{[]byte("BEFORE"), fmt.Append(nil, before)}
 	for i := 0; i < len(options); i += 2 {

@@ -50,7 +50,7 @@ func shutdownCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case o.abort: // there is never anything to abort: once a shutdown has begun, no client can send ABORT
+	case o.abort: // a shutdown cannot be aborted, so ABORT always gets Redis's error for having nothing to abort
 		return nil, errNoShutdown
 	}
 	if o.save {

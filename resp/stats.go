@@ -14,7 +14,7 @@ import (
 // stats has the counters of INFO, since the start of the node or the last CONFIG RESETSTAT.
 type stats struct {
 	connections, rejected, commands, input, output, panics, inputLimit, outputLimit atomic.Int64
-	// reads and writes count the calls on client sockets.
+	// reads and writes count the read and write operations on client sockets.
 	reads, writes atomic.Int64
 	localTouches  atomic.Int64
 
@@ -32,7 +32,7 @@ type stats struct {
 // rates has the rates of the last 1.6 seconds, as Redis measures them.
 type rates struct {
 	at                      time.Time
-	commands, input, output int64 // the values of the counters at the time at
+	commands, input, output int64 // the values of the server's counters at the last sample, whose time is in the field at
 	samples                 [16]rate
 	next                    int
 }
@@ -178,7 +178,8 @@ func (s *rowStats) count(reply fsm.Reply, took time.Duration) {
 	s.add(1, failed, took)
 }
 
-// add records a number of calls, of which failed have failed, and each of which lasted took.
+// add records several calls of the command: calls is their number, failed how many of them failed, and took the
+// duration of each.
 func (s *rowStats) add(calls, failed int64, took time.Duration) {
 	s.calls.Add(calls)
 	s.nanos.Add(calls * int64(took))

@@ -8,7 +8,7 @@ import (
 	"holdfast/fsm"
 )
 
-// caller identifies who has sent a command. SLOWLOG shows address and name, and MONITOR shows shown.
+// caller identifies who has sent a command. SLOWLOG prints the fields address and name, and MONITOR the field shown.
 type caller struct{ address, name, shown string }
 
 // fromScript is the caller of a command that a script calls.

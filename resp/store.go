@@ -9,8 +9,8 @@ import (
 	"holdfast/internal/overlap"
 )
 
-// Store is the replicated keyspace, as far as connections need it. It is safe for concurrent use. If an error wraps one
-// with a Code method, the code gives the outcome of the requests:
+// Store is the replicated keyspace, as far as connections need it. It is safe for concurrent use. If an error, or one
+// that it wraps, has a Code method, the code gives the outcome of the requests:
 //
 //   - CLUSTERDOWN: they did not run.
 //   - UNCERTAIN: it is not known whether they ran.
@@ -25,10 +25,9 @@ type Store interface {
 	// fewer replies than requests, but at least one. The caller can reuse the group once Write has returned.
 	Write(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error)
 
-	// Read runs commands on a single state of the keyspace, which includes every write that
-	// was acknowledged before the call. It returns one reply for each command. But it stops
-	// early when the replies have reached limit bytes, so there may be fewer, at least one.
-	// limit is a fsm.ReadScope.Limit.
+	// Read runs commands on a single state of the keyspace, which includes every write that was acknowledged before the
+	// call. It returns one reply for each command, but stops early when the replies have reached limit bytes, so there
+	// may be fewer, at least one. limit can also say that the commands are a transaction: see fsm.ReadScope.Limit.
 	Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error)
 
 	// ReadLocal is like Read, but uses this node's copy, which may be out of date. Clients
@@ -185,8 +184,8 @@ type AgentStore interface {
 	// RevokeTickets revokes the ticket that an agent has for a user, or those of all agents if name is "".
 	RevokeTickets(ctx context.Context, name, user string) error
 
-	// RevokeAppliedTickets is like RevokeTickets, but revokes only the tickets that this node has already applied from
-	// the log.
+	// RevokeAppliedTickets is like RevokeTickets, but does not catch up with the leader first, so it revokes only the
+	// tickets that this node already knows.
 	RevokeAppliedTickets(ctx context.Context, name, user string) error
 }
 
@@ -207,11 +206,12 @@ type Upstream interface {
 	// Login has a node check a password, and returns the Upstream of that user. The caller must call Leave on the
 	// result when it is no longer needed.
 	Login(ctx context.Context, name, password string) (Upstream, error)
+	// Leave releases an Upstream that Login has returned. It must be called once for each successful Login.
 	Leave()
 
-	// Subscribe changes the number of the agent's clients that subscribe to a channel or a pattern by clients. Unless
-	// clients is negative, it returns when a node has confirmed the subscription. Messages arrive through
-	// Server.Deliver.
+	// Subscribe adds clients, which may be negative, to the number of the agent's clients that subscribe to a channel
+	// or a pattern. Unless clients is negative, it returns when a node has confirmed the subscription. Messages arrive
+	// through Server.Deliver.
 	Subscribe(ctx context.Context, kind uint64, name string, clients int) error
 
 	// Publish runs a prefix of some PUBLISH and SPUBLISH commands in their order, at least one, and returns a reply to

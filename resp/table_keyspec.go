@@ -56,7 +56,8 @@ type field struct {
 	value any // a string or an int
 }
 
-// typed returns the part of a key specification that has a type and fields of its own.
+// typed returns the value of begin_search or find_keys in a key specification: a map with kind as its "type", and
+// fields as its "spec".
 func typed(kind string, fields ...field) fsm.Reply {
 	var spec, m mapBuilder
 	for _, f := range fields {

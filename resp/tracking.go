@@ -68,7 +68,7 @@ type tracker struct {
 	own        ownRequests
 	hidesAny   bool // NOLOOP also hides the running commands' changes of keys that they do not name
 	scripted   bool // a running command is a script; used only by the connection's goroutine
-	recordsOwn bool // own has to record the running commands' request ids; used only by the connection's goroutine
+	recordsOwn bool // the running commands' request ids must be recorded in the field own; used only by the connection's goroutine
 
 	caching bool // CLIENT CACHING is in effect, until endCaching; used only by the connection's goroutine
 }
@@ -115,7 +115,7 @@ func (t *tracking) remove(x *tracker) {
 	for key := range x.keys {
 		t.forget(x, key)
 	}
-	x.reading = nil // a transaction may turn tracking off, and then end must not track its reads again
+	x.reading = nil // a transaction may turn tracking off, and then tracking.end must not register the transaction's reads again
 	delete(t.clients, x)
 	maps.DeleteFunc(t.pendingQueues, func(sub *subscriber, _ struct{}) bool { return sub.sock == x.target.sock || sub.isClosed() })
 	t.on.Store(len(t.clients) > 0)
@@ -180,7 +180,8 @@ func (t *tracking) makeRoom(key string, most int64) {
 	}
 }
 
-// begin records which keys the commands that a connection is about to run use.
+// begin records the keys of the commands that a connection is about to run. The parameters are the tracker's fields of
+// the same names.
 func (t *tracking) begin(x *tracker, using map[string]keyUse, usingAny, hidesAny bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -192,7 +193,7 @@ func (t *tracking) begin(x *tracker, using map[string]keyUse, usingAny, hidesAny
 // replies.
 func (t *tracking) end(x *tracker) {
 	t.mu.Lock()
-	t.remember(x) // register again: a change that has unregistered a key may have preceded its read
+	t.remember(x) // register the keys again: a change may have unregistered a key before it was read, and the client caches the new value
 	x.reading, x.using = nil, nil
 	x.own.reset()
 	x.recordsOwn = false
@@ -218,9 +219,9 @@ func (t *tracking) invalidate(key string, index uint64, author fsm.RequestID) {
 		if x.reading[key] && x.own.has(author) {
 			switch use := x.using[key]; {
 			case hidden || use&readBeforeWrite == 0:
-				continue // the client keeps what it reads despite its own write, so the key stays tracked
+				continue // the client's own write does not invalidate the copy that it is reading, so the key stays tracked
 			case use&readAfterWrite == 0:
-				delete(x.reading, key) // all reads preceded the client's own write, so end must not track the key again
+				delete(x.reading, key) // all reads preceded the client's own write, so tracking.end must not register the key again
 			}
 		}
 		t.forget(x, key)

@@ -104,8 +104,8 @@ func (c *conn) startTracking(options *trackingOptions) error {
 	return nil
 }
 
-// checkModes returns an error if the options of CLIENT TRACKING contradict each other, or old, the options in effect,
-// which may be nil.
+// checkModes returns an error if the options of CLIENT TRACKING contradict each other or the options in effect. old has
+// the options in effect, or is nil.
 func (o *trackingOptions) checkModes(old *trackingOptions) error {
 	switch {
 	case len(o.prefixes) > 0 && !o.bcast:

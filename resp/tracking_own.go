@@ -50,7 +50,8 @@ func (s *subscriptions) recordOwnRequests(group []fsm.Request) {
 	}
 	own := make([]bool, len(group))
 	for i, request := range group { // set OnSend on each request, because the Store may begin a group at any of them
-		own[i] = !x.bcast || !x.scripted || !mayRunScript(request) // with BCAST, Redis 7.0 treats a script as another client
+		// with BCAST, Redis 7.0 treats a script's writes as another client's, so NOLOOP does not hide them
+		own[i] = !x.bcast || !x.scripted || !mayRunScript(request)
 		group[i].OnSend = func(first fsm.RequestID, count int) { x.own.add(first, own[i:i+count]) }
 	}
 }
@@ -62,9 +63,9 @@ func mayRunScript(request fsm.Request) bool {
 	})
 }
 
-// hides reports whether NOLOOP suppresses the invalidation of key, because the request author that changed it is the
-// connection's own. The key must be one that the running commands name, unless they include a script, since only a
-// script is expected to change other keys.
+// hides reports whether NOLOOP suppresses the invalidation of key. author is the id of the request that changed the
+// key, and must be one of the connection's own. The key must be one that the running commands name, unless they include
+// a script, since only a script is expected to change other keys.
 func (x *tracker) hides(key string, author fsm.RequestID) bool {
 	return x.noLoop && (x.using[key] != 0 || x.hidesAny) && x.own.has(author)
 }

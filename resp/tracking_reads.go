@@ -6,8 +6,8 @@ import (
 	"holdfast/fsm"
 )
 
-// keyUse is a set of flags that says what a connection's running commands do with a key. Any write among the commands
-// counts for the order of reads and writes, since it may change keys that it does not name.
+// keyUse is a set of flags that says what a connection's running commands do with a key. The flags relate a read of the
+// key to every write among the commands, whichever keys that write names, since it may change other keys too.
 type keyUse uint8
 
 const (
@@ -74,8 +74,8 @@ func (x *tracker) begin(rows []*row, calls []fsm.Call) (read map[string]bool) {
 	return read
 }
 
-// writeSpan returns the positions of the first and the last command that may write. A command of this package counts as
-// a last write behind all others, because a transaction runs such commands at its end.
+// writeSpan returns the positions of the first and the last command that may write. If there is a command of this
+// package, last is len(rows), because a transaction runs such commands after all others.
 func writeSpan(rows []*row, calls []fsm.Call) (first, last int) {
 	first, last = len(rows), -1
 	for i, row := range rows {
@@ -107,8 +107,8 @@ func (x *tracker) tracksReads() bool {
 }
 
 // endCaching must be called after each command of a connection that tracks keys, and ends the effect of CLIENT CACHING
-// when it is due. As in Redis, that holds for the next command other than CLIENT, or for the next transaction. Such a
-// command therefore shares no batch with later ones.
+// when it is due. As in Redis, CLIENT CACHING applies to the next command other than CLIENT, or to the next
+// transaction. Such a command therefore shares no batch with later ones.
 func (c *conn) endCaching(row *row) {
 	if !c.subs.tracker.caching || c.multi != nil || row != nil && row.Container == "CLIENT" {
 		return

@@ -37,7 +37,9 @@ func (c *conn) awaitInvalidations(requests ...fsm.Request) {
 	}
 	upstream, found := s.tracking.findCopy(keys, unknown)
 	if x := c.subs.tracker; x != nil && x.recordsOwn {
-		defer x.own.reset() // forget the ids, because a write that is applied late, after UNCERTAIN, may follow any read
+		// forget the request ids: a write that is applied late, after UNCERTAIN, must invalidate what the client has
+		// read since
+		defer x.own.reset()
 		if x.noLoop {
 			upstream, found = x.upstream, true
 		}
@@ -70,7 +72,8 @@ func (s *Server) writtenKeys(requests []fsm.Request) (keys []string, unknown boo
 	return keys, unknown
 }
 
-// hasOtherKeys reports whether a command may use keys that it does not name: a script, or SORT with BY or GET.
+// hasOtherKeys reports whether a command may use keys that it does not name: a script, or SORT because of its options
+// BY and GET.
 func (r *row) hasOtherKeys() bool { return r.isScripting() || r.Keys.Derived }
 
 // findCopy reports whether any tracking client may have a copy of one of the keys, or of any key at all if anyKey is

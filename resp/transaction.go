@@ -17,7 +17,7 @@ type transaction struct {
 	slow     int        // how many of the commands are slow writes: see row.isSlowWrite
 	user     string
 	reserved int64  // bytes taken from env.commandMemory, and from the user's part of env.heldQuota
-	large    int64  // bytes taken from env.largeQueued instead; positive once the transaction has to be staged
+	large    int64  // bytes taken from env.largeQueued; positive once the transaction has to be replicated in parts, and reserved is then 0
 	most     *int64 // the user's limit in env.largeQueued, in bytes; nil until reserveLarge first needs it
 	aborted  bool   // a command could not be queued, so EXEC will fail
 }
@@ -46,8 +46,8 @@ func (t *transaction) add(row *row, args [][]byte, maxStaged func() int64) error
 	return nil
 }
 
-// reserve accounts for a transaction that grows to bytes in memory, and to encoded bytes in the log. It returns an
-// error if that exceeds the limits.
+// reserve accounts for a growing transaction: bytes is its new size in memory, and encoded its new size in the log. It
+// returns an error if that exceeds the limits.
 func (t *transaction) reserve(bytes, encoded int64, maxStaged func() int64) error {
 	limit := t.env.settings.Load().queryBuffer
 	if encoded > limit || bytes > 4*limit {

@@ -138,8 +138,8 @@ func (c *conn) countTransaction(t *transaction, calls []fsm.Call, replies fsm.Re
 }
 
 // runLocalQueued runs the queued commands of this package, and merges their replies with the keyspace's replies, in the
-// order of the commands. All replies are in memory at once, and that to COMMAND DOCS is thousands of times as long as
-// the command, so their total size is limited.
+// order of the commands. It limits the total size of its own replies, because all are in memory at once, and the reply
+// to COMMAND DOCS is thousands of times as long as the command.
 func (c *conn) runLocalQueued(t *transaction, replies fsm.Reply) fsm.Reply {
 	c.executing = true
 	defer func() { c.executing = false }()
@@ -154,7 +154,9 @@ func (c *conn) runLocalQueued(t *transaction, replies fsm.Reply) fsm.Reply {
 			b.Append(one)
 			continue
 		}
-		if room < 0 && row.full != "select" { // SELECT must run despite the limit, because the keyspace commands have already followed it
+		if room < 0 && row.full != "select" {
+			// SELECT runs despite the limit on replies, because the keyspace commands behind it have already run in its
+			// database
 			b.Append(errorReply(errLongReplies))
 			continue
 		}

@@ -14,9 +14,10 @@ const partBytes = 2 << 20
 
 var errPartLost = fsm.NewError("CLUSTERDOWN", "its commands could not be replicated in time")
 
-// reserveLarge accounts for a transaction of bytes that has outgrown this server's ordinary limits, which are those of
-// one log entry, and so has to be staged in parts. Such transactions may take as much memory here as the cluster can
-// stage for them. If the cluster can stage nothing, reserveLarge returns the error exceeded.
+// reserveLarge accounts for a transaction that has outgrown this server's ordinary limits, which are those of one log
+// entry, and so has to be staged: replicated in parts before it runs. bytes is its size in memory. Such transactions
+// may take as much memory here as the cluster can stage for them. exceeded is the error to return if the cluster can
+// stage nothing.
 func (t *transaction) reserveLarge(bytes int64, exceeded error, maxStaged func() int64) error {
 	if t.most == nil {
 		t.most = new(maxStaged())

@@ -42,8 +42,9 @@ func subscribeAll(ctx context.Context, upstream Upstream, kind subscriptionKind,
 	return err
 }
 
-// Deliver passes a message from a node to the agent's clients that have subscribed to a channel or pattern as the user
-// of the Upstream to. It also takes the notifications of changed keys.
+// Deliver passes a message from a node to the agent's clients that have subscribed to a channel or pattern. Only the
+// clients of one user get it: those whose Upstream is the parameter to. Deliver also takes the notifications of changed
+// keys.
 func (s *Server) Deliver(to Upstream, kind uint64, name string, message fsm.Reply) {
 	if subscriptionKind(kind) == toChanges {
 		if name != "" {

@@ -49,8 +49,8 @@ func (a *Account) Held() int {
 // Share returns the fraction of the pool that the connection holds.
 func (a *Account) Share() float64 { return float64(a.Held()) / float64(a.Pool.Limit) }
 
-// Limit returns the use of the whole pool, in bytes, at which this connection has no more room. It is lower for a
-// connection that has queued Small bytes or more.
+// Limit returns the value of Pool.Used, in bytes, from which this connection may queue no more than Guaranteed bytes.
+// It is lower for a connection that has queued Small bytes or more.
 func (a *Account) Limit() int {
 	a.Pool.mu.Lock()
 	defer a.Pool.mu.Unlock()

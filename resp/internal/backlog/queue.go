@@ -41,7 +41,7 @@ func (q *Queue) Front() []byte {
 	return q.chunks[0]
 }
 
-// Discard removes the first n bytes, which must be at most those of Front.
+// Discard removes the first n bytes. n must not exceed the length of what Front returns.
 func (q *Queue) Discard(n int) {
 	q.length -= n
 	q.Account.add(-n, -n)

@@ -106,8 +106,8 @@ func (s *Sender) run() (err error) {
 	}
 }
 
-// next records last, the result of the previous write, and returns the next chunk to write. If the queue is empty or a
-// write has failed, it marks the queue as drained, and returns nil with any error.
+// next returns the next chunk to write; last is the error of the previous write, or nil. If the queue is empty or a
+// write has failed, next marks the queue as drained, and returns nil with any error.
 func (s *Sender) next(last error) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -50,9 +50,10 @@ const (
 	// what other hosts have done to the key.
 	MaxAge = time.Second
 
-	slotCount     = 1 << 15  // size of the hash table; a key evicts the grant of another key with the same slot
-	maxKeyBytes   = 256      // longer keys get no grant
-	maxValueBytes = 64 << 10 // longer values get no digest, which most reads would compute in vain, so a SET of one is never local
+	slotCount   = 1 << 15 // size of the hash table; a key evicts the grant of another key with the same slot
+	maxKeyBytes = 256     // longer keys get no grant
+	// a SET of a longer value is never a local touch, because hashing such values at every read would mostly be wasted
+	maxValueBytes = 64 << 10
 )
 
 // Client is what a Cache needs to know about the connection that commands come from.
@@ -91,7 +92,8 @@ type changes struct {
 	last    uint64 // the tick at which an invalidating command last began or ended, or a read for a grant ended
 }
 
-// since reports whether an invalidating command is in flight, or anything that last records has happened after tick.
+// since reports whether an invalidating command is in flight, or changes.last is later than tick. A read that began at
+// tick may then have seen an outdated state.
 func (c *changes) since(tick uint64) bool { return c.running > 0 || c.last > tick }
 
 // slot holds at most one grant for the keys with one hash. The hash ignores the database, because MOVE and COPY change
@@ -106,8 +108,8 @@ type slot struct {
 type cachedGrant struct {
 	key string
 	db  uint8
-	// user has read the key. Nobody else gets a local answer, which could tell a user who may not read whether a guess
-	// equals the value.
+	// user is the ACL user who has read the key. No other user gets a local answer, because it could tell a user who
+	// may not read the key whether a guess equals the value.
 	user  *fsm.User
 	grant fsm.Grant
 	value [sha256.Size]byte // digest of the value; zero unless the read was a GET of a value that is not too long

@@ -68,7 +68,8 @@ func (m *Cache) BeginPipeline(c Client, group []fsm.Request) (Use, []fsm.Request
 func (u Use) Rewrites() bool { return u.table != nil }
 
 // send appends one of the client's requests to pipeline.sent, and returns its index there. Consecutive reads of one
-// database share a GRANT. That is added before the next write, because the Store may stop at the write.
+// database share a GRANT, which is added before the next write, because the Store may answer only the requests before
+// that write.
 func (u Use) send(c Client, r fsm.Request, now time.Time) (place int) {
 	p, call := &u.pipeline, r.Calls[0]
 	if p.open < len(p.candidates) && (!r.Read || call.DB != p.candidates[p.open].cachedGrant.db) {

@@ -14,7 +14,7 @@ type Use struct {
 // useState is what a Use has recorded in its table, and has to undo or complete when it ends.
 type useState struct {
 	tick     uint64
-	running  []*changes // the trackers whose count of in-flight commands this Use has raised
+	running  []*changes // the changes, of a slot or of the whole table, whose count of in-flight commands this Use has raised
 	pipeline pipeline
 }
 
@@ -101,7 +101,8 @@ func (u Use) End() { u.end(nil) }
 // end ends the Use. For a pipeline, it caches the grants in replies, the replies to the requests that were sent.
 func (u Use) end(replies []fsm.Reply) {
 	if u.cache.table.Load() != u.table {
-		// The policies have changed, and the new table does not know this Use, so invalidate all its grants.
+		// The touch policies have changed, and the Cache's new table does not know this Use, so invalidate all grants
+		// in that table.
 		u.cache.BeginAny().End()
 	}
 	t := u.table

@@ -36,12 +36,14 @@ type Throttle struct {
 
 // history records the recent wrong passwords from one address, or for one user.
 type history struct {
-	wrong     float64   // number of recent wrong passwords; it decays by one in each decayInterval
-	at        time.Time // when the decay of wrong and guessed was last applied
-	busy      time.Time // addresses only: when the last answer would be due if the address had waited for each
-	guessed   float64   // users only: how many of the recent wrong passwords were new, and not repetitions
-	known     []uint64  // users only: hashes of the latest wrong passwords, to recognize repetitions
-	knownGood bool      // addresses only: somebody has logged in from the address, or it is this machine
+	wrong float64   // number of recent wrong passwords; it decays by one in each decayInterval
+	at    time.Time // when the decay of wrong and guessed was last applied
+	// addresses only: when the last answer would be due if the delays ran one after the other; busy minus now is the
+	// lead
+	busy      time.Time
+	guessed   float64  // users only: how many of the recent wrong passwords were new, and not repetitions
+	known     []uint64 // users only: hashes of the latest wrong passwords, to recognize repetitions
+	knownGood bool     // addresses only: somebody has logged in from the address, or it is this machine
 }
 
 const (
@@ -51,7 +53,8 @@ const (
 	decayInterval = 10 * time.Second // one wrong password is forgotten after this time
 	LongestDelay  = 5 * time.Second  // the longest delay of the answer to one wrong password
 	maxLead       = 2 * LongestDelay // the lead (see Throttle) that an address may have before its logins wait
-	maxExcessLead = time.Minute      // the lead exceeds its limit by at most this, which bounds a lockout
+	// the most by which an address's lead can exceed its limit; this bounds how long the address is locked out
+	maxExcessLead = time.Minute
 
 	// knownGoodMaxLead replaces maxLead for an address from which somebody has logged in before.
 	knownGoodMaxLead = 100 * LongestDelay

@@ -8,13 +8,15 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// AppendReply appends a reply in the client's version of the protocol, 2 or 3. All replies
-// are made in RESP3 (see fsm.Reply). RESP2 has fewer types:
+// AppendReply appends a reply in the client's version of the protocol, 2 or 3. All replies are made in RESP3 (see
+// fsm.Reply). RESP2 has fewer types:
+//
 //   - Maps, sets and pairs become flat arrays, or arrays of pairs in the answer of XREAD.
 //   - Doubles, big numbers and verbatim strings become bulk strings.
 //   - Booleans become the integers 0 and 1.
 //
-// If reply is not exactly one well-formed reply, ok is false and out is unchanged.
+// A status, error, integer or bulk string that needs no transcoding is copied unchecked. For any other input that is
+// not exactly one well-formed reply, ok is false and out is unchanged.
 func AppendReply(out []byte, reply []byte, version int) (_ []byte, ok bool) {
 	if len(reply) == 0 {
 		return out, false
