@@ -79,7 +79,7 @@ func (r *scriptRun) findingWork(cmd *Command, args [][]byte) int {
 	case cmd.Keys.Last < 0:
 		return lookupWork * (len(args) - 2) // one lookup for each key after the first
 	case cmd.Group == "sorted-set" || cmd.Group == "geo":
-		// at least three scans of a packed set: one for each end of a range, and one for its members
+		// A packed sorted set is charged at least three scans: one for each end of a range, and one for its members.
 		searches, passes = max(len(args)-included, 0), 3
 	case cmd.Group != "set":
 		return 0

@@ -166,7 +166,7 @@ func (vm *VM) set(t *Table, key, value Value, at *site) {
 	case newEntry:
 		vm.enlarge(entryBytes)
 		if !vm.surcharges || t.index != nil {
-			// this charge is for updating t.index, so from cluster version 3 on, a table without one is exempt
+			// This charge is for updating t.index, so from cluster version 3 on, a table without an index is exempt.
 			vm.Charge(100)
 		}
 		if t.index != nil && (!indexed || len(t.entries) <= entries) {
