@@ -54,7 +54,8 @@ func (a *accounts) user(name string) *fsm.User {
 	case name == "default":
 		return a.defaultUser
 	case name == a.role.initialUserName():
-		// an agent's own user is unknown until a node has accepted the agent's login, so return one without permissions
+		// An agent's own user is unknown until a node has accepted the agent's login, so return one without
+		// permissions.
 		return fsm.NewUser(name)
 	}
 	return nil

@@ -99,7 +99,7 @@ func (s *Server) Authorize(ctx context.Context, client net.Addr, name, pass, com
 			return err
 		}
 		if user.NoPass && s.accounts.isProtectedFrom(client) {
-			// a user without a password accepts any password, so protected mode still applies
+			// A user without a password accepts any password, so protected mode still applies.
 			return errProtected
 		}
 	case !s.role.isOpen():

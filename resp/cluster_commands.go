@@ -162,8 +162,8 @@ func clusterNodes(c *conn, args [][]byte) (fsm.Reply, error) {
 	for _, m := range status.Members {
 		address := c.dataAddress(m)
 		if c.agent.opened {
-			// the answer is for a client of this agent, whose network path is unknown here, so use the member's default
-			// address
+			// The answer is for a client of this agent, whose network path is unknown here, so use the member's default
+			// address.
 			address = m.Client
 		}
 		host, port, err := net.SplitHostPort(address)

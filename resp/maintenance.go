@@ -160,8 +160,7 @@ func (c *conn) moveMessage() (message fsm.Reply, next int32) {
 	case c.subs.sub != nil || c.out.version != 3: // client libraries do not move their subscriptions, and MOVING needs RESP3
 		return nil, moveOff
 	case c.maintenance.endpoint == "none":
-		// omit the address only on request, because node-redis exits at a MOVING without an address that it has not
-		// asked for
+		// Omit the address only on request, because node-redis exits if MOVING lacks an address unexpectedly.
 		b.Push(4)
 		b.BulkString("MOVING")
 		b.Int(s.moving.Load())

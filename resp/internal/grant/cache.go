@@ -52,7 +52,8 @@ const (
 
 	slotCount   = 1 << 15 // size of the hash table; a key evicts the grant of another key with the same slot
 	maxKeyBytes = 256     // longer keys get no grant
-	// a SET of a longer value is never a local touch, because hashing such values at every read would mostly be wasted
+	// maxValueBytes is the longest value whose SET can be a local touch. Hashing longer values at every read would
+	// mostly be wasted.
 	maxValueBytes = 64 << 10
 )
 
