@@ -109,7 +109,7 @@ type Config struct {
 	SnapshotBytes int64
 
 	// TrailingLogs is how many entries a snapshot leaves in the log, so that a follower that was briefly away can catch
-	// up without a snapshot. Default 4096; at least 0.
+	// up without a snapshot. Fewer remain if the entries are large. Default 4096; 0 is allowed.
 	TrailingLogs uint64
 
 	// SnapshotRetain is how many snapshots are kept on disk. Default 2; at least 1.
@@ -178,7 +178,7 @@ type Config struct {
 
 	// Wakeups returns how often this process's threads have been scheduled since the last call, and the total time that
 	// they ran and waited for a processor. These figures help to decide how many messages are in flight: see package
-	// overlap. If it is nil or returns a count of 0, typical values are assumed.
+	// overlap. If Wakeups is nil or returns a count of 0, typical values are assumed.
 	Wakeups func() (count int, run, wait time.Duration)
 
 	// Restoring is called before the node restores a snapshot. The function that it returns is
@@ -190,7 +190,7 @@ type Config struct {
 type Memory struct {
 	Bytes int64  // memory of the node's container, or else of its machine; 0 if unknown
 	Host  string // identifies the container or machine; nodes with the same Host share its memory
-	Keys  int64  // bytes that the keys may use (maxmemory); 0 means half of what the process itself leaves
+	Keys  int64  // bytes that the keys may use (maxmemory); if 0, half of this node's share of Bytes after 64 MiB for the process
 }
 
 // DefaultConfig returns a Config with all defaults. The caller must still set Dir and Bus.

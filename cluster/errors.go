@@ -28,6 +28,6 @@ var (
 
 // These errors are reasons for a shutdown (see Node.Err) after which the node can be opened again at once.
 var (
-	ErrRejoin        = base.ErrRejoin              // the data directory was superseded or is an old copy; the node rejoins as new
+	ErrRejoin        = base.ErrRejoin              // the data directory is outdated and must not vote again; the node rejoins as a new one
 	ErrTransferStuck = leadership.ErrTransferStuck // raft did not finish a leadership transfer
 )

@@ -6,8 +6,9 @@ import (
 	"holdfast/fsm"
 )
 
-// RegisterAgent registers the agent name, which is logged in as the ACL user user, in the log. It returns the
-// incarnation, the number with which the agent's request ids begin. See [agents.Service.RegisterAgent].
+// RegisterAgent commits the registration of the agent called name; user is the ACL user as which the agent is logged
+// in. It returns the incarnation, the number with which the agent's request ids begin. See
+// [agents.Service.RegisterAgent].
 func (n *Node) RegisterAgent(ctx context.Context, name, user string) (incarnation uint64, err error) {
 	return n.agents.RegisterAgent(ctx, name, user)
 }
@@ -28,8 +29,9 @@ func (n *Node) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit in
 	return n.agents.WriteForAgent(ctx, group, limit)
 }
 
-// RenewTicket extends the ticket with which the agent name may reconnect as an ACL user after a change of password. It
-// returns the ticket's number, or 0 if the agent has none. See [agents.Service.RenewTicket].
+// RenewTicket extends the ticket with which the agent name may reconnect as an ACL user after a change of password.
+// With issue, it creates a missing ticket. It returns the ticket's number, or 0 if the agent has none. See
+// [agents.Service.RenewTicket].
 func (n *Node) RenewTicket(ctx context.Context, name, user string, issue bool) (ticket uint64, err error) {
 	return n.agents.RenewTicket(ctx, name, user, issue)
 }

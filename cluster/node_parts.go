@@ -42,8 +42,8 @@ import (
 )
 
 // newNode creates the parts of a node from the lowest layer to the highest, so each depends only on parts created
-// before it. Two callbacks point upwards: the outbox wakes the writer, and the health checker calls Status, to which
-// most parts contribute.
+// before it. Only callbacks lead to higher layers: for example, the outbox wakes the writer, and the health checker
+// calls Status, to which most parts contribute.
 func newNode(config Config, dir *datadir.Dir, socket net.Listener) *Node {
 	ctx, cancel := context.WithCancel(context.Background())
 	n := &Node{

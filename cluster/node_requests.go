@@ -13,8 +13,9 @@ import (
 // [readindex.Index.Committed].
 func (n *Node) Committed(ctx context.Context) uint64 { return n.index.Committed(ctx) }
 
-// Read runs read-only commands on a state that includes every write acknowledged before the call. limit is the reply
-// size in bytes after which it stops, or marks a transaction: see [fsm.ScopeOf] and [read.Reader.Read].
+// Read runs read-only commands on a state that includes every write acknowledged before the call. It stops once the
+// replies have reached limit bytes. A limit of math.MaxInt means that the commands are a transaction: see [fsm.ScopeOf]
+// and [read.Reader.Read].
 func (n *Node) Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
 	return n.reader.Read(ctx, calls, fsm.ScopeOf(limit))
 }
@@ -99,7 +100,8 @@ func (n *Node) Broadcast(ctx context.Context, message []byte) (answers [][]byte)
 	return n.broadcasts.Broadcast(ctx, message)
 }
 
-// BroadcastEach is like Broadcast for several messages. See [broadcast.Broadcaster.BroadcastEach].
+// BroadcastEach is like Broadcast for several messages. first is the source and sequence number of the first message if
+// an agent has numbered them, and otherwise zero. See [broadcast.Broadcaster.BroadcastEach].
 func (n *Node) BroadcastEach(ctx context.Context, first status.Position, messages [][]byte) (answers [][][]byte) {
 	return n.broadcasts.BroadcastEach(ctx, first, messages)
 }

@@ -4,8 +4,8 @@
 //
 //	facts.go     what is known
 //	quorum.go    which members count, how many may fail, and whether one may stop
-//	verdict.go   the overall level, and the order of the findings
-//	findings.go  every cause, with its threshold and its text; findings_*.go cover backups, the network, the set-up and ACLs
+//	verdict.go   the overall level and summary
+//	findings.go  every cause, its threshold, text and order; findings_*.go cover backups, the network, the set-up and ACLs
 //
 // A new finding needs a fact in facts.go, and a Cause and a check in findings.go.
 package health
@@ -37,14 +37,14 @@ type Member struct {
 	Voter      bool
 	Linked     bool          // Self has a connection to the member; a hung process keeps its connection too
 	Joining    bool          // not linked, because the member's process runs without cluster data and awaits admission
-	Rejoins    bool          // the member is Joining because its data directory was superseded
-	OutOfReach bool          // not linked, but its host has not refused a connection either, so it may be running
+	Rejoins    bool          // the member is Joining because its data directory is outdated and must not vote again
+	OutOfReach bool          // not linked, and the network seems to be the cause, so the member may be running
 	Stale      string        // if not "", the evidence that the member runs from an old copy of its data directory
 	Answers    bool          // the member has recently answered Self
-	Stores     bool          // the member's log has what was committed a moment ago
-	Unfit      bool          // the member says that it must not lead; the reason is its disk unless it has Diverged or Forked
+	Stores     bool          // the member's log contains the entries that were committed a moment ago
+	Unfit      bool          // the member reports that it must not lead; the cause is its disk unless Diverged or Forked is set
 	Diverged   bool          // the member is quarantined, because its keyspace differs from the majority's
-	Unheard    []string      // ids of the members that do not answer this member; an earlier release names none
+	Unheard    []string      // ids of the members that do not answer this member; empty if it runs an earlier release
 	Lag        uint64        // number of committed entries, known to Self or the leader, that the member has not applied
 	Skew       time.Duration // the member's clock minus the median of the voters' clocks; 0 if unknown
 	Report                   // the member's own report; zero if it has sent none, as with an earlier release
@@ -60,16 +60,20 @@ type Report struct {
 	DiskError          string
 	DiskFault          DiskFault // the kind of DiskError
 	DiskFree, DiskSize uint64    // free and total bytes of the data directory's file system; 0 if unknown
-	NoRoom             bool      // no space for another log segment, so the node stores entries only until its segments are full
-	SnapshotError      string    // error of the last attempt to write a snapshot; "" if it succeeded
-	Certificates       []Certificate
-	RefusedFiles       []string // why changed certificate or secret files could not be reloaded
-	Ignored            []string // one sentence for each configured setting that has no effect
-	Backups            *Backups // state of the scheduled backups; nil if the node has no schedule
-	Refusals           []Refusal
+	// NoRoom means that there is no space for another log segment, so the node can store entries only until its
+	// existing segments are full.
+	NoRoom        bool
+	SnapshotError string // error of the last attempt to write a snapshot; "" if it succeeded
+	Certificates  []Certificate
+	RefusedFiles  []string // why changed certificate or secret files could not be reloaded
+	Ignored       []string // one sentence for each configured setting that has no effect
+	Backups       *Backups // state of the scheduled backups; nil if the node has no schedule
+	Refusals      []Refusal
 
-	Announce         string   // the node's --announce address for clients; "" if it is not set
-	CertificateUnfit string   // "for HOST (REASON)" if clients would refuse the node's TLS certificate; otherwise ""
+	Announce string // the node's --announce address for clients; "" if it is not set
+	// CertificateUnfit has the form "for HOST (REASON)" if clients would refuse the node's TLS certificate, and is
+	// otherwise "".
+	CertificateUnfit string
 	Strangers        []string // peer addresses at which a node of another cluster answers
 
 	Leader  string   // id of the leader according to the reporting node; "" if it knows none
@@ -93,7 +97,7 @@ type Refusal struct {
 // set, it describes the degraded link between Node and Peer.
 type Limp struct {
 	Node, Peer   string
-	Takes, Could time.Duration // latency with the degraded node or link, and of a commit that avoids it
+	Takes, Could time.Duration // Takes is the latency with the degraded node or link, and Could that of a commit which avoids it.
 	Disk         bool          // the node's disk, and not its network or CPU, is the cause
 	Stalled      bool          // the node or link completes no work at all, and Takes says for how long
 }
@@ -159,11 +163,12 @@ type Sessions struct {
 	Gaps        []Gap
 }
 
-// Gap describes sampled sessions that the session policies do not cover. Problem is a clause that begins with "sessions".
+// Gap describes sessions, found by sampling the keys, that no session policy covers. Problem is a clause that begins
+// with "sessions", and Remedy is advice for the operator.
 type Gap struct{ Problem, Remedy string }
 
-// Guest describes a user id that commonly stands for anonymous visitors, but which the session policy of Prefix treats
-// as the user of most of its sessions.
+// Guest describes a user id that owns most of the sessions under Prefix, although it commonly stands for anonymous
+// visitors. The session policy of Prefix treats all those visitors as one user.
 type Guest struct {
 	Prefix, ID string
 	Own, All   int // number of sessions with this ID, and of all sessions under Prefix

@@ -69,7 +69,7 @@ const (
 	freeDisk        = 0.1 // free fraction of the file system below which a disk can count as nearly full
 	maxSkew         = 500 * time.Millisecond
 	certificateTime = 14 * day
-	evictionTime    = 10 * time.Minute // how long an evicted session is reported
+	evictionTime    = 10 * time.Minute // how long after a session's eviction the warning about it lasts
 	holdBackTime    = day              // how long the cluster version may be held back without a warning; an upgrade takes less
 )
 
@@ -115,8 +115,9 @@ func (e *examination) warn(cause Cause, node, remedy, format string, args ...any
 
 const keepDirectories = "Keep every data directory, and see docs/operate/recover.md#two-histories."
 
-// checkOldCopies reports a second log history whose nodes ran from old copies of their data, have stepped down, and
-// wait to be readmitted. It reports another member only if no quorum answers, because a leader would simply readmit it.
+// checkOldCopies reports nodes that ran from an old copy of their data directory, and so may have a second log history,
+// and that are waiting to be readmitted. It reports a node other than this one only if no quorum answers, because a
+// leader would otherwise readmit that node.
 func (e *examination) checkOldCopies() {
 	if e.OldCopy != "" && len(e.Members) == 0 {
 		e.critical(TwoHistories, e.Self, keepDirectories,

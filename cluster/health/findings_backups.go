@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	backupTime   = time.Minute      // how late a backup may be beyond one and a half intervals, or after a node's start
-	segmentTime  = 10 * time.Second // how long a write may wait for the log archive beyond two intervals
+	backupTime   = time.Minute      // grace period before a backup is overdue, after 1.5 backup intervals and after a node's start
+	segmentTime  = 10 * time.Second // lag of the log archive that is tolerated on top of two archiving intervals
 	incidentTime = time.Hour        // how long a lost backup or a gap in the log archive is reported
 )
 

@@ -10,8 +10,8 @@ import (
 
 const checkNetwork = "Check the network between the two, in both directions."
 
-// followerOfUnreached returns another member that is in contact with a leader other than this node. It is used when
-// this node has no leader that answers.
+// followerOfUnreached returns another member that is in contact with a leader other than this node. If this node
+// reaches no leader, such a member shows that the cluster has one, and that this node is cut off.
 func (e *examination) followerOfUnreached() (Member, bool) {
 	for _, m := range e.Members {
 		if m.ID != e.Self && m.Leader != "" && m.Leader != e.Self && !slices.Contains(m.Unheard, m.Leader) {

@@ -23,8 +23,9 @@ func (e *examination) checkStrangers(m Member) {
 		m.ID, strings.Join(m.Strangers, ", "))
 }
 
-// checkClientAddresses reports nodes that agents cannot fail over to, because of an unfit certificate or a shared
-// announced address. A cluster of one node needs neither, since agents then use only the address that they are given.
+// checkClientAddresses reports nodes that agents cannot fail over to, because clients would refuse the node's
+// certificate, or because several nodes announce the same address. Neither matters in a cluster of one node, where
+// agents use only their configured address.
 func (e *examination) checkClientAddresses() {
 	announcers := map[string][]string{}
 	for _, m := range e.Members {

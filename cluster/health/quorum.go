@@ -101,14 +101,14 @@ func answers(m Member) bool { return m.Answers }
 
 func hasReported(m Member) bool { return m.Uptime > 0 }
 
-// canStore reports whether a member answers and is able to store entries. A quarantined member is, although it is unfit
-// to lead.
+// canStore reports whether a member answers and is able to store entries. A quarantined member can store them, although
+// it is unfit to lead.
 func canStore(m Member) bool { return m.Answers && (!m.Unfit || m.Diverged && m.DiskError == "") }
 
 func (f *Facts) quorum() int { return len(f.voters(anyone))/2 + 1 }
 
 // FailuresTolerated returns how many voters can fail, whichever they are, without stopping writes. It is negative if
-// voters are missing for a quorum.
+// fewer voters than a quorum can store entries.
 func (f *Facts) FailuresTolerated() int {
 	if spare := len(f.voters(canStore)) - f.quorum(); spare <= 0 || f.WriteError != "" {
 		return min(spare, 0)

@@ -1,4 +1,5 @@
-// Package lograte rate-limits log messages that unauthenticated peers can trigger.
+// Package lograte rate-limits log messages that could otherwise flood the log, such as those that unauthenticated peers
+// can trigger.
 package lograte
 
 import (

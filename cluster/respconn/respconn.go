@@ -1,6 +1,6 @@
-// Package respconn is the client side of a RESP connection, for callers that need replies as raw bytes: agents, which
-// pass them on, and readers of a dump, which follows its header without a final CRLF. All other code uses redigo, which
-// decodes replies.
+// Package respconn is the client side of a RESP connection, for callers that need replies as raw bytes. Agents need
+// that to pass replies on. So do readers of the RDB file that answers SYNC, which unlike a bulk string has no final
+// CRLF. All other code uses redigo, which decodes replies.
 package respconn
 
 import (

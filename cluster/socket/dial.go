@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// LookupTimeout bounds a name lookup. It outlasts a dead first name server (5 s by default), and a search list of slow ones.
+// LookupTimeout bounds a name lookup. It is long enough for the resolver to give up on a dead first name server (5 s by
+// default), or to work through a search list with slow servers.
 const LookupTimeout = 10 * time.Second
 
 // Lookup returns the IP addresses of a host, within LookupTimeout. An IP address is returned as it is.
@@ -24,8 +25,9 @@ func lookup(ctx context.Context, resolve resolver, host string) ([]string, error
 	return resolve(ctx, host)
 }
 
-// Dial connects to a TCP address. The timeout bounds the connect to each of the host's IP addresses, tried in turn, but not
-// the lookup: callers choose it for a round trip, and a slower name server would prevent every connection.
+// Dial connects to a TCP address, trying the host's IP addresses in turn. The timeout applies to each connection
+// attempt, but not to the name lookup: callers size it for a round trip, so a slower name server would make every dial
+// fail.
 func Dial(address string, timeout time.Duration) (net.Conn, error) {
 	return DialContext(context.Background(), address, timeout)
 }

@@ -1,8 +1,9 @@
 // Package socket opens TCP connections whose reads and writes are cheaper than those of package net.
 //
 // The Go runtime treats every system call as one that may block, and wakes its monitor thread for it. Sockets are
-// non-blocking, so on Linux this package makes raw system calls, and parks the goroutine as usual when a socket is not ready.
-// A node reads and writes a socket for every command: with 50 clients, a follower answers a quarter more GETs.
+// non-blocking, so on Linux this package makes raw system calls, and parks the goroutine as usual when a socket is not
+// ready. The saving matters because a node reads and writes a socket for every command: with 50 clients, a follower
+// answers 25 % more GETs than with package net.
 package socket
 
 import (

@@ -43,7 +43,7 @@ var authoritativeSides = map[Phase]Side{
 // Migration is the cluster's record of a migration from Redis: see docs/internals/transfer.md#migration. The zero value means that there has
 // been none. No field contains white space.
 type Migration struct {
-	Owner  string `json:"-"` // identifies the only migrator that may copy keys; never reused
+	Owner  string `json:"-"` // identifies the one migration process that may copy keys; never reused
 	Phase  Phase  `json:"phase"`
 	ID     string `json:"-"`      // identifies the migration, and ties the source to this cluster
 	Source string `json:"source"` // URL of the source, without credentials
@@ -66,7 +66,7 @@ func (m Migration) IsWayBack() bool {
 }
 
 // UnderWay reports whether a migration to the cluster is in progress and not yet switched. In these phases, agents
-// record at the source which keys they write, for the switch.
+// record at the source which keys they write, so that the switch can copy those keys again.
 func (m Migration) UnderWay() bool {
 	return m.Phase == Copying || m.Phase == Copied || m.Phase == Holding
 }

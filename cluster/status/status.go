@@ -35,7 +35,7 @@ type Status struct {
 	KnowsMoves      bool          // the cluster version supports CLIENT MAINT_NOTIFICATIONS
 	PendingWrites   int           // number of requests of this node's clients that await an answer
 	DiskErr         error         // why this node's disk does not let it lead, or nil
-	LeftBehind      bool          // the cluster makes progress without this node, so its keyspace cannot be trusted
+	LeftBehind      bool          // the cluster makes progress without this node, so this node's keyspace may be stale
 	RoundTrip       time.Duration // round-trip time to the leader or, at the leader, to the nearest quorum; 0 if unknown
 	Overlap         overlap.Plan  // how many messages may be in flight at once to the leader or the quorum
 	LastSave        time.Time     // when the newest snapshot was written; zero if there is none

@@ -13,8 +13,8 @@ import (
 )
 
 // Names of the files that hold small records. These records are not keys of the stable store, because the release of
-// format 2 treats an unknown key as damage, and must be able to open the directory while the cluster version is held
-// back.
+// cluster version 2 treats an unknown key as damage, and must be able to open the directory while the cluster version
+// is held back.
 const (
 	directoryFile  = "directory"  // the directory's identity; in RaftDir, so that it is moved or lost with the log and the vote
 	admittedFile   = "admitted"   // the cluster's log index at this directory's admission; in RaftDir

@@ -17,12 +17,13 @@ const firstRecordedVersion = 3
 // notice is worded to correct that error. A wrong checksum would stop those releases too, but they would call it damage
 // and advise emptying the directory.
 const (
-	// replacesNotice is for the release of format 2, which prints it at startup and in recover as "... was interrupted
-	// in DIR: run it again with --confirm %s". The # makes a shell treat it as a comment if the operator pastes it.
+	// replacesNotice is for the release of cluster version 2, which prints it at startup and in recover as "... was
+	// interrupted in DIR: run it again with --confirm %s". The # makes a shell treat it as a comment if the operator
+	// pastes it.
 	replacesNotice = "# Disregard that: nothing was interrupted. This directory is at cluster version %d and needs a newer release of Holdfast. Keep it as it is."
 
-	// logStoreNotice is for the release of format 1, which prints it as "... start with --log-store %s, or empty the
-	// directory and let the node join anew".
+	// logStoreNotice is for the release of cluster version 1, which prints it as "... start with --log-store %s, or
+	// empty the directory and let the node join anew".
 	logStoreNotice = "(Disregard that: this directory is at cluster version %d and needs a newer release of Holdfast.) Do NOT change --log-store"
 )
 

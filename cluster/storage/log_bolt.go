@@ -13,7 +13,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// boltLogFile is the log of format 1 with --log-store bolt. It is migrated to a WAL in three steps:
+// boltLogFile is the file in which the first release kept the log with --log-store bolt. It is migrated to a WAL in
+// three steps:
 //
 //  1. copyBoltLog writes its entries to a new WAL.
 //  2. LoadIdentity sets the format in node.json, which commits the migration. Until then the Bolt file is the log, the

@@ -52,7 +52,7 @@ func (l *committedLog) StoreLogs(entries []*raft.Log) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, entry := range entries {
-		if entry.Index > l.floor { // an entry up to floor is covered by a snapshot, and so by the history
+		if entry.Index > l.floor { // an entry up to floor is committed, so the history already includes it
 			l.history = withEntry(l.history, entry)
 		}
 	}
@@ -87,8 +87,8 @@ func (l *committedLog) DeleteRange(from, to uint64) error {
 	return l.LogStore.DeleteRange(from, to)
 }
 
-// checkDelete returns an ErrCommitted unless the committed entries from to to may be deleted: they must be at the
-// beginning of the log, and the newest snapshot must cover them.
+// checkDelete returns an ErrCommitted unless the committed entries in the range [from, to] may be deleted: they must be
+// at the beginning of the log, and the newest snapshot must cover them.
 func (l *committedLog) checkDelete(from, to uint64) error {
 	if from > to {
 		return nil

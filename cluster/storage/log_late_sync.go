@@ -23,8 +23,9 @@ import (
 //     offer after that fsync.
 //  3. The leader announces no commit index beyond what is on its own disk. A follower would otherwise apply an entry
 //     that no majority has stored.
-//  4. A node answers no Raft request of another node during a late fsync. It may have lost leadership, and would
-//     otherwise confirm to the new leader an entry that a power cut can still take away.
+//  4. During a late fsync, a node answers no Raft request of another node except heartbeats, which confirm no entry.
+//     The node may have lost leadership, and would otherwise confirm to the new leader an entry that a power cut can
+//     still take away.
 //  5. Nothing else is written to the log during a late fsync: neither the next batch nor the list of segments. After a
 //     power cut, only the last batch can thus be incomplete.
 //  6. If a late fsync fails, the node stops, because Raft already considers the entry stored.

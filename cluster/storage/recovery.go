@@ -195,7 +195,7 @@ func (r *Recovery) Finish(last func() error) error {
 		return err
 	}
 	id := r.Identity
-	id.Replaces, id.LogStore = "", logFormat // until the swap, LogStore had to describe the old files
+	id.Replaces, id.LogStore = "", logFormat // the new log is always a WAL; until the swap, LogStore had to describe the old log
 	if err := id.Save(r.config); err != nil {
 		return err
 	}

@@ -56,7 +56,7 @@ type Storage struct {
 	sizes    entrySizes
 	segments *segmentFiles
 	presence presence
-	probing  chan struct{} // a mutex that Probe holds while it waits for the disk; Close takes it for good
+	probing  chan struct{} // a mutex that Probe holds while it waits for the disk; Close locks it and never unlocks it
 	closers  []io.Closer
 
 	committed      *committedLog
@@ -147,7 +147,7 @@ func (s *Storage) checkCluster(path, clusterID string, fresh bool) error {
 }
 
 // openLog opens the write-ahead log. begun says that the node has had entries before (see MarkBegun), so that an empty
-// log is damage.
+// list of segments is damage.
 func (s *Storage) openLog(c Config, begun bool) (raft.LogStore, error) {
 	dir := filepath.Join(s.dir, walDir)
 	if err := s.fs.MkdirAll(dir); err != nil {
@@ -228,8 +228,8 @@ func (s *Storage) dropStale(log raft.LogStore) error {
 	return log.DeleteRange(first, last)
 }
 
-// MarkBegun records that the node has had log entries. If the log is empty at a later start, its
-// content has been lost.
+// MarkBegun records that the node has had log entries. If a later start finds neither an entry nor a snapshot, the
+// log's content has been lost.
 func (s *Storage) MarkBegun() error {
 	if s.hasBegun() {
 		return nil

@@ -57,7 +57,7 @@ type Coordinator struct {
 
 	mu         sync.Mutex
 	promised   string      // id of the node that this one has promised to follow
-	until      time.Time   // when the promise to that node expires
+	until      time.Time   // when this node's promise to follow a bootstrapping node expires
 	state      string      // what the bootstrap is waiting for, as readiness checks report it
 	mayPromise bool        // the last discovery showed no sign of an existing cluster, and no disagreement
 	followers  []bus.Hello // hellos of the nodes that have promised to follow this one
@@ -100,13 +100,13 @@ func (f *Coordinator) Start() { go f.rediscover(f.Ctx) }
 
 const (
 	discoveryInterval = 100 * time.Millisecond
-	maxElectionTime   = 4 * time.Second // a cluster that has no leader for longer is not merely electing one
+	maxElectionTime   = 4 * time.Second // longest time without a leader that still counts as an ordinary election
 	promiseFor        = 5 * time.Second
 )
 
 // run repeats discoveries until this node has been admitted to a cluster or may bootstrap one. It returns the cluster's
-// id, and whether this node is the one that bootstraps it. It fails on a final refusal or a wrong advertised address,
-// or when ctx ends.
+// id, and whether this node is the one that bootstraps it. It fails on a refusal that retrying cannot overcome, on a
+// wrong advertised address, or when ctx ends.
 func (f *Coordinator) run(ctx context.Context) (clusterID string, bootstrapper bool, err error) {
 	targets, old := f.Join, f.Dir.Superseded
 	if old != nil {
@@ -137,8 +137,8 @@ func (f *Coordinator) run(ctx context.Context) (clusterID string, bootstrapper b
 	}
 }
 
-// try makes one attempt to join or bootstrap a cluster with the discovered nodes. Its error is a final refusal, or says
-// what the node is waiting for.
+// try makes one attempt to join or bootstrap a cluster with the discovered nodes. Its error is a refusal that retrying
+// cannot overcome, or says what the node is waiting for.
 func (f *Coordinator) try(found *discovery) (clusterID string, bootstrapper bool, err error) {
 	old := f.Dir.Superseded
 	members, inconclusive := found.members, found.inconclusive(f.BootstrapForce)
@@ -211,8 +211,9 @@ func (f *Coordinator) checkAdvertise(found *discovery) error {
 	return nil
 }
 
-// awaitLeader returns the waiting state of a node that has found the member peer, but no leader. Every new cluster
-// begins without a leader, so a new node gets advice about lost disks only after maxElectionTime.
+// awaitLeader returns an error that says what this node is waiting for when it has found a member, peer, but no leader.
+// Every new cluster begins without a leader, so for a new node the error adds advice about lost disks only after
+// maxElectionTime.
 func (f *Coordinator) awaitLeader(found *discovery, peer string) error {
 	asking := "asking to be admitted"
 	if old := f.Dir.Superseded; old != nil {
@@ -223,8 +224,8 @@ func (f *Coordinator) awaitLeader(found *discovery, peer string) error {
 	return found.waiting("%s: %s has data of a cluster, which has no leader. %s", asking, peer, lostDisksAdvice)
 }
 
-// stateReport decides when to log what the bootstrap is waiting for: at once when the state changes, and at most every
-// ten seconds when only the list of errors after it has changed.
+// stateReport decides when to log what the bootstrap is waiting for: at once when the reason changes, and at most every
+// ten seconds when only the dial errors that are appended to the reason have changed.
 type stateReport struct {
 	last string
 	at   time.Time

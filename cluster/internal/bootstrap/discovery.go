@@ -24,7 +24,7 @@ type discovery struct {
 	self     string
 	newNodes []*bus.Link // links to the answering nodes that belong to no cluster
 	members  []*bus.Link
-	err      error                // a final refusal by one of the nodes, or nil: see peerfilter.Filter.IsFinal
+	err      error                // a node's refusal that retrying cannot overcome, or nil: see peerfilter.Filter.IsFinal
 	answered map[string]bus.Hello // the hello of each node that has answered, by address
 	silent   map[string]error     // the error for each address or name that has yielded no link
 }
@@ -140,7 +140,8 @@ func (s *discovery) strangers(alone bool) (addresses []string) {
 	return addresses
 }
 
-// rejoining returns the id of a discovered node that has superseded data of a cluster, or "" if there is none.
+// rejoining returns the id of a discovered node that has outdated data of a cluster and waits to be readmitted, or ""
+// if there is none.
 func (s *discovery) rejoining() string {
 	for _, l := range s.newNodes {
 		if l.Peer.Rejoins {
@@ -150,8 +151,8 @@ func (s *discovery) rejoining() string {
 	return ""
 }
 
-// expectations returns a clause for a message that names the new nodes whose --bootstrap-expect differs from this
-// node's, mine. It returns "" if none differs.
+// expectations returns a clause for an error message. It names the new nodes whose --bootstrap-expect differs from
+// mine, the value at this node, and is "" if none differs.
 func (s *discovery) expectations(mine int) string {
 	var others []string
 	for _, l := range s.newNodes {

@@ -63,9 +63,9 @@ func (f *Coordinator) askAdmission(leader *bus.Link) (clusterID string, err erro
 	return string(answer), nil
 }
 
-// checkReplacement returns an error if this node has superseded files, and the leader lacks committed entries that they
-// hold or that the refusing peer had. Joining that leader would lose those entries. A cluster that was recovered is
-// exempt, because the operator has accepted the loss.
+// checkReplacement returns an error if this node must discard outdated (superseded) files to rejoin, and the leader
+// lacks committed entries that those files hold, or that the peer which refused them had. Joining that leader would
+// lose those entries. A cluster that was recovered is exempt, because the operator has accepted the loss.
 func (f *Coordinator) checkReplacement(leader bus.Hello) error {
 	const see = "see docs/operate/recover.md#two-histories"
 	switch old := f.Dir.Superseded; {

@@ -12,10 +12,10 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// Preflight asks the nodes in --join whether this node is still a member, before its Raft takes part in elections, and
-// returns their final refusal if any. A refusal is ignored if another member accepts this node, unless it says that the
-// cluster was replaced, the directory superseded or the node removed: the accepting member may be as stale as this
-// node.
+// Preflight asks the nodes in --join whether this node is still a member, before its Raft takes part in elections. It
+// returns a refusal that retrying cannot overcome, or nil. If another member accepts this node, the refusal is ignored,
+// unless it says that the cluster was replaced, the directory superseded or the node removed: the accepting member may
+// be as stale as this node.
 func (f *Coordinator) Preflight(ctx context.Context) error {
 	found := f.discover(ctx, f.Join)
 	defer found.close()
@@ -29,7 +29,7 @@ func (f *Coordinator) Preflight(ctx context.Context) error {
 const (
 	rediscoverInterval = time.Second
 	maxRediscoverWait  = 30 * time.Second
-	noMajorityReminder = 10 // rediscoverIntervals between two warnings that there is no majority
+	noMajorityReminder = 10 // number of rediscoverIntervals between two warnings that there is no majority
 )
 
 // rediscover runs until ctx ends. It dials --join and the recorded addresses while something is amiss: a member has no
@@ -37,8 +37,10 @@ const (
 // DNS did not have yet. A node that answers learns this node's address and dials back, so members find each other
 // however their addresses were shuffled. While this node has a leader and a peer, the attempts back off exponentially.
 func (f *Coordinator) rediscover(ctx context.Context) {
-	known := 0      // number of members at the last discovery
-	unnamed := true // this node does not know its DNS name, and may be behind an address that was silent at the last discovery
+	known := 0 // number of members at the last discovery
+	// unnamed is true while this node has not found its own DNS name, and the last discovery left an address unanswered
+	// that may be this node's.
+	unnamed := true
 	leaderless := 0 // consecutive iterations in which no majority was reachable
 	wait, waited := rediscoverInterval, time.Duration(0)
 	for ctxtime.Sleep(ctx, rediscoverInterval) {
@@ -61,7 +63,8 @@ func (f *Coordinator) rediscover(ctx context.Context) {
 		}
 		alone := len(members) == 1 && f.BootstrapExpect > 1
 		if leader, _ := f.Leader.Current(); leader == "" || alone || len(members) != known {
-			// reset the backoff; a new member may share this node's DNS name
+			// Reset the backoff. A change of members resets it too, because a new member may share this node's DNS
+			// name.
 			wait = rediscoverInterval
 		}
 		waited += rediscoverInterval

@@ -72,8 +72,8 @@ func (f *Coordinator) collectPromises(found *discovery) bool {
 	return 1+len(followers) >= f.BootstrapExpect
 }
 
-// mayFollow reports whether a bootstrapping node has a seed (seeds) if and only if this node has one. A bootstrapping
-// node of release 0.2.0 compares no restore settings, and reports only this one fact.
+// mayFollow reports whether this node and the bootstrapping node agree on whether to restore a backup; seeds is true if
+// the bootstrapping node does. A node of release 0.2.0 compares no restore settings, and reports only this one fact.
 func (f *Coordinator) mayFollow(bootstrapper string, seeds bool) bool {
 	if seeds == (f.Seed != nil) {
 		f.unfollowed.Store(nil)

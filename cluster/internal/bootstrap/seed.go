@@ -34,7 +34,8 @@ func (f *Coordinator) Enter(ctx context.Context) (clusterID string, bootstrapper
 		return "", false, nil, fmt.Errorf("the backup is of cluster version %d, above max-cluster-version %d", machine.Version(), f.Versions.Allowed())
 	}
 	snapshot := machine.Snapshot()
-	// Repeat the discovery: the promises have expired while the seed was loading, and a cluster may have appeared.
+	// Repeat the discovery: while the seed was loading, the other nodes' promises may have expired, and a cluster may
+	// have appeared.
 	clusterID, bootstrapper, err = f.run(ctx)
 	if err != nil || !bootstrapper {
 		return clusterID, false, nil, err

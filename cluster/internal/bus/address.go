@@ -14,10 +14,10 @@ import (
 type Address struct {
 	AddressDeps
 
-	onlyLocal sync.Once // limits the warning of checkClientAddress to once
+	onlyLocal sync.Once // makes checkClientAddress warn only once
 
 	mu       sync.Mutex
-	self     string   // this node's own entry in --join; "" while unknown, and never a name in shared
+	self     string   // this node's own entry in --join; "" while unknown, and never one of the names in the field shared
 	shared   []string // names that have also resolved to another node, and so must not be advertised
 	outbound string   // this node's local IP address in connections with other nodes; "" while unknown
 }
@@ -137,10 +137,10 @@ func (a *Address) addresses() (self, outbound string) {
 	return a.self, a.outbound
 }
 
-// NoteName records what discovery has found behind an entry of --join: self says that it leads to this node, and alone
-// that it leads to only one node. This node advertises the entry if it leads to this node alone, and has never led to
-// another. It does not if --join has fewer entries than expected nodes, because the entry may then name a service whose
-// other nodes are not in DNS yet.
+// NoteName records what discovery has found behind name, an entry of --join. self says that the name leads to this
+// node, and alone that it resolves to a single address. This node advertises a name that leads only to itself and has
+// never led to another node. The exception is a --join with fewer entries than expected nodes: the name may then belong
+// to a service whose other nodes are not in DNS yet.
 func (a *Address) NoteName(name string, self, alone bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -12,8 +12,8 @@ import (
 // QueryTimeout is how long to wait for the response to an RPC that the caller will repeat anyway, such as a poll.
 const QueryTimeout = 500 * time.Millisecond
 
-// Dial opens a connection of a kind to the node to ("" for any) at address, and exchanges hellos. If the other node
-// refuses, and the PeerFilter accepts its authority to do so, the error is a *Refusal.
+// Dial opens a connection of the given kind to address, and exchanges hellos. to is the id of the expected node, or ""
+// for any. If the other node refuses, and the PeerFilter accepts its authority to do so, the error is a *Refusal.
 func (b *Bus) Dial(kind byte, address, to string, timeout time.Duration) (*Conn, Hello, error) {
 	var theirs Hello
 	check := b.filter.Expect(address, to)

@@ -51,7 +51,7 @@ type Hello struct {
 	Directory       string // id of the sender's data directory
 	Term, LastIndex uint64 // the sender's term and last log index, which expose old copies: see member.CopyDetector
 	Expect          uint64 // the sender's cluster.Config.BootstrapExpect
-	Rejoins         bool   // whether the sender has superseded data of a cluster, and so bootstraps no other
+	Rejoins         bool   // the sender has outdated data of a cluster and waits to be readmitted, so it bootstraps no other
 
 	ClientTLS string // address of the sender's TLS port for clients: see status.Member
 

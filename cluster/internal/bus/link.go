@@ -41,8 +41,8 @@ func newLink(conn *Conn, peer Hello) *Link {
 	return &Link{conn: conn, Peer: peer, Opened: time.Now(), down: make(chan struct{}), pending: map[uint64]func([]byte, error){}}
 }
 
-// Send sends an RPC without waiting for the response. The callback then is called once, with the response or an error,
-// either on another goroutine or before Send returns. It must not block.
+// Send sends an RPC without waiting for the response. The callback is called once, with the response or an error,
+// either on another goroutine or before Send returns. The callback must not block.
 func (l *Link) Send(kind byte, payload []byte, then func(answer []byte, err error)) {
 	l.mu.Lock()
 	if l.pending == nil {

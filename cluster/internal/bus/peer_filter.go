@@ -15,8 +15,8 @@ type PeerFilter interface {
 	// HandleExclusion is called when a node has dialled this one only to refuse it: see Bus.Refuse.
 	HandleExclusion(by Hello)
 
-	// Expect is called before each dial. It returns a function that checks the other node's hello, which may be a
-	// refusal.
+	// Expect is called by Bus.Dial before it dials the node id at address. It returns a function that checks the other
+	// node's hello, which may be a refusal.
 	Expect(address, id string) func(theirs Hello) error
 	// ExpectMember is called before Peers dials the member id. It returns a function that fails if the answering
 	// process is not that member.

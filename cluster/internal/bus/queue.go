@@ -20,7 +20,7 @@ type queuedConn struct {
 	watched idletimeout.Conn // the same connection with an idle timeout, for reads and blocking writes: see Conn.SetIdleTimeout
 
 	mu      sync.Mutex
-	direct  bool // true until start is called; Write then blocks instead of queueing
+	direct  bool // whether Write blocks instead of queueing; true until start is called
 	queue   []byte
 	spare   []byte // empty buffer that is reused as the next queue
 	busy    bool   // whether a goroutine is flushing the queue

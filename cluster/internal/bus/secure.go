@@ -22,7 +22,7 @@ type Conn struct {
 	bus      *Bus
 	side     bool // whether the connection is a side link (see SideLinks); set before the first frame
 	began    time.Time
-	accepted atomic.Pointer[peertls.Credentials] // this node's credentials that last verified the other node
+	accepted atomic.Pointer[peertls.Credentials] // the version of this node's credentials with which the other node was last verified
 }
 
 func (c *Conn) Read(b []byte) (int, error) {

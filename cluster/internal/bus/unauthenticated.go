@@ -17,8 +17,8 @@ type unauthenticated struct {
 	conns []net.Conn // connections in the handshake, oldest first
 }
 
-// add tracks a new connection, first closing the oldest one if there are already limit. It returns a function that
-// stops tracking the new connection.
+// add tracks a new connection. If limit connections are already tracked, it first closes the oldest. It returns a
+// function that stops tracking the new connection.
 func (s *unauthenticated) add(conn net.Conn, limit int) (remove func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

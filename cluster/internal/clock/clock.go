@@ -6,8 +6,8 @@
 // cluster's time is the leader's own clock, clamped to that median plus or minus half of MaxClockSkew. These rules
 // apply:
 //
-//  1. There is no time until the clocks of a majority of the voters are known, and the leader proposes nothing before.
-//     Otherwise the first entries of a leader with a wrong clock would go unchecked.
+//  1. The cluster's time is unknown until the clocks of a majority of the voters are known, and the leader proposes
+//     nothing until then. Otherwise the first entries of a leader with a wrong clock would go unchecked.
 //  2. Each leader stays within half of MaxClockSkew of the median. While most clocks are right, no deadline is
 //     therefore off by more than MaxClockSkew plus the measurement error, even across a change of leader.
 //  3. Readings are stored relative to this process's monotonic time. Otherwise a step of its own wall clock would shift
@@ -17,8 +17,8 @@
 //  5. If most clocks were ahead and are then corrected, the log's clock would stand still, and nothing would expire.
 //     After a second the leader therefore sets it back with a log entry (clockCorrector). That entry takes effect only
 //     once all expired keys are deleted, so none comes back.
-//  6. Now never takes the log's clock into account. Otherwise a leader that has not yet applied a correction would undo
-//     it.
+//  6. The cluster's time (Now) is never raised to the log's clock. Otherwise a leader that has not yet applied a
+//     correction would undo it.
 //
 // A leader whose clock is skewed also hands over (package leadership). A single node trusts its own clock.
 //
@@ -106,7 +106,8 @@ func (c *Clock) watchClocks() {
 			act()
 		}
 		select {
-		case <-tick.Next(Interval / 5): // update the distance once the answers are in; doing it at once would lengthen their round trips
+		case <-tick.Next(Interval / 5):
+			// Update route.Distance only once the answers are in, because that work would lengthen their round trips.
 			c.Distance.Update()
 		case <-c.Ctx.Done():
 		}

@@ -25,15 +25,17 @@ type comparer struct {
 	maxRoundTrip time.Duration // an answer with a longer round trip is discarded: see answer
 	start        time.Time
 
-	// medianAt is a copy of median.at that can be read without mu. It is the constant unknown until the clocks of a
+	// medianAt is a copy of median.at that can be read without mu. It equals the constant unknown until the clocks of a
 	// majority of the voters have been known at the same time. If fewer are known later, it keeps its value.
 	medianAt atomic.Int64
 
-	comparing sync.Mutex // serialises comparisons, so that none uses a log timestamp from before a clock correction after it
+	// comparing serialises comparisons. Otherwise one of them could store a log timestamp from before a correction of
+	// the log's clock, after another has already seen that correction.
+	comparing sync.Mutex
 
 	mu      sync.Mutex
-	latest  int64      // the log's latest timestamp, converted to the start of this process like an estimate
-	setBack fsm.Millis // the value of Machine.ClockSetBack when latest was last reset
+	latest  int64      // the log's latest timestamp in Unix ms, minus the time since this process started: see estimate
+	setBack fsm.Millis // total by which the log's clock had been set back when the field latest was last reset
 	current bool       // the last comparison knew the clocks of a majority of the voters
 	median  estimate
 	others  map[string]*peerClock

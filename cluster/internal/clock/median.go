@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// estimate is what a node's clock shows, in Unix milliseconds: most likely at, and certainly between low and high. All
-// three are converted, by this process's monotonic time, to the moment when the process started, so that clocks which
-// were read at different times can be compared.
+// estimate is a reading of a node's clock in Unix milliseconds: at is the most likely value, and low and high are
+// certain bounds. The monotonic time since this process started is subtracted from all three, so that clocks which were
+// read at different moments can be compared.
 type estimate struct{ low, at, high int64 }
 
 // ahead returns by how many milliseconds c is certainly ahead of another clock. The result is negative if c is
@@ -19,7 +19,7 @@ func (c estimate) ahead(of estimate) int64 { return max(c.low-of.high, 0) + min(
 type sample struct {
 	asked     time.Duration // when the request was sent, as monotonic time since this process started
 	roundTrip time.Duration
-	at        int64 // the reading in Unix milliseconds, converted to the moment when this process started
+	at        int64 // the reading in Unix milliseconds, minus the monotonic time since this process started
 }
 
 // newSample returns the sample for a clock reading, in Unix milliseconds, that was requested and received at the given

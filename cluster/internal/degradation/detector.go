@@ -38,13 +38,13 @@ func NewDetector(known []Suspect) *Detector {
 // it may be too degraded to report.
 const maxAbsentRounds = 20
 
-// maxExemption caps the time for which load exempts the leader, so that one huge entry cannot hide a real degradation
-// for long.
+// maxExemption caps the time for which a high load keeps the leader from counting as slow, so that one huge entry
+// cannot hide a real degradation for long.
 const maxExemption = 10 * time.Second
 
 // Load is the leader's work since the last round. The leader is always the busiest node, and its probes queue behind
 // that work. A successor would get the same load, so a loaded leader does not count as slow. The exemption covers
-// neither a slow disk nor a latency that reaches StallThreshold.
+// neither a slow disk, nor a latency that reaches StallThreshold, nor a leader or link that is already degraded.
 type Load struct {
 	Leader string
 	// Proposed is the number of bytes that the leader has proposed. It counts as load if it approaches what the best
@@ -57,9 +57,9 @@ type Load struct {
 
 const busyProcessors = 0.25
 
-// extendExemption prolongs the leader's exemption by as much as its load explains. The proposed bytes are worth
-// slowFactor times their transfer time on the best link, busy CPUs are worth two rounds, and the round that has just
-// passed is subtracted.
+// extendExemption extends the time for which its load keeps the leader from counting as slow. The proposed bytes
+// justify slowFactor times their transfer time on the best link, and busy CPUs justify two rounds. The longer of the
+// two counts, up to maxExemption, minus the round that has just passed.
 func (j *Detector) extendExemption(t Table, load Load, now time.Time) {
 	worth := time.Duration(slowFactor * float64(t.bestLink()) * float64(load.Proposed) / MaxPadding)
 	if load.Processors >= busyProcessors {
@@ -116,9 +116,9 @@ func (j *Detector) IsSettled() bool {
 	return true
 }
 
-// Of returns a node's latest Slowdown, and two reasons to replace the node as leader. Both require that the node was
-// slow in the last round and shortly before. stalled means that its latency satisfies Stalled with the given threshold,
-// and slow that its Record is degraded.
+// Of returns a node's latest Slowdown, and two reasons to replace the node as leader. stalled means that its latency
+// satisfies Stalled with the given threshold, and slow means that its Record is degraded. Both are false unless the
+// node was slow in the last round and in one of the five before.
 func (j *Detector) Of(id string, stallThreshold time.Duration) (slowdown Slowdown, stalled, slow bool) {
 	c := j.suspects[Subject{Node: id}]
 	return c.Slowdown, c.slowAgain && Stalled(c.Latency, c.Baseline, stallThreshold), c.slowAgain && c.Degraded

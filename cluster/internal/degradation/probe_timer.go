@@ -92,8 +92,8 @@ func (g *ProbeTimer) expire() {
 	}
 }
 
-// answered records a reply. atLeast is a lower bound of the running probe's result, and is the result itself if final
-// is set. Until then it can only raise the previous result.
+// answered records the reply to one exchange of the running probe. If final is set, atLeast is the probe's result.
+// Otherwise it is a lower bound of the result, and replaces the previous result only if it is higher.
 func (g *ProbeTimer) answered(atLeast time.Duration, final bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -87,7 +87,7 @@ func (r *Record) Add(slow bool) {
 	}
 }
 
-// IsClean reports whether none of the latest rounds was slow.
+// IsClean reports whether none of the last five rounds was slow.
 func (r Record) IsClean() bool { return r.Rounds == 0 }
 
 // wasSlow reports whether the latest round was slow.

@@ -97,7 +97,7 @@ func New(deps Deps) *Checker {
 }
 
 const (
-	testWriteTimeout = 2 * time.Second         // long enough for several elections at the default election timeout
+	testWriteTimeout = 2 * time.Second         // bounds the test write; long enough for several elections at the default election timeout
 	healthTimeout    = 2400 * time.Millisecond // bounds the whole health check; the console's page waits three seconds for it
 	overdueTimeout   = 200 * time.Millisecond  // short wait for a member that is known to hang, which must not delay every check
 	examineInterval  = 20 * time.Millisecond
@@ -134,7 +134,7 @@ func (c *Checker) Health(ctx context.Context) *health.Facts {
 }
 
 // examineMembers examines all connected members concurrently, and returns their health reports by node id. written is
-// the milestone that each must reach.
+// the recently committed index that each member's log must reach.
 func (c *Checker) examineMembers(ctx context.Context, written peerstatus.Milestone) map[string]health.Report {
 	var mu sync.Mutex
 	var asking sync.WaitGroup
@@ -151,9 +151,9 @@ func (c *Checker) examineMembers(ctx context.Context, written peerstatus.Milesto
 	return reports
 }
 
-// examine fetches a member's health report, and waits until the member has stored the milestone written, which updates
-// its peer status. The report is the zero value if the member does not answer, or runs an earlier release that has
-// none.
+// examine fetches a member's health report, and polls the member until its log has reached written, a recently
+// committed index. The polls also update the member's peer status. The report is the zero value if the member does not
+// answer, or runs an earlier release that has none.
 func (c *Checker) examine(ctx context.Context, l *bus.Link, written peerstatus.Milestone) (report health.Report) {
 	timeout := c.Scaled(healthTimeout)
 	if peerstatus.Of(l).Overdue(c.Env) {
@@ -184,8 +184,8 @@ func (c *Checker) awaitOwnLog(ctx context.Context, m peerstatus.Milestone) bool 
 	})
 }
 
-// retryUntil polls done until it returns true or ctx ends, and reports which happened first: true for done. It calls
-// done at least once.
+// retryUntil polls done until it returns true or ctx ends, and reports whether done has returned true. It calls done at
+// least once.
 func retryUntil(ctx context.Context, done func() bool) bool {
 	for !done() {
 		if !ctxtime.Sleep(ctx, examineInterval) {

@@ -172,7 +172,7 @@ func (c *Checker) handleHealthReport(fields *wire.Decoder) bus.RespondFunc {
 }
 
 // answersNow reports whether the member behind a link answers an RPC promptly. It returns false without asking if the
-// member's periodic reply is already overdue.
+// member's reply to the periodic clock request is already overdue.
 func (c *Checker) answersNow(l *bus.Link) bool {
 	if l.IsLate(c.ElectionTimeout / 2) {
 		return false

@@ -17,8 +17,8 @@ func (c *Checker) Ready() error {
 	if err == nil {
 		return nil
 	}
-	// Only the leader or a restarted member reports a disagreement. A newly admitted node may just be catching up with
-	// a cluster that formed long ago.
+	// Only the leader or a restarted member reports that the nodes' restore settings disagree. A newly admitted node
+	// may just be catching up with a cluster that formed long ago.
 	if errors.Is(err, errForming) && (c.Leader.IsSelf() || c.Dir.Returned()) {
 		err = cmp.Or(c.Bootstrap.Disagreement(), err)
 	}
@@ -60,8 +60,8 @@ func (c *Checker) checkReady() error {
 	if err != nil {
 		return err
 	}
-	// A node that has been ready before may trail the read index by a few entries, unless it is left behind: after a
-	// partition, the leader answers before this node has all entries.
+	// A node that has been ready before may trail the read index by a few entries. A node that the cluster has left
+	// behind gets no such tolerance: after a partition, it receives the leader's read index before it has all entries.
 	if c.wasReady.Load() && !c.PeerStatus.LeftBehind() {
 		point.Index -= min(point.Index, consensus.CaughtUp)
 	}

@@ -22,7 +22,7 @@ type testWrites struct {
 }
 
 const (
-	testWriteTTL = 250 * time.Millisecond // how long a committed test write is reused, so that many callers do not add many entries
+	testWriteTTL = 250 * time.Millisecond // how long a committed test write also counts for later checks, so that they add few entries
 	refusalTTL   = time.Minute
 )
 
@@ -51,7 +51,9 @@ func (c *Checker) testWrite(ctx context.Context) error {
 		return errNoAnswer
 	case err != nil:
 		return err
-	case *probe.Fate == fsm.FateReplaced: // the write did not run; one that runs also gets an error reply, which is no failure
+	case *probe.Fate == fsm.FateReplaced:
+		// The write did not run. The reply alone cannot show that, because fsm.Probe also gets an error reply when it
+		// does run.
 		return base.ReplyError(reply)
 	}
 	c.testWrites.record(began, bytes.HasPrefix(reply, []byte("-OOM ")), c.Machine.Memory())

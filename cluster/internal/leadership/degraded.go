@@ -27,8 +27,9 @@ const (
 
 // handOverIfDegraded has another node lead if a majority without this leader would commit several times as fast. A slow
 // leader transfers leadership. Raft completes a transfer only if the successor receives the whole log within an
-// election timeout, so a leader that is very slow or stalled, or whose transfer has already failed, resigns instead.
-// Nothing happens during the backoff from earlier handovers. Package degradation describes the whole mechanism.
+// election timeout, so a leader that is very slow or stalled, or whose transfer has already failed, resigns instead. If
+// a write to its log has stalled, it asks a voter to campaign: see handOverForStalledDisk. Nothing happens during the
+// backoff from earlier handovers. Package degradation describes the whole mechanism.
 func (m *monitor) handOverIfDegraded(r consensus.Raft, table degradation.Table, reports map[string]probe.Report) error {
 	slowdown, stalled, slow := m.rounds.detector.Of(m.NodeID, m.Scaled(degradation.StallThreshold))
 	write, _ := m.Dir.Health.Stalled()

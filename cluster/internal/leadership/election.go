@@ -39,8 +39,8 @@ import (
 //  3. After a crash, a voter reports its log only when Raft has read all that the dead leader sent (finalLog).
 //     Otherwise a late entry could make a voter refuse the chosen candidate. A leader that is still alive can deliver
 //     such an entry anyway, and passCandidacy then has the better log campaign.
-//  4. Only a fit voter that is still a follower in the lost leader's term campaigns (campaign). Raft obeys TimeoutNow
-//     in any state, so a new leader would depose itself, and a non-voter would raise everybody's term.
+//  4. A voter campaigns only if it is fit to lead and still a follower in the lost leader's term (see campaign). Raft
+//     obeys TimeoutNow in any state, so a new leader would depose itself, and a non-voter would raise everybody's term.
 //
 // TestSilenceNeedsMajority, TestWhoMayStand and, in package cluster, TestLastEntryOfCrashedLeader guard these rules.
 // See docs/internals/replication.md#elections.
@@ -48,7 +48,7 @@ type elector struct {
 	*Deps
 
 	silence    silenceDetector
-	campaigned atomic.Uint64 // the last term whose leader campaign has tried to replace; prevents a second attempt
+	campaigned atomic.Uint64 // last term whose leader this node has tried to replace by campaigning; prevents a second attempt
 }
 
 // lateLogsTimeout bounds the wait for further voters' log states once those of a majority have arrived.
@@ -62,9 +62,9 @@ type logQuery struct {
 	timeout time.Duration
 }
 
-// replaceLeader has the voter with the best log campaign in place of the leader of the given term. mine is this node's
-// log state, and question collects those of the other voters. It returns an error if no majority answers, or if an
-// election is already in progress.
+// replaceLeader makes the voter with the best log start an election, to replace the leader of the given term. mine is
+// this node's log state, and question collects those of the other voters. It returns an error if no majority answers,
+// or if an election is already in progress.
 func (el *elector) replaceLeader(leader string, term uint64, mine peerstatus.LogState, question logQuery) error {
 	best, err := el.bestLog(leader, term, mine, question)
 	if err != nil {
@@ -154,9 +154,10 @@ func (el *elector) campaign(dead string, term uint64) bool {
 	return true
 }
 
-// passCandidacy has another voter campaign if this candidate's log turns out to be behind that voter's. A degraded
-// leader can deliver an entry after the logs were compared. Raft would then wait an election timeout, and might elect
-// the degraded leader again. failed names the leader being replaced, and the term of this node's candidacy.
+// passCandidacy asks another voter to campaign if this candidate's log turns out to be behind that voter's, as happens
+// when a degraded leader delivers an entry after the logs were compared. Without it, Raft would wait an election
+// timeout, and might elect the degraded leader again. failed names the leader being replaced, and the term of this
+// node's candidacy.
 func (el *elector) passCandidacy(r consensus.Raft, failed consensus.Leadership) {
 	ctx, cancel := context.WithTimeout(el.Ctx, el.ElectionTimeout/2)
 	defer cancel()
@@ -183,8 +184,8 @@ func (el *elector) handleCampaign(fields *wire.Decoder) bus.RespondFunc {
 	}
 }
 
-// handleResign answers a leader that asks to be replaced (see monitor.resign): a fit voter in the leader's term
-// compares the other voters' logs and has the best one campaign.
+// handleResign answers a leader that asks to be replaced (see monitor.resign). If this node is a voter in the leader's
+// term and fit to lead, it compares the voters' logs, and makes the voter with the best log campaign.
 func (el *elector) handleResign(fields *wire.Decoder) bus.RespondFunc {
 	leader, term := fields.String(), fields.Uint()
 	return func() ([]byte, error) {

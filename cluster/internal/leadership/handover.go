@@ -17,7 +17,7 @@ func (t *Transfer) handOverForClockSkew() {
 	others, _ := t.Group.OtherVoters()
 	id := t.successor(others)
 	if !t.wouldStay(id) {
-		return // the successor would only hand over again
+		return // the successor's clock is not known to be right, or it is degraded, so it would only hand over again
 	}
 	t.lastClockHandover = time.Now()
 	t.Log.Warn("this node's clock is skewed; transferring leadership", "by", by, "to", id)

@@ -32,7 +32,7 @@ type monitor struct {
 
 	// otherLeader is the newer leader that other nodes report while this node's Raft is blocked on its disk, or nil.
 	otherLeader atomic.Pointer[consensus.Leadership]
-	asking      atomic.Bool // a round is running; only watch sets it to true
+	asking      atomic.Bool // whether a round of reports is in progress; only the method watch sets it to true
 	rounds      *rounds     // probing state of the last term in which this node led; used only within a round
 }
 
@@ -41,8 +41,8 @@ const (
 	diskChecks    = 5 // how many times per round the monitor checks this node's disk
 )
 
-// watch checks this node's disk until the node closes. It starts a round of reports at regular intervals while the node
-// leads, or its disk is unfit or was full.
+// watch checks this node's disk until the node closes. It also starts a round, which collects the voters' reports,
+// every degradation.Round while the node leads, while its disk is unfit, or after a snapshot has found no room.
 func (m *monitor) watch(r consensus.Raft) {
 	m.Dir.Storage.CheckRoom()
 	go m.watchPresence()
@@ -151,9 +151,9 @@ func (m *monitor) round(r consensus.Raft) {
 	}
 }
 
-// lackOfRoom returns the error with which to refuse writes if the reports show that full or missing disks leave no
-// majority that can store them, and otherwise nil. need is the number of other voters that form a majority with the
-// leader.
+// lackOfRoom returns the error with which to refuse writes if the reports show that full disks or missing data
+// directories leave no majority that can store them, and otherwise nil. need is the number of other voters that form a
+// majority with the leader.
 func lackOfRoom(need int, reports map[string]probe.Report) (refusal error) {
 	room := 0
 	for _, report := range reports {

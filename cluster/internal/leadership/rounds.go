@@ -23,7 +23,7 @@ type rounds struct {
 	longest   int       // size in bytes of the longest message that any voter has sent since the last probes
 	wrote     int       // number of rounds since the last probes in which the log has grown
 	lastIndex uint64    // the leader's last log index at the previous round
-	linkLate  bool      // a periodic reply is overdue on a link between two voters that both report
+	linkLate  bool      // the reply to a periodic clock request is overdue between two voters that have both reported
 	allProbe  bool      // every reporting voter runs a release that supports probes
 }
 
@@ -62,7 +62,8 @@ func (s *rounds) next(lastIndex, commitIndex uint64) probe.Plan {
 	default:
 		return plan
 	}
-	if !suspicious && s.detector.IsCalm() { // under suspicion the padding stays, because it may be what a link drops
+	if !suspicious && s.detector.IsCalm() {
+		// Drop the padding only if nothing is suspicious, because a link may be losing just the large packets.
 		s.padding = 0
 	}
 	s.padding = min(max(s.padding, s.longest), degradation.MaxPadding)

@@ -33,7 +33,7 @@ type silenceDetector struct {
 	leader     string
 	contact    time.Time     // when this node last heard the leader
 	checked    time.Time     // when update was last called
-	skipped    time.Duration // how much longer than the short check period wait has chosen to sleep since the last update
+	skipped    time.Duration // extra sleep beyond the short check period since the last update: see the method wait
 	gap        time.Duration // time since the last contact with the leader, counting only time in which this process ran
 	longestGap time.Duration // longest recent gap between two contacts with the leader; it decays over time
 	roundTrip  time.Duration // round-trip time of an RPC to the leader
@@ -42,7 +42,7 @@ type silenceDetector struct {
 const (
 	silenceChecks = 20   // checks per election timeout while a heartbeat is overdue
 	calmChecks    = 5    // checks per election timeout while heartbeats arrive on time
-	gapDecay      = 1024 // number of short check periods in which longestGap decays to about a third
+	gapDecay      = 1024 // number of checks, at the rate of silenceChecks, in which longestGap decays to about a third
 )
 
 // limit returns how long the leader may be silent: twice the longest recent gap, but at least three quarters of the
@@ -74,8 +74,8 @@ func (s *silenceDetector) update(leader string, contact, now time.Time) bool {
 	return leader != "" && s.gap >= s.limit()
 }
 
-// wait returns the time until the next check. The period is long while no heartbeat is overdue, because the silence
-// limit is then more than two long periods away.
+// wait returns the time until the next check. While no heartbeat is overdue it returns the long period (see
+// calmChecks), which is safe because the silence limit is then more than two such periods away.
 func (s *silenceDetector) wait() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -57,8 +57,9 @@ func (t *Transfer) wouldStay(id string) bool {
 	return t.Clocks.IsRight(id) && !t.Probes.IsDegraded(degradation.Subject{Node: id})
 }
 
-// lastingSuccessor chooses a successor like Transfer.successor. But a node that a scale-down can remove
-// (member.Scale.IsExtra) prefers a voter that it cannot, because the other extra nodes may be stopping too.
+// lastingSuccessor chooses a successor like Transfer.successor. But if scaling down can remove this node
+// (member.Scale.IsExtra), it prefers a voter that scaling down cannot remove, because the other removable nodes may be
+// stopping too.
 func (t *Transfer) lastingSuccessor(voters []string) string {
 	if t.Scale.IsExtra(t.NodeID) {
 		if id := t.successor(slices.DeleteFunc(slices.Clone(voters), t.Scale.IsExtra)); id != "" {

@@ -52,8 +52,9 @@ func (a Absences) MakeRoom(voters []Presence, restart time.Duration, now time.Ti
 }
 
 // Expired returns the non-voters to remove: those absent for RemoveAfter, provided that the cluster has at least expect
-// voters. It also forgets the absences of former members, and those of voters that are older than decision. MakeRoom
-// decides about a voter within that time, so an older record belongs to an earlier absence.
+// voters. It also forgets the absences of former members, and any voter's absence that is older than decision. That
+// duration is the longest that MakeRoom takes to decide about a voter, so an older record is left over from an earlier
+// absence.
 func (a Absences) Expired(members []Presence, expect int, decision time.Duration, now time.Time) (ids []string) {
 	voters, current := 0, map[string]bool{}
 	for _, m := range members {

@@ -6,8 +6,8 @@ import "slices"
 type Discovery struct {
 	Self       string
 	Expect     int  // number of new nodes that are needed to bootstrap a cluster (--bootstrap-expect)
-	Extra      bool // this node exists only above the minimum number of replicas: see Scale.IsExtra
-	Superseded bool // this node has data of a cluster, with which it must not vote again
+	Extra      bool // scaling down can remove this node, so it must not bootstrap: see Scale.IsExtra
+	Superseded bool // this node has outdated data of a cluster, with which it must not vote again
 
 	NewNodes     []string // ids of the other nodes that belong to no cluster
 	Rejoining    bool     // one of NewNodes has superseded data of a cluster, and waits to rejoin it
@@ -24,8 +24,8 @@ const (
 	Bootstrap                  // ask the new nodes to follow this one, and bootstrap a cluster if enough promise to
 	AwaitMember                // wait: this node's data is superseded, and no member answers
 	AwaitRejoining             // wait: another node has superseded data, so a cluster exists
-	AwaitCluster               // wait: this node is an extra replica, which never bootstraps
-	AwaitAnswers               // wait: there are enough new nodes, but a silent address may hide a member
+	AwaitCluster               // wait: scaling down can remove this node, so it never bootstraps
+	AwaitAnswers               // wait: there are enough new nodes, but a member may be running at an address that does not answer
 	AwaitNodes                 // wait: there are too few new nodes, or one with a lower id will bootstrap
 )
 

@@ -33,8 +33,8 @@ func (s Scale) Excludes(replicas int, id string) bool {
 }
 
 // IsExtra reports whether a node's ordinal is MinReplicas or higher, so that scaling down can remove it. Such nodes
-// take no part in bootstrapping: after a pause of the cluster, three new ones could start before any member does, and
-// bootstrap a second cluster.
+// take no part in bootstrapping. Otherwise three new ones could start after a pause of the cluster, before any member
+// does, and bootstrap a second cluster.
 func (s Scale) IsExtra(id string) bool { return s.Excludes(MinReplicas, id) }
 
 // CheckRemainder returns an error if the voter id must not be removed yet. A quorum has to answer both among all

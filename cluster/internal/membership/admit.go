@@ -46,8 +46,8 @@ func (m *Manager) admit(h bus.Hello) error {
 	id, address := raft.ServerID(h.NodeID), m.recordOf(h)
 	server, known := m.Group.Member(h.NodeID)
 	if known && server.Suffrage == raft.Voter {
-		// Confirm that a majority answers. Without one, the demotion would only take the vote from the node's old
-		// directory, which may still come back.
+		// Confirm that a majority answers. Without one the demotion could not commit, and would only take the vote away
+		// from the node's old data directory, which may still come back.
 		if err := m.Index.ConfirmLeadership(); err != nil {
 			return base.ErrNotLeader
 		}

@@ -52,8 +52,8 @@ func (m *Manager) removeMember(id, why string) error {
 	})
 }
 
-// removeMemberIf removes a member other than the leader, unless check returns an error. No other membership change can
-// happen between the check and the removal. why is the reason for the timeline of events.
+// removeMemberIf removes a member other than the leader, unless check returns an error. No node is admitted, promoted
+// or removed between the check and the removal. why is the reason for the timeline of events.
 func (m *Manager) removeMemberIf(id, why string, check func(raft.Server) error) error {
 	r := m.Group.Raft()
 	if r == nil || r.State() != raft.Leader {

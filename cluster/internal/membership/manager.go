@@ -31,8 +31,10 @@ import (
 type Manager struct {
 	Deps
 
-	admitting base.Mutex        // held from the checks of a membership change until it is committed; also guards admitted
-	admitted  map[string]uint64 // node id -> boot id of the process that this node admitted under it
+	// admitting is held from the final checks of an admission, promotion, removal or change of the cluster version
+	// until it is committed. It also guards admitted.
+	admitting base.Mutex
+	admitted  map[string]uint64 // node id -> boot id of the process that this node last admitted with that id
 }
 
 // Deps lists the dependencies of a Manager.

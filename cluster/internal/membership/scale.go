@@ -64,8 +64,8 @@ func (m *Manager) followReplicas() {
 				m.LimitedLog.Warn("absent member not removed", "error", err)
 			}
 		}
-		// The superseded files of a node that was scaled away hold nothing that the cluster lacks, and every return
-		// would add another copy.
+		// The old files of a node that was removed by scaling down hold nothing that the cluster lacks. If they were
+		// kept, each return of the node would leave another copy on its disk.
 		hasReturned := old != nil && old.Reason == peerfilter.ErrReturned.Error() && old.ClusterID == m.Dir.ClusterID()
 		if hasReturned && m.Ready() == nil {
 			if err := m.Dir.RemoveSuperseded(); err != nil {
@@ -102,8 +102,9 @@ func (m *Manager) removeStopped() error {
 	return err
 }
 
-// Leave is called last when a node stops. If the orchestrator's replica count excludes this node, Leave asks the leader
-// to remove it, and waits up to leaveTimeout for that.
+// Leave is called during an orderly shutdown, after the pending requests are drained and while Raft still runs. If the
+// orchestrator's replica count excludes this node, Leave asks the leader to remove it, and waits up to leaveTimeout for
+// that.
 func (m *Manager) Leave() {
 	id := m.NodeID
 	if !m.Scale.IsExtra(id) {

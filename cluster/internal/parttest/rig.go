@@ -134,7 +134,7 @@ func (r *Rig) openDir() {
 	r.Dir = dir
 }
 
-// Start makes the node leader the leader of Term, and returns when n1 has a link to each other node. It commits and
+// Start elects the node with the id leader for Term, and returns when n1 has a link to each other node. It commits and
 // applies entry 1, which marks the cluster as bootstrapped.
 func (r *Rig) Start(leader string) {
 	r.t.Helper()
@@ -150,7 +150,7 @@ func (r *Rig) Start(leader string) {
 	wait.Until(r.t, "all links", func() bool { return len(r.Peers.AllLinks()) == len(r.Others) })
 }
 
-// Elect tells n1 and its scripted Raft that the node leader leads the given term.
+// Elect tells n1 and its scripted Raft that the node with the id leader leads the given term.
 func (r *Rig) Elect(leader string, term uint64) {
 	r.Raft.Change(func(s *RaftState) {
 		s.Role, s.Leader, s.Term = raft.Follower, leader, term

@@ -12,8 +12,8 @@ import (
 )
 
 // Expect is called before a dial, and returns the function that checks the dialled node's hello. id is the expected
-// node id, or "" if any node will do. Expect reads that node's high-water mark before the dial, because a hello can be
-// compared only with what was known before it was requested.
+// node id, or "" if any node will do. Expect reads how far that node's log is known to have come (member.HighWaterMark)
+// before the dial. A later value could be ahead of the hello, and make a healthy node look like an old copy.
 func (g *Filter) Expect(address, id string) func(bus.Hello) error {
 	before := g.CopyDetector.Of(id)
 	return func(theirs bus.Hello) error {

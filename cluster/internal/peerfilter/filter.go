@@ -108,7 +108,7 @@ func (g *Filter) CheckHello(h bus.Hello) error {
 		return fmt.Errorf("%snode %q belongs to cluster %s, which \"holdfast recover\" has replaced by cluster %s. "+
 			"Keep the node's directory, since it may have writes that the new cluster lacks, and let the node join with another --dir",
 			member.ReplacedCluster, h.NodeID, h.ClusterID, mine)
-	case status.IsReplaced(mine, h.ClusterID): // this node's cluster is the replaced one, so the caller gets no final refusal
+	case status.IsReplaced(mine, h.ClusterID): // this node's cluster is the replaced one, so this refusal must not stop the dialling node
 		return fmt.Errorf("node %q belongs to cluster %s, which yours has replaced", g.NodeID, mine)
 	case h.ClusterID != "" && mine != "" && h.ClusterID != mine:
 		err := fmt.Errorf("%snode %q belongs to cluster %s, node %q to cluster %s: check --join and --dir of both",

@@ -71,12 +71,13 @@ func KindOf(err error) member.Refusal {
 	return member.Refusal{}
 }
 
-// refusalGap is the longest pause between two refusals of one streak. It is longer than a refused node waits before it
-// dials again.
+// refusalGap is the longest pause between two refusals that still counts as continuous refusal (see member.Streak). It
+// is longer than a refused node waits before it dials again.
 const refusalGap = 4 * (bus.DialTimeout + bus.MaxRedialWait)
 
-// HandleRefusal is called when a running member receives a final refusal, and decides whether to stop the node. A node
-// that has reached another member since it started keeps running, except when:
+// HandleRefusal is called when a running member receives a final refusal (see IsFinal), and decides whether to stop the
+// node. A node that has reached no other member since it started stops, unless it started less than a second ago. Any
+// other node stops only when:
 //
 //   - any node says that the cluster was replaced, or that this node's directory is superseded;
 //   - the leader keeps saying that this node was removed;

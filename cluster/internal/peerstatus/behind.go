@@ -59,8 +59,8 @@ type lagTracker struct {
 	moved   time.Time // when this node's applied index was last seen to change
 }
 
-// saw records the highest index that other members have applied, theirs, and this node's own applied index. It drops
-// targets beyond theirs, because they may belong to another log history.
+// saw records theirs, the highest index that other members have applied, and own, this node's applied index. It forgets
+// earlier observations beyond theirs, because those may belong to another log history.
 func (c *lagTracker) saw(theirs, own uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -82,8 +82,9 @@ func (c *lagTracker) advance(own uint64) {
 	}
 }
 
-// behind takes this node's applied index. lag is how long the node has lacked an entry that a peer has applied, and
-// still is the part of that time since the node last applied anything. Both are 0 if it lacks nothing.
+// behind reports how long this node, whose applied index is own, has been trailing. lag is the time for which it has
+// lacked an entry that a peer has applied. still is the part of lag in which it has applied nothing at all. Both are 0
+// if it lacks nothing.
 func (c *lagTracker) behind(own uint64) (still, lag time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -57,7 +57,7 @@ type Report struct {
 	rpc.DiskReport
 	degradation.Row
 	Gone    bool     // the voter's data directory was deleted, moved or replaced
-	Late    []string // the voters whose periodic reply on the reporting voter's main link is overdue
+	Late    []string // ids of the voters whose reply to the reporting voter's periodic clock request is overdue
 	Longest int      // size in bytes of the longest message that the voter has sent since the last round
 
 	Link *bus.Link // the side link on which the report arrived; nil in this node's own report

@@ -91,8 +91,9 @@ func (r *Runner) echo(ctx context.Context, id string, padding bool) error {
 }
 
 // appeal asks the other voters, one after the other, to take over from a leader that this node cannot use. The request
-// is padded, so that it does not reach a voter whose link to this node is no better. An appeal is urgent if the leader
-// has not answered at all.
+// is padded, so that it does not reach a voter whose link to this node also drops large packets. urgent means that the
+// leader has not answered a probe in time, and is not merely slow; the leader then applies its shorter backoff between
+// handovers.
 func (r *Runner) appeal(leader string, urgent bool) {
 	if leader == r.NodeID || r.appealing.Swap(true) {
 		return
@@ -114,8 +115,9 @@ func (r *Runner) appeal(leader string, urgent bool) {
 
 var errNoBetter = errors.New("this node leads, or its way to the leader is not clearly better")
 
-// handleAppeal answers another node's appeal: if this node's own padded round trip to the leader is clearly faster than
-// a stall, it asks the leader to hand leadership to this node.
+// handleAppeal answers another node's request to take over from the leader (see appeal). If this node's own padded
+// round trip to the leader takes at most a tenth of the stall threshold, it asks the leader to hand leadership to this
+// node.
 func (r *Runner) handleAppeal(fields *wire.Decoder) bus.RespondFunc {
 	urgent := fields.Bool()
 	return func() ([]byte, error) {

@@ -143,8 +143,8 @@ func (r *Runner) execute(plan Plan) Report {
 	return report
 }
 
-// exchange performs one round trip to a member, with there bytes of padding in the request and back bytes in the reply.
-// It fails if the main link to the member is down, because real work needs that link.
+// exchange performs one round trip to a member. there and back are the bytes of padding in the request and in the
+// reply. It fails if the main link to the member is down, because real work needs that link.
 func (r *Runner) exchange(links *bus.SideLinks, id string, there, back int) error {
 	if r.Peers.Link(id) == nil {
 		return bus.ErrLinkDown

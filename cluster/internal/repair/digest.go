@@ -118,8 +118,8 @@ func (d *digests) find(index uint64) *digest {
 	return nil
 }
 
-// due reports whether the next divergence check should start: no digest is being computed, and both the interval and
-// the pause that the last digest's cost demands have passed.
+// due reports whether the next divergence check should start: no digest is being computed, and the time since the last
+// check is at least interval, and at least digestIntervalFactor times the CPU time of the last digest.
 func (d *digests) due(interval time.Duration) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

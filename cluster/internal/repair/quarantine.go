@@ -30,10 +30,10 @@ import (
 //     and the cluster is reported as disputed. Otherwise a wrong state could replace a right one.
 //  2. A quarantined node keeps storing entries and voting, because its log is right, and Raft takes no part in the
 //     repair. Otherwise the cluster would lose a voter, and acknowledged entries would be missing during the repair.
-//  3. The node answers nothing from its state. The leader answers its clients, even under READONLY, and they get no
-//     keyspace events until the state is replaced. Otherwise clients would see wrong data.
-//  4. The node does not campaign. Raft may still elect it if its log is the longest; it then answers no clients, and
-//     hands leadership over at once.
+//  3. The node answers nothing from its state. Its clients get their replies from the leader, even under READONLY, and
+//     get no keyspace events until the state is replaced. Otherwise clients would see wrong data.
+//  4. Package leadership never picks the node as a candidate or successor. Raft's own timers may still get it elected;
+//     it then answers no clients, and hands leadership over at once.
 //  5. The node takes no snapshots, and sends none since it does not lead. Otherwise the wrong state would reach the
 //     disk and other nodes.
 //  6. Only a later check that matches the majority ends the quarantine, and a repair or a restart does not: the
@@ -46,14 +46,14 @@ type Quarantine struct {
 	Deps
 	digests *digests
 
-	changed base.Signal // wakes run when the quarantine begins, is confirmed or ends
+	changed base.Signal // wakes the method run when the quarantine begins, is confirmed or ends
 
 	mu            sync.Mutex
 	checked       uint64          // log index of the last divergence check whose result this node has received
 	agreed        time.Time       // when a check last found that this node's state is the majority's
 	disputed      bool            // the last check found different states, and none that a majority has
 	divergedNodes map[string]bool // ids of the nodes whose state differed from the majority's at the last check
-	repairedAt    uint64          // log index of the state that replaced the diverged one; earlier checks cannot quarantine it
+	repairedAt    uint64          // log index of the last repaired state; a check at or before it cannot quarantine the node
 	alarmed       time.Time       // when differing states were last logged
 }
 

@@ -34,8 +34,8 @@ type heldSnapshot struct {
 	owner *Scheduler
 }
 
-// Persist writes the snapshot with pauses for the log's disk (see Scheduler.pace). It then recomputes how many entries
-// must stay in the log for KeepLog, because the log has grown meanwhile.
+// Persist writes the snapshot, with pauses that leave the disk to the log (see Scheduler.pace). It then recomputes how
+// many entries must stay in the log for KeepLog, because the log has grown meanwhile.
 func (s heldSnapshot) Persist(sink raft.SnapshotSink) error {
 	storage.Pace(sink, s.owner.pace)
 	if err := s.File.Persist(sink); err != nil {

@@ -27,13 +27,14 @@ import (
 type Scheduler struct {
 	Deps
 
-	snapshotMu    base.Mutex                    // held while a snapshot is taken or installed, so that only one runs at a time
-	keepFrom      atomic.Pointer[func() uint64] // callback set by KeepLog; nil if there is none
-	claimed       atomic.Bool                   // whether this node has announced its next snapshot to the others: see claimTurn
-	effort        atomic.Int64                  // total replay cost, in bytes, of the entries applied since the start
-	memoryShare   atomic.Int64                  // bytes of its host's memory that this node may use; 0 if unknown
-	holdsSnapshot atomic.Bool                   // whether a snapshot is being written, and keeps old values in memory
-	pauseLeft     time.Duration                 // unused part of maxApplyPause; only the goroutine that applies entries uses it
+	snapshotMu base.Mutex                    // held while a snapshot is taken or installed, so that only one runs at a time
+	keepFrom   atomic.Pointer[func() uint64] // callback set by KeepLog; nil if there is none
+	// claimed is set while this node claims its turn among the nodes to take a snapshot: see claimTurn.
+	claimed       atomic.Bool
+	effort        atomic.Int64  // total replay cost, in bytes, of the entries applied since the start
+	memoryShare   atomic.Int64  // bytes of its host's memory that this node may use; 0 if unknown
+	holdsSnapshot atomic.Bool   // whether a snapshot is being written, and keeps old values in memory
+	pauseLeft     time.Duration // unused part of maxApplyPause; only the goroutine that applies entries uses it
 
 	mu sync.Mutex
 
@@ -173,9 +174,9 @@ func (s *Scheduler) due() bool {
 // 5.1.2).
 const logFactor = 4
 
-// dueAfterBytes returns after how many bytes of log the next snapshot is due: at least SnapshotBytes and the size of
-// the last snapshot, if memory allows. logFactor applies to at most SnapshotBytes of a large snapshot, because a
-// restart has to replay that log.
+// dueAfterBytes returns after how many bytes of log the next snapshot is due. That is logFactor times the size of the
+// last snapshot, but at most logFactor times SnapshotBytes, because a restart has to replay that log. The result is
+// then raised to at least SnapshotBytes and the size of the last snapshot, and finally capped by withinMemory.
 func (s *Scheduler) dueAfterBytes() int64 {
 	least := s.SnapshotBytes
 	return s.withinMemory(max(least, s.size, logFactor*min(s.size, least)))

@@ -29,8 +29,8 @@ func (s *Scheduler) notePosition() {
 	}
 }
 
-// keepSlack is a margin of trailing entries, for those that are appended after their number is chosen and before raft
-// truncates the log.
+// keepSlack is how many extra entries a snapshot leaves in the log for KeepLog. It covers the entries that are appended
+// between choosing how many to keep and raft's truncation of the log.
 const keepSlack = 4096
 
 // kept returns the first log index that the KeepLog callback wants to keep, or 0 if there is none.

@@ -11,7 +11,7 @@ import (
 )
 
 // maxNumber is the largest term or index accepted from a peer, far above any real one. Raft adopts any later term that
-// it sees, and after the largest uint64 no further election would be possible. The same holds for indexes and entries.
+// it sees, so the largest uint64 as a term would rule out any further election, and as an index any further entry.
 const maxNumber = 1 << 62
 
 var errNumber = errors.New("impossible: a term or an index that no cluster can have reached")

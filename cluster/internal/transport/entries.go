@@ -68,8 +68,9 @@ func (t *Transport) appendEntries(to *bus.Process, request *raft.AppendEntriesRe
 	return true, err
 }
 
-// offerCommit sends a commit offer (see package offer) directly after the request sent, if one may be made. An offer
-// goes only to the member's verified process, and only once that has accepted this term's log history.
+// offerCommit sends a commit offer (see package offer), if one may be made, directly after the AppendEntries request in
+// sent. An offer goes only to the member's verified process, and only once that process has accepted this term's log
+// history.
 func (t *Transport) offerCommit(conn *entryConn, to *bus.Process, sent *raft.AppendEntriesRequest) {
 	if conn.boot != to.Boot || acceptedHistoryOf(to).Load() != sent.Term {
 		return

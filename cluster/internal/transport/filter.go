@@ -46,7 +46,7 @@ func (f *filter) run(from <-chan raft.RPC) {
 			continue
 		}
 		// Wait for a pending fsync, because the response may acknowledge entries that this node wrote while it was the
-		// leader. Entries that it writes later did not exist when the request was sent.
+		// leader. Later writes need no wait: their entries did not exist when the request was sent.
 		if err := f.Dir.Storage.WaitDurable(math.MaxUint64); err != nil {
 			f.refuseRPC(rpc, err)
 			continue
@@ -180,7 +180,8 @@ func (f *filter) commitInSteps(request *raft.AppendEntriesRequest) {
 		return
 	}
 	if r := f.Group.Raft(); r != nil && f.Replica.LastCommand(r) == applied {
-		applied = max(applied, r.CommitIndex()) // the committed entries after applied are no commands, so they are no backlog
+		// The committed entries beyond applied are not commands, so the state machine has no backlog.
+		applied = max(applied, r.CommitIndex())
 	}
 	last := min(request.LeaderCommitIndex, applied+maxUnapplied)
 	request.LeaderCommitIndex = f.Dir.Storage.LastWithin(applied, last, maxUnappliedBytes)

@@ -32,7 +32,7 @@ type pipeline struct {
 	closed     chan struct{}
 
 	// Only raft's replication goroutine for this follower uses the fields below.
-	link *bus.Link  // the link from whose entrySender conn is borrowed
+	link *bus.Link  // the link whose entrySender has lent this pipeline the connection conn
 	conn *entryConn // the borrowed entry connection; nil while the entrySender has it
 }
 
@@ -125,8 +125,9 @@ func (p *pipeline) send(call *appendCall) bool {
 	return true
 }
 
-// awaitRoom blocks raft while the follower owes more responses than entries may be in flight. A follower whose disk is
-// slower than the quorum's then gets several entries per fsync, and does not fall behind.
+// awaitRoom blocks raft's replication to the follower while the window of in-flight requests is full. New entries
+// accumulate meanwhile, so a follower whose disk is slower than the quorum's gets several entries per fsync, and does
+// not fall behind.
 func (p *pipeline) awaitRoom() {
 	for len(p.sent) >= p.transport.Distance.Plan().Entries().Window {
 		<-p.taken

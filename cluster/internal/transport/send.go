@@ -40,7 +40,7 @@ func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest,
 	resp *raft.RequestPreVoteResponse) error {
 	if err := t.Dir.Health.Unfit(); err != nil {
-		return err // an unfit node must not campaign, and without pre-votes raft does not
+		return err // a node with an unfit disk must not campaign, and raft does not campaign unless it wins the pre-vote
 	}
 	if t.holdsOffElection() {
 		return raft.ErrLeadershipLost
@@ -166,9 +166,9 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	return checkTerm(err, resp.Term)
 }
 
-// retry repeats a failed call once for each pooled connection, because any of them may be dead, and once more on a new
-// connection. A dead connection fails at once, so a call that fails after more than 50 ms is not repeated. Neither is
-// one whose new connection was refused.
+// retry runs call up to maxPooled+1 times: once for each pooled connection, because any of them may be dead, and once
+// on a new connection. A dead connection fails at once, so a call that fails after more than 50 ms is not repeated.
+// Neither is one whose new connection was refused.
 func retry(call func() error) (err error) {
 	for range maxPooled + 1 {
 		began := time.Now()

@@ -35,15 +35,16 @@ import (
 //   - A vote request is repeated if its connection was dead. Raft pools idle connections, and notices only on use that
 //     the process at the other end is gone. It asks each voter once, so an election right after a voter's restart would
 //     be lost.
-//   - A node that is unfit to lead does not stand for election, and a former leader lets the other voters go first.
+//   - A node whose disk is full, stalled or gone does not stand for election, and a former leader lets the other voters
+//     go first.
 //   - Responses with an impossible term are errors: see maxNumber.
 //   - A failed AppendEntries is repeated here, because raft would back off for up to ten seconds: see retries.
 //   - The leader announces a commit only when the entry is also on its own disk.
-//   - A request has a limited size, and times out only when it makes no progress: see requestConn.
+//   - A request has a limited size, and times out only when it makes no progress: see maxRequestBytes and requestConn.
 //   - Followers that a majority does not need get several entries at a time: see pacing.
 //   - Followers that have applied everything get only heartbeats: see idling.
 //   - Most entries travel on a dedicated connection: see entrySender.
-//   - Distant followers have several requests in flight: see pipeline.
+//   - Distant followers (those with a long round trip) have several requests in flight: see pipeline.
 //   - Distant followers may commit an entry before the leader: see package offer.
 type Transport struct {
 	Deps
@@ -156,7 +157,8 @@ func (t *Transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 		select {
 		case t.filter.requests <- rpc:
 		case <-time.After(2 * t.DeliveryTimeout()):
-			// The leader has given up by then, and its connections must not pile up behind a hung disk.
+			// After two delivery timeouts the leader has given up on this heartbeat. Fail it, so that the leader's
+			// connections do not pile up behind a hung disk.
 			rpc.Respond(nil, os.ErrDeadlineExceeded)
 		case <-t.Ctx.Done():
 		}
