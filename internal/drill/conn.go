@@ -27,8 +27,8 @@ type ErrorReply interface {
 	ErrorReply()
 }
 
-// Dialer opens connections that speak the Redis protocol. They never resend a command, because that would hide errors
-// and could apply an increment twice.
+// Dialer opens connections that speak the Redis protocol. The connections never resend a command, because that would
+// hide errors and could apply an increment twice.
 type Dialer struct {
 	User, Password string
 	TLS            *tls.Config

@@ -5,7 +5,7 @@
 //	run*            a load together with its faults, which the caller injects or the drill only observes
 //	report*, page*  the result, as text and as HTML
 //
-// Each client increments a counter of its own, sets a register, and occasionally writes a key that is checked only at
-// the end. It also reads the counters of other clients: a value that is lower than one already acknowledged to the
-// counter's owner is a stale read.
+// Each client runs rounds of commands. In a round it increments a counter of its own, overwrites a key of its own (its
+// register), and occasionally writes a key that is checked only at the end. It also reads the counter of a random
+// client: a value that is lower than one already acknowledged to the counter's owner is a stale read.
 package drill

@@ -60,17 +60,19 @@ type Options struct {
 
 	// Dial opens a client's connection to an address.
 	Dial func(addr string) (Conn, error)
-	// NoDeadlines writes keys without a TTL, for stores that cannot set a value and its deadline in one command.
+	// NoDeadlines omits the TTL from the keys that are checked only at the end, for stores that cannot set a value and
+	// its deadline in one command.
 	NoDeadlines bool
-	// TTL, if set, makes every key expire and limits the number of keys, for stores that have other users. It must be
-	// longer than the load runs.
+	// TTL, if set, makes every key expire and limits the number of keys, for stores that have other users. It must
+	// exceed the load's running time.
 	TTL time.Duration
 	// MayGoDown lists the addresses that may go down without a call of Load.Down, so that the drill has to detect their
 	// outages: see Run.Observe.
 	MayGoDown []string
 }
 
-// HangTimeout only turns a hang into a failure with a message, so it is far longer than a slow, busy machine needs.
+// HangTimeout bounds waits that should never time out, so that a hang becomes a failure with a message. It is far
+// longer than even a slow, busy machine needs.
 const HangTimeout = 2 * time.Minute
 
 // Start starts Options.Clients clients at each address, which run until Load.Stop is called.
@@ -144,8 +146,8 @@ func (l *Load) Measure(atLeast time.Duration, fault func() error) (pause time.Du
 	return l.Pause(HangTimeout)
 }
 
-// Watch begins a measurement of the clients' waits, which Pause ends. Use the pair instead of Measure to measure
-// several loads during the same fault.
+// Watch begins a measurement of the clients' waits for replies, which Load.Pause ends. Use these two methods instead of
+// Load.Measure to measure several loads during the same fault.
 func (l *Load) Watch() {
 	for _, c := range l.clients {
 		c.worst.Store(0)
@@ -153,8 +155,9 @@ func (l *Load) Watch() {
 	l.window.Store(time.Now().UnixNano())
 }
 
-// Pause ends a measurement. It waits up to limit until each client has received a reply to a command sent after the
-// call, and returns the longest wait for a reply since Watch. It ignores the clients of nodes that are down.
+// Pause ends a measurement, and returns the longest time that a client has waited for a reply since Load.Watch. It
+// first waits, for at most limit, until each client has received a reply to a command sent after this call. It ignores
+// the clients of nodes that are down.
 func (l *Load) Pause(limit time.Duration) (pause time.Duration, err error) {
 	defer l.window.Store(0)
 	after := time.Now()

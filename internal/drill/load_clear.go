@@ -24,6 +24,6 @@ func (l *Load) Clear(addr string) error {
 	return nil
 }
 
-// ClearAtOnce is the number of keys that Clear deletes with one command. It is etcd's default limit on the operations
-// in a transaction.
+// ClearAtOnce is the maximum number of keys that Clear deletes with one command. It equals etcd's default limit on the
+// operations in a transaction, because the comparison in test/drill also runs loads against etcd.
 const ClearAtOnce = 128

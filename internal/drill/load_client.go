@@ -17,7 +17,6 @@ type client struct {
 	conn         Conn
 	failingSince time.Time // when the first failed command since the last success was sent; zero if the last command succeeded
 
-	// The following counters are atomic, because other goroutines read them while the client runs.
 	worst    atomic.Int64 // longest wait for a reply in the current measurement, in ns
 	answered atomic.Int64 // when the last successful command was sent, in Unix ns
 	counted  atomic.Int64 // last acknowledged value of the client's counter
@@ -28,7 +27,7 @@ type client struct {
 	round      int64 // number of the current round of commands
 	unknown    int64 // number of unanswered increments that may still show up in the counter
 	surplus    int64 // number of duplicated increments that the client's own replies have revealed
-	register   int64 // last acknowledged value of the client's register key
+	register   int64 // last acknowledged value of the register, the key that the client overwrites in each round
 	maybe      []int64
 	leftBehind []int64
 }
@@ -113,8 +112,8 @@ func (c *client) readOther() {
 	}
 }
 
-// duplicated records that total of the client's increments are known to have been applied more than once. It adds to
-// the findings only what has not been reported before.
+// duplicated records that some of the client's increments were applied more than once. total is the number of such
+// duplicates known so far, and only those not reported before are added to the findings.
 func (c *client) duplicated(total int64, format string, args ...any) {
 	c.load.mu.Lock()
 	more := total - c.reportedDuplicates

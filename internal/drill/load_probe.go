@@ -27,7 +27,7 @@ type splitConn interface {
 type readProbe struct {
 	conn   splitConn
 	client *client
-	least  int64 // last acknowledged value of the client's counter when the probe was sent
+	least  int64 // lowest value that is not stale: the counter's last acknowledged value when the probe was sent
 }
 
 // Prepare opens probeCount connections to addr before the node is frozen, so that the probes can later be sent without
@@ -114,7 +114,7 @@ func (q *ReadProbes) awaitOutdated(ctx context.Context) bool {
 				here = max(here, c.answered.Load())
 			}
 		}
-		time.Sleep(retryDelay) // the delay also lets other waiting clients receive their replies
+		time.Sleep(retryDelay) // The sleep also gives other waiting clients time to receive their replies before the probes are sent.
 		if time.Duration(anywhere-here) > outdatedAfter {
 			return true
 		}
@@ -122,8 +122,8 @@ func (q *ReadProbes) awaitOutdated(ctx context.Context) bool {
 	return false
 }
 
-// keepProbing keeps read probes ready for a node, and sends them whenever the node falls behind the others, until ctx
-// ends. It ignores errors, because the node may be dead.
+// keepProbing keeps read probes ready for a node until ctx ends, and sends them whenever that node has stopped
+// answering clients while other nodes still answer. It ignores errors, because the node may be dead.
 func (l *Load) keepProbing(ctx context.Context, t *target) {
 	for ; ctx.Err() == nil; time.Sleep(Settle) {
 		if t.isDown() {

@@ -32,7 +32,8 @@ type Page struct {
 	Notes    []string // paragraphs that explain the page
 }
 
-// PeerTable is a table in the HTML report that compares several groups of clients, one per row.
+// PeerTable is a table in the HTML report that compares Holdfast with other stores, such as etcd and Redis, under one
+// kind of fault.
 type PeerTable struct {
 	Title, Text string
 	Columns     []string
@@ -41,7 +42,7 @@ type PeerTable struct {
 	Pauses      Group
 }
 
-// PeerRow holds the figures of one group of clients in a PeerTable.
+// PeerRow holds the figures for one store's clients in a PeerTable.
 type PeerRow struct {
 	Name  string
 	Own   bool

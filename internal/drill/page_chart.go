@@ -99,7 +99,8 @@ func newChart(moments []Moment, from, to int, faults []fault, topRate float64) c
 	return c
 }
 
-// timeAxis labels the time axis of a chart that spans from from to to. The labels show times relative to zero.
+// timeAxis labels the time axis of a chart, given the times at which the chart begins and ends. The argument zero is
+// the time that is labelled 0.
 func (c *chart) timeAxis(from, to, zero time.Duration) {
 	span := to - from
 	if span <= 0 {
@@ -150,7 +151,8 @@ func scale(wait time.Duration) float64 {
 	return math.Log10(max(float64(wait)/float64(100*time.Microsecond), 1)) / 5
 }
 
-// area returns the SVG path of a filled area with one value per column, scaled so that top fills the drawing.
+// area returns the SVG path of a filled area with one value per column. A value equal to top reaches the upper edge of
+// the drawing.
 func area(values []float64, top float64) string {
 	var path strings.Builder
 	fmt.Fprintf(&path, "M0,%d", drawingHeight)

@@ -20,7 +20,7 @@ type Report struct {
 	Missing    error    // why not all members are up at the end; nil if they are
 	Unfinished error    // why the drill could not do all that it was asked to; nil if it could
 	Shortened  string   // why the drill ended early without an error; "" if it ran to its end
-	Served     string   // name for the servers whose clients must get no errors; "" means "surviving nodes"
+	Served     string   // what the report calls the servers whose clients must get no errors; "" means "surviving nodes"
 	Order      []string // kinds of fault in the order of the report's rows; unlisted kinds follow
 	Goals      []string
 	Remarks    []string // sentences that qualify the verdict

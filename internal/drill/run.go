@@ -65,7 +65,7 @@ func (r *Run) keepPause(row string, pause time.Duration) {
 	r.report.pauses[row] = append(r.report.pauses[row], pause)
 }
 
-// keepFault adds a fault to the report and prints its line, to which it appends more.
+// keepFault adds a fault to the report, and prints a line about it that ends with the text in more.
 func (r *Run) keepFault(f fault, more string) {
 	r.report.faults = append(r.report.faults, f)
 	r.keepPause(f.kind, f.pause)

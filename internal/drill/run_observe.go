@@ -21,7 +21,7 @@ const (
 var precedence = []string{Failover, wentDown, returned, stalled}
 
 const (
-	silentTicks = 10 // a node counts as down after this many ticks in which only other nodes replied
+	silentTicks = 10 // a node counts as down after this many ticks (see Tick) in which only other nodes replied
 	quietTicks  = 15 // an incident ends after this many ticks with replies and without a new event
 	lateTicks   = 10 // a fault may be detected up to this many ticks after the pause that it caused
 	longWait    = 500 * time.Millisecond
@@ -116,8 +116,8 @@ func (o *observer) tick() {
 	}
 }
 
-// collectWaits appends to o.recent the longest wait that has ended since the previous call, ignoring targets that are
-// down. A long wait outside an incident starts an incident of the kind stalled.
+// collectWaits appends to o.recent the longest wait for a reply that has ended since the previous call, ignoring
+// targets that are down. If no incident is open, a wait of longWait or more opens one, as a stall.
 func (o *observer) collectWaits() {
 	longest := delay{end: o.elapsed()}
 	for _, c := range o.Load.clients {
@@ -131,8 +131,8 @@ func (o *observer) collectWaits() {
 	}
 }
 
-// assignWaits attributes the recent waits to the open incident. If there is none, it retains the last keep waits,
-// because their fault may still be detected, and counts older waits towards the baseline.
+// assignWaits attributes the waits in o.recent to the open incident. If there is none, it retains the newest waits, at
+// most keep of them, because their fault may still be detected. Older waits count towards the baseline without faults.
 func (o *observer) assignWaits(keep int) {
 	if o.incident != nil {
 		all := append(o.recent, o.incident.longest)
@@ -170,7 +170,9 @@ func (o *observer) follow(p *targetState) {
 		p.wasDown = true
 		o.tell(wentDown, p.addr+" went down")
 	case p.wasDown && p.hasRecovered():
-		o.collectWaits() // collect while the target still counts as down, which discards its clients' waits for the recovery
+		// Collect the waits while the target still counts as down, so that its clients' wait for the recovery is
+		// discarded.
+		o.collectWaits()
 		p.wasDown = false
 		p.set(false)
 		o.tell(returned, p.addr+" is back")

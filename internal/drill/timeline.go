@@ -17,7 +17,7 @@ type Timeline struct {
 
 	mu      sync.Mutex
 	past    []Moment
-	moments []*moment // the most recent ticks, which follow past and to which clients may still add
+	moments []*moment // the most recent moments, which come after Timeline.past and can still be updated
 }
 
 // openMoments limits how many recent moments keep their full latency histogram, because keeping all histograms would
@@ -54,8 +54,8 @@ func (m *moment) summary() Moment {
 	return Moment{m.replies, m.errors, m.waits.percentile(50), m.waits.percentile(99)}
 }
 
-// reply records a successful reply. Its latency wait is recorded only if counts is set, which is false for a node that
-// was down.
+// reply records a successful reply. It records the reply's latency, wait, only if counts is true, which it is not for a
+// node that was down.
 func (t *Timeline) reply(at time.Time, wait time.Duration, counts bool) {
 	t.at(at, func(m *moment) {
 		m.replies++

@@ -15,14 +15,16 @@ type catalog struct {
 	backups  []backupFile // sorted newest first
 	labels   []label
 	segments map[string][]segment // keyed by log chain id; each slice is sorted by the index at which a segment begins
-	// ends holds the segments that end markers name: see segment.endName.
+	// ends holds the segments for which an end marker exists. An end marker is a small file that proves how far a log
+	// chain has reached, even if the segment itself is lost.
 	ends  []segment
 	names []string // every listed file name, including those that could not be parsed
 }
 
 // catalog lists the destination and returns its inventory. A leader may be writing concurrently, so catalog lists the
-// backups both before and after the labels and segments, and keeps only backups that are in both listings. Their labels
-// and segments are then listed too, because a leader adds a backup after its label and removes it before its segments.
+// backups both before and after it lists the labels and segments, and keeps only the backups that are in both listings.
+// No such backup can wrongly appear to lack its label or segments, because a leader adds a backup after its label and
+// removes it before its segments.
 func (d destination) catalog(ctx context.Context) (*catalog, error) {
 	before, err := d.list(ctx, "", "")
 	if err != nil {
@@ -97,8 +99,9 @@ func contiguousSegments(logChain []segment, index uint64) (path []segment) {
 	}
 }
 
-// unchangedUntil returns the last position at which the labelled backup alone is the cluster's state: the index of its
-// last entry, and the time at which the backup was made, because no entry was applied in between.
+// unchangedUntil returns the latest position that the labelled backup restores without any segment. The index is that
+// of the backup's last entry. The time extends to when the backup was made, because the cluster applied no entry
+// between the two.
 func (l label) unchangedUntil() Position { return Position{l.Index, later(l.Time, l.backup.at)} }
 
 // reach returns the latest position that can be restored from the labelled backup and the segments that follow it.
@@ -135,8 +138,8 @@ func (c *catalog) retainedUntil(of label) (last uint64) {
 	return cmp.Or(last, math.MaxUint64)
 }
 
-// hasFailed reports whether a label belongs to a failed attempt, that is, whether a different backup has the same
-// number.
+// hasFailed reports whether a label was left by a failed backup attempt: the label's backup does not exist, and a
+// different backup has its sequence number.
 func (c *catalog) hasFailed(l label) bool {
 	return c.hasNumber(l.backup.number) && !slices.Contains(c.backups, l.backup)
 }
@@ -150,10 +153,10 @@ func (c *catalog) hasHole(l label) bool {
 	return c.reach(l).Index < min(c.retainedUntil(l), c.end(l.logChain).Index)
 }
 
-// checkNewest looks for labels of backups that are newer than newest, the newest existing backup, and that a restore up
-// to the index reached does not cover. It returns the name of such a missing backup. An unfinished upload cannot be
-// told from a removed backup, so a missing backup is an error only if it began another log chain that has archived
-// entries.
+// checkNewest detects a lost backup that is more recent than newest, the newest existing backup. It looks for labels of
+// later backups, and returns the name of one whose writes a restore up to the log index reached would lack. An
+// unfinished upload looks the same as a removed backup, so the missing backup is an error only if it began another log
+// chain that has archived entries.
 func (c *catalog) checkNewest(newest label, reached uint64) (missing string, err error) {
 	for _, l := range c.labels {
 		if l.backup.number <= newest.backup.number || l.logChain == newest.logChain && l.Index <= reached {

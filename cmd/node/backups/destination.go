@@ -18,8 +18,8 @@ import (
 	"holdfast/internal/timetext"
 )
 
-// stallTimeout cancels a store operation that makes no progress, because a stalled upload would keep a snapshot in
-// memory.
+// stallTimeout is how long a store operation may make no progress before it is canceled. A stalled upload would
+// otherwise keep a snapshot in memory.
 const stallTimeout = 2 * time.Minute
 
 var (
@@ -61,7 +61,7 @@ func openDestination(location string, access Access) (d destination, err error) 
 	return d, err
 }
 
-// list returns the file names in folder that sort after the name after.
+// list returns the names of the files in folder. If after is not "", it returns only the names that sort after it.
 func (d destination) list(ctx context.Context, folder, after string) ([]string, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, stallTimeout, errStalled)
 	defer cancel()
@@ -108,7 +108,8 @@ func (d destination) putBytes(ctx context.Context, name string, data []byte) err
 	return nil
 }
 
-// write streams a file of any size to the store. It encrypts the file for the recipient to, unless to is nil.
+// write streams a file of any size, which content produces, to the store. It encrypts the file if an age recipient is
+// given.
 func (d destination) write(ctx context.Context, name string, content func(io.Writer) (int64, error), to age.Recipient) error {
 	r, w := io.Pipe()
 	ctx, progress := watchForStall(ctx, r)
@@ -159,9 +160,9 @@ func (d destination) read(ctx context.Context, name string, load func(io.Reader)
 	return progress.bytes, nil
 }
 
-// decode decrypts a stored file if necessary and passes the plain text to load. It distinguishes errors of the store,
-// which may be transient, from damage: an otherwise unclassified error about bytes that did arrive becomes
-// fsm.ErrDamagedBackup.
+// decode decrypts a stored file if necessary and passes the plain text to load. It returns a read error of the store
+// unchanged, because that may be transient. If the bytes did arrive but cannot be decoded, it returns
+// fsm.ErrDamagedBackup, unless a more specific cause such as a wrong key is known.
 func (d destination) decode(stored *stallReader, load func(io.Reader) error) error {
 	const magic = "age-encryption.org/"
 	in := bufio.NewReader(stored)

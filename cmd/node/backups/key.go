@@ -23,7 +23,8 @@ func (d destination) identities() (all []age.Identity, first age.Recipient, err 
 	}
 	data, err := os.ReadFile(d.keyFile)
 	if err != nil {
-		return nil, nil, fmt.Errorf("backup-key-file: %v", errors.Unwrap(err)) // not wrapped: fs.ErrNotExist would mean a missing backup
+		// Do not wrap the error, because callers would take fs.ErrNotExist for a missing backup.
+		return nil, nil, fmt.Errorf("backup-key-file: %v", errors.Unwrap(err))
 	}
 	lines, err := text.Lines(data)
 	if err != nil {
@@ -49,7 +50,7 @@ func (d destination) identities() (all []age.Identity, first age.Recipient, err 
 	return nil, nil, errors.New("backup-key-file: want the output of age-keygen, with lines that begin with AGE-SECRET-KEY-")
 }
 
-// fingerprint returns a short hash of a public key, or "" if to is nil.
+// fingerprint returns a short hash of an age recipient (a public key), or "" for nil.
 func fingerprint(to age.Recipient) string {
 	if to == nil {
 		return ""

@@ -97,16 +97,18 @@ func foreign(backups []backupFile, series string) (backupFile, bool) {
 	return backups[i], true
 }
 
-// label is a marker file whose name records where a backup lies in the log. It is written before its backup. It is kept
-// after its backup has been removed for as long as the preceding backup exists, because it shows where that backup's
-// segments end.
+// label describes a marker file whose name records a backup's position in the log. A label is written before its
+// backup. It may outlive its backup: while the preceding backup exists, the label is kept to show where the segments
+// retained with that preceding backup end.
 type label struct {
 	backup   backupFile
 	logChain string // id of the log chain whose segments can be replayed on the backup; noLogChain without an archive
 	Position        // log position of the backup's snapshot
 
 	watchInterval time.Duration // how often the cluster that wrote the backup checks for takeover claims
-	first         bool          // the preceding backup is from another cluster and may have writes that this backup lacks
+	// The backup is the first after a takeover, and may lack writes that the previous owner's last backup and archive
+	// contain.
+	first bool
 }
 
 // noLogChain replaces the log chain id in the label of a backup that was made without a log archive.
@@ -152,8 +154,8 @@ type segment struct {
 
 var segmentName = regexp.MustCompile(`^log/([0-9a-f]{16})-(\d{12,19})-after(\d{1,19})-([\dT.]{19}Z)-([0-9a-f]{8})(-flush)?\.zst(\.age)?$`)
 
-// segmentsFrom returns the name after which to start a listing in order to get the segments of a log chain that end at
-// or after index. The log chain's earlier segments sort before this name.
+// segmentsFrom returns the file name prefix of a log chain's segment that ends at index. A listing that starts after
+// this prefix skips the log chain's segments that end earlier.
 func segmentsFrom(logChain string, index uint64) string {
 	return fmt.Sprintf("%s%s-%012d", logFolder, logChain, index)
 }

@@ -43,8 +43,8 @@ func flushOf(at Position, flushes []fsm.Flush) Flush {
 	return all
 }
 
-// maxFlushSegments limits how many segments List downloads to describe flushes, because an application may flush a
-// cache all day.
+// maxFlushSegments limits how many archive segments List downloads to describe FLUSHDB and FLUSHALL commands, because
+// an application may flush a cache very often.
 const maxFlushSegments = 1000
 
 // List returns an overview of the backups and the log archive at a location. If flushes is true, it downloads the

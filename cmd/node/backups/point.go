@@ -77,8 +77,8 @@ func (p Point) String() string {
 	return FormatTime(p.time)
 }
 
-// compare returns a negative number if the point precedes the position to, a positive number if it follows it, and
-// otherwise 0. The end of the archive follows every position.
+// compare returns a negative number if the point precedes the given position, a positive number if it follows that
+// position, and otherwise 0. The end of the archive follows every position.
 func (p Point) compare(to Position) int {
 	switch {
 	case p.IsEnd():

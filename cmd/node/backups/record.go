@@ -13,25 +13,27 @@ import (
 )
 
 // Record is the status of the scheduled backups and the log archive. It is stored as a replicated setting, so every
-// node knows it, even after a restart. A leader of release 0.1.0 preserves only the first five fields.
+// node knows it, even after a restart. A leader of release 0.1.0 preserves only Name, At, Bytes, Error and Pending.
 type Record struct {
 	Name  string    `json:"name,omitempty"` // file name of the last backup that was verified by reading it back
 	At    time.Time `json:"at,omitzero"`    // when the last verified backup's snapshot was taken
 	Bytes int64     `json:"bytes,omitempty"`
 	Error string    `json:"error,omitempty"` // error of the last backup attempt; "" if it succeeded
 
-	// Pending is the file name of the backup in progress, recorded before the upload begins. That backup becomes Name
-	// only after a leader has read it back.
+	// Pending is the file name of the backup in progress, recorded before the upload begins. It moves to Record.Name
+	// only after a leader has read the backup back.
 	Pending string `json:"pending,omitempty"`
 
-	Cluster string `json:"cluster,omitempty"` // id of the owning cluster; a recovered cluster starts with its predecessor's
-	To      string `json:"to,omitempty"`      // address of the destination
-	Key     string `json:"key,omitempty"`     // fingerprint of the encryption key of the last attempt
+	// Cluster is the id of the cluster that wrote this record. A recovered cluster inherits its predecessor's record,
+	// and detects that by this id.
+	Cluster string `json:"cluster,omitempty"`
+	To      string `json:"to,omitempty"`  // address of the destination
+	Key     string `json:"key,omitempty"` // fingerprint of the encryption key of the last attempt
 	// Former names another backup of this cluster that may be the newest file in the destination: the predecessor of
 	// Name, or an abandoned attempt.
 	Former    string `json:"former,omitempty"`
 	Redo      bool   `json:"redo,omitempty"`      // a backup is due regardless of the schedule
-	Answered  uint64 `json:"answered,omitempty"`  // Number of the last Request for which a backup was attempted
+	Answered  uint64 `json:"answered,omitempty"`  // Request.Number of the last request for which a backup was attempted
 	Retention string `json:"retention,omitempty"` // why retention could not remove old files; "" if it succeeded
 
 	Cloned bool `json:"cloned,omitempty"` // a clone of this cluster, with the same Record, has written to the archive
@@ -40,7 +42,9 @@ type Record struct {
 	// Follows names the backup that was newest when this cluster took over the destination. It is cleared once this
 	// cluster has verified a backup of its own.
 	Follows string `json:"follows,omitempty"`
-	Lacks   bool   `json:"lacks,omitempty"` // this cluster may lack writes that the backup Follows and its archive contain
+	// Lacks says that this cluster may lack writes contained in the backup named by Follows, or in that backup's
+	// archive.
+	Lacks bool `json:"lacks,omitempty"`
 
 	Lost Incident `json:"lost,omitzero"` // the last time that a verified backup was found missing
 	Gap  Incident `json:"gap,omitzero"`  // the last time that the log archive broke off and had to start anew
@@ -57,15 +61,14 @@ type Incident struct {
 // zero value while there is none.
 type Chain struct {
 	ID          string    `json:"id"`
-	Base        uint64    `json:"base,omitempty"`        // index of the log chain's last verified backup; 0 before the first
-	PendingBase uint64    `json:"pendingBase,omitempty"` // index of the backup Record.Pending, if that is in this log chain
+	Base        uint64    `json:"base,omitempty"`        // log index of the log chain's last verified backup; 0 if none
+	PendingBase uint64    `json:"pendingBase,omitempty"` // log index of the pending backup if it is in this log chain; else 0
 	Since       time.Time `json:"since,omitzero"`        // earliest time that can be restored from this log chain
 	Position              // position of the last archived entry
 	Mark        uint32    `json:"mark,omitempty"` // CRC-32 checksum of the last archived entry; 0 if unknown
 }
 
-// Settings provides a cluster's replicated settings. It may be a running node, or only the state that is left of a
-// node.
+// Settings provides a cluster's replicated settings, either from a running node or from a state machine without a node.
 type Settings interface {
 	Setting(name string) (string, bool)
 }

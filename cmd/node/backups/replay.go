@@ -30,8 +30,10 @@ type State struct {
 	checksum    uint32    // entryChecksum of the last replayed entry; 0 before the first
 	damage      error     // error of the last unreadable segment; reset once another segment has been replayed
 	lastFlush   Flush
-	unlisted    bool                        // the backup may have an archive, but the destination has not been listed
-	onApply     func(archived, []fsm.Flush) // called after each replayed entry with the flushes it caused; may be nil
+	// The backup was loaded by name without listing the destination, so it may have an archive that is not attached
+	// yet.
+	unlisted bool
+	onApply  func(archived, []fsm.Flush) // called after each replayed entry with the flushes it caused; may be nil
 }
 
 // attachArchive gives the state the segments of its backup's log chain, so that replay can apply them. base is the
@@ -41,9 +43,9 @@ func (s *State) attachArchive(c *catalog, base label) {
 	s.end = c.end(base.logChain)
 }
 
-// replay applies archived entries up to the point until. passed reports that it stopped at an entry beyond that point.
-// If passed is false, replay ran out of usable segments, and State.fault tells whether that was before the end of the
-// archive.
+// replay applies archived entries up to the restore point. passed is true if replay stopped because the next entry lies
+// beyond that point. If passed is false, replay ran out of usable segments, and State.fault reports whether that was
+// before the end of the archive.
 func (s *State) replay(ctx context.Context, until Point) (passed bool, err error) {
 	for f := range s.destination.readAhead(ctx, contiguousSegments(s.segments, s.Index)) {
 		if f.err == nil && !s.isContinuedBy(f) {

@@ -30,12 +30,12 @@ type Restore struct {
 	log         *slog.Logger
 }
 
-// NewRestore validates the location from without accessing it. A location that ends in .rdb or .age names one backup,
-// which is restored without the archive unless until is set. Any other location is a directory or an S3 prefix with
-// scheduled backups. log may be nil.
+// NewRestore returns a Restore for the location from, which it validates but does not access. A location that ends in
+// .rdb or .age names one backup, which is restored without the archive unless until gives a restore point. Any other
+// location is a directory or an S3 prefix with scheduled backups. log may be nil.
 func NewRestore(from string, until Point, access Access, log *slog.Logger) (*Restore, error) {
 	r := &Restore{from: from, until: until, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
-	if _, err := openDestination(from, access); err != nil { // also validates the file name, which later errors quote
+	if _, err := openDestination(from, access); err != nil { // check the whole location, because later errors quote its file name
 		return nil, err
 	}
 	folder := from
@@ -180,9 +180,9 @@ func (r *Restore) catalog(ctx context.Context) (*catalog, error) {
 	return c, err
 }
 
-// byNameTime handles a restore point that equals the time in a backup's file name. Names have only whole seconds, so
-// that time lies just before the backup itself. If no restorable window contains the point, byNameTime returns a
-// Restore of that backup alone; in all other cases it returns r.
+// byNameTime lets an operator select a backup by giving the time in its file name as the restore point. Names have only
+// whole seconds, so that time can lie just before the backup's position. If the restore point is such a time and no
+// restorable window contains it, byNameTime returns a Restore of that backup alone. In all other cases it returns r.
 func (r *Restore) byNameTime(c *catalog) *Restore {
 	i := slices.IndexFunc(c.backups, func(e backupFile) bool { return e.at.Equal(r.until.time) && (r.name == "" || r.name == e.name) })
 	if i < 0 || slices.ContainsFunc(c.windows(), func(w Window) bool { return w.has(r.until) }) {

@@ -31,9 +31,9 @@ func (c *catalog) protection(i int) string {
 	return ""
 }
 
-// recent returns the names of the backups to keep: the Keep newest, and the last backup of each of the Keep newest
-// intervals that have one. The second rule keeps backups outside the schedule from shortening the history. backups must
-// be sorted newest first.
+// recent returns the names of the backups to keep: the newest Config.Keep backups, and the last backup in each of the
+// newest Config.Keep schedule intervals that have one. The second rule keeps unscheduled backups from shortening the
+// history. backups must be sorted newest first.
 func (c Config) recent(backups []backupFile) map[string]bool {
 	names := map[string]bool{}
 	intervals := map[time.Time]bool{}
@@ -53,8 +53,9 @@ type surplus struct {
 	at   time.Time // time in the file's name, which is slightly before the file was stored
 }
 
-// surplusBackups returns the backups that retention should remove, oldest first. It applies Config.recent a second time
-// to only the backups that have keys, so that empty backups cannot displace them.
+// surplusBackups returns the backups that retention should remove, oldest first. It keeps the recent backups (see
+// Config.recent), and also the recent ones among the non-empty backups, so that empty backups cannot displace those
+// with keys.
 func (c *catalog) surplusBackups(config Config) (files []surplus) {
 	recent := config.recent(c.backups)
 	recentWithKeys := config.recent(slices.DeleteFunc(slices.Clone(c.backups), func(e backupFile) bool { return e.keys == 0 }))
@@ -110,8 +111,9 @@ func (c *catalog) needs(l label) bool {
 	return !c.hasFailed(l) && (c.hasNumber(number) || number > c.backups[0].number || c.hasNumber(number-1))
 }
 
-// leftoverAge is the age at which a takeover claim or a partial file counts as abandoned. It exceeds the duration of a
-// claim and of an upload. Uploading a backup may take longer, but never runs concurrently with prune.
+// leftoverAge is the age at which a takeover claim or a partially written file counts as abandoned. It is longer than a
+// takeover or the upload of a segment takes. Uploading a backup may take longer, but never runs concurrently with
+// retention.
 const leftoverAge = time.Hour
 
 // leftovers returns the partial files and takeover claims that killed nodes have left behind: those dated more than
@@ -136,8 +138,8 @@ func (c *catalog) leftovers() (files []surplus) {
 	return files
 }
 
-// prune applies retention after the backup named newest has been verified. It returns a catalog that lists the
-// remaining backups.
+// prune applies retention. newest is the name of the backup that has just been verified, and prune fails unless it is
+// the newest in the destination. The returned catalog lists the remaining backups.
 func (d destination) prune(ctx context.Context, newest string, config Config) (*catalog, error) {
 	c, err := d.catalog(ctx)
 	if err != nil {
@@ -152,9 +154,9 @@ func (d destination) prune(ctx context.Context, newest string, config Config) (*
 	return c, cmp.Or(backupsErr, logErr)
 }
 
-// isOverdue reports whether a surplus file is older than the retained history of Keep intervals, so that failing to
-// remove it is an error. A younger file, such as an end marker or the label of a failed attempt, may still be under a
-// bucket's object lock whose duration matches the retention settings.
+// isOverdue reports whether a surplus file is older than Config.Keep backup intervals, so that failing to remove it is
+// an error. Failing to remove a younger file, such as an end marker or the label of a failed attempt, is normal in a
+// bucket whose S3 Object Lock lasts as long as the retention period.
 func (c Config) isOverdue(f surplus) bool {
 	return time.Since(f.at).Abs()/c.Every >= time.Duration(c.Keep)
 }

@@ -61,7 +61,7 @@ type Schedule struct {
 	destination destination
 	node        Node
 	log         *slog.Logger
-	poll        time.Duration // polling period: pollInterval, except in TestMonthOfBackups
+	poll        time.Duration // how often to check the leadership and for due work: pollInterval, except in TestMonthOfBackups
 
 	term   atomic.Pointer[term]   // state of the current leadership term; nil unless this node is the leader
 	unseen atomic.Pointer[string] // why this node cannot see the last backup, or "" if it can: see checkVisible

@@ -19,15 +19,16 @@ import (
 //
 //	segmentMagic | log chain id | after | entryChecksum of the entry at index after, or 0 | { index delta | entry | count | { db | keys } }
 //
-// The index delta is the entry's index minus that of the preceding entry. The count pairs behind an entry list the
-// databases that it flushed, with their numbers of keys. Entries are stored as in the Raft log, so each carries the
-// cluster version by whose rules it is replayed.
+// The field "after" is the log index that precedes the segment. The index delta is an entry's index minus that of the
+// preceding entry. Each entry is followed by the number of databases that it flushed and, for each of them, the
+// database number and how many keys it had. Entries are stored as in the Raft log, so each carries the cluster version
+// by whose rules it is replayed.
 const segmentMagic = "holdfast-log 1"
 
 const (
 	// segmentBytes is the size at which a segment is full, where each entry counts as its length plus entryBytes. A
-	// segment thus holds at most a quarter of the log that a snapshot retains by default, and a restore can keep
-	// several segments in memory.
+	// segment thus holds at most a quarter of the log that a node keeps after a Raft snapshot by default, and a restore
+	// can keep several segments in memory.
 	segmentBytes = 16 << 20
 	entryBytes   = 256
 
@@ -44,7 +45,7 @@ func entryChecksum(entry []byte) uint32 { return crc32.ChecksumIEEE(entry) }
 type draft struct {
 	segment
 	writes       bool // the draft contains a client's write, and not only housekeeping entries
-	countedBytes int  // size so far, for comparison with segmentBytes
+	countedBytes int  // uncompressed size so far, counted as for segmentBytes
 
 	encoder    *zstd.Encoder
 	compressed bytes.Buffer
@@ -60,9 +61,9 @@ func newEncoder() *zstd.Encoder {
 	return encoder
 }
 
-// newDraft starts the segment that follows the entry at index after, whose entryChecksum is checksum. It resets encoder
-// and uses it exclusively until the draft is sealed. Writes to the encoder cannot fail, because its output goes to
-// memory.
+// newDraft starts a segment. after and checksum are the log index and the entryChecksum of the entry that precedes the
+// segment. The draft resets encoder and uses it exclusively until it is sealed. Writes to the encoder cannot fail,
+// because its output goes to memory.
 func newDraft(encoder *zstd.Encoder, logChain string, after uint64, checksum uint32) *draft {
 	d := &draft{segment: segment{logChain: logChain, after: after, Position: Position{Index: after}, checksum: checksum}, encoder: encoder}
 	encoder.Reset(&d.compressed)

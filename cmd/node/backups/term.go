@@ -33,8 +33,8 @@ type term struct {
 	surveyError   string
 }
 
-// lead makes backups, archives the log and replicates the record while this node is the leader in the Raft term number.
-// It returns when that leadership or ctx ends.
+// lead makes backups, archives the log and replicates the backup Record while this node is the leader in the given Raft
+// term. It returns when that leadership or ctx ends.
 func (s *Schedule) lead(ctx context.Context, number uint64) {
 	t := &term{Schedule: s, number: number, completeUntil: time.Now()}
 	ctx, cancel := context.WithCancel(ctx)
@@ -65,7 +65,9 @@ func (s *Schedule) lead(ctx context.Context, number uint64) {
 	running.Wait()
 	last, cancelLast := context.WithTimeout(context.WithoutCancel(ctx), lastSaveTimeout)
 	defer cancelLast()
-	t.save(last) // succeeds only if the node is stopping while still the leader; otherwise the next leader repeats some work
+	// This last save succeeds only if the node is stopping while still the leader. Otherwise the next leader repeats
+	// some work.
+	t.save(last)
 }
 
 func (t *term) leads() bool { return t.node.LeaderTerm() == t.number }
@@ -171,31 +173,37 @@ func (t *term) survey(ctx context.Context) (names []string, err error) {
 			t.noteChanges(r, names, key)
 		}
 	})
-	if owns { // refuse claims even if this node cannot write, because its cluster is alive
+	if owns {
+		// Refuse takeover claims even if this node cannot write backups, because a refusal only says that the owning
+		// cluster is alive.
 		err = t.refuseClaims(ctx, names)
 	}
 	return names, cmp.Or(refusal, err)
 }
 
-// noteChanges makes a backup due if the last backup has vanished, was encrypted with another key, or is not the newest
-// in the destination. names is the destination's listing, and key is the fingerprint of this node's key.
+// noteChanges sets r.Redo, which makes a backup due, if the last backup has vanished, was encrypted with another key,
+// or is not the newest in the destination. names is the destination's listing, and key is the fingerprint of this
+// node's encryption key.
 func (t *term) noteChanges(r *Record, names []string, key string) {
 	gone := r.Name != "" && !slices.Contains(names, r.Name)
 	if what := t.destination.Address(r.Name); gone && r.Lost.What != what {
 		t.log.Error("the last verified backup is missing; making a new one", "file", what)
 		r.Lost = Incident{time.Now().UTC(), what}
 	}
-	rekeyed := r.Key != key && (r.Key != "" || t.LogEvery > 0) // release 0.1.0 records no key fingerprint
+	// Without a log archive, an empty r.Key does not count as a change of key, because release 0.1.0 records no
+	// fingerprint.
+	rekeyed := r.Key != key && (r.Key != "" || t.LogEvery > 0)
 	if r.Pending == "" && (gone || rekeyed || !t.mayWrite.Load()) {
 		r.Redo = true
 	}
 }
 
-// checkSeries returns the fingerprint of this node's encryption key. It fails if the destination has backups of an
-// unrelated cluster, or if the backups are encrypted and this node has no usable key.
+// checkSeries checks that this node may continue the destination's series of backups, and returns the fingerprint of
+// the node's encryption key. It fails if the destination has backups of an unrelated cluster, or if the backups are
+// encrypted and this node has no usable key.
 func (t *term) checkSeries(backups []backupFile) (key string, err error) {
-	// Backups of an unrelated cluster most likely mean that this cluster has started empty by mistake. Its backups must
-	// neither displace the existing ones nor become the latest.
+	// Backups of an unrelated cluster most likely mean that this cluster has started empty by mistake. This cluster's
+	// backups must then neither displace the existing backups nor become the latest.
 	if e, found := foreign(backups, t.series); found {
 		return "", fmt.Errorf("%s is a backup of another cluster: start a new cluster from it with restore-from, or choose another backup-to",
 			t.destination.Address(e.name))

@@ -20,8 +20,8 @@ import (
 const (
 	maxArchiveRetry    = 5 * time.Second
 	lastSegmentTimeout = 2 * time.Second // time allowed for a leader's final upload at the end of its term
-	// flushDelay replaces Config.LogEvery as the interval since the previous segment if a segment contains a FLUSHDB or
-	// FLUSHALL, because an operator will soon want to undo that flush.
+	// flushDelay is the interval between uploads, in place of Config.LogEvery, when the next segment contains a FLUSHDB
+	// or FLUSHALL. It is short because an operator may soon want to undo that flush.
 	flushDelay = time.Second
 )
 
@@ -53,8 +53,8 @@ const (
 //  6. A leader archives only while its cluster owns the destination (term.mayWrite; see term.takeOver). Otherwise a
 //     copy of a running cluster could displace the history of the original.
 //
-// TestNoSilentOlderState, TestMissingPieceEndsTheLogChain and TestClonesDoNotMixTheirHistories guard these rules. See
-// docs/internals/transfer.md#chains.
+// TestMissingPieceEndsTheLogChain guards rule 3, TestClonesDoNotMixTheirHistories rules 4 and 6, and
+// TestNoSilentOlderState rule 5. See docs/internals/transfer.md#chains.
 type archiver struct {
 	*term
 	encoder    *zstd.Encoder
@@ -288,9 +288,9 @@ func (d *draft) compare(stored io.Reader) error {
 	return err
 }
 
-// endLogChain ends the log chain with the given id, if it is still the current one and fault returns an error for it.
-// If that error shows that a clone of this cluster has written to the log chain, the clone may still be running, so
-// this cluster stops writing until it has taken over the destination again.
+// endLogChain ends the log chain with the given id, if it is still the current log chain and the callback fault returns
+// an error for it. If the error is errOtherHistory, a clone of this cluster has written to the log chain and may still
+// be running. This cluster then stops writing until it has taken over the destination again.
 func (t *term) endLogChain(id string, fault func(Chain) error) {
 	t.update(func(r *Record) {
 		err := fault(r.Log)

@@ -85,7 +85,7 @@ func (t *term) attempt(ctx context.Context, asked, insist bool) error {
 }
 
 // prepare makes sure that this cluster owns the destination, taking it over if necessary, and returns the highest
-// backup number used so far. insist is passed to takeOver.
+// backup number used so far. If insist is set, it attempts a takeover even if an earlier one was refused.
 func (t *term) prepare(ctx context.Context, insist bool) (last int, err error) {
 	names, err := t.survey(ctx)
 	if err != nil {
@@ -149,7 +149,9 @@ func (t *term) write(ctx context.Context, number int) error {
 	})
 	err = t.save(ctx)
 	if errors.Is(err, errDeposed) || errors.Is(err, outbox.ErrClosed) || ctx.Err() != nil {
-		return err // leave the backup to the next leader, which would take an unrecorded backup for another cluster's
+		// Do not upload: the next leader would mistake an unrecorded backup for another cluster's. That leader makes
+		// the backup instead.
+		return err
 	}
 	if err != nil { // upload anyway: if the cluster cannot commit, this node's memory may be the last copy of the data
 		t.log.Warn("the cluster cannot commit the record of this backup; making it anyway", "error", err)

@@ -17,8 +17,8 @@ import (
 // destination answers each claim with a refusal file. A refusal bars the claimant until an operator tells it to claim
 // again; without a refusal, the claimant takes over. See docs/internals/transfer.md#ownership.
 
-// claimSlack is how long a cluster waits for a refusal of its takeover claim, in addition to two of the owner's watch
-// intervals. It allows for an election or a slow listing.
+// claimSlack is the margin in a takeover: a cluster waits for a refusal of its claim for two of the owner's watch
+// intervals (see Config.watchInterval) plus claimSlack. The margin allows for an election or a slow listing.
 const claimSlack = 5 * time.Second
 
 func (t *term) errBarred() error {
@@ -76,8 +76,9 @@ func (t *term) takeOver(ctx context.Context, insist bool) error {
 	return nil
 }
 
-// claim writes a takeover claim to the destination and waits for an answer. It reports whether another cluster has
-// refused the claim or has made a backup meanwhile, which is the only sign of life from a cluster of release 0.1.0.
+// claim writes a takeover claim to the destination and waits for an answer. It reports true if another cluster has
+// refused the claim, or has made a backup meanwhile. A new backup counts as a refusal because a cluster of release
+// 0.1.0 does not answer claims.
 func (t *term) claim(ctx context.Context, newest label) (refused bool, err error) {
 	name := newClaim()
 	wait := 2*newest.watchInterval + claimSlack
@@ -112,7 +113,8 @@ func (t *term) refuseClaims(ctx context.Context, names []string) error {
 		if !claimName.MatchString(name) || strings.HasSuffix(name, refusedSuffix) || slices.Contains(names, name+refusedSuffix) {
 			continue
 		}
-		if err := t.catchUp(ctx); err != nil || !t.leads() { // if this node was deposed, the claim may be its successor's
+		if err := t.catchUp(ctx); err != nil || !t.leads() {
+			// A deposed leader must not refuse, because the claim may come from its own cluster's new leader.
 			return cmp.Or(err, errDeposed)
 		}
 		t.log.Warn("another cluster has the same backup-to; refusing to let it take over the destination", "file", t.destination.Address(name))

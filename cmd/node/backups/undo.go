@@ -13,8 +13,8 @@ type Undo struct {
 	Keys  *fsm.Undo
 	Notes []string // messages for the operator, which say up to when logouts and revokes were taken into account
 
-	// Clean reports that the archive shows a flush after the earlier state, and no client write between the two. If
-	// Clean is false, a session may have been ended by the very mistake that is being undone.
+	// Clean reports that the archive shows a flush after the state being imported, and no client write between the two.
+	// If Clean is false, what looks like a session's logout may be part of the mistake that is being undone.
 	Clean bool
 }
 

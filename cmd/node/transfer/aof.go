@@ -21,7 +21,7 @@ type aof struct {
 	skipForeign bool
 	db          int
 
-	foreign map[string]string // type of each key that is left out because Holdfast does not support it, by key
+	foreign map[string]string // maps each key that is left out, because Holdfast does not support its type, to a description of that type
 	lacking map[string]int    // number of occurrences of each unsupported command
 	first   string            // file and offset of the first unsupported command; "" if there is none
 	remarks []string

@@ -99,10 +99,10 @@ func unexpected(err error) error {
 	return err
 }
 
-// translate returns a Holdfast command with the same effect on the keys as a command from an append-only file, or nil
-// if the command has no effect on them. It drops the state that streams keep for idempotent producers (IDMP), as the
-// import of an RDB file does. The options DELREF and ACKED have no counterpart, so commands that use them are returned
-// unchanged, and fail.
+// translate converts a command from an append-only file into a Holdfast command with the same effect on the keys, or
+// returns nil if the command does not affect keys. It drops the state that streams keep for idempotent producers
+// (IDMP), as the import of an RDB file does. The stream options DELREF and ACKED have no counterpart, so commands that
+// use them are returned unchanged, and fail.
 func translate(args [][]byte) [][]byte {
 	as := func(name string, rest ...[][]byte) [][]byte {
 		return append([][]byte{[]byte(name)}, slices.Concat(rest...)...)
@@ -153,8 +153,8 @@ func limitFieldDeadline(args [][]byte, at int) {
 	}
 }
 
-// keptIDs parses "[KEEPREF] IDS count id ..." from args[at] on, and returns the ids. ok is false if the arguments have
-// any other form.
+// keptIDs parses the arguments "[KEEPREF] IDS count id ..." of XDELEX or XACKDEL, which begin at args[at], and returns
+// the stream ids. ok is false if the arguments have any other form.
 func keptIDs(args [][]byte, at int) (ids [][]byte, ok bool) {
 	if at < len(args) && is(args[at], "KEEPREF") {
 		at++

@@ -25,7 +25,8 @@ type input struct {
 	plain *counter // counts the bytes read after decompression
 }
 
-// openInput opens a path, or standard input for "-". Set twice if the input will be rewound.
+// openInput opens a path, or standard input for "-". The argument twice must be true if the caller will rewind the
+// input.
 func openInput(path string, twice bool) (in *input, err error) {
 	in = &input{name: "standard input", file: os.Stdin, size: -1}
 	if path != "-" {
@@ -111,7 +112,7 @@ func (in *input) startsWith(magic string) bool {
 // offset returns the position of the next byte in the decompressed content.
 func (in *input) offset() int64 { return in.plain.n - int64(in.Buffered()) }
 
-// rewind restarts reading at the first byte. For a pipe, openInput must have been called with twice.
+// rewind restarts reading at the first byte. A pipe can be rewound only if the argument twice of openInput was true.
 func (in *input) rewind() error {
 	if in.spool != nil {
 		spooled, err := in.spool.Seek(0, io.SeekEnd)

@@ -13,12 +13,14 @@ import (
 type merger struct {
 	into  int
 	moved map[int]int // number of keys imported from each database other than the target database
-	// taken holds the key names imported so far. It is nil except in a dry run from several databases, where nothing is
-	// written and so the target cannot detect that a name occurs twice.
+	// taken holds the key names imported so far. It is used only in a dry run from several databases without
+	// Options.Replace, and is otherwise nil. A dry run writes nothing, so the target cannot detect that a name occurs
+	// twice.
 	taken map[string]bool
 }
 
-// newMerger returns nil if the keys keep their database numbers, or if the source has no databases.
+// newMerger returns the merger for an import, or nil if the keys keep their database numbers or the source has no
+// databases.
 func newMerger(o Options, p plan) *merger {
 	if o.DB < 0 || p.databases == nil {
 		return nil

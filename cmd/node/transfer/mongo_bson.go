@@ -14,9 +14,9 @@ import (
 // maxDocument limits a BSON document, in bytes: MongoDB's limit of 16 MiB, plus room for what its tools add.
 const maxDocument = 16<<20 + 16<<10
 
-// isBSON reports whether the input begins like a BSON document: with a plausible length, and a first field whose name
-// is not empty. Four bytes of ordinary text, read as a length, far exceed the limit. UTF-16 text may not, but there the
-// name would be empty.
+// isBSON reports whether the input begins like a BSON document: with a length of at most maxDocument, and a first field
+// whose name is not empty. Four bytes of ordinary text, read as a length, far exceed maxDocument. UTF-16 text can pass
+// that test, but its zero bytes make the field name empty.
 func isBSON(in *input) bool {
 	head, _ := in.Peek(6)
 	return len(head) == 6 && binary.LittleEndian.Uint32(head) <= maxDocument && head[5] != 0
@@ -118,7 +118,8 @@ func (a *archive) prelude() error {
 	return err
 }
 
-// ends consumes the marker that ends a segment or the metadata, and reports whether that marker was next in the input.
+// ends reports whether the input continues with the marker that ends a segment or the metadata, and consumes the marker
+// if so.
 func (a *archive) ends() bool {
 	if !a.in.startsWith(archiveEnd) {
 		return false

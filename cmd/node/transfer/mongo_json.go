@@ -62,7 +62,9 @@ func (e *export) seek() error {
 		case r == ']' && e.array != 0:
 			e.array = 0
 		case r == ' ', r == '\t', r == ',' && e.begun:
-		case r == '\ufeff', r == '\x1a': // a byte order mark between exports that Windows has concatenated, or its final Ctrl-Z
+		case r == '\ufeff', r == '\x1a':
+			// Skip a byte order mark between concatenated exports, and the Ctrl-Z that Windows appends when it
+			// concatenates files.
 		default:
 			e.in.UnreadRune()
 			if err := e.skipLogLine(); err != nil {

@@ -21,7 +21,7 @@ type plan struct {
 	hasRecords bool          // some items carry session records (Item.Record)
 	skipsLong  bool          // values that are too long for the target may be skipped instead of failing the import
 	gate       string        // value of a migration's gate key in the file, if any: see migrate.Import
-	undo       *backups.Undo // the undo that the source was opened from; nil unless it comes from OpenUndo
+	undo       *backups.Undo // the undo of a flush that provides the items; nil unless the source comes from OpenUndo
 }
 
 func planOf(source Source) plan {

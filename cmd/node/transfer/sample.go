@@ -53,9 +53,9 @@ type Sampled struct {
 	Version  fsm.Version // cluster version; 0 for a Redis server, or if the ACL hides it
 }
 
-// Sample reads a sample of keys from a Holdfast node or a Redis server. It reads strings up to the length that the
-// session scanner inspects, and from hashes only the fields that presets name. Errors never contain a key, because a
-// key may be a session's cookie.
+// Sample reads a sample of keys from a Holdfast node or a Redis server. It reads only the beginning of a long string
+// (see scan.MaxValueBytes), and from a hash only the fields that session presets use (preset.Fields). Errors never
+// contain a key, because a key may be a session's cookie.
 func Sample(o SampleOptions) (Sampled, error) {
 	u, err := flagvalue.ParseURL(o.From)
 	if err != nil {
@@ -112,8 +112,8 @@ var (
 	globEscapes  = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`)
 )
 
-// databases returns the databases to sample: only named, unless it is negative. In that case it returns all databases
-// that have keys, or database 0 if INFO is denied.
+// databases returns the databases to sample. If named is not negative, it is the only one. Otherwise they are all
+// databases that have keys, or database 0 if INFO is denied.
 func (s *sampler) databases(named int) (all []int, err error) {
 	if named >= 0 {
 		return []int{named}, nil

@@ -48,8 +48,8 @@ func (s *sampler) readPolicies() error {
 	return nil
 }
 
-// ProposeTouch returns the TOUCH policy to propose for the sessions that a finding describes; ok is false if none
-// should be proposed. It never proposes to override a TOUCH policy that the operator has set.
+// ProposeTouch returns the TOUCH policy to propose for the sessions that f has detected under one prefix; ok is false
+// if none should be proposed. It never proposes to override a TOUCH policy that the operator has set.
 func (s Sampled) ProposeTouch(f preset.Finding) (_ preset.Touch, ok bool) {
 	hidden := s.Policies == nil && s.Version != 0
 	chosen := slices.ContainsFunc(s.Touched, func(prefix string) bool { return strings.HasPrefix(f.Prefix, prefix) })
@@ -58,7 +58,8 @@ func (s Sampled) ProposeTouch(f preset.Finding) (_ preset.Touch, ok bool) {
 	case hidden || chosen || shared || !f.SuitsTouch(s.Samples):
 		return preset.Touch{}, false
 	case s.Policies == nil || s.Version >= fsm.VersionLocalTouches:
-		// A Redis server (no policies) gets the same proposal, because its sessions will move to a new cluster.
+		// A Redis server (nil Policies) also gets local touches proposed, because its sessions will move to a new
+		// cluster.
 		return preset.LocalTouch, true
 	}
 	return preset.SlackTouch, true

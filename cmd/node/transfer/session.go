@@ -47,9 +47,9 @@ func readSession(name string, text []byte) (session, error) {
 // and connect-mongo encrypt sessions.
 func (s *session) isSealed() bool { return s.has("ct") && s.has("hmac") && !s.has("cookie") }
 
-// isCipher reports whether text is an encrypted session that is not a JSON object. That covers base64 or hexadecimal
-// digits, which session-file-store 1.2 prefixes with "IV;", and any encrypted form that was encoded once more as a JSON
-// string, as by connect-mongo 3.
+// isCipher reports whether text is an encrypted session in a form other than a JSON object. One such form is base64 or
+// hexadecimal digits, which session-file-store 1.2 prefixes with "IV;". The other is any encrypted session that was
+// encoded once more as a JSON string, as connect-mongo 3 does.
 func isCipher(text []byte) bool {
 	var inner string
 	if json.Unmarshal(text, &inner) == nil {
@@ -158,7 +158,7 @@ func (s *session) expires() (at int64, named bool, err error) {
 	switch expires := cookie.Expires.(type) {
 	case nil:
 		return 0, false, nil
-	case bool: // old versions write false for a cookie without a date
+	case bool: // old versions of express-session write false for a cookie without a date
 		return 0, false, nil
 	case string:
 		if at, ok := parseDate(expires); ok {

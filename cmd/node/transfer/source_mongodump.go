@@ -30,7 +30,7 @@ type mongoDump struct {
 	collection string                   // collection that the user has asked for; "" for the default
 	ttl        time.Duration
 
-	read, undated int      // number of documents read, and of sessions without an expiry date, which got ttl
+	read, undated int      // number of documents read, and number of sessions that had no expiry date and got the default TTL
 	others        []string // names of the dump's other collections, which are not read
 }
 

@@ -26,7 +26,7 @@ type redisKeys struct {
 	total     int64  // total number of keys, if they are in memory
 	remarks   []string
 	plan      plan
-	recounted []string // keys of the streams whose stored length differed from their number of entries
+	recounted []string // keys of the streams whose length in the file differed from their actual number of entries
 
 	superseded func(db int, key []byte) bool // selects keys to skip because they changed after a flush; nil except for a backup
 }

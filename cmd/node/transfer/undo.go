@@ -11,8 +11,9 @@ import (
 )
 
 // OpenUndo returns a Source with the keys of an earlier state, except those written, deleted or revoked after the flush
-// that is being undone. Sessions are imported with their session records. Run fails if the target drops a session that
-// may have been ended by mistake.
+// that is being undone. Sessions are imported with their entries in the session index. Importing from this Source makes
+// Run fail if the target drops a session because of a user's block, or because of a logout fence that the mistake being
+// undone may have set.
 func OpenUndo(u *backups.Undo) Source {
 	r := openState(u.Keys.All(), u.Keys.Superseded, u.Notes)
 	r.plan.undo = u
@@ -26,8 +27,9 @@ type shortfall struct {
 	refusal         error     // the target's refusal to restore session records; nil if it accepted them
 }
 
-// note counts a session that the target has dropped because of a fence or a block. Fenced sessions are not counted if
-// the undo is clean (see backups.Undo.Clean), because only a real logout can then have set the fence.
+// note counts a session that the target has dropped because of a logout fence or a block of its user. Fenced sessions
+// are not counted if no client wrote between the imported state and the flush (backups.Undo.Clean), because only a real
+// logout can then have set the fence.
 func (s *shortfall) note(e keycopy.Event, u *backups.Undo) {
 	switch {
 	case u == nil:

@@ -95,8 +95,8 @@ func (b *bucket) signFor(region string) error {
 		return err
 	}
 	if _, isPinned := options.Transport.(pinned); isPinned {
-		// Make minio-go choose the pinned host itself for the usual host names. Requests then need no rewriting, and
-		// errors quote the right host.
+		// minio-go picks the AWS host name itself. Make it pick the configured host where that is one of the usual
+		// names, so that requests need no rewriting and errors quote the right host.
 		client.SetS3EnableDualstack(strings.Contains(b.endpoint.Host, "dualstack"))
 	}
 	b.client.Store(&regional{client, region})
@@ -105,8 +105,8 @@ func (b *bucket) signFor(region string) error {
 
 var regionName = regexp.MustCompile(`^[\w-]{1,64}$`)
 
-// call runs request with the current client. The client may sign for the wrong region, because AWS_REGION names the
-// host's region and not the bucket's. If the server names another region and none was configured explicitly, later
+// call runs request with the current client. The client may sign for the wrong region, because AWS_REGION names this
+// machine's region and not the bucket's. If the server names another region and none was configured explicitly, later
 // requests use that region, and this request is retried there if it is repeatable.
 func (b *bucket) call(repeatable bool, request func(*minio.Client) error) error {
 	if b.options.Creds == nil {

@@ -77,7 +77,7 @@ func (p pinned) RoundTrip(r *http.Request) (*http.Response, error) {
 	return p.next.RoundTrip(moved)
 }
 
-// move returns a copy of a request that is addressed to host. It signs the copy again, because the signature covers the
+// move returns a copy of a request, readdressed to host. It signs the copy again, because the signature covers the
 // host.
 func (p pinned) move(r *http.Request, host, region, service string) (*http.Request, error) {
 	if service != signer.ServiceTypeS3 {

@@ -48,7 +48,8 @@ func credentialsOf(s3 S3) (*credentials.Credentials, error) {
 func readKeys(path string) (*credentials.Credentials, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
-		return nil, errors.New(cmp.Or(errors.Unwrap(err), err).Error()) // not wrapped: fs.ErrNotExist would mean a missing backup
+		// Do not wrap the error, because callers would take fs.ErrNotExist for a missing backup.
+		return nil, errors.New(cmp.Or(errors.Unwrap(err), err).Error())
 	}
 	values, err := flagvalue.Variables(data)
 	if err != nil {

@@ -18,14 +18,15 @@ type Store interface {
 	// Get opens a file for reading. If the file does not exist, the error wraps fs.ErrNotExist.
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
 
-	// List returns the names in folder that sort after the name after. folder is "" or ends with a slash.
+	// List returns the names of the files in folder, which is "" or ends with a slash. The names include the folder. If
+	// after is not "", List returns only the names that sort after it.
 	List(ctx context.Context, folder, after string) ([]string, error)
 
 	// Remove deletes a file. It also succeeds if the file does not exist.
 	Remove(ctx context.Context, name string) error
 
-	// Address returns a file's path or s3:// URL, as an operator would write it. For the name "" it returns that of the
-	// store.
+	// Address returns a file's path or s3:// URL, as an operator would write it. For the name "" it returns the address
+	// of the store itself.
 	Address(name string) string
 }
 
@@ -33,7 +34,7 @@ type Store interface {
 type S3 struct {
 	Endpoint   string // http[s]://HOST[:PORT]; the default is AWS
 	Region     string // defaults to the region in Endpoint or AWS_REGION, until the server names the bucket's region
-	Addressing string // "path" or "virtual"; any other value chooses the style by the endpoint
+	Addressing string // S3 addressing style: "path" or "virtual"; with any other value, it is chosen by the endpoint
 	KeysFile   string // file with AWS_ACCESS_KEY_ID and related variables; it overrides the environment
 	IAM        bool   // if no static keys are set, get credentials from STS or a metadata service
 }

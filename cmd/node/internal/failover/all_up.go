@@ -28,7 +28,8 @@ var allUpRemarks = map[storeKind]string{
 var peerField = regexp.MustCompile(`^id=([^,]+),reachable=(\d)`)
 
 // checkAllUp returns an error unless every cluster member is up and every address answers a read. It learns the members
-// from INFO at the address witness, because INFO also works through an agent and with an application's login.
+// from INFO, which also works through an agent and with an application's login. witness is the address to which it
+// sends INFO.
 func (s *store) checkAllUp(witness string) (err error) {
 	var members []string
 	if s.kind == holdfastKind {
@@ -77,8 +78,8 @@ func (s *store) awaitAllUp(interrupt context.Context, run *drill.Run, limit time
 	return await(interrupt, run, limit, func() error { return s.checkAllUp(run.Serving()) })
 }
 
-// await repeats check until it succeeds, limit has elapsed, or gracePeriod has elapsed since interrupt was canceled. It
-// returns the last result of check.
+// await repeats check until it succeeds, and returns its last result. It gives up after limit, or gracePeriod after the
+// context interrupt was canceled.
 func await(interrupt context.Context, run *drill.Run, limit time.Duration, check func() error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()

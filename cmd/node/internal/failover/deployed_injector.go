@@ -15,19 +15,19 @@ import (
 )
 
 const (
-	warmUp         = 2 * time.Second  // load before the first fault, so that there are writes to lose
+	warmUp         = 2 * time.Second  // how long the load runs before the first fault, so that there are writes to lose
 	brokenFor      = 5 * time.Second  // how long a node stays broken after --break has taken effect
 	effectTimeout  = 30 * time.Second // how long to wait for --break to take effect after it has returned
 	silentAfter    = 2 * time.Second  // a server that does not reply for this long counts as broken
 	faultsApart    = 20 * time.Second // time from a node's recovery to the next fault
 	askAgainAfter  = 2 * time.Second  // wait before retrying if the cluster is not ready for a fault
-	commandTimeout = 5 * time.Minute  // limit for a shell command, and for a node's recovery, which may need a boot
+	commandTimeout = 5 * time.Minute  // timeout for a shell command, and for a node's recovery, which may include a reboot
 )
 
 // faultInjector injects the faults that --break or --handover asks for into a deployed store, one at a time.
 type faultInjector struct {
 	breaks, repairs string          // shell commands of --break and --mend; "" means a leadership transfer instead
-	operator        *tools.Operator // runs may-stop checks and handovers; nil for Redis, which has neither
+	operator        *tools.Operator // runs holdfast may-stop and leadership transfers; nil for Redis, which has neither
 	store           *store
 }
 
@@ -86,8 +86,8 @@ func (b *faultInjector) repeat(ctx context.Context, run *drill.Run, end time.Tim
 	return nil
 }
 
-// choose returns the node to break, which is the leader. It returns an error unless the leader passes the may-stop
-// check and all members are up. For Redis, it returns the first address without any check.
+// choose returns the node to break, which is the leader. It returns an error unless all members are up and holdfast
+// may-stop confirms that the leader can safely be stopped. For Redis, it returns the first address without any check.
 func (b *faultInjector) choose(ctx context.Context, run *drill.Run) (tools.Member, error) {
 	if b.operator == nil {
 		addr := b.store.servers[0].addr
@@ -98,7 +98,8 @@ func (b *faultInjector) choose(ctx context.Context, run *drill.Run) (tools.Membe
 	if i < 0 {
 		return tools.Member{}, cmp.Or(err, errors.New("no node leads"))
 	}
-	missing := b.store.checkAllUp(run.Serving()) // before may-stop: this may be slow, and that answer must be fresh
+	// Run checkAllUp first: it may be slow, and the answer of MayStop must still be fresh when the node is broken.
+	missing := b.store.checkAllUp(run.Serving())
 	_, err = b.operator.MayStop(ctx, members[i].ID)
 	return members[i], cmp.Or(err, missing)
 }
@@ -123,14 +124,15 @@ func (b *faultInjector) inject(ctx context.Context, run *drill.Run, victim tools
 	return errors.Join(failed, err)
 }
 
-// breakNode runs --break and waits until the leader or the Redis process has changed or stopped answering. Without the
-// wait, --mend could overtake an asynchronous request to power off, and the node would stay down.
+// breakNode runs --break and waits until it has taken effect: the cluster has a new leader, the Redis process was
+// replaced, or the server has stopped answering. Without the wait, --mend could overtake an asynchronous request to
+// power off, and the node would stay down.
 func (b *faultInjector) breakNode(ctx context.Context, run *drill.Run, victim tools.Member) error {
 	witness, section := b.store.at(run.Serving()), "raft"
 	if b.store.kind == redisKind {
 		witness, section = b.store.servers[0], "server"
 	}
-	leadership := func() [3]string { // the result also changes if the queried server stops answering
+	leadership := func() [3]string { // identifies the current leader or Redis process; empty if the server does not answer
 		info := witness.info(section)
 		return [3]string{info["raft_leader_id"], info["raft_term"], info["run_id"]}
 	}

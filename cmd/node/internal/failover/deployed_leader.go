@@ -66,8 +66,8 @@ func (s *store) watchLeader(ctx context.Context) <-chan string {
 	return failovers
 }
 
-// pollInfo passes the fields of an INFO section to use every infoInterval, until ctx ends. It reuses its connection, to
-// spare the server a handshake and a login for each poll.
+// pollInfo reads a section of INFO once per infoInterval and passes its fields to the callback use, until ctx ends. It
+// reuses its connection, to spare the server a handshake and a login for each poll.
 func (s server) pollInfo(ctx context.Context, section string, use func(map[string]string)) {
 	for ; ctx.Err() == nil; ctxtime.Sleep(ctx, infoInterval) {
 		conn, err := s.dialer.Dial(s.addr)

@@ -105,13 +105,13 @@ func advice(err error) string {
 	return ""
 }
 
-// checkPolicies returns an error if a LIFETIME or IDLE policy could delete the drill's key before its TTL. Under a
-// prefix that also has a USER policy this cannot happen, because a value that is a bare number does not count as a
-// session there.
+// checkPolicies returns an error if a LIFETIME or IDLE policy could delete the drill's key before its TTL expires. It
+// accepts those policies if a USER policy applies too, because the drill's values are bare numbers, which then do not
+// count as sessions.
 func (s server) checkPolicies(key string) error {
 	reply, _ := s.do("POLICY", "TEST", key)
 	rows, _ := reply.([]any)
-	prefixes := map[string]string{} // prefix of the policy that applies to the key, keyed by policy option
+	prefixes := map[string]string{} // maps each kind of policy that applies to the key, such as IDLE, to that policy's key prefix
 	for _, row := range rows {
 		if fields, _ := redis.Strings(row, nil); len(fields) > 1 {
 			prefixes[strings.ToUpper(fields[1])] = fields[0]

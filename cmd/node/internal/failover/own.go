@@ -127,9 +127,9 @@ func handOver(leader, follower *ownNode) drill.Step {
 	return drill.Step{Kind: "failover-leader", Victim: leader.id, Break: follower.takeOver}
 }
 
-// briefPauses returns how many times the drill briefly freezes the leader, to look for stale reads when it resumes.
-// Such reads race with the news of the leader's successor and win about one time in three. A network partition has no
-// such race, so fewer freezes suffice if partitions are available.
+// briefPauses returns how many times the drill briefly freezes the leader, to look for stale reads when it resumes. The
+// reads race with the messages that tell the resumed node of the new leader, and arrive first only about one time in
+// three. A network partition has no such race, so fewer freezes suffice if the drill can create partitions.
 func briefPauses() int {
 	if lan.Inside() {
 		return 4

@@ -19,12 +19,12 @@ import (
 
 const ownNodes = 3
 
-// ownCluster is the cluster that the drill starts itself: three child processes, on a private network if one is
-// available and otherwise on loopback.
+// ownCluster is the cluster that the drill starts itself: three child processes. They run in network namespaces of
+// their own (see package lan) if those are available, and otherwise on loopback.
 type ownCluster struct {
 	store   store
 	nodes   []*ownNode
-	release func() // releases the private network or the reserved ports
+	release func() // releases the network namespaces or the reserved ports
 }
 
 func newOwnCluster(dir string, flags []string) (*ownCluster, error) {
@@ -39,7 +39,9 @@ func newOwnCluster(dir string, flags []string) (*ownCluster, error) {
 		n.dialer.Timeout = replyTimeout
 		host := "127.0.0.1"
 		if place != nil {
-			host, n.dialer.From = place.IP, place.DialContext // dial from the node's own namespace, so that a partition spares its clients
+			// Clients dial from the node's own network namespace, so that a partition does not cut them off from their
+			// node.
+			host, n.dialer.From = place.IP, place.DialContext
 			n.args = []string{"--protected-mode", "no"}
 		}
 		n.addr = fmt.Sprint(host, ":", base+1+i)
@@ -63,7 +65,7 @@ const (
 	portsPerBase        = 1 + 2*ownNodes
 )
 
-// openNetwork returns the first port of a free block, and for each node its place in the private network, or nil on
+// openNetwork returns the first port of a free block of ports, and each node's network namespace, which is nil on
 // loopback. On loopback it listens on the base port, which reserves the block against other drills.
 func (c *ownCluster) openNetwork() (base int, places []*lan.Place, err error) {
 	if lan.Inside() {

@@ -22,7 +22,7 @@ type ownNode struct {
 	server
 	dir   string // the cluster's directory, which holds each node's data and log file
 	args  []string
-	place *lan.Place // the node's place in the private network; nil on loopback
+	place *lan.Place // the node's network namespace; nil if the node runs on loopback
 
 	process *os.Process
 	ended   chan struct{}

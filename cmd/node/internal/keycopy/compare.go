@@ -50,8 +50,8 @@ func (d *digest) add(_ context.Context, elements []element) error {
 			continue
 		}
 		if e.verb == "XGROUP CREATECONSUMER" && text(e.args[1]) == "" {
-			// Skip the nameless consumer, which at the target holds the pending entries that XNACK has released at the
-			// source.
+			// Skip the consumer with the empty name. Only the target has it, as the owner of the pending entries that
+			// XNACK has released at the source.
 			continue
 		}
 		h := xxhash.New()

@@ -7,8 +7,8 @@ import (
 	"holdfast/fsm/session/scan"
 )
 
-// differByFencingTokens returns the items whose value at the target differs from the source only by a session mark, the
-// small number that the target's MARK policy adds to a session value. differs reports whether the string values of
+// differByFencingTokens returns the items whose value at the target differs from the source only by a fencing token,
+// the number that the target's MARK policy adds to a session value. differs reports whether the string values of
 // items[i] differ at all.
 func (c *Copier) differByFencingTokens(ctx context.Context, db DB, items []*item, differs func(i int) bool) (map[*item]bool, error) {
 	var suspects []*item
@@ -33,7 +33,7 @@ func (c *Copier) differByFencingTokens(ctx context.Context, db DB, items []*item
 	}
 	suspects = where(suspects, func(it *item) bool { return paths[it].String() != "" })
 
-	// A value longer than scan.MaxValueBytes never gets a session mark, so reading only its beginning is enough.
+	// A value longer than scan.MaxValueBytes never gets a fencing token, so reading only its beginning is enough.
 	read := func(s *side, db int, prefix string) (values map[*item]string, err error) {
 		values = map[*item]string{}
 		get := func(it *item) *call { return newCall("", command{"GETRANGE", prefix + it.key, 0, scan.MaxValueBytes}) }

@@ -102,8 +102,8 @@ func (c *Copier) sameCluster(ctx context.Context) (bool, error) {
 	return ids[0] != "" && ids[0] == ids[1], nil
 }
 
-// ignoreExisting sets the outcome ignored on every item that exists at the source, so that only the items absent from
-// the source remain without an outcome.
+// ignoreExisting marks every item whose key exists at the source as ignored, so that only the items absent from the
+// source remain without an outcome.
 func (c *Copier) ignoreExisting(ctx context.Context, db DB, items []*item) error {
 	return c.source.ask(ctx, db.From, items, func(it *item) *call { return newCall(it.key, command{"EXISTS", it.key}) },
 		func(it *item, replies []any) {
@@ -113,8 +113,8 @@ func (c *Copier) ignoreExisting(ctx context.Context, db DB, items []*item) error
 		})
 }
 
-// onTarget runs the command name (EXISTS or DEL) on each item's key at the target. An item gets the outcome one if the
-// command counted the key, and the outcome zero if not.
+// onTarget runs EXISTS or DEL, as given by name, on each item's key at the target. It sets the item's outcome to the
+// argument one if the reply is 1, and to the argument zero if the reply is 0.
 func (c *Copier) onTarget(ctx context.Context, db DB, items []*item, name string, one, zero Outcome) error {
 	return c.target.ask(ctx, db.To, items,
 		func(it *item) *call {
@@ -201,7 +201,8 @@ func (c *Copier) Survey(ctx context.Context, db DB) error {
 	})
 }
 
-// MayHaveForeignTypes reports whether the source has modules, or is new enough for types that the target lacks.
+// MayHaveForeignTypes reports whether the source may have values of types that a Holdfast target lacks, because the
+// source has modules or is of version 8 or later. It returns false for any other target.
 func (c *Copier) MayHaveForeignTypes() bool {
 	return c.target.holdfast && (c.source.modules || c.source.major >= 8)
 }
@@ -211,8 +212,8 @@ func (c *Copier) MayHaveForeignTypes() bool {
 var plainHashes = []byte{4, 9, 13, 16}
 
 // copyGroup copies a group of small values. It transfers collections by DUMP and RESTORE, and falls back to
-// type-specific commands if either server refuses those. Streams that cannot be dumped, and values that turn out larger
-// than estimated, are left without an outcome, for the caller to copy in pieces.
+// type-specific commands if either server refuses those. Streams that cannot be dumped, and values that turn out to be
+// large when they are read, are left without an outcome, for the caller to copy in pieces.
 func (c *Copier) copyGroup(ctx context.Context, from reader, db DB, items []*item) error {
 	refused := func(it *item, err error) {
 		if it.foreign() {

@@ -17,7 +17,8 @@ func (e stopError) Unwrap() error { return e.error }
 // by retry.Final, it does not claim to be permanent: the caller may succeed by starting over.
 func Stop(err error) error { return stopError{err} }
 
-// errChanged makes the Copier retry the unfinished keys of a batch, the first few times without delay.
+// errChanged means that an attempt must be repeated, usually because a key changed while it was being copied. The
+// Copier retries the unfinished keys of the batch, the first few times without delay.
 var errChanged = errors.New("a key was replaced, or its temporary copy evicted, while it was copied")
 
 // errAborted is stored in call.refusal if EXEC did not run a transaction because a watched key had changed.

@@ -32,12 +32,12 @@ type Options struct {
 	DistrustEmpty bool
 
 	// Records says that the values passed to Store come from an earlier state of a cluster, so sessions are restored
-	// with their session index records (Value.Record) instead of counting as new logins. With NeedsRecords, Store fails
-	// if the user may not run SESSION RESTORE.
+	// with their entries in the session index (Value.Record) instead of counting as new logins. NeedsRecords makes
+	// Store fail if the user may not run SESSION RESTORE, instead of writing the sessions without those entries.
 	Records, NeedsRecords bool
 
 	// Tracked says that the caller tracks concurrent writes and copies the affected keys again. A value and its
-	// deadline are then read without a transaction, which at a Holdfast cluster would cost a quorum round trip.
+	// deadline then need not be read in one transaction, which saves a quorum round trip at a Holdfast cluster.
 	Tracked bool
 
 	// Guard, if set, runs before each pipeline of writes to the target, and the pipeline then runs as one transaction.
@@ -69,7 +69,7 @@ type Event struct {
 	Key     string // key name at the source, or the name of the function library
 	Outcome Outcome
 	Detail  string    // explanation, for the outcomes Failed and Differs
-	Until   time.Time // end of the fence or block behind Fenced or Blocked, if the target reports it
+	Until   time.Time // for Fenced or Blocked: when the logout fence or the user's block expires; zero if the target does not say
 }
 
 // Outcome is the result of copying, removing or comparing one key.
@@ -171,7 +171,7 @@ func undecided(items []*item) []*item { return where(items, func(*item) bool { r
 // step processes one batch. It must set the outcome of every item, or return an error.
 type step func(ctx context.Context, db DB, items []*item) error
 
-// each splits keys into batches, runs the step on each batch with retries, and reports the outcomes.
+// each splits keys into batches, calls run on each batch with retries, and reports the outcomes.
 func (c *Copier) each(ctx context.Context, db DB, keys []string, run step) error {
 	var all []*item
 	for _, key := range keys {

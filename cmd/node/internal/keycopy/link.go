@@ -29,10 +29,12 @@ func newWrite(key string, commands ...command) *call {
 
 // link is a connection to one node of the source or target.
 type link struct {
-	conn       redis.Conn
-	db         int
-	process    string // the server's run_id, or else a random id; SCAN cursors are valid only while it is the same
-	plainReads bool   // send reads without MULTI, because Redis 7.0 refuses transactions at maxmemory
+	conn redis.Conn
+	db   int
+	// process is the server's run_id, or a random id if that is unknown. A SCAN cursor is valid only while process
+	// stays the same.
+	process    string
+	plainReads bool // send reads without MULTI, because Redis 7.0 refuses transactions at maxmemory
 }
 
 func (l *link) isTransaction(c *call) bool {

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	pieceBytes    = 512 << 10 // approximate size of one piece of a large value; half the lowest proto-max-bulk-len
+	pieceBytes    = 512 << 10 // approximate size of one piece of a large value; half of the lowest allowed proto-max-bulk-len
 	pieceElements = 1000
 	groupBytes    = 2 << 20 // approximate limit on the small values that are held in memory at once
 )
@@ -35,7 +35,7 @@ type element struct {
 	verb     string
 	args     []any     // arguments after the key, each a string or []byte
 	at       time.Time // the field's deadline (HPEXPIRE), or the time of the last delivery (XCLAIM)
-	counters []any     // extra stream arguments that are sent only to Redis 7 and later
+	counters []any     // counters of a stream or group, such as ENTRIESREAD n; sent only to Redis 7 and later
 }
 
 // size returns the total length of the element's arguments in bytes.
@@ -84,15 +84,15 @@ func (r reader) deadlineOf(key string) command {
 	return command{r.clockOf(key).either("PEXPIRETIME", "PTTL"), key}
 }
 
-// withDeadline returns a call that runs the command read and then reads the key's deadline.
+// withDeadline returns a call that runs the given read command and then reads the key's deadline.
 func (r reader) withDeadline(key string, read command) *call {
 	c := newCall(key, read, r.deadlineOf(key))
 	c.noTransaction = r.tracked
 	return c
 }
 
-// setDeadline stores an item's deadline from the reply to the command of deadlineOf, which was sent at the time asked.
-// If the reply shows that the key does not exist, it marks the item as absent.
+// setDeadline stores an item's deadline, given the reply to PEXPIRETIME or PTTL and the time at which that command was
+// sent. If the reply shows that the key does not exist, it marks the item as absent.
 func (r reader) setDeadline(it *item, reply any, asked time.Time) {
 	it.deadline, it.slack = r.clockOf(it.key).read(number(reply)), time.Since(asked)
 	if number(reply) == -2 {
@@ -310,8 +310,8 @@ func (r reader) pieces(ctx context.Context, it *item, to sink) (err error) {
 	return err
 }
 
-// finish reads the item's deadline after its last piece, and checks that its type is unchanged. steady reports that the
-// read ran in a successful transaction, so that no watched key has changed.
+// finish reads the item's deadline after its last piece, and checks that its type is unchanged. steady reports that
+// this final read ran in a successful transaction, which proves that no key watched on the connection has changed.
 func (r reader) finish(ctx context.Context, it *item) (steady bool, err error) {
 	if err := r.syncClocks(ctx); err != nil {
 		return false, err
@@ -357,7 +357,9 @@ func (r reader) listPieces(ctx context.Context, it *item, count int64, add func(
 		short := int64(len(list(reply))) < count
 		if short || start > it.length { // start exceeds the surveyed length only if the list has grown
 			steady, err := r.finish(ctx, it)
-			if errors.As(err, new(keyError)) { // a cluster that holds a migration's copy refuses watched transactions
+			if errors.As(err, new(keyError)) {
+				// The transaction was refused, as by a cluster that holds only a migration's copy. The caller then
+				// reads the list at once.
 				return false, nil
 			}
 			return steady && short, err

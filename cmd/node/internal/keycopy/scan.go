@@ -81,13 +81,13 @@ func (s *side) countKeys(ctx context.Context, address string, sizes map[int]int6
 	return nil
 }
 
-// scanSource runs a step on batches of the source's keys that match Options.Match.
+// scanSource calls run on batches of the source's keys that match Options.Match.
 func (c *Copier) scanSource(ctx context.Context, db DB, run step) error {
 	return c.scan(ctx, c.source, db.From, c.options.Match, func(keys []string) error { return c.each(ctx, db, keys, run) })
 }
 
-// scanTarget runs a step on batches of the target's keys that consist of Options.Prefix and a name that matches
-// Options.Match. The step receives the names without the prefix, and no temporary keys.
+// scanTarget calls run on batches of the target's keys that consist of Options.Prefix and a name that matches
+// Options.Match. run receives the names without the prefix, and no temporary keys.
 func (c *Copier) scanTarget(ctx context.Context, db DB, run step) error {
 	return c.scan(ctx, c.target, db.To, globEscapes.Replace(c.options.Prefix)+c.options.Match, func(found []string) error {
 		var keys []string

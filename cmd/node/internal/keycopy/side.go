@@ -28,7 +28,7 @@ const anyDB = -1 // database argument for commands that need no SELECT
 type side struct {
 	name       string
 	server     Server
-	links      map[string]*link            // open connections, keyed by address; "" is the first URL that answers
+	links      map[string]*link            // open connections, keyed by address; the key "" stands for the first URL that answers
 	discovered bool                        // discover has succeeded since the connections were last closed
 	owners     []string                    // address of each hash slot's primary; nil unless this is a Redis Cluster
 	primaries  []string                    // addresses of the nodes that together have all keys
@@ -147,8 +147,8 @@ func (s *side) run(ctx context.Context, db int, calls ...*call) error {
 	return nil
 }
 
-// ask runs the call that build returns for each item, and passes the replies to use. If the server refuses a call, its
-// item gets the outcome Failed instead.
+// ask runs the call that build returns for each item, and passes the replies to the callback use. If the server refuses
+// a call, its item gets the outcome Failed instead.
 func (s *side) ask(ctx context.Context, db int, items []*item, build func(*item) *call, use func(*item, []any)) error {
 	return s.try(ctx, db, items, build, func(it *item, c *call) {
 		if c.refusal != nil {
@@ -159,13 +159,13 @@ func (s *side) ask(ctx context.Context, db int, items []*item, build func(*item)
 	})
 }
 
-// try runs the call that build returns for each item, and passes the completed call to use. Unlike ask, it leaves
-// refusals for use to handle.
+// try runs the call that build returns for each item, and passes the completed call to the callback use. Unlike
+// side.ask, it leaves error replies for the callback to handle.
 func (s *side) try(ctx context.Context, db int, items []*item, build func(*item) *call, use func(*item, *call)) error {
 	if len(items) == 0 {
 		return nil
 	}
-	if err := s.syncClocks(ctx); err != nil { // measured up front, so that build and use see the same clock offsets
+	if err := s.syncClocks(ctx); err != nil { // measure first, so that both callbacks see the same clock offsets
 		return err
 	}
 	calls := make([]*call, len(items))

@@ -63,6 +63,7 @@ func (c *Copier) StoreLibrary(ctx context.Context, name string, code []byte) err
 	return nil
 }
 
-// MissesFences reports whether Store may have reported keys as Copied that a logout fence at the target dropped. This
-// happens if the user may not run the commands for temporary keys, by which such drops are detected.
+// MissesFences reports whether Store may have reported keys as Copied although a logout fence at the target dropped
+// them. Store detects such drops by writing through a temporary key, which is impossible if the ACL denies one of the
+// commands for that.
 func (c *Copier) MissesFences() bool { return c.writer.unstaged }

@@ -26,8 +26,9 @@ func (id streamID) compare(other streamID) int {
 	return cmp.Or(cmp.Compare(id[0], other[0]), cmp.Compare(id[1], other[1]))
 }
 
-// pages iterates over the entries of a stream, or over the pending entries of a consumer group. read fetches up to
-// count entries from the id start on, each of which must begin with its id, and visit receives each page.
+// pages iterates over the entries of a stream, or over the pending entries of a consumer group, and passes each page to
+// visit. read must fetch up to count entries, beginning at the given id, and return each as an array that begins with
+// its id.
 func pages(count int64, read func(start string) (any, error), visit func([]any) error) error {
 	for next := (streamID{}); ; {
 		reply, err := read(next.String())

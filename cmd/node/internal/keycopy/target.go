@@ -13,8 +13,8 @@ func (c *Copier) TryDatabase(ctx context.Context, db int) error {
 	return c.retryCall(ctx, func() error { return c.target.at(ctx, "", db) })
 }
 
-// CheckDatabase is like TryDatabase, for an import that has not written anything yet. Its error says so, and suggests
-// --db.
+// CheckDatabase is like TryDatabase, for an import that has not written anything yet. Its error adds that nothing was
+// written, and suggests the flag --db.
 func (c *Copier) CheckDatabase(ctx context.Context, db int) error {
 	err := c.TryDatabase(ctx, db)
 	if errors.As(err, new(databaseError)) {

@@ -27,10 +27,13 @@ type writer struct {
 	prefix  string
 	replace bool
 
-	longest     int             // longest argument that the target accepts, in bytes; 0 until first needed
-	tagAsSuffix bool            // the ACL denies keys that begin with temporaryTag, so it follows the real key's name
-	unstaged    bool            // the ACL denies a staging command, so Store writes directly and cannot detect fences
-	leftovers   map[string]bool // temporary keys that may still exist at the target, for sweep to delete
+	longest int // longest argument that the target accepts, in bytes; 0 until first needed
+	// The ACL denies keys that begin with temporaryTag, so temporary names begin with the real key's name instead.
+	tagAsSuffix bool
+	// The ACL denies a command needed for temporary keys, so Store writes directly and cannot detect writes that a
+	// fence drops.
+	unstaged  bool
+	leftovers map[string]bool // temporary keys that may still exist at the target, for sweep to delete
 }
 
 // store writes items whose values have been read completely, and sets their outcomes. If the target refuses a value,
@@ -90,9 +93,9 @@ func (w *writer) store(ctx context.Context, db int, items []*item, refused func(
 	return err
 }
 
-// put returns the call that writes a DUMP payload or a short string directly to its key. When a SET NX is retried, the
-// first attempt may have run, so put adds GET, which lets hasWritten distinguish that earlier write from another
-// client's.
+// put returns the call that writes a DUMP payload or a short string directly to its key. When it retries a SET NX, the
+// first attempt may already have run. put then adds the option GET, so that hasWritten can tell that attempt's value
+// from another client's.
 func (w *writer) put(it *item) *call {
 	key := w.prefix + it.key
 	clock := w.clockFor(it, key)
@@ -123,8 +126,8 @@ func (w *writer) put(it *item) *call {
 	return newWrite(key, set)
 }
 
-// hasWritten reports whether the key holds the value of a completed call from writer.put, as opposed to a value that
-// was there before. The call must not have been refused.
+// hasWritten reports whether a completed call from writer.put has stored its value, as opposed to finding that the key
+// already had another value. The call must not have been refused.
 func hasWritten(put *call) bool {
 	words, reply := put.commands[0], put.replies[0]
 	if last, _ := words[len(words)-1].(string); last == "GET" {
@@ -169,7 +172,7 @@ func (w *writer) temporaryFor(key string) string {
 }
 
 // retryWithSuffix reports whether refusal shows that the ACL denies the name of an item's temporary key. If so, it sets
-// tagAsSuffix, so that a retry uses a name that begins with the real key.
+// writer.tagAsSuffix, so that a retry uses a name that begins with the real key.
 func (w *writer) retryWithSuffix(it *item, refusal error) bool {
 	keyDenied := refusedWith(refusal, "NOPERM") && strings.Contains(refusal.Error(), "key")
 	otherName := strings.HasPrefix(it.temporary, temporaryTag) && !strings.HasPrefix(w.prefix+it.key, temporaryTag)
@@ -180,8 +183,8 @@ func (w *writer) retryWithSuffix(it *item, refusal error) bool {
 	return true
 }
 
-// retryUnstaged reports whether refusal shows that the ACL denies a staging command for a value that was passed to
-// Copier.Store. If so, it sets unstaged, so that a retry writes the value without a temporary key.
+// retryUnstaged reports whether refusal shows that the ACL denies a command needed to write a value of Copier.Store
+// through a temporary key. If so, it sets writer.unstaged, so that a retry writes the value directly.
 func (w *writer) retryUnstaged(it *item, refusal error) bool {
 	denied := it.exact && deniesCommand(refusal)
 	w.unstaged = w.unstaged || denied
@@ -229,8 +232,8 @@ func (w *writer) commit(ctx context.Context, db int, items []*item) error {
 	}
 	vanished := false
 	err := w.try(ctx, db, items, func(it *item) *call {
-		// Clear the temporary TTL first. A TOUCH policy would otherwise treat the real deadline as an extension, and
-		// add its slack to it.
+		// Clear the temporary TTL first. A TOUCH policy would otherwise treat the real deadline as an extension of that
+		// TTL, and store a later deadline (the policy's slack).
 		commands := []command{{"PERSIST", it.temporary}}
 		if clock := w.clockFor(it, it.temporary); !it.deadline.IsZero() {
 			commands = append(commands, command{clock.either("PEXPIREAT", "PEXPIRE"), it.temporary, clock.write(it.deadline)})

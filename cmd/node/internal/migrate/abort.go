@@ -58,8 +58,8 @@ func describeContents(keys, libraries int64) string {
 	return plural.Of(keys, "key") + " and " + plural.Of(libraries, "function library")
 }
 
-// probeGate runs an empty guarded transaction at the source. It lets Abort fail before deleting the copy if it could
-// not remove the gate key afterwards.
+// probeGate tests that this run can write to the source's gate, by running an empty transaction that watches the gate.
+// Abort calls it first, so that it does not delete the copy and then fail to remove the gate.
 func (m *Migrator) probeGate(ctx context.Context) error {
 	if !m.hasGate() {
 		return nil

@@ -92,8 +92,8 @@ func (m *Migrator) checkLimits(ctx context.Context) error {
 	return err
 }
 
-// prepareBack does the part of a rollback that runs while the cluster still serves clients: it takes ownership, waits
-// for the agents, copies all keys to the source, verifies them, and catches up with new writes.
+// prepareBack does the part of a rollback that runs while the cluster still serves clients: it takes ownership of the
+// migration, waits for the agents, copies all keys to the source, verifies them, and catches up with new writes.
 func (m *Migrator) prepareBack(ctx context.Context) error {
 	if err := m.claim(ctx, status.Returning); err != nil {
 		return err
@@ -102,7 +102,7 @@ func (m *Migrator) prepareBack(ctx context.Context) error {
 	if err := m.setGate(ctx, m.ownGate(gateClosed), []string{"UNLINK", changedSetKey, takenSetKey}, m.setNotes()); err != nil {
 		return err
 	}
-	if err := m.checkAll(ctx, m.awaitAgents); err != nil { // must precede the first write to the source's keys
+	if err := m.checkAll(ctx, m.awaitAgents); err != nil { // the agents must be ready before any key at the source is overwritten
 		return err
 	}
 	if err := m.openBackCopier(ctx); err != nil {
@@ -211,9 +211,9 @@ func (m *Migrator) checkArrived(ctx context.Context) error {
 	return overridable{refuse("%s. Look for its clients, and for eviction. Another attempt needs --discard", reason)}
 }
 
-// holdBack performs the hold of a rollback: it makes the cluster refuse client commands, copies the last changes, and
-// records the outcome. The source becomes authoritative if that copy succeeds within Options.Hold; otherwise the
-// cluster resumes serving.
+// holdBack performs the hold of a rollback, a short pause for clients: it makes the cluster refuse client commands,
+// copies the last changes, and records the outcome. The source becomes authoritative if that copy succeeds within
+// Options.Hold; otherwise the cluster resumes serving.
 func (m *Migrator) holdBack(ctx context.Context) error {
 	next := inPhase(m.record, status.HoldingBack)
 	next.Hold = m.Hold
@@ -264,7 +264,7 @@ func (m *Migrator) copyRestBack(ctx context.Context) error {
 func (m *Migrator) giveUpBack(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), replyTimeout)
 	defer cancel()
-	m.runAtCluster(ctx, func() error { return m.cancelRollback(ctx) }) // does nothing if another command has taken over
+	m.runAtCluster(ctx, func() error { return m.cancelRollback(ctx) }) // does nothing if another run of holdfast migrate has taken over
 	m.run(ctx, func() error {
 		if m.record.Phase != status.Switched || !m.hasGate() {
 			return nil

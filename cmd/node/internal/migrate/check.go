@@ -34,8 +34,8 @@ func (m *Migrator) Check(ctx context.Context) error {
 	})
 }
 
-// inspectOnce runs inspect before a subcommand begins to copy. It does nothing when the subcommand retries after it has
-// already taken ownership of the migration.
+// inspectOnce runs the preflight checks (see Migrator.inspect) before a subcommand begins to copy. It does nothing when
+// the subcommand retries after it has already taken ownership of the migration.
 func (m *Migrator) inspectOnce(ctx context.Context) error {
 	if m.owned {
 		return nil
@@ -57,7 +57,7 @@ func (m *Migrator) inspect(ctx context.Context, verbose bool) error {
 	for _, subject := range []struct {
 		name string
 		look func(context.Context) (finding, error)
-		back bool // the check also runs before a rollback; checkBack has the counterparts of the other checks
+		back bool // back says that the check also runs before a rollback. Migrator.checkBack has the remaining checks for a rollback.
 	}{
 		{"connection", m.inspectConnection, true},
 		{"role", m.inspectRole, true},
@@ -114,7 +114,8 @@ func (m *Migrator) inspectConnection(ctx context.Context) (finding, error) {
 
 func (m *Migrator) inspectRole(ctx context.Context) (f finding, err error) {
 	f.fine = "a master"
-	followed := m.record.UnderWay() || m.back && m.hasGate() // following a replica to its master is safe only within a known migration
+	// If the URL names a replica, using its master instead is safe only for a migration that has already begun.
+	followed := m.record.UnderWay() || m.back && m.hasGate()
 	switch {
 	case m.Source.sentinels == nil && m.server.address != m.Source.URL.Address && !followed:
 		return f, refuse("%s is a replica of %s: %s", m.Source.URL.Address, m.server.address, nameMaster)
@@ -217,7 +218,8 @@ func (m *Migrator) probe(ctx context.Context) error {
 	defer c.Close()
 	err = c.watchGate(ctx)
 	if err == nil {
-		err = c.probe(ctx, c.gate.isOpen() && m.record.Truth() != status.Cluster) // no write after a switch, as signsOfUse would count it
+		// Do not test a write after a switch, because Migrator.signsOfUse would count it as a client's.
+		err = c.probe(ctx, c.gate.isOpen() && m.record.Truth() != status.Cluster)
 	}
 	if err == nil {
 		err = c.checkWritable(ctx)
@@ -377,7 +379,9 @@ func (m *Migrator) inspectAgents(ctx context.Context) (f finding, err error) {
 	case err != nil:
 		return f, err
 	}
-	if m.record.UnderWay() { // unsuitable agents get errors until they are replaced, but must not block a copy in progress
+	if m.record.UnderWay() {
+		// Agents without --migrate-from get errors until they are replaced, but must not block a copy that is in
+		// progress.
 		return f, nil
 	}
 	return f, m.checkAgents(ctx)

@@ -21,7 +21,7 @@ const (
 type footprint struct {
 	side        status.Side
 	limit, free float64 // maxmemory in bytes (0 if unlimited), and the bytes still free below it
-	keys, bytes float64 // number of keys in the migrated databases, and their memory as prorated by key count
+	keys, bytes float64 // number of keys in the migrated databases, and their share of the dataset's bytes, estimated by key count
 	shared      bool    // databases outside the migration have keys too
 }
 
@@ -49,8 +49,8 @@ func freeMemory(info string) float64 {
 	return float64(limit-infoNumber(info, "used_memory")+infoNumber(info, "mem_not_counted_for_evict")) / rounding
 }
 
-// roomFor returns how many bytes are available on this side for a copy of the authoritative side, counting the memory
-// of the keys that the copy replaces.
+// roomFor returns how many bytes this server has available for a copy of the authoritative side. That includes the
+// memory of the keys that the copy would replace.
 func (f footprint) roomFor(authoritative footprint) float64 {
 	if f.shared { // be conservative: the keys in the other databases may be the large ones
 		return f.free + min(f.bytes, authoritative.bytes*f.keys/max(authoritative.keys, 1))
@@ -101,9 +101,9 @@ func (m *Migrator) memoryRefusal(format string, args ...any) error {
 	return refuse(format, args...)
 }
 
-// checkRoomForChangedSet checks that the set of changed keys would fit into the source's memory if every key were
-// written. If not, it returns a note, or refuses to start if other applications share the source. It never refuses a
-// migration in progress, because only copying shrinks the set.
+// checkRoomForChangedSet checks that the set of changed keys, which agents keep at the source, would fit into the
+// source's memory if every key were written. If not, it returns a note, or refuses to start if other applications share
+// the source. It never refuses a migration in progress, because only copying shrinks the set.
 func (m *Migrator) checkRoomForChangedSet(source footprint) (notes []string, err error) {
 	if source.limit == 0 || source.free >= source.keys*memberBytes {
 		return nil, nil
@@ -117,9 +117,9 @@ func (m *Migrator) checkRoomForChangedSet(source footprint) (notes []string, err
 	return []string{fmt.Sprintf("The source %s. Raise maxmemory, or run start with --follow, which keeps the set small.", lack)}, nil
 }
 
-// watchMemory returns a check that a rollback runs before each pipeline of writes to the source. The check stops the
-// copy before the source reaches maxmemory, which is needed because inspectMemory only estimates, and both sides keep
-// growing.
+// watchMemory returns a check that a rollback runs before each pipeline of writes to the source, and that stops the
+// copy before the source reaches maxmemory. The preflight check (inspectMemory) is not enough, because it only
+// estimates, and both sides keep growing. With Options.Overfill, the returned check always passes.
 func (m *Migrator) watchMemory() func(redis.Conn) error {
 	if m.Overfill || infoNumber(m.server.info, "maxmemory") == 0 {
 		return func(redis.Conn) error { return nil }

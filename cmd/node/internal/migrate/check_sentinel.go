@@ -34,15 +34,16 @@ func (m *Migrator) discoverMasterName(ctx context.Context) string {
 	if len(message) != 3 {
 		return ""
 	}
-	hello := strings.Split(respconn.Text(message[2]), ",") // the Sentinel's ip, port, run id, epoch; the master's name, ip, port, epoch
+	// The fields are the Sentinel's ip, port, run id and epoch, and then the master's name, ip, port and epoch.
+	hello := strings.Split(respconn.Text(message[2]), ",")
 	if len(hello) != 8 || !masterName.MatchString(hello[4]) {
 		return ""
 	}
 	return hello[4]
 }
 
-// adviseOnName returns a note for the operator, unless the cluster already answers Sentinel clients that ask for the
-// master called name.
+// adviseOnName returns a note that tells the operator how to make the cluster answer Sentinel clients that ask for the
+// given master name. It returns no note if the cluster already answers them.
 func (m *Migrator) adviseOnName(ctx context.Context, name string) (notes []string, err error) {
 	known, err := settingOf(m.atCluster(ctx, "CONFIG", "GET", resp.SentinelNames))
 	if err != nil && !keycopy.IsDenied(err) && !errors.Is(err, errNoSetting) {

@@ -88,7 +88,8 @@ func (c *conn) identify(ctx context.Context, u flagvalue.URL) error {
 	case err == nil:
 		c.info = respconn.Text(info)
 	case errcode.InReply(info, "NOAUTH"), errcode.InReply(info, "DENIED"), !keycopy.IsDenied(err):
-		// Any other denial affects only INFO, without which the connection still works.
+		// The login is missing, or the server is unavailable. An error that only denies INFO is ignored instead,
+		// because the connection works without INFO.
 		return err
 	}
 	return nil
@@ -248,8 +249,8 @@ func (c *conn) transact(ctx context.Context, commands [][][]byte) (fsm.Reply, er
 	return outcome, c.readWatchGate()
 }
 
-// write runs one of the migration's own commands, unless the gate has changed since it was read. If the source is at
-// maxmemory, it runs the command through fullScript.
+// write runs one of the migration's own commands, such as setting the gate. It does nothing if the gate has changed
+// since this connection read it. If the source is at maxmemory, it runs the command through fullScript.
 func (c *conn) write(ctx context.Context, args [][]byte) error {
 	expected := c.gate
 	reply, err := c.transact(ctx, [][][]byte{args})

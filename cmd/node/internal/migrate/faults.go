@@ -30,8 +30,8 @@ const (
 		"For its cluster clients, start the nodes with --cluster-mode emulated"
 )
 
-// faults maps error replies of the source to advice for the operator. The first row applies whose code equals the
-// reply's error code and whose part occurs in the reply's text.
+// faults maps error replies of the source to advice for the operator. A row matches if the reply has the row's error
+// code and contains the row's part. The first match applies.
 var faults = []struct{ code, part, text string }{
 	{"MISCONF", "", "it cannot write to its disk, and so answers writes with MISCONF: fix what its log names. " +
 		"If only snapshots fail and you can do without them, set stop-writes-on-bgsave-error to no there"},
@@ -107,7 +107,8 @@ func describeUnknown(command string) string {
 		return "it is not a Sentinel: name the Sentinels, or write redis:// for a single server"
 	}
 	text := fmt.Sprintf("it does not know %s: remove any rename-command for that, and name the server itself rather than a proxy", command)
-	if slices.Contains([]string{"GET", "WATCH", "SELECT"}, command) { // these are the first commands that a connection sends
+	if slices.Contains([]string{"GET", "WATCH", "SELECT"}, command) {
+		// a Sentinel lacks these commands, which are the first that a connection sends
 		text += ". If it is a Sentinel, write " + sentinelsForm + anyMaster
 	}
 	return text

@@ -32,8 +32,8 @@ return replies`
 // accepts.
 const maxScriptWords = 7000
 
-// asScript returns the EVAL of fullScript that runs commands only if the gate equals g. first is the number of leading
-// commands that must succeed for the rest to run.
+// asScript returns the EVAL of fullScript that runs commands only if the gate equals g. The argument first is the
+// number of leading commands that must succeed for the rest to run.
 func asScript(g gate, first int, commands [][][]byte) [][]byte {
 	eval := respconn.Args("EVAL", fullScript, "2", gateKey, probeKey, g.String(), strconv.Itoa(first))
 	for _, args := range commands {
@@ -69,8 +69,8 @@ func isPlainRead(r fsm.Request) bool {
 	return err == nil && !r.Multi && cmd.Group != "pubsub" && !cmd.Writes(r.Calls[0].Args) && !cmd.MayWait(r.Calls[0].Args)
 }
 
-// evaluate replaces conn.transact at a source that has reached maxmemory, by running commands through fullScript. first
-// is the number of leading commands that must succeed.
+// evaluate replaces conn.transact at a source that has reached maxmemory, by running commands through fullScript. The
+// argument first is the number of leading commands that must succeed for the rest to run.
 func (c *conn) evaluate(ctx context.Context, first int, commands [][][]byte) (fsm.Reply, error) {
 	replies, err := c.pipeline(ctx, [][][]byte{asScript(c.gate, first, commands)})
 	if len(replies) == 0 {

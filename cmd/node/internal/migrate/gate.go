@@ -20,12 +20,12 @@ const (
 	probeKey      = "holdfast:move:probe" // never exists; deleting it tests that the source accepts writes
 )
 
-// Special members of the set of changed keys. Unlike the members that memberOf returns, they do not name a key.
+// Special members of the set of changed keys (changedSetKey). Unlike its ordinary members, they do not name a key.
 const (
-	intactMember      = "intact"  // sentinel whose presence proves that the set has not been evicted or flushed
+	intactMember      = "intact"  // added when the set is created; its presence proves that the set has not been evicted or flushed
 	scriptsMember     = "scripts" // a script has run, and may have written keys that it did not declare
 	hashMemberPrefix  = "script " // prefix of a member that has the hash of a script called with EVALSHA
-	readyMemberPrefix = "ready "  // prefix of "OWNER PROCESS", by which an agent confirms that it is ready for a rollback
+	readyMemberPrefix = "ready "  // an agent adds "ready OWNER PROCESS" to confirm that it is ready for that owner's rollback
 )
 
 // IsOwnKey reports whether key is one of the keys that a migration keeps at the source. Those keys are never copied.
@@ -42,15 +42,12 @@ type notes struct {
 	OneDatabase bool   // the migration covers only the database that holds these notes
 	Process     string // run_id of the server process that the copy was last known to match
 
-	// RefusedSwitch and RefusedBack hold the reason why a switch or a rollback was refused, or "": see
-	// Migrator.recordRefusal.
-	RefusedSwitch string // why a switch was refused; cleared by the next holdfast migrate start
-	RefusedBack   string // why a rollback was refused; cleared when the next rollback begins to copy
+	RefusedSwitch string // why a switch was refused (see Migrator.recordRefusal), or ""; cleared by the next holdfast migrate start
+	RefusedBack   string // why a rollback was refused, or ""; cleared when the next rollback begins to copy
 
-	// Databases, At and Writes are set at the switch. They are the baseline for detecting later use of the source.
-	Databases []int            // numbers of the source's databases that were moved to the cluster
-	At        int64            // source's Unix time in seconds since which nobody should use those databases; 0 during a rollback
-	Writes    map[string]int64 // call count of each write command at the time At; nil if the source is shared or hides them
+	Databases []int            // numbers of the source's databases that were moved to the cluster; set at the switch
+	At        int64            // source's Unix time in seconds at the switch, after which nobody should use the source; 0 during a rollback
+	Writes    map[string]int64 // call count of each write command at the switch; nil if the source is shared or hides its statistics
 }
 
 // parseNotes decodes notes from JSON. It returns the zero value if there are none, as in a migration that release 0.1.0
@@ -93,7 +90,7 @@ func parseMember(member string) (db int, key string, ok bool) {
 type gate struct {
 	state string
 	id    string        // id of the migration, which ties the source to one cluster: see status.Migration.ID
-	owner string        // owner of the migration that set this gate; owners are never reused, so no gate value recurs
+	owner string        // owner name of the attempt that set this gate; such names are never reused, so no gate value recurs
 	limit time.Duration // time limit of the hold, after which agents end it themselves; set only with gateHeld
 }
 
@@ -147,8 +144,8 @@ var (
 const afterRestore = "If this cluster was restored from a backup made after that switch, it is authoritative: remove --migrate-from " +
 	"from the agents. Otherwise name the cluster that took over, or see docs/guide/migrate.md#when-the-cluster-has-lost-its-data"
 
-// reopened returns the open gate that replaces held after a hold has ended with the source authoritative: gateReturned
-// after a rollback, and gateMarking after an abandoned switch.
+// reopened returns the open gate that replaces a held gate once the hold has ended with the source authoritative. Its
+// state is gateReturned after a rollback, and gateMarking after an abandoned switch.
 func reopened(held gate, record status.Migration) gate {
 	next := gate{state: gateMarking, id: held.id, owner: held.owner + "+"}
 	if record.Phase == status.Returned {
@@ -158,8 +155,8 @@ func reopened(held gate, record status.Migration) gate {
 }
 
 // staleness returns an error if the gate shows that the source is out of date although the cluster's record does not
-// say so. Such a source must neither serve clients nor be copied. The result is valid only if the gate is still the
-// same after the record was read.
+// say so. Such a source must neither serve clients nor be copied. The gate may have changed while the record was being
+// read, so the caller must read it again before trusting the error.
 func (g gate) staleness(record status.Migration) error {
 	switch foreign := g.id != record.ID; {
 	case g.isBehind(record):

@@ -90,9 +90,9 @@ func (i Import) Check(ctx context.Context) (rollbackTo *Source, err error) {
 	return rollbackTo, nil
 }
 
-// isRelayedTo reports whether the import's source is a cluster in no migration whose agents serve their clients from
-// the import's target. It returns false if the target's gate is shut, as it is when the cluster was restored from a
-// backup after a switch.
+// isRelayedTo reports whether the import reads from a cluster whose agents relay their clients' commands to the
+// import's target, although that cluster has no migration record. It returns false if the target's gate is held or
+// closed, as it is when the cluster was restored from a backup after a switch.
 func (i Import) isRelayedTo(ctx context.Context, cluster migrationState) (bool, error) {
 	at := slices.IndexFunc(cluster.relaysTo, func(s Source) bool { return s.URL.Address == i.Target.URLs[0].Address })
 	if at < 0 {
@@ -107,8 +107,8 @@ func (s migrationState) isShut() bool {
 	return slices.ContainsFunc(s.gates, func(g gate) bool { return !g.isOpen() })
 }
 
-// hasSwitchedFrom reports whether the cluster with the state s has switched from any of the databases dbs at server,
-// whose own state is old. It recognizes that Redis by its gate, or else by its address.
+// hasSwitchedFrom reports whether a cluster, whose state is s, has completed a switch from any of the databases dbs of
+// a Redis. server is that Redis, and old is its state. The Redis is recognized by its gate, or else by its address.
 func (s migrationState) hasSwitchedFrom(server keycopy.Server, old migrationState, dbs []int) bool {
 	if s.record.Truth() != status.Cluster {
 		return false
@@ -130,9 +130,9 @@ func (i Import) migrationStateOf(ctx context.Context, server keycopy.Server, dbs
 	}
 }
 
-// readMigrationState asks a server for its migration record and for the gates that cover dbs. It treats a denied
-// command as a negative answer, because a Redis has no record, and a user who may not read the gate is not the
-// migration's user.
+// readMigrationState asks a server for its migration record, and for the gates of the migrations that cover any of the
+// databases dbs. It treats a denied command as "there is none", because a Redis has no record, and a user who may not
+// read the gate is not the migration's user.
 func readMigrationState(ctx context.Context, server keycopy.Server, dbs []int) (s migrationState, err error) {
 	c, err := server.Connect(ctx)
 	if err != nil {

@@ -50,7 +50,8 @@ import (
 //     rollback accepts only a gate that was set once the source had every key (gate.isBehind). Otherwise a restart or
 //     failover of the source could bring back an earlier gate, and with it stale data.
 //
-// TestMigrateHistories, TestMigrateStalledCommands and TestBackStalled in test/migrate guard these rules. See
+// In test/migrate, TestMigrateHistories checks that clients see a linearizable history despite crashes in every phase,
+// TestMigrateStalledCommands guards rules 3 and 4, and TestBackSourceFallsBehind guards rule 6. See
 // docs/internals/transfer.md#migration.
 type Migrator struct {
 	Source  Source
@@ -59,12 +60,13 @@ type Migrator struct {
 	Out io.Writer // receives progress messages for the operator
 
 	back     bool   // this run is a rollback
-	name     string // random id of this run; each owner name that it uses begins with it
+	name     string // random id of this run; it is the prefix of the owner name that each attempt writes to the record
 	attempts int
 	owned    bool // this run has owned the migration at some point
 	failures int  // number of consecutive failed attempts without progress
 
-	record          status.Migration // the cluster's record as last read; gate and notes likewise cache the source's keys
+	record status.Migration // the cluster's migration record as last read
+	// gate and notes are the source's keys gateKey and notesKey, as last read or written.
 	gate            gate
 	notes           notes
 	server          *conn      // the attempt's first connection to the source, kept for its address and INFO
@@ -79,13 +81,13 @@ type Options struct {
 	Hold         time.Duration // longest time for which a switch or rollback may pause client commands
 	Force        bool          // proceed despite overridable refusals, such as for clients that bypass the agents
 	Overfill     bool          // let Force also override the checks that a side has enough memory
-	Discard      bool          // allow deleting or overwriting keys that only the stale side has
+	Discard      bool          // allow deleting or overwriting keys that may be the only copy
 	DeclaredKeys bool          // assume that scripts write only to the keys that they declare
 }
 
 const (
 	maxFailures  = 10
-	retryTimeout = time.Minute // how long to retry an unavailable cluster, or the source during the first copy
+	retryTimeout = time.Minute // how long to retry an unavailable cluster, or either side during the first copy or a rollback's copy
 )
 
 var (
@@ -121,8 +123,9 @@ func (m *Migrator) run(ctx context.Context, attempt func() error) error {
 	}
 }
 
-// isRefusal reports whether an error ends the subcommand instead of being retried. A fault of the source ends it only
-// before it has taken ownership of the migration; afterwards the fault may be due to a failover, and is retried.
+// isRefusal reports whether an error ends the subcommand instead of being retried. An error of the type fault is a
+// refusal only until this run has taken ownership of the migration. After that, the fault may be due to a failover of
+// the source, and is retried.
 func (m *Migrator) isRefusal(err error) bool {
 	return retry.IsFinal(err) || !m.owned && errors.As(err, new(fault))
 }
@@ -185,7 +188,7 @@ func (m *Migrator) refresh(ctx context.Context) error {
 		return errOtherCluster
 	case stale != nil && !m.hasGate():
 		return stale
-	case stale != nil: // only confirm the gate: some subcommands repair a stale source, and checkLoss stops the rest
+	case stale != nil: // Only confirm that the gate is unchanged. Some subcommands repair a stale source, and checkLoss stops the others.
 		return m.checkGate(ctx)
 	}
 	return nil
@@ -246,8 +249,8 @@ func (m *Migrator) begin(ctx context.Context, phase status.Phase, retryTimeout t
 	return m.openCopier(ctx, retryTimeout)
 }
 
-// endHold ends the hold by recording the phase outcome, with a single compare-and-set. An agent may have abandoned the
-// hold first, so the caller must check m.record for the actual outcome.
+// endHold ends the hold with a single compare-and-set that sets the record's phase to outcome. An agent may have
+// abandoned the hold first, so the caller must check m.record for the actual phase.
 func (m *Migrator) endHold(ctx context.Context, outcome status.Phase) error {
 	switch err := m.setRecord(ctx, m.record.EndHold(outcome, time.Now().UnixMilli())); {
 	case err != nil && !errors.Is(err, errChanged):

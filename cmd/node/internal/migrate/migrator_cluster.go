@@ -162,7 +162,7 @@ func (m *Migrator) checkPolicies(ctx context.Context) error {
 type agent struct {
 	name    string
 	source  string // the agent's --migrate-from; "" if it takes no part in a migration
-	process string // random id of the agent's process; if "", this entry stands for all agents of its host that send no id
+	process string // random id of the agent's process; "" for an entry that stands for all agents of one host that send no id
 }
 
 // clients returns the agents that are connected to the cluster, and descriptions of the clients that access keys

@@ -18,18 +18,19 @@ import (
 	"holdfast/cmd/node/internal/retry"
 )
 
-// copying is the keycopy.Copier that one attempt uses under one owner name, together with the results that it has
+// copying is the keycopy.Copier of one attempt of holdfast migrate, together with the results that the Copier has
 // reported.
 type copying struct {
 	*keycopy.Copier
-	migrator    *Migrator
-	pruned      map[int]int64      // keys per source database before a rollback's full copy; nil outside that copy
-	counting    bool               // a full copy is running; only its keys are counted, as changed keys would count twice
+	migrator *Migrator
+	// during a rollback's full copy, the number of keys that each source database had before it; otherwise nil
+	pruned      map[int]int64
+	counting    bool               // a full copy is running; keys that are copied again after a change are not counted
 	copied      int64              // number of keys that full copies (copying.all) have copied
 	shown       time.Time          // when the count of copied keys was last written to the record
 	differing   []string           // keys that compare has found to differ, encoded by memberOf
 	scripts     bool               // the set of changed keys has shown that a script ran (scriptsMember)
-	seenScripts map[string]bool    // scripts already handled: hashes for checkScripts, or sources for copyScriptsBack
+	seenScripts map[string]bool    // scripts already handled, keyed by hash (checkScripts) or by text (copyScriptsBack)
 	largest     largeKey           // largest key copied in pieces during the current catch-up round or hold
 	failure     error              // error for the first key that could not be copied
 	stop        context.CancelFunc // cancels the Copier method that copying.do is running
@@ -204,8 +205,8 @@ func (c *copying) all(ctx context.Context) error {
 	return c.eachDatabase(ctx, c.Prune, c.Copy)
 }
 
-// copyMembers copies the keys that the given members of the set of changed keys name, and removes those that the
-// authoritative side does not have. It also handles the special members about scripts.
+// copyMembers takes members of the set of changed keys, and copies the keys that they name. It removes a key from the
+// copy if the authoritative side does not have it. It also handles the special members that report the use of scripts.
 func (c *copying) copyMembers(ctx context.Context, members []string) error {
 	keys := map[int][]string{}
 	hashes := map[string]bool{}
@@ -234,9 +235,9 @@ func (c *copying) compare(ctx context.Context) ([]string, error) {
 	return c.differing, err
 }
 
-// catchUp calls drain, which copies the changed keys, until one round takes less than short. It also stops, without an
-// error, after three rounds that were not clearly faster than the best round, because the application may write faster
-// than keys can be copied.
+// catchUp repeatedly calls drain, which copies the changed keys, until one round takes less than the duration short. It
+// also stops, without an error, after three rounds that were not at least 10% faster than the best round, because the
+// application may write faster than keys can be copied.
 func (m *Migrator) catchUp(ctx context.Context, short time.Duration, drain func(context.Context) error) error {
 	const maxSetbacks = 3
 	for best, setbacks := time.Duration(math.MaxInt64), 0; setbacks < maxSetbacks; {

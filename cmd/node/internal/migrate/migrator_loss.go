@@ -51,8 +51,8 @@ func describeHalved(authoritative status.Side, db int) string {
 	return fmt.Sprintf("the %s has lost more than half of the keys in database %d, as in a flush", authoritative, db)
 }
 
-// checkLoss must run before anything deletes keys from the cluster's copy or opens the gate. Unless Options.Discard is
-// set, it refuses if the source is stale, or may have lost keys that the copy still has.
+// checkLoss refuses if the source is stale, or may have lost keys that the cluster's copy still has. Options.Discard
+// disables the check. It must run before anything deletes keys from the copy or opens the gate.
 func (m *Migrator) checkLoss(ctx context.Context) error {
 	switch stale := m.gate.staleness(m.record); {
 	case m.Discard:
@@ -148,7 +148,7 @@ func (m *Migrator) checkFlush(ctx context.Context, atSource map[int]int64) error
 			continue
 		case len(atCluster) == 0:
 			loss = "the cluster has no keys"
-		case atSource[db] == 1: // a single key may be a lock, and nothing shows whether it was deleted on purpose
+		case atSource[db] == 1: // the source's only key may be a lock that was released on purpose, so its absence is no sign of a flush
 			continue
 		}
 		return refuse("%s. A rollback would delete most or all of the %s in the source's database %d, which may be the only copy. "+

@@ -94,7 +94,7 @@ func (m *Migrator) readSource(ctx context.Context) (err error) {
 func (m *Migrator) setNotes() []string { return []string{"SET", notesKey, m.notes.String()} }
 
 // sourceDatabases returns the number of keys in each non-empty database of the source that the migration covers. The
-// migration's own keys are not counted.
+// migration's own keys are not counted, so a database that has only those is listed with 0.
 func (m *Migrator) sourceDatabases(ctx context.Context) (map[int]int64, error) {
 	own, err := redis.Int64(m.atSource(ctx, "EXISTS", gateKey, changedSetKey, takenSetKey, notesKey))
 	if err != nil && !keycopy.IsDenied(err) {
@@ -142,8 +142,9 @@ func (m *Migrator) guarded(ctx context.Context, commands ...[]string) ([]any, er
 		return nil, err
 	}
 	var lines [][][]byte
-	watching.Send("MULTI")         // errors of Send are ignored, because they also make the EXEC fail
-	watching.Send("DEL", probeKey) // fullScript sends this DEL too, so recordBaseline can count one DEL in either case
+	watching.Send("MULTI") // errors of Send are ignored, because they also make the EXEC fail
+	// This DEL has no effect. fullScript sends it too, so recordBaseline can expect exactly one DEL on either path.
+	watching.Send("DEL", probeKey)
 	for _, words := range commands {
 		watching.Send(words[0], redis.Args{}.AddFlat(words[1:])...)
 		lines = append(lines, respconn.Args(words...))
@@ -183,7 +184,7 @@ func (m *Migrator) guardWrites(c redis.Conn, db int) error {
 	return nil
 }
 
-// setGate replaces the gate with next by compare-and-set against m.gate, and runs the commands with in the same
+// setGate replaces the gate with next by compare-and-set against m.gate. Any further commands run in the same
 // transaction.
 func (m *Migrator) setGate(ctx context.Context, next gate, with ...[]string) error {
 	replies, err := m.guarded(ctx, append(with, []string{"SET", gateKey, next.String()})...)
@@ -212,8 +213,8 @@ func (m *Migrator) drain(ctx context.Context) error {
 			return errChangedSetLost
 		}
 		if err := m.copyTaken(ctx); err != nil || renamed {
-			// If the rename did not happen, the set just copied was left by an earlier attempt, and the current set
-			// still has to be copied.
+			// Otherwise RENAMENX found a takenSetKey that an earlier attempt had left. That set has just been copied,
+			// and the next iteration copies the current set.
 			return err
 		}
 	}
@@ -248,8 +249,8 @@ func (m *Migrator) copyTaken(ctx context.Context) error {
 	return err
 }
 
-// untracked returns the given members that are in neither the source's set of changed keys nor the renamed set that is
-// being copied.
+// untracked takes keys encoded by memberOf, and returns those that no agent has recorded as changed: they are in
+// neither the source's set of changed keys nor its renamed form (takenSetKey).
 func (m *Migrator) untracked(ctx context.Context, members []string) (missing []string, err error) {
 	for batch := range slices.Chunk(members, scanCount) {
 		var commands [][]string

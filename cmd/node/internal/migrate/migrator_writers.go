@@ -21,7 +21,7 @@ import (
 )
 
 // isWrite reports whether a command modifies keys. name is spelled as in the source's INFO commandstats or CLIENT LIST.
-// The statistics count a command that a script calls under its own name.
+// In commandstats, the commands that a script calls appear under their own names.
 func isWrite(name string) bool {
 	cmd, err := fsm.Lookup(respconn.Args(strings.Split(name, "|")...))
 	return err == nil && cmd.Flags&fsm.Write != 0 && cmd.Flags&fsm.Internal == 0 && cmd.Container != "SCRIPT"
@@ -56,10 +56,10 @@ func (m *Migrator) checkClients(ctx context.Context) error {
 	return err
 }
 
-// recordRefusal stores reason in note, a field of m.notes, and saves the notes at the source, so that later attempts to
-// switch or roll back are refused too. They would otherwise find nothing wrong: a client that bypasses the agents, such
-// as a cron job, may be idle by then, and the keys that it wrote have been copied again. With Options.Force, nothing is
-// stored.
+// recordRefusal stores why a switch or rollback was refused in note, a field of m.notes, and saves the notes at the
+// source, so that later attempts are refused too. A later attempt might otherwise find nothing wrong: a client that
+// bypasses the agents, such as a cron job, may be idle by then, and the keys that it wrote have been copied again. With
+// Options.Force, nothing is stored.
 func (m *Migrator) recordRefusal(ctx context.Context, note *string, reason string) error {
 	if m.Force {
 		return nil
@@ -133,8 +133,9 @@ func (m *Migrator) signsOfUse(ctx context.Context) ([]string, error) {
 	return signs, err
 }
 
-// recentUse describes the use of the source since recordBaseline. It prefers the source's command counters. If those
-// are unavailable, or include other applications on a shared source, it looks for recently used keys instead.
+// recentUse describes how clients have used the source since the switch, compared with what recordBaseline has saved.
+// It prefers the source's command counters. If those are unavailable, or include other applications on a shared source,
+// it looks for recently used keys instead.
 func (m *Migrator) recentUse(ctx context.Context) ([]string, error) {
 	if m.notes.At == 0 {
 		return nil, nil
@@ -174,8 +175,8 @@ func (m *Migrator) recentUse(ctx context.Context) ([]string, error) {
 // idleSlack is the assumed inaccuracy, in seconds, of the idle times and the uptime that the source reports.
 const idleSlack = 2
 
-// usedKeys describes the source's keys that were read or written in the last quiet seconds, during which nobody should
-// have used them. It cannot detect deletions.
+// usedKeys describes the source's keys that were recently read or written. quiet is the number of seconds for which
+// nobody should have used them. It cannot detect deletions.
 func (m *Migrator) usedKeys(ctx context.Context, quiet int64) (signs []string, err error) {
 	if uptime := infotext.Field(m.server.info, "uptime_in_seconds"); uptime != "" {
 		// Loading a key at startup resets its idle time, so look back no further than the server's start.

@@ -58,20 +58,20 @@ type Relay struct {
 
 	mu               sync.Mutex
 	idle             []*conn
-	server           string                // conn.server of the verified source process: see verifyServer
-	backend          backend               // number assigned to the verified source process
-	watchedAtCluster map[uint64]bool       // watch numbers of the clients whose WATCH went to the cluster
-	watches          map[uint64]*conn      // source connection of each client WATCH, by its number; nil if EXEC must abort
+	server           string                // address and run_id of the source's server process that verifyServer last accepted
+	backend          backend               // sequence number of the server process that verifyServer last accepted
+	watchedAtCluster map[uint64]bool       // ids (watch numbers) of the clients' WATCHes that went to the cluster
+	watches          map[uint64]*conn      // source connection of each client's WATCH, keyed by the WATCH's id; nil if its EXEC must abort
 	logins           map[resp.Upstream]int // number of clients that are logged in as each user
 }
 
 const (
 	pollInterval   = time.Second
-	returnInterval = 50 * time.Millisecond // replaces pollInterval during a rollback
+	returnInterval = 50 * time.Millisecond // how often the Relay polls the cluster's record during a rollback
 	retryInterval  = 20 * time.Millisecond
 	freshTime      = time.Second            // a connection idle for longer is tested before it carries a command
 	idleTime       = 30 * time.Second       // idle connections to the source are closed after this long
-	holdGrace      = 100 * time.Millisecond // extra time for holdfast migrate to end its hold before an agent does
+	holdGrace      = 100 * time.Millisecond // time beyond a hold's limit after which an agent abandons the hold
 )
 
 // errSwitched means that a command has not run at the source, and must be sent to the cluster, which is authoritative.
@@ -148,7 +148,9 @@ func (r *Relay) ask(ctx context.Context, endHoldOf string) (status.Migration, er
 	if err != nil {
 		return record, err
 	}
-	if record.Phase != "" || r.isSwitched() { // set before r.known changes, which lets commands go to the source
+	if record.Phase != "" || r.isSwitched() {
+		// Note whether the cluster has lost its record before updating r.known, which may let commands go to the
+		// source.
 		r.forgot.Store(record.Phase == "")
 	}
 	before := r.known.Swap(&record)
@@ -206,7 +208,8 @@ func (r *Relay) tryAdmit(ctx context.Context, protocol int) (*conn, error) {
 	case err != nil:
 		return nil, err
 	case r.forgot.Load() && c.gate.state != gateReturned:
-		// The source is stale since the switch, even if it has lost the closed gate that would show this.
+		// This agent has seen a switch that the cluster's record has since lost. The source is stale, even if it has
+		// also lost the closed gate that would show this.
 		r.put(c)
 		return nil, errOutOfDate
 	case c.gate.isOpen():
@@ -253,8 +256,8 @@ func (r *Relay) awaitHoldEnd(owner string, limit time.Duration) (status.Migratio
 	return status.Migration{}, r.ctx.Err()
 }
 
-// ifStill reads the gate again, and returns problem if it still equals g. If the gate has changed, the problem was
-// derived from an outdated gate, and ifStill returns nil.
+// ifStill confirms an error that was derived from the gate g: it reads the gate again, and returns problem only if the
+// gate still equals g. If the gate has changed, the error is obsolete, and ifStill returns nil.
 func (r *Relay) ifStill(g gate, problem error) error {
 	ctx, cancel := context.WithTimeout(r.ctx, r.config.Timeout)
 	defer cancel()

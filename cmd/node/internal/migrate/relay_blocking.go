@@ -50,8 +50,9 @@ func (u upstream) Await(ctx context.Context, number uint64, call fsm.Call) (fsm.
 	return replies[0], nil
 }
 
-// awaitEntries runs an XREAD with BLOCK by polling the source. It first replaces each id $ in call.Args, in place, with
-// the stream's last id, so that no entry is missed between two polls, or between the last poll and the switch.
+// awaitEntries runs an XREAD with BLOCK by polling the source. It first replaces each special id "$" in call.Args, in
+// place, with the stream's last id, so that no entry is missed between two polls, or between the last poll and the
+// switch.
 func (u upstream) awaitEntries(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
 	xread := func() [][]byte { return append(respconn.Args("XREAD"), call.Args[1:]...) }
 	cmd, _ := fsm.Lookup(xread())
@@ -81,7 +82,7 @@ func (u upstream) awaitEntries(ctx context.Context, call fsm.Call) (fsm.Reply, e
 	if err != nil || reply[0] != '*' {
 		return reply, err
 	}
-	streams := respconn.Elements(reply) // convert the RESP2 array, which package resp would read as "no entries"
+	streams := respconn.Elements(reply) // Convert the RESP2 array to a map, because package resp takes an array to mean "no entries".
 	reply = fmt.Appendf(nil, "&%d\r\n", len(streams))
 	for _, stream := range streams {
 		reply = append(reply, stream[bytes.IndexByte(stream, '\n')+1:]...)

@@ -18,17 +18,17 @@ import (
 // transaction is a group of client requests, translated into the commands that the source runs in one MULTI.
 type transaction struct {
 	commands [][][]byte
-	at       []int // index in commands of each client call's command
-	db       uint8 // database that is selected after the commands so far
+	at       []int // for each of the clients' calls, its index in transaction.commands, which also holds SELECTs
+	db       uint8 // database that the connection has selected after the commands added so far
 	// members holds what the transaction must add to the source's set of changed keys.
 	members     [][]byte
-	first       int   // number of the migration's own commands that are sent before commands
+	first       int   // number of the migration's own commands (the SADD of changed keys) that precede transaction.commands
 	writes      bool  // the transaction has side effects, so it must not be repeated if its reply is lost
 	untrackable error // why the set of changed keys cannot record the effect, as with FLUSHDB; nil if it can
 }
 
-// newTransaction translates a group of requests for a connection that has the database home selected. It inserts SELECT
-// commands where the database changes, and selects home again at the end.
+// newTransaction translates a group of requests for a connection on which the database number home is selected. It
+// inserts SELECT commands where the database changes, and selects home again at the end.
 func newTransaction(group []fsm.Request, home uint8) *transaction {
 	t := &transaction{db: home}
 	for _, request := range group {
@@ -167,9 +167,11 @@ func (r *Relay) runOn(ctx context.Context, c *conn, group []fsm.Request) ([]fsm.
 	return t.replies(group, respconn.Elements(reply))
 }
 
-// run sends the transaction, preceded by the SADD to the set of changed keys if the gate requires it, and returns the
-// same as conn.transact. A source at maxmemory refuses the transaction. run then resends, as plain reads or through
-// fullScript, the commands that the source would serve to a direct client, unless the client watches keys.
+// run sends the transaction on c, and returns the same results as conn.transact. While the gate is in the state
+// gateMarking, the transaction begins with an SADD of the written keys to the set of changed keys.
+//
+// A source at maxmemory refuses the transaction. If the source would serve the commands to a direct client, and the
+// client watches no keys, run then resends them as plain reads or through fullScript.
 func (t *transaction) run(ctx context.Context, c *conn, group []fsm.Request) (fsm.Reply, error) {
 	commands, expected := t.commands, c.gate
 	if c.gate.state == gateMarking && len(t.members) > 0 {

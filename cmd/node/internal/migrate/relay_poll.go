@@ -13,9 +13,9 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// poll runs until the Relay is closed, so that an agent follows the migration even without client traffic. While the
-// source is authoritative, it also refreshes the users' ACL rules, which the agent enforces itself because no node sees
-// the commands.
+// poll periodically fetches the cluster's migration record until the Relay is closed, so that an agent follows the
+// migration even without client traffic. While the source is authoritative, it also probes the source and refreshes the
+// users' ACL rules, which the agent enforces itself because no node sees the commands.
 func (r *Relay) poll() {
 	var usedSource time.Time
 	var confirmed string // owner of the last rollback for which this agent has confirmed readiness
@@ -56,7 +56,8 @@ func (r *Relay) poll() {
 	r.pubsub.close()
 }
 
-// report logs a failed probe of the source, and stores the result of the probe for Ready. It ignores errHeld.
+// report stores the result of a probe of the source for Ready, and logs a failure. It ignores errHeld, which says
+// nothing about the source's health.
 func (r *Relay) report(err error) {
 	if errors.Is(err, errHeld) {
 		return
@@ -108,7 +109,9 @@ func (r *Relay) confirm(record status.Migration) error {
 	}
 	defer c.Close()
 	if c.gate.owner != record.Owner {
-		return errHeld // the rollback has not set its gate yet, or this is another Redis, in which case the rollback reports this agent
+		// The rollback has not set its gate yet, or this agent relays to a different Redis. In that case the rollback
+		// times out and names this agent.
+		return errHeld
 	}
 	if err := r.followSubscriptions(ctx); err != nil {
 		return err
@@ -117,8 +120,9 @@ func (r *Relay) confirm(record status.Migration) error {
 }
 
 // Ready returns an error while the source is authoritative and its last probe has failed, so that a wrong
-// --migrate-from stops a rolling deployment. An agent without a login of its own is always ready, because it needs a
-// client's login to learn that the source is not needed anymore.
+// --migrate-from stops a rolling deployment. An agent without a login of its own is always ready. It can read the
+// migration record only with a client's login, so without clients it would never learn that the source is not needed
+// anymore.
 func (r *Relay) Ready() error {
 	if r.isSwitched() || !r.config.Cluster.LoggedIn() {
 		return nil

@@ -15,21 +15,22 @@ import (
 	"holdfast/fsm"
 )
 
-// subscription identifies a Pub/Sub channel or pattern, or an interest in changes of keys. kind uses the numbering of
-// package resp.
+// subscription identifies a Pub/Sub channel or pattern, or a subscription to changes of keys, as used by CLIENT
+// TRACKING and by blocked stream readers. kind is a subscription kind of package resp.
 type subscription struct {
 	kind uint64
 	name string
 }
 
-// verbPrefixes holds, for each kind of Pub/Sub subscription, the prefix of SUBSCRIBE, UNSUBSCRIBE and "message". The
-// next higher kind is a subscription to changes of keys, which has no such commands.
+// verbPrefixes holds the prefix of SUBSCRIBE, UNSUBSCRIBE and "message" for channels, patterns and shard channels,
+// indexed by subscription.kind. Subscriptions to changes of keys have a higher kind, and no such commands.
 var verbPrefixes = []string{"", "p", "s"}
 
 func (s subscription) isChanges() bool { return s.kind >= uint64(len(verbPrefixes)) }
 
-// pubsub holds an agent's subscriptions at the source. Before a switch or rollback, each client is subscribed on both
-// sides, and each message is published on only one side, so the change neither loses nor duplicates a message.
+// pubsub holds an agent's subscriptions at the source. Before a switch or rollback, each client is subscribed at both
+// the source and the cluster, and each message is published at only one of them. Changing sides therefore neither loses
+// nor duplicates a message.
 type pubsub struct {
 	mu      sync.Mutex
 	clients map[subscription]map[upstream]int
@@ -43,7 +44,8 @@ var errNoTracking = fsm.NewError("ERR", "CLIENT TRACKING is refused while the ol
 
 func (u upstream) Subscribe(ctx context.Context, kind uint64, name string, clients int) error {
 	r, s := u.relay, subscription{kind, name}
-	err := u.Upstream.Subscribe(ctx, kind, name, clients) // count even a failed call, because package resp undoes it too
+	// Count the subscription below even if this call fails, because package resp unsubscribes after a failure too.
+	err := u.Upstream.Subscribe(ctx, kind, name, clients)
 	r.pubsub.count(s, u, clients)
 	if err == nil && clients > 0 && r.known.Load() == nil {
 		_, err = r.ask(ctx, "")
@@ -73,8 +75,8 @@ func (u upstream) Subscribe(ctx context.Context, kind uint64, name string, clien
 	return nil
 }
 
-// count adds clients, which may be negative, to the number of user u's clients with a subscription. It unsubscribes at
-// the source when no client is left.
+// count changes the number of user u's clients that have the subscription s by clients, which may be negative. It
+// unsubscribes at the source when no client of any user is left.
 func (p *pubsub) count(s subscription, u upstream, clients int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -97,11 +99,13 @@ func (p *pubsub) count(s subscription, u upstream, clients int) {
 	}
 }
 
-// followSubscriptions repeats at the source the subscriptions that it lacks, such as those made while only the cluster
-// was in use. It cuts off the clients that would miss messages at the source: those whose channel the source denies,
-// and those that follow changes of keys. Clients with CLIENT TRACKING are disconnected, and blocked stream readers read
-// again. While the cluster is authoritative, a denied channel is returned as an error instead, which keeps a rollback
-// from starting.
+// followSubscriptions subscribes at the source to everything that the agent's clients subscribe to and the source has
+// not confirmed, such as subscriptions made while only the cluster was in use.
+//
+// Two kinds of subscription cannot be repeated there. For a subscription to changes of keys, clients with CLIENT
+// TRACKING are disconnected, and blocked stream readers read again. For a channel that the source denies, the
+// subscribers are disconnected if the source is authoritative. If the cluster is, the denial is returned as an error
+// instead, which keeps a rollback from starting.
 func (r *Relay) followSubscriptions(ctx context.Context) error {
 	var denied error
 	for s, users := range r.pubsub.unconfirmed() {

@@ -39,15 +39,15 @@ type script struct {
 	used   uint64
 }
 
-// Limits of the script cache. An application that embeds its data in scripts sends an unbounded number of them. Redis
-// 7.4 also keeps 500.
+// Limits of the script cache. They are needed because an application that embeds its data in scripts sends an unbounded
+// number of scripts. Redis 7.4 likewise caches 500 scripts.
 const (
 	maxScripts     = 500
 	maxScriptBytes = 32 << 20
 )
 
-// withScripts runs a group at a backend through run. Beforehand it replaces EVALSHA with EVAL for cached scripts that
-// the backend may lack, and afterwards it caches the scripts that the group contains.
+// withScripts calls run to execute a group of requests at the given backend. Beforehand it replaces EVALSHA with EVAL
+// for cached scripts that the backend may lack, and afterwards it caches the scripts that the group contains.
 func (u upstream) withScripts(ctx context.Context, at backend, group []fsm.Request, run runner) ([]fsm.Reply, error) {
 	s := &u.relay.scripts
 	group = s.inlineSources(u.UserName(), at, group)
@@ -132,8 +132,8 @@ func (s *scripts) missing(id scriptID, at backend) []byte {
 	return known.source
 }
 
-// learn caches a script that was sent to a backend; cached says that the backend has kept it. learn reports whether the
-// script should also be loaded into the cluster.
+// learn adds a script that was sent to a backend to the Relay's cache. cached says that the backend has put the script
+// into its own cache. learn reports whether the script should also be loaded into the cluster.
 func (s *scripts) learn(user string, source []byte, at backend, cached bool) (load bool) {
 	sum := sha1.Sum(source)
 	id := scriptID{user, hex.EncodeToString(sum[:])}

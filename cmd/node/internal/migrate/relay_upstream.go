@@ -37,8 +37,9 @@ func (u upstream) Leave() {
 	u.Upstream.Leave()
 }
 
-// Setting returns the cluster's settings, but hides the policies for local touches, so that the agent answers no touch
-// by itself. The source issues no grants for such touches, and only the Relay knows which side is authoritative.
+// Setting returns a setting of the cluster, but hides the TOUCH policies that let an agent answer a TTL refresh
+// locally. Such an answer needs a grant, which the source does not issue, and only the Relay knows which side is
+// authoritative.
 func (u upstream) Setting(name string) (string, bool) {
 	if name == fsm.LocalTouchSetting {
 		return "", false
@@ -56,8 +57,8 @@ func (u upstream) Write(ctx context.Context, group []fsm.Request, limit int) ([]
 type runner func(context.Context, []fsm.Request) ([]fsm.Reply, error)
 
 // route runs a prefix of the group's requests on the authoritative side, at least one request. It tries atSource, which
-// returns errSwitched if the cluster is authoritative, and then atCluster. If the cluster refuses as stale, route waits
-// for the end of any hold and starts over.
+// returns errSwitched if the cluster is authoritative, and then atCluster. If the cluster refuses the request with
+// fsm.ErrStale, route waits for the end of any hold and starts over.
 func (u upstream) route(ctx context.Context, group []fsm.Request, atSource, atCluster runner) ([]fsm.Reply, error) {
 	for {
 		replies, err := atSource(ctx, group)
@@ -99,8 +100,9 @@ func (u upstream) runAtCluster(ctx context.Context, group []fsm.Request, run run
 	return replies, outcomes[:len(replies)], err
 }
 
-// mayRepeat reports whether the requests may be sent again: each was either refused as stale, or is a SCRIPT command,
-// which is harmless to repeat. The outcomes can be mixed, because a hold can end between two parts of a resent group.
+// mayRepeat reports whether the requests may be sent again: the cluster has refused each with fsm.ErrStale, or it is a
+// SCRIPT command, which is harmless to repeat. Some requests of a group can have run while others were refused, because
+// a hold can end between two parts of a resent group.
 func mayRepeat(group []fsm.Request, outcomes fsm.Fates) bool {
 	for i, outcome := range outcomes {
 		if outcome != fsm.FateStale && !isCommand(group[i], "SCRIPT") {
@@ -177,7 +179,9 @@ func (u upstream) denial(ctx context.Context, request fsm.Request) fsm.Reply {
 	if err != nil {
 		return fsm.ErrorReply(err)
 	}
-	if cmd.Name == "WATCH" { // check the keys as for EXISTS: the internal WATCH has a watch number, and its row declares no keys
+	if cmd.Name == "WATCH" {
+		// Check the keys as if for EXISTS, because the internal WATCH begins with a watch id and its command table
+		// entry declares no keys.
 		args = append(respconn.Args("EXISTS"), args[2:]...)
 		cmd, _ = fsm.Lookup(args)
 	}

@@ -10,9 +10,9 @@ import (
 	"holdfast/resp"
 )
 
-// endWatch forgets a client's WATCH, and returns its connection to the source, if it has one. began reports that the
-// Relay must handle the WATCH instead of the cluster: it began either at the source, or at a cluster that is not
-// authoritative anymore.
+// endWatch forgets the client's WATCH with the given id, and returns the source connection reserved for it, if any.
+// began reports that the Relay, and not the cluster, must finish this WATCH: it was sent either to the source, or to a
+// cluster that is not authoritative anymore.
 func (r *Relay) endWatch(number uint64) (c *conn, began bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -67,8 +67,8 @@ func (m *Migrator) staySwitched(ctx context.Context) error {
 	return m.closeGate(ctx)
 }
 
-// prepare does the part of a switch that runs while the source still serves clients: it takes ownership, compares both
-// sides, runs the checks, and catches up with the changed keys.
+// prepare does the part of a switch that runs while the source still serves clients: it takes ownership of the
+// migration, compares both sides, runs the checks, and catches up with the changed keys.
 func (m *Migrator) prepare(ctx context.Context) error {
 	if err := m.checkAll(ctx, m.probe, m.checkPolicies); err != nil {
 		return err
@@ -87,9 +87,9 @@ func (m *Migrator) prepare(ctx context.Context) error {
 	return m.catchUp(ctx, m.Hold/8, m.drain)
 }
 
-// checkUntracked compares both sides, and refuses if a key differs that is not in the set of changed keys. An agent
-// adds a key to that set in the transaction that writes it, so something else has changed such a key. The key is copied
-// again whether or not --force overrides the refusal.
+// checkUntracked compares both sides, and refuses the switch if a key differs that is not in the set of changed keys.
+// An agent adds a key to that set in the transaction that writes it, so such a key was changed by something other than
+// an agent. The key is copied again whether or not --force overrides the refusal.
 func (m *Migrator) checkUntracked(ctx context.Context) error {
 	differing, err := m.copying.compare(ctx)
 	if err != nil {
@@ -127,9 +127,9 @@ func (m *Migrator) checkWriters(ctx context.Context) error {
 	return err
 }
 
-// hold performs the hold of a switch: it stops all agents' commands at the source, copies the last changed keys, and
-// records the outcome. The cluster becomes authoritative if that copy succeeds within Options.Hold; otherwise the
-// source resumes serving.
+// hold performs the hold of a switch, a short pause for clients: it stops all agents' commands at the source, copies
+// the last changed keys, and records the outcome. The cluster becomes authoritative if that copy succeeds within
+// Options.Hold; otherwise the source resumes serving.
 func (m *Migrator) hold(ctx context.Context) error {
 	if err := m.setRecord(ctx, inPhase(m.record, status.Holding)); err != nil {
 		return err
@@ -161,8 +161,8 @@ func (m *Migrator) hold(ctx context.Context) error {
 
 var errCopiesAll = errors.New("scripts have run, so it covers all keys, unless you pass --declared-keys")
 
-// withinHold runs last, the final copy of a switch or rollback, with the timeout Options.Hold. If the timeout expires,
-// the error names the likely cause.
+// withinHold runs the final copy of a switch or rollback with the timeout Options.Hold. If the timeout expires, the
+// error names the likely cause.
 func (m *Migrator) withinHold(ctx context.Context, last func(context.Context) error) error {
 	deadline := time.Now().Add(m.Hold)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
