@@ -30,8 +30,8 @@ func (u *User) Unrestricted() bool { return (*acl.User)(u).Unrestricted() }
 // String returns the user's line in ACL LIST. ParseUser is its inverse.
 func (u *User) String() string { return (*acl.User)(u).String() }
 
-// With returns a copy of the user with the given ACL rules applied. If err is not nil, bad is the offending rule. Rules
-// may only name commands that names knows; if names is nil, they may name any command.
+// With returns a copy of the user with the given ACL rules applied. If err is not nil, bad is the offending rule. The
+// parameter names lists the commands that rules may refer to; nil allows any command.
 func (u *User) With(rules []string, names CommandNames) (changed *User, bad string, err error) {
 	return u.with(rules, acl.Dialect{Names: names})
 }

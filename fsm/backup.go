@@ -33,8 +33,8 @@ const (
 	RestoredFromSetting = "restored-from"
 )
 
-// backupParts lists, by AUX name, the parts of the state that a full backup contains. It is an allowlist, because a new
-// part may hold a secret.
+// backupParts lists, by AUX field name, the parts of the state that a full backup contains. It is an allowlist, so that
+// a part added later, which may hold a secret, stays out of backups by default.
 var backupParts = []string{"holdfast-version", "holdfast-index", "holdfast-clock", "holdfast-clock-set-back", "holdfast-cluster",
 	settingAux, "holdfast-scripts", "holdfast-user", "holdfast-policies", "holdfast-functions", sessionsAux}
 
@@ -49,8 +49,8 @@ func inBackup(aux, suffix string) bool {
 	return slices.Contains(backupParts, aux)
 }
 
-// WriteBackup writes a full backup: an RDB file that also has users, settings, policies, scripts and the session index.
-// Like WriteTo, it releases the snapshot's keys as it writes them.
+// WriteBackup writes a full backup: an RDB file with the keys, and also users, settings, policies, scripts and the
+// session index. Like WriteTo, it releases the snapshot's keys as it writes them.
 func (s *Snapshot) WriteBackup(w io.Writer) (int64, error) { return s.writeBackup(w, false) }
 
 func (s *Snapshot) writeBackup(w io.Writer, isBase bool) (int64, error) {
@@ -160,13 +160,13 @@ func readBackup(r io.Reader, visit rdbVisitor) error {
 	}
 	key := visit.key
 	visit.key = func(k rdbKey) error {
-		if !isFullBackup { // a plain Redis dump, whose unsupported types and databases would be reported as damage
+		if !isFullBackup { // refuse a plain Redis dump early, or its unsupported types and databases would be reported as damage
 			return ErrNoFullBackup
 		}
 		return key(k)
 	}
 	err := readRDB(in, visit)
-	io.Copy(io.Discard, in) // only the checksum tells damage from a newer format; in.err keeps any read error
+	io.Copy(io.Discard, in) // read to the end: only the checksum tells damage from a newer format; in.err keeps read errors
 	switch {
 	case in.err != nil:
 		return in.err

@@ -24,19 +24,19 @@ import (
 //  2. Timeouts are deadlines on the steady clock (see state.steady), and expire only through an entry. A local timer
 //     could report a timeout while the log hands the same client an element.
 //  3. AWAIT is idempotent for one clientID: a waiting client keeps its place, and a served client gets the answer that
-//     is retained in served. A client can therefore ask again if it may have missed its answer, as after a failover or
-//     a snapshot restore, without losing an element or taking a second one. Retention is limited: see pruneServed. A
-//     reply that AWAIT returned without blocking is retained only by dedupTable.
+//     is retained in the field served. A client can therefore ask again if it may have missed its answer, as after a
+//     failover or a snapshot restore, without losing an element or taking a second one. Retention is limited: see
+//     pruneServed. A reply that AWAIT returned without blocking is retained only by dedupTable.
 //  4. A client that is gone must be removed, or it would take an element that nobody receives. Its connection sends
 //     UNAWAIT, which returns the answer if the client was served first. The leader sends UNAWAIT for all clients of an
 //     absent node or agent, and any that are still connected get Dropped and ask again. The end of an incarnation
 //     removes its clients too.
-//  5. One entry does a bounded amount of serving (hasBudget). The keys that are left over stay in changed, which is
-//     part of the state, and Machine.NextDeadline asks for another entry at once.
-//  6. Waiters do not count as keys against maxmemory, so holderQuota bounds their memory.
+//  5. One entry does a bounded amount of serving (hasBudget). The keys that are left over stay in the queue changed,
+//     which is replicated state, and Machine.NextDeadline asks for another entry at once.
+//  6. Waiters do not count against maxmemory, so holderQuota bounds their memory.
 //
-// XREAD consumes nothing, so its clients wait at their own node and not here. TestWaitersInSnapshots,
-// TestOneEntryForManyGroups and TestBlockingThroughFailover (test/e2e) guard these rules. See
+// XREAD consumes nothing, so its clients wait at their own node and not here. TestBlockingThroughFailover (test/e2e)
+// guards rule 3, TestOneEntryForManyGroups rule 5, and TestWaitersWithinMaxmemory rule 6. See
 // docs/internals/keyspace.md#blocking-commands.
 type waiters struct {
 	waiting       map[clientID]*waiter
@@ -53,13 +53,13 @@ type waiters struct {
 	servedOrder []ServedWaiter
 	servedBytes int
 
-	// changed, changedSet and changedDBs record the changes from which waiters have yet to be served. They are empty
-	// after each request, unless the entry has used up its budget: see hasBudget.
+	// changed, changedSet and changedDBs record the changed keys and databases whose waiters have yet to be examined.
+	// They are empty after each request, unless the entry has used up its budget: see hasBudget.
 	changed      []awaitedKey // queue of changed keys; only keys with a waiter are added
 	changedSet   map[awaitedKey]struct{}
 	changedDBs   []int // databases in which any key may have changed, as after a flush or swap
 	entryBytes   int   // bytes of the answers that the current entry has given to waiters
-	entryLookups int   // keys and consumer groups that the current entry has examined without serving anyone
+	entryLookups int   // lookups by the current entry that served nobody: consumer groups, and keys after a flush or swap
 
 	rollback *rollbackLog // the machine's rollback log
 }
@@ -270,8 +270,9 @@ func (w *waiters) retain(s ServedWaiter) {
 	w.servedBytes += len(s.Reply) + servedOverhead
 }
 
-// extendRetention is called with the time between two consecutive entries. A long gap probably means that there was no
-// quorum, so no client could fetch its answer. Only the first 10 s of a gap therefore count towards servedRetention.
+// extendRetention keeps retained answers longer after a long gap between two consecutive log entries; time is the
+// length of that gap. Such a gap probably means that there was no quorum, so no client could fetch its answer. Only the
+// first 10 s of a gap therefore count towards servedRetention.
 func (w *waiters) extendRetention(time Millis) {
 	const counts = 10_000
 	if time <= counts {
@@ -469,7 +470,8 @@ func (m *Machine) serveWaiters(tx *Tx) {
 			if isNull(reply) {
 				break
 			}
-			m.servedNow = append(m.servedNow, w.answer(x, reply, m.steady(m.clock))) // may be an error, as for BLMOVE to a string
+			// The reply may be an error, as for a BLMOVE whose destination is a string.
+			m.servedNow = append(m.servedNow, w.answer(x, reply, m.steady(m.clock)))
 		}
 	}
 }

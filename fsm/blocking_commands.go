@@ -8,7 +8,7 @@ import (
 )
 
 // waiterCommands are the internal commands with which a connection blocks and unblocks its client: see waiters. Their
-// argument number identifies the client within its incarnation.
+// first argument is a number that identifies the client within the incarnation of its node or agent.
 var waiterCommands = []Command{
 	{Name: "AWAIT", Arity: -4, Flags: Write | Internal | LongReply, Group: "generic", Since: "2.0.0",
 		Summary: "Runs a command such as BLPOP, or blocks its client until it can be served.", Syntax: "number command [argument ...]", Cost: "O(1)", Run: awaitCommand},

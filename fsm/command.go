@@ -23,9 +23,9 @@ type Command struct {
 	// version, nodes keep the command out of the log, and scripts cannot call it.
 	Version Version
 
-	// OptionsVersion returns the first cluster version that supports the options in a command line. It is set only in
-	// rows that have options newer than the command. Under an earlier version, their handlers refuse those options as
-	// that version did: see Tx.since.
+	// OptionsVersion returns the first cluster version that supports the options in a command line. It is set only for
+	// commands that have gained options after their introduction. Under an earlier cluster version, the handler refuses
+	// those options as that version did: see Tx.since.
 	OptionsVersion func(args [][]byte) Version
 
 	// Container is the name of the command that a subcommand belongs to. newCommandTable sets
@@ -44,7 +44,7 @@ type Command struct {
 	Touch Handler
 
 	prefetch prefetchHint // what Machine.prefetch loads besides the first key; unset in most rows
-	use      keyUse       // how session policies see the command; if unset, Flags say whether it reads or changes its keys
+	use      keyUse       // what the command does to its keys, for session policies; if unset, derived from Flags
 
 	// returnsValue reports whether the options of a write make it read its key too, as SET with GET does. It is nil in
 	// rows without such options.
@@ -162,8 +162,8 @@ const (
 	AllowBusy                         // allowed while a script is running
 	SkipSlowlog                       // left out of the slow log, unlike the commands that it runs
 	SkipMonitor                       // not shown to MONITOR, unlike the commands that it runs
-	NoMandatoryKeys                   // can have keys, but does not need any
-	ScriptOnly                        // together with Internal: scripts may call the command
+	NoMandatoryKeys                   // may take keys, but can run without any
+	ScriptOnly                        // scripts may call the command although it is Internal
 	Internal                          // hidden from clients; connections send the command on their behalf
 	Partial                           // visits only a part of a large value: see Tx.visits
 	LongReply                         // the reply contains stored values, so a short command can get a long reply

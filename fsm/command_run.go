@@ -11,8 +11,8 @@ func (tx *Tx) answer(call Call) Reply {
 	return reply
 }
 
-// run validates one command and runs its handler. It returns nil only for a touch that needs the log: see
-// Command.Touch.
+// run validates one command, runs its handler and returns the reply. The reply is nil only if a read has met a touch (a
+// command that only extends a TTL) that needs a log entry: see Command.Touch.
 func (tx *Tx) run(call Call) Reply {
 	tx.outcome = FateAnswered
 	cmd, err := Lookup(call.Args)
@@ -20,7 +20,8 @@ func (tx *Tx) run(call Call) Reply {
 	case err != nil: // the command is unknown
 	case !cmd.Accepts(len(call.Args)):
 		err = ErrArity(cmd.FullName())
-	case !tx.m.has(call.DB) && cmd.Name != "AWAIT": // a repeated AWAIT must still get an element that it has taken
+	case !tx.m.has(call.DB) && cmd.Name != "AWAIT":
+		// AWAIT is exempt: if resent, it must still get the element that it has popped from a dropped database.
 		err = ErrDBIndex
 	case tx.readOnly && !(tx.touches && cmd.Touch != nil) && cmd.Writes(call.Args):
 		err = NewError("ERR", "write command in a read")

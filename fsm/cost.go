@@ -30,7 +30,7 @@ const (
 	lookupWork    = 40  // per key lookup
 	elementWork   = 60  // per visited element of a collection
 	searchWork    = 10  // per list element that is only compared
-	scatteredWork = 500 // extra for a script's write that misses the CPU cache: a new or deleted key, a sorted set
+	scatteredWork = 500 // extra for a script's write that misses the CPU cache: it adds or deletes a key, or changes a sorted set
 	pendingWork   = 100 // per stream entry that a consumer receives or acknowledges
 
 	registersWork = 3000 // per pass over the registers of a HyperLogLog
@@ -65,8 +65,8 @@ func (tx *Tx) charge(work int) {
 	tx.checkWork()
 }
 
-// surcharge is charge for work that version 2 undercharges. It has an effect only once scripts run under the limits of
-// version 3: see ScriptLimitsSetting.
+// surcharge is like charge, for extra work that cluster version 2 did not charge. It has an effect only from version 3
+// on, once ScriptLimitsSetting has enabled that version's script limits.
 func (tx *Tx) surcharge(work int) {
 	if tx.m.requestLimits.forScripts && tx.since(VersionLimitSettings) {
 		tx.charge(work)
@@ -91,7 +91,7 @@ func (tx *Tx) endScript() {
 func (tx *Tx) visits(elements int) {
 	tx.charge(elementWork * elements)
 	if tx.script != nil && tx.script.vm != nil {
-		tx.script.vm.Surcharge(elementWork / 3 * elements) // scripts pay more, because their instructions stand for less time
+		tx.script.vm.Surcharge(elementWork / 3 * elements) // scripts pay more, because one of their instructions takes less time
 	}
 }
 
@@ -175,17 +175,17 @@ const (
 	denseSourceWork = 30
 )
 
-// compiled lists the scripts that the current request has most recently been charged for compiling, but no more than
-// the cache of compiled scripts is sure to hold.
+// compiled lists the scripts whose compilation the current request has most recently paid for, so that it does not pay
+// again. The list is limited to what the cache of compiled scripts is sure to hold.
 type compiled struct {
 	hashes []string
 	bytes  int
 }
 
-// compileWork returns the charge for compiling a script. allBytes is the size of all stored scripts. The charge cannot
-// depend on the cache of compiled scripts, whose content differs between nodes. It is 0 if all scripts fit into that
-// cache together, because then hardly any is compiled twice. From version 3 on, a transaction that repeats a few
-// scripts pays for each only once.
+// compileWork returns the charge for compiling a script. allBytes is the size of all stored scripts. The charge must
+// not depend on the cache of compiled scripts, whose content differs between nodes. The charge is 0 if all scripts fit
+// into that cache together, because then hardly any is compiled twice. From cluster version 3 on, a transaction that
+// repeats a few scripts pays for each only once.
 func (tx *Tx) compileWork(allBytes int, hash, source string) int {
 	const few = 16
 	c := &tx.compiled

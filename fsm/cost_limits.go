@@ -2,7 +2,7 @@ package fsm
 
 import "holdfast/fsm/lua"
 
-// Names of the settings that limit one request, from version 3 on.
+// Names of the settings that limit one request, from cluster version 3 on.
 const (
 	ScriptWorkSetting   = "script-max-instructions" // instructions of all scripts of a request together
 	ScriptMemorySetting = "script-max-memory"       // bytes per script, capped by requestLimits.memory
@@ -10,9 +10,9 @@ const (
 	ReadWorkSetting     = "read-max-instructions"   // instructions of a command or transaction that only reads
 )
 
-// ScriptLimitsSetting enables ScriptWorkSetting and ScriptMemorySetting, as does setting either of them. The leader
-// sets it together with NodeMemorySetting, on which those limits depend. Scripts earlier in the log have the fixed
-// limits of version 2.
+// ScriptLimitsSetting names the setting that puts ScriptWorkSetting and ScriptMemorySetting in force; setting either of
+// those has the same effect. The leader sets ScriptLimitsSetting together with NodeMemorySetting, on which the script
+// limits depend. Scripts earlier in the log have the fixed limits of cluster version 2.
 const ScriptLimitsSetting = "script-limits"
 
 // LimitSetting describes a setting that limits one request: its name, default and range.
@@ -23,7 +23,7 @@ type LimitSetting struct {
 
 const (
 	minWorkLimit = 100_000       // lowest work limit: enough for the CONFIG SET that raises the limit again
-	maxWorkLimit = 2_000_000_000 // highest work limit: about 20 s, which an entry takes again at every replay
+	maxWorkLimit = 2_000_000_000 // highest work limit: about 20 s, which every replay of the log entry costs again
 )
 
 var (
@@ -49,7 +49,7 @@ type requestLimits struct {
 	// Setting maxmemory above the smallest node's capacity does not raise this bound.
 	memory int
 
-	staged int // value of Machine.MaxStaged; the node that has queued the staged commands holds a second copy
+	staged int // value of Machine.MaxStaged, in bytes; the node that received a staged transaction holds a second copy
 }
 
 // minRequestMemory is the lower bound of requestLimits.memory, in bytes. It fits into the memory that each node
@@ -120,9 +120,10 @@ const (
 
 var errKeepsTooMuch = NewError("ERR", "the transaction would take too much memory until it ends")
 
-// keeps accounts for memory that the request cannot release before it ends, because it may be rolled back: a value that
-// it stores stays in the rollback log even if it deletes the value again. It refuses a transaction that exceeds
-// requestLimits.memory. For a script, redisCall makes the charge instead.
+// keeps accounts for bytes that the request cannot free before it ends, because it may be rolled back: a value that the
+// request stores stays in the rollback log even if the request deletes it again. keeps refuses, by a panic with a
+// refusal, a transaction that exceeds requestLimits.memory. In a script, redisCall counts the bytes against the
+// script's memory limit instead.
 func (tx *Tx) keeps(bytes int) {
 	tx.kept += bytes
 	if tx.atomic && tx.script == nil && tx.kept > tx.m.requestLimits.memory {

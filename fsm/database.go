@@ -74,12 +74,12 @@ func (d *database) share(s slot, epoch uint32) {
 		b := d.keys.own(s.hash, epoch)
 		i, _ := b.find(s.hash, s.keyBytes())
 		b.slots[i].shared = true
-		d.keys.recount(s.object) // the later copy inherits the object's memory count, so update it first
+		d.keys.recount(s.object) // the copy will inherit the object's accounted memory, so bring that up to date first
 	}
 }
 
-// putBack restores a key to its earlier slot was, or deletes the key if was is empty. The object of was must not have
-// changed since: see share.
+// putBack restores a key to the earlier slot given in was, or deletes the key if that slot is empty. The earlier slot's
+// object must not have been changed in the meantime: see share.
 func (d *database) putBack(hash uint64, key []byte, was slot, epoch uint32) {
 	if was.missing() {
 		d.delete(hash, key, epoch)
@@ -118,7 +118,7 @@ func (d *database) moveDeadline(b *bucket, s *slot, deadline Millis) {
 	d.keys.reschedule(b, old.deadline, deadline)
 }
 
-// restoreValue gives the boxed object in s its earlier value v back, and updates timedHashes accordingly.
+// restoreValue puts an earlier value v back into the boxed object in s, and updates timedHashes accordingly.
 func (d *database) restoreValue(s slot, v value) {
 	d.removeTimed(s)
 	s.object.box().value = v

@@ -22,7 +22,7 @@ func (m *Machine) Databases() int {
 }
 
 // has reports whether a database exists. A call can name a missing database if it was made before DatabasesSetting was
-// lowered, or if this copy of the state has not yet applied a raise.
+// lowered, or if this node has not yet applied an increase of that setting.
 func (m *Machine) has(db uint8) bool { return int(db) < len(m.dbs) }
 
 var noDatabase = newDatabase(nil) // stands in for a database that does not exist; never modified
@@ -50,7 +50,7 @@ func (m *Machine) resize(n int) {
 		return
 	}
 	m.rollback.add(func() { m.dbs = old })
-	m.allChanged = m.allChanged || n < len(old) // makes clients blocked on a stream in a dropped database get an error
+	m.allChanged = m.allChanged || n < len(old) // makes clients blocked in XREAD on a dropped database get an error
 	m.dbs = slices.Clone(old[:min(n, len(old))])
 	for len(m.dbs) < n {
 		m.dbs = append(m.dbs, newDatabase(&m.rollback))
@@ -84,9 +84,10 @@ func (m *Machine) checkDatabases(value []byte) error {
 	return nil
 }
 
-// lastInUse returns the highest database that must not be dropped, and what it still holds, in words for an error
-// message. Fences and user blocks do not count: they belong to a database number, and apply again if that database
-// returns. Nor does a staged transaction, which then fails like any other transaction.
+// lastInUse returns the highest database that must not be dropped, and a description of what it still holds, for an
+// error message. Session fences and user blocks do not count: they belong to a database number, and apply again if that
+// database is added back. Staged transactions do not count either; like any transaction on a dropped database, they
+// fail.
 func (m *Machine) lastInUse() (last int, what string) {
 	note := func(db int, thing string) {
 		if db > last {

@@ -29,7 +29,7 @@ type keyspace struct {
 	deadlines container.Heap[*bucket]
 }
 
-// bucket holds the keys whose hashes have the same first depth bits.
+// bucket holds the keys whose hashes agree in their leading bits. The field depth is the number of those bits.
 type bucket struct {
 	slots   []slot // sorted by hash, then by key
 	depth   uint8
@@ -256,7 +256,7 @@ func (b *bucket) Before(other *bucket) bool {
 	if b.next != other.next {
 		return b.next < other.next
 	}
-	return b.slots[0].hash < other.slots[0].hash // buckets cover disjoint hash ranges, so any slot breaks the tie alike
+	return b.slots[0].hash < other.slots[0].hash // buckets cover disjoint hash ranges, so any of their slots gives the same order
 }
 
 func (b *bucket) HeapIndex() *int32 { return &b.heapPos }
@@ -291,8 +291,8 @@ func (b *bucket) earliest() (next Millis) {
 	return next
 }
 
-// exchange updates the deadline heap after a split or merge: it removes the old buckets, and adds the buckets in now,
-// which hold the same keys.
+// exchange updates the deadline heap after a split or merge: it replaces the buckets in old by the new buckets, which
+// hold the same keys.
 func (k *keyspace) exchange(old []*bucket, now ...*bucket) {
 	for _, b := range old {
 		if b.next != 0 {
@@ -329,7 +329,7 @@ func (k *keyspace) buckets(from uint64) iter.Seq[*bucket] {
 				return
 			}
 			span := 1 << (k.depth - b.depth)
-			i = i&^(span-1) + span // the first i may lie in the middle of its bucket's directory entries
+			i = i&^(span-1) + span // skip to the next bucket; the initial i may lie in the middle of its bucket's directory entries
 		}
 	}
 }

@@ -6,7 +6,7 @@ package fsm
 // next.
 
 const (
-	prefetchCalls = 64      // calls prefetched at a time; the data of more would not fit into the CPU cache
+	prefetchCalls = 64      // calls prefetched at a time; the data of more calls would not fit into the CPU cache
 	prefetchKeys  = 4 << 10 // a database with fewer keys is not prefetched, because it is in the CPU cache anyway
 	prefetchBytes = 512     // bytes prefetched per value; the CPU fetches the rest by itself during the copy
 	cacheLine     = 64

@@ -40,7 +40,7 @@ func (s *slot) expiry() Millis {
 // timedHash is an element of database.timedHashes: a Redis hash whose fields have deadlines. The heap is ordered by
 // each hash's earliest field deadline.
 type timedHash struct {
-	hash   uint64 // hashOf the key
+	hash   uint64 // the hash code of the key: see hashOf
 	object *object
 }
 

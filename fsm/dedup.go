@@ -47,7 +47,7 @@ type dedupTable struct {
 type registration struct {
 	nodeID     string
 	id         uint64                          // the incarnation: the log index of the entry that registered it
-	nonce      uint64                          // chosen by a node at its start; the same for all agents of one ACL user
+	nonce      uint64                          // chosen by a node at each start; all agents of one ACL user share one nonce
 	lowWater   uint64                          // low-water mark: no request up to this number may run any more
 	replies    []retainedReply                 // sorted by seq, all above lowWater
 	outOfOrder container.Sorted[retainedReply] // replies that would sort far before the end of replies, or nil: see retain
@@ -58,16 +58,16 @@ type registration struct {
 // retainedOverhead is the memory counted for a retained reply in addition to its length, in bytes.
 const retainedOverhead = 64
 
-// maxRetainedBytes bounds the replies that one registration retains in full. Beyond it, an error is retained in place
-// of each long reply. That rarely matters: a node needs a retained reply only if it has missed both the leader's answer
-// and the entry.
+// maxRetainedBytes bounds the bytes of replies that one registration retains in full. Beyond that, an error is retained
+// in place of each long reply. Clients rarely see that error: a node needs a retained reply only if it has neither
+// received the leader's answer nor applied the log entry itself.
 const maxRetainedBytes = 64 << 20
 
 // retainedReply is the result of the request with the sequence number seq, kept for answering duplicates.
 type retainedReply struct {
 	seq     uint64
 	reply   Reply
-	outcome Fate // FateUnstated if the reply was retained before the version retainedOutcomes
+	outcome Fate // FateUnstated if the reply was retained before the cluster version retainedOutcomes
 }
 
 func (r retainedReply) Compare(other retainedReply) int { return cmp.Compare(r.seq, other.seq) }

@@ -14,9 +14,9 @@ func TimeOf(entry []byte) Millis {
 	return Millis(d.Uint())
 }
 
-// Probe returns a write for health checks, which is refused at maxmemory but never changes anything: its options
-// contradict each other, and the keyspace parses them only after it has checked the memory limit. All releases treat it
-// alike.
+// Probe returns a write for health checks. The write is refused at maxmemory but never changes anything: its options
+// contradict each other, and the state machine parses them only after it has checked the memory limit. It behaves the
+// same in all releases.
 func Probe() Call { return Call{Args: bytes.Fields([]byte("SET holdfast:health 1 NX XX"))} }
 
 // IsHousekeeping reports whether an entry holds no write of a client. Even an idle cluster produces such entries: they

@@ -109,9 +109,9 @@ func (d *database) setUse(s *slot, epoch uint32) {
 	}
 }
 
-// readNotes collects the hashes of the keys that this node's clients have read since the last take.
+// readNotes collects the hashes of the keys that this node's clients have read since the last Machine.TakeReads.
 type readNotes struct {
-	noted chan struct{} // signalled when there are hashes to take
+	noted chan struct{} // signalled when Machine.TakeReads has hashes to return
 	seen  [4096]atomic.Uint64
 	round atomic.Uint64
 
@@ -148,8 +148,8 @@ func (tx *Tx) notesRead(db int, s *slot) {
 	tx.m.reads.add(db, s.hash, tx.m.reads.noted)
 }
 
-// add notes a key's hash and signals noted. The array seen filters out most repeats since the last take, without the
-// lock.
+// add records a key's hash and signals the channel noted. The array readNotes.seen filters out most hashes that were
+// already recorded since the last take, without locking.
 func (n *readNotes) add(db int, hash uint64, noted chan<- struct{}) {
 	fingerprint := hash ^ n.round.Load()<<8 ^ uint64(db)
 	if n.seen[hash%uint64(len(n.seen))].Swap(fingerprint) == fingerprint {

@@ -1,7 +1,7 @@
 package fsm
 
-// setInAnyVersion wraps setCommand. Before the version setConditions, it rejects IFEQ and the related options as a
-// syntax error.
+// setInAnyVersion is the handler of SET, and wraps setCommand. Before the cluster version setConditions, it rejects
+// IFEQ and the related options as a syntax error.
 func setInAnyVersion(tx *Tx, args [][]byte) (Reply, error) {
 	if !tx.since(setConditions) && conditionVersion(args) == setConditions {
 		return nil, ErrSyntax
@@ -9,7 +9,7 @@ func setInAnyVersion(tx *Tx, args [][]byte) (Reply, error) {
 	return setCommand(tx, args)
 }
 
-// encodingV1 translates the name of a value's encoding to what OBJECT ENCODING reports before the version
+// encodingV1 translates the name of a value's encoding to what OBJECT ENCODING reports before the cluster version
 // listpackNames.
 func encodingV1(v value, name string) string {
 	if name == "listpack" {

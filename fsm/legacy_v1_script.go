@@ -22,8 +22,9 @@ func (tx *Tx) compile(hash, source string) (err error) {
 	return err
 }
 
-// runScriptV1 is runScript for version 1. When a script exceeds a limit, that version rolls back only its changes to
-// keys: the script stays cached, watching clients stay dirty, and random numbers stay drawn.
+// runScriptV1 is runScript for cluster version 1. When a script exceeds a limit, that version rolls back only the
+// script's changes to keys: the script stays cached, transactions that watch those keys still fail, and the random
+// generator is not rewound.
 func (tx *Tx) runScriptV1(hash, source string, keys, args [][]byte, readOnly bool) (Reply, error) {
 	m := tx.m
 	program, err := m.scriptsV1.Compile(hash, source)

@@ -1,7 +1,7 @@
 package fsm
 
-// execV2 is Tx.exec before the version atomicTransactions: an exceeded limit fails only its own command, not the
-// transaction.
+// execV2 is Tx.exec before the cluster version atomicTransactions: an exceeded limit fails only its own command, not
+// the transaction.
 func (tx *Tx) execV2(calls []Call) Reply {
 	var b Builder
 	b.Array(len(calls))

@@ -48,7 +48,8 @@ func misreadsLine(line string) bool {
 	return err != nil || got.String() != meant.String()
 }
 
-// checkPolicyV3 is Tx.checkPolicy before the version checkedPolicies. It refuses the options that version 4 introduced.
+// checkPolicyV3 is Tx.checkPolicy before the cluster version checkedPolicies. It refuses the options that version 4
+// introduced.
 func checkPolicyV3(kind, value string) error {
 	_, local := cutLocal(value)
 	_, observes := session.CutObserve(value)

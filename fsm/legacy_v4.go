@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// outcomeByText infers an outcome from the text of a reply. Up to cluster version 4 that is the only source, although a
-// script can answer with any of these texts.
+// outcomeByText infers an outcome from the text of a reply. Up to cluster version 4, the text is the only source of
+// outcomes, although it is unreliable: a script can return any text.
 func outcomeByText(reply Reply) Fate {
 	switch {
 	case !reply.IsError():
@@ -54,6 +54,6 @@ func ExceedsLimit(reply Reply) bool {
 	return reply.IsError() && slices.ContainsFunc(limitErrors, func(text string) bool { return bytes.HasPrefix(reply[1:], []byte(text)) })
 }
 
-// WorthCutting reports whether part is at least two thirds of all, the length of a pipeline. It is kept for programs
-// built against release 0.2.0.
+// WorthCutting reports whether part is at least two thirds of all, which is the length of a pipeline. It exists only
+// for programs built against release 0.2.0.
 func WorthCutting(part, all int) bool { return 3*part >= 2*all }

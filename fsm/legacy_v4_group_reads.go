@@ -82,7 +82,7 @@ const (
 // betweenWrites runs the reads in GroupReads at their positions among the writes, while an entry is applied.
 type betweenWrites struct {
 	groups  []*GroupReads // sorted by the id of their first write
-	tx      Tx            // has its own random generator, because that of the writes must advance alike on every node
+	tx      Tx            // runs the reads; has its own random generator, because the writes' generator must advance equally on every node
 	scratch scratch
 	bytes   int // total length of the read replies of all groups
 

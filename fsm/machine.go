@@ -9,8 +9,11 @@ import (
 )
 
 // Machine is the replicated state machine: log entries go in, replies come out. Machines that have applied the same
-// entries are equal. Apply, Restore, Snapshot and Adopt must not run concurrently with each other. All other methods
-// may run at any time.
+// entries are equal.
+//
+// Apply, Restore, Snapshot and Adopt must not run concurrently with each other. The methods that report on the last
+// entry (Events, Changes, Authors, Served, Effort) take no lock, so only the caller of Apply may use them. Detach and
+// BeginUndo are for a machine that nothing else is using. All other methods may run at any time.
 type Machine struct {
 	// OnPanic is called when the handler of a command has panicked. It must not call the machine.
 	OnPanic func(Panic)
@@ -23,8 +26,8 @@ type Machine struct {
 	// the reads that are in the log, but only the receiving node counts their keyspace hits and misses.
 	ReceivedHere func(incarnation uint64) bool
 
-	// OnChange is called for each key that is written, deleted or reaped, but not for keys removed by a flush. It is
-	// also called if a command tries to delete a missing key. OnChange must not call the machine.
+	// OnChange is called for each key that is written, deleted or expired, but not for keys removed by a flush. It is
+	// also called if a command such as DEL tries to delete a missing key. OnChange must not call the machine.
 	OnChange func(db int, key []byte)
 
 	mu sync.RWMutex
@@ -67,7 +70,7 @@ type Machine struct {
 	migration     migrationRules // derived from the settings by applySettings
 
 	expired, expiredFields uint64
-	reapsCut               uint64 // number of entries that have exhausted reapBudget
+	reapsCut               uint64 // number of entries that left off deleting expired keys at reapBudget
 	work                   int    // work of the last entry, in instructions: see Tx.charge
 	hits, misses, touched  atomic.Uint64
 	panics                 atomic.Uint64

@@ -22,8 +22,8 @@ func (a Authors) At(i int) RequestID {
 func (m *Machine) Authors() Authors { return m.authors }
 
 // signalModifiedByStore is signalModified for a change that the store makes on its own, such as an expiry. It
-// attributes the change to no request, because the current request's client may not know of it, and so NOLOOP must not
-// suppress its invalidation.
+// attributes the change to no request: the current request's client may not know of the change, so CLIENT TRACKING's
+// option NOLOOP must not suppress the invalidation.
 func (m *Machine) signalModifiedByStore(db int, key []byte) {
 	first := len(m.authors)
 	m.signalModified(db, key)

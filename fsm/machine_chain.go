@@ -31,9 +31,9 @@ func (c *Command) MayChain() bool {
 }
 
 // mayFollow reports whether a chained request may run, given the sequence number of its predecessor. lowWater is the
-// low-water mark of the request's own section, by which the sender declares the predecessor answered or abandoned. The
-// stored s.lowWater would not do: a later batch may have raised it past a deferred predecessor, and a late copy of the
-// request would then run out of order.
+// low-water mark in the request's own section; a predecessor at or below it is answered or abandoned. The stored
+// s.lowWater cannot be used instead: a later batch may have raised it past a deferred predecessor, and a late copy of
+// the request would then run out of order.
 func (s *registration) mayFollow(predecessor, lowWater uint64) bool {
 	if predecessor <= lowWater {
 		return true

@@ -1,10 +1,11 @@
 package fsm
 
-// AppendClockCorrection encodes an entry that sets the log's clock back to at. It needs cluster version 3.
+// AppendClockCorrection encodes an entry that sets the log's clock (see Machine.Clock) back to at. It needs cluster
+// version 3.
 //
-// The entry has no effect while a key or field has expired but is not reaped yet, because that key or field would come
-// back to life. Like every entry it reaps some, so the leader repeats it until the clock has moved. Deadlines of keys
-// and fields, stream ids and delivery times are absolute, and stay unchanged.
+// The clock does not move while a key or field has expired but is not deleted yet, because that key or field would come
+// back to life. Every entry deletes some expired keys, so the leader repeats the correction until the clock has moved.
+// Deadlines of keys and fields, stream ids and delivery times are absolute, and stay unchanged.
 func AppendClockCorrection(buf []byte, at Millis) []byte {
 	return Stamp(entryHeader(buf, clockEntry, at).Buf, VersionClockCorrections)
 }

@@ -10,13 +10,13 @@ import (
 //
 //   - after the command with which the replies reach limit bytes, estimated from the current state,
 //   - before a command whose reply an earlier write of the same group may have made long, or
-//   - before a slow read, because all clients would wait for it.
+//   - before a slow read, because in the log it would hold up all clients.
 //
 // If a slow read comes before the first write, the group consists of the leading reads.
 //
-// If look is set, GroupLength inspects the values. That is almost free, because it loads into the CPU cache what the
-// group needs when it is applied, but it has to wait while an entry is being applied. If look is not set, it never
-// waits, and assumes that each value has a sixteenth of limit.
+// If look is set, GroupLength inspects the stored values. That costs almost nothing, because it loads into the CPU
+// cache what applying the group needs anyway, but GroupLength then blocks while an entry is being applied. If look is
+// not set, it never blocks, and assumes that each value takes limit/16 bytes.
 func (m *Machine) GroupLength(requests []Request, limit int, look bool) (n, replyBytes int) {
 	var (
 		locked  bool
@@ -99,7 +99,9 @@ func lineBytes(args [][]byte) (bytes int) {
 
 // valueBytes estimates how many bytes of stored values the reply to a call would contain.
 func (m *Machine) valueBytes(cmd *Command, call Call) (bytes int) {
-	const few = 16 // a script with fewer arguments may name hash fields; more are too slow to look up in many hashes
+	// With fewer arguments than this, a script's arguments are looked up as hash fields. With more, the lookups would
+	// be too slow.
+	const few = 16
 	selected := selection{args: call.Args, hasFields: cmd.Group == "hash" || len(call.Args) < few}
 	cmd.KeysIn(call.Args, func(key []byte, _ KeyRange) {
 		if s := m.lookInto(int(call.DB)).keys.get(hashOf(key), key); !s.missing() {

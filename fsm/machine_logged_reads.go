@@ -3,8 +3,8 @@ package fsm
 import "slices"
 
 // SplitReads decides how the first requests of a group run under cluster version v. It returns either reads that need
-// no log entry, or requests for the log. Reads between writes enter the log with the writes, because each must see the
-// writes before it and none after it, and only the log preserves such a reply through a failover.
+// no log entry, or requests for the log. Reads that are pipelined among writes enter the log with those writes: each
+// read must see the writes before it and none after it, and only the log preserves such a reply through a failover.
 func SplitReads(group []Request, v Version) (reads []Call, logged []Request) {
 	loggable := 0
 	for loggable < len(group) && group[loggable].mayLog(v) {

@@ -19,8 +19,8 @@ func (m *Machine) Read(now Millis, seed uint64, calls []Call) (replies []Reply, 
 const maxReadWork = 3_000_000
 
 // ReadSome is like Read, but may answer only the first calls: it stops once the replies total limit bytes, or after
-// about 30 ms of work. limit is a ReadScope.Limit. The calls may include touches (see AnswersTouches), and ReadSome
-// stops before a touch that needs the log.
+// about 30 ms of work. limit is a value of ReadScope.Limit. The calls may include touches (commands that only extend a
+// TTL: see AnswersTouches), and ReadSome stops before a touch that needs a log entry.
 func (m *Machine) ReadSome(now Millis, seed uint64, calls []Call, limit int) (replies []Reply, due Millis) {
 	replies, _, due = m.read(now, seed, calls, ScopeOf(limit), nil)
 	return replies, due

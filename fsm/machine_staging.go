@@ -33,7 +33,8 @@ const (
 	// its share of a rollback log that has outgrown the CPU caches.
 	stagedCallWork = 400
 
-	// stagedLifetime is how long a staged part is kept. Expiry frees the parts of a transaction whose discard was lost.
+	// stagedLifetime is how long a staged part is kept. It frees the parts of an abandoned transaction if the request
+	// to discard them was lost.
 	stagedLifetime Millis = 120_000
 )
 
@@ -96,7 +97,7 @@ func (tx *Tx) stage(r *Request) Reply {
 			r.Calls = append(r.Calls, part.Calls...)
 			r.User = cmp.Or(r.User, part.User)
 		}
-		tx.work += stagedCallWork * len(r.Calls) // the first command's charge checks this against the limit
+		tx.work += stagedCallWork * len(r.Calls) // checked against the work limit when the first command is charged
 	case !tx.mayStage(r.User, bytes):
 		err = errStagedFull
 	default:
@@ -129,8 +130,8 @@ func (m *Machine) expireStaged() {
 	}
 }
 
-// stagedParts is the row of parts for staged transactions. It writes one AUX field per stagedPart: incarnation | number
-// | at | bytes | request.
+// stagedParts is the element of the table parts that snapshots and restores the staged transactions. It writes one AUX
+// field per stagedPart: incarnation | number | at | bytes | request.
 var stagedParts = part{
 	aux: "holdfast-staged",
 	freeze: func(s *state) frozenPart {

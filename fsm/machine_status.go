@@ -40,7 +40,7 @@ func (m *Machine) Changes() (keys []string, all bool) { return m.changes, m.allC
 // Registration identifies the current incarnation (run) of a node or agent.
 type Registration struct {
 	Incarnation uint64 // the log index of the entry that registered the incarnation
-	Nonce       uint64 // chosen by a node at its start; the same for all agents of one ACL user
+	Nonce       uint64 // chosen by a node at each start; all agents of one ACL user share one nonce
 }
 
 // MayRegister reports whether the dedup table has room for another registration with the given nonce.
@@ -117,8 +117,8 @@ func (m *Machine) MeanTTL(db int, now Millis) Millis {
 
 // Counts holds a machine's statistics. The counts of events start with the process, and are not replicated state.
 type Counts struct {
-	Expired, ExpiredFields uint64 // keys and fields that were reaped
-	ReapsCut               uint64 // entries that hit the limit on how many keys and fields one entry reaps
+	Expired, ExpiredFields uint64 // keys and hash fields that were deleted because they had expired
+	ReapsCut               uint64 // log entries that hit the limit on how many expired keys and fields one entry deletes
 	Hits, Misses           uint64 // keys that reads found, and keys that they did not find
 	Touches                uint64 // commands that were answered without the log: see Command.Touch
 	Scripts, ScriptBytes   int    // number of cached scripts, and the bytes of their sources

@@ -11,7 +11,8 @@ import (
 // not expect half a transaction. Such a limit therefore rolls back all commands and fails the EXEC.
 func (tx *Tx) exec(calls []Call, staged bool) Reply {
 	if slices.ContainsFunc(calls, func(call Call) bool { return !tx.m.has(call.DB) }) {
-		return Aborted(ErrorReply(ErrDBIndex)) // abort all commands, because the client's SELECT has already succeeded
+		// Abort the whole transaction: a database was dropped after the client's SELECT had succeeded.
+		return Aborted(ErrorReply(ErrDBIndex))
 	}
 	tx.multi = true
 	defer func() { tx.multi, tx.atomic = false, false }()
@@ -24,8 +25,10 @@ func (tx *Tx) exec(calls []Call, staged bool) Reply {
 	tx.atomic = true
 	wasFull := tx.full
 	others := tx.replied
-	tx.replied = 0                                 // the outcome must not depend on the replies to other clients
-	shortLeft := tx.m.maxReplies() + 16*len(calls) // Tx.leavesOut ignores short replies, and staging admits millions
+	tx.replied = 0 // the result must not depend on other clients' replies in the same entry
+	// shortLeft is the byte budget for short replies, which Tx.leavesOut ignores. A staged transaction can have
+	// millions of them.
+	shortLeft := tx.m.maxReplies() + 16*len(calls)
 	for _, call := range calls {
 		var reply Reply
 		if !wasFull && tx.m.room() < 0 && mayGrow(call) {

@@ -114,8 +114,8 @@ func (s settings) memoryRules() memoryRules {
 var errOOM = limitError("OOM", "command not allowed when used memory > 'maxmemory'.")
 
 // overshootDivisor bounds how far one command may exceed the memory limit: by limit/overshootDivisor. Redis has no such
-// bound, so a short command such as SETBIT or SUNIONSTORE can allocate any amount just below the limit. Here that would
-// crash every node, and again at every restart, because the command is in the log.
+// bound: while its memory is just below the limit, a short command such as SETBIT or SUNIONSTORE can allocate any
+// amount. In Holdfast that would crash every node, and again at every restart, because the command is in the log.
 const overshootDivisor = 8
 
 // hasRoom reports whether a command may allocate the given number of bytes: see overshootDivisor.
@@ -134,8 +134,8 @@ func (m *Machine) room() int {
 	return m.memory.limit + m.memory.limit/overshootDivisor - m.usedMemory()
 }
 
-// hasRoomFor reports whether memory allows a call to run. It checks the commands of a transaction, and commands that
-// store a combination of several keys' values, whose result it estimates as the sum of those values.
+// hasRoomFor reports whether there is enough memory for a call. It checks two kinds of call: those in a transaction,
+// and those that combine several keys' values into a stored result, whose size it estimates as the sum of those values.
 func (tx *Tx) hasRoomFor(cmd *Command, call Call) bool {
 	const combines = Write | DenyOOM | LongValue
 	if tx.multi && tx.m.room() < 0 { // a long transaction can fill the memory while it runs

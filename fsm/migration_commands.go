@@ -29,8 +29,8 @@ var errFenced = NewError("FENCED", "the migration has another owner")
 var ErrStale = &Error{outcome: FateStale, code: "ERR", text: "a migration has made the old Redis the truth, and this cluster a copy: " +
 	"use an agent with --migrate-from, and see holdfast migrate status"}
 
-// StalePhases are the migration phases in which the keyspace is only a copy. From cluster version 4 on, it then accepts
-// only the writes of the migration's owner.
+// StalePhases are the migration phases in which the old Redis is authoritative and this keyspace is only a copy. From
+// cluster version 4 on, the keyspace then accepts only the writes of the migration's owner.
 var StalePhases = []string{"copying", "copied", "holding", "holding-back", "returned"}
 
 // migrationRules holds the behaviour that follows from the current migration phase.
@@ -49,8 +49,9 @@ func (s settings) migrationRules() migrationRules {
 
 func (tx *Tx) isStale() bool { return tx.m.migration.stale && tx.since(VersionStaleCopies) }
 
-// noteEdit adds a key to Changes while the data is being migrated back to Redis. That migration must also copy changes
-// of which watching and caching clients are not told: the state of consumer groups, and deadlines set by policies.
+// noteEdit adds a key to Changes while the data is being migrated back to Redis. That migration must also copy the
+// changes that trigger neither WATCH nor cache invalidation: the state of consumer groups, and deadlines set by
+// policies.
 func (m *Machine) noteEdit(key []byte) {
 	if m.migration.migratingBack {
 		m.noteChange(key)
@@ -79,8 +80,8 @@ func (s settings) migration() string {
 	return ""
 }
 
-// beginsWith reports whether a migration record begins with the given whole words. Empty words match only the empty
-// record.
+// beginsWith reports whether a migration record begins with the given whole words. If words is empty, only the empty
+// record matches.
 func beginsWith(record string, words []byte) bool {
 	return strings.HasPrefix(record+" ", string(words)+" ")
 }

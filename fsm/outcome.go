@@ -8,13 +8,13 @@ import "holdfast/fsm/wire"
 type Fate uint8
 
 const (
-	FateUnstated  Fate = iota // the reply comes from a release or a Store that reports no outcomes: see Or
+	FateUnstated  Fate = iota // no outcome was reported, as by an earlier release or a resp.Store without outcomes: see Or
 	FateAnswered              // the reply is final and goes to the client, even if it is an error
 	FateDeferred              // the request did not run and never will under this id, so it is resubmitted: see maxEntryWork
 	FateReplaced              // this copy of the request did not run, because its incarnation is not registered
 	FateStale                 // the request did not run, because a migration has made the keyspace a copy: see ErrStale
 	FateOverLimit             // a command has hit a limit that Redis does not have, which fails its transaction
-	FateRefused               // the request did not run and never will, because a Refusal has taken its id
+	FateRefused               // the request did not run and never will, because a node has logged Request.Refusal under its id
 )
 
 // Or returns f unless it is FateUnstated. In that case it infers the outcome from the reply's text, as releases that
@@ -50,7 +50,7 @@ func limitError(code, text string) *Error { return &Error{code, text, FateOverLi
 // Fates holds the outcomes of a list of replies, in the same order.
 type Fates []Fate
 
-// AskFates points each call's Fate at an element of the returned slice, so that a Store reports the calls' outcomes
+// AskFates points each call's Fate at an element of the returned slice, so that running the calls stores their outcomes
 // there.
 func AskFates(calls []Call) Fates {
 	outcomes := make(Fates, len(calls))

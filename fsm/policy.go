@@ -19,8 +19,8 @@ type policies []prefixPolicy
 type prefixPolicy struct {
 	kind, prefix, value string
 	number              int64 // value parsed as a number, for the kinds in policyKinds
-	local               bool  // a touch policy has the option ,local: see Grant
-	ofPreset            bool  // set by a preset; always false for a policy set before VersionLastingTrials
+	local               bool  // for a touch policy, whether it has the option ",local": see Grant
+	ofPreset            bool  // the policy comes from POLICY PRESET; always false if it was set before VersionLastingTrials
 }
 
 // policies returns the current key policies. It takes no lock.

@@ -114,7 +114,7 @@ func policySetCommand(tx *Tx, args [][]byte) (Reply, error) {
 	byHand, preset := tx.cutPreset(args[3:])
 	var err error
 	for i := 0; i < len(byHand); i += 2 {
-		if i > 0 { // the first pair is free, because version 2 allows only one and charges nothing
+		if i > 0 { // the first kind-value pair is free, because cluster version 2 allows only one and charges nothing
 			tx.visits(len(changed))
 		}
 		changed, err = tx.withPolicy(changed, prefix, string(byHand[i]), string(byHand[i+1]))

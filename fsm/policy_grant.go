@@ -7,8 +7,8 @@ import (
 )
 
 // grantCommands holds the internal command GRANT. Under a local touch policy, such as TOUCH 5%,local, an agent or node
-// answers a touch (a command that only extends a TTL) from what it has learned with an earlier read. It sends GRANT
-// after that read, and caches the reply: see package resp/internal/grant.
+// answers a touch (a command that only extends a TTL) by itself, from a cached Grant. To get that Grant, it appends
+// GRANT to an earlier read of the key: see package resp/internal/grant.
 var grantCommands = []Command{
 	{Name: GrantName, Arity: -3, Flags: ReadOnly | Internal | Fast | NoTouch | SkipMonitor | SkipSlowlog, Keys: KeySpec{First: 2, Last: -1, Step: 1},
 		Group: "generic", Since: notInRedis, Summary: "Returns what decides the local touches of some keys.", Syntax: "rights key [key ...]",
@@ -23,7 +23,7 @@ const GrantName = "GRANT"
 // All fields come from the same state. The zero Grant allows no touch.
 type Grant struct {
 	At       Millis // the leader's clock when the grant was issued
-	Deadline Millis // the deadline that the application has asked for, plus the touch policy's slack
+	Deadline Millis // the key's deadline, including the touch policy's slack, but ignoring session limits
 	Until    Millis // when the grant ends: the key expires then, or a session limit needs the touch logged
 	Share    int64  // the touch policy's slack, in hundredths of a percent of the requested TTL
 }
@@ -45,7 +45,7 @@ func grantCommand(tx *Tx, args [][]byte) (Reply, error) {
 
 func (tx *Tx) grant(key []byte) Grant {
 	policy := tx.m.policies().find(touchPolicy, key)
-	if policy == nil || !policy.local || tx.isStale() { // a keyspace that is a migration's copy refuses touches
+	if policy == nil || !policy.local || tx.isStale() { // no touches while a migration has made the keyspace a copy
 		return Grant{}
 	}
 	s := tx.peek(tx.db, key)
@@ -53,7 +53,8 @@ func (tx *Tx) grant(key []byte) Grant {
 		return Grant{}
 	}
 	g := Grant{Deadline: tx.requestedDeadline(&s), Until: s.expiry(), Share: policy.number}
-	if rule := tx.m.ruleOf(s.key()); rule != nil && rule.CountsReads() { // a touch is a use, so it may have to extend an idle limit
+	if rule := tx.m.ruleOf(s.key()); rule != nil && rule.CountsReads() {
+		// A touch counts as a use of the session, so it may have to extend the IDLE or PROBATION limit.
 		record, _ := tx.m.dbs[tx.db].sessions.Get(idOf(&s))
 		g.Until = min(g.Until, Millis(rule.NeedsReadFrom(record, int64(s.deadline))))
 	}
@@ -94,7 +95,8 @@ func (g Grant) Covers(t Touch, age Millis) bool {
 	return fits && now < g.Until && now < asked && asked <= g.Deadline && g.Deadline <= withSlack(askedThen, g.At, g.Share)
 }
 
-// Touch is a parsed command line that asks for a deadline, and whose reply says only that the key exists.
+// Touch is a parsed command line, such as EXPIRE, that sets a key's deadline and whose reply says only that it has
+// succeeded.
 type Touch struct {
 	Saves bool // the command also sets the key to Value, as SETEX does
 	Value []byte

@@ -9,8 +9,9 @@ const (
 	LocalTouchSetting = "local-touch-prefixes" // the prefixes of the touch policies that have the option ,local
 )
 
-// Prefixes is an encoded list of key prefixes that tells which keys may have a policy. It only decides whether asking a
-// node is worthwhile, so it may match other keys too. It is empty if there is no such policy. The encoding is:
+// Prefixes is an encoded list of key prefixes that tells which keys may have a touch policy. It only decides whether it
+// is worth asking a node to answer a command without the log, so it may match other keys too. It is empty if there is
+// no touch policy. The encoding is:
 //
 //	{ length u8 | prefix }
 type Prefixes string
@@ -34,8 +35,8 @@ func (p Prefixes) Match(key []byte) bool {
 	return false
 }
 
-// touchPrefixes returns the prefixes of all touch policies or, if local is set, of those with the option ,local. If
-// there are more than maxPrefixes, it truncates them until enough of them coincide.
+// touchPrefixes returns the prefixes of all touch policies except a plain 0% or, if local is set, of those with the
+// option ",local". If there are more than maxPrefixes, it truncates them until enough of them coincide.
 func (p policies) touchPrefixes(local bool) Prefixes {
 	for length := maxPrefixBytes; ; length /= 2 {
 		var encoded []byte

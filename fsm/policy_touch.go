@@ -12,13 +12,13 @@ import (
 // The policy's value is the maximum slack, as a share of the requested TTL. No key expires early.
 const touchPolicy = "touch"
 
-// cutLocal splits the option ,local from the value of a touch policy.
+// cutLocal splits the option ",local" from the value of a touch policy.
 func cutLocal(value string) (rest string, local bool) {
 	return strings.CutSuffix(strings.ToLower(value), ",local")
 }
 
-// maxDeadline returns the latest deadline that a key may have after a command has asked for the deadline asked. That is
-// asked plus the slack of the key's touch policy, if it has one.
+// maxDeadline returns the latest deadline that a key may have after a command has requested the deadline in asked. That
+// is the requested deadline plus the slack of the key's touch policy, if there is one.
 func (tx *Tx) maxDeadline(key []byte, asked Millis) Millis {
 	rule := tx.m.policies().find(touchPolicy, key)
 	if rule == nil || asked <= tx.now {
@@ -27,8 +27,8 @@ func (tx *Tx) maxDeadline(key []byte, asked Millis) Millis {
 	return withSlack(asked, tx.now, rule.number)
 }
 
-// withSlack returns the deadline asked, extended by a share of the time from now until that deadline. share is in
-// hundredths of a percent.
+// withSlack returns the requested deadline, asked, extended by a share of the time from now until that deadline. share
+// is in hundredths of a percent.
 func withSlack(asked, now Millis, share int64) Millis {
 	time, percent := asked-now, Millis(share)
 	more := time/wholePercent*percent + time%wholePercent*percent/wholePercent
@@ -38,9 +38,9 @@ func withSlack(asked, now Millis, share int64) Millis {
 	return asked
 }
 
-// extend returns the deadline that a key gets when a command asks for the deadline asked. The result includes the touch
-// policy's slack only if the key already has a deadline, and asked is not much earlier than that. Keys whose TTL is set
-// only once, or is cut short, therefore expire exactly when asked.
+// extend returns the deadline that a key gets when a command requests the deadline in asked. The result includes the
+// touch policy's slack only if the key already has a deadline, and the requested one is not much earlier. Keys whose
+// TTL is set only once, or is cut short, therefore expire exactly as requested.
 func (tx *Tx) extend(key []byte, asked Millis) Millis {
 	latest := tx.maxDeadline(key, asked)
 	if latest == asked {
@@ -56,8 +56,8 @@ func (tx *Tx) extend(key []byte, asked Millis) Millis {
 	return latest
 }
 
-// deadlineSuffices reports whether a key's deadline lies between asked and maxDeadline, so that a command asking for
-// that deadline need not change the key.
+// deadlineSuffices reports whether a key's deadline lies between the requested deadline, asked, and maxDeadline, so
+// that the command need not change the key.
 func (tx *Tx) deadlineSuffices(key []byte, s slot, asked Millis) bool {
 	deadline := tx.requestedDeadline(&s)
 	return asked > tx.now && deadline >= asked && deadline <= tx.maxDeadline(key, asked)

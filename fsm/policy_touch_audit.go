@@ -12,7 +12,7 @@ const (
 	sampleOneIn    = 32 // one request in this many is sampled
 	sampledWrites  = 128
 	sampleLifetime = Millis(10 * 60_000)
-	minTouches     = 32                // avoidable touches in the sample that justify a hint; about 1,000 in the log
+	minTouches     = 32                // avoidable touches that the sample needs for a hint; they stand for about 1,000 in the log
 	proposedShare  = wholePercent / 20 // the slack of preset.SlackTouch: 5%
 )
 
@@ -52,9 +52,9 @@ func (m *Machine) sampleWrite(r *Request) {
 	}
 }
 
-// countsAsWrite reports whether a command line counts as a write for AuditTouches. The cluster's own writes do not. Nor
-// do PHP's session lock and Spring's lastAccessedTime: they accompany every touch, so touches could otherwise never be
-// the majority.
+// countsAsWrite reports whether a command line counts as a write for AuditTouches. The cluster's own writes do not
+// count. Neither do PHP's session lock and Spring's lastAccessedTime, which accompany every touch (TTL extension): if
+// they counted, touches could never be the majority of writes.
 func countsAsWrite(cmd *Command, args [][]byte) bool {
 	isLock := func(i int) bool { return i < len(args) && bytes.HasSuffix(args[i], []byte("_LOCK")) }
 	ofPHP := isLock(1) || cmd.Group == "scripting" && isLock(3)
@@ -82,8 +82,8 @@ func (tx *Tx) slackWouldSave(cmd *Command, args [][]byte) bool {
 	return max(moved, -moved) <= slack && (!touch.Saves || bytes.Equal(value, touch.Value))
 }
 
-// AuditTouches returns a hint for each session prefix that lacks a touch policy, provided that such policies would save
-// most of the recent writes.
+// AuditTouches returns a hint for each session prefix that lacks a touch policy (see touchPolicy), provided that such
+// policies would avoid most of the recent writes.
 func (m *Machine) AuditTouches() []string {
 	samples, touches := map[string]preset.Sample{}, map[string]int{}
 	fields, writes, avoidable := preset.Fields(), 0, 0
@@ -93,7 +93,8 @@ func (m *Machine) AuditTouches() []string {
 		proposal = preset.LocalTouch
 	}
 	for _, w := range m.sample.writes {
-		if w.at <= m.clock-sampleLifetime || w.at > m.clock || !m.has(w.db) || tx.isStale() { // a migration's copy refuses POLICY SET
+		if w.at <= m.clock-sampleLifetime || w.at > m.clock || !m.has(w.db) || tx.isStale() {
+			// No hints while a migration has made the keyspace a copy, because POLICY SET is refused then.
 			continue
 		}
 		writes++

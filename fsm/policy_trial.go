@@ -21,7 +21,7 @@ func (tx *Tx) cutPreset(options [][]byte) (byHand, preset [][]byte) {
 	return options, nil
 }
 
-// observes reports whether p, which may be nil, is a FENCE policy with the option ,observe: a trial (dry run) of the
+// observes reports whether p, which may be nil, is a FENCE policy with the option ",observe": a trial (dry run) of the
 // fence.
 func (p *prefixPolicy) observes() bool {
 	if p == nil {
@@ -66,8 +66,9 @@ func (tx *Tx) withPreset(all policies, prefix string, options [][]byte) (policie
 	return changed, nil
 }
 
-// checkTrial refuses a change of FENCE that would end a trial (dry run) of the fence by accident. The accepted way to
-// end one is to set the current value without ,observe, since that can mean nothing else.
+// checkTrial refuses a change of FENCE that would end a trial (dry run) of the fence by accident. To end a trial, the
+// operator sets the current value without ",observe", which can have no other purpose. Turning off both FENCE and MARK
+// is accepted too.
 func (tx *Tx) checkTrial(before, after policies, prefix string) error {
 	fence := before.find(fencePolicy, []byte(prefix))
 	if !tx.since(VersionLastingTrials) || !fence.observes() {

@@ -5,8 +5,9 @@ var refusalCommands = []Command{
 		Summary: "Takes the id of a request that a node has refused.", Cost: "O(1)", Run: refuseCommand},
 }
 
-// errRefused is the reply to REFUSE. It reaches a client only if a node has refused one copy of the request and a later
-// copy was admitted. It gives no reason, because the reason may quote a password and is therefore kept out of the log.
+// errRefused is the reply to REFUSE, the placeholder that Request.Refusal returns. It reaches a client only if a node
+// has refused one copy of the request and a later copy was admitted. It gives no reason, because the reason may quote a
+// password and is therefore kept out of the log.
 var errRefused = &Error{"TRYAGAIN", "the command was refused for a reason that no longer holds; it did not run", FateRefused}
 
 func refuseCommand(*Tx, [][]byte) (Reply, error) { return nil, errRefused }

@@ -30,8 +30,8 @@ func NewReplay(now Millis) *Replay {
 	return &Replay{tx: Tx{m: m, now: now, version: LatestVersion, replaying: true}}
 }
 
-// Load reads the RDB file on which the append-only file's commands build. It passes keys of unsupported types to
-// foreign, and ignores empty collections.
+// Load reads the base RDB file, on which the append-only file's commands build. It passes keys of unsupported types to
+// the callback foreign, and ignores empty collections.
 func (r *Replay) Load(from io.Reader, foreign func(DumpedKey)) error {
 	keys := restorer{Machine: r.tx.m}
 	return readRDB(from, rdbVisitor{lenient: true, key: func(k rdbKey) error {

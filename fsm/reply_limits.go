@@ -58,7 +58,7 @@ func (tx *Tx) repliesTooMuch(cmd *Command, call Call) bool {
 		return true
 	}
 	if tx.m.memory.limit == 0 || cmd.Writes(call.Args) || len(call.Args) < few && !cmd.isSlowRead(call.Args) ||
-		cmd.Flags&ChecksReply != 0 || cmd.Group == "stream" { // these handlers call checkReply themselves
+		cmd.Flags&ChecksReply != 0 || cmd.Group == "stream" { // these handlers call checkReply themselves, or have short replies
 		return false
 	}
 	most := tx.maxReplyBytes()
@@ -89,7 +89,8 @@ func (tx *Tx) maxReplyBytes() int {
 		return math.MaxInt
 	case tx.readOnly:
 		return tx.m.memory.limit / 4
-	case tx.script != nil && tx.since(boundedCallReplies): // a reply inside a script is released when the call ends
+	case tx.script != nil && tx.since(boundedCallReplies):
+		// a script's command has its own budget, because its reply is freed when the call ends
 		return max(tx.m.memory.limit/4, tx.m.maxReplies())
 	}
 	return tx.m.maxReplies() - tx.replied // every node holds the replies of an entry, so they share one budget

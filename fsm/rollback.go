@@ -8,9 +8,9 @@ import (
 )
 
 // rollbackLog records how to undo a command's changes, in case its handler panics or a script exceeds a limit: see
-// Tx.handle. Every write pays for the log and hardly any needs it, so it is cheap:
+// Tx.handle. Every write pays for this recording and hardly any is rolled back, so the recording has to be cheap:
 //
-//   - For a key that is replaced or deleted, the log keeps the old slot.
+//   - For a key that is replaced or deleted, it keeps the old slot.
 //   - For a small value, it copies the bytes before their first change.
 //   - Trees and lists record the inverse of each change, and long strings the bytes that are overwritten.
 type rollbackLog struct {
@@ -30,16 +30,17 @@ type freshObject struct {
 	o *object
 }
 
-// savedString records the earlier state, was, of the long string s. The range from:to of its bytes has been overwritten
-// since, and the old bytes begin at rollbackLog.bytes[start].
+// savedString records how to restore the long string s. The field was is its earlier state. The byte range from:to has
+// been overwritten since, and the old bytes begin at rollbackLog.bytes[start].
 type savedString struct {
 	s               *str
 	was             str
 	from, to, start int
 }
 
-// rollbackStep undoes one change. It either calls run, or restores an object's earlier value, or puts the slot was
-// back. If was is empty, the key did not exist, and the step deletes the key of the object now.
+// rollbackStep undoes one change. It calls the function run, or restores an object's earlier value, or puts back the
+// earlier slot, which is in the field was. If that slot is empty, the key did not exist, and the step deletes the key
+// of the object in the field now.
 type rollbackStep struct {
 	run        func()
 	d          *database
@@ -135,8 +136,8 @@ func (u *rollbackLog) add(rollback func()) {
 // Record implements container.UndoLog.
 func (u *rollbackLog) Record(undo func()) { u.add(undo) }
 
-// replaced records that the slot now has replaced the slot old. Either may be empty. The object of old must not be
-// changed afterwards, unless both slots have the same object.
+// replaced records that a key's slot has changed from old to now. Either slot may be empty. The old slot's object must
+// not be changed afterwards, unless both slots have the same object.
 func (u *rollbackLog) replaced(d *database, old, now slot) {
 	if u == nil || !u.recording || old.object == nil && now.object == nil {
 		return
@@ -155,7 +156,7 @@ func (u *rollbackLog) useChanges(d *database, was slot) {
 	}
 }
 
-const fewFresh = 16 // up to this many fresh objects, a linear search is faster than a map
+const fewFresh = 16 // for up to this many objects in rollbackLog.fresh, a linear search is faster than a map
 
 func (u *rollbackLog) addFresh(d *database, o *object) {
 	u.fresh = append(u.fresh, freshObject{d, o})
@@ -266,7 +267,7 @@ func (u *rollbackLog) saveString(s *str, from, to int) {
 		from, to = min(from, len(s.b)), min(to, len(s.b))
 		u.strings = append(u.strings, savedString{s, *s, from, to, len(u.bytes)})
 		if to-from > cap(u.bytes)-len(u.bytes) {
-			u.bytes = pieces.Grow(u.bytes, len(u.bytes)+to-from) // append's growth would copy a long buffer five times over
+			u.bytes = pieces.Grow(u.bytes, len(u.bytes)+to-from) // grow in one step; append would copy a long buffer about five times
 		}
 		u.bytes = pieces.Append(u.bytes, s.b[from:to])
 	}

@@ -6,7 +6,7 @@ import (
 )
 
 // PolicyAudit is the result of checking one session policy against this release's framework presets. Presets change
-// without a cluster version, so no command's reply may contain it.
+// without a new cluster version, so no reply of the state machine may contain a PolicyAudit.
 type PolicyAudit struct {
 	PrefixStats
 

@@ -164,8 +164,8 @@ func (tx *Tx) mayUse(args [][]byte, key []byte, use ...string) bool {
 	})
 }
 
-// selects appends the session of record r to found if it is live, passes the filter, and has a key that the client may
-// read.
+// selects appends the session of record r to found if the session has not expired, passes the filter, and has a key
+// that the client may read.
 func (tx *Tx) selects(found []liveSession, f *sessionFilter, args [][]byte, db int, r session.Record) []liveSession {
 	switch {
 	case r.Has(session.Foreign),
@@ -259,13 +259,13 @@ func (b *Builder) sessionTimes(m *Machine, s liveSession, exists bool) {
 	b.namedInt("idle-end", exists && s.rule.Idle != 0, idleEnd)
 }
 
-// namedInt adds a map pair whose value is n, or nil if the parameter there is false.
+// namedInt adds a map pair with the given name and the value n. If the flag there is false, the value is nil.
 func (b *Builder) namedInt(name string, there bool, n int64) {
 	b.BulkString(name)
 	b.known(n, there)
 }
 
-// namedText adds a map pair whose value is text, or nil if the parameter there is false.
+// namedText adds a map pair with the given name and the value text. If the flag there is false, the value is nil.
 func (b *Builder) namedText(name string, there bool, text string) {
 	b.BulkString(name)
 	if there {

@@ -83,7 +83,8 @@ func sessionStatsCommand(tx *Tx, _ [][]byte) (Reply, error) {
 	return b.Reply(), nil
 }
 
-// mapWithCaveat writes the header of a map with the given number of pairs, plus one for trialCaveat if applies is set.
+// mapWithCaveat writes the header of a map with the given number of pairs. If applies is true, it counts one more pair,
+// which trialCaveat adds.
 func (b *Builder) mapWithCaveat(pairs int, applies bool) {
 	if applies {
 		pairs++

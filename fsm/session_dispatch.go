@@ -6,7 +6,7 @@ import "cmp"
 type keyUse uint8
 
 const (
-	readsKey   keyUse = 1 << iota // reads the value, which ends a session's probation
+	readsKey   keyUse = 1 << iota // reads the value, which lifts the limit that the policy PROBATION sets on unread sessions
 	changesKey                    // changes the value, which must then be scanned for its user
 	movesKey                      // moves the first key to the second, with its index record
 	copiesKey                     // copies the first key to the second
@@ -63,7 +63,7 @@ func (c *Command) followSessions() {
 func (tx *Tx) runOnSessions(c *Command, use keyUse, run Handler, args [][]byte) (Reply, error) {
 	if tx.readOnly {
 		if tx.m.touchNeedsLog(c, tx.db, args) {
-			return nil, nil // the touch needs the log
+			return nil, nil // a nil reply sends the touch (TTL extension) through the log
 		}
 		c.KeysIn(args, func(key []byte, _ KeyRange) { tx.notesSession(key) })
 		return run(tx, args)

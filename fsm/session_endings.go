@@ -10,8 +10,8 @@ import (
 // It also caps a fence that cannot tell a new login from a late write: see Machine.fence.
 const fallbackFenceMillis = 60_000
 
-// endSession ends a session on the store's initiative, as for a revoke or the cap. It sets a fence even if the rule has
-// no FENCE.
+// endSession ends a session on the store's initiative, as for SESSION REVOKE or the policy CAP. It sets a fence against
+// late writes even if the rule has no FENCE.
 func (m *Machine) endSession(db int, rule *session.Rule, r session.Record, s slot) {
 	duration := cmp.Or(rule.Fence, fallbackFenceMillis)
 	m.fence(db, rule, r, duration, true)

@@ -37,7 +37,9 @@ func (m *Machine) fence(db int, rule *session.Rule, r session.Record, duration i
 	lacksToken := gone && !all && rule.Marks == session.MarkLogin && !r.Has(session.Marked) && !r.Named
 	blind := m.withholdsFencingTokens(rule) && (lacksToken || !gone)
 	if lacksToken && !blind {
-		duration = min(duration, fallbackFenceMillis) // a short fence, because it also drops real logins, and no key is left to delete
+		// Keep the fence short. Without a fencing token it also drops real logins, and releaseIDForLogin finds no key
+		// to delete.
+		duration = min(duration, fallbackFenceMillis)
 	}
 	f := m.newFence(db, r, duration)
 	f.Blind = blind
@@ -60,9 +62,9 @@ func (m *Machine) fence(db int, rule *session.Rule, r session.Record, duration i
 // maxDormant limits the dormant fences of one key, because each write to the key visits all of them.
 const maxDormant = 16
 
-// addDormantFence sets a dormant fence against the user of record r, whom another user has replaced on the same key.
-// The first user may come back while the second is logged in, as after an impersonation. But once the second has logged
-// out, a late write from before the switch must not log the first in again.
+// addDormantFence sets a dormant fence (see session.Fence.Dormant) against the user of record r, whom a second user has
+// replaced on the same key. The first user may log in again while the second is logged in, as after an impersonation.
+// But once the second has logged out, a late write from before the switch must not log the first in again.
 func (m *Machine) addDormantFence(db int, rule *session.Rule, r session.Record) {
 	if rule.Fence == 0 {
 		return
@@ -92,8 +94,9 @@ func (m *Machine) admitLogin(k *sessionKey) {
 	}
 }
 
-// blockScope returns the session.ID under which a user block is stored. Such a block is a fence against one user on all
-// keys, so its ID stands for a prefix, or for all prefixes if prefix is nil, and its DB may be session.AnyDatabase.
+// blockScope returns the session.ID under which a user block (SESSION REVOKE ... BLOCK) is stored. Such a block is a
+// fence against one user on many keys, so its ID stands for a prefix, or for all prefixes if prefix is nil, and its DB
+// may be session.AnyDatabase.
 func blockScope(prefix *string) session.ID {
 	if prefix == nil {
 		return session.ID{}
@@ -101,8 +104,8 @@ func blockScope(prefix *string) session.ID {
 	return session.ID{Handle: session.HandleOf([]byte(*prefix)), Hash: 1}
 }
 
-// block blocks the filter's user for f.block milliseconds: writes that would make a key begin to name that user are
-// dropped. An existing block that lasts longer is kept.
+// block blocks the filter's user for f.block milliseconds: writes that would log that user in on any key are dropped.
+// The filter's prefix and database narrow the block. An existing block that lasts longer is kept.
 func (m *Machine) block(f *sessionFilter) {
 	db := f.db
 	if db < 0 {
@@ -114,8 +117,8 @@ func (m *Machine) block(f *sessionFilter) {
 	}
 }
 
-// isBlocked reports whether the write in k makes its key begin to name a blocked user. Moving an existing session does
-// not count.
+// isBlocked reports whether the write in k logs in a user whom SESSION REVOKE ... BLOCK has blocked. Moving an existing
+// session to another key is not a login.
 func (m *Machine) isBlocked(k *sessionKey) bool {
 	if m.sessions.blocks.Len() == 0 || k.next.User == k.old.User || k.carried {
 		return false
@@ -194,8 +197,9 @@ func isInForce(rule *session.Rule, f session.Fence) bool {
 	return !f.Dormant && (!f.Blind || rule.Observes)
 }
 
-// mayBeSession reports whether a key is a string or a hash, the types in which frameworks store sessions. Fences never
-// drop writes to other types, so LMOVE and similar commands cannot lose an element that they have popped.
+// mayBeSession reports whether a key is a string or a hash, the types in which frameworks store sessions. From cluster
+// version 4 on, fences never drop writes to other types, so LMOVE and similar commands cannot lose an element that they
+// have popped.
 func mayBeSession(s *slot) bool {
 	_, isString := bytesOf(s.value())
 	_, isHash := s.value().(*hash)

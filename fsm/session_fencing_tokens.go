@@ -41,7 +41,7 @@ const (
 	firstFencingToken   = 2 // the lowest token that counts as issued by this cluster
 )
 
-// fencingTokenOf is readFencingToken for a command, which it charges for the scan.
+// fencingTokenOf is like readFencingToken, and charges the current command for the scan.
 func (tx *Tx) fencingTokenOf(rule *session.Rule, s *slot) scan.Mark {
 	token := tx.m.readFencingToken(tx.scanner(), rule, s)
 	tx.charge(token.Work / scanShare)
@@ -54,7 +54,7 @@ func (m *Machine) writeFencingToken(db int, rule *session.Rule, s slot) (written
 	value, _ := bytesOf(s.value())
 	withToken, work := m.sessions.scanner.WithMark(rule.Path, value, m.nextFencingToken())
 	if withToken != nil {
-		m.noteChange(s.keyBytes()) // invalidate caches: the command itself may have changed nothing, like a failed SETNX
+		m.noteChange(s.keyBytes()) // invalidate client-side caches, because a command such as a failed SETNX signals no change
 		m.dbs[db].put(slot{hash: s.hash, object: newObject(s.keyBytes(), &str{b: withToken}), deadline: s.deadline}, m.epoch)
 	}
 	return withToken != nil, work / scanShare
@@ -108,8 +108,8 @@ func (tx *Tx) updateFencingToken(k *sessionKey) bool {
 	return true
 }
 
-// withholdFencingToken replaces updateFencingToken during a trial (dry run). It writes no token, and makes the key's
-// fences Blind if the next login would have needed one.
+// withholdFencingToken replaces updateFencingToken during a trial (dry run). It writes no fencing token. If the next
+// login would have needed one, it sets Blind on the key's fences, so that they never drop that login.
 func (m *Machine) withholdFencingToken(k *sessionKey) {
 	k.next.Set(session.Marked, false) // the reindexing pass at the end of the trial checks the value again
 	if k.rule.Marks != session.MarkLogout || !k.was.missing() || k.next.User != session.Nobody {
@@ -144,8 +144,9 @@ func (m *Machine) backfillFencingToken(db int, rule *session.Rule, s slot) (work
 }
 
 // releaseIDForLogin handles a dropped write that may have been a real login, because its application discards fencing
-// tokens or its value cannot take one. It ends the session that the key holds, so that the user's next attempt gets a
-// new session id. It does so only if that session is anonymous or has the trait session.Unmarked.
+// tokens or its value cannot take one. It ends the session that the key holds, so that the framework gives the user's
+// next attempt a new session id. It does so only if that session is anonymous, or if its own login had no token either
+// (session.Unmarked).
 func (tx *Tx) releaseIDForLogin(k *sessionKey) {
 	fenced := k.cause == session.Late || k.cause == session.Unreadable
 	if !fenced || k.rule.Marks == session.NoMarks || k.was.missing() {

@@ -40,9 +40,9 @@ func (d *database) needsSeen(rule *session.Rule, s *slot, now Millis) bool {
 	return rule.NeedsRead(record, int64(s.deadline), int64(now))
 }
 
-// touchNeedsLog reports whether a command line is a touch, such as EXPIRE, that does not read its session while that
-// session is on probation. Such a touch must go through the log: recording it with SEEN would count as a read and end
-// the probation.
+// touchNeedsLog reports whether a command line extends a session's TTL without reading it, as EXPIRE does, while the
+// session is still unread under the policy PROBATION. Such a command must go through the log: recording it with SEEN
+// would count as a read, and lift the PROBATION limit.
 func (m *Machine) touchNeedsLog(c *Command, db int, args [][]byte) bool {
 	if c.Touch == nil || !m.CountsReads() {
 		return false
@@ -74,9 +74,9 @@ func (tx *Tx) notesSession(key []byte) {
 	}
 }
 
-// stillUnseen filters out the noted session reads whose keys have a recent last use in the state anyway. That is true
-// of most, because frameworks extend a session after reading it. If a policy IDLE or PROBATION exists, it keeps all
-// reads.
+// stillUnseen returns the noted session reads that still need a SEEN. It filters out the keys whose replicated time of
+// last use is recent anyway, which most are, because frameworks extend a session after reading it. If any rule has IDLE
+// or PROBATION, it keeps all reads.
 func (m *Machine) stillUnseen(noted keyHashes) keyHashes {
 	if m.CountsReads() {
 		return noted
@@ -102,9 +102,9 @@ func (m *Machine) stillUnseen(noted keyHashes) keyHashes {
 // session's end. It takes no lock.
 func (m *Machine) CountsReads() bool { return m.sessionRules().CountsReads() }
 
-// Unseen returns the SEEN requests that must be committed before calls are answered without the log, because those
-// calls postpone the end of sessions. stale means that this copy of the state is too far behind to tell, so every key
-// under a policy IDLE or PROBATION is included.
+// Unseen returns the SEEN requests (see session_reads.go) that must be committed before the given calls are answered
+// without the log, because those calls postpone the end of sessions. stale means that this copy of the state is too far
+// behind to tell which calls do, so every key under a policy IDLE or PROBATION is included.
 func (m *Machine) Unseen(now Millis, calls []Call, stale bool) (requests []Request) {
 	if !stale {
 		m.mu.RLock()

@@ -58,7 +58,7 @@ func (tx *Tx) parseSessionRestore(args [][]byte) (r restoreArgs, err error) {
 // followed by a time at which the fence or block will have ended. With DRYRUN the command is a read, and gives the same
 // reply.
 func sessionRestoreCommand(tx *Tx, args [][]byte) (Reply, error) {
-	if !tx.since(restoredSessions) { // CheckRequest guards only the log, so a DRYRUN has not been checked yet
+	if !tx.since(restoredSessions) { // CheckRequest checks the cluster version only for writes, and a DRYRUN is a read
 		return nil, errNeedsVersion("session|restore", restoredSessions, tx.m.version)
 	}
 	r, err := tx.parseSessionRestore(args)

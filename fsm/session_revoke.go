@@ -46,7 +46,8 @@ func sessionRevokeCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Int(int64(len(found))), nil
 }
 
-// maxBlocks limits the number of user blocks. It bounds their memory, because SESSION REVOKE runs even at maxmemory.
+// maxBlocks limits the number of users that SESSION REVOKE ... BLOCK may block at a time. It bounds the memory of these
+// blocks, because SESSION REVOKE runs even at maxmemory.
 const maxBlocks = 100_000
 
 // checkBlock returns an error if the filter has the option BLOCK and the client may not set that block.
@@ -83,9 +84,9 @@ func (tx *Tx) revoke(sessions []liveSession, args [][]byte) error {
 	return nil
 }
 
-// revokeStep is how many index records of each database one step of SESSION REVOKEALL visits. If the Tx has no work
-// limit, a step visits all records, because the shadow machine of an Undo gets only the single step that the flushed
-// database needed.
+// revokeStep is how many index records of each database one step of SESSION REVOKEALL visits. A Tx without a work limit
+// visits all records in one step. Undo relies on that: on a flushed database the command ended after one step, so that
+// step must cover all sessions when Undo repeats it on the unflushed keys.
 const revokeStep = 1024
 
 // sessionRevokeAllCommand handles SESSION REVOKEALL. It also ends unreadable sessions, because somebody may be logged
@@ -140,7 +141,8 @@ func sessionRevokeAllCommand(tx *Tx, args [][]byte) (Reply, error) {
 // mayBeLoggedIn reports whether a record has a user or an unreadable value. These are the sessions that SESSION
 // REVOKEALL ends.
 func (tx *Tx) mayBeLoggedIn(db int, r session.Record) bool {
-	if r.Unreadable && tx.since(classifiedSessions) && tx.m.dbs[db].sessions.Pass.Pending(r.Hash) { // the record may predate version 4
+	if r.Unreadable && tx.since(classifiedSessions) && tx.m.dbs[db].sessions.Pass.Pending(r.Hash) {
+		// The record may predate cluster version 4 and so lack the trait Foreign. Classify it first.
 		if s, ok := tx.live(db, r); ok {
 			found := findUser(&tx.m.sessions.scanner, s.rule, &s.slot)
 			tx.charge(found.Work / scanShare)

@@ -8,9 +8,8 @@ import (
 	"holdfast/fsm/session/preset"
 )
 
-// Limits on the sample of AuditSessions, which bound how long the audit keeps entries from being applied. visitedKeys
-// and auditedBytes apply once to the keys under session policies and again to all other keys, and are divided among the
-// non-empty databases.
+// Limits on the sample of AuditSessions, which bound how long the audit blocks Apply. The keys under session policies
+// and all other keys each get a budget of visitedKeys and auditedBytes, which is divided among the non-empty databases.
 const (
 	visitedKeys       = 10_000
 	auditedBytes      = 2 << 20
@@ -29,7 +28,7 @@ type keySample struct {
 
 // keyKind is a stratum of a keySample: the properties that the sessions of one application have in common.
 type keyKind struct {
-	namespace string // the key's name through the first colon, if the key is under no policy
+	namespace string // the key's name up to and including the first colon, if the key is under no policy
 	length    int    // the length of the key's name, if the key is under no policy
 
 	group   session.Group

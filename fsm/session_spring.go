@@ -8,10 +8,10 @@ import (
 	"holdfast/fsm/session"
 )
 
-// Names in Spring Session's indexed repository, which has two more keys for a session NS:sessions:ID. The deletion or
-// expiry of NS:sessions:expires:ID tells the application that the session has ended. The application then loads the
-// session to remove ID from the principal's index set, which has no TTL. Deleting only the session would therefore
-// leave its id in that set forever.
+// Key names in Spring Session's indexed repository. For a session NS:sessions:ID, that repository also has the key
+// NS:sessions:expires:ID, and lists ID in the principal's index set, which has no TTL. The deletion or expiry of the
+// expires: key tells the application that the session has ended. The application then loads the session to remove ID
+// from the index set. Deleting only the session would therefore leave its id in that set forever.
 const (
 	springSessions = "sessions:"
 	springExpires  = "expires:"
@@ -32,8 +32,8 @@ func (m *Machine) springExpiresKey(db int, rule *session.Rule, s slot) slot {
 	return m.plainKey(db, rule.App+springExpires+strings.TrimPrefix(s.key(), rule.App))
 }
 
-// isIndexedBySpring reports whether a session belongs to Spring Session's indexed repository, which its expires: key
-// shows.
+// isIndexedBySpring reports whether a session belongs to Spring Session's indexed repository, that is, whether it has a
+// companion key NS:sessions:expires:ID.
 func (m *Machine) isIndexedBySpring(db int, rule *session.Rule, s slot) bool {
 	if !m.since(springIndexes) || rule.Ended == "" || !strings.HasSuffix(rule.App, springSessions) {
 		return false

@@ -14,7 +14,7 @@ import (
 // sessionState is the replicated state of session policies, apart from the session index, which each database holds.
 type sessionState struct {
 	fences session.Fences // the fences of all keys, with times on the steady clock
-	tick   Millis         // the passTick interval of the reindexing pass's last step; meaningless while no pass runs
+	tick   Millis         // clock/passTick at the reindexing pass's last step; meaningless while no pass runs
 
 	blocks session.Fences // blocked users: see Machine.block
 	// lastFencingToken is the highest fencing token issued so far: see session.Fence.
@@ -27,10 +27,10 @@ type sessionState struct {
 // sessionTools holds the session data that is not replicated: it is derived from the state, or local to the node.
 type sessionTools struct {
 	rules   replaceable[session.Rules] // compiled from state.policyList; nil until they are first compiled
-	on      bool                       // false until there has been a rule or an index, so commands skip all session work
+	on      bool                       // whether there has ever been a session rule or index; while false, commands skip all session work
 	scanner scan.Scanner
 	keys    []sessionKey // the current command's keys that session policies concern
-	holds   bool         // a fence may drop the current write, so its notifications are queued in held
+	holds   bool         // a fence may drop the current write, so its notifications are queued in the field held
 	held    []notification
 	reads   readNotes
 	totals  SessionTotals
@@ -45,8 +45,8 @@ func (m *Machine) sessionRules() *session.Rules { return cmp.Or(m.sessions.rules
 
 // SessionTotals count events since the process started.
 type SessionTotals struct {
-	Logins  uint64 // how often a key began to name a user
-	Endings uint64 // how often a key ceased to name a user, not counting flushes
+	Logins  uint64 // how often a user was logged in on a key
+	Endings uint64 // how often a user's session on a key has ended, not counting flushes
 	Dropped uint64 // writes that a fence or a user block has dropped
 }
 
@@ -95,9 +95,9 @@ func (m *Machine) sessionBytes() (bytes int) {
 
 const sessionsAux = "holdfast-sessions:"
 
-// sessionsPart is the row of parts for sessionState and the session indexes. Its AUX fields have the suffixes "tick",
-// "mark" (the last fencing token), "history", "fences", "blocks", and the number of each database that has an index.
-// Fences, blocks and indexes are written in pieces, so their fields can repeat.
+// sessionsPart is the element of the table parts that snapshots and restores sessionState and the session indexes. Its
+// AUX fields have the suffixes "tick", "mark" (the last fencing token), "history", "fences", "blocks", and the number
+// of each database that has an index. Fences, blocks and indexes are written in pieces, so their fields can repeat.
 var sessionsPart = part{
 	aux: sessionsAux,
 	freeze: func(s *state) frozenPart {
@@ -164,7 +164,8 @@ var sessionsPart = part{
 		to.sessions.blocks = from.sessions.blocks
 		to.sessions.rules.set(nil, rules)
 		to.sessions.on = !rules.Empty() || to.sessions.fences.Len() > 0 || to.passRuns() ||
-			slices.ContainsFunc(to.dbs, func(d *database) bool { return d.sessions.Bytes() > 0 }) // cap checks outlive their policy
+			// Scheduled CAP checks can remain after their policy is deleted.
+			slices.ContainsFunc(to.dbs, func(d *database) bool { return d.sessions.Bytes() > 0 })
 	},
 }
 

@@ -14,7 +14,7 @@ import (
 const passTick Millis = 8
 
 const (
-	stepWork  = 200_000 // instructions allowed for one step of the reindexing pass, and for one entry's cap checks
+	stepWork  = 200_000 // instructions allowed for one step of the reindexing pass, and for one entry's checks of the policy CAP
 	visitWork = 10      // instructions charged for visiting a key, record or fence without further work
 )
 
@@ -208,8 +208,8 @@ func (tx *Tx) enforceCap(db int, user session.User) {
 	}
 }
 
-// maintainSessions does the session work that is due at the start of an entry: it reaps expired fences and user blocks,
-// steps the reindexing pass, and runs cap checks.
+// maintainSessions does the session work that is due at the start of an entry: it removes expired fences and user
+// blocks, takes a step of the reindexing pass, and runs the scheduled checks of the policy CAP.
 func (m *Machine) maintainSessions() {
 	if !m.sessions.on {
 		return

@@ -49,8 +49,9 @@ func (t *sessionTools) endCommand() {
 }
 
 // trackSession registers a key of the current command before its handler runs, and reports whether the key is under a
-// session rule. It first brings the key up to date: a late write must meet the fence of a session whose lifetime has
-// just ended, and a logout must find the user of a key that the reindexing pass has not reached yet.
+// session rule. It first deletes the key if it has expired, so that a late write hits the fence of a session whose
+// lifetime has just ended. It also reindexes a key that the reindexing pass has not reached yet, so that a logout finds
+// the user.
 func (tx *Tx) trackSession(db int, key []byte, use keyUse) bool {
 	m, d := tx.m, tx.m.dbs[db]
 	rule := m.ruleOf(view(key))
@@ -236,8 +237,8 @@ func (tx *Tx) followValue(k *sessionKey, use keyUse) bool {
 	return use&changesKey == 0 || k.rule.Marks == session.NoMarks || tx.updateFencingToken(k)
 }
 
-// userChanged updates the fences, cap checks and counters after a login, a logout or a switch of users on a key. It
-// reports whether the key still exists.
+// userChanged updates the fences, the scheduled CAP checks and the counters after a login, a logout or a switch of
+// users on a key. It reports whether the key still exists.
 func (tx *Tx) userChanged(k *sessionKey) bool {
 	m, logsIn := tx.m, k.next.User != session.Nobody
 	if k.old.User != session.Nobody {

@@ -24,8 +24,8 @@ func (s settings) get(name string) (string, bool) {
 	return "", false
 }
 
-// number returns a setting as a non-negative integer, or the default otherwise if the setting is missing or is no such
-// number.
+// number returns a setting as a non-negative integer. If the setting is missing or is no such number, it returns the
+// default given in otherwise.
 func (s settings) number(name string, otherwise int) int {
 	if i, found := s.find(name); found {
 		if n, err := strconv.Atoi(s[i].value); err == nil && n >= 0 {

@@ -39,7 +39,7 @@ type Snapshot struct {
 	dbs       []*keyspace
 	index     uint64
 	clock     Millis
-	steady    Millis       // clock converted to the steady clock, on which slot.used counts
+	steady    Millis       // the field clock converted by state.steady; slot.used is on this scale
 	parts     []frozenPart // the state other than keys, in the order of the package's table parts
 	functions *functions
 

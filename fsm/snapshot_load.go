@@ -126,8 +126,8 @@ func keyspaceOf(batches [][]slot) *keyspace {
 	return k
 }
 
-// loadWorkers is a pool of goroutines that allocate the objects of loadBatches. If the pool is empty, the goroutine
-// that reads the file does it all.
+// loadWorkers is a pool of goroutines that allocate the objects of loadBatch values. If the pool has no goroutines, the
+// goroutine that reads the file allocates all objects itself.
 type loadWorkers struct {
 	full, empty chan loadBatch
 	busy        sync.WaitGroup // counts the batches that are queued or being allocated

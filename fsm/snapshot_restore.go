@@ -20,8 +20,8 @@ type restorer struct {
 // entry reaps them. On failure, the error names the offset in the file, and the machine keeps its old state.
 func (m *Machine) Restore(r io.Reader) error { return m.RestoreWith(r, 0, nil) }
 
-// RestoreWith is like Restore, but uses the given number of helper goroutines. Each helper calls run, which must call
-// work once.
+// RestoreWith is like Restore, but uses the given number of helper goroutines. Each helper wraps its work in a call of
+// run, which must call the function work exactly once.
 func (m *Machine) RestoreWith(r io.Reader, helpers int, run func(work func())) error {
 	s := &restorer{Machine: New(), workers: startLoadWorkers(helpers, run)}
 	defer s.workers.stop()

@@ -26,9 +26,9 @@ type Tx struct {
 	evictions   int        // keys evicted so far in this entry
 	readOnly    bool       // the Tx serves a read outside the log, so now may be later than the log's clock
 	replaying   bool       // the Tx belongs to a Replay, in which nothing expires
-	touches     bool       // the read answers touches, or gives a nil reply if one needs the log: see Command.Touch
-	version     Version    // cluster version of the entry whose requests are running; otherwise 0: see since
-	limited     bool       // the entry's cluster version limits its work: see maxEntryWork
+	touches     bool       // the read may answer touches (TTL extensions) without the log: see Command.Touch
+	version     Version    // cluster version of the entry whose requests are running; 0 outside an entry's requests: see Tx.since
+	limited     bool       // the entry's cluster version has work limits: see maxEntryWork
 	defers      bool       // the remaining requests of the current section are deferred
 	work        int        // work done so far by the entry or read, in instructions
 	workBefore  int        // the value of work when the current request began
@@ -39,7 +39,7 @@ type Tx struct {
 	hits        uint64     // lookups that have found their key
 	misses      uint64
 	touched     uint64 // touches answered without the log
-	due         Millis // the latest deadline met that has passed at now, but not by the log's clock; 0 if none
+	due         Millis // latest deadline that this read found passed at tx.now, but not by the log's clock; 0 if none: see Machine.Read
 
 	replyMemory *ReplyMemory // Call.Memory of the current command
 }
@@ -163,8 +163,8 @@ func (tx *Tx) existsIn(db int, key []byte) bool { s := tx.peek(db, key); return 
 // alive reports whether a key has not expired.
 func (tx *Tx) alive(s *slot) bool { return !tx.passed(s.expiry()) }
 
-// passed reports whether a deadline has passed; 0 never passes. If, in a read, the deadline has passed at now but not
-// yet by the log's clock, passed records it in tx.due: see Machine.Read.
+// passed reports whether a deadline has passed; 0 never passes. If, in a read, the deadline has passed at tx.now but
+// not yet by the log's clock, passed records it in tx.due: see Machine.Read.
 func (tx *Tx) passed(deadline Millis) bool {
 	if deadline == 0 || deadline > tx.horizon() {
 		return false

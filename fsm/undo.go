@@ -12,10 +12,10 @@ import (
 // Undo recovers the keys that a FLUSHALL or FLUSHDB has deleted. It holds a snapshot from before the flush, and
 // observes a machine that replays the log, to learn what has become of each key since.
 //
-// A logout or a revoke after the flush found nothing to end, so the replaying machine does not show its effect. The
+// A logout or a revoke after the flush found no session to end, so the replaying machine does not show its effect. The
 // Undo therefore keeps the strings and hashes in a second machine, the shadow, which is never flushed, and runs the
-// commands for those keys there too. Keys of other types stay as they were, because a pop that found nothing must not
-// take an element from them.
+// commands for those keys there too. Keys of other types stay as they were in the snapshot, because a pop that found
+// nothing after the flush must not remove an element from them.
 type Undo struct {
 	m        *Machine
 	empty    func() *Machine // set to New: a direct call would be an initialization cycle
@@ -24,7 +24,7 @@ type Undo struct {
 	policies *policies       // the policies as of the snapshot
 
 	entry   uint64
-	pending []mirrored // commands of the log entry at index entry, for the shadow in case a flush follows in that entry
+	pending []mirrored // commands of the log entry at index Undo.entry, kept for the shadow in case that entry also flushes
 
 	shadow  *Machine // the machine without the flush; nil until the flush
 	changed map[dbKey]bool
@@ -106,8 +106,8 @@ func (u *Undo) noteFlush() {
 	}
 }
 
-// newShadow returns a machine with the shadowed keys of the Undo's snapshot, and with the policies and fences as of the
-// flush.
+// newShadow returns a shadow machine: it has those keys of the Undo's snapshot for which isShadowed is true, and the
+// policies and fences as of the flush.
 func (u *Undo) newShadow() *Machine {
 	m, s := u.m, u.empty()
 	s.version, s.clock, s.setBack = m.version, u.snapshot.clock, m.setBack
@@ -157,8 +157,8 @@ func (u *Undo) concerns(call mirrored) bool {
 	return concerned
 }
 
-// mirror runs a command in the shadow machine. It applies no work limits, because the original found no keys, and so
-// never came near them.
+// mirror repeats a command in the shadow machine. It applies no work limits: the original command found no keys and so
+// stayed far below them, and its repetition must not fail.
 func (u *Undo) mirror(call mirrored) {
 	u.advance()
 	call.tx.m = u.shadow

@@ -8,9 +8,9 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// watches holds the keys that clients watch for a transaction (WATCH). They are replicated state, so every node decides
-// a transaction alike, even across a leader change. A change of a key flags its watchers as dirty, and EXEC runs only
-// if its client is not dirty.
+// watches holds the keys that clients watch for a transaction (WATCH). They are replicated state, so all nodes agree on
+// whether a transaction runs, even across a leader change. A change of a key flags its watchers as dirty, and EXEC runs
+// only if its client is not dirty.
 type watches struct {
 	byID     map[clientID]*watcher
 	byKey    map[watchedKey]map[*watcher]struct{} // each key's watchers; dirty watchers may be missing

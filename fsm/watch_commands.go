@@ -3,7 +3,8 @@ package fsm
 import "strconv"
 
 // watchCommands are the internal commands with which a connection replicates its client's WATCH and UNWATCH. Their
-// argument number identifies the client within its incarnation. The commands that clients call are in package resp.
+// first argument is a number that identifies the client within the incarnation of its node or agent. The commands that
+// clients call are in package resp.
 var watchCommands = []Command{
 	{Name: "UNWATCH", Arity: 2, Flags: Write | Internal, Group: "transactions", Since: "2.2.0",
 		Summary: "Clears a client's watched keys.", Syntax: "number", Cost: "O(1)", Run: unwatchCommand},

@@ -1,6 +1,6 @@
-// Package quota divides a pool of memory that clients can hold indefinitely, such as that of blocked commands, among
-// its holders. A holder may take no more than it leaves free, so no holder gets more than half of the pool, even if it
-// comes first.
+// Package quota divides a pool of memory that clients can hold indefinitely, such as the memory of blocked commands,
+// among its holders. A holder's total may not exceed what remains free in the pool, so no holder gets more than half of
+// the pool, even if it comes first.
 package quota
 
 // Table counts the bytes of each holder. The zero value is empty. It is not safe for concurrent use.

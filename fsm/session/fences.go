@@ -19,22 +19,22 @@ import (
 // session values: a number from one replicated counter, which the manual and this package's API call a "mark".
 // Frameworks save unknown entries back unchanged, so a write carries the token of the value that its request has read.
 // Under MarkLogout, values written to a fenced key get a token. Under MarkLogin, all values that name a user get one,
-// and a write without a token is taken for a login that has emptied the session first. A late write that empties the
-// session therefore passes too. The invariants are:
+// and a write without a token is taken for a login that has emptied the session first. The price is that a late request
+// also passes if it has emptied the session and then stored the user again. The invariants are:
 //
 //  1. A fence is set by the same log entry that ends the session, and is replicated state. No write can slip in
 //     between, and the fence survives a failover. The application's own TTL, eviction and flushes set no fence.
 //  2. A fence takes the next token as its Since, and every later token is greater, even while the clock stands still. A
-//     write whose token is at least Since was read after the session ended, and passes. A token above the counter was
-//     forged or imported, and counts as the oldest.
+//     write whose token is at least Since stems from a read after the session ended, and passes. A token above the
+//     counter was forged or imported, and counts as the oldest.
 //  3. When an accepted write has a token older than one of the key's fences, the token is replaced. Otherwise the next
 //     login would inherit it and be dropped.
 //  4. A dropped write gets its usual reply, but its value is not stored, and no keyspace event or WATCH reports it.
 //  5. An unreadable value never counts as a logout, and is dropped if it may name the fenced user (Readable).
 //  6. If a dropped write may have been a login that lost its token, fsm ends the session that the key holds, if that is
 //     anonymous or Unmarked. The next attempt then gets a new id, instead of failing until the fence expires.
-//  7. When one user replaces another, the first gets a Dormant fence, which takes effect when the second's session
-//     ends. Switching back is allowed, but a write from before the switch cannot undo the logout.
+//  7. When one user replaces another on a key, the replaced user gets a Dormant fence, which takes effect when the new
+//     user's session ends. Switching back is allowed, but a write from before the switch cannot undo the logout.
 //
 // A trial (dry run, Rule.Observes) only records what its fences would drop, and writes no tokens: see Blind. The fsm
 // side is in session_writes.go, session_fences.go and session_fencing_tokens.go, and its tests TestFlowsWithRaces,
@@ -47,10 +47,10 @@ type Fence struct {
 
 	// The remaining fields are zero in fences that were set before cluster version 4.
 
-	Dormant  bool   // another user has replaced User, and the fence drops nothing until that user's session ends
-	Readable bool   // the session's value named User, so an unreadable value may name User too
+	Dormant  bool   // a second user has replaced User; the fence drops nothing until the second user's session ends
+	Readable bool   // User was found in the session's value, not set by SESSION SETUSER, so an unreadable value may name User
 	Marked   bool   // the session's value had a fencing token, so a late write carries one too
-	Blind    bool   // a trial (dry run) withheld the fencing tokens that the fence needs, so it never drops a write
+	Blind    bool   // the fence never drops a write, because a trial (dry run) withheld the fencing tokens that it needs
 	Since    uint64 // the fence's own fencing token; tokens from this one on were issued after the session ended
 }
 
@@ -62,7 +62,7 @@ type Write struct {
 	Was, User  User // the key's user before and after the write
 	Creates    bool
 	Unreadable bool
-	Stray      bool      // the written value is of a kind that is not a session unless the application names its user
+	Stray      bool      // the written value is of a kind that frameworks do not store as a session: see scan.Stray
 	Mark       scan.Mark // the fencing token in the written value; the zero value under NoMarks
 	MayLogIn   bool      // the rule is MarkLogin, and the command is one with which frameworks save sessions
 }
@@ -211,7 +211,7 @@ func (f *Fences) Any(db int, id ID) bool {
 	return false
 }
 
-// Holds reports whether a key has a fence against a user that has not expired at now.
+// Holds reports whether a key has a fence against the given user, and that fence has not expired at now.
 func (f *Fences) Holds(db int, id ID, user User, now int64) bool {
 	found, ok := asSet(&f.byKey).get(Fence{ID: id, DB: uint16(db), User: user})
 	return ok && found.Until > now

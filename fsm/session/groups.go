@@ -4,7 +4,7 @@ package session
 // from before cluster version 4 have group 0.
 type Group uint16
 
-const groupMask = 1<<10 - 1 // the bits of a Group; there are fewer policies than that allows for
+const groupMask = 1<<10 - 1 // the bits that a Group may use; enough for the maximum number of policies
 
 // assignGroups gives each rule a distinct Group. It derives the number from a hash of the rule's prefix, so the number
 // nearly always stays the same when other policies change.

@@ -26,7 +26,7 @@ type Index struct {
 // policies.
 type Pass struct {
 	Running    bool
-	Incomplete bool   // the change may affect who owns which session, so lookups can miss some until the pass ends
+	Incomplete bool   // the policy change may affect who owns which session, so lookups can miss sessions until the pass ends
 	Cursor     uint64 // keys whose hashes are lower than this have been reindexed
 }
 
@@ -188,8 +188,8 @@ func (x *Index) group(g Group) *Census {
 	return x.groups[g]
 }
 
-// derive updates members and the counts of users after the record old has been replaced by now. The zero Record stands
-// for no record.
+// derive updates Index.members and the counts of users after a record has changed from old to now. The zero Record
+// stands for no record.
 func (x *Index) derive(old, now Record) {
 	if old.User == now.User && old.Group == now.Group {
 		return
@@ -212,8 +212,8 @@ func (x *Index) release(m member) {
 	x.countUser(m, -1)
 }
 
-// countUser adds n to the number of distinct users in m's group, and in the whole index, wherever the user of m has no
-// other member. Call it while m itself is not in members.
+// countUser adds n to the number of distinct users in m's group if m's user has no other member in that group. It does
+// the same for the whole index if the user has no other member at all. Call it while m itself is not in Index.members.
 func (x *Index) countUser(m member, n int) {
 	if x.has(m.user, 0) {
 		return
@@ -224,7 +224,7 @@ func (x *Index) countUser(m member, n int) {
 	}
 }
 
-// has reports whether some member's field user equals the given value, apart from the bits in ignored.
+// has reports whether any member matches the given value of member.user, disregarding the bits set in ignored.
 func (x *Index) has(user, ignored uint64) bool {
 	for m := range asSet(&x.members).from(member{user: user &^ ignored}) {
 		return (m.user^user)&^ignored == 0
@@ -232,7 +232,7 @@ func (x *Index) has(user, ignored uint64) bool {
 	return false
 }
 
-// Schedule adds a cap check, unless the same check is already scheduled.
+// Schedule adds a check of the policy CAP, unless the same check is already scheduled.
 func (x *Index) Schedule(c Check, undo Undo) {
 	_, there := asSet(&x.checks).put(c)
 	if !there {
@@ -240,10 +240,10 @@ func (x *Index) Schedule(c Check, undo Undo) {
 	}
 }
 
-// NextCheck returns the earliest scheduled cap check, or false if there is none.
+// NextCheck returns the earliest scheduled check of the policy CAP, or false if there is none.
 func (x *Index) NextCheck() (Check, bool) { return asSet(&x.checks).first() }
 
-// Checked removes a cap check from the schedule. It cannot be rolled back.
+// Checked removes a check of the policy CAP from the schedule. The removal cannot be rolled back.
 func (x *Index) Checked(c Check) { asSet(&x.checks).delete(c) }
 
 // Equal reports whether two indexes have the same records, and the same counts and index by user derived from them.

@@ -90,8 +90,8 @@ type Record struct {
 
 	Named      bool // User was set by SESSION SETUSER rather than found in the value
 	Unreadable bool // the value cannot be decoded, and User is the last known user
-	Adopted    bool // the key predates its policy, so the real login may be earlier than Began
-	Unread     bool // the session is on probation: it has not been read since it was created
+	Adopted    bool // User was found by reindexing after a policy change, so the real login may be earlier than Began
+	Unread     bool // the session has not been read since it was created, so the policy PROBATION limits it
 
 	Traits Traits
 	Group  Group
@@ -103,7 +103,7 @@ type Traits uint8
 const (
 	Foreign  Traits = 1 << iota // the key is not a session, so limits and revokes ignore it
 	Marked                      // the value has a fencing token, as it should under MarkLogin
-	Unmarked                    // the login lost the fencing token that a fence needs, so the next login would too
+	Unmarked                    // the login on this fenced key had no fencing token, so the next login would lack one too
 )
 
 // Has reports whether the record has a trait.
@@ -129,7 +129,7 @@ func (r *Record) See(found scan.Result, now int64) {
 		r.Named = false
 		r.become(UserOf(found.User), now)
 	case r.Unreadable:
-		r.Unread = false // end the probation, because somebody may be logged in
+		r.Unread = false // lift the PROBATION limit, because somebody may be logged in
 	case !r.Named:
 		r.become(Nobody, now)
 	}
@@ -147,9 +147,9 @@ func (r *Record) Classify(rule *Rule, found scan.Result, now int64) {
 		r.Name(Nobody, now) // the record predates the policy GUEST, which makes its user anonymous
 	}
 	if rule.User == "" {
-		r.Unread = false // end the probation: without USER, nobody can tell whether somebody is logged in
+		r.Unread = false // lift the PROBATION limit: without USER, nobody can tell whether somebody is logged in
 	} else if rule.Prefix == "" && found.Reason != scan.Unfit {
-		foreign = true // without a prefix, only a user shows that a key is a session
+		foreign = true // under the empty prefix, only a value that names a user shows that a key is a session
 	}
 	foreign = foreign && r.User == Nobody
 	if r.Has(Foreign) && !foreign {
@@ -181,6 +181,6 @@ func (r *Record) Wanted(deadline int64) int64 {
 	return deadline
 }
 
-// BeganBefore reports whether the login may have happened before the time at. A Began later than now comes from a clock
-// that has since been set back, so the login may have happened at any time.
+// BeganBefore reports whether the login may have happened before the given time, at. If Began is later than now, the
+// clock has since been set back, so the login may have happened at any time.
 func (r *Record) BeganBefore(at, now int64) bool { return r.Adopted || r.Began < at || r.Began > now }

@@ -19,7 +19,7 @@ type Policy struct{ Prefix, Kind, Value string }
 // milliseconds, and 0 means that the policy is off.
 type Rule struct {
 	Prefix string
-	App    string // identifies the application: the prefix of the outermost rule inherited from, or else Prefix
+	App    string // identifies the application: the prefix of the outermost rule that this rule inherits from, or else Prefix
 	Source
 
 	Fence    int64
@@ -52,7 +52,7 @@ const (
 // Source says which keys under a prefix are sessions, and where their values name the user.
 type Source struct {
 	Shape scan.Shape
-	User  string // the text of Rule.Path; "" if there is no path, in which case every value is unreadable
+	User  string // the text of Rule.Path; "" if there is no path, in which case no value names a user
 	Field string // if not "", sessions are hashes, and the path applies to this field
 	Ended string // name of a hash field; a session has no user while that field holds a serialized Java 0
 	Guest string // the user id that the application stores while nobody is logged in; "" or "off" if none
@@ -104,16 +104,16 @@ func CheckValue(kind, value string) error {
 	return kinds[kind](new(Rule), value)
 }
 
-// ErrFenceMode is the error for an invalid option after the duration of a FENCE policy.
+// ErrFenceMode is the error for an invalid option after the duration of a FENCE policy, such as "10m,foo".
 var ErrFenceMode = errors.New("only ,all or ,delete and then ,observe may follow the duration, as in 10m,all")
 
-// CutObserve returns the value of a FENCE policy in lower case and without the option ,observe, and reports whether it
-// had that option.
+// CutObserve returns the value of a FENCE policy in lower case and without the option ",observe", and reports whether
+// it had that option.
 func CutObserve(value string) (rest string, observes bool) {
 	return strings.CutSuffix(strings.ToLower(value), ",observe")
 }
 
-// WithObserve returns the value of a FENCE policy with the option ,observe if observes is true, and otherwise without
+// WithObserve returns the value of a FENCE policy with the option ",observe" if observes is true, and otherwise without
 // it.
 func WithObserve(value string, observes bool) string {
 	value, _ = CutObserve(value)
@@ -285,13 +285,13 @@ func (r *Rule) CountsReads() bool { return r.Idle != 0 || r.Probation != 0 }
 // Limits reports whether the rule has LIFETIME, IDLE or PROBATION, which can make a key's deadline earlier.
 func (r *Rule) Limits() bool { return r.Lifetime != 0 || r.CountsReads() }
 
-// IdleEnd returns the idle deadline of a session that was last used at the time used. It includes some slack, during
-// which further reads need no log entry.
+// IdleEnd returns the deadline under IDLE for a session whose last use was at the given time. The deadline includes
+// some slack, during which further reads need no log entry.
 func (r *Rule) IdleEnd(used int64) int64 { return used + r.Idle + max(r.Idle/16, 250) }
 
-// Deadline returns a key's effective deadline: the earliest of asked, which is the application's deadline or 0 for
-// none, and the rule's limits. idleEnd is the deadline under IDLE. If a limit wins, Deadline stores that limit and
-// asked in record.
+// Deadline returns a key's effective deadline: the earliest of the rule's limits and the deadline that the application
+// has requested, which is asked (0 for none). idleEnd is the deadline under IDLE. If a limit is the earliest, Deadline
+// stores it in record.Limit, and the requested deadline in record.Asked.
 func (r *Rule) Deadline(record *Record, asked, idleEnd int64) int64 {
 	deadline := asked
 	record.Limit, record.Asked = NoLimit, 0

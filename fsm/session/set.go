@@ -29,7 +29,7 @@ func asSet[T item[T]](data *setData[T]) *set[T] { return (*set[T])(data) }
 
 type chunk[T any] struct {
 	lead  uint64 // caches items[0].lead()
-	epoch uint32 // Invariant: a frozen copy may share the slice items iff epoch differs from the set's.
+	epoch uint32 // Invariant: a frozen copy may share the chunk's items iff this epoch differs from the set's.
 	items []T
 }
 
@@ -46,8 +46,8 @@ func (s *set[T]) find(key T) (c, i int, found bool) {
 		return next.lead > lead || next.lead == lead && next.items[0].compare(key) > 0
 	})-1)
 	items := s.chunks[c].items
-	// Most leads are hashes, so interpolating the position saves the cache misses of a binary search. The result does
-	// not depend on it.
+	// The values of lead are mostly hashes, so interpolating the position saves the cache misses of a binary search.
+	// The estimate affects only the speed, not the result.
 	low := s.chunks[c].lead
 	if c+1 == len(s.chunks) || s.chunks[c+1].lead == low {
 		i, found = slices.BinarySearchFunc(items, key, T.compare)
@@ -101,8 +101,8 @@ func (s *set[T]) newChunk(items []T) chunk[T] {
 	return chunk[T]{items[0].lead(), s.epoch, append(slices.Grow([]T(nil), len(items)+chunkStep), items...)}
 }
 
-// own returns chunk c, after copying it if a frozen copy may share it or if it lacks the capacity for more further
-// items.
+// own returns chunk c, ready to be changed. It first copies the chunk if a frozen copy may share it, or if it has no
+// capacity for the given number of additional items.
 func (s *set[T]) own(c, more int) *chunk[T] {
 	if k := &s.chunks[c]; k.epoch != s.epoch || len(k.items)+more > cap(k.items) {
 		*k = s.newChunk(k.items)

@@ -201,7 +201,7 @@ func parseKeys(rule string, d Dialect) (KeyPattern, error) {
 	if !found || uses == "" || strings.Trim(uses, "rw") != "" {
 		return KeyPattern{}, ErrSyntax
 	}
-	if d.Version3 { // version 3 measures the lower-cased pattern, in which some letters and invalid bytes change length
+	if d.Version3 { // Cluster version 3 uses the length of the lower-cased pattern, which differs for some letters and invalid bytes.
 		start := len(rule) - len(strings.ToLower(pattern))
 		if start < 0 {
 			return KeyPattern{}, ErrSyntax
@@ -214,9 +214,9 @@ func parseKeys(rule string, d Dialect) (KeyPattern, error) {
 // everyKey is the pattern that Selector.AllKeys stands for.
 var everyKey = KeyPattern{"*", true, true}
 
-// addKeys adds a key pattern, or widens the permissions of an equal pattern in the list. Version 3 leaves everyKey in
-// the list if it results from %R~* plus %W~*. ACL LIST shows such a list as it shows AllKeys, so the current dialect
-// treats both alike.
+// addKeys adds a key pattern, or widens the permissions of an equal pattern in the list. If %R~* and %W~* combine to
+// everyKey, cluster version 3 leaves that pattern in the list instead of setting AllKeys. ACL LIST prints both forms
+// identically, so the current dialect treats them alike.
 func (s *Selector) addKeys(k KeyPattern, d Dialect) error {
 	if s.AllKeys || !d.Version3 && slices.Contains(s.Keys, everyKey) {
 		return errRuleKeys

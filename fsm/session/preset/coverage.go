@@ -22,7 +22,7 @@ func (f Finding) IsExempt(rules *session.Rules) bool {
 // coverage describes how the policies in force treat the sessions of a Finding.
 type coverage struct {
 	users
-	rule        *session.Rule // the rule of the last session that has a non-exempt rule; nil if none has
+	rule        *session.Rule // the non-exempt rule of the last sampled session that has one; nil if none has
 	ruled       map[int]bool  // the sessions, by index in Finding.sessions, that are under a non-exempt rule
 	outside     bool
 	byFramework bool // the rule's path includes the entry in which the framework itself stores the user
@@ -47,8 +47,8 @@ func (f Finding) coverage(rules *session.Rules) coverage {
 	return c
 }
 
-// Gaps compares the finding's sessions with the rules, and returns the gaps in their coverage. user is as for the
-// function Gaps.
+// Gaps compares the finding's sessions with the rules, and returns the gaps in their coverage. If user is not "", it
+// also looks for that user id in the sessions that a revoke of the user would miss.
 func (f Finding) Gaps(rules *session.Rules, user string) (all []Gap) {
 	if f.Recognized == 0 && f.Prefix == "" && f.Doubt != "" {
 		return nil // nothing distinguishes these keys from other data
@@ -80,9 +80,10 @@ func (f Finding) Gaps(rules *session.Rules, user string) (all []Gap) {
 	return all
 }
 
-// canContradict reports whether differing values at the entry r show that one user id at the entry read stands for
-// several people. The less certain it is that read names the user, the more kinds of entry count. An account never
-// counts, because one person may have several.
+// canContradict reports whether the session entry r can show that the policy confuses several people: sessions with one
+// user id at the entry that the policy reads (the parameter read) have different values at r. The less certain it is
+// that the policy's entry names the user, the more kinds of entry count as evidence. An account never counts, because
+// one person may have several.
 func canContradict(r, read *Reading) bool {
 	switch {
 	case r.meaning <= userName:
@@ -95,8 +96,8 @@ func canContradict(r, read *Reading) bool {
 	return r.isName() && !read.isPlain()
 }
 
-// problemAt returns the Gap.Problem that the entry r reveals, with %s in place of r's path, or "" if it reveals none.
-// read is the entry that the policy reads, and user is as for Gaps.
+// problemAt returns the Gap.Problem that the session entry r reveals, with %s in place of r's path, or "" if it reveals
+// none. read is the entry that the policy reads. user is the user id that Gaps is looking for, or "".
 func (c coverage) problemAt(r, read *Reading, user string) string {
 	isRuled := func(at int) bool { return c.ruled[at] }
 	isUnread := func(at int, id string) bool {

@@ -53,11 +53,11 @@ type Finding struct {
 	// logout that clears only this flag.
 	Flag string
 
-	prefixDoubt string     // Doubt, if that concerns the prefix; otherwise ""
-	surePrefix  bool       // the prefix is known or shared by several sessions, so it contains no session id
+	prefixDoubt string     // same as Doubt if the doubt concerns the prefix; otherwise ""
+	surePrefix  bool       // the prefix is a known one or several sessions share it, so it contains no part of a session id
 	samples     []Sample   // the samples that belong to the prefix
 	ids         []string   // the user id in each element of samples, or ""
-	sessions    []Sample   // the samples that any framework recognizes or, failing that, all with the preset's shape
+	sessions    []Sample   // the samples that some preset recognizes or, if there are none, all whose ids fit the preset's Shape
 	readings    []*Reading // the entries of sessions that may name the user, the most likely first
 }
 
@@ -175,7 +175,8 @@ func Try(rule *session.Rule, samples []Sample) Finding {
 }
 
 // InForce returns the existing rule that is meant for the finding's sessions, or nil, and the result of Try for that
-// rule. It is the rule of the finding's prefix, or else that of a shorter prefix if it finds users in the samples.
+// rule. That is the rule with the finding's prefix, or else a rule with a shorter prefix that finds users in the
+// samples.
 func (f Finding) InForce(rules *session.Rules) (*session.Rule, Finding) {
 	for _, rule := range slices.Backward(rules.All()) {
 		if !strings.HasPrefix(f.Prefix, rule.Prefix) {

@@ -79,8 +79,9 @@ func (f Finding) doubtAboutValues() string {
 	return ""
 }
 
-// weighReadings sets Choices and returns a doubt, unless best is clearly the entry with the user: it has no rival, and
-// is the framework's own entry or has an unambiguous name.
+// weighReadings returns a text for Finding.Doubt and sets Choices, unless best, the most likely reading, clearly holds
+// the user. That is clear if no other reading competes with it, and it is the framework's own entry or has an
+// unambiguous name.
 func (f *Finding) weighReadings(best *Reading) string {
 	if best.Sessions == 0 {
 		return ""
@@ -98,8 +99,8 @@ func (f *Finding) weighReadings(best *Reading) string {
 	return fmt.Sprintf("the user may be at %s or at %s. Choose the PATH, or give both with | between them", path, others[0].Path)
 }
 
-// weighFlags sets Flag, and returns a doubt if an entry such as loggedIn disagrees with the reading best about which
-// sessions are logged in.
+// weighFlags sets Flag. It returns a text for Finding.Doubt if an entry such as loggedIn disagrees with best, the most
+// likely path to the user, about which sessions are logged in.
 func (f *Finding) weighFlags(best *Reading) string {
 	u := users{ids: best.values, readings: f.readings}
 	for _, r := range f.readings {

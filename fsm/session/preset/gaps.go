@@ -85,13 +85,14 @@ func (f Finding) excess(rules *session.Rules) []Gap {
 	return []Gap{{Prefix: f.Prefix, Problem: "share their policy with other records, which can lose writes", Remedy: remedy, Excess: true}}
 }
 
-// leadingFormats matches the beginning of a path, up to the application's data. An alternative that acceptance adds
-// must begin alike, because another root would change which values are unreadable, and where fencing tokens are stored.
+// leadingFormats matches the beginning of a USER path, up to the application's data. The alternative that the function
+// acceptance proposes must have the same beginning, because a different one would change which values are unreadable,
+// and where fencing tokens are stored.
 var leadingFormats = regexp.MustCompile(`(@\w+|\(@[@\w|]+\))(\.(@\w+|\(@[@\w|]+\)|Values))*`)
 
-// acceptance returns the instruction by which an operator accepts the gap with the given name, and whether that has
-// been done. The operator adds an alternative ending in ignore.NAME to the USER path. It leads nowhere, so it changes
-// the outcome of no log entry.
+// acceptance returns the instruction by which an operator accepts the gap with the given name, and whether the operator
+// has done so. The operator adds an alternative ending in ignore.NAME to the USER path. That alternative matches
+// nothing in a session, so it changes the result of no log entry.
 func acceptance(rule *session.Rule, name string) (how string, accepted bool) {
 	option := "FENCE off"
 	if rule.User != "" {

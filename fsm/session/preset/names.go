@@ -11,18 +11,19 @@ type meaning uint8
 
 const (
 	frameworkUser meaning = iota // the entry at the preset's own path
-	guardUser                    // the user of another login of the framework: see guards
+	guardUser                    // the user of one of the framework's additional logins, such as for admins: see guards
 	userID                       // a user's id: userId, user.id
 	userName                     // a name that no two users share: username, user.email
 	roleUser                     // another kind of user: adminId, customer.email
 	sharedUser                   // a user, or something that several people share: account.id, sellerId, user.name
 	possibleUser                 // a user, or something that a visitor has typed: email, pendingUserId
-	otherID                      // another id, such as cartId, or that of an unknown role
+	otherID                      // any other id, such as cartId, or the id of an unknown kind of user
 	loginFlag                    // a flag that says whether somebody is logged in: loggedIn
 	unrelated
 )
 
-// Fragments of the regular expressions in patterns. They match paths that are in lower case, and have no _ or -.
+// Fragments of the regular expressions in the table patterns. They match paths that were converted to lower case and
+// stripped of "_" and "-".
 const (
 	qualifiers = `^((current|o?auth\d?|oidc|sso|authenticated|loggedin|logged|login|signedin|sess|session|active|app|data)\.?)*`
 	userWord   = `(user(info|data|profile|details)?\.?)+`

@@ -33,8 +33,8 @@ type place struct {
 	unclear  bool // the keys of some sessions do not show where the prefix ends and the id begins
 }
 
-// family identifies a set of recognized sessions with the same framework, head and key length. Their keys can differ
-// only in their ids, or in the end of their prefixes.
+// family identifies a set of recognized sessions with the same framework, the same beginning of the key (see headOf)
+// and the same key length. Their keys can differ only in their ids, or in the end of their prefixes.
 type family struct {
 	*reader
 	head   string // the keys' common beginning: see headOf
@@ -99,8 +99,8 @@ func (o sorter) add(prefix string, s Sample) *place {
 }
 
 // addSessions assigns the sessions that r has recognized to prefixes, and prefers hinted and default prefixes. A longer
-// prefix such as sess:admin: counts as another application than sess:, unless there are more than maxApplications of
-// them.
+// prefix such as "sess:admin:" counts as a separate application from "sess:", unless there are more than
+// maxApplications such prefixes.
 func (o sorter) addSessions(r *reader, sessions []Sample) {
 	heads := map[string]bool{}
 	for _, s := range sessions {
@@ -153,8 +153,8 @@ const uuidLength = 36
 const maxApplications = 8
 
 // prefixLength returns the offset at which the session ids begin in the members' keys, and whether that offset is
-// certain. A wrong offset would print part of an id, and protect only the sampled sessions. So unless the ids have a
-// length that the framework uses, the prefix is the family's head.
+// certain. With too long a prefix, part of an id would be printed, and the policy would protect only the sampled
+// sessions. Unless the ids have a length that the framework uses, the prefix is therefore just family.head.
 func (f family) prefixLength(members []Sample) (length int, clear bool) {
 	all := func(holds func(key string) bool) bool {
 		return !slices.ContainsFunc(members, func(s Sample) bool { return !holds(s.Key) })

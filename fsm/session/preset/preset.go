@@ -33,11 +33,11 @@ type Preset struct {
 	Guesses []string // common paths to the user, if User is ""
 	Objects []string // the framework's own entries that may hold the user as an object
 	data    string   // the path to the application's data, if Root descends further than that
-	guards  *guards  // the framework's further logins; nil if it has only one kind
-	logsIn  bool     // the framework itself logs users in, so a name in another entry is probably form input
+	guards  *guards  // the framework's additional logins, such as for admins; nil if it has only one kind of login
+	logsIn  bool     // the framework itself logs users in, so a user name in any other entry is probably form input
 
 	Field      string // if not "", sessions are hashes and the path applies to this field
-	EndedField string // name of a hash field; a session has no user while scan.Scanner.JavaZero is true for it
+	EndedField string // name of a hash field; a session has no user while that field holds a serialized Java 0
 
 	Fence Fence
 
@@ -45,7 +45,8 @@ type Preset struct {
 	// on a session id whose session it has emptied or ended, which loses the fencing token written at the logout.
 	MarksLogins bool
 
-	// Touches means that an ordinary request extends the session or saves it unchanged, so that the policy TOUCH saves a write.
+	// Touches means that an ordinary HTTP request extends the session's TTL or saves the session unchanged, so that the
+	// policy TOUCH avoids a write.
 	Touches bool
 	// LockSuffix follows the session id in the key of a session's lock. Such locks are never extended, so the policy
 	// TOUCH does not affect them.
@@ -53,13 +54,13 @@ type Preset struct {
 
 	// ShortFence and Deletes are workarounds for cluster version 3, which has no fencing tokens.
 	ShortFence bool // use a 60 s fence, because ids are reused and the fence also drops the same user's next login
-	Deletes    bool // delete a key when its user logs out, so that the framework takes a new id
+	Deletes    bool // delete a key when its user logs out, so that the framework issues a new session id
 }
 
 const djangoCache = "django.contrib.sessions.cache"
 
 const (
-	phpAlphabet = "[A-Za-z0-9,-]" // has no _, and so excludes phpredis's lock keys, ID_LOCK
+	phpAlphabet = "[A-Za-z0-9,-]" // has no "_", and so excludes phpredis's lock keys, which end in _LOCK
 	phpID       = phpAlphabet + "{22,256}"
 )
 

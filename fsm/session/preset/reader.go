@@ -17,7 +17,7 @@ type reader struct {
 }
 
 // reader returns a reader for the preset, with guess as the path to the user, or the preset's default if guess is "".
-// If the preset has no default, it uses the first of Guesses, which reveals the format as well as any path.
+// If the preset has no default, it uses the first of Guesses, because any path suffices to check the values' format.
 func (p Preset) reader(scanner *scan.Scanner, guess string) *reader {
 	if guess == "" && p.User == "" {
 		guess = p.Guesses[0]

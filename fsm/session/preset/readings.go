@@ -18,7 +18,7 @@ type Reading struct {
 	User     string // the first value found at Path, as an example; "" if it may be a secret
 
 	meaning meaning
-	guard   string         // the name of the guard, if the meaning is guardUser
+	guard   string         // the name of the framework's additional login (see guards), if the meaning is guardUser
 	values  map[int]string // the value at Path, by the session's index; "on" or "off" for a flag
 }
 
@@ -159,7 +159,7 @@ func (s *survey) addEntry(entry string, m scan.Member) {
 		s.add(r, m.ID)
 	case m.Empty || slices.Contains([]string{"0", "false", "no", "n"}, strings.ToLower(m.ID)):
 		s.add(r, "off")
-	case len(m.ID) <= len("true"): // a short value, or true, whose ID is empty
+	case len(m.ID) <= len("true"): // a short value such as "1" or "yes", or the boolean true, whose ID is empty
 		s.add(r, "on")
 	}
 }

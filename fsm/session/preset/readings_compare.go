@@ -20,7 +20,7 @@ func (u users) missedBy(r *Reading) (missed []int) {
 	if r.meaning == possibleUser || r.meaning == otherID {
 		return nil
 	}
-	companies := map[string]bool{} // shared ids, such as a company's, that occur beside a user; they may outlast a logout
+	companies := map[string]bool{} // ids shared by several people, such as a company's, that occur beside a user; they may outlast a logout
 	for at, value := range r.values {
 		if r.meaning == sharedUser && u.ids[at] != "" {
 			companies[value] = true
@@ -80,13 +80,13 @@ func (r *Reading) isName() bool {
 	return r.meaning == userName || r.meaning >= sharedUser && r.endsWith("name", "mail")
 }
 
-// isPlain reports whether the entry's name clearly says that it holds the user. A plain uid does not, because it may
-// identify a visitor.
+// isPlain reports whether the entry's name clearly says that it holds the user. The name "uid" does not, because it may
+// identify an anonymous visitor.
 func (r *Reading) isPlain() bool { return r.meaning <= userName && r.Path != "uid" }
 
-// areShared reports whether sessions with the same id have different names, as the people of one company do. Both maps
-// are by the session's index. A person may also change their name, so this must be true for at least a tenth of the ids
-// that have several sessions.
+// areShared reports whether sessions with the same id have different names, as when the id is a company's and the names
+// are its people's. Both maps are keyed by the session's index. A person may also change their name, so the names must
+// differ for at least a tenth of the ids that have several sessions.
 func areShared(ids, names map[int]string) bool {
 	seen, several, mixed := map[string]string{}, map[string]bool{}, map[string]bool{}
 	for at, name := range names {
@@ -105,9 +105,9 @@ func areShared(ids, names map[int]string) bool {
 	return len(mixed) > 0 && 10*len(mixed) >= len(several)
 }
 
-// rivals returns the readings that compete with readings[0]: they are plausible places for the user, and would find
-// other users. A name beside an id is not a rival, nor is a second id in the same object, as long as both tell the same
-// people apart.
+// rivals returns the readings that compete with the most likely one, readings[0]: they are plausible places for the
+// user, and would find different users. A user name beside a user id does not compete, nor does a second id in the same
+// object, as long as both entries distinguish the same people.
 func rivals(readings []*Reading) (all []*Reading) {
 	best := readings[0]
 	u := users{best.values, readings}
@@ -115,7 +115,8 @@ func rivals(readings []*Reading) (all []*Reading) {
 		isProperty := r.isName() && best.meaning <= userName || r.object() != "" && r.object() == best.object()
 		var contradicts bool
 		switch {
-		case r.Path == "id" && best.meaning == userName: // beside an id, the name may be only a display name
+		case r.Path == "id" && best.meaning == userName:
+			// if the session also has an entry "id", the best reading may be only a display name
 			contradicts = true
 		case r.meaning > possibleUser, r.meaning == possibleUser && best.isPlain():
 			continue

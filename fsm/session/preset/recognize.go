@@ -11,7 +11,7 @@ import (
 // fastifyMetadata is a JSON key that every session of @fastify/session has from version 11.2 on.
 const fastifyMetadata = `"__fastifySessionMetadata"`
 
-// Key endings that tell a framework's sessions from its cached data, for frameworks whose values alone do not.
+// Patterns for the ends of keys. They tell a framework's sessions from its cached data where the values alone cannot.
 var (
 	railsKey   = regexp.MustCompile(`2::[0-9a-f]{64}$`)
 	djangoKey  = regexp.MustCompile(regexp.QuoteMeta(djangoCache) + `[a-z0-9]{32}$`)

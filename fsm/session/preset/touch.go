@@ -29,7 +29,8 @@ func (f Finding) SuitsTouch(samples []Sample) bool {
 	if err != nil || !f.Preset.Touches || f.Prefix == "" {
 		return false
 	}
-	r := reader{Preset: f.Preset, scanner: new(scan.Scanner)} // no path is needed to recognize a counter
+	// The reader needs no path, because it only has to recognize bare numbers, such as counters.
+	r := reader{Preset: f.Preset, scanner: new(scan.Scanner)}
 	return !slices.ContainsFunc(samples, func(s Sample) bool {
 		id, covered := strings.CutPrefix(s.Key, f.Prefix)
 		if !covered {
@@ -54,9 +55,9 @@ func (p *Preset) alwaysWrites(s Sample) bool {
 	return p.Name == "fastify" && (hasMaxAge || s.has(fastifyMetadata))
 }
 
-// Advise returns a hint that proposes t for each detected prefix that suits it, and the total number of touches that
-// those policies would save. touches holds the number of touches by key. No key may be among the samples twice, because
-// part of its id would be mistaken for a shared prefix.
+// Advise returns one hint for each detected prefix for which the TOUCH value t is suitable, and the total number of
+// touches (TTL extensions) that those policies would keep out of the log. touches holds the number of touches by key.
+// No key may be among the samples twice, because part of its id would be mistaken for a shared prefix.
 func (t Touch) Advise(samples []Sample, touches map[string]int, hints Hints) (advice []string, saved int) {
 	const words = "Most writes only extend sessions. POLICY SET %s TOUCH %s saves such writes. %s POLICY SET %[1]s TOUCH 0%% declines."
 	for _, f := range DetectWith(samples, hints) {

@@ -31,8 +31,8 @@ type root struct {
 }
 
 // withRootOf appends the root of one alternative of a path to roots, unless the alternative has none or roots already
-// contains it. The root is the container in which the last stage with steps takes its first step. For scs it is one
-// level deeper, because scs wraps its map in a struct.
+// contains it. The root is the container in which the alternative takes its first step, after any stages that only
+// decode. For the Go framework scs it is one level deeper, because scs wraps its map in a struct.
 func withRootOf(stages []stage, roots []root) []root {
 	last := slices.IndexFunc(stages, func(s stage) bool { return len(s.steps) > 0 })
 	if last < 0 {
@@ -92,8 +92,8 @@ func parseFencingToken(text []byte) uint64 {
 	return binary.BigEndian.Uint64(number[:])
 }
 
-// siblings returns the number of members of the container in which the last step has looked. Except in JSON, it stops
-// counting at 3.
+// siblings returns the number of members of the container in which the last step of the most recent scan has searched.
+// Except in JSON, it stops counting at 3.
 func (s *Scanner) siblings(f format) (n int) {
 	if f == formatJSON {
 		return s.jsonMembers

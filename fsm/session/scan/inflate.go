@@ -22,7 +22,7 @@ func (s *Scanner) inflate(stream []byte) {
 	}
 	s.made = z.out
 	out := z.out[z.start:]
-	s.work += 8*z.at + len(out) // input counts 8 per byte, because codes are read bit by bit
+	s.work += 8*z.at + len(out) // each input byte counts as 8 units of work, because codes are read bit by bit
 	z.require(z.bigEndian(4) == uint64(adler32.Checksum(out)))
 	if s.require(z.finished()) {
 		s.reset(out)

@@ -115,7 +115,7 @@ func (s *Scanner) javaDescriptor(proxy bool) ref {
 }
 
 // javaAnnotation reads the custom data that a class writes itself, as in writeObject. It adds the objects in that data
-// to the container into, unless into is 0. If pairs is set, they are alternating keys and values.
+// to the given container, or skips them if that is 0. If pairs is set, the objects are alternating keys and values.
 func (s *Scanner) javaAnnotation(into ref, pairs bool) {
 	for !s.bad && !s.accept(tcEndBlockData) {
 		switch {

@@ -21,7 +21,7 @@ func (s *Scanner) marshalValue(ivars bool) (value ref) {
 	case 'e', 'C': // a value extended by a module, or a subclass of String, Array, Hash or Regexp
 		s.marshalValue(false)
 		return s.marshalValue(ivars)
-	case 'u': // _dump: unlike other objects, it gets its reference number after its instance variables
+	case 'u': // an object serialized by _dump; unlike others, it gets its reference number after its instance variables
 		s.marshalValue(false)
 		s.marshalBytes()
 		if ivars {
@@ -94,7 +94,7 @@ func (s *Scanner) marshalBare(tag byte) (value ref) {
 	return value
 }
 
-// marshalPairs reads a count and that many key-value pairs. It adds them to the container into, or skips them if into
+// marshalPairs reads a count and that many key-value pairs. It adds them to the given container, or skips them if that
 // is 0.
 func (s *Scanner) marshalPairs(into ref) {
 	for n := uint64(s.marshalLong()); n > 0 && !s.bad; n-- {

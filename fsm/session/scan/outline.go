@@ -32,7 +32,7 @@ const (
 	opaque    itemKind = iota // true, floats, and any value that cannot be looked into
 	null                      // null or false
 	str                       // a string, in item.text
-	symbol                    // a symbol or byte string; as a key, it yields to a str of the same name
+	symbol                    // a symbol or byte string; as a map key, it counts only if no str key has the same name
 	javaStr                   // a string in Java's modified UTF-8
 	positive                  // the integer item.number
 	negative                  // the integer -item.number
@@ -190,8 +190,8 @@ func (s *Scanner) walk(at ref, steps []step) leaf {
 	return s.leaf(at)
 }
 
-// within returns the result of taking a step into the leaf l, which is not a container: absent if l is absent, and
-// otherwise unfit.
+// within returns the result of a path step into the leaf l, which is not a container: absent if l is absent, and
+// otherwise unfit (not a user id).
 func within(l leaf) leaf { return leaf{kind: min(l.kind, unfit)} }
 
 func (s *Scanner) leaf(at ref) leaf {

@@ -46,8 +46,8 @@ type Scanner struct {
 	outline
 	made []byte // buffer for unescaped, inflated and formatted text; append-only within one alternative of a path
 
-	parent      ref // the container in which the last step of a walk has looked
-	jsonMembers int // number of members of the JSON container in which the last step has looked
+	parent      ref // the container that the last step of the last walk has searched
+	jsonMembers int // number of members of the JSON container that the last step has searched
 
 	reached     ref // the item at which the last walk has ended
 	jsonReached int // offset of the JSON value at which the last walk has ended
@@ -60,8 +60,9 @@ type leaf struct {
 	text []byte
 }
 
-// leafKind classifies a leaf. Among a path's alternatives the greatest kind wins, because a malformed value may merely
-// be in another alternative's format, whereas an unfit one shows that somebody may be logged in.
+// leafKind classifies a leaf. Among a path's alternatives the greatest kind wins: a value that is malformed for one
+// alternative may merely be in another's format, whereas a leaf that exists but is not a user id (unfit) shows that
+// somebody may be logged in.
 type leafKind uint8
 
 const (
