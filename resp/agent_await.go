@@ -5,9 +5,10 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// agentAwait turns the connection into a stream of the replies for the agent's blocked clients: see agentproto.Await.
-// If the output buffer has no room for a long reply, the agent gets fsm.Dropped and has to ask again. That is only a
-// fallback, because the keyspace retains a limited number of bytes of replies.
+// agentAwait answers AGENT AWAIT: it turns the connection into a stream of the replies for the agent's blocked clients
+// (see agentproto.Await). If the output buffer has no room for a long reply, the agent gets fsm.Dropped and has to ask
+// for the reply again. Asking again is only a fallback, because the keyspace retains a limited number of bytes of
+// replies.
 func agentAwait(c *conn, message []byte) ([]byte, error) {
 	m, err := agentproto.DecodeAwait(message)
 	if err != nil || c.agent.stopAnswers != nil {

@@ -5,8 +5,8 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// agentCall answers AGENT CALL: it runs a command of this package as if the agent's connection had sent it. It ignores
-// the database in the message, which nothing has validated.
+// agentCall answers AGENT CALL: it runs a command that package resp implements itself, as if the agent's connection had
+// sent it. It ignores the database in the message, which nothing has validated.
 func agentCall(c *conn, message []byte) ([]byte, error) {
 	done, err := c.agent.reserveDecoded(agentproto.CallsMemory(message))
 	if err != nil {
@@ -30,7 +30,7 @@ func agentCall(c *conn, message []byte) ([]byte, error) {
 	}
 	db := c.db
 	reply, took := c.call(found, args)
-	c.db = db // an agent sends SELECT only to learn whether a database exists
+	c.db = db // undo a SELECT, which an agent sends only to learn whether a database exists
 	c.server.stats.commands.Add(1)
 	c.observe([]*row{found}, []fsm.Call{call}, took)
 	return reply, nil

@@ -10,9 +10,9 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// agentCommands has the rows of AGENT, the node's side of the agent protocol, which package agentproto specifies. An
-// agent (package agent) is a sidecar that forwards its clients' commands to a node's client port, with the permissions
-// of the ACL user that it has logged in as.
+// agentCommands defines AGENT and its subcommands for the command table. They are the node's side of the agent
+// protocol, which package agentproto specifies. An agent (package agent) is a sidecar that forwards its clients'
+// commands to a node's client port, with the permissions of the ACL user that it has logged in as.
 var agentCommands = []localCommand{{
 	Command: fsm.Command{Name: agentproto.Command, Arity: -2, Group: "connection", Since: "7.2.0",
 		Summary: "Carries the internal protocol of holdfast agent.", Cost: "Depends on subcommand."},
@@ -44,8 +44,8 @@ var agentCommands = []localCommand{{
 // agentHandler decodes the message of one subcommand of AGENT, runs it, and returns the encoded answer.
 type agentHandler func(c *conn, message []byte) ([]byte, error)
 
-// agentCommand returns the row of a subcommand that needs a login. Every ACL user may send it, because the handler
-// checks the permissions for the commands inside the message.
+// agentCommand defines a subcommand of AGENT that needs a login. Every ACL user may send it, because the handler checks
+// the permissions for the commands inside the message.
 func agentCommand(name string, flags fsm.Flags, summary string, run agentHandler) localCommand {
 	return agentRow(name, flags, summary, func(c *conn, message []byte) ([]byte, error) {
 		if !c.login.authenticated {
@@ -55,7 +55,7 @@ func agentCommand(name string, flags fsm.Flags, summary string, run agentHandler
 	})
 }
 
-// agentGreeting returns the row of a subcommand that is allowed before the login.
+// agentGreeting defines a subcommand of AGENT that is allowed before the login.
 func agentGreeting(name, summary string, run agentHandler) localCommand {
 	return agentRow(name, fsm.Stale, summary, run)
 }
@@ -67,7 +67,7 @@ func agentRow(name string, flags fsm.Flags, summary string, run agentHandler) lo
 		retry: atAgent,
 		run: func(c *conn, args [][]byte) (fsm.Reply, error) {
 			answer, err := run(c, args[2])
-			if err != nil || c.subs.sub != nil { // on a stream, the handler has pushed any answer as an event
+			if err != nil || c.subs.sub != nil { // after AWAIT or LISTEN there is no reply, since the handler pushes any answer as an event
 				return nil, err
 			}
 			return fsm.Bulk(answer), nil
@@ -105,9 +105,9 @@ func agentOpen(c *conn, message []byte) ([]byte, error) {
 	return welcome.Encode(), nil
 }
 
-// reserveDecoded reserves the bytes that decoding a message will take, until done is called. It fails if they exceed
-// half of Config.InflightBytes, or are not available within Config.StallTimeout. The encoded message is already
-// accounted for.
+// reserveDecoded reserves the bytes of memory that decoding a message will take, until done is called. It fails if they
+// exceed half of Config.InflightBytes, or are not available within Config.StallTimeout. The memory of the encoded
+// message is already accounted for.
 func (a *agentLink) reserveDecoded(bytes int) (done func(), err error) {
 	if bytes <= unreservedBytes {
 		return func() {}, nil

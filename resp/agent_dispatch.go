@@ -24,16 +24,19 @@ type agentLink struct {
 	opened       bool                   // the client has sent AGENT OPEN, so it is an agent
 	protocol2    bool                   // the agent has sent AGENT PULSE, so it speaks protocol 2 or later
 	stopAnswers  func()                 // stops the stream that AGENT AWAIT has started; nil without one
-	migratesFrom atomic.Pointer[string] // source of the agent's migration, or nil; other connections read it
+	migratesFrom atomic.Pointer[string] // the Redis that the agent migrates from, or nil; other connections read it
 }
 
 // check looks up a command that an agent forwards for a client, and checks its database, its arity and the user's
-// permissions. It also accepts the internal forms in which agents send WATCH, grants and blocking commands.
+// permissions. It also accepts the internal forms in which agents send WATCH and blocking commands, and the internal
+// command GRANT.
 func (a *agentLink) check(call fsm.Call) (*row, error) {
 	args := call.Args
 	unknownDB := call.DB >= fsm.Databases && int64(call.DB) >= a.env.settings.Load().databases
 	if unknownDB && a.login.store.Status().Version < fsm.VersionDatabases {
-		return nil, fsm.ErrDBIndex // the leader may be unable to decode this database; from cluster version 4 on, the keyspace checks it
+		// An older leader may be unable to decode this database number. From cluster version 4 on, the keyspace checks
+		// it.
+		return nil, fsm.ErrDBIndex
 	}
 	if row := a.env.table.watchRow(args); row != nil { // args[1] is a client's number, which the ACL check must skip
 		return row, a.login.check(row, append(args[:1:1], args[2:]...), "toplevel")
@@ -71,8 +74,8 @@ func (a *agentLink) check(call fsm.Call) (*row, error) {
 	return row, nil
 }
 
-// watchRow returns the row of WATCH or UNWATCH if args is the keyspace's form of that command, which has a client's
-// number as its first argument. Otherwise it returns nil.
+// watchRow returns the command table's entry for WATCH or UNWATCH if args is the keyspace's form of that command, which
+// has a client's number as its first argument. Otherwise it returns nil.
 func (t *table) watchRow(args [][]byte) *row {
 	row := find(t.rows, args[0])
 	if row != nil && (row.full == "watch" && len(args) > 2 || row.full == "unwatch" && len(args) == 2) {
@@ -87,7 +90,7 @@ func (a *agentLink) count(rows []*row, calls []fsm.Call, replies []fsm.Reply, to
 	took /= time.Duration(max(1, len(rows)))
 	commands := 0
 	for i, row := range rows {
-		if row == a.env.table.grant { // the agent has added this request for a grant, so it is no client's command
+		if row == a.env.table.grant { // the agent itself has added this GRANT, so it is not a client's command
 			continue
 		}
 		commands++

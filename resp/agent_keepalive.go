@@ -22,7 +22,7 @@ const (
 	minKeepaliveInterval = 50 * time.Millisecond
 
 	// awaitIdleTimeout is how long an agent may be silent on its AGENT AWAIT stream. The node then closes the stream,
-	// so that no element is handed to a host that is gone.
+	// so that a command such as BLPOP does not keep popping elements for a host that is gone.
 	awaitIdleTimeout = 2 * time.Second
 )
 

@@ -19,8 +19,8 @@ func (s subscription) forAgent() agentproto.Subscription {
 	return agentproto.Subscription{Kind: uint64(s.kind), Name: s.name}
 }
 
-// sharedQueue divides the output queue of an agent's connection among its subscriptions. Each may use the hard output
-// limit of one client, and all together twice that.
+// sharedQueue divides the output queue of an agent's connection among its subscriptions. Each subscription may fill the
+// hard output buffer limit of one client, and all together may fill twice that limit.
 type sharedQueue struct {
 	quota.Table[subscription]
 	lost map[subscription]bool // subscriptions with an EventLoss in the queue, whose further messages are dropped
@@ -53,8 +53,8 @@ func (q *pushQueue) pushToAgent(at status.Position, to subscription, reply fsm.R
 	}
 }
 
-// pushControl queues a confirmation or a refusal for an agent, with room beyond the limit for pub/sub messages. Few
-// accumulate, because an agent of protocol 2 or later waits for each confirmation.
+// pushControl queues a confirmation or a refusal of subscriptions for an agent, and may exceed the queue's limit for
+// pub/sub messages. Few such events accumulate, because an agent of protocol 2 or later waits for each confirmation.
 func (q *pushQueue) pushControl(message []byte) {
 	q.mu.Lock()
 	fits := q.shared != nil && int64(len(q.pending)) < 3*q.hardLimit()
@@ -89,8 +89,8 @@ func (h *hub) refuseLocked(s *subscriber, to subscription, why error) {
 var errMissed = fsm.NewError("MISSED", "this node has not retained all messages since that position")
 
 // agentListen answers AGENT LISTEN, which changes an agent's subscriptions: see agentproto.Listen. An agent that
-// resumes first gets the messages that it has missed. One that repeats its subscription to all key changes first gets
-// the changes of all writes that this node has answered.
+// resumes after a reconnection gets the messages that it has missed before the confirmation. An agent that repeats its
+// subscription to all key changes gets, before the confirmation, the changes of all writes that this node has answered.
 func agentListen(c *conn, message []byte) ([]byte, error) {
 	done, err := c.agent.reserveDecoded(agentproto.ListenMemory(message))
 	if err != nil {
@@ -127,8 +127,8 @@ func agentListen(c *conn, message []byte) ([]byte, error) {
 
 // resumption says which messages an agent had received when its previous stream ended.
 type resumption struct {
-	away  time.Duration     // how long the agent has been without a complete stream
-	known map[string]uint64 // for each source, the number of the last message that the agent has received
+	away  time.Duration     // time since the agent last knew that it had missed no message
+	known map[string]uint64 // for each source (publisher), the number of the last message that the agent has received
 }
 
 // agentSubscription is one update in AGENT LISTEN, with the result of its permission check.
@@ -179,8 +179,8 @@ func (h *hub) repeatsChanges(s *subscriber, changes []agentSubscription) bool {
 	return h.clientsOf(s, all) > 0 && slices.ContainsFunc(changes, func(change agentSubscription) bool { return change.subscription == all })
 }
 
-// maxReplay limits the missed messages times the patterns of an agent that resumes, because all publishing waits during
-// a replay.
+// maxReplay limits the product of the number of missed messages and the number of patterns when an agent resumes its
+// subscriptions, because all publishing waits during a replay.
 const maxReplay = 5_000_000
 
 // listen applies an agent's updates, replays the messages that it has missed if from is not nil, and confirms with the
@@ -261,8 +261,8 @@ func (h *hub) changeLocked(s *subscriber, change agentSubscription) error {
 	return nil
 }
 
-// positionsSince returns an encoded EventPositions with the sources that have published since r.changes was *told, and
-// updates *told.
+// positionsSince returns an encoded EventPositions for the sources (publishers) that have published since the agent's
+// last such event. *told is the value that the counter r.changes had then, and is updated.
 func (r *replayBuffer) positionsSince(told *uint64) []byte {
 	event := agentproto.Event{Kind: agentproto.EventPositions}
 	for name, source := range r.sources {
@@ -278,7 +278,7 @@ func (r *replayBuffer) positionsSince(told *uint64) []byte {
 // from *steps: see maxMatching.
 func (h *hub) replay(s *subscriber, m *recentMessage, steps *int) {
 	send := func(kind subscriptionKind, name string) {
-		if h.byName(kind)[name][s] > 0 { // s.names still has the subscriptions that refuseLocked has stopped
+		if h.byName(kind)[name][s] > 0 { // ask the hub, since s.names still has the subscriptions that refuseLocked has stopped
 			m.sendTo(map[*subscriber]int{s: 1}, kind, name)
 		}
 	}

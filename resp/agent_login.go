@@ -20,15 +20,15 @@ var (
 )
 
 // agentTicket answers AGENT TICKET: it issues or renews the ticket of the connection's user, and returns the ticket's
-// number, or 0. A new ticket requires a password that is still valid, so an agent that has lost both cannot get back
-// in.
+// number, or 0. A new ticket requires a password that is still valid, so an agent whose ticket and password were both
+// revoked cannot get back in.
 func agentTicket(c *conn, message []byte) ([]byte, error) {
 	m, err := agentproto.DecodeIdentity(message)
 	if err != nil || len(m.Secret) < agentproto.MinSecretBytes {
 		return nil, errAgentMessage
 	}
-	// Update the users first: after a freeze, this node may get the message before it learns that the password was
-	// removed.
+	// Update the ACL users first: after this process was frozen, it may get the message before it learns that the
+	// password was removed.
 	ctx, cancel := context.WithTimeout(c.ctx, learnTimeout)
 	defer cancel()
 	if _, err := c.login.store.LearnUsers(ctx); err != nil {

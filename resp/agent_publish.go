@@ -36,7 +36,7 @@ func agentPublish(c *conn, message []byte) ([]byte, error) {
 		messages[i] = encodeQuestion(kind, p.Channel, p.Payload)
 		if err := c.checkACL(c.server.table.rows[name], [][]byte{[]byte(name), p.Channel, p.Payload}); err != nil {
 			replies[i] = errorReply(err)
-			messages[i] = nil // not sent, but it keeps its place, so later messages keep their numbers
+			messages[i] = nil // a denied message is blanked but keeps its place, so later messages keep their numbers
 		}
 	}
 	if !c.server.pause.wait(c.ctx, true) {
@@ -50,14 +50,15 @@ func agentPublish(c *conn, message []byte) ([]byte, error) {
 	return agentproto.Replies(replies).Encode(), nil
 }
 
-// publishers records, for each ACL user, the sources that have recently published through agents at this node. It
-// exists to limit their number, because every node has to remember every source.
+// publishers records, for each ACL user, the sources of pub/sub messages that have recently published at this node. A
+// source is one agent's publisher for that user. The record exists to limit their number, because every node has to
+// remember every source.
 type publishers struct {
 	mu     sync.Mutex
 	byUser map[string]map[string]time.Time
 }
 
-// maxSources is how many sources of messages the agents of one ACL user may have at a node.
+// maxSources is how many publishers of pub/sub messages the agents of one ACL user may have at a node.
 const maxSources = 4096
 
 var errTooManySources = fsm.NewError("ERR", "too many agents of this user are publishing")

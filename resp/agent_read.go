@@ -11,7 +11,7 @@ import (
 // transaction. A command that the user may not send does not run, and gets an error as its reply.
 func agentRead(c *conn, message []byte) ([]byte, error) {
 	local, needed := agentproto.PeekRead(message)
-	if c.login.provisional { // confirm the login here, because only the message says whether stale reads are allowed
+	if c.login.provisional { // confirm a provisional login only here, because the message says whether a stale read is allowed
 		if err := c.confirmLogin(local); err != nil {
 			return nil, err
 		}

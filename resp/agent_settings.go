@@ -10,8 +10,8 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// These are the names under which a node reports to agents the limits that it has as flags. Only an agent's Store has
-// them as settings.
+// These are the setting names under which a node tells agents the limits that its command-line flags set. They exist as
+// settings only in an agent's Store.
 const (
 	nodeQueryBuffer = "node-query-buffer-bytes"
 	nodeArguments   = "node-max-arguments"

@@ -15,15 +15,16 @@ type touchPipeline struct {
 	replies []fsm.Reply
 }
 
-// agentTouch answers AGENT TOUCH with an agentproto.TouchAnswer for each of the first pipelines, at least one. It
-// classifies each client's pipeline separately, so that none waits for the log because of another. It runs at most
-// Config.GroupCommands commands in all, as for a direct client, because the node applies no entries meanwhile.
+// agentTouch answers AGENT TOUCH, which carries the pipelines of several clients, with an agentproto.TouchAnswer for
+// each pipeline in a non-empty prefix of them. It classifies each pipeline separately, so that none waits for the log
+// because of another. It runs at most Config.GroupCommands commands in all, as for a direct client, because the node
+// applies no entries meanwhile.
 func agentTouch(c *conn, message []byte) ([]byte, error) {
 	var pipelines []touchPipeline
 	room, memory := c.server.cfg.GroupCommands, 0
 	for len(message) > 0 && room > 0 && memory <= unreservedBytes {
 		needed := agentproto.CallsMemory(message)
-		memory += needed // bound the sum, since each pipeline may be too short to need a reservation
+		memory += needed // the loop bounds this sum, since each pipeline alone may be too short to need a reservation
 		done, err := c.agent.reserveDecoded(needed)
 		if err != nil {
 			return nil, err
@@ -73,8 +74,8 @@ func (a *agentLink) classifyTouches(calls []fsm.Call) touchPipeline {
 	return touchPipeline{rows: rows[:count], calls: calls[:count], logged: count}
 }
 
-// allowedRow returns the row of a command that the user may run without the log, or nil. It adds nothing to the ACL
-// log.
+// allowedRow returns the command table's entry for a call that the user may run without the Raft log, or nil. It
+// records no denial in the ACL LOG.
 func (a *agentLink) allowedRow(call fsm.Call) *row {
 	row, err := a.env.table.lookup(call.Args)
 	if err == nil && (!row.Accepts(len(call.Args)) || row.hasOtherKeys() || a.login.user.Check(&row.Command, call.Args) != nil) {
@@ -88,8 +89,8 @@ func (a *agentLink) allowedRow(call fsm.Call) *row {
 }
 
 // readTouches runs the pipelines' commands in one read, stores the replies, and returns how many of the first pipelines
-// can be answered. The read stops early after long replies, or at a touch that needs the log after all. The agent
-// resends the remaining pipelines.
+// can be answered. The read stops early after long replies, or at a TTL extension (touch) that needs the log after all.
+// The agent resends the remaining pipelines.
 func (a *agentLink) readTouches(pipelines []touchPipeline) (answered int, err error) {
 	var rows []*row
 	var calls []fsm.Call

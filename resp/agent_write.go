@@ -42,18 +42,18 @@ func agentWrite(c *conn, message []byte) ([]byte, error) {
 	return answer.Encode(), nil
 }
 
-// agentWrites is an agent's batch after checkWrites.
+// agentWrites is an agent's batch of requests, with the results of checking each: see checkWrites.
 type agentWrites struct {
 	fsm.AgentGroup // the requests as they enter the log
 
-	rows     []*row     // rows of the commands that have passed the check
+	rows     []*row     // command table entries of the commands that have passed the check
 	calls    []fsm.Call // the commands that have passed the check, as their clients sent them
-	commands []int      // for each request of the group, its number of elements in rows and calls
+	commands []int      // for each request in AgentGroup, its number of elements in rows and calls
 
 	// The following fields are indexed by a request's position in the agent's message, even after answerRefusals has
-	// shortened the group.
+	// removed requests from AgentGroup.
 	refusals map[int]error
-	answered []fsm.Reply // the error replies from answerRefusals; nil for a request that stays in the group
+	answered []fsm.Reply // the error replies from answerRefusals; nil for a request that stays in AgentGroup
 	outcomes fsm.Fates
 }
 
@@ -83,7 +83,7 @@ func (c *conn) checkWrites(group fsm.AgentGroup) *agentWrites {
 }
 
 // translate checks an administrative command such as ACL SETUSER, replaces it with the keyspace request that carries it
-// out, and appends its row to rows.
+// out, and appends its command table entry to rows.
 func (c *conn) translate(request *fsm.Request, rows []*row) ([]*row, error) {
 	args := request.Calls[0].Args
 	r, err := c.server.table.lookup(args)
@@ -102,7 +102,7 @@ func (c *conn) translate(request *fsm.Request, rows []*row) ([]*row, error) {
 
 var errRefusedAgain = fsm.NewError("UNCERTAIN", "the command was refused after a failover, but its first attempt may have been applied")
 
-// answerRefusals removes the refused requests from the group, and answers them without the log. In a resent batch the
+// answerRefusals removes the refused requests from the batch, and answers them without the log. In a resent batch the
 // reply is UNCERTAIN, because an earlier attempt may have run.
 func (w *agentWrites) answerRefusals() {
 	kept := 0
@@ -121,8 +121,8 @@ func (w *agentWrites) answerRefusals() {
 	w.Requests, w.Numbers = w.Requests[:kept], w.Numbers[:kept]
 }
 
-// answer returns the answer to AGENT WRITE, which merges the refusals with the replies to the first requests of the
-// group.
+// answer returns the answer to AGENT WRITE, which merges the errors for the refused requests with replies, the replies
+// to the requests that have run.
 func (w *agentWrites) answer(replies []fsm.Reply) agentproto.WriteAnswer {
 	replies = withRefusals(w.answered, replies)
 	for i := range replies {
@@ -138,8 +138,8 @@ func (w *agentWrites) answer(replies []fsm.Reply) agentproto.WriteAnswer {
 	return agentproto.WriteAnswer{Replies: replies, Outcomes: w.outcomes[:len(replies)]}
 }
 
-// checkRequest checks the commands of an agent's request, and appends their rows to rows. It recomputes request.User
-// and request.Read, because an agent is not trusted to set them.
+// checkRequest checks the commands of an agent's request, and appends their command table entries to rows. It
+// recomputes request.User and request.Read, because an agent is not trusted to set them.
 func (a *agentLink) checkRequest(request *fsm.Request, rows []*row) ([]*row, error) {
 	staged := request.Stage.Number != 0
 	request.User = ""
@@ -155,7 +155,9 @@ func (a *agentLink) checkRequest(request *fsm.Request, rows []*row) ([]*row, err
 		if err == nil && row.Group == "scripting" && !request.Multi { // in a transaction, a bad script fails alone, when it runs
 			err = a.login.store.CheckScript(call.Args)
 		}
-		if staged && fsm.Waits(call.Args) { // check lets UNAWAIT pass without any permission, so it must not be staged
+		if staged && fsm.Waits(call.Args) {
+			// agentLink.check passes UNAWAIT without any permission, so keep it out of a transaction that is staged
+			// over several log entries.
 			err = errNotForAgents
 		}
 		if err != nil {
@@ -171,8 +173,8 @@ func (a *agentLink) checkRequest(request *fsm.Request, rows []*row) ([]*row, err
 	return rows, nil
 }
 
-// write waits for the end of any CLIENT PAUSE, and then runs the first requests of the group. It does nothing if the
-// group is empty.
+// write waits for the end of any CLIENT PAUSE, and then runs a non-empty prefix of the agent's requests. It does
+// nothing if there are none.
 func (a *agentLink) write(w *agentWrites) ([]fsm.Reply, error) {
 	group := w.AgentGroup
 	if len(group.Requests) == 0 {
@@ -181,7 +183,8 @@ func (a *agentLink) write(w *agentWrites) ([]fsm.Reply, error) {
 	if !a.pause.waitForAll(a.sock.ctx, w.rows, w.calls) {
 		return nil, errNoReply
 	}
-	staged := slices.ContainsFunc(group.Requests, func(r fsm.Request) bool { return r.Stage.Parts > 0 }) // may run writes staged earlier
+	// A step of a transaction that is staged over several log entries may run the writes of its earlier parts.
+	staged := slices.ContainsFunc(group.Requests, func(r fsm.Request) bool { return r.Stage.Parts > 0 })
 	if staged && !a.pause.wait(a.sock.ctx, true) {
 		return nil, errNoReply
 	}
@@ -205,7 +208,7 @@ func (a *agentLink) countWrites(w *agentWrites, replies []fsm.Reply, took time.D
 	for i, reply := range replies {
 		rest := reply
 		if requests[i].Multi && len(reply) > 0 {
-			rest, _ = nextHeader(reply) // skip the array's header; an error or an aborted transaction leaves nothing
+			rest, _ = nextHeader(reply) // skip the array's header; rest is empty after an error or an aborted transaction
 		}
 		for range w.commands[i] {
 			one := rest

@@ -25,15 +25,15 @@ import (
 type Config struct {
 	Nodes    []string                         // the nodes' client addresses: at least one, and the agent learns the others
 	User     string                           // the agent's own ACL user; "" means "default"
-	Password func() (string, error)           // called for each connection, since it can change; returns "" for no password
+	Password func() (string, error)           // returns the current password, or "" for none; called before each AUTH
 	TLS      func(address string) *tls.Config // returns the TLS settings for a node; nil disables TLS
 	Name     string                           // name of the agent's connections in a node's CLIENT LIST
-	Source   string                           // source of the migration that the agent takes part in, sent in OPEN; "" if none
+	Source   string                           // "source#process" if the agent takes part in a migration from Redis, else ""
 	Timeout  time.Duration                    // how long a command waits for its outcome, including any failover
 	MaxBytes int64                            // approximate limit on the bytes of each user's unanswered writes
-	MaxConns int                              // limit on connections to nodes, besides the monitor's; 0 means no limit
+	MaxConns int                              // limit on connections to nodes, not counting those for health checks; 0 means no limit
 	Stay     bool                             // keep a node until it fails, instead of moving to the nearest
-	Haste    int                              // divides the intervals of surveys and hold-downs, for simulations; 0 means 1
+	Haste    int                              // for simulations: divides the waits between moves to nearer nodes; 0 means 1
 	Listener Listener
 	Logger   *slog.Logger
 
@@ -74,7 +74,7 @@ type Agent struct {
 
 	mu    sync.Mutex
 	users map[credentials]*User
-	spare map[string][]*User // users without clients, by name, with the longest idle first
+	spare map[string][]*User // users without clients, by ACL user name, with the longest idle first
 
 	rights    atomic.Pointer[fsm.Users] // the ACL rules of every user that has logged in through this agent
 	limits    atomic.Pointer[limits]

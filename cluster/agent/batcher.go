@@ -10,7 +10,7 @@ import (
 	"holdfast/fsm"
 )
 
-// maxCalls is the most commands of several clients that share one message.
+// maxCalls limits how many commands of several clients share one message.
 const maxCalls = 1024
 
 // batcher combines the commands of a user's clients: those that arrive while the window of in-flight messages is full
@@ -19,7 +19,8 @@ type batcher struct {
 	user   *User
 	window func() int // returns how many messages may be in flight
 
-	// send sends count encoded commands as one message, and returns the replies to the first of them, at least one.
+	// send sends count encoded commands as one message, and returns the replies to a non-empty prefix of those
+	// commands.
 	send func(ctx context.Context, count int, encoded []byte) (batchResult, error)
 
 	mu      sync.Mutex
@@ -33,13 +34,13 @@ type batchResult struct {
 	index   uint64 // log index of the state that reads have seen; 0 if unknown
 }
 
-// job holds the commands of one client in a batcher. They are an encoded copy, because the client's buffer is reused
-// once the client has given up.
+// job holds the commands of one client in a batcher. The commands are an encoded copy, because the client's buffer is
+// reused once the client has given up.
 type job struct {
 	count    int
 	encoded  []byte
 	deadline time.Time
-	place    *list.Element // the job's element in batcher.waiting; nil once the job is sent. Guarded by batcher.mu, as is gone.
+	place    *list.Element // element in batcher.waiting; nil once the job is sent. batcher.mu guards place and gone.
 	gone     bool
 
 	got  batchResult
@@ -47,8 +48,8 @@ type job struct {
 	done chan struct{}
 }
 
-// do queues count encoded commands, and returns the replies to the first of them, at least one. sent is true if the
-// caller has stopped waiting while the commands were in flight, so that they may have run.
+// do queues count encoded commands, and returns the replies to a non-empty prefix of them. sent is true if the caller
+// has stopped waiting while the commands were in flight, so that they may have run.
 func (b *batcher) do(ctx context.Context, count int, encoded []byte) (got batchResult, sent bool, err error) {
 	a := b.user.agent
 	if ctx.Err() != nil {
@@ -85,8 +86,8 @@ func (b *batcher) do(ctx context.Context, count int, encoded []byte) (got batchR
 	return got, false, err
 }
 
-// run sends batches until the queue is empty. It forms no batch while there is no node, so that a client that times out
-// meanwhile knows that its commands did not run.
+// run sends batches until the queue is empty. It forms no batch while the agent has no node, so that a client that
+// times out meanwhile knows that its commands did not run.
 func (b *batcher) run() {
 	for {
 		b.user.agent.nodes.wait(b.user.ctx) // ignore the error: if the user has closed, send fails too

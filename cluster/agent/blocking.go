@@ -17,7 +17,7 @@ type blocking struct {
 	wake     chan struct{} // signals that the user has registered under a new incarnation
 
 	mu        sync.Mutex
-	clients   map[uint64]context.CancelCauseFunc // cancels the Await of each blocked client, by its number
+	clients   map[uint64]context.CancelCauseFunc // cancel function of each blocked client's Await, by the number passed to Await
 	last      time.Time                          // when a client last returned from Await
 	streaming bool                               // the goroutine streamAnswers is running
 }
@@ -68,7 +68,8 @@ func (b *blocking) isIdleLocked() bool {
 	return len(b.clients) == 0 && time.Since(b.last) > idleConnTimeout
 }
 
-// retire reports whether streamAnswers must return because no client needs it. If so, the next Await starts it again.
+// retire reports whether the goroutine streamAnswers must return because no client needs it. If so, retire marks the
+// goroutine as stopped, and the next Await starts it again.
 func (b *blocking) retire() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -77,7 +78,8 @@ func (b *blocking) retire() bool {
 }
 
 // streamAnswers receives the replies for blocked clients on a connection of its own, and reconnects after a failover.
-// While it cannot connect, the clients poll. The keyspace retains their replies, so none is lost or late.
+// While it cannot connect, the clients poll by repeating their AWAIT. The keyspace retains their replies, so none is
+// lost.
 func (u *User) streamAnswers() {
 	b := &u.blocking
 	for pause := backoff(0); u.ctx.Err() == nil; {
@@ -88,7 +90,7 @@ func (u *User) streamAnswers() {
 			ctxtime.Sleep(u.ctx, checkInterval)
 			continue
 		}
-		u.agent.nodes.wait(u.ctx) // without a node, polling would only make the clients fail sooner
+		u.agent.nodes.wait(u.ctx) // wait for a node first: making the blocked clients poll without one would only fail them sooner
 		c, err := u.connectWithin(u.ctx, silenceTimeout)
 		if err == nil {
 			err = u.streamAnswersAt(c)
@@ -115,7 +117,7 @@ func (u *User) streamAnswersAt(c *conn) error {
 		if u.outbox.Incarnation() != incarnation || b.isIdle() {
 			return errStreamOver
 		}
-		if c.successor != nil { // no reply is lost: the next node repeats those of the last seconds
+		if c.successor != nil { // the agent has moved; no reply is lost, since the new node repeats recent replies
 			return errMoved
 		}
 		if begun {

@@ -10,8 +10,8 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// Call has a node run a command about the node or the cluster. call.Resend decides whether and how it is resent in a
-// failover.
+// Call sends a node a command that concerns the node or the cluster, not keys, and returns the reply. call.Resend
+// decides whether and how the command is resent in a failover.
 func (u *User) Call(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, u.agent.config.Timeout)
 	defer cancel()

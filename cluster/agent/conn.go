@@ -17,20 +17,21 @@ const (
 	keepaliveInterval = 250 * time.Millisecond // interval at which a node sends keepalives while it works on a request
 	silenceTimeout    = time.Second            // a connection that is silent this long during a request is replaced
 
-	// A node sends no keepalive until it has the whole request, which may still be in the buffers of a proxy before a
-	// slow link. The timeout of a request therefore grows by its length divided by slowLink, up to longestDrain.
+	// A node sends no keepalive until it has received the whole request, which may still sit in the buffers of a proxy
+	// in front of a slow link. The timeout of a request therefore grows by its length divided by slowLink, up to
+	// longestDrain.
 	slowLink     = 256 << 10 // bytes per second
 	longestDrain = 3 * time.Second
 )
 
-// conn is a connection to a node. Except on a stream, one goroutine at a time sends a request and waits for the answer.
-// Any goroutine may close the connection.
+// conn is a connection to a node. One goroutine at a time sends a request and waits for the answer, unless the
+// connection has become a stream of pushed events. Any goroutine may close the connection.
 type conn struct {
 	resp   *respconn.Conn
 	socket *idletimeout.Conn
 	node   *node
 
-	runID        string        // run id of the node's process; "" before protocol 2
+	runID        string        // run id of the node's process; "" from a node of agent protocol 1
 	keepalives   bool          // the node sends keepalives on this connection
 	idleTimeout  time.Duration // how long the node may be silent while an answer is due
 	greetingTime time.Duration // round trip of the first request, PULSE
@@ -39,10 +40,10 @@ type conn struct {
 
 	waitingSince atomic.Int64 // Unix nanoseconds at which the in-flight request began; 0 if there is none
 	closed       atomic.Bool
-	onClose      func()               // releases the connection's place in MaxConns; nil for a connection of the monitor
+	onClose      func()               // releases the connection's slot in MaxConns; nil if it has none, as for health checks
 	pool         atomic.Pointer[pool] // the pool whose count includes this connection; nil if there is none
 	idleSince    time.Time
-	successor    *conn // the connection on which a stream continues after a move: see User.stream
+	successor    *conn // connection that takes over this event stream after a move to another node: see User.stream
 }
 
 // Close closes the connection, and may be called several times. It bypasses TLS, whose closing alert could block on a
@@ -59,9 +60,9 @@ func (c *conn) Close() {
 	}
 }
 
-// within runs an exchange, and aborts it by closing the connection if ctx ends first. If ctx was canceled and did not
-// time out, as when a client disconnects, the exchange still gets answerTimeout from its start: other clients need the
-// connection, and a node at maxclients would allow no new one.
+// within runs exchange, which sends a request and reads its answer, and aborts it by closing the connection if ctx ends
+// first. If ctx was canceled and did not time out, as when a client disconnects, the exchange still gets answerTimeout
+// from its start: other clients need the connection, and a node at maxclients would allow no new one.
 func (c *conn) within(ctx context.Context, exchange func(*conn) error) error {
 	begun := time.Now()
 	c.waitingSince.Store(begun.UnixNano())
@@ -113,7 +114,8 @@ func (c *conn) send(kind string, message []byte) error {
 	return c.flush()
 }
 
-// do runs an ordinary Redis command, and returns its reply as receive does.
+// do runs an ordinary Redis command. It returns the content of a bulk string reply, an error for an error reply, and
+// nil for any other reply.
 func (c *conn) do(words ...string) ([]byte, error) {
 	c.socket.SetIdleTimeout(c.idleTimeout)
 	c.resp.AddWords(words...)

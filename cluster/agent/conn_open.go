@@ -21,7 +21,7 @@ import (
 type welcome struct {
 	agentproto.Welcome
 	user      *fsm.User     // the connection's ACL user, parsed from ACLLine
-	members   int           // number of members, including those whose addresses nodes.learn drops
+	members   int           // number of cluster members, counted before nodes.learn drops unusable addresses
 	roundTrip time.Duration // how long the agent waited for this answer
 }
 
@@ -29,9 +29,9 @@ type welcome struct {
 // second late if many wrong ones have come from this host: see package loginthrottle in resp.
 const loginTimeout = 6 * time.Second
 
-// dial connects to a node, logs in, and learns the node's cluster. A connection for the monitor gets no keepalives,
-// because the monitor measures how fast the node itself answers. authTimeout is the timeout of AUTH on a connection
-// without keepalives.
+// dial connects to a node, logs in, and learns the node's cluster. With forMonitor, the connection is for health checks
+// and gets no keepalives, because a check measures how fast the node itself answers. authTimeout is the timeout of AUTH
+// on a connection without keepalives.
 func (a *Agent) dial(ctx context.Context, n *node, who login, forMonitor bool, authTimeout time.Duration) (*conn, error) {
 	return a.openConn(ctx, n, !forMonitor, func(c *conn) error {
 		if err := a.logIn(c, who, authTimeout); err != nil {
@@ -44,10 +44,10 @@ func (a *Agent) dial(ctx context.Context, n *node, who login, forMonitor bool, a
 	})
 }
 
-// openConn connects to a node, greets it, and runs begin on the connection. It gives up when the agent leaves the node.
-// Only the first connection resolves the node's name, so later ones do not wait for a slow DNS server, and reach the
-// same node if the name has several addresses. With an error it also returns the closed connection, if there was one,
-// which holds what the node has reported so far.
+// openConn connects to a node, sends PULSE, and runs begin on the connection. It gives up when the agent leaves the
+// node. Only the first connection resolves the node's name, so later ones do not wait for a slow DNS server, and reach
+// the same node if the name has several addresses. With an error it also returns the closed connection, if there was
+// one, which holds what the node has reported so far.
 func (a *Agent) openConn(ctx context.Context, n *node, keepalives bool, begin func(*conn) error) (*conn, error) {
 	timeout := a.openTimeout(n)
 	nc, err := a.dialTCP(*cmp.Or(n.endpoint.Load(), &n.address), n.distance(), timeout)
@@ -81,8 +81,8 @@ func (a *Agent) openConn(ctx context.Context, n *node, keepalives bool, begin fu
 	return c, nil
 }
 
-// greet sends PULSE, the first request, which needs no login. A node of protocol 1 answers with an error, which equally
-// shows that it is alive.
+// greet sends PULSE, the first request on a connection, which asks for keepalives and needs no login. A node of agent
+// protocol 1 answers with an error, which greet accepts as a sign that the node is alive.
 func (c *conn) greet(keepalives bool) error {
 	var keepalive agentproto.Keepalive
 	if keepalives {
@@ -202,7 +202,7 @@ func (c *conn) identify() error {
 		id, named = infotext.Fields(string(info))["cluster_id"]
 	}
 	if named && id == "" {
-		return errNoMember // the node could still join any cluster
+		return errNoMember // a node without a cluster id could still join any cluster
 	}
 	c.cluster = id
 	return nil

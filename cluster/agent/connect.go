@@ -54,8 +54,9 @@ func (a *Agent) connectTo(ctx context.Context, n *node, who login) (*conn, error
 	return c, nil
 }
 
-// dialTCP dials a node, and redials early if a node of known distance does not answer. Linux can drop a SYN that
-// arrives while the listener of a dying process closes, and TCP would retransmit it only after a second.
+// dialTCP dials a node. If the node's round-trip time (distance) is known and the node does not answer promptly,
+// dialTCP redials early: Linux can drop a SYN that arrives while the listener of a dying process closes, and TCP would
+// retransmit it only after a second.
 func (a *Agent) dialTCP(address string, distance, timeout time.Duration) (net.Conn, error) {
 	if first := checkInterval + 2*distance; distance > 0 && 2*first < timeout {
 		if conn, err := a.config.Dial(address, first); !os.IsTimeout(err) {
@@ -88,7 +89,7 @@ func (a *Agent) takeSlot(ctx context.Context) bool {
 }
 
 // idleTimeoutFor returns how long a connection may be silent while an answer is due. Without keepalives, a slow answer
-// looks like a dead connection, so the timeout is then the command's own.
+// looks like a dead connection, so the result is then Config.Timeout.
 func (a *Agent) idleTimeoutFor(c *conn) time.Duration {
 	if c.keepalives {
 		return a.nodes.timeout(silenceTimeout) + c.node.timeoutMargin()

@@ -11,14 +11,15 @@ import (
 )
 
 const (
-	stuckRequest   = 400 * time.Millisecond // wait of a request that triggers a probe even within slowPause of the last
-	slowPause      = 3 * time.Second        // least interval between probes for requests that are slow but not stuck
-	declinedPause  = 2 * time.Second        // pause after a declined probe: wrong passwords slow all logins from this host
+	stuckRequest   = 400 * time.Millisecond // a request that waits this long triggers a probe even during slowPause
+	slowPause      = 3 * time.Second        // minimum interval between probes for requests that wait less than stuckRequest
+	declinedPause  = 2 * time.Second        // pause after a node refuses a probe or its login, since failed logins are throttled
 	sampleInterval = degradation.Round / 4  // interval at which comparePaths reads the latencies of the paths
-	stalledSamples = 3                      // consecutive stalled samples before a failover: after an election, paths recover one by one
+	stalledSamples = 3                      // consecutive stalled samples before a failover, since paths recover unevenly after an election
 )
 
-// slowMoves is a pseudo-address in nodes.holdDowns, so that each further move away from a slow path has to wait longer.
+// slowMoves is a key in nodes.holdDowns that stands for no address. It holds the backoff for leaving a slow path to the
+// leader, so that each such move waits longer than the previous one.
 const slowMoves = "slow"
 
 // reportSlow tells detectDegradation how long a request has waited. It drops the report instead of blocking.
@@ -29,7 +30,8 @@ func (n *node) reportSlow(waited time.Duration) {
 	}
 }
 
-// failoverPlan proposes to the monitor a failover to a node at which the agent has already logged in.
+// failoverPlan is a proposal to fail over to a node at which the agent has already logged in. monitorNode carries it
+// out.
 type failoverPlan struct {
 	to  *node
 	why error
@@ -37,8 +39,8 @@ type failoverPlan struct {
 
 // detectDegradation finds out why requests are slow at a node that is alive, until the agent leaves that node. A
 // request may be expensive by itself, or slow at every node. The function therefore times a probe through the node to
-// the leader, and if that is slow too, compares the paths through all nodes. It sends any resulting move or failover to
-// the monitor.
+// the leader, and if that is slow too, compares the paths through all nodes. If another node is better, it proposes a
+// move or a failover on the given channels.
 func (s *nodes) detectDegradation(current *node, moves chan<- *move, failovers chan<- failoverPlan) {
 	var probedAt time.Time
 	var baseline latencyBaseline
@@ -66,9 +68,9 @@ func (s *nodes) detectDegradation(current *node, moves chan<- *move, failovers c
 	}
 }
 
-// latencyBaseline remembers the latency of the best path, which spares most comparisons in a cluster whose paths are
-// all long. It trusts a result only after that has held for baselineWindow, because all paths are also slow until a
-// degraded leader is replaced.
+// latencyBaseline remembers the latency of the best path to the leader, so that a cluster whose paths are all long does
+// not keep triggering comparisons of the paths. It trusts a latency only after that has held for baselineWindow,
+// because all paths are also slow until a degraded leader is replaced.
 type latencyBaseline struct {
 	best        time.Duration
 	first, last time.Time // times of the first and the latest comparison that have confirmed best
@@ -91,9 +93,9 @@ func (u *latencyBaseline) at(now time.Time) time.Duration {
 	return u.best
 }
 
-// comparePaths probes the paths through all nodes. It proposes a failover if the current path stalls while another
-// works, and a move if the current path stays much slower than another. Once the current path has proved good enough,
-// it returns the best latency. It returns 0 if the agent leaves the node or the node declines probes.
+// comparePaths probes the paths through all nodes to the leader. It proposes a failover if the current path stalls
+// while another works, and a move if the current path stays much slower than another. Once the current path has proved
+// good enough, it returns the best latency. It returns 0 if the agent leaves the node or the node refuses probes.
 func (s *nodes) comparePaths(current *node, moves chan<- *move, failovers chan<- failoverPlan) time.Duration {
 	ctx, cancel := context.WithCancel(current.used)
 	defer cancel()
@@ -178,8 +180,8 @@ func (s *nodes) proposeFailover(ctx context.Context, to *node, waited time.Durat
 	}
 }
 
-// isSlowerPath reports whether the path to the leader through next is much slower than that through current, which the
-// nodes' distances from the agent do not show.
+// isSlowerPath reports whether the path to the leader through next is much slower than the path through current. The
+// agent's round trips to the two nodes would not reveal that.
 func (s *nodes) isSlowerPath(next, current *node) bool {
 	if !s.canProbe() {
 		return false

@@ -12,8 +12,8 @@ import (
 	"holdfast/internal/overlap"
 )
 
-// A node's distance is the shortest of several round trips, because load at either end only ever lengthens a round
-// trip.
+// The agent measures its distance to a node as the shortest of several round trips, because load at either end only
+// ever lengthens a round trip.
 const (
 	samples     = 16
 	samplePause = 5 * time.Millisecond // pause between samples, so that one stall does not spoil all of them
@@ -25,16 +25,16 @@ func (s *nodes) distance() time.Duration {
 	return n.distance()
 }
 
-// plan returns how far messages may overlap. It uses the longer of two paths, from the agent to its node and from there
-// to the leader or quorum, because their sum would make two short paths look like a long one. The processing costs are
-// those of the node, which does most of the work.
+// plan returns how many messages may be in flight: see package overlap. It judges by the longer of two paths, from the
+// agent to its node and from there to the leader or quorum, because their sum would make two short paths look like a
+// long one. The processing costs are those of the node, which does most of the work.
 func (s *nodes) plan() overlap.Plan {
 	toNode := s.distance()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	plan := s.lastWelcome.Plan
 	path := plan.Path
-	path.Trip = toNode - 2*tolerance(0) // the monitor's round trips are few and include work, so they overstate the distance
+	path.Trip = toNode - 2*tolerance(0) // health checks are few and include the node's work, so they overstate the distance
 	s.toNode = s.toNode.Next(path)
 	plan.Trip = max(plan.Trip, toNode)
 	plan.Distant = plan.Distant || s.toNode.Distant
@@ -65,7 +65,7 @@ func (n *node) distance() time.Duration {
 }
 
 // timeoutMargin returns what the agent adds to its timeouts at a node, so that neither distance nor jitter makes the
-// node look dead. It is twice the slowest recent round trip, within a bound.
+// node look dead. It is twice the slowest recent round trip, which counts as at most answerTimeout above the shortest.
 func (n *node) timeoutMargin() time.Duration {
 	slowest := time.Duration(n.trips.most.Load())
 	return 2 * min(slowest, n.distance()+answerTimeout)
@@ -81,8 +81,8 @@ func (a *Agent) openTimeout(n *node) time.Duration {
 	return dialTimeout + n.timeoutMargin()
 }
 
-// roundTrips holds the monitor's latest round trips to a node. Only one goroutine at a time calls add, and any may read
-// least and most.
+// roundTrips holds the round-trip times of the latest health checks of a node. Only one goroutine at a time calls add,
+// and any may read least and most.
 type roundTrips struct {
 	latest      []time.Duration
 	least, most atomic.Int64 // the shortest and the longest of latest, in nanoseconds
@@ -95,14 +95,14 @@ func (r *roundTrips) add(trip time.Duration) {
 	r.most.Store(int64(slices.Max(r.latest)))
 }
 
-// measurement is the measured distance of one node.
+// measurement is the result of measuring the round-trip time (distance) to one node.
 type measurement struct {
 	node     *node
-	runID    string // run id of the node's process; "" before protocol 2
+	runID    string // run id of the node's process; "" from a node of agent protocol 1
 	distance time.Duration
 
-	// spread is the range of the fastest quarter of the samples. If those disagree, even the fastest has probably
-	// waited for a processor, and the node may be nearer by about as much.
+	// spread is the range of the fastest quarter of the samples. If those samples disagree, even the fastest has
+	// probably waited for a processor, so the true distance may be shorter by about spread.
 	spread time.Duration
 }
 
@@ -129,13 +129,15 @@ func (s *nodes) measure(ctx context.Context, n *node) *measurement {
 	return &measurement{node: n, runID: c.runID, distance: trips[0], spread: trips[samples/4-1] - trips[0]}
 }
 
-// ping returns the command line of AGENT PING, which also reports a measured distance to the node.
+// ping returns the command line of AGENT PING. The command also tells the node the given distance, which is the agent's
+// round-trip time to it.
 func ping(distance time.Duration) []string {
 	return []string{agentproto.Command, agentproto.NamePing, string(agentproto.Ping{Distance: distance}.Encode())}
 }
 
-// distanceReport returns the PING that the monitor sends before each check, so that the console can show the agent's
-// distance. It returns nil for a node of protocol 1, which would count an error.
+// distanceReport returns the AGENT PING that precedes each health check, so that the console can show the agent's
+// round-trip time to its node. It returns nil for a node of agent protocol 1, which would count the unknown command as
+// an error.
 func (n *node) distanceReport() []string {
 	if n.monitorConn.runID == "" {
 		return nil
@@ -143,17 +145,17 @@ func (n *node) distanceReport() []string {
 	return ping(n.distance())
 }
 
-// tolerance returns how much two measurements of a distance may differ. Twice the least tolerance is below the 0.3 ms
-// between close zones.
+// tolerance returns by how much two measurements of the same distance may differ. Its minimum is so small that even
+// twice that is below 0.3 ms, the round trip between close availability zones.
 func tolerance(distance time.Duration) time.Duration { return max(100*time.Microsecond, distance/6) }
 
 // ties reports whether distance is at most other, within the tolerance of a measurement.
 func ties(distance, other time.Duration) bool { return distance <= other+tolerance(other) }
 
 // isWorthLeaving reports whether another node, at distance there, is clearly nearer than n, at distance here. If the
-// agent has moved to n, the difference must be twice the tolerance, so that a distance near the limit does not make the
-// agent flap. A node that merely answered a search first has no such advantage, or chance would decide where the agent
-// stays.
+// agent has deliberately moved to n, the difference must be twice the tolerance, so that a distance near the limit does
+// not make the agent flap. If n was merely the first to answer at startup or in a failover, the plain tolerance
+// suffices, or chance would decide where the agent stays.
 func (n *node) isWorthLeaving(here, there time.Duration) bool {
 	if n.isChosen {
 		return there+2*tolerance(there) < here

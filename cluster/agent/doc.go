@@ -5,8 +5,16 @@
 //
 // Each ACL user that clients log in as is a User, with its own connections (pool.go). Writes pass through the user's
 // outbox, which gives them request ids so that resending is safe. Reads, touches (writes that only extend a TTL) and
-// PUBLISH are batched in batcher.go. All users share one node at a time, and only the monitor (monitor.go) decides to
-// fail over.
+// PUBLISH are batched in batcher.go. All users share one node at a time, the node in use.
+//
+// The package uses these terms:
+//
+//	monitor   the goroutine that checks the health of the node in use, and alone decides to leave it
+//	failover  leaving a node that does not serve, which aborts and resends the in-flight requests
+//	search    logging in at all known addresses to find a node, at startup or for a failover
+//	move      leaving a working node for a better one, which lets the in-flight requests finish
+//	survey    measuring the round-trip time (distance) to every node, to decide on a move
+//	stream    a connection on which the node pushes events, for subscribers or blocked clients
 //
 // Begin with the comments of these types:
 //

@@ -14,8 +14,8 @@ import (
 
 // A request to a node fails in one of three ways, and the type of the error decides who acts:
 //
-//   - linkError: the connection is lost. The request is sent again, and the monitor checks the node.
-//   - unfitError: the node has shown that the agent cannot use it. The monitor fails over.
+//   - linkError: the connection is lost. The request is sent again, and monitorNode checks the node's health.
+//   - unfitError: the node has shown that the agent cannot use it. monitorNode fails over to another node.
 //   - Any other error is a node's refusal or a local failure, and goes to the client that caused it.
 
 // linkError means that a connection has broken, timed out or could not be established. Whether its request ran is
@@ -55,8 +55,8 @@ var (
 	errNoSlot   = outbox.NewError("CLUSTERDOWN", "the agent has no file descriptor left for its node; the command did not run")
 )
 
-// decodeError turns an error reply into a typed error, and into the sentinel value if there is one. It compares texts,
-// because some replies of released nodes differ in nothing else.
+// decodeError turns an error reply into a typed error, which is the sentinel value if there is one. It compares the
+// replies' texts, because some errors that existing releases send have the same code.
 func decodeError(reply fsm.Reply) error {
 	code, text := respconn.Refusal(reply)
 	if code == "ERR" && strings.HasPrefix(text, "unknown command") {

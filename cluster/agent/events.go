@@ -19,21 +19,20 @@ type Listener interface {
 	// key changes, a nil message means that any key may have changed.
 	Message(to *User, subscription Subscription, message fsm.Reply)
 
-	// Ended reports that the clients of one subscription have lost a message, or their permission to subscribe.
+	// Ended reports that the clients of one subscription have lost a message, or have lost the permission to subscribe.
 	Ended(to *User, subscription Subscription)
 
 	// Missed reports that any subscription of a user may have lost messages.
 	Missed(to *User)
 }
 
-// Subscription names a channel, a pattern, a shard channel or a key whose changes are wanted. Kind is 0 to 3, in that
-// order.
+// Subscription names a channel (Kind 0), a pattern (1), a shard channel (2), or a key whose changes are wanted (3).
 type Subscription struct {
 	Kind uint64
 	Name string
 }
 
-// events holds the subscriptions of a user's clients, which share one stream from the node: see listener.
+// events holds the subscriptions of a user's clients, which share one connection to the node: see listener.
 type events struct {
 	wake chan struct{}
 
@@ -41,7 +40,7 @@ type events struct {
 	wanted      map[Subscription]int      // number of clients that have each subscription
 	changed     map[Subscription]struct{} // subscriptions whose number of clients has not been sent to the node yet
 	ended       map[Subscription]error    // the node's error for each wanted subscription that it refuses
-	next        *confirmation             // will confirm the subscriptions in changed; nil if there are none
+	next        *confirmation             // pending confirmation of the subscriptions in changed; nil if there are none
 	unconfirmed []*confirmation           // confirmations of changes that were sent but not answered yet
 	last        time.Time                 // when a subscription last changed
 	listening   bool                      // the goroutine listen is running
@@ -53,9 +52,9 @@ type confirmation struct {
 	err  error
 }
 
-// Subscribe adds clients to a subscription, or removes some if clients is negative. A removal returns at once, and any
-// other call when a node has confirmed the subscription. The clients count even after an error, until the caller
-// removes them.
+// Subscribe adds clients to a subscription, or removes some if clients is negative. A removal returns at once; any
+// other call returns when a node has confirmed the subscription. Added clients count as subscribed even after an error,
+// until the caller removes them.
 func (u *User) Subscribe(ctx context.Context, to Subscription, clients int) error {
 	e := &u.events
 	r := u.change(to, clients)
@@ -104,8 +103,8 @@ func (u *User) change(to Subscription, clients int) *confirmation {
 	return e.next
 }
 
-// take returns the changed subscriptions, or all of them, with their numbers of clients. The changes then count as
-// sent, until settle.
+// take returns the changed subscriptions, or with all every subscription, each with its number of clients. The changes
+// then count as sent but unconfirmed, until settle is called.
 func (e *events) take(all bool) map[Subscription]int {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -171,7 +170,8 @@ func (e *events) isIdle() bool {
 	return len(e.wanted) == 0 && time.Since(e.last) >= idleConnTimeout
 }
 
-// retire reports whether listen must return because there is no subscription. If so, the next change starts it again.
+// retire reports whether the goroutine listen must return because there is no subscription. If so, retire marks the
+// goroutine as stopped, and the next Subscribe starts it again.
 func (e *events) retire() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -10,7 +10,8 @@ import (
 	"holdfast/internal/errcode"
 )
 
-// maxMisses is how many consecutive times the agent retries a failed resumption before it gives up the missed messages.
+// maxMisses is how many consecutive times the agent retries to have missed pub/sub messages replayed, before it
+// disconnects the subscribers.
 const maxMisses = 3
 
 // retention is how long nodes retain messages for replay: see replayBuffer in package resp.
@@ -49,10 +50,10 @@ type listener struct {
 	misses int
 
 	mu         sync.Mutex
-	received   positions // what has arrived from each source; nil until a node has confirmed the subscriptions
-	completeAt time.Time // when a connection without a gap last received a message or a confirmation
+	received   positions // last message received from each publisher; nil until a node has confirmed the subscriptions
+	completeAt time.Time // last time at which no message was known to be missing, from a message or a confirmation
 	node       *node     // the node that last confirmed the subscriptions
-	complete   bool      // the current connection has been confirmed, so it has no gap
+	complete   bool      // the node has confirmed the subscriptions on this connection, so no message is missing
 	unanswered int       // number of LISTEN requests on the current connection that await their confirmation
 }
 
@@ -79,8 +80,8 @@ func (u *User) listen() {
 		case isBroken(err) && (c.keepalives || l.complete || c.node.used.Err() != nil):
 			pause.wait(u.ctx, c.node)
 		case isBroken(err) && l.misses < maxMisses:
-			// A node of protocol 1 closes the connection because of a long message, and again when it replays that
-			// message, so the retries are bounded.
+			// A node of agent protocol 1 closes the connection when a message exceeds its output limit, and does so
+			// again when it replays that message. The retries are therefore bounded.
 			l.misses++
 			pause.wait(u.ctx, c.node)
 		case errcode.Has(err, "MISSED") && (c.keepalives || c.node != l.node) && time.Since(l.completeAt) < retention && l.misses < maxMisses:
@@ -98,7 +99,8 @@ func (u *User) listen() {
 func (l *listener) giveUp(why error) {
 	l.received, l.misses = nil, 0
 	if !errcode.Has(why, "MISSED") && !isBroken(why) {
-		// a refusal fails pending Subscribe calls; after a gap, the next connection serves them
+		// A refusal fails the pending Subscribe calls. If only messages were lost, the next connection serves those
+		// calls.
 		l.events.take(false)
 		l.events.settle(why)
 		for _, to := range l.events.toChanges() {
@@ -117,12 +119,14 @@ func (l *listener) listenAt(c *conn) error {
 		if l.events.isIdle() {
 			return errStreamOver
 		}
-		if last && l.isAnswered() { // the old node has just confirmed the positions, so the next has little to replay
+		if last && l.isAnswered() { // the old node has just confirmed the positions, so the new node has little to replay
 			return errMoved
 		}
 		last = c.successor != nil
 		if ping {
-			for _, to := range l.events.refusals() { // again, since a client may have subscribed just as the others were disconnected
+			for _, to := range l.events.refusals() {
+				// Report the refusal again, since a client may have subscribed just as the earlier ones were
+				// disconnected.
 				l.agent.config.Listener.Ended(l.User, to)
 			}
 		}
@@ -143,9 +147,9 @@ func (l *listener) isAnswered() bool {
 	return l.unanswered == 0
 }
 
-// update returns the LISTEN messages with the changes that the node does not know yet, or with all subscriptions if
-// first is set. It returns none while earlier ones are unconfirmed, so that changes accumulate. A ping yields a message
-// even without changes.
+// update returns the LISTEN messages with the subscription changes that the node does not know yet, or with all
+// subscriptions if first is set. It returns no message while earlier ones are unconfirmed, so that changes accumulate.
+// With ping, it returns a message even without changes.
 func (l *listener) update(first, ping bool) (messages [][]byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -160,7 +164,8 @@ func (l *listener) update(first, ping bool) (messages [][]byte) {
 	size := 0
 	for to, clients := range changes {
 		if size > 0 && !m.Resumes && size+len(to.Name) > l.agent.batchBytes() {
-			// never split a resumption, which the node replays only once
+			// Start another LISTEN. One that resumes is never split, because the node replays missed messages only
+			// once.
 			messages = append(messages, m.Encode())
 			m.Updates, size = nil, 0
 		}
@@ -209,9 +214,10 @@ func (l *listener) handleEvent(from *node, message []byte) error {
 	return nil
 }
 
-// missedChanges reports whether a confirmation that has just arrived must invalidate all keys. That is so if it
-// completes a reconnection, because nodes do not replay changes of keys. It is also so if it comes from a node that the
-// agent has moved away from, which cannot vouch for writes at the new node: see invalidateCopies.
+// missedChanges reports whether a confirmation that has just arrived must invalidate all keys in client-side caches.
+// That is so if the confirmation completes a reconnection, because nodes do not replay changes of keys. It is also so
+// if the confirmation comes from a node that the agent has moved away from, which may not have reported the writes that
+// the new node has answered: see invalidateCopies.
 func (l *listener) missedChanges(from *node) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

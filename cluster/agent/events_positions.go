@@ -2,7 +2,8 @@ package agent
 
 import "holdfast/cluster/status"
 
-// positions records, for each source of pub/sub messages, how far a listener has received them.
+// positions records, for each source (publisher) of pub/sub messages, how far a listener has received its numbered
+// messages.
 type positions map[string]*position
 
 type position struct {
@@ -25,7 +26,8 @@ func (all positions) complete() (list []status.Position) {
 	return list
 }
 
-// merge advances to the positions up to which a node has confirmed that it has sent everything.
+// merge advances each source's position to the one in sent, up to which a node has confirmed that it has sent every
+// message.
 func (all positions) merge(sent []status.Position) {
 	for _, at := range sent {
 		if p := all[at.Source]; p == nil || p.last <= at.Number {
@@ -35,8 +37,8 @@ func (all positions) merge(sent []status.Position) {
 }
 
 // note records a message for one subscription, and reports whether it is new. Every message is new until a node has
-// sent positions, because nothing is replayed before that. So is one without a source: a change of keys, or a message
-// from a node of an older release.
+// sent positions, because nothing is replayed before that. A message without a source is always new: it is a change of
+// keys, or comes from a node of an older release.
 func (all positions) note(source string, number uint64, to Subscription) bool {
 	if source == "" || all == nil {
 		return true

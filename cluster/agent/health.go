@@ -18,7 +18,7 @@ type Health struct {
 	Node            string        // id of the node in use; "" if unknown
 	Distance        time.Duration // round trip to the node in use; 0 if unknown
 	PasswordRefused bool          // the nodes refuse the agent's password; a ticket may keep it serving until a restart
-	TouchReads      routes.Total  // counts of the route touch_read, the only one that package resp does not count
+	TouchReads      routes.Total  // requests that tried the route touch_read; package resp counts the other routes
 }
 
 // Health returns the agent's state without contacting a node. An agent that was given no credentials counts as ready

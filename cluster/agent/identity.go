@@ -11,8 +11,8 @@ import (
 	"holdfast/cluster/status"
 )
 
-// foreignNode records that a login has found a node outside the agent's cluster. A search cannot find that out by
-// itself if the node refuses the agent's own user.
+// foreignNode records that a login has found a node outside the agent's cluster. The search for a node relies on this
+// record where a node refuses the agent's own user, and so reveals its cluster only to clients' logins.
 type foreignNode struct {
 	cluster string // id of the node's cluster; "" if it is not a member of any
 	at      time.Time
@@ -78,7 +78,8 @@ func (s *nodes) adopt(cluster string) {
 	}
 }
 
-// clusterOf returns the cluster id of a node that has answered the search, or "" if the id is unknown.
+// clusterOf returns the cluster id of a node that has answered during the search for a node, or "" if the id is
+// unknown.
 func (f *search) clusterOf(n *node) string {
 	switch {
 	case n == nil:
@@ -89,15 +90,15 @@ func (f *search) clusterOf(n *node) string {
 	return n.monitorConn.cluster
 }
 
-// isOf reports whether a node has accepted the agent's login and may belong to the given cluster. An unknown id matches
-// any.
+// isOf reports whether a node has accepted the agent's login and may belong to the given cluster. An unknown cluster
+// id, on either side, matches every cluster.
 func (f *search) isOf(n *node, cluster string) bool {
 	return n.monitorConn != nil && (cluster == "" || n.monitorConn.cluster == "" || n.monitorConn.cluster == cluster)
 }
 
 // mayBeStaleSingleton reports whether a node claims to be its cluster's only member, while another node reports more
-// members or has yet to answer. Such a node may run from a VM snapshot taken before the cluster grew. It then leads,
-// and its peers cannot stop it if its bus is back on loopback.
+// members or has yet to answer. Such a node may run from a VM snapshot taken before the cluster grew. It then leads a
+// cluster of one, and its peers cannot reach it to stop it if it listens for them on loopback again.
 func (f *search) mayBeStaleSingleton(n *node, cluster string) bool {
 	if n.monitorConn.welcome.members != 1 {
 		return false
@@ -114,9 +115,10 @@ func (f *search) mayBeStaleSingleton(n *node, cluster string) bool {
 
 // cluster returns the id of the cluster whose nodes the agent may use:
 //
-//   - the cluster that every address reports, unless the agent's own has replaced that in a recovery;
-//   - otherwise the agent's own, or at startup the one that most addresses report, or the latest recovered successor of
-//     either.
+//   - If every address reports the same cluster, it is that one, unless the agent's own cluster has replaced it in a
+//     recovery.
+//   - Otherwise it is the agent's own cluster or, at startup, the one that most addresses report. If a node reports
+//     that this cluster was recovered under a new id, it is the latest such id.
 //
 // The id is "" while no node has reported one. decided is false while the answers so far allow no choice.
 func (f *search) cluster() (id string, decided bool) {
@@ -150,8 +152,8 @@ func (f *search) cluster() (id string, decided bool) {
 	return id, true
 }
 
-// mostNamed returns the most frequent cluster id and its count, or "" after a tie. A cluster and its recovered
-// successors count as one.
+// mostNamed returns the most frequent cluster id and its count, or "" after a tie. The ids that a cluster gets through
+// recoveries count as its original id.
 func mostNamed(clusters []string) (most string, votes int) {
 	counts := map[string]int{}
 	for _, id := range clusters {
@@ -167,8 +169,8 @@ func mostNamed(clusters []string) (most string, votes int) {
 	return most, votes
 }
 
-// reportForeignNodes tells the log and the clients that the agent has no node because those that answer belong to
-// another cluster.
+// reportForeignNodes explains, in the log and in the error for clients, that the agent has no node because the nodes
+// that answer belong to another cluster.
 func (f *search) reportForeignNodes(cluster string) {
 	if !f.settled {
 		return

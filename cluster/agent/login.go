@@ -19,8 +19,8 @@ type credentials struct {
 // maxPasswordBytes is the longest argument that a node accepts before a login.
 const maxPasswordBytes = 16 << 10
 
-// Login returns the User for a name and a password, which a node checks on every call. The caller must call Leave on
-// the result when it is done.
+// Login has a node check a name and a password, on every call, and returns the User for them. The caller must call
+// Leave on the result when it is done.
 func (u *User) Login(ctx context.Context, name, password string) (*User, error) {
 	if len(name) > maxPasswordBytes || len(password) > maxPasswordBytes {
 		return nil, errWrongPass
@@ -49,8 +49,8 @@ func (a *Agent) connectWithPassword(ctx context.Context, who credentials) (*conn
 	return a.connect(ctx, login{credentials: who})
 }
 
-// verifyShared is verify with one check for all concurrent logins of the user. A login shares only a check that is sent
-// after it has arrived.
+// verifyShared has a node check the user's password, with one check for all concurrent logins of the user. A login
+// shares only a check that is sent after the login has arrived.
 func (u *User) verifyShared(ctx context.Context) error {
 	if u.rotated.Load() || u.refused.Load() {
 		return u.verify(ctx) // not batched: a refusal takes seconds, which would add up in the queue
@@ -64,8 +64,8 @@ func (u *User) sendLogins(ctx context.Context, count int, _ []byte) (batchResult
 }
 
 // verify has a node check the user's password. It borrows a pooled connection, so an application that logs in for each
-// request opens no new ones. A password that was wrong last time gets a connection of its own, because the node stalls
-// that for seconds.
+// request opens no new ones. A password that was wrong last time gets a connection of its own, because the node delays
+// its answer to a wrong password for seconds.
 func (u *User) verify(ctx context.Context) error {
 	auth, err := u.agent.authCommand(u.credentials)
 	switch {
@@ -75,7 +75,7 @@ func (u *User) verify(ctx context.Context) error {
 	default:
 		var sent bool
 		sent, err = u.refresh(ctx, auth...)
-		if sent && err == errNoAnswer { // a healthy node delays only its answers to wrong passwords
+		if sent && err == errNoAnswer { // assume a wrong password, since a healthy node delays no other answer
 			u.rotated.Store(true)
 		}
 	}
@@ -86,8 +86,8 @@ func (u *User) verify(ctx context.Context) error {
 }
 
 // verifyAlone checks the password on a new connection. A lagging node may provisionally accept a removed password, and
-// the user's ticket would make that login last. So TICKET follows, which a node answers only once its users are up to
-// date.
+// the user's ticket would then keep that client logged in. verifyAlone therefore also sends TICKET, which a node
+// answers only once its ACL users are up to date.
 func (u *User) verifyAlone(ctx context.Context) error {
 	c, err := u.agent.connectWithPassword(ctx, u.credentials)
 	if err != nil {
@@ -109,8 +109,8 @@ func (u *User) verifyAlone(ctx context.Context) error {
 	return err
 }
 
-// refresh sends OPEN to learn the user's permissions and the node's settings. A given command precedes OPEN, and its
-// error is returned. sent is as for retry.
+// refresh sends OPEN to learn the user's permissions and the node's settings. If a command is given, it precedes OPEN,
+// and its error is returned. sent reports whether a node may have received an attempt that it did not answer.
 func (u *User) refresh(ctx context.Context, command ...string) (sent bool, err error) {
 	return u.pooled(ctx, func(c *conn) error {
 		refused, err := u.agent.open(c, command...)
@@ -153,7 +153,7 @@ func (u *User) renewTicket() error {
 	return err
 }
 
-// identity returns the message that presents the secret of the user's registration and ticket.
+// identity returns an encoded agentproto.Identity with the secret under which the user has its registration and ticket.
 func (u *User) identity() []byte { return agentproto.Identity{Secret: u.secret}.Encode() }
 
 const (
@@ -202,6 +202,6 @@ func (u *User) checkLogin() {
 	case u.ticket.Load() != 0 && !u.rotated.Load():
 		u.verify(u.ctx) // notice a removed password, so that later logins go through verifyAlone
 	case u.LoggedIn():
-		u.refresh(u.ctx) // if the nodes refuse the user, grow records that
+		u.refresh(u.ctx) // if the nodes refuse a new connection, User.grow marks the user as refused
 	}
 }

@@ -8,13 +8,14 @@ import (
 	"holdfast/cluster/internal/degradation"
 )
 
-// monitorNode is the only place that decides to leave the node in use. It returns the reason for a failover if n
+// monitorNode checks the health of n, the node in use, and is the only place that decides to leave it. The goroutine
+// that runs it is called the monitor. It returns the reason for a failover if n
 //
 //   - answers neither on the monitor's connection nor on a new one in time, or has restarted,
-//   - has shown itself unfit: see unfitError,
-//   - passes nothing on to the leader while another node does: see detectDegradation,
-//   - or has known no leader for a while, refuses the agent's user or denies all connections, and a search has found a
-//     better node.
+//   - has shown itself unusable: see unfitError,
+//   - cannot reach the leader while another node can: see detectDegradation,
+//   - or has known no leader for a while, refuses the agent's user or denies all connections, and a better node has
+//     been found.
 //
 // In the last two cases it also returns the next node. Instead of a failover, it may return a move that seekNearerNode
 // or detectDegradation has prepared.
@@ -26,14 +27,14 @@ func (s *nodes) monitorNode(n *node) (next *node, m *move, why error) {
 	}
 	asked, led, wasLeader := time.Now(), time.Now(), n.leads()
 	var logins <-chan loginResult // delivers the result of the monitor's login in progress; nil if there is none
-	var tried time.Time           // when the last such login began
+	var tried time.Time           // when the monitor last began a login
 	var better backgroundSearch
 	defer better.stop()
 	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
 	for {
 		interval, proposals := idleInterval, moves
-		if !n.hasLeader() { // no move now: drain needs the monitor's connection, and a node that can finish its requests
+		if !n.hasLeader() { // accept no move now: draining needs a logged-in monitor and a node that can finish requests
 			proposals = nil
 		}
 		select {
@@ -60,7 +61,7 @@ func (s *nodes) monitorNode(n *node) (next *node, m *move, why error) {
 			s.recordLogin(n, a)
 		case other := <-better.found:
 			if !other.leads() && !n.deniesConns() && s.check(n) == nil && n.hasLeader() {
-				// both nodes have just learned of the election, so stay
+				// Both nodes are followers that have just learned of a new leader, so keep the node in use.
 				other.close()
 				better.stop()
 				continue
@@ -99,7 +100,8 @@ func (s *nodes) monitorNode(n *node) (next *node, m *move, why error) {
 			}
 			led, wasLeader = now, n.leads()
 			better.stop()
-		case n.monitorConn != nil && (wasLeader || now.Sub(led) > s.timeout(leaderlessTimeout)), // a deposed leader may be partitioned
+		// If the node was the leader, search at once, since a deposed leader may be partitioned.
+		case n.monitorConn != nil && (wasLeader || now.Sub(led) > s.timeout(leaderlessTimeout)),
 			now.Sub(led) > loginInterval && !s.accepted.Load():
 			better.start(s, n)
 		}
@@ -188,10 +190,10 @@ func (s *nodes) check(n *node) error {
 	}
 }
 
-// evaluateRedial decides from a new connection whether the node has failed, after the monitor's connection has. A
-// different run id means that the node has restarted. A node of protocol 1 reports no run id, so a refused login may
-// come from a foreign node at the same address, and a search has to decide. If the node is alive, the new connection
-// becomes the monitor's.
+// evaluateRedial decides from a new connection whether the node has failed, after the monitor's old connection has
+// broken or timed out. A different run id means that the node has restarted. A node of agent protocol 1 reports no run
+// id, so a refused login may come from another cluster's node at the same address, and counts as a failure too. If the
+// node is alive, the new connection becomes the monitor's.
 func (s *nodes) evaluateRedial(n *node, monitor *conn, a loginResult) error {
 	switch {
 	case isGone(a.err), isRefusal(a.err) && a.runID == "":
@@ -220,9 +222,10 @@ func (s *nodes) checkByDialing(n *node) error {
 	return nil
 }
 
-// awaitLate waits a little longer for the answer to a check that has timed out. If the answer arrives, the node was
-// only busy, and the next node will soon be as busy, because it gets the same requests. All nodes then get longer
-// timeouts for busyTime, or the agent would take expensive requests from node to node and none would finish.
+// awaitLate waits a little longer for the answer to a health check that has timed out. If the answer arrives, the node
+// was only busy, and the next node will soon be as busy, because it gets the same requests. The agent then uses longer
+// timeouts at all nodes for busyTime; otherwise it would take expensive requests from node to node, and none would
+// finish.
 func (s *nodes) awaitLate(monitor *conn) {
 	defer monitor.Close()
 	monitor.socket.SetIdleTimeout(lateAnswerTimeout)

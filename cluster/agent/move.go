@@ -40,8 +40,8 @@ type move struct {
 	conns map[*conn]*User // logged-in connections to the new node, each with the user whose pool will get it
 }
 
-// proposeMove prepares a move to the best node and hands it to the monitor. If the preparation fails, that node is held
-// down.
+// proposeMove prepares a move to the best node and sends it to monitorNode. If the preparation fails, moves to that
+// node are barred for a while: see holdDown.
 func (s *nodes) proposeMove(current *node, best *measurement, moves chan<- *move) {
 	m := &move{to: best.node, conns: map[*conn]*User{}}
 	m.to.isChosen = true
@@ -63,7 +63,8 @@ func (s *nodes) proposeMove(current *node, best *measurement, moves chan<- *move
 }
 
 // prepare opens connections to the new node for every user that has some in its pool. No request then waits for a login
-// after the move, and the agent stays if a user could not follow, as after the rotation of a password without a ticket.
+// after the move. If a user cannot log in there, as after the rotation of a password without a ticket, prepare fails
+// and the agent keeps its node.
 func (s *nodes) prepare(ctx context.Context, m *move) error {
 	a := s.agent
 	for _, u := range a.allUsers() {
@@ -71,7 +72,7 @@ func (s *nodes) prepare(ctx context.Context, m *move) error {
 			continue
 		}
 		for range min(u.pool.open.Load(), maxDials) {
-			if len(a.slots)+maxDials > cap(a.slots) { // leave the last connections within MaxConns to clients' requests
+			if len(a.slots)+maxDials > cap(a.slots) { // leave the last slots of Config.MaxConns to clients' requests
 				return errNoSlot
 			}
 			c, err := a.connectTo(ctx, m.to, u.login())
@@ -105,8 +106,9 @@ func (s *nodes) move(from *node, m *move) {
 	s.agent.wg.Go(func() { s.drain(from, m.to.cluster) })
 }
 
-// drain waits until a node that the agent has moved away from has no connections left, which a WAIT or a dump can delay
-// for long. If the node stops answering or lacks a leader, drain closes the connections earlier, as a failover would.
+// drain waits until a node that the agent has moved away from has no connections left, which can take long during a
+// WAIT or an RDB dump. If the node stops answering or lacks a leader, drain closes the connections earlier, as a
+// failover would.
 func (s *nodes) drain(n *node, cluster string) {
 	defer n.closeConns()
 	defer n.close()
@@ -137,8 +139,8 @@ func (n *node) hasMoved() bool {
 	}
 }
 
-// dialSuccessor opens, in the background, the connection on which a stream continues after a move. It retries until ctx
-// ends, while the stream stays on its old connection.
+// dialSuccessor opens, in the background, the connection on which an event stream continues after a move to another
+// node. It retries until ctx ends, while the stream stays on its old connection.
 func (u *User) dialSuccessor(ctx context.Context) <-chan *conn {
 	successor := make(chan *conn)
 	u.agent.wg.Go(func() {
@@ -158,9 +160,9 @@ func (u *User) dialSuccessor(ctx context.Context) <-chan *conn {
 	return successor
 }
 
-// invalidateCopies makes all clients with CLIENT TRACKING drop their cached keys. The reply to a write must follow the
-// write's invalidations, and only the node that has answered the write knows when it has sent those. During a move, the
-// subscriptions may be at the other node.
+// invalidateCopies makes all clients with CLIENT TRACKING drop their cached keys. It is needed during a move, when a
+// write may be answered by one node while the subscriptions are at the other. The reply to a write must follow the
+// write's invalidations, and only the node that has answered the write knows when it has sent those.
 func (a *Agent) invalidateCopies() {
 	for _, u := range a.allUsers() {
 		if len(u.events.toChanges()) > 0 {

@@ -12,13 +12,15 @@ import (
 )
 
 const (
-	// The interval between surveys doubles from minSurveyInterval to maxSurveyInterval. A search chooses a node in a
-	// hurry, so the first survey comes soon, but distances rarely change, and nodes have many agents.
+	// A survey measures the round trip to every node. The interval between surveys doubles from minSurveyInterval to
+	// maxSurveyInterval. The first comes soon, because startup and failover choose a node in a hurry. Later ones are
+	// rare, because distances seldom change and nodes have many agents.
 	minSurveyInterval = time.Second
 	maxSurveyInterval = time.Minute
 
-	// confirmDelay is the time between the two surveys that must agree on a move. By then the new node has run long
-	// enough to replay what subscribers may miss: see replayBuffer in package resp.
+	// confirmDelay is the time between the two measurements of all nodes that must agree on a move. By then even a node
+	// that has just started has retained messages for long enough to replay what subscribers may miss: see replayBuffer
+	// in package resp.
 	confirmDelay = 2 * time.Second
 
 	// A hold-down keeps the agent from moving to a node that it has left or that has refused it. Each repetition
@@ -27,8 +29,8 @@ const (
 	maxHoldDown = 5 * time.Minute
 )
 
-// seekNearerNode surveys the nodes periodically until the agent leaves current. When two consecutive surveys choose the
-// same process, it proposes a move to the monitor.
+// seekNearerNode periodically measures the round trip to all nodes (a survey), until the agent leaves current. When two
+// consecutive surveys choose the same process, it proposes a move there.
 func (s *nodes) seekNearerNode(current *node, moves chan<- *move) {
 	var proposed *measurement // the previous survey's choice, which the next has to confirm
 	for pause := minSurveyInterval; ; {
@@ -62,15 +64,15 @@ func (s *nodes) scaled(d time.Duration) time.Duration {
 	return d / time.Duration(max(1, s.agent.config.Haste))
 }
 
-// survey measures the round trip to all nodes, and returns the node that the agent should move to, with the monitor
-// logged in, or nil. It chooses the nearest suitable node, or the leader if that is about as near. It logs in only
-// where the distance would justify a move.
+// survey measures the round trip to all nodes, and returns the node that the agent should move to, with a logged-in
+// monitorConn, or nil. It chooses the nearest suitable node, or the leader if that is about as near. It logs in only at
+// nodes whose distance would justify a move.
 func (s *nodes) survey(current *node) (best *measurement) {
 	s.mu.Lock()
 	hasLeader, leads := s.lastWelcome.HasLeader, s.lastWelcome.Leads
 	s.mu.Unlock()
 	if !hasLeader || !s.accepted.Load() || leads && !current.isWorthLeaving(current.distance(), 0) {
-		return nil // the monitor handles a missing leader or login, and no node can beat a leader this near
+		return nil // monitorNode handles a missing leader or login, and no node is better than a leader this near
 	}
 	here, others := s.measureAll(current)
 	if here == nil {
@@ -102,8 +104,8 @@ func (s *nodes) survey(current *node) (best *measurement) {
 	return best
 }
 
-// measureAll measures the node in use and all others that are not held down, concurrently and thus under the same load.
-// It sorts the others by distance, and omits those that do not answer.
+// measureAll measures the round trip to the node in use and to all others that holdDown has not barred, concurrently
+// and thus under the same load. It sorts the others by distance, and omits those that do not answer.
 func (s *nodes) measureAll(current *node) (here *measurement, others []*measurement) {
 	addresses := slices.DeleteFunc(s.addresses(), func(address string) bool { return address == current.address || s.isHeldDown(address) })
 	if len(addresses) == 0 {
@@ -121,9 +123,9 @@ func (s *nodes) measureAll(current *node) (here *measurement, others []*measurem
 	return here, others
 }
 
-// openCandidate logs the monitor in at n, and reports whether n is a member of the agent's cluster that knows a leader.
-// If the login fails or the node is no member, the node is held down, because wrong passwords slow down all logins from
-// this host.
+// openCandidate opens n.monitorConn, and reports whether n is a member of the agent's cluster that knows a leader. If
+// the login fails or the node is no member, it bars moves there for a while (holdDown), because wrong passwords slow
+// down all logins from this host.
 func (s *nodes) openCandidate(ctx context.Context, n *node) bool {
 	n.firstLogin = s.openMonitor(ctx, n, loginTimeout)
 	n.monitorConn, n.cluster = n.firstLogin.monitorConn, s.clusterID()
@@ -138,9 +140,10 @@ func (s *nodes) openCandidate(ctx context.Context, n *node) bool {
 	return false
 }
 
-// isMember reports whether n is known to belong to the agent's cluster. It is stricter than a search, because the agent
-// still has a node. A node that cannot report its cluster id must be among the addresses that the node in use has
-// listed, and one that claims to be the only member may run from an old copy: see mayBeStaleSingleton.
+// isMember reports whether n is known to belong to the agent's cluster. It is stricter than the check in a failover,
+// because the agent still has a working node. A node that cannot report its cluster id must be among the addresses that
+// the node in use has listed. A node that claims to be the only member is rejected, because it may run from an old copy
+// of its data: see mayBeStaleSingleton.
 func (s *nodes) isMember(n *node) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -169,8 +172,8 @@ type holdDownTimer struct {
 	span  time.Duration
 }
 
-// holdDown forbids moves to an address for twice as long as the last time. That bounds how often any cause, such as a
-// near node that keeps failing, can take the agent to a node and away again.
+// holdDown bars moves to an address for a period that doubles with each call, from minHoldDown to maxHoldDown. That
+// bounds how often any cause, such as a near node that keeps failing, can take the agent to a node and away again.
 func (s *nodes) holdDown(address string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,27 +7,27 @@ import (
 	"time"
 )
 
-// node is the agent's state for one period of using a node, or of considering it as a candidate. A node that the agent
-// returns to gets a new value.
+// node is the agent's state for one period of using a cluster node, or of considering it as a candidate. If the agent
+// later returns to the same address, it creates a new node value.
 type node struct {
 	address      string
-	endpoint     atomic.Pointer[string] // the IP address and port that address resolved to: see openConn
+	endpoint     atomic.Pointer[string] // IP address and port to which the field address was resolved: see openConn
 	cluster      string                 // id of the cluster that the agent adopts when it uses this node
-	firstLogin   loginResult            // result of the login with which a search or a survey found the node
-	isChosen     bool                   // the agent came here by a move, not by a search: see isWorthLeaving
+	firstLogin   loginResult            // result of the login with which the agent found the node
+	isChosen     bool                   // the agent moved here by choice, not in a failover: see isWorthLeaving
 	used         context.Context        // canceled by leave when the agent stops using the node
 	leave        context.CancelFunc
 	moved        chan struct{} // closed, before used is canceled, if the agent moves to a better node
 	deposed      chan struct{} // signals to seekNearerNode that the node has stopped leading
 	trips        roundTrips
-	reports      chan error               // errors of requests, for the monitor: see report
+	reports      chan error               // errors of requests, which make monitorNode check the node: see report
 	slowReports  chan time.Duration       // waiting times of slow requests, for detectDegradation: see reportSlow
-	monitorTasks chan func(monitor *conn) // functions that the monitor runs on its connection: see askMonitor
+	monitorTasks chan func(monitor *conn) // functions that monitorNode runs on monitorConn: see askMonitor
 	fullAt       atomic.Int64             // Unix nanoseconds at which the node last refused a connection at maxclients
-	monitorConn  *conn                    // the monitor's own connection, never used for clients; nil unless it is logged in
+	monitorConn  *conn                    // connection for health checks, never used for clients; nil unless it is logged in
 
 	mu    sync.Mutex
-	conns map[*conn]struct{} // open connections other than the monitor's; nil after closeConns
+	conns map[*conn]struct{} // open connections other than monitorConn; nil after closeConns
 
 	firstDenied, lastDenied time.Time // times of the first and the latest of the consecutive failures to connect
 }
@@ -69,7 +69,7 @@ func (n *node) remove(c *conn) {
 	delete(n.conns, c)
 }
 
-// closeConns cancels n.used and closes all connections to the node except the monitor's.
+// closeConns cancels n.used and closes all connections to the node except monitorConn.
 func (n *node) closeConns() {
 	n.mu.Lock()
 	conns := n.conns
@@ -97,8 +97,8 @@ func (n *node) recordDenied() {
 	}
 }
 
-// deniesConns reports whether the agent has no connection for requests, and new ones have failed for longer than
-// silenceTimeout and until recently. Leaving such a node interrupts no client.
+// deniesConns reports whether the agent has no open connection for requests at this node, and attempts to open one have
+// been failing for longer than silenceTimeout, the last of them recently. Leaving such a node interrupts no client.
 func (n *node) deniesConns() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -19,18 +19,18 @@ import (
 const (
 	dialTimeout       = 500 * time.Millisecond
 	checkInterval     = 25 * time.Millisecond
-	slowAnswer        = 100 * time.Millisecond // wait of a request after which the monitor checks the node at this interval
-	answerTimeout     = 250 * time.Millisecond // timeout of the monitor's check, before the node's timeoutMargin is added
-	lateAnswerTimeout = 500 * time.Millisecond // further wait for a timed-out check; an answer within it means busy, not dead
-	busyTimeout       = 2 * time.Second        // least timeout of checks, dials and requests while the nodes count as busy
-	busyTime          = 10 * time.Second       // how long the nodes count as busy after a late answer
-	idleInterval      = time.Second            // interval of the monitor's checks while no request is slow
-	quickLoginTimeout = 200 * time.Millisecond // timeout of AUTH in a search or a redial; a node that misses it still counts as alive
+	slowAnswer        = 100 * time.Millisecond // once a request has waited this long, health checks run at this interval
+	answerTimeout     = 250 * time.Millisecond // timeout of a health check, before the node's timeoutMargin is added
+	lateAnswerTimeout = 500 * time.Millisecond // extra wait after a health check has timed out: see awaitLate
+	busyTimeout       = 2 * time.Second        // minimum timeout of checks, dials and requests during busyTime
+	busyTime          = 10 * time.Second       // how long timeouts stay raised after a health check was answered late
+	idleInterval      = time.Second            // interval of health checks while no request is slow
+	quickLoginTimeout = 200 * time.Millisecond // timeout of AUTH when seeking or redialing a node; missing it is no failure
 	loginInterval     = 5 * time.Second        // interval between logins at a node that refuses the agent's user
 	leaderlessTimeout = 300 * time.Millisecond // how long a node may lack a leader before the agent looks for another
-	avoidedDelay      = 50 * time.Millisecond  // extra delay before a search contacts a node that could not replay missed messages
-	avoidedTime       = time.Second            // how long a search avoids such a node, or one that has turned out to be foreign
-	longestPause      = 500 * time.Millisecond // longest pause between a search's attempts at an unreachable address
+	avoidedDelay      = 50 * time.Millisecond  // extra delay in a failover before contacting a node that lacked missed messages
+	avoidedTime       = time.Second            // how long a failover avoids a node that lacked messages or is in another cluster
+	longestPause      = 500 * time.Millisecond // longest pause between attempts at an unreachable address while seeking a node
 )
 
 // nodes chooses the one node that the agent uses, and fails over to another when that node stops serving.
@@ -70,25 +70,25 @@ const (
 // docs/internals/replication.md#failover.
 type nodes struct {
 	agent     *Agent
-	busyUntil atomic.Int64                 // Unix nanoseconds until which the nodes count as busy: see awaitLate
-	accepted  atomic.Bool                  // the monitor has logged in, and no node has refused its login since
+	busyUntil atomic.Int64                 // Unix nanoseconds until which timeouts are raised: see awaitLate
+	accepted  atomic.Bool                  // the login for health checks has succeeded, and no node has refused it since
 	noNode    atomic.Pointer[outbox.Error] // the error for commands that time out while there is no node
 
 	mu           sync.Mutex
-	lastWelcome  welcome                  // the monitor's latest answer to OPEN, which outlives its node
+	lastWelcome  welcome                  // latest answer to a health check (OPEN); kept after the agent leaves that node
 	toNode       overlap.Plan             // the latest overlap plan for the path from the agent to its node: see plan
 	current      *node                    // the node in use; nil while there is none
 	failovers    int64                    // number of failovers so far
 	moves        int64                    // number of moves to a better node so far
 	changed      chan struct{}            // closed and replaced whenever current changes
-	avoided      map[string]time.Time     // for each address, until when a search contacts it later than the others
+	avoided      map[string]time.Time     // for each address, until when find contacts it later than the other addresses
 	holdDowns    map[string]holdDownTimer // for each address, how long the agent must not move there
 	cluster      string                   // id of the agent's cluster; "" until a node has reported it
-	foreignNodes map[string]foreignNode   // nodes found outside the cluster since the last admitted connection, by address
+	foreignNodes map[string]foreignNode   // nodes found to be outside the cluster, by address; cleared when admit succeeds
 }
 
 func newNodes(a *Agent) *nodes {
-	rand.Shuffle(len(a.config.Nodes), func(i, j int) { // the order breaks ties, so agents spread over the nodes while none leads
+	rand.Shuffle(len(a.config.Nodes), func(i, j int) { // the order breaks ties between nodes, so agents spread over them while none leads
 		a.config.Nodes[i], a.config.Nodes[j] = a.config.Nodes[j], a.config.Nodes[i]
 	})
 	s := &nodes{agent: a, changed: make(chan struct{}), avoided: map[string]time.Time{}, holdDowns: map[string]holdDownTimer{},
@@ -137,15 +137,16 @@ func (s *nodes) timeoutError() error {
 	return errNoAnswer
 }
 
-// explain appends a cause that an operator has to fix to the error that clients get while the agent has no node.
+// explain appends cause, a problem that an operator has to fix, to the error that clients get while the agent has no
+// node.
 func (s *nodes) explain(cause string) {
 	if current, _ := s.state(); current == nil {
 		s.noNode.Store(outbox.NewError(errNoNode.Code(), errNoNode.Error()+": "+cause))
 	}
 }
 
-// replace makes n, which may be nil, the node in use, and closes the requests' connections to old. It does nothing and
-// returns false if old is not the node in use.
+// replace makes n, which may be nil, the node in use in place of old, and closes the connections that requests have to
+// old. It does nothing and returns false if old is not the node in use.
 func (s *nodes) replace(old, n *node) bool {
 	s.mu.Lock()
 	if s.current != old {
@@ -183,8 +184,8 @@ func (s *nodes) delay(i int, address string) time.Duration {
 	return delay
 }
 
-// run is the monitor's goroutine. Until the agent closes, it finds a node, uses that until it fails, and finds the
-// next.
+// run is the monitor, the one goroutine that chooses and checks nodes. Until the agent closes, it finds a node, uses
+// that node until it fails, and finds the next.
 func (s *nodes) run() {
 	for n := s.find(s.agent.ctx, nil); n != nil; {
 		s.use(n)
@@ -224,7 +225,7 @@ func (s *nodes) leave(n *node, why error) {
 	}
 }
 
-// use makes n, which a search or the monitor has chosen, the node in use, and adopts its cluster.
+// use makes n the node in use, at startup or after a failover, and adopts its cluster.
 func (s *nodes) use(n *node) {
 	s.adopt(n.cluster)
 	s.recordLogin(n, n.firstLogin)
@@ -258,8 +259,8 @@ func (s *nodes) addresses() []string {
 	return all
 }
 
-// learn records the answer to OPEN that the monitor has got from a node. It drops loopback and unspecified addresses
-// that a remote node reports, because they would lead to the agent's own host.
+// learn records a node's answer to a health check (OPEN). It drops loopback and unspecified addresses that a remote
+// node reports, because they would lead to the agent's own host.
 func (s *nodes) learn(from *node, said welcome) {
 	s.agent.learn(&said)
 	from.trips.add(said.roundTrip)
@@ -282,7 +283,7 @@ func isLocal(address string) bool {
 	return host == "" || host == "localhost" || err == nil && (ip.IsLoopback() || ip.IsUnspecified())
 }
 
-// timeout returns usual, raised to busyTimeout while the nodes count as busy: see awaitLate.
+// timeout returns usual, but at least busyTimeout if a node has recently answered a health check late: see awaitLate.
 func (s *nodes) timeout(usual time.Duration) time.Duration {
 	if time.Now().UnixNano() < s.busyUntil.Load() {
 		return max(usual, busyTimeout)

@@ -26,7 +26,8 @@ type path struct {
 	onlyNode atomic.Bool // no path through another node works: see agentproto.Probe
 }
 
-// canProbe reports whether the nodes accept the monitor's login and the cluster version supports probes.
+// canProbe reports whether the agent can probe paths to the leader: the nodes must accept its login, and the cluster
+// version must support probes.
 func (s *nodes) canProbe() bool {
 	return s.accepted.Load() && s.agent.limits.Load().version >= fsm.VersionTrials
 }
@@ -40,8 +41,8 @@ func (s *nodes) pathThrough(n *node) *path {
 	return p
 }
 
-// timePath probes the path through n once and returns its latency. It returns limit if the probe fails or times out,
-// and 0 if the node declines it.
+// timePath probes the path through n to the leader once, and returns its latency. It returns limit if the probe fails
+// or times out, and 0 if the node refuses it.
 func (s *nodes) timePath(ctx context.Context, n *node, limit time.Duration) time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -57,8 +58,8 @@ func (s *nodes) timePath(ctx context.Context, n *node, limit time.Duration) time
 	return limit
 }
 
-// keepProbing probes the path repeatedly until ctx ends. It repeats sooner after a failed or much slower probe, whose
-// cause may only have been an election.
+// keepProbing probes the path repeatedly until ctx ends. It repeats sooner after a probe that has failed or was much
+// slower than the previous one, since the cause may only have been an election.
 func (p *path) keepProbing(ctx context.Context) {
 	defer p.node.close()
 	var before time.Duration
@@ -103,8 +104,8 @@ func (p *path) probe(ctx context.Context) {
 	}
 }
 
-// probeOnMonitorConn probes the node in use when that has reached maxclients, as happens when clients pile up at a
-// degraded node.
+// probeOnMonitorConn probes the node in use over the existing connection for health checks. It is for a node that has
+// reached maxclients, as happens when clients pile up at a degraded node.
 func (p *path) probeOnMonitorConn(ctx context.Context) {
 	err := p.timer.Run(ctx, degradation.Exchanges, degradation.JumboBytes, func(padding int) error {
 		return p.inUse.askMonitor(ctx, agentproto.NameProbe, p.message(padding))

@@ -16,7 +16,7 @@ import (
 
 const (
 	idleConnTimeout = 10 * time.Second       // an unused connection is closed after this time, because nodes have many agents
-	maxDials        = 4                      // most connections that one user opens concurrently
+	maxDials        = 4                      // limit on the connections that one user is opening at the same time
 	dialPause       = 250 * time.Millisecond // pause after a node has refused a connection
 )
 
@@ -27,7 +27,7 @@ type pool struct {
 
 	mu      sync.Mutex
 	idle    []*conn   // idle connections, with the longest idle first
-	waiting list.List // queue of requests that wait for a connection, each a chan taken with a buffer of one
+	waiting list.List // queue of requests that wait for a connection; each element is a buffered chan of type taken
 	dialing int
 }
 
@@ -75,8 +75,8 @@ func (u *User) take(ctx context.Context) (*conn, error) {
 	return nil, err
 }
 
-// grow opens connections while requests wait for one. If the user has no connection and the node refuses it, grow fails
-// those requests.
+// grow opens connections while requests wait for one. If the user has no connection and the node refuses a new one,
+// grow fails the waiting requests.
 func (u *User) grow() {
 	for u.needsDial() {
 		_, changed := u.agent.nodes.state()
@@ -88,7 +88,7 @@ func (u *User) grow() {
 			ctxtime.Sleep(u.ctx, dialPause)
 		default:
 			select {
-			case <-changed: // the refusal came from another process at the node's address, so retry at the next node
+			case <-changed: // the agent has left the node, whose address another process had taken; retry at the next node
 			case <-time.After(slowAnswer):
 				u.refused.Store(isRefusal(err))
 				u.pool.fail(err)
@@ -135,8 +135,8 @@ func (u *User) adopt(c *conn) {
 	u.put(c)
 }
 
-// takeForLongCall is take for a request that may hold its connection for long. It never takes the last idle connection,
-// which other requests need if the node has reached maxclients.
+// takeForLongCall is like take, for a request that may hold its connection for a long time. It never takes the last
+// idle connection, which other requests need if the node has reached maxclients.
 func (u *User) takeForLongCall(ctx context.Context) (*conn, error) {
 	p := &u.pool
 	p.mu.Lock()
@@ -185,7 +185,8 @@ func (u *User) put(c *conn) {
 	}
 }
 
-// closeIdle closes the connections that became idle no later than since, except for the keep most recently used.
+// closeIdle closes the connections that became idle at or before since, but spares the most recently used ones, keep in
+// number.
 func (p *pool) closeIdle(since time.Time, keep int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -197,7 +198,8 @@ func (p *pool) closeIdle(since time.Time, keep int) {
 	p.idle = slices.Delete(p.idle, 0, n)
 }
 
-// use runs one exchange on a connection from the pool, and then returns the connection to the pool or closes it.
+// use runs exchange, which sends a request and reads its answer, on a connection from the pool. It then returns the
+// connection to the pool or closes it.
 func (u *User) use(ctx context.Context, c *conn, exchange func(*conn) error) error {
 	c.idleTimeout = u.agent.idleTimeoutFor(c)
 	err := c.within(ctx, exchange)
@@ -218,8 +220,8 @@ func (u *User) use(ctx context.Context, c *conn, exchange func(*conn) error) err
 	return err
 }
 
-// drop closes a connection. If why is a linkError and the agent had not closed the connection itself, the monitor
-// checks the node.
+// drop closes a connection. If why is a linkError and the agent had not closed the connection itself, drop triggers a
+// health check of the node.
 func (u *User) drop(c *conn, why error) {
 	abandoned := c.closed.Load()
 	c.Close()
@@ -250,7 +252,7 @@ func (u *User) retry(ctx context.Context, get func(context.Context) (*conn, erro
 	return sent, u.agent.nodes.timeoutError()
 }
 
-// pooled is retry with connections from the pool, bounded by Config.Timeout.
+// pooled runs exchange on connections from the pool, and repeats it as retry does, for at most Config.Timeout.
 func (u *User) pooled(ctx context.Context, exchange func(*conn) error) (sent bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, u.agent.config.Timeout)
 	defer cancel()

@@ -13,11 +13,11 @@ import (
 // in order, and can drop resent ones by their numbers.
 type publishes struct {
 	batcher
-	secret []byte // random bytes whose hash is the source of the messages at the nodes
+	secret []byte // random bytes whose hash identifies this publisher at the nodes
 	last   uint64 // number of the last message sent
 }
 
-// Publish runs a prefix of some PUBLISH and SPUBLISH commands in order, at least one, and returns a reply to each that
+// Publish runs a non-empty prefix of the given PUBLISH and SPUBLISH commands in order, and returns a reply to each that
 // has run.
 func (u *User) Publish(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, error) {
 	calls = u.agent.fittingCalls(calls)

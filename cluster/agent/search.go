@@ -11,11 +11,11 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// leaderWait is how long a search that has found a follower waits for the leader to answer too.
+// leaderWait is how long find waits for the leader to answer too, after a follower has answered.
 const leaderWait = 20 * time.Millisecond
 
-// search is one run of find. It polls each address on its own schedule, so that a slow DNS lookup or a black hole
-// delays no other address, and decides by the latest result of each.
+// search is the state of one call of find, which seeks a node to use. It polls each address on its own schedule, so
+// that a slow DNS lookup or dropped packets delay no other address, and decides by the latest result of each.
 type search struct {
 	*nodes
 	addresses []string
@@ -54,7 +54,7 @@ func (s *nodes) find(ctx context.Context, current *node) (found *node) {
 			f.answers[a.address] = a.node
 			f.settled = f.settled || len(f.answers) == len(f.addresses)
 			if a.node != nil && settled == nil {
-				settled = time.Tick(s.timeout(dialTimeout)) // a ticker, because a node that choose has set aside may become eligible later
+				settled = time.Tick(s.timeout(dialTimeout)) // a ticker, because a node that choose has rejected may become eligible later
 			}
 			if a.node != nil && waited == nil && f.isOf(a.node, s.clusterID()) {
 				waited = time.After(leaderWait)
@@ -106,8 +106,8 @@ func (f *search) choose() (chosen *node) {
 }
 
 // refusing returns a node that is alive but has not accepted the agent's own user, or nil. Such a node can still serve
-// clients that log in themselves. If the password has worked so far, the node more likely belongs to another cluster,
-// so a majority of the addresses must refuse before the agent assumes that the password has changed.
+// clients that log in themselves. If the password has worked so far, a refusing node more likely belongs to another
+// cluster, so a majority of the addresses must refuse before the agent assumes that the password has changed.
 func (f *search) refusing(cluster string) *node {
 	var refusing []*node
 	for _, address := range f.addresses {
@@ -150,7 +150,7 @@ func (s *nodes) pollAddress(ctx context.Context, address string, delay time.Dura
 		case errors.Is(n.firstLogin.err, errSlowLogin):
 			authTimeout = loginTimeout
 		case n.firstLogin.err != nil:
-			delay = loginInterval // wrong passwords slow down all logins from this host
+			delay = loginInterval // retry slowly, because wrong passwords slow down all logins from this host
 		}
 		select {
 		case answers <- pollResult{address, n}:
@@ -160,8 +160,8 @@ func (s *nodes) pollAddress(ctx context.Context, address string, delay time.Dura
 	}
 }
 
-// try connects to an address and logs in as the monitor. It returns nil if no member of a cluster answers, and a node
-// without a monitorConn if the login was refused or timed out.
+// try connects to an address and logs in for health checks. It returns nil if no member of a cluster answers, and a
+// node without a monitorConn if the login was refused or timed out.
 func (s *nodes) try(ctx context.Context, address string, authTimeout time.Duration) *node {
 	n := newNode(address)
 	n.firstLogin = s.openMonitor(ctx, n, authTimeout)
@@ -177,7 +177,7 @@ func (s *nodes) try(ctx context.Context, address string, authTimeout time.Durati
 		s.explain(address + " is " + err.Error())
 		s.agent.limitedLog.Error("an address in --nodes is "+err.Error(), "node", address)
 	default:
-		if errors.Is(err, io.EOF) { // the bus port also closes the connection
+		if errors.Is(err, io.EOF) { // a node's port for its peers also closes the connection, so hint at the client port
 			err = fmt.Errorf("it closed the connection: is this its client port, and does that require TLS? (%w)", err)
 		}
 		s.agent.limitedLog.Warn("cannot use a node", "node", address, "error", err)
@@ -185,7 +185,7 @@ func (s *nodes) try(ctx context.Context, address string, authTimeout time.Durati
 	return nil
 }
 
-// backgroundSearch runs find for a better node while the monitor keeps checking the node in use. The zero value is
+// backgroundSearch runs find for a better node while monitorNode keeps checking the node in use. The zero value is
 // stopped.
 type backgroundSearch struct {
 	found  chan *node // delivers the better node; nil while the search is stopped

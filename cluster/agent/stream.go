@@ -6,20 +6,22 @@ import (
 	"time"
 )
 
-// pingInterval is how often the agent requests an answer on a stream, so that both ends notice a dead connection and no
-// middlebox drops it as idle.
+// pingInterval is how often the agent requests an answer on a stream (a connection on which the node pushes events), so
+// that both ends notice a dead connection and no middlebox drops it as idle.
 const pingInterval = 500 * time.Millisecond
 
 // errStreamOver ends a stream that is no longer needed.
 var errStreamOver = errors.New("the stream is not needed any more")
 
-// errMoved ends a stream that continues on conn.successor after a move.
+// errMoved ends an event stream that continues on conn.successor, after the agent has moved to another node.
 var errMoved = errors.New("the agent has moved to another node")
 
 // stream serves a connection on which the node pushes events, until the connection or a callback fails, and then closes
-// it. onPush gets each pushed string, on a separate goroutine. send sends any pending requests: it is called at the
-// start, after each signal on wake, and with ping set every pingInterval. After a move, send is also called once
-// c.successor is open, and should soon return errMoved. The caller then owns the successor.
+// it. onPush gets each pushed string, on a separate goroutine.
+//
+// send must send any pending requests. It is called at the start, after each signal on wake, and every pingInterval
+// with ping set. When the agent moves to another node, stream opens c.successor there and calls send again, which
+// should soon return errMoved. The caller then owns c.successor.
 func (u *User) stream(c *conn, wake <-chan struct{}, send func(ping bool) error, onPush func(message []byte) error) (err error) {
 	defer func() {
 		u.drop(c, err)

@@ -12,12 +12,12 @@ import (
 	"holdfast/internal/routes"
 )
 
-// tryTouches asks a node to answer a group without a log entry, if the group may consist only of reads and touches,
-// which are writes that merely extend a TTL. This bypasses the outbox, where the group would wait for other clients'
-// writes. If there are no replies and no error, the caller must write the group through the outbox.
+// tryTouches asks a node to answer a group of requests without a log entry. It does so only if every request is a read
+// or may be a touch, which is a write that merely extends a TTL. This bypasses the outbox, where the group would wait
+// for other clients' writes. If there are no replies and no error, the caller must write the group through the outbox.
 func (u *User) tryTouches(ctx context.Context, group []fsm.Request, touched fsm.Prefixes) ([]fsm.Reply, error) {
-	// An application that touches with EXPIRE sends SET only for real changes, so asking about its SETs would waste a
-	// round trip.
+	// An application that extends TTLs with EXPIRE sends SET only for real changes, so trying its SETs as touches would
+	// waste a round trip.
 	expires := slices.ContainsFunc(group, func(r fsm.Request) bool { return isExpire(r) && r.MayBeTouch(touched) })
 	mayBeTouch := func(r fsm.Request) bool { return !r.Read && (!expires || isExpire(r)) && r.MayBeTouch(touched) }
 	needsOutbox := func(r fsm.Request) bool {
@@ -61,7 +61,8 @@ func (u *User) askTouches(ctx context.Context, group []fsm.Request) ([]fsm.Reply
 	return answer.Replies, nil
 }
 
-// sendTouches sends a TOUCH message, and returns an encoded agentproto.TouchAnswer for each of its first pipelines.
+// sendTouches sends a TOUCH message with the pipelines of several clients. It returns an encoded agentproto.TouchAnswer
+// for each pipeline in a non-empty prefix of them.
 func (u *User) sendTouches(ctx context.Context, _ int, encoded []byte) (batchResult, error) {
 	answer, err := u.askUntilServed(ctx, agentproto.NameTouch, encoded)
 	if err != nil {

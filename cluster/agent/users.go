@@ -41,8 +41,8 @@ func (a *Agent) join(who credentials, create bool) *User {
 // Leave releases a User that Login has returned.
 func (u *User) Leave() { u.leave(true) }
 
-// leave counts one client of the user less. wasIn is false after a failed login, which does not extend the time for
-// which the user is kept.
+// leave decrements the user's number of clients. wasIn is false after a failed login, which does not extend the time
+// for which an idle user is kept.
 func (u *User) leave(wasIn bool) {
 	a := u.agent
 	a.mu.Lock()
@@ -97,7 +97,7 @@ func (a *Agent) allUsers() []*User {
 	return slices.Collect(maps.Values(a.users))
 }
 
-// monitorUser returns the user that the monitor logs in as: the agent's own, or a client's if the nodes refuse the
+// monitorUser returns the user that logs in for health checks: the agent's own, or a client's if the nodes refuse the
 // agent's own.
 func (a *Agent) monitorUser() *User {
 	if a.LoggedIn() {
@@ -153,8 +153,8 @@ func (a *Agent) batchBytes() int {
 	return maxBatchBytes
 }
 
-// fitting returns how many of n items, whose commands calls returns, fit into one message. It is at least one unless n
-// is 0.
+// fitting returns how many of the first n items fit into one message, where calls(i) returns the commands of item i.
+// The result is at least 1 unless n is 0.
 func (a *Agent) fitting(n int, calls func(i int) []fsm.Call) int {
 	left := a.batchBytes()
 	for i := range n {

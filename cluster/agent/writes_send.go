@@ -78,7 +78,7 @@ func (u *User) sendWrites() {
 		}
 		for u.ctx.Err() == nil && u.outbox.WakeAt(1) > 0 {
 			if w.forgotten.Load() {
-				w.awaitInflight(0) // Register would fail in-flight batches as UNCERTAIN, though they have not run either
+				w.awaitInflight(0) // finish in-flight batches first, or Register would fail them as UNCERTAIN although they cannot run
 				w.forgotten.Store(false)
 				u.outbox.Register(0)
 			}
@@ -105,7 +105,7 @@ func (u *User) sendWrites() {
 				u.agent.wg.Go(func() {
 					u.send(c, b, message)
 					w.completed <- struct{}{}
-					notify(w.wake) // requests that the node has left unanswered are waiting again
+					notify(w.wake) // requests that the node has left unanswered are back in the outbox's send queue
 				})
 				w.awaitInflight(room)
 				continue
@@ -121,15 +121,16 @@ func (u *User) sendWrites() {
 	}
 }
 
-// isSaturated reports whether the batch after b, for which the given number of groups wait, would gain little from more
-// requests. The clients in b may then be throttled, so the next batch must not wait for their next commands.
+// isSaturated reports whether the next batch would gain little from waiting for more requests, because b, the batch
+// just answered, was already very large. waiting is the number of groups that are queued. Under such load the clients
+// in b may be throttled, so the next batch must not wait for their next commands.
 func isSaturated(b outbox.Batch, waiting int) bool {
 	const manyRequests = 2048
 	return b.Count >= manyRequests || len(b.Requests) >= maxBatchBytes/2 && waiting >= b.Groups()
 }
 
-// registerEarly registers as soon as there is a node, which spares the agent's first write those round trips. If it
-// fails, that write registers.
+// registerEarly registers the user with the cluster as soon as there is a node, so that the agent's first write need
+// not wait for the registration. If it fails, the first write tries again.
 func (u *User) registerEarly() {
 	if _, err := u.agent.nodes.wait(u.ctx); err == nil && u.LoggedIn() {
 		u.register()
@@ -164,7 +165,8 @@ func (u *User) connForWrites() *conn {
 	return c
 }
 
-// refusalsByID is the first agent protocol in which a node does not refuse a resent request that may already have run.
+// refusalsByID is the first agent protocol version in which a node logs a refusal under the request's id. An older node
+// may answer NOPERM to a resent request that has already run.
 const refusalsByID = 4
 
 // send sends the WRITE message of a batch, and reports whether the node has answered with replies. If not, the requests
@@ -252,8 +254,8 @@ func (u *User) renewRegistration() {
 	if !failed && !quiet {
 		return
 	}
-	// After a rollback of the log, a node of protocol 1 does not report that it has lost the registration, so a failed
-	// write triggers REGISTER.
+	// After a rollback of the log, a node of agent protocol 1 does not report that it has lost the registration, so a
+	// failed write triggers another REGISTER.
 	w.recheck.Store(failed)
 	nothing := fsm.Call{Args: respconn.Args("UNAWAIT", "0")} // a no-op, because no client has the number 0
 	_, err := u.Write(u.ctx, []fsm.Request{{Calls: []fsm.Call{nothing}}}, 0)

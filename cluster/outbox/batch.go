@@ -12,7 +12,7 @@ import (
 type Batch struct {
 	fsm.Section
 	ID         uint64            // identifies the batch within its outbox; 0 if Take had nothing to send
-	Reads      []*fsm.GroupReads // reads sent beside the log; set only in a batch from a follower of release 0.2.0
+	Reads      []*fsm.GroupReads // reads that run between the batch's writes without entering the log; only from release 0.2.0
 	ReplyBytes int               // estimated total size of the replies
 	Again      bool              // whether an earlier batch, which may have been applied, carried some of the requests
 	numbers    []span            // sequence numbers of the requests: one span per group, in batch order
@@ -40,10 +40,10 @@ func (b *Batch) Numbers() []uint64 {
 
 // Answer is the result of applying a batch, as the leader or an agent's node reports it.
 type Answer struct {
-	Replies []fsm.Reply   // one reply per request, in batch order
+	Replies []fsm.Reply   // replies in batch order; an agent's node may answer only the first requests
 	Fates   fsm.Fates     // typed outcome of each request, parallel to Replies
-	Index   uint64        // log index of the entry that holds the batch; 0 from a leader of cluster version 1
-	Reads   [][]fsm.Reply // replies to each element of Batch.Reads: to its first reads, usually to all
+	Index   uint64        // log index of the entry that holds the batch; 0 at an agent, or from a version 1 leader
+	Reads   [][]fsm.Reply // for each element of Batch.Reads, the replies to a prefix of its reads, usually to all
 }
 
 // Fate returns the typed outcome of the i-th request. If the sender of the answer stated none, it is derived from the
@@ -121,9 +121,9 @@ func (o *Outbox) Take(max int, memory *[]byte) (b Batch) {
 }
 
 // sendable returns the leading waiting groups that may be sent now. After a request has timed out, newer requests are
-// held back until the low-water mark has passed it; otherwise it could still run after its client's next request. The
-// delay is short, because the older requests that hold the low-water mark down are about to time out too. The caller
-// holds mu.
+// held back until the low-water mark has passed it; otherwise the timed-out request could still run after its client's
+// next one. The delay is short, because the older requests that hold the low-water mark down are about to time out too.
+// The caller holds mu.
 func (o *Outbox) sendable() []*group {
 	if o.lowWater() >= o.timedOut {
 		return o.waiting
@@ -158,8 +158,8 @@ func (o *Outbox) collectWaiting() {
 	}
 }
 
-// Answered delivers the replies to a batch to its groups. If there are fewer replies than requests, the remaining
-// requests have not run, because a node may run only the beginning of an agent's batch.
+// Answered distributes the replies in answer to the groups of batch b. If there are fewer replies than requests, the
+// remaining requests have not run, because a node may run only the beginning of an agent's batch.
 func (o *Outbox) Answered(b Batch, answer Answer) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

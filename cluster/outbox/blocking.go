@@ -24,9 +24,9 @@ type Awaiting struct {
 	clients map[uint64]chan fsm.Reply
 }
 
-// recheckInterval is how often a blocked client repeats its AWAIT, in case its reply was lost. Repeating loses neither
-// its place in the queue nor an element, because the state machine retains replies for longer than this. A reply is
-// lost only if this node restores a snapshot.
+// recheckInterval is how often a blocked client repeats its AWAIT, in case its reply was lost, as when a node restores
+// a snapshot or an agent's connection breaks. Repeating loses neither its place in the queue nor an element, because
+// the state machine retains replies for longer than this.
 const recheckInterval = 10 * time.Second
 
 // leaveRetryInterval is the pause between attempts to remove a departed blocked client from the state machine.
@@ -84,8 +84,8 @@ func (a *Awaiting) Await(ctx context.Context, number uint64, call fsm.Call) (fsm
 		command := append([][]byte{[]byte("AWAIT"), id}, fsm.TimeLeft(call.Args, waited)...)
 		reply, err := a.Write(sending, fsm.Call{DB: call.DB, Args: command})
 		if waits && reply.IsError() {
-			// A node may have refused the repeated AWAIT, which leaves the client registered as blocked, so it must be
-			// removed.
+			// A node may have refused the repeated AWAIT without running it. The client is then still registered as
+			// blocked, so remove it.
 			served, err := a.leave(ctx, id)
 			if served != nil || err != nil {
 				return served, err
@@ -119,7 +119,7 @@ func (a *Awaiting) Await(ctx context.Context, number uint64, call fsm.Call) (fsm
 
 // untilSent returns the context for replicating a blocking command. When ctx ends, a write that was not sent yet is
 // dropped. A write that was sent is awaited unless the client has disconnected, because its reply is the only record of
-// an element that the command took at once.
+// an element that the command may have popped without blocking.
 func untilSent(ctx context.Context) (_ context.Context, stop func()) {
 	sending, end := context.WithCancelCause(context.WithoutCancel(ctx))
 	unwatch := context.AfterFunc(ctx, func() {

@@ -7,14 +7,14 @@ import (
 
 // Delay decides how long requests wait for others so that they share one batch or log entry (group commit).
 //
-// Clients that have just been answered are likely to send again at once, and one entry for all of them costs hardly
-// more than an entry for the first: an fsync on every node, and a dozen thread wakeups. The next entry therefore waits
-// until those senders have returned, or until no more arrive. Without the delay, the clients would split into two
-// halves, one waiting for its entry while the other sends. A request never waits if nobody has just been answered.
+// Clients that have just been answered are likely to send again at once. An entry costs an fsync on every node and many
+// thread wakeups, whether it is for one client or for all. The next entry therefore waits until those senders have sent
+// again, or until no more arrive. Without the delay, the clients would split into two halves, one waiting for its entry
+// while the other sends. A request never waits if nobody has just been answered.
 type Delay struct {
 	senders        int           // senders expected for the next entry: local connections and other nodes
-	took           time.Duration // latency of the previous entry, from its start to its answer; capped
-	at             time.Time     // start of the wait: the previous answer, and later the arrival of the first sender
+	took           time.Duration // latency of the previous entry, from its start to its answer; at most 20 ms
+	at             time.Time     // start of the wait: the time of the previous answer, then of the first sender's arrival
 	senderReturned bool          // whether a sender has arrived since the previous answer
 }
 
@@ -32,7 +32,7 @@ func (d *Delay) Wait(waiting func(count int) int, wake <-chan struct{}) {
 	d.WaitAtMost(math.MaxInt64, waiting, wake)
 }
 
-// WaitAtMost is like Wait, but waits no longer than longest after the first sender has returned.
+// WaitAtMost is like Wait, but waits no longer than longest after the first sender has arrived.
 func (d *Delay) WaitAtMost(longest time.Duration, waiting func(count int) int, wake <-chan struct{}) {
 	longest = min(longest, 2*d.took)
 	if d.senders <= 1 {
@@ -57,8 +57,8 @@ func (d *Delay) WaitAtMost(longest time.Duration, waiting func(count int) int, w
 	}
 }
 
-// arrivalTimeout returns how long Wait waits for one more sender. With many senders the gaps are longer, because the
-// first have returned while the last still wait for their replies.
+// arrivalTimeout returns how long Wait waits for one more sender. With many senders the gaps between arrivals are
+// longer, because the first senders have sent again while the last still wait for their replies.
 func (d *Delay) arrivalTimeout() time.Duration {
 	const many = 16
 	if d.senders > many {

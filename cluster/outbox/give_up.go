@@ -38,8 +38,8 @@ func (o *Outbox) abandon(ctx context.Context) {
 	o.trim()
 }
 
-// timeOut gives up a group whose client may continue with further commands, and holds those back until the group can no
-// longer run: see sendable. The caller holds mu.
+// timeOut gives up a group whose client may continue with further commands. Newer groups are then held back until this
+// one cannot run any more: see sendable. The caller holds mu.
 func (o *Outbox) timeOut(g *group) {
 	o.timedOut = max(o.timedOut, g.last())
 	g.end(g.outcomeError())
@@ -94,8 +94,9 @@ func (o *Outbox) Refuse(since time.Time, why error) {
 	o.trim()
 }
 
-// Expire gives up every group that is older than the outbox's timeout. The next batch carries a low-water mark above
-// their sequence numbers, so they cannot run after it. Expire reports whether any of the expired groups had been sent.
+// Expire gives up every group that is older than the outbox's timeout. Newer requests are sent only with a low-water
+// mark that covers the expired ones, which therefore cannot run after them. Expire reports whether any of the expired
+// groups had been sent.
 func (o *Outbox) Expire(now time.Time) (sent bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -14,8 +14,8 @@ type group struct {
 	encoded    []byte // the encoded requests; nil until encoding is done, and invalid once the group has ended
 	replyBytes int    // estimated total size of the replies
 
-	replies  []fsm.Reply // one element per request that has run or still may; nil until its reply arrives
-	outcomes []*fsm.Fate // where to store each request's outcome (fsm.Request.Fate); nil if no request asks
+	replies  []fsm.Reply // one element per request that has run or still may; an element is nil until its reply arrives
+	outcomes []*fsm.Fate // where to store each request's outcome (fsm.Request.Fate); nil if no request wants it
 	missing  int         // number of replies that have not arrived yet
 
 	batch      uint64          // id of the in-flight batch that carries the group; 0 while it waits to be sent
@@ -44,7 +44,7 @@ func newGroup(requests []fsm.Request, replyBytes int, since time.Time) *group {
 }
 
 // answer records the reply to the request with sequence number seq, and ends the group once all replies are there. It
-// ignores duplicates. A deferred request truncates the group.
+// ignores duplicates. If the request was deferred, it and all later requests are dropped from the group.
 func (g *group) answer(seq uint64, reply fsm.Reply, outcome fsm.Fate) {
 	k := seq - g.first
 	if g.ended || k >= uint64(len(g.replies)) || g.replies[k] != nil {
@@ -90,8 +90,9 @@ func (g *group) truncate(n int) {
 	}
 }
 
-// refuse ends a group that has not run with the error why. A chained group ends without replies and without the error,
-// so that its connection runs the commands again unchained, where the reads among them may still succeed.
+// refuse ends a group that has not run, and passes it the error why. A group in a Chain instead ends with neither
+// replies nor an error, so that its connection runs the commands again outside a chain, where the reads among them may
+// still succeed.
 func (g *group) refuse(why error) {
 	if g.chain != nil {
 		g.truncate(0)

@@ -5,10 +5,11 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// Await is the message of AWAIT, which turns the connection into a stream of Unblocked for the blocked clients of one registration.
+// Await is the message of AWAIT, which makes the node push an Unblocked on this connection whenever one of the agent's
+// blocked clients is served.
 type Await struct {
 	Secret      []byte // the secret under which the agent has registered
-	Incarnation uint64 // the node's answer to that REGISTER
+	Incarnation uint64 // the agent's incarnation, as REGISTER has returned it
 }
 
 // Encode returns the message of AWAIT.

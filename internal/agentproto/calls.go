@@ -5,8 +5,8 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// EncodeCalls returns a list of calls, without their NoTouch flags. The message of TOUCH is a concatenation of such lists, each with
-// the pipeline of one client.
+// EncodeCalls encodes a list of calls, without their NoTouch flags. The message of TOUCH is a concatenation of such
+// lists, each with the pipeline of one client.
 func EncodeCalls(calls []fsm.Call) []byte {
 	e := wire.Encoder{Buf: make([]byte, 0, 64*len(calls))}
 	fsm.AppendCalls(&e, calls)
@@ -38,8 +38,8 @@ func DecodeCall(message []byte) (fsm.Call, error) {
 	return calls[0], nil
 }
 
-// Replies is the answer to PUBLISH, with a reply to each publication, and to TOUCH, with an encoded TouchAnswer for each of the first
-// pipelines.
+// Replies is the answer to PUBLISH and to TOUCH. For PUBLISH it has one reply per publication. For TOUCH it has one
+// encoded TouchAnswer per client pipeline, for a non-empty prefix of the pipelines.
 type Replies []fsm.Reply
 
 // Encode returns the answer to PUBLISH or TOUCH.
@@ -62,7 +62,8 @@ func decodeReplies(d *wire.Decoder, least int) (Replies, error) {
 	return replies, nil
 }
 
-// TouchAnswer is a node's answer to one client's pipeline in TOUCH: logged, {reply s}.
+// TouchAnswer is a node's answer to one client's pipeline in TOUCH. It is encoded as Logged, followed by the count of
+// the replies and each reply as a string.
 type TouchAnswer struct {
 	Logged  int         // if Replies is empty, how many of the first commands have to go through the log
 	Replies []fsm.Reply // replies to the first commands, which needed no log entry

@@ -5,7 +5,8 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// KeyChanges is the content of an EventMessage for a subscription ToChanges. It travels in two fields of the Event:
+// KeyChanges is the content of an EventMessage for a subscription of kind ToChanges. It travels in two fields of the
+// Event, shown in the notation of the package comment:
 //
 //	payload  all b, key s...
 //	authors  authorsTag b, {incarnation, sequence number}
@@ -15,7 +16,8 @@ type KeyChanges struct {
 	Authors fsm.Authors // the request that changed each key, which CLIENT TRACKING NOLOOP needs; may be empty
 }
 
-// authorsTag begins the authors. It differs from both values of a boolean, so that it shows whether an Event.Body has authors.
+// authorsTag is the first byte of the encoded KeyChanges.Authors. A payload begins with a boolean, 0 or 1, so the first
+// byte of an Event.Body shows whether authors precede the payload.
 const authorsTag = 2
 
 // Encode returns Event.Payload and Event.Authors.

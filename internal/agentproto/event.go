@@ -10,7 +10,8 @@ import (
 // EventKind is the first byte of an Event.
 type EventKind byte
 
-// The kinds of an Event. An agent of protocol 1 knows only the first two, so a node disconnects it instead of sending the others.
+// These are the kinds of an Event. An agent of protocol 1 knows only EventMessage and EventPositions, so a node
+// disconnects it instead of sending another kind.
 const (
 	EventMessage   EventKind = iota + 1 // a message for the clients of one subscription
 	EventPositions                      // confirms one LISTEN
@@ -18,7 +19,8 @@ const (
 	EventRefusal                        // the node does not serve a subscription, and sends no more messages for it
 )
 
-// Event is what a node pushes after LISTEN. Its kind decides which fields follow:
+// Event is what a node pushes after LISTEN. Its kind decides which fields follow, shown in the notation of the package
+// comment:
 //
 //	EventMessage    position, subscription kind, name s, payload s, [authors s]
 //	EventPositions  {position}
@@ -33,10 +35,12 @@ type Event struct {
 	// EventRefusal it is the error reply.
 	Payload []byte
 
-	// Authors is the second result of KeyChanges.Encode, or nil if the authors are unknown. Agents of release 0.2.0 ignore it.
+	// Authors encodes which requests have changed the keys (see KeyChanges.Encode), or is nil if that is unknown.
+	// Agents of release 0.2.0 ignore it.
 	Authors []byte
 
-	// Positions has the last message of each source that has published since the previous EventPositions on this connection.
+	// Positions has the number of the last message of each source (publisher) that has published since the previous
+	// EventPositions on this connection.
 	Positions []status.Position
 }
 
@@ -78,7 +82,8 @@ func DecodeEvent(pushed []byte) (Event, error) {
 	return m, d.Err
 }
 
-// Body returns what an agent delivers for an EventMessage: the payload, behind the authors if there are any. See DecodeKeyChanges.
+// Body returns what an agent delivers for an EventMessage: Authors, if there are any, followed by Payload. See
+// DecodeKeyChanges.
 func (m Event) Body() []byte {
 	if m.Authors == nil {
 		return m.Payload

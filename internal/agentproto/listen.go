@@ -58,8 +58,8 @@ func (u Update) Size() int {
 // confirms each message with an EventPositions, so a message without updates serves as a ping.
 type Listen struct {
 	Resumes  bool              // the node must first replay what the agent has missed; Away and Received are sent only then
-	Away     time.Duration     // time since the agent's previous stream was last known to be complete
-	Received []status.Position // for each source, the last message that the agent has received
+	Away     time.Duration     // time since the agent last knew that it had missed no message
+	Received []status.Position // for each source (publisher), the last message that the agent has received
 	Updates  []Update
 }
 
@@ -99,7 +99,8 @@ func DecodeListen(message []byte, maxUpdates int) (Listen, error) {
 	d := wire.Decoder{Buf: message}
 	m := Listen{Resumes: d.Bool()}
 	if m.Resumes {
-		m.Away = time.Duration(min(d.Uint(), math.MaxInt32)) * time.Millisecond // more could overflow, and no node retains that long
+		// The cap prevents an overflow. No node retains messages that long.
+		m.Away = time.Duration(min(d.Uint(), math.MaxInt32)) * time.Millisecond
 		m.Received = decodePositions(&d)
 	}
 	m.Updates = decodeList(&d, func() Update {

@@ -22,7 +22,7 @@ func DecodeKeepalive(message []byte) (Keepalive, error) {
 
 // Ping is the message of PING, with which an agent measures its round trip to a node.
 type Ping struct {
-	Distance time.Duration // the round trip measured so far, at most an hour; 0 unless the agent uses this node
+	Distance time.Duration // the agent's round-trip time to this node, at most an hour; 0 unless the agent uses the node
 }
 
 // Encode returns the message, with the distance in whole microseconds.
@@ -34,7 +34,7 @@ func DecodePing(message []byte) (Ping, error) {
 	return Ping{distance}, err
 }
 
-// decodeDuration decodes a message that holds a number of units. More than an hour is malformed.
+// decodeDuration decodes a message that holds a duration as a multiple of unit. More than an hour is malformed.
 func decodeDuration(message []byte, unit time.Duration) (time.Duration, error) {
 	d := wire.Decoder{Buf: message}
 	units := d.Uint()

@@ -7,7 +7,7 @@ const MaxPublications = 4096
 
 // Publish is the message of PUBLISH. Its publications have consecutive numbers, by which the nodes drop those that an agent resends.
 type Publish struct {
-	Secret       []byte // random bytes whose hash is the source in the status.Position of each publication
+	Secret       []byte // random bytes whose hash identifies the publisher, as status.Position.Source
 	First        uint64 // number of the first publication
 	Count        int    // number of publications, at most MaxPublications
 	Publications []byte // the publications, each encoded by Publication.Append
@@ -33,7 +33,8 @@ func DecodePublish(message []byte) (Publish, error) {
 	return m, d.Err
 }
 
-// Publication is one PUBLISH or SPUBLISH command of a client: shard b, channel s, payload s.
+// Publication is one PUBLISH or SPUBLISH command of a client. It is encoded as Shard in one byte, followed by Channel
+// and Payload as strings.
 type Publication struct {
 	Shard            bool // the command is SPUBLISH
 	Channel, Payload []byte

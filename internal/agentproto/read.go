@@ -11,8 +11,8 @@ import (
 // Read is the message of READ: commands that only read, and that all see the same state.
 type Read struct {
 	Local bool          // read the node's own copy, which may be stale, as after READONLY
-	Scope fsm.ReadScope // how many of the calls run; encoded as its Limit
-	Calls []fsm.Call    // at least one command; the NoTouch flags are sent only if one is set, and earlier releases ignore them
+	Scope fsm.ReadScope // whether the calls form a transaction, or else the size limit of their replies
+	Calls []fsm.Call    // at least one command; NoTouch flags are sent only if any is set, and older nodes ignore them
 }
 
 // Encode returns the message of READ.
@@ -77,8 +77,8 @@ func (m ReadAnswer) Encode() []byte {
 	return e.Buf
 }
 
-// DecodeReadAnswer decodes the answer to READ. Only malformed or missing replies are an error: the optional fields are zero from
-// the first malformed one on.
+// DecodeReadAnswer decodes the answer to READ. Only malformed or missing replies are an error. If an optional field is
+// malformed, it and all later fields are zero.
 func DecodeReadAnswer(answer []byte) (m ReadAnswer, err error) {
 	d := wire.Decoder{Buf: answer}
 	m.Replies, err = decodeReplies(&d, 1)

@@ -11,7 +11,8 @@ type Report struct {
 	Denial Denial // sent only if Number is 0; a node of release 0.3.0 ignores it and sees a report without clients
 }
 
-// Denial is a command that an agent has denied by itself for lack of permission: in transaction b, argument s...
+// Denial is a command that an agent has denied by itself for lack of permission. It is encoded as InMulti in one byte,
+// followed by each argument as a string until the message ends.
 type Denial struct {
 	InMulti bool
 	Args    [][]byte // the command line, with at least the name

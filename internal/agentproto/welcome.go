@@ -8,7 +8,8 @@ import (
 	"holdfast/internal/overlap"
 )
 
-// Welcome is the answer to OPEN, in which a node describes itself, its cluster and the connection's ACL user:
+// Welcome is the answer to OPEN, in which a node describes itself, its cluster and the connection's ACL user. In the
+// notation of the package comment, it is encoded as:
 //
 //	protocol, build s, ACL line s, node id s, has leader b, {address s},
 //	[commands, [cluster id s, [leads b, [max staged, [max message, {name s, value s}, [microseconds of leader trip, [version, [plan]]]]]]]]
@@ -22,8 +23,8 @@ type Welcome struct {
 	HasLeader bool     // the node leads, or follows a leader that it can reach and keep up with
 	Addresses []string // client address of each member; "" for a member whose address the node does not know
 
-	Commands   uint64        // the node's fsm.CountCommands, which shows an agent that it lacks newer commands
-	ClusterID  string        // "" if the node is not a member of a cluster yet, or if HasClusterID is false
+	Commands   uint64        // the node's fsm.CountCommands, by which an agent can tell that it lacks newer commands
+	ClusterID  string        // id of the node's cluster; "" if it is not a member yet, or if HasClusterID is false
 	Leads      bool          // the node is the leader
 	MaxStaged  int64         // byte limit of transactions that need several log entries: see status.Status
 	MaxMessage int           // length in bytes of the longest message that the node accepts; 0 if unknown

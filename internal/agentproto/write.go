@@ -17,7 +17,7 @@ type Write struct {
 
 // Encode returns the message of WRITE, which shares no memory with m.
 func (m Write) Encode() []byte {
-	const numbers = 5 // two lengths, and the section's incarnation, low-water mark and count
+	const numbers = 5 // varints in the message: two lengths, and the incarnation, low-water mark and request count
 	e := wire.Encoder{Buf: make([]byte, 0, len(m.Secret)+1+len(m.Section.Requests)+numbers*binary.MaxVarintLen64)}
 	e.Bytes(m.Secret)
 	fsm.AppendAgentGroup(&e, m.Again, m.Section)
@@ -44,7 +44,7 @@ func DecodeWrite(message []byte) (secret []byte, group fsm.AgentGroup, err error
 // WriteAnswer is the answer to WRITE.
 type WriteAnswer struct {
 	Replies  []fsm.Reply  // replies to the first requests of the batch; the later requests have not run
-	Outcomes fsm.Fates    // one for each reply; nil from a node before protocol 3, whose reply texts imply them: see fsm.Fate.Or
+	Outcomes fsm.Fates    // one for each reply; nil before protocol 3, when fsm.Fate.Or derives them from the replies
 	Plan     overlap.Plan // the node's current Welcome.Plan, which changes with the load
 	HasPlan  bool         // the answer includes Plan; if not, the agent keeps the plan that it has
 }
@@ -60,7 +60,8 @@ func (m WriteAnswer) Encode() []byte {
 	return e.Buf
 }
 
-// DecodeWriteAnswer decodes the answer to WRITE. After an error, the replies before the malformed field are valid and the rest are empty.
+// DecodeWriteAnswer decodes the answer to WRITE. After an error, the replies before the malformed field are valid, and
+// the later replies are empty.
 func DecodeWriteAnswer(answer []byte) (WriteAnswer, error) {
 	d := wire.Decoder{Buf: answer}
 	m := WriteAnswer{Replies: fsm.ReadReplies(&d), Outcomes: fsm.ReadFates(&d)}

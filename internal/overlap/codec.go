@@ -2,8 +2,8 @@ package overlap
 
 import "time"
 
-// Encoder and Decoder are the methods of the types in package fsm/wire that this package needs. Shared packages may not
-// import that one.
+// Encoder and Decoder list the methods of wire.Encoder and wire.Decoder that this package needs, so that it does not
+// have to import fsm/wire.
 type (
 	Encoder interface {
 		Bool(bool)
@@ -26,8 +26,8 @@ func (p Plan) Encode(e Encoder) {
 	}
 }
 
-// DecodePlan decodes what Plan.Encode has written. It caps the durations at an hour, so that the products in the rule
-// cannot overflow.
+// DecodePlan decodes what Plan.Encode has written. It caps the durations at an hour, so that multiplying them in the
+// overlap rule cannot overflow.
 func DecodePlan(d Decoder) (p Plan) {
 	p.Distant = d.Bool()
 	p.Pipelined = d.Bool()

@@ -12,8 +12,8 @@ type Wakeup struct {
 // UsualWakeup returns the cost of a wakeup that is assumed where it cannot be measured.
 func UsualWakeup() Wakeup { return Wakeup{Run: 40 * time.Microsecond, Wait: 40 * time.Microsecond} }
 
-// These constants cap the measured cost of a wakeup. Longer ones come from work such as a snapshot or a script, which
-// sending fewer messages would not shorten.
+// These constants cap the measured run and wait times of a thread wakeup. Longer times come from work such as a
+// snapshot or a script, which sending fewer messages would not shorten.
 const (
 	maxWakeupRun  = 50 * time.Microsecond
 	maxWakeupWait = 200 * time.Microsecond
@@ -21,7 +21,7 @@ const (
 
 // Meter keeps moving averages of a node's wakeup cost and request rate. It is not safe for concurrent use.
 type Meter struct {
-	wakeups time.Duration // decaying count of wakeups, typed for division; it and sum are halved at each sample
+	wakeups time.Duration // number of wakeups, a Duration so that it can divide sum; both are halved at each sample
 	sum     Wakeup
 
 	requests int // requests counted since the last sample of the rate

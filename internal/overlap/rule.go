@@ -79,9 +79,9 @@ const (
 // coincide.
 const extraInFlight = 2
 
-// Next returns the plan for a newly measured path, given the previous plan p. Two things keep it from oscillating: each
-// decision stands until its comparison is clearly reversed, and neither depends on the wait for processors, which
-// overlapping itself lengthens.
+// Next returns the plan for a newly measured path, given the previous plan p. Two things keep the plan from
+// oscillating: Distant and Pipelined each have hysteresis, and neither depends on the time that threads wait for a
+// processor, which overlapping itself lengthens.
 func (p Plan) Next(path Path) Plan {
 	message := messageWakeups * path.Wakeup.Run
 	entry := entryWakeups * path.Wakeup.Run
@@ -113,7 +113,7 @@ type Limit struct {
 	Window int           // maximum number of messages in flight; at least 1
 	Gap    time.Duration // minimum mean time between overlapping messages: see Spacer
 	Burst  time.Duration // how much unused Gap time may accumulate, so that coinciding messages need not wait
-	Linger time.Duration // how long a message may wait for more senders when none overlap: see outbox.Delay
+	Linger time.Duration // with a Window of 1, how long a message may wait for more requests: see outbox.Delay
 }
 
 // Reads returns how many read messages a sender may have in flight.
@@ -142,13 +142,13 @@ func (p Plan) Entries() Limit {
 	const share = MaxWrites * 3 / 4 // entries in flight under steady load; below MaxWrites, to leave headroom
 	inFlight := p.Trip + p.Fsync
 	gap := max(p.cost(leaderWakeups), p.Fsync, inFlight/share, 1)
-	window := int(inFlight*3/2/gap) + extraInFlight // half as many again, since most round trips exceed the shortest
+	window := int(inFlight*3/2/gap) + extraInFlight // allow 1.5 times Trip, since most round trips exceed the shortest
 	return Limit{Window: min(window, MaxWrites), Gap: gap, Burst: extraInFlight * (gap - p.Fsync)}
 }
 
-// oneAtATime returns a Limit of one message in flight, for messages that cost the given number of wakeups. Between
-// distant nodes, a message may wait for more senders for as long as a second message would cost. Between nearby nodes
-// the wait has no such bound, because the senders compete for the same processors.
+// oneAtATime returns a Limit of one message in flight, for messages that cost the given number of thread wakeups.
+// Between distant nodes, a message may wait for more requests for as long as a second message would take to process.
+// Between nearby nodes the wait has no such bound, because the senders compete for the same processors.
 func (p Plan) oneAtATime(wakeups time.Duration) Limit {
 	if !p.Distant {
 		return Limit{Window: 1, Linger: math.MaxInt64}
@@ -161,11 +161,13 @@ func (p Plan) cost(wakeups time.Duration) time.Duration {
 	return wakeups * (p.Wakeup.Run + p.Wakeup.Wait)
 }
 
-// LogIsFaster reports whether a connection is served sooner by sending everything through the log in a chain (see
-// outbox.Chain) than by answering redundant TTL extensions without the log, under a touch policy. In a chain, every
-// command batch waits for a log entry. Under the policy, command batches wait for each other, which adds a quarter of a
-// round trip to a command if others are always in flight, and saves nothing for a batch that has a write anyway.
-// commands and writes are the connection's rates per second.
+// LogIsFaster chooses between two ways to serve a connection under a touch policy, which lets redundant TTL extensions
+// skip the log. It returns true if sending every command through the log in a chain (see outbox.Chain) is faster than
+// skipping the log. commands and writes are the connection's rates per second.
+//
+// In a chain, every command batch waits for a log entry. Without a chain, command batches wait for each other, which
+// adds a quarter of a round trip to a command if others are always in flight, and a batch that has a write needs the
+// log anyway.
 func (p Plan) LogIsFaster(commands, writes float64) bool {
 	entry := (p.Fsync + p.cost(leaderWakeups)).Seconds()
 	trip := p.Trip.Seconds()

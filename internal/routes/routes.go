@@ -7,8 +7,8 @@ import "sync/atomic"
 // Route is one of the code paths that a request can take through a connection, an agent or a node.
 type Route int
 
-// These are the routes. A command takes one of the first four at its connection, and then one or more of the others at
-// the nodes.
+// These are the routes. A command takes one of Batch, Chain, InflightRead and LocalTouch at its connection, and the
+// remaining routes describe how it runs at the nodes.
 const (
 	Batch Route = iota
 	Chain
@@ -43,8 +43,8 @@ type Counter struct {
 	answered, turnedBack [count]atomic.Int64
 }
 
-// Add records that tried requests have taken route r, which has answered answered of them. The rest count as having
-// fallen back.
+// Add records that a number of requests (tried) have taken route r, and how many of them the route has answered. The
+// rest count as having fallen back to another route.
 func (c *Counter) Add(r Route, tried, answered int) {
 	c.answered[r].Add(int64(answered))
 	if tried > answered {

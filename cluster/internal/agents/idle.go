@@ -24,8 +24,8 @@ func (u *agentUse) wrote(incarnation uint64) {
 	u.last[incarnation] = time.Now()
 }
 
-// reset forgets all recorded times. It is for a node that has proposed nothing for a while, which has missed the
-// agents' writes and would take them for idle.
+// reset forgets all recorded times. It is called at a change of leader and while this node's disk is full. A node sees
+// no writes of agents while it proposes nothing, and would afterwards take the agents for idle.
 func (u *agentUse) reset() {
 	u.mu.Lock()
 	defer u.mu.Unlock()

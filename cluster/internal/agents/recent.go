@@ -7,8 +7,8 @@ import (
 )
 
 // recentAgents tracks, by incarnation, the agents that have recently written through this node, so that the node can
-// watch their scripts as it does those of its own clients. Tracking only in-flight writes would not do, because a
-// follower may apply a write after the agent has received its reply.
+// monitor their running scripts as it does those of its own clients. Tracking only in-flight writes would not do,
+// because a follower may apply a write after the agent has received its reply.
 type recentAgents struct {
 	mu      sync.Mutex
 	written map[uint64]*recentAgent

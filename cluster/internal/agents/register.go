@@ -29,9 +29,9 @@ var (
 	errTooManyAgents = outbox.NewError("CLUSTERDOWN", "this user has too many agents; the command did not run")
 )
 
-// RegisterAgent registers the agent name, which is logged in as the ACL user user, in the log, and returns the
-// incarnation for its request ids. An agent that is already registered keeps its incarnation, because it may have asked
-// several nodes after the first did not answer in time.
+// RegisterAgent registers the named agent in the log, and returns the incarnation for its request ids. user is the ACL
+// user that the agent is logged in as. An agent that is already registered keeps its incarnation, because it may have
+// asked several nodes after the first did not answer in time.
 func (a *Service) RegisterAgent(ctx context.Context, name, user string) (incarnation uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, a.CommitTimeout)
 	defer cancel()
@@ -70,7 +70,7 @@ func (a *Service) Count() (agents int) {
 	return agents
 }
 
-// CheckAgent returns nil if incarnation is the present registration of the agent name, and ErrForgotten if not. It
+// CheckAgent returns nil if incarnation is the present registration of the named agent, and ErrForgotten if not. It
 // returns outbox.ErrNoLeader if this node is behind and cannot catch up to find out.
 func (a *Service) CheckAgent(ctx context.Context, name string, incarnation uint64) error {
 	if a.Machine.Index() < incarnation && a.awaitRegistration(ctx, incarnation) != nil {
@@ -93,7 +93,7 @@ func (a *Service) awaitRegistration(ctx context.Context, index uint64) error {
 	return a.Index.CatchUp(ctx)
 }
 
-// ForgetAgent has the leader remove the registration of the agent name, and with it the agent's saved replies.
+// ForgetAgent has the leader remove the registration of the named agent, and with it the agent's saved replies.
 func (a *Service) ForgetAgent(ctx context.Context, name string) error {
 	var e wire.Encoder
 	e.String(base.AgentPrefix + name)

@@ -18,8 +18,8 @@ import (
 // under a name that only nodes can choose, so it is replicated and expires like an agent's.
 const ticketPrefix = "ticket:"
 
-// maxTicketOrigins is the total number of registrations from which no more tickets are issued. The remaining slots are
-// kept for nodes and agents, which need them to write.
+// maxTicketOrigins stops the issuing of tickets once the state machine holds this many registrations of any kind. The
+// remaining slots are kept for nodes and agents, which need a registration to write.
 const maxTicketOrigins = 2048
 
 func ticketsOf(user string) string {
@@ -27,8 +27,8 @@ func ticketsOf(user string) string {
 	return ticketPrefix + hex.EncodeToString(sum[:16]) + ":"
 }
 
-// RenewTicket extends the ticket with which the agent name may reconnect as the ACL user user. It returns the ticket's
-// number, or 0 if the agent has none. With issue, it creates a missing ticket if there is room.
+// RenewTicket extends the ticket with which the named agent may reconnect as the given ACL user. It returns the
+// ticket's number, or 0 if the agent has none. With issue, it creates a missing ticket if there is room.
 func (a *Service) RenewTicket(ctx context.Context, name, user string, issue bool) (ticket uint64, err error) {
 	name = ticketsOf(user) + name
 	if err := a.Index.CatchUp(ctx); err != nil {
@@ -41,22 +41,22 @@ func (a *Service) RenewTicket(ctx context.Context, name, user string, issue bool
 	case !ok:
 		return 0, nil
 	}
-	// The leader keeps a registration as long as it writes, so send a no-op under the ticket's. The request always has
-	// the same id, so it runs once and leaves a single saved reply.
+	// The leader expires a registration under which nothing is written, so send a no-op under the ticket's
+	// registration. The request always has the same id, so it runs once and leaves a single saved reply.
 	nothing := fsm.Request{Calls: []fsm.Call{{Args: [][]byte{[]byte("UNWATCH"), []byte("0")}}}}
 	group := fsm.AgentGroup{Agent: name, Incarnation: known.Incarnation, Again: true, Requests: []fsm.Request{nothing}, Numbers: []uint64{1}}
 	_, err = a.WriteForAgent(ctx, group, 1)
 	return known.Incarnation, err
 }
 
-// HasTicket reports whether, in this node's copy of the state, ticket is the valid reconnection ticket of the agent
-// name for the ACL user user.
+// HasTicket reports whether, in this node's copy of the state, ticket is the valid reconnection ticket of the named
+// agent for the given ACL user.
 func (a *Service) HasTicket(name, user string, ticket uint64) bool {
 	return a.Machine.RegisteredAs(ticket) == base.AgentPrefix+ticketsOf(user)+name
 }
 
-// RevokeTickets revokes the reconnection ticket of the agent name for an ACL user, or that user's tickets of all agents
-// if name is "". In the latter case it returns when every reachable node has applied the revocation. Every error is
+// RevokeTickets revokes the named agent's reconnection ticket for an ACL user, or that user's tickets at all agents if
+// name is "". In the latter case it returns when every reachable node has applied the revocation. Every error is
 // outbox.ErrUncertain, because the command that asks for this has already had other effects.
 func (a *Service) RevokeTickets(ctx context.Context, name, user string) error {
 	bounded, cancel := context.WithTimeout(ctx, a.CommitTimeout)

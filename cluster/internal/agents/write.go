@@ -49,7 +49,7 @@ func (a *Service) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit
 		if err != nil {
 			return nil, err
 		}
-		if count == 0 && group.Again { // an earlier copy may still run once the cluster version has risen
+		if count == 0 && group.Again { // answer UNCERTAIN, since an earlier copy may still run once the cluster version has risen
 			refusal = fsm.ErrorReply(outbox.NewError("UNCERTAIN", "the resent command was refused: "+base.ReplyError(refusal).Error()))
 		}
 		if count == 0 {
@@ -87,12 +87,12 @@ func (a *Service) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit
 
 const (
 	maxAgentReads   = 1024     // maximum number of an agent's requests that run together as one read
-	maxAgentReplies = 32 << 20 // total reply bytes for an agent's batch, beyond which long replies are left out
+	maxAgentReplies = 32 << 20 // reply bytes of an agent's batch, beyond which long replies are replaced by UNCERTAIN
 )
 
-// nextForAgent encodes as a batch the agent's requests from position from on that may share a log entry, at least one.
-// A slow read gets a batch of its own; agents send one among their writes only if their user's permissions have just
-// changed.
+// nextForAgent encodes the next batch for the leader: the requests from group.Requests[from] on, as many as may share a
+// log entry, and at least one. A slow read gets a batch of its own; agents send such a read among their writes only if
+// their user's permissions have just changed.
 func (a *Service) nextForAgent(group *fsm.AgentGroup, from, limit int) outbox.Batch {
 	usual := min(len(group.Requests)-from, maxAgentReads)
 	s := fsm.Section{Incarnation: group.Incarnation, LowWater: group.LowWater, Requests: make([]byte, 0, 96*usual)}
@@ -121,8 +121,8 @@ type numberedBatch struct {
 	order   *order   // keeps the batches of the sending agent in order
 }
 
-// submit passes an agent's batch to the node leader once, and waits for the answer. It gives up with base.ErrNotLeader
-// when ctx ends or changed is closed, which signals a change of leader.
+// submit passes an agent's batch once to the leader with the given node id, and waits for the answer. It gives up with
+// base.ErrNotLeader when ctx ends or changed is closed, which signals a change of leader.
 func (a *Service) submit(ctx context.Context, leader string, changed <-chan struct{}, batch numberedBatch) (outbox.Answer, error) {
 	type result struct {
 		answer outbox.Answer
@@ -140,8 +140,8 @@ func (a *Service) submit(ctx context.Context, leader string, changed <-chan stru
 	return outbox.Answer{}, base.ErrNotLeader
 }
 
-// writeBatch submits an agent's batch to each successive leader until one answers or ctx ends. *sent says, and is
-// updated to say, whether a leader may have received any request of the agent's message; if so, a failure is
+// writeBatch submits an agent's batch to each successive leader until one answers or ctx ends. *sent is both input and
+// output, and tracks whether a leader may have received any request of the agent's message; if so, a failure is
 // outbox.ErrUncertain.
 func (a *Service) writeBatch(ctx context.Context, batch numberedBatch, sent *bool) (outbox.Answer, error) {
 	for {

@@ -61,7 +61,7 @@ type Listener interface {
 }
 
 // Snapshots is the part of snapshot.Scheduler that counts applied entries, creates snapshots, and pauses applying while
-// a snapshot makes memory short.
+// a snapshot in progress leaves too little memory.
 type Snapshots interface {
 	AwaitMemory()
 	Begin() raft.FSMSnapshot
@@ -145,7 +145,7 @@ func (a *FSM) applyEntry(l *raft.Log) any {
 // Snapshot implements raft.FSM.
 func (a *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	if a.Versions.Halted() {
-		return nil, outbox.ErrClosed // raft counts the skipped entries as applied, so a snapshot would lack them
+		return nil, outbox.ErrClosed // applying has halted, but raft counts the skipped entries as applied, so a snapshot would lack them
 	}
 	if err := a.Dir.Storage.WaitDurable(math.MaxUint64); err != nil {
 		return nil, err // after a failed fsync, applyEntry may have skipped an entry

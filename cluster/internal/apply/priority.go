@@ -2,9 +2,9 @@ package apply
 
 import "time"
 
-// maxLowPriorityTime is how long a node that is behind applies entries at low priority. On a machine whose processors
-// are all busy, low priority gets a thirtieth of one, so clients that write continuously could otherwise keep the node
-// behind forever.
+// maxLowPriorityTime limits how long a node that is behind applies entries at low priority. On a machine whose
+// processors are all busy, a low-priority thread gets a thirtieth of a processor, so without the limit clients that
+// write continuously could keep the node behind forever.
 const maxLowPriorityTime = time.Second
 
 // useLowPriority reports whether the entry at index should be applied on the low-priority thread, because this node has

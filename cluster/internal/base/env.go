@@ -23,7 +23,7 @@ type Env struct {
 	Routes routes.Counter
 
 	Ctx      context.Context // cancelled when the node closes, which stops all goroutines of its parts
-	Stopping func() bool     // reports whether the node has begun to close; handover and draining precede the end of Ctx
+	Stopping func() bool     // reports whether the node has begun to close; it hands over leadership and drains before Ctx ends
 	Fail     func(error)     // shuts the node down with an error for the operator; does not wait
 
 	// The fields below are settings that cluster.Config documents.
@@ -38,7 +38,7 @@ func (e *Env) IsClosing() bool { return e.Ctx.Err() != nil }
 func (e *Env) DeliveryTimeout() time.Duration { return e.Scaled(2 * time.Second) }
 
 // Scaled adapts a timeout chosen for the default election timeout of 500 ms, by stretching it in proportion to a longer
-// one. Every wait for another node uses it, so that one setting adapts a cluster to a slow network.
+// election timeout. Use it for waits for another node, so that one setting adapts a cluster to a slow network.
 func (e *Env) Scaled(timeout time.Duration) time.Duration {
 	const usual = 500 * time.Millisecond
 	return time.Duration(float64(timeout) * max(1, float64(e.ElectionTimeout)/float64(usual)))

@@ -37,8 +37,8 @@ var ErrNotLeader = outbox.NewError("NOTLEADER", "this node does not lead") // pe
 // ReplyError converts an error reply from the state machine into a Go error with the same code and text.
 func ReplyError(reply fsm.Reply) error { return errors.New(strings.TrimSpace(string(reply[1:]))) }
 
-// ErrRejoin shuts down a node whose data directory was superseded or turned out to be an old copy. The directory
-// records that, so the next cluster.Open rejoins the cluster as a new node would.
+// ErrRejoin shuts down a node whose data directory has been replaced by another in the cluster, or has turned out to be
+// an old copy. The directory records that, so the next cluster.Open rejoins the cluster as a new node would.
 var ErrRejoin = errors.New("the node must restart to rejoin its cluster")
 
 // PeerError maps the text of an RPC error from another node to the sentinel error that callers compare against, or

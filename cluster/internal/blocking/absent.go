@@ -33,7 +33,7 @@ func (w *Waiters) checkWaiters() {
 		w.mu.Unlock()
 		return
 	}
-	if w.lastSeen == nil || now.Sub(w.lastPoll) > absenceTimeout { // the recorded times are stale, as after another node's leadership
+	if w.lastSeen == nil || now.Sub(w.lastPoll) > absenceTimeout { // discard stale times, as after a period in which another node led
 		w.lastSeen = map[uint64]time.Time{}
 	}
 	var gone []uint64

@@ -65,8 +65,8 @@ func New(deps Deps) *Waiters {
 	return w
 }
 
-// Start starts cancelling, whenever this node leads, the blocked clients whose node or agent is gone. That has a
-// goroutine of its own, so that nothing else, such as a hung member, can delay it.
+// Start starts the goroutine that cancels blocked clients whose node or agent is gone, whenever this node leads. It is
+// a separate goroutine so that nothing else, such as a hung member, can delay the cancellation.
 func (w *Waiters) Start() { go w.Leader.WhileLeading(waiterInterval, w.checkWaiters) }
 
 // Restored makes this node's blocked clients ask for their replies again, because a restored snapshot may have skipped

@@ -7,13 +7,14 @@ const CaughtUp = 64
 
 // Never is a timeout so long that it never expires. A new member's raft starts with it as its election timeout.
 //
-// A node that catches up replays the configurations from before its admission. If the cluster once grew from this node,
-// one of them lists it as the only voter, and raft would win an election there without asking anybody.
+// A node that catches up replays the configurations from before its admission. If a node with the same id once was the
+// cluster's only voter, one of them says so, and raft would win an election under that configuration without asking
+// anybody.
 const Never = 100 * 365 * 24 * time.Hour
 
 // beforeAdmission reports whether raft's configuration at this node may be an obsolete one from before the node's
-// admission. It turns false before the leader can promote the node, because a follower that never times out also
-// refuses to vote.
+// admission. Until it turns false, raft keeps the election timeout Never, with which a follower also refuses to vote.
+// It must therefore turn false before the leader can promote the node.
 func (g *Group) beforeAdmission() bool {
 	r := g.Raft()
 	if r == nil {

@@ -29,8 +29,8 @@ func New(deps Deps) *Group {
 	return &Group{Deps: deps}
 }
 
-// Publish makes the started raft instance available through Raft. A caller that gets it from there may also use the
-// data directory's storage, which is open by then.
+// Publish makes the started raft instance available through Group.Raft. A caller to which Group.Raft returns an
+// instance may also use the data directory's storage, which is open by then.
 func (g *Group) Publish(r Raft) { g.running.Store(&r) }
 
 // Raft returns the running raft instance, or nil until the node is a member and raft has started.
@@ -64,7 +64,7 @@ type Leadership struct {
 	Term   uint64
 }
 
-// Encode returns the RPC payload leader id | term.
+// Encode returns the Leadership as an RPC payload: the leader's id, followed by the term.
 func (l Leadership) Encode() []byte {
 	var e wire.Encoder
 	e.String(l.Leader)

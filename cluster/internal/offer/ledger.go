@@ -84,8 +84,9 @@ func (l *Ledger) NoteAppending(entries []*raft.Log) {
 	}
 }
 
-// OfferAfter returns the commit offer to send to the member to, directly after the request sent, or nil if none may be
-// made. It waits until the request's last entry is on this node's disk, and records the offer before returning it.
+// OfferAfter returns the commit offer that should directly follow the AppendEntries request (sent) to a member (to), or
+// nil if no offer may be made. It waits until the request's last entry is on this node's disk, and records the offer
+// before returning it.
 func (l *Ledger) OfferAfter(sent *raft.AppendEntriesRequest, to *bus.Hello) *raft.AppendEntriesRequest {
 	if len(sent.Entries) == 0 || !l.worthwhile() {
 		return nil
@@ -115,8 +116,8 @@ func (l *Ledger) worthwhile() bool {
 	return l.Distance.Plan().Distant && l.Machine.Version() >= fsm.VersionCommitOffers
 }
 
-// commitsWith reports whether an entry of the given term is committed as soon as this node and the node id have stored
-// it. It also returns false while a voter is impaired: see anyImpaired.
+// commitsWith reports whether an entry of the given term is committed as soon as this node and the node with the given
+// id have stored it. It also returns false while a voter may be unable to store entries: see anyImpaired.
 func (l *Ledger) commitsWith(id string, term uint64) bool {
 	if l.Replica.AppliedTerm() != term { // until this term has a commit, an earlier leader's change of voters may still prevail
 		return false

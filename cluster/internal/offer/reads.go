@@ -47,9 +47,9 @@ func (o Offers) Covers(id string, index uint64) bool {
 	return slices.ContainsFunc(o.to, func(r recipient) bool { return r.id == id && r.index >= index })
 }
 
-// Made returns the current term's commit offers, which a read index must include. It must be called before leadership
-// is confirmed for the read: the offers of a past term, which it omits, are then covered by the commit index of the
-// confirmed term.
+// Made returns the current term's commit offers, which a read index must include. It omits the offers of past terms,
+// and must therefore be called before leadership is confirmed for the read: only then does the commit index of the
+// confirmed term cover the omitted offers.
 func (l *Ledger) Made() Offers {
 	made := *l.made.Load()
 	if r := l.Group.Raft(); r == nil || r.CurrentTerm() != made.term {
@@ -87,9 +87,9 @@ func (l *Ledger) Resolve(ctx context.Context, open Offers) error {
 	return nil
 }
 
-// lowerToStored asks the recipients for their last log index, and lowers the offered index of each that answers to it,
-// in place. A recipient's commit index would not do, because a restart forgets that. An answer counts only if it comes
-// from the data directory that received the offer.
+// lowerToStored asks the recipients for their last log index, and lowers each offered index, in place, to the index
+// that its recipient reports. A recipient's commit index would not do, because a restart forgets that. An answer counts
+// only if it comes from the data directory that received the offer.
 func (l *Ledger) lowerToStored(ctx context.Context, recipients []recipient) {
 	ctx, cancel := context.WithTimeout(ctx, l.Scaled(bus.QueryTimeout))
 	defer cancel()

@@ -19,8 +19,8 @@ type pendingBatch struct {
 // overlap.MaxWrites in flight.
 const maxBatches = 256 * overlap.MaxWrites
 
-// Submit queues a batch of another node or of an agent for a later log entry. answer is called once, and must not
-// block. It gets base.ErrNotLeader at once if this node does not lead or the queue is full.
+// Submit queues a batch of another node or of an agent for a later log entry. The callback answer is called once, and
+// must not block. It gets base.ErrNotLeader at once if this node does not lead or the queue is full.
 func (p *Proposer) Submit(b outbox.Batch, answer func(outbox.Answer, error)) {
 	p.mu.Lock()
 	full := len(p.batches) >= maxBatches
@@ -84,9 +84,10 @@ func (p *Proposer) noteDeferred(b pendingBatch, outcomes fsm.Fates) {
 // entry, but could not read it back.
 const maxRequestsBytes = storage.MaxEntryBytes - 1<<20
 
-// takeRequests returns the batches for the next entry: one from the leader's own outbox, and those that others have
-// submitted. reap reports whether an entry is wanted even without requests. If possible, the leader's own requests and
-// those of others get separate entries after a deferral, because the other side's requests may be the slow ones.
+// takeRequests returns the batches for the next entry: at most one from the leader's own outbox, and those that other
+// nodes and agents have submitted. reap reports whether an entry is wanted even without requests. After a whole batch
+// was deferred, the two kinds get separate entries if possible, because requests of the other kind may be what used up
+// the entry's work limit.
 func (p *Proposer) takeRequests() (own outbox.Batch, others []pendingBatch, reap bool) {
 	ownDeferred := p.deferred[p.Outbox.Incarnation()]
 	onlyOthersDeferred := len(p.deferred) > 0 && !ownDeferred
@@ -104,9 +105,10 @@ func (p *Proposer) takeRequests() (own outbox.Batch, others []pendingBatch, reap
 	return own, others, reap
 }
 
-// takeSubmitted dequeues batches of other nodes and agents for an entry that already holds present bytes of requests.
-// It takes batches up to an outbox.EntryWeight of room, but at least one unless that would exceed maxRequestsBytes,
-// which noRoom reports. It also returns and clears the WantReap flag.
+// takeSubmitted dequeues batches of other nodes and agents for the next entry. present is the number of bytes of
+// requests that the entry already holds, and room the outbox.EntryWeight that is left. It takes at least one batch,
+// unless that would exceed maxRequestsBytes, in which case noRoom is true. It also returns and clears the WantReap
+// flag.
 func (p *Proposer) takeSubmitted(room, present int) (taken []pendingBatch, noRoom, reap bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

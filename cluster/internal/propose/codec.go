@@ -7,8 +7,8 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// readSection decodes a section and validates its requests, failing d if they are invalid. No node could apply an entry
-// with a malformed request, and every node would stop at an unknown command.
+// readSection decodes an fsm.Section, the part of a batch that enters the log, and fails d if its requests are invalid.
+// No node could apply an entry with a malformed request, and every node would stop at an unknown command.
 func readSection(d *wire.Decoder) fsm.Section {
 	s := fsm.ReadSection(d)
 	if s.Check(fsm.LatestVersion) != nil {
@@ -25,7 +25,7 @@ func readSection(d *wire.Decoder) fsm.Section {
 func AppendBatch(e *wire.Encoder, b outbox.Batch) {
 	fsm.AppendSection(e, b.Section)
 	e.Uint(uint64(b.ReplyBytes))
-	e.Uint(0) // number of groups with reads beside the log, which only release 0.2.0 sends
+	e.Uint(0) // number of groups with out-of-log reads, which only release 0.2.0 sends
 }
 
 func readBatch(d *wire.Decoder) outbox.Batch {

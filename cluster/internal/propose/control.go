@@ -13,7 +13,7 @@ import (
 type control struct {
 	encode     func(at fsm.Millis) []byte
 	done       chan<- error // receives the result of the commit; buffered, so the send never blocks
-	concurrent bool         // may commit together with similar entries, since it changes neither clock nor cluster version
+	concurrent bool         // may commit together with other such entries, since it changes neither clock nor cluster version
 }
 
 // ProposeAndWait commits a control entry (one without client requests), which encode builds from the leader's time. It
@@ -55,8 +55,8 @@ func (p *Proposer) hasControl() bool {
 	return len(p.control) > 0
 }
 
-// takeControls dequeues the next control entry. If that may commit concurrently, it also takes the directly following
-// ones that may too, as many as fit into one AppendEntries request.
+// takeControls dequeues the next control entry. If that entry is marked concurrent, it also takes the concurrent
+// entries directly behind it, as many as fit into one AppendEntries request.
 func (p *Proposer) takeControls() []control {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -18,7 +18,7 @@ import (
 type inflightEntry struct {
 	batches  []pendingBatch // the batches in the entry; none in a control entry
 	requests int            // total number of requests in the entry
-	senders  int            // local connections plus batches of other nodes and agents, for outbox.Delay
+	senders  int            // number of local connections plus batches of other nodes and agents, for outbox.Delay
 	began    time.Time
 	future   raft.ApplyFuture // raft's result for the entry; nil if raft has not started
 	applied  chan struct{}    // closed when future has completed; nil if the proposer waits for it synchronously
@@ -47,8 +47,8 @@ func (p *Proposer) proposeEntry(batches []pendingBatch, senders int) {
 	p.awaitEntries(room)
 }
 
-// allowedInFlight returns how many entries may still be in flight when the entry after one with these batches is
-// proposed. It is 0 if any batch is large or may be slow: see outbox.Batch.Room.
+// allowedInFlight returns how many entries may still be in flight when the next one is proposed, given the batches of
+// the latest entry. It is 0 if any batch is large or may be slow: see outbox.Batch.Room.
 func allowedInFlight(batches []pendingBatch, window int) int {
 	room := window - 1
 	for _, b := range batches {
@@ -73,7 +73,7 @@ func (p *Proposer) awaitEntries(left int) {
 	for len(p.inFlight) > left {
 		e := p.inFlight[0]
 		if e.applied != nil {
-			<-e.applied // wait for the watching goroutine, since two goroutines must not use a raft future at once
+			<-e.applied // let the goroutine from proposeEntry finish, since two goroutines must not use a raft future at once
 		}
 		index, results, err := p.awaitResults(e)
 		p.inFlight = slices.Delete(p.inFlight, 0, 1)

@@ -204,7 +204,7 @@ func (p *Proposer) refuse(why error) {
 // at once, and false if there is nothing to propose yet.
 func (p *Proposer) proposeNext() bool {
 	if p.Dir.Health.IsFull() || p.Refusal() != nil {
-		return false // package leadership transfers leadership or refuses the queued writes
+		return false // disks are full: package leadership hands over leadership or refuses the queued writes
 	}
 	if !p.Clocks.Known() {
 		return false // an entry needs a timestamp, and the cluster's time is not known yet

@@ -72,9 +72,9 @@ func (r *Reader) awaitOffered(ctx context.Context, index uint64) {
 	r.Replica.Wait(ctx, index, 0)
 }
 
-// readAtLeader sends read-only commands to the leader to run. With orIndex, the leader returns only a read point if
-// this node has applied that index or is about to. readAtLeader gives up when changed is closed, which signals a change
-// of leader.
+// readAtLeader sends read-only commands to the leader to run. With orIndex, the leader instead returns a read point,
+// without running the commands, if this node has applied the point's index or is about to. readAtLeader gives up when
+// changed is closed, which signals a change of leader.
 func (r *Reader) readAtLeader(ctx context.Context, leader string, changed <-chan struct{}, calls []fsm.Call, scope fsm.ReadScope,
 	orIndex bool) (readResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.CommitTimeout)

@@ -63,7 +63,7 @@ type Pacer interface {
 	Hurry(ids ...string)
 }
 
-// Proposer is the part of propose.Proposer that reads need to have expired keys removed through the log. A read must
+// Proposer is the part of propose.Proposer through which a read gets an expired key removed by a log entry. A read must
 // not treat a key as expired on its own, because the next leader's clock may be behind.
 type Proposer interface {
 	Refusal() error
@@ -146,8 +146,8 @@ func (r *Reader) ReadLocal(ctx context.Context, calls []fsm.Call, scope fsm.Read
 	return replies, nil
 }
 
-// readAsLeader runs read-only commands at the leader, for itself or for the follower from. It returns only the read
-// point if that follower can run the commands itself.
+// readAsLeader runs read-only commands at the leader, for itself or for the follower that from identifies. If that
+// follower can run the commands itself, readAsLeader returns the read point instead of running them.
 func (r *Reader) readAsLeader(ctx context.Context, from readindex.Requester, calls []fsm.Call, scope fsm.ReadScope) (readResult, error) {
 	for {
 		point, readsLocally, err := r.Index.ForRequester(ctx, from)
@@ -180,10 +180,10 @@ func (r *Reader) readAsLeader(ctx context.Context, from readindex.Requester, cal
 	}
 }
 
-// readWithFullDisks answers calls of which some meet an expired key while no entry can be stored to remove it. Those
-// calls are refused with why: answering that the key is gone would be wrong, because the next leader's clock may be
-// behind. The remaining calls may come from other clients of an agent, so they get their replies, unless all calls form
-// one transaction.
+// readWithFullDisks answers calls of which some access an expired key while no entry can be stored to remove it. Those
+// calls are refused with the error why: answering that the key is gone would be wrong, because the next leader's clock
+// may be behind. The remaining calls may come from other clients of an agent, so they get their replies, unless all
+// calls form one transaction.
 func (r *Reader) readWithFullDisks(now fsm.Millis, calls []fsm.Call, scope fsm.ReadScope, why error) ([]fsm.Reply, error) {
 	if scope.Transaction {
 		return nil, why

@@ -9,8 +9,8 @@ import (
 )
 
 // commitSessionReads commits a log entry for those calls that, by reading a session, extend its lifetime under a
-// session policy. It runs before the calls are answered, so a crash cannot lose an extension by a read that a client
-// has seen. Most reads need no entry: see fsm.Machine.Unseen.
+// session policy. It runs before the calls are answered, so once a client has the reply to a read, a crash cannot lose
+// that read's extension. Most reads need no entry: see fsm.Machine.Unseen.
 func (r *Reader) commitSessionReads(ctx context.Context, calls []fsm.Call) error {
 	if !r.Machine.CountsReads() {
 		return nil

@@ -91,9 +91,9 @@ func (r *Reader) awaitApplied(ctx context.Context, id string, index uint64) {
 }
 
 // AwaitChanged waits until the cluster.Listener has been told of the key changes of every write that this node has
-// answered. Replies are sent before that: at the leader by a moment, and at a follower by as long as it takes to apply
-// the entry. forAgents is the index of the latest entry whose replies this node has passed to an agent. AwaitChanged
-// fails at once on a node that is quarantined or far behind.
+// answered. A write's reply precedes that notification: at the leader by a moment, and at a follower by as long as it
+// takes to apply the entry. forAgents is the index of the latest entry whose replies this node has passed to an agent.
+// AwaitChanged fails at once on a node that is quarantined or far behind.
 func (r *Reader) AwaitChanged(ctx context.Context, forAgents uint64) error {
 	applied := r.Machine.Index()
 	if r.Replica.Quarantined() || r.Replica.Behind(applied) {

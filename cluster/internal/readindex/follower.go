@@ -14,8 +14,8 @@ import (
 // not retry.
 func (x *Index) FromLeader(ctx context.Context) (Point, error) { return x.readIndexes.confirm(ctx) }
 
-// Nudge makes the leader send entries to this follower without pacing delay for a short time. It sends a read index
-// request, which has that side effect, and ignores the response.
+// Nudge makes the leader send entries to this follower at once for a short time, instead of batching them with a delay.
+// It sends a read index request, which has that side effect, and ignores the response.
 func (x *Index) Nudge() { x.requestReadIndex(func(Point, error) {}) }
 
 // Timeout bounds a follower's wait for the leader's response to a read index request.
@@ -42,8 +42,8 @@ func (x *Index) requestReadIndex(done func(Point, error)) {
 	})
 }
 
-// Requester identifies a follower that asks the leader for a read index, with the follower's term as of after its reads
-// arrived. It is zero for the leader's own reads, and for a node of an older version.
+// Requester identifies a follower that asks the leader for a read index. It includes the follower's term, taken after
+// the follower's reads had arrived. It is zero for the leader's own reads, and for a node of an older version.
 type Requester struct {
 	id      string
 	term    uint64
@@ -70,8 +70,8 @@ func ReadRequester(fields *wire.Decoder) Requester {
 	return Requester{id: fields.String(), term: fields.Uint()}
 }
 
-// AtLeader returns a read point at the leader, on behalf of from. Its index is committed, unless from.Applied is set:
-// see ForRequester.
+// AtLeader returns a read point at the leader, on behalf of the given requester. The point's index is committed, unless
+// from.Applied is set: see ForRequester.
 func (x *Index) AtLeader(ctx context.Context, from Requester) (Point, error) {
 	point, _, err := x.ForRequester(ctx, from)
 	return point, err
@@ -106,8 +106,8 @@ func (x *Index) ForRequester(ctx context.Context, from Requester) (point Point, 
 	return point, false, nil
 }
 
-// usualLag is by how many committed entries a follower with a healthy disk may trail when it asks for a read index, and
-// still count as keeping up.
+// usualLag is how many committed entries a follower may have left to apply when it asks for a read index, and still
+// count as keeping up. A follower with a healthy disk stays within it.
 const usualLag = 3
 
 // confirmed confirms that this node still leads, and returns a read point at the last command that it knows to be
@@ -128,7 +128,7 @@ func (x *Index) handleReadIndex(fields *wire.Decoder) bus.RespondFunc {
 		ctx, cancel := context.WithTimeout(context.Background(), x.CommitTimeout)
 		defer cancel()
 		if x.Group.IsMember(from.id) {
-			x.Transport.Hurry(from.id) // stop pacing the follower, which can serve reads only with the latest entries
+			x.Transport.Hurry(from.id) // stop delaying entries to this follower, which can serve reads only with the latest ones
 		}
 		point, err := x.AtLeader(ctx, from)
 		var e wire.Encoder

@@ -98,7 +98,7 @@ type quorumRound struct {
 	timer   *time.Timer
 }
 
-// start sends the Term RPC on the first few links at once, and on the remaining links if there is no result after
+// start sends the Term RPC on links[:few] at once, and on the remaining links if there is no result after
 // secondPeerAfter.
 func (q *quorumRound) start(links []*bus.Link, few int) {
 	q.mu.Lock()

@@ -124,9 +124,9 @@ func (c *Replica) Formed() bool {
 	return true
 }
 
-// Forming reports whether this is a new node whose cluster has not finished bootstrapping. It is false for a restarted
-// member. Such a node cannot know until it has applied its log, for which it needs a leader, so the missing leader is
-// the error that the operator should see.
+// Forming reports whether this is a new node whose cluster has not finished bootstrapping. It is always false for a
+// restarted member, which cannot know about the bootstrap until it has applied its log. For that it needs a leader, so
+// the operator should see an error about the missing leader instead.
 func (c *Replica) Forming() bool { return !c.Dir.Returned() && !c.Formed() }
 
 // LastCommand returns the index of the last committed command, which a linearizable read at the leader must include.
@@ -143,8 +143,8 @@ func (c *Replica) LastCommand(r consensus.Raft) uint64 {
 	return applied
 }
 
-// AfterBarrier issues a raft barrier in the background, and passes its result to the callback then. After success, all
-// entries from before the leader's term have been applied.
+// AfterBarrier issues a raft barrier in the background, and calls the given callback with its result. After success,
+// all entries from before the leader's term have been applied.
 func (c *Replica) AfterBarrier(r consensus.Raft, term uint64, then func(error)) {
 	go func() {
 		err := r.Barrier(0).Error()

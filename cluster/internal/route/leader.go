@@ -79,9 +79,9 @@ func (r *Leader) Current() (leader string, changed <-chan struct{}) {
 	return r.leader, r.tenure.Done()
 }
 
-// UntilChange returns a context for waiting on the present leader's work, which ends at the commit timeout or at the
-// next change of leader. A leader whose disk hangs never finishes that work, and its raft does not even learn that it
-// was replaced.
+// UntilChange returns a context for waiting on the present leader's work. The context ends at the commit timeout or at
+// the next change of leader. Those bounds are needed because a leader whose disk hangs never finishes its work, and its
+// raft does not even learn that it was replaced.
 func (r *Leader) UntilChange(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(ctx, r.CommitTimeout)
 	r.mu.Lock()

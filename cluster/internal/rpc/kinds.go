@@ -6,12 +6,12 @@ package rpc
 // response. Releases mix during an upgrade, so kind numbers and field order never change. A new kind goes last.
 const (
 	Propose            byte = iota + 1 // forward writes to the leader: propose.AppendBatch -> propose.appendAnswer
-	Read                               // run reads at the leader: reply size limit, commands, requester -> replies, outcomes, index
+	Read                               // run reads at the leader: size limit, commands, requester -> replies, read point, outcomes, index
 	ReadIndex                          // get a read index from the leader: requester -> log index, leader's time
 	Term                               // ask for a node's Raft term: nothing -> term, last log index
 	LogState                           // poll a node's status: nothing -> peerstatus.LogState, members it has not heard from
-	FinalLog                           // ask after a leader's crash: its boot id -> log state, once all that it sent is stored
-	Silent                             // confirm a leader's silence: leader, term -> log state, if silent here too
+	FinalLog                           // poll after a leader's crash: its boot id -> LogState, once all entries it sent are stored
+	Silent                             // confirm a leader's silence: leader, term -> LogState, if the receiver has not heard it either
 	Registered                         // look up a registration: node id or agent name -> incarnation, nonce
 	Register                           // register a process: node id or agent name, nonce, incarnation to replace -> nothing
 	Join                               // ask for admission to the cluster: bus.Hello -> cluster id
@@ -23,7 +23,7 @@ const (
 	LogAfterProbe                      // test a node's disk: nothing -> log state, once a test write has reached the disk
 	Broadcast                          // broadcast one message (legacy): message -> the cluster.Listener's answer
 	Digest                             // ask for a hash of the node's state: log index of a check entry -> digest
-	Verdict                            // announce the result of comparing the nodes' digests: the check -> nothing
+	Verdict                            // announce all nodes' state digests, to detect divergence: the digests of one check -> nothing
 	Clock                              // read a node's own clock: nothing -> Unix milliseconds
 	Users                              // fetch the current ACL users: nothing -> log index, lines of ACL LIST as of that index
 	Broadcasts                         // broadcast unnumbered messages (legacy): messages -> the cluster.Listener's answer to each
@@ -35,18 +35,19 @@ const (
 	HandingOver                        // announce a leadership transfer: leader, reason, nanoseconds since writes paused -> nothing
 	Leave                              // remove a node after scaling down: node id, replica count -> nothing, once it is no member
 	HealthReport                       // collect health data: members that the sender cannot reach, if any -> health.Report as JSON
-	ReadOrIndex                        // Read that may return a read index in place of replies: applied index, then as Read
+	ReadOrIndex                        // like Read, but may return a read point in place of replies: applied index, then as Read
 	Snapshotting                       // stagger snapshots: nothing -> whether the node is taking a snapshot, or is about to
 	Round                              // run a round of latency probes: probe.Plan -> probe.Report
 	Probe                              // one exchange of a latency probe: response length, padding -> that many bytes
-	Appeal                             // ask a voter to seek leadership for the sender's agents: urgency -> nothing, once it has asked
-	Yield                              // like Lead, after an Appeal, but the leader may refuse: node id, urgency -> nothing
-	Resign                             // ask for a resigning leader's replacement: leader, term -> nothing, once a voter campaigns
+	// Appeal asks a voter to replace a leader that the sender's agents cannot use: urgency, padding -> nothing
+	Appeal
+	Yield  // like Lead, after an Appeal, but the leader may refuse: node id, urgency -> nothing
+	Resign // have the voters replace a leader that steps down: leader, term -> nothing, once one campaigns
 )
 
-// These are the kinds of bus connections that carry something other than RPCs.
+// These are the kinds of connections between nodes that carry something other than RPCs.
 const (
-	RaftConn    byte = 'R' // hashicorp/raft's protocol; it follows the dialler's hello at once, saving elections a round trip
+	RaftConn    byte = 'R' // hashicorp/raft's protocol; it starts without awaiting the peer's hello, saving elections a round trip
 	StateConn   byte = 'S' // transfers the leader's state as an RDB file after the hellos, and then closes
 	EntriesConn byte = 'E' // carries AppendEntries requests and commit offers: see transport.entrySender
 )

@@ -59,7 +59,7 @@ func (r *batchSender) send(leader *bus.Link, b outbox.Batch, numbers []uint64, d
 
 var encoderPool = sync.Pool{New: func() any { return new(wire.Encoder) }}
 
-// forget stops tracking the in-flight batch sent, unless a resent copy has replaced it under the same id.
+// forget stops tracking an in-flight batch, unless a resent copy has replaced it under the same id.
 func (r *batchSender) forget(id requestID, sent *inflightBatch) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -26,9 +26,10 @@ func (w *Writer) register() {
 	}
 }
 
-// RegisterAs registers a run of the node or agent id in the log, and returns its incarnation number. It asks the leader
-// which incarnation is registered, and then to replace exactly that one, so a delayed request has no effect if a later
-// process has registered since. If the present registration already has this nonce, RegisterAs returns it unchanged.
+// RegisterAs registers a run of the node or agent named id in the log, and returns its incarnation number. It asks the
+// leader which incarnation is registered, and then asks it to replace exactly that one, so a delayed request has no
+// effect if a later process has registered since. If the present registration already has this nonce, RegisterAs
+// returns it unchanged.
 func (w *Writer) RegisterAs(id string, nonce uint64) (incarnation uint64, err error) {
 	known, err := w.askRegistered(id)
 	if err != nil || known.Nonce == nonce {

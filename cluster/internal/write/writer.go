@@ -102,8 +102,8 @@ func (w *Writer) Write(ctx context.Context, group []fsm.Request, limit int) ([]f
 	if count == 0 {
 		return []fsm.Reply{refusal}, nil
 	}
-	// Reply sizes are only guessed while this node catches up, because a low-priority thread then holds the state
-	// machine's lock most of the time.
+	// While this node catches up, reply sizes are guessed instead of looked up, because a low-priority thread then
+	// holds the state machine's lock most of the time.
 	length, replyBytes := w.Machine.GroupLength(group[:count], limit, !w.Replica.Behind(w.Machine.Index()))
 	if length > 1 && replyBytes > 2*limit && group[length-1].Read {
 		length-- // keep the last read out of the log, or every node would hold its long reply
@@ -119,9 +119,9 @@ func (w *Writer) Write(ctx context.Context, group []fsm.Request, limit int) ([]f
 	return replies, err
 }
 
-// Submit passes an agent's batch to the node leader, which may be this node, after all batches submitted earlier.
-// numbers are the sequence numbers of its requests. done is called once, and must not block; it gets outbox.ErrNoLeader
-// if there is no link to the leader.
+// Submit passes an agent's batch to the leader with the given node id, which may be this node, after all batches
+// submitted earlier. numbers are the sequence numbers of the batch's requests. done is called once, and must not block;
+// it gets outbox.ErrNoLeader if there is no link to the leader.
 func (w *Writer) Submit(leader string, batch outbox.Batch, numbers []uint64, done func(outbox.Answer, error)) {
 	if leader == w.NodeID {
 		w.Proposer.Submit(batch, done)
