@@ -11,6 +11,7 @@ import (
 
 	"holdfast/fsm"
 	"holdfast/internal/ctxtime"
+	"holdfast/internal/errcode"
 )
 
 // Awaiting tracks the clients of one node or agent that are blocked in a command such as BLPOP. Each blocked command
@@ -190,7 +191,7 @@ func (a *Awaiting) leaveAfterCancel(ctx context.Context, id []byte) (fsm.Reply, 
 // background; otherwise the next element would go to a client that has gone.
 func (a *Awaiting) leave(ctx context.Context, id []byte) (served fsm.Reply, err error) {
 	reply, err := a.Write(context.WithoutCancel(ctx), fsm.Call{Args: [][]byte{[]byte("UNAWAIT"), id}})
-	if err == ErrNoLeader || err == ErrUncertain || err == ErrDiskFull {
+	if err != ErrClosed && errcode.Has(err, "CLUSTERDOWN", "UNCERTAIN") {
 		time.AfterFunc(leaveRetryInterval, func() { a.leave(ctx, id) })
 	}
 	switch {

@@ -105,3 +105,44 @@ func TestNoLeaderWhileWaiting(t *testing.T) {
 		synctest.Wait()
 	})
 }
+
+// Nodes and agents report an outage with many different errors. After each of them, a client that has gone is still removed.
+func TestGoneClientIsRemovedAfterAnyOutage(t *testing.T) {
+	noNode := NewError("CLUSTERDOWN", "the agent cannot reach a node; the command did not run")
+	for _, outage := range []error{ErrNoLeader, ErrDiskFull, ErrUncertain, noNode, asUncertain(noNode)} {
+		synctest.Test(t, func(t *testing.T) {
+			m, ends := conversation.NewMachine(), time.Now().Add(30*time.Second)
+			a := Awaiting{Write: func(_ context.Context, call fsm.Call) (fsm.Reply, error) {
+				if string(call.Args[0]) == "UNAWAIT" && time.Now().Before(ends) {
+					return nil, outage
+				}
+				return m.Write(fsm.Request{Calls: []fsm.Call{call}}), nil
+			}}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			a.Await(ctx, 1, call("BLPOP q 0"))
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			m.Run(0, []string{"RPUSH", "q", "x"})
+			if string(m.Run(0, []string{"LLEN", "q"})) != string(fsm.Int(1)) {
+				t.Errorf("after %q, an element was given to a client that has gone", outage)
+			}
+		})
+	}
+}
+
+func TestRemovalOfClientEndsWithTheOutbox(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		attempts := 0
+		a := Awaiting{Write: func(context.Context, fsm.Call) (fsm.Reply, error) {
+			attempts++
+			return nil, ErrClosed
+		}}
+		a.leave(t.Context(), []byte("1"))
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		if attempts != 1 {
+			t.Errorf("got %d attempts, want 1", attempts)
+		}
+	})
+}
