@@ -72,8 +72,8 @@ func (a *agentCommand) Run() error {
 	err := a.serve(d, store)
 	if err != nil && systemd.IsManager() {
 		store.Clear()
-		// systemd restarts the agent almost at once, for the sake of waiting clients. A failed start therefore lasts at
-		// least a second, or repeated failures would quickly exhaust the unit's start limit.
+		// Make a failed run last at least a second. systemd restarts the agent almost at once, for the sake of waiting
+		// clients, so quicker failures would soon exhaust the unit's start limit.
 		time.Sleep(time.Until(d.started.Add(time.Second)))
 	}
 	return err
@@ -138,7 +138,7 @@ func (a *agentCommand) serve(d *daemon, store *systemd.Store) error {
 }
 
 const (
-	// agentBaseMemory, in bytes, is what a busy agent needs in addition to its clients' backlogs
+	// agentBaseMemory, in bytes, is what a busy agent needs in addition to its clients' backlogs of pipelined commands
 	// (resp.Config.BacklogBytes).
 	agentBaseMemory = 128 << 20
 

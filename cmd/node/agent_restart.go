@@ -45,9 +45,9 @@ func attachClients(server *resp.Server, store *systemd.Store, ports ports, log *
 	}
 }
 
-// drainClients disconnects the agent from its clients at a stop, and returns when none is left. Under systemd it passes
-// the connections to the file descriptor store at every stop, because systemd does not say whether a successor will
-// follow. After `systemctl stop`, systemd closes those connections.
+// drainClients releases the agent's client connections at a stop, and returns when none is left. Without systemd it
+// drains and closes them. Under systemd it always passes them to the file descriptor store, because systemd does not
+// say whether another agent will follow; after `systemctl stop`, systemd closes them.
 func drainClients(server *resp.Server, store *systemd.Store, log *slog.Logger) error {
 	if !systemd.IsManager() {
 		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)

@@ -75,8 +75,8 @@ func (a *agentCommand) respConfig() (r resp.Config, err error) {
 	r.MaxClients = a.MaxClients
 	r.CommitTimeout = a.CommitTimeout
 	r.AuthTimeout = min(r.AuthTimeout+a.CommitTimeout, time.Hour) // a client's login may have to wait for a node
-	// A node that does not report its query buffer limit is assumed to have the default. Leave 1 MiB of that limit for
-	// what the agent adds to a client's command.
+	// Keep the agent's query buffer limit 1 MiB below the default, which a node is assumed to have until it reports its
+	// own. The margin is for what the agent adds to a client's command.
 	r.QueryBufferBytes -= 1 << 20
 	return r, r.Validate()
 }

@@ -64,8 +64,9 @@ type startCheck struct {
 	log     *slog.Logger
 }
 
-// commandLine returns the arguments that would start a node or an agent with the checked file. If the file holds
-// environment variables rather than settings, they replace this process's environment.
+// commandLine returns the arguments that would start a node or an agent with the checked file. If the file is an
+// agent's env file rather than a settings file, commandLine also replaces this process's environment with the file's
+// variables.
 func (r startCheck) commandLine(app *kong.Application) ([]string, error) {
 	if info, err := os.Stat(r.file); err == nil && !info.Mode().IsRegular() {
 		return nil, errors.New("want a regular file")

@@ -12,8 +12,8 @@ import (
 )
 
 // credentials returns a function that yields the node's current credentials for the bus (the connections between
-// nodes), or nil if the bus is unencrypted. Beyond cli.BusCredentials.Load, it generates a missing secret file, and
-// requires credentials unless the address bus is on loopback.
+// nodes), or nil if the bus is unencrypted. Unlike cli.BusCredentials.Load, it generates a missing secret file. It
+// fails without credentials unless bus, the listen address, is a loopback address.
 func (s *settings) credentials(log *slog.Logger, bus string) (func() *peertls.Credentials, error) {
 	if s.generatesSecret() {
 		if err := cli.MakeSecret(log, s.SecretFile); err != nil {
@@ -38,8 +38,8 @@ Give all nodes the same secret. The first node makes it:
 Copy FILE to the other nodes, and start them with --secret-file as well`, bus)
 }
 
-// generatesSecret reports whether the start would generate a cluster secret: --secret-file names a missing file, and no
-// other bus credential is set, a mix that BusCredentials.Load would refuse.
+// generatesSecret reports whether the start would generate a cluster secret: --secret-file names a missing file, and
+// neither --secret nor a --peer-* flag is set. (BusCredentials.Load refuses those flags beside --secret-file.)
 func (s *settings) generatesSecret() bool {
 	_, err := os.Stat(s.SecretFile)
 	return s.SecretFile != "" && s.Secret+s.PeerCert+s.PeerKey+s.PeerCA+s.PeerName == "" && errors.Is(err, fs.ErrNotExist)

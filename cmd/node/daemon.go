@@ -19,8 +19,8 @@ type daemon struct {
 	queue   *proc.LogQueue
 	started time.Time
 	signals chan os.Signal // receives SIGTERM and SIGINT
-	// stopRequested also receives SIGTERM and SIGINT. Only restart reads it, so it is non-empty once a stop was
-	// requested.
+	// stopRequested receives SIGTERM and SIGINT, like the field signals. Only the method restart reads it, so a stop
+	// request stays pending here even after wait has consumed its own copy.
 	stopRequested chan os.Signal
 	shutdown      <-chan struct{} // closed when a client sends SHUTDOWN
 }
@@ -30,8 +30,8 @@ const (
 	exitFlushTimeout = time.Second      // bounds the wait, at exit, for queued output to reach stderr
 )
 
-// ignoreSignals keeps SIGHUP, and SIGPIPE from a closed log pipe, from terminating the process. Unlike a signal
-// handler, ignoring survives exec; a later signal.Notify overrides it.
+// ignoreSignals keeps SIGHUP, and SIGPIPE from a closed log pipe, from terminating the process. An ignored signal stays
+// ignored across exec, whereas a handler would be reset. A later signal.Notify overrides this.
 func ignoreSignals() { signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) }
 
 // newDaemon sets up logging and starts catching signals. The caller must call flush before the process exits.
@@ -89,8 +89,8 @@ func awaitInterrupt(signals <-chan os.Signal, end func()) {
 }
 
 // restart re-executes the binary under the same pid, no sooner than a second after the last start. why is the error
-// that calls for the restart; restart returns it instead if a stop was requested or the exec fails. Only the main
-// thread may call restart: see proc.SetTimerSlack.
+// that requires the restart. restart returns only if a stop was requested or the exec fails, and its error then
+// includes why. Only the main thread may call it: see proc.SetTimerSlack.
 func (d *daemon) restart(why error) error {
 	d.log.Warn("restarting", "reason", why)
 	d.flush()

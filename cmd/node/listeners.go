@@ -65,7 +65,8 @@ type endpoint struct {
 	withTLS          func(net.Listener) net.Listener // wraps a listener in TLS; nil without TLS
 }
 
-// listenFunc opens a listener. It is net.Listen, or a function that returns listeners which net.Listen has created.
+// listenFunc opens a listener, like net.Listen. The listener must be one of package net, because socket.WrapListener
+// requires that.
 type listenFunc func(network, address string) (net.Listener, error)
 
 // listenAll opens each endpoint that has an address. Endpoints at 127.0.0.1 are then also opened at ::1, where

@@ -8,9 +8,9 @@ import (
 	"holdfast/cmd/node/internal/cli"
 )
 
-// sentinelListeners says whether the node's Sentinel port accepts plaintext clients, TLS clients or both, following the
-// Redis ports. If --tls-listen is set, plaintext is confined to the host of --listen, such as loopback, so a Sentinel
-// port on another host address does not offer it.
+// sentinelListeners returns the Sentinel port's address in the field Plain if that port accepts plaintext clients, and
+// in TLS if it accepts TLS clients. It follows the Redis ports: with --tls-listen, the Sentinel port accepts plaintext
+// only if --listen does and has the same host, such as loopback.
 func (s *settings) sentinelListeners() (l status.Listeners) {
 	data := s.dataListeners()
 	plainHost, _, _ := net.SplitHostPort(data.Plain)

@@ -39,7 +39,8 @@ type commands struct {
 	Template   cli.TemplateCommand   `cmd:"" group:"program" help:"Print a commented settings file, or the man page."`
 	Completion cli.CompletionCommand `cmd:"" group:"program" help:"Print a shell completion script."`
 
-	VersionFlag kong.VersionFlag `name:"version" hidden:"" env:"-"` // --version, which many people try before the subcommand
+	// VersionFlag is --version, which people often try instead of the subcommand "version".
+	VersionFlag kong.VersionFlag `name:"version" hidden:"" env:"-"`
 }
 
 // tasks maps each group of subcommands to its heading in --help.

@@ -53,8 +53,8 @@ The first node generates the secret; copy the file to the others before you star
 (HOLDFAST_REQUIREPASS), which must be the same on every node.`
 }
 
-// serve runs a node until a signal, the command SHUTDOWN or a failure stops it, and closes everything in the reverse
-// order of opening.
+// serve runs a node until a signal, the command SHUTDOWN or a failure stops it, and then closes everything that it has
+// opened.
 func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 	log := d.log
 	files, err := proc.NodeDescriptors()
@@ -115,7 +115,8 @@ func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 }
 
 // tuneMemory sets the callbacks in c through which the node controls the garbage collector. It also starts the
-// goroutines that return unused memory to the system and that defer its teardown at exit.
+// goroutines of proc.Trim, which returns unused memory to the system, and proc.DeferTeardown, which makes a dying
+// process close its sockets before its memory is freed.
 func tuneMemory(c *cluster.Config, log *slog.Logger) {
 	gc := new(proc.GCTuner)
 	c.Restoring = gc.Pause
@@ -127,8 +128,9 @@ func tuneMemory(c *cluster.Config, log *slog.Logger) {
 }
 
 func (s *serveCommand) openNode(config cluster.Config, log *slog.Logger) (*cluster.Node, error) {
-	// Mark a new data directory as settled (see cli.Upgrade) before cluster.Open, which can fail or be killed after it
-	// has written the node's identity there. Errors are ignored, because Open reports what is wrong with the directory.
+	// Create cli.SettledFile in a new data directory before cluster.Open, which can fail or be killed after it has
+	// written the node's identity; without the file, the next start would take the directory for an earlier release's.
+	// Errors are ignored, because Open reports what is wrong with the directory.
 	if !cli.HoldsNode(s.Dir) {
 		if err := config.FS.MkdirAll(s.Dir); err == nil {
 			s.Upgrade.Settle(s.Dir)
@@ -145,9 +147,9 @@ func (s *serveCommand) openNode(config cluster.Config, log *slog.Logger) (*clust
 	if err := s.Upgrade.Settle(s.Dir); err != nil {
 		log.Warn("mark the data directory", "file", cli.SettledFile, "error", err)
 	}
-	// Collect garbage and return it to the system: cluster.Open has read whole log segments, and if a collection
-	// counted one as live, the heap could grow to five times that size. After a kill, clients would wait until the
-	// kernel has freed all that memory.
+	// Collect garbage and return it to the system. cluster.Open has read whole log segments, and if a collection
+	// counted a segment as live, the heap could grow to five times the segment's size. If the process were then killed,
+	// clients would wait until the kernel had freed all that memory.
 	go debug.FreeOSMemory()
 	return node, nil
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // describeHealth registers a callback that adds to the node's health reports what package cluster does not know, such
-// as flags, client certificates and backups. secure and schedule may be nil.
+// as flags, the TLS certificates of the client ports, and backups. secure and schedule may be nil.
 func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secure certs.Source, schedule *backups.Schedule) {
 	shared := s.sharedSettings()
 	node.Describe(func(r *health.Report) {
@@ -39,7 +39,7 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 			return
 		}
 		r.Backups = schedule.Health()
-		if key := schedule.Key(); key != "" { // omit a missing key: r.Settings already says whether the node has one
+		if key := schedule.Key(); key != "" { // omit an empty key, since r.Settings already shows whether the node has a backup key
 			r.Secrets["backup-key-file"] = key
 		}
 	})

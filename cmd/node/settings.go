@@ -138,8 +138,8 @@ func (s *settings) configs() (cluster.Config, resp.Config, error) {
 	return c, r, err
 }
 
-// busAddress returns the address at which the node listens for other nodes: --bus, or by default the port of --listen
-// plus 10000.
+// busAddress returns the address at which the node listens for other nodes: --bus, or by default --listen with its port
+// plus 10000. Without --join, the default host is 127.0.0.1.
 func (s *settings) busAddress() (string, error) {
 	host, port, err := cli.SplitPort("listen", s.Listen)
 	switch {

@@ -44,8 +44,9 @@ var redisAuthClients = map[tls.ClientAuthType]string{
 	tls.NoClientCert: "no", tls.VerifyClientCertIfGiven: "optional", tls.RequireAndVerifyClientCert: "yes"}
 
 // publishedLocally reports whether the node runs in a container whose ports are published only on the host's loopback
-// address. A process in a container can see neither that nor a client's real address, so it relies on --published-ip.
-// It is an error to publish the ports elsewhere without a password, an ACL file or an explicit --protected-mode.
+// address. It relies on --published-ip, because a process in a container can see neither where its ports are published
+// nor a client's real address. It fails if the ports are published elsewhere without a password, an ACL file or an
+// explicit --protected-mode.
 func (s *settings) publishedLocally() (bool, error) {
 	if s.PublishedIP == "" {
 		return false, nil
@@ -63,8 +64,9 @@ func (s *settings) publishedLocally() (bool, error) {
 	return false, nil
 }
 
-// warnOfPassword warns if password is empty although the environment variable named mistaken is set, and suggests the
-// one named variable. It also warns if the password has quotes or white space around it.
+// warnOfPassword warns of two likely mistakes: password has quotes or white space around it, or it is empty because the
+// operator has set the wrong environment variable. variable names the variable that this subcommand reads, and mistaken
+// the one that is easily confused with it.
 func warnOfPassword(log *slog.Logger, password, variable, mistaken string) {
 	if password == "" && os.Getenv(mistaken) != "" {
 		log.Warn("this command ignores a variable and has no password", "ignored", mistaken, "use", variable)

@@ -109,9 +109,10 @@ func (s *backupSettings) ignoredSettings() (sentences []string) {
 	return sentences
 }
 
-// ignoredRestore returns a warning if the cluster did not begin with the restore that the flags describe, or if the
-// flags still name a fixed restore point more than a day after that restore. There is no warning if restore-from simply
-// equals backup-to, which is the standing preparation for the loss of all disks.
+// ignoredRestore returns a warning if the cluster did not begin with the restore that the flags describe, or if, with
+// --backup-to, the flags still name a fixed restore point more than a day after that restore. There is no warning if
+// restore-from simply equals backup-to, which operators leave set so that the cluster restores itself if all disks are
+// lost.
 func (s *backupSettings) ignoredRestore(node *cluster.Node) []string {
 	from := store.Canonical(s.RestoreFrom)
 	standsReady := s.BackupTo != "" && from == store.Canonical(s.BackupTo) && s.RestoreUntil == ""

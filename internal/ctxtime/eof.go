@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// eofGrace is the minimum lifetime of a context from WithEOFGrace after an EOF. It covers a failover, which is the
-// longest that a healthy cluster takes for a command.
+// eofGrace is how long, counted from its creation, a context from WithEOFGrace stays alive despite an EOF. It covers a
+// failover, which is the longest that a healthy cluster takes for a command.
 const eofGrace = time.Second
 
 // WithEOFGrace returns a context that is cancelled with ctx and with the same cause. If that cause is io.EOF, the

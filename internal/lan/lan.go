@@ -57,7 +57,8 @@ func Isolate() error {
 		return err
 	}
 	var out []byte
-	for _, flags := range []string{"-n", "-rn"} { // try without a user namespace first: in one, root loses access to other users' files
+	for _, flags := range []string{"-n", "-rn"} {
+		// Try without a user namespace (-r) first, because inside one, root loses access to other users' files.
 		probe := exec.Command(unshare, flags, ipProgram(), "-batch", "-")
 		probe.Env = []string{} // pass no environment, because the user's variables may hold secrets
 		probe.Stdin = strings.NewReader("link add type bridge\nlink add type veth\n")

@@ -57,9 +57,9 @@ func (r *release) chart() error {
 	return r.write("holdfast-"+r.version+".tgz", compress(r.tar(below("holdfast", files))))
 }
 
-// readFiles reads the files and directory trees roots below dir, and names them relative to dir. It follows symbolic
-// links to files. It skips node_modules and hidden files inside the trees, which running an example leaves behind, such
-// as an .env with secrets.
+// readFiles reads roots, which are files or directory trees below dir, and names the files relative to dir. It follows
+// symbolic links to files. Inside the trees it skips what running an example leaves behind: node_modules, and hidden
+// files such as an .env with secrets.
 func readFiles(dir string, roots ...string) (files []file, err error) {
 	tree := os.DirFS(dir)
 	for _, root := range roots {

@@ -22,7 +22,7 @@ type Link struct {
 // Relay is the proxy between an agent's clients and the cluster during a migration from Redis.
 type Relay interface {
 	// Wrap returns the keyspace that an ACL user's clients see during the migration, given that user's view of the
-	// cluster. Equal arguments give equal results.
+	// cluster. Calls with the same argument return values that compare equal.
 	Wrap(cluster resp.Upstream) resp.Upstream
 
 	// Hides reports whether a message from the cluster, for a subscription of the given kind, must be withheld from
@@ -55,8 +55,8 @@ func (l *Link) Message(to *agent.User, s agent.Subscription, message fsm.Reply) 
 	}
 }
 
-// Ended implements agent.Listener. It cuts off the user's clients of subscription s, which have lost a message or their
-// right to it.
+// Ended implements agent.Listener. It disconnects the ACL user's clients that depend on subscription s, because a
+// message was lost or the user may no longer receive it. Clients that are blocked in XREAD are woken instead.
 func (l *Link) Ended(to *agent.User, s agent.Subscription) {
 	l.Server().CutOffFrom(l.keyspace(to), s.Kind, s.Name)
 }

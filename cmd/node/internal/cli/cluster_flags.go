@@ -58,8 +58,8 @@ func (c Cluster) Server() keycopy.Server {
 // NamesCluster reports whether --nodes or --config is set. Without either, Resolve returns 127.0.0.1:6379.
 func (r *ClusterFlags) NamesCluster() bool { return len(r.Nodes) > 0 || r.Config != "" }
 
-// LacksAddress reports whether the user has named no server at all: no source sets --nodes, --config or the tool's own
-// address flag, whose name is flag, not even to an empty value.
+// LacksAddress reports whether the user has named no server at all, through --nodes, --config or the tool's own address
+// flag. flag is that flag's name, such as "to". A flag that is given with an empty value counts as naming a server.
 func (r *ClusterFlags) LacksAddress(flag string) bool {
 	return max(r.sources["nodes"], r.sources["config"], r.sources[flag]) == nowhere && !r.NamesCluster()
 }
@@ -156,7 +156,7 @@ func (r *ClusterFlags) Prefers(flag string) (bool, error) {
 }
 
 // IgnoreNodesVariable discards, with a warning, a --nodes value that comes from the environment. A subcommand calls it
-// when it is about this host's node, whose environment may list other nodes for an agent.
+// when it must reach this host's own node, because HOLDFAST_NODES may list other nodes for an agent on the same host.
 func (r *ClusterFlags) IgnoreNodesVariable() {
 	if r.sources["nodes"] == variable {
 		r.readings.ignore("nodes", "without an id the command is about the node of this host")

@@ -17,7 +17,7 @@ import (
 // environment.
 type localProcess struct {
 	isNode            bool   // whether --config is a node's settings file
-	requirepass       string // the node's password; also taken from the environment alone, as in a node's container
+	requirepass       string // the local node's password, from its settings file or from HOLDFAST_REQUIREPASS, as in a node's container
 	listen, tlsListen string
 	certificate       string // path of the node's tls-cert; "" without TLS
 	http              string // the node's or agent's HTTP address; "" if it has none
@@ -30,7 +30,8 @@ func (rs *Readings) localProcess() (p localProcess, err error) {
 			return ""
 		}
 		r := read(rs.ctx, flag, rs.file)
-		if r.err != nil && name != "http" { // for a tool, HOLDFAST_HTTP may be a URL, which a node would refuse
+		if r.err != nil && name != "http" {
+			// Ignore an invalid http: for a tool, HOLDFAST_HTTP may be a URL, which the node's flag does not accept.
 			err = fmt.Errorf("%s: %w", r.origin, r.err)
 		}
 		return cmp.Or(r.value, flag.Default)

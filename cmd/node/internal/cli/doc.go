@@ -2,7 +2,7 @@
 // It builds on the parser kong.
 //
 // The parser from NewParser reads the command line, Read picks the source with the highest precedence for each flag,
-// and Readings.Apply stores the values. No message repeats a value, which may be a misplaced password.
+// and Readings.Apply stores the values. No error message repeats an invalid value, which may be a misplaced password.
 //
 //	sources, file*, values  where a value comes from, and how its flag's type and placeholder decide its syntax
 //	ignored, image          warnings about values that have no effect, and the variables that the Dockerfile sets

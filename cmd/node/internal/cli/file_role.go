@@ -27,7 +27,8 @@ func flagsOfRole(app *kong.Application, role Role) []*kong.Flag {
 }
 
 // RoleOf guesses whether lines come from a node's or an agent's settings file. It picks the role that recognizes more
-// of the lines, so that a single wrong line is reported as such. In a tie, the setting nodes means an agent.
+// of the lines, so that a single wrong line does not change the role. In a tie, the file is an agent's if it sets
+// "nodes", and otherwise a node's.
 func RoleOf(app *kong.Application, lines []conf.Line) Role {
 	known := func(role Role) (count int) {
 		for _, line := range lines {

@@ -22,12 +22,12 @@ type BusCredentials struct {
 	PeerCA     string `group:"Between nodes" name:"peer-ca" help:"Verify the certificates of the other nodes with this CA bundle." placeholder:"FILE"`
 	PeerName   string `group:"Between nodes" help:"Require this DNS name in the certificate of every node. Set it if the CA also signs for others." placeholder:"NAME"`
 
-	Upgrade      Upgrade             `kong:"-"` // the result of Readings.ApplyFormerRules
+	Upgrade      Upgrade             `kong:"-"` // says whether the secret must also be parsed as earlier releases did
 	ReloadErrors *certs.ReloadErrors `kong:"-"` // records the files that could not be reloaded; may be nil
 }
 
-// Load returns a function that yields the current bus credentials, reloading their files when they change. It returns
-// nil if no flag names credentials. It never creates a file.
+// Load returns a function that yields the current credentials for the connections between nodes, reloading their files
+// when they change. It returns nil if no flag names credentials. It never creates a file.
 func (s *BusCredentials) Load(log *slog.Logger) (func() *peertls.Credentials, error) {
 	files := peertls.Files{Certificate: s.PeerCert, Key: s.PeerKey, CA: s.PeerCA, Name: s.PeerName}
 	switch {

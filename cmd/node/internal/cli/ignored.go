@@ -9,8 +9,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// ignore warns that the value of the flag name has no effect, for the reason why. It does nothing if the flag is unset,
-// and warns only once per flag.
+// ignore warns that the flag with the given name has no effect. why is the reason, as a clause that follows "because".
+// It does nothing if the flag is unset, and warns only once per flag.
 func (rs *Readings) ignore(name, why string) {
 	if rs == nil { // a ClusterFlags that was built in code, not parsed, has no Readings
 		return

@@ -59,8 +59,9 @@ func warnOfQuotes(log *slog.Logger, data []byte) {
 
 func isShortSecret(word string) bool { return len(word) < peertls.MinSecret }
 
-// fromSecrets builds bus credentials from data, the text of a secret file or of --secret. former is the same setting as
-// earlier releases read it; its secrets are added while those releases' rules are in force (see Upgrade).
+// fromSecrets builds the credentials for the connections between nodes from data, the text of a secret file or of
+// --secret. former is the same setting as earlier releases read it; its secrets are added while those releases' parsing
+// rules are in force (see Upgrade).
 func (u Upgrade) fromSecrets(data, former []byte) (*peertls.Credentials, error) {
 	secrets, err := ParseSecrets(data)
 	for _, secret := range secrets {
@@ -69,9 +70,10 @@ func (u Upgrade) fromSecrets(data, former []byte) (*peertls.Credentials, error) 
 		secrets = append(secrets, "\ufeff"+secret)
 	}
 	if old := formerSecrets(former, data); len(u.differing) > 0 && len(old) > 0 {
-		// The former secrets come first and are thus presented, because nodes that are not upgraded accept no other.
+		// Put the secrets as earlier releases parsed them first: a node presents its first secret, and nodes that are
+		// not upgraded accept only those.
 		secrets = append(old, secrets...)
-		err = nil // a parse error under the current rules is harmless, since the former secrets suffice
+		err = nil // ignore a parse error, since the secrets as earlier releases parsed them suffice
 	}
 	if err != nil {
 		return nil, err

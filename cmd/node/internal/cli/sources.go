@@ -84,8 +84,10 @@ const (
 type reading struct {
 	flag   *kong.Flag
 	source source
-	origin string // the flag, variable or file line that gave the value, for messages; "" if the default or kong's value stands
-	value  string // the value after normalize
+	// origin names the flag, variable or file line that gave the value, for messages. It is "" if the flag is unset, or
+	// if kong has already decoded the value from the command line.
+	origin string
+	value  string // the value in the canonical form that the function normalize returns
 	err    error
 
 	isIgnored bool // whether the operator has been warned that the value has no effect
@@ -146,7 +148,8 @@ func (rs *Readings) readFile(config *kong.Flag) (err error) {
 		return fmt.Errorf("%s: %w", r.origin, err)
 	}
 	if len(rs.file.lines) == 0 && rs.file.unknown == nil {
-		// Warn of an empty file, because a failed templating step would silently leave no password.
+		// Warn of an empty settings file: a failed templating step may have produced it, which would silently leave the
+		// process without a password.
 		rs.warn("holdfast: the settings file " + r.value + " has no settings\n")
 	}
 	return nil

@@ -12,7 +12,8 @@ import (
 	"holdfast/resp/text"
 )
 
-// Upgrade keeps a change in how settings are parsed from locking anybody out, or moving a node's data, at an upgrade.
+// Upgrade records which of a node's settings earlier releases parsed differently. It keeps an upgrade from locking out
+// clients or other nodes, or changing the data directory.
 //
 // The releases before cluster version 3 took values literally: quotes, comments, line ends, BOMs and ~ were part of a
 // value, and an empty variable overrode the settings file. On a data directory that such a release wrote, a node keeps
@@ -21,8 +22,8 @@ import (
 // apply again.
 type Upgrade struct {
 	differing []string // the flags, variables or file lines that the former and the current rules read differently
-	Password  string   // requirepass under the former rules, if that is accepted beside the current value
-	secret    string   // --secret under the former rules, if that is accepted beside the current value
+	Password  string   // requirepass as earlier releases parsed it, accepted beside the current value; "" if not needed
+	secret    string   // --secret as earlier releases parsed it, accepted beside the current value; "" if not needed
 }
 
 // SettledFile is an empty file in a data directory. It marks that the node's settings are parsed by the current rules
@@ -59,7 +60,8 @@ func (rs *Readings) ApplyFormerRules() (u Upgrade) {
 }
 
 // honour puts into effect the value that an earlier release read for r's flag, if that value differs from the current
-// one and was usable. It reports whether there is such a difference.
+// one and was usable. It reports whether there is such a difference. If a password or secret is non-empty either way,
+// the earlier value goes into u and both stay valid; in the other cases it replaces r.value.
 func (u *Upgrade) honour(r *reading) bool {
 	if r.flag.Name == "requirepass" && r.origin == "" && r.former != "" {
 		// The value is only a line end or a BOM, which earlier releases took for a password.
@@ -101,8 +103,8 @@ func secretFileDiffers(file string) bool {
 	return formerSecrets(data, data) != nil
 }
 
-// formerSecrets returns the cluster secrets that earlier releases parsed from the text former. It returns nil if those
-// releases refused the text, or if the current rules parse the same secrets from the text present.
+// formerSecrets returns the cluster secrets that earlier releases parsed from former. It returns nil if those releases
+// refused that text, or if ParseSecrets finds the same secrets in present, the same setting as this release reads it.
 func formerSecrets(former, present []byte) []string {
 	secrets := strings.Fields(string(former))
 	now, _ := ParseSecrets(present)

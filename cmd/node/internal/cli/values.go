@@ -130,8 +130,9 @@ func IsSwitch(flag *kong.Flag) bool {
 	return flag.IsBool() || strings.TrimPrefix(flag.Enum, ",") == "yes,no"
 }
 
-// hasValue reports whether next, the token after a yes/no flag, is that flag's value. After a boolean flag, a separate
-// 0 or 1 is left to a positional argument if the subcommand has one, since those are common ids.
+// hasValue reports whether next, the token after a yes/no flag, is that flag's value. If the subcommand takes
+// positional arguments, a separate 0 or 1 after a boolean flag counts as such an argument, since 0 and 1 are common
+// ids.
 func (m normalizing) hasValue(next kong.Token) bool {
 	if next.Type == kong.FlagValueToken || !m.flag.IsBool() {
 		return next.IsValue()

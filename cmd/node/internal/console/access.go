@@ -148,7 +148,7 @@ func me(r *request) (any, error) {
 
 const (
 	loginLifetime    = 12 * time.Hour
-	maxLoginsPerUser = 32 // beyond this, the user's own oldest login is evicted, never another user's
+	maxLoginsPerUser = 32 // a further login evicts the same user's oldest login, never another user's
 	maxPasswordBytes = 16 << 10
 )
 

@@ -9,7 +9,7 @@ type scheduled struct {
 	Name  string `json:"name"`
 	Error string `json:"error"`
 
-	Answered uint64   `json:"answered"` // number of the last on-demand backup request that Name or Error answers
+	Answered uint64   `json:"answered"` // sequence number of the last on-demand backup request whose result is in Name or Error
 	Busy     bool     `json:"busy"`     // whether a backup attempt is in progress
 	Claims   bool     `json:"claims"`   // whether the leader is waiting to see if another cluster still writes to the destination
 	Archive  *archive `json:"archive"`  // the state of the log archive; nil if there is none

@@ -33,8 +33,8 @@ type mayStop struct {
 	Reason string `json:"reason"`
 }
 
-// withHealth returns m with its state and its may-stop verdict filled in from the health check's facts. A member that
-// has joined since the facts were collected counts as down.
+// withHealth returns m with the fields Up, State, Acknowledges and MayStop filled in from the results of the health
+// check. A member that has joined since that check counts as down.
 func (m member) withHealth(facts *health.Facts) member {
 	known, _ := facts.Member(m.ID)
 	m.Up = known.Answers
@@ -73,7 +73,7 @@ func describeCluster(r *request) (any, error) {
 		}
 		if own, ok := reports[m.ID]; ok {
 			own.Latency = status.Histogram{}
-			// committed entries that this member does not yet know to be committed
+			// number of committed log entries that this member does not yet know to be committed
 			unknown := max(reports[s.LeaderID].Commit, own.Commit) - own.Commit
 			shown.Report = &own
 			shown.Lag = own.Lag + unknown

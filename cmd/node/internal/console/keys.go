@@ -92,8 +92,8 @@ func (r *request) describeKeys(names []string) ([]key, error) {
 }
 
 // mask returns a key's name for display. In a session's key it replaces the id, which is often the session cookie, by
-// the session's handle, which is safe to show. policies is the reply to POLICY TEST for the key. A key counts as a
-// session if it has a session policy or a known framework's prefix, or if the user may not run POLICY TEST.
+// the session's handle, a hash that is safe to show. policies is the reply to POLICY TEST for the key. A key counts as
+// a session if it has a session policy or a known framework's prefix, or if the user may not run POLICY TEST.
 func mask(name string, policies any) (shown string, masked bool) {
 	all, known := policies.([]any)
 	prefix := ""

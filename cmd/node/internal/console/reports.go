@@ -19,8 +19,8 @@ const (
 	askLead                               // asks the member whose id follows to take over leadership
 )
 
-// Answer handles a broadcast from any node's console, including this one's, and returns the reply. It never blocks,
-// because published messages queue behind it.
+// Answer handles a broadcast from any node's console, including this one's, and returns the reply. It must not block,
+// because the delivery of Pub/Sub messages waits for it.
 func (c *Console) Answer(kind byte, body []byte) (answer []byte) {
 	switch kind {
 	case askReport:
@@ -72,8 +72,7 @@ type backup struct {
 }
 
 // refresh rebuilds this node's report in the background, for the next askReport broadcast. Answer cannot build the
-// report itself, because Node.Status can wait for a running script, and published messages must not queue behind that
-// wait.
+// report itself, because Node.Status can wait for a running script, which would delay the delivery of Pub/Sub messages.
 func (c *Console) refresh() {
 	if c.refreshing.CompareAndSwap(false, true) {
 		go func() {
@@ -139,7 +138,7 @@ type reportCache struct {
 type traffic struct {
 	At   int64   `json:"at"`
 	Rate float64 `json:"rate"` // commands per second
-	P50  float64 `json:"p50"`  // median latency in milliseconds, the unit of P99 too
+	P50  float64 `json:"p50"`  // median command latency in milliseconds; P99 has the same unit
 	P99  float64 `json:"p99"`
 }
 
@@ -158,7 +157,9 @@ func (c *Console) collectReports(members []status.Member) (map[string]report, *t
 	if time.Since(s.at) < reportInterval {
 		return s.reports, s.traffic
 	}
-	if time.Since(s.at) > 2*time.Second { // the nodes' prepared reports are stale, and an extra broadcast refreshes them
+	if time.Since(s.at) > 2*time.Second {
+		// Nodes answer with a report that they built after the previous broadcast. After a pause that report is stale,
+		// so send an extra broadcast to refresh it.
 		c.gather()
 		time.Sleep(50 * time.Millisecond)
 	}
@@ -173,7 +174,9 @@ func (c *Console) collectReports(members []status.Member) (map[string]report, *t
 		}
 	}
 	s.traffic = trafficBetween(s.reports, reports, s.at)
-	if len(answers) < s.answers { // a lost node's last commands are missing, which would look like an outage
+	if len(answers) < s.answers {
+		// A node has stopped answering. Report no traffic, because the rate without that node's commands would look
+		// like an outage.
 		s.traffic = nil
 	}
 	s.reports, s.answers = reports, len(answers)

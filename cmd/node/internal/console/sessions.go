@@ -104,8 +104,8 @@ func objectsOf(list any) []object {
 	return all
 }
 
-// listMaps returns a handler that runs a subcommand of SESSION, and responds with the reply, a list of maps, in the
-// JSON field name.
+// listMaps returns a handler that runs a subcommand of SESSION whose reply is a list of maps. The response is a JSON
+// object that has this list under the key name.
 func listMaps(name, subcommand string) handler {
 	return func(r *request) (any, error) {
 		all, err := r.do("SESSION", subcommand)

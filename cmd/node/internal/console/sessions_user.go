@@ -25,8 +25,8 @@ func listSessions(r *request) (any, error) {
 	return answer, nil
 }
 
-// revokeSessions revokes one session of a user (parameter handle), those under a key prefix (prefix), or all of them
-// (all=1). prefix replaces all=1 rather than narrowing it, so that an earlier release, which does not know prefix,
+// revokeSessions revokes sessions of a user: one session (parameter handle), those under a key prefix (parameter
+// prefix), or all (all=1). Callers send prefix without all=1, so that an earlier release, which does not know prefix,
 // refuses the request instead of revoking too much.
 func revokeSessions(r *request) (any, error) {
 	user, handle := r.Form.Get("user"), r.Form.Get("handle")
@@ -35,8 +35,10 @@ func revokeSessions(r *request) (any, error) {
 		return nil, badRequest("want user, and one of handle, prefix and all=1")
 	}
 	args, answer := r.inScope("REVOKE", "USER", user), object{"unreadable": 0}
-	if all { // list the applications first: the revoke deletes the evidence that several people share this user id
-		applications := r.applicationsOf(user) // this read also brings a follower's local state up to date for coverage
+	if all {
+		// List the user's applications before the revoke deletes the sessions. Several applications are a sign that
+		// different people share this user id.
+		applications := r.applicationsOf(user) // this read also brings a follower's state up to date, which r.coverage then reads locally
 		answer = r.coverage()
 		answer["applications"] = applications
 	} else {
@@ -74,11 +76,14 @@ func (r *request) applicationsOf(user string) []string {
 	return slices.Compact(all)
 }
 
-// coverage returns the response fields that warn why the session index may not have exactly the sessions of the
-// request's parameter user: unreadable sessions, gaps in the policies, and exempt prefixes.
+// coverage returns the response fields that warn why a list or a revoke may miss sessions of the user in the request's
+// parameter user: sessions that cannot be parsed, sessions that no policy covers, and prefixes that are deliberately
+// unprotected.
 func (r *request) coverage() object {
 	scope, user := r.Form.Get("prefix"), r.Form.Get("user")
-	if r.may("session|stats") != nil { // auditing a user needs this permission, since the sample spans all applications' sessions
+	if r.may("session|stats") != nil {
+		// Searching for the user's missed sessions needs this permission, because the search samples the sessions of
+		// all applications.
 		user = ""
 	}
 	audit := r.console.Node.AuditSessions(user)

@@ -19,8 +19,8 @@ const (
 	maxElements  = 100
 	maxDepth     = 32 // nesting limit for JSON; a deeper value is shown as text
 
-	maxValueBytes   = 256 << 10 // budget for all elements of a container together
-	minElementBytes = 64        // still shown of each element once maxValueBytes is used up
+	maxValueBytes   = 256 << 10 // limit on the bytes shown of all elements of a hash, list, set, sorted set or stream together
+	minElementBytes = 64        // bytes that are still shown of each element once maxValueBytes is used up
 )
 
 // tree is a key's value, or a part of it, decoded for display: either a leaf with a Text, or a container with Children.
@@ -88,7 +88,7 @@ func elements(kind string, reply any, left *int) (all []tree) {
 	return all
 }
 
-// decode renders a string value as a JSON tree, as text or as a hex dump, using no more than its first most bytes.
+// decode renders a string value as a JSON tree, as text or as a hex dump. most limits how many bytes of text it uses.
 func decode(name, text string, most int) tree {
 	name = printable(clip(name, 1024))
 	if start := strings.TrimSpace(text); len(text) <= most && strings.IndexAny(start, "{[") == 0 && json.Valid([]byte(text)) {
@@ -160,7 +160,8 @@ func printable(s string) string {
 	return strconv.QuoteToGraphic(s)
 }
 
-// clip truncates s to no more than most bytes, at a character boundary, and appends an ellipsis if it has cut anything.
+// clip truncates s at a character boundary, and appends an ellipsis if it has cut anything. most is the maximum number
+// of bytes to keep.
 func clip(s string, most int) string {
 	if len(s) <= most {
 		return s

@@ -18,7 +18,7 @@ var timeLayouts = []string{
 }
 
 // Time parses a timestamp, and returns it in UTC. It refuses a timestamp without a time zone, which different hosts
-// would read differently.
+// would read differently. The exception is the form in the name of a backup from the console, which is always UTC.
 func Time(value string) (time.Time, error) {
 	words := strings.Fields(strings.ToUpper(Clean(value)))
 	if len(words) == 4 && strings.ContainsAny(words[2], "+-") { // drop the zone name that Go's Time.String prints after the offset

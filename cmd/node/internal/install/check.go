@@ -16,8 +16,8 @@ import (
 )
 
 // stagingDir holds a temporary copy of the files that are about to be installed, for "holdfast check". Only root may
-// enter it, because an agent on this host runs as the same user as the node. The check inherits a descriptor of a
-// directory inside it.
+// enter it, because an agent on this host runs as the same user as the node and must not read the node's secrets. The
+// check, which runs as that user, reaches the files through an inherited descriptor of a subdirectory.
 const stagingDir = etc + "/.staging"
 
 // check runs "holdfast check" on a staged copy of /etc/holdfast as it will be after the installation. The check needs
@@ -57,9 +57,9 @@ func (i installation) check(files fileSet, result settings) error {
 	return nil
 }
 
-// refuseHarmful returns an error for a new file that would let the service start but do harm: a certificate that
-// clients would refuse at the address announce although they accept the installed one, or an env file with a line that
-// systemd would ignore.
+// refuseHarmful returns an error for a new file that would let the service start but do harm. One case is a certificate
+// that clients would refuse at announce, the node's announced address, although they accept the installed certificate.
+// The other is an env file with a line that systemd would ignore.
 func (f file) refuseHarmful(announce string) error {
 	switch {
 	case !f.changes():

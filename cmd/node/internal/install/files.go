@@ -15,8 +15,9 @@ import (
 	"holdfast/resp/text"
 )
 
-// recordDir holds, for each installed file, the checksum of the version in the last installed folder, which reveals
-// later edits on the host. The installers of release 0.3.0 use it too, so the checksums have the format of sha256sum.
+// recordDir holds the checksum of each file as the last installation supplied it. A file that no longer matches was
+// edited on the host. The installers of release 0.3.0 use this directory too, so the checksums have the format of
+// sha256sum.
 const recordDir = etc + "/.installed"
 
 // extensions lists the extensions of the files that get installed, in the order of installation. The manifest comes
@@ -94,9 +95,9 @@ func (files fileSet) source(name string) string {
 	return onHost(name)
 }
 
-// commit installs the files with the group gid. It first saves copies that only root may read: NAME.new for the
-// folder's version of a file that was edited on the host, and NAME.old for a replaced file that came from elsewhere or
-// has a backup key that would be lost.
+// commit installs the files with the group gid. It first saves copies that only root may read. NAME.new gets the
+// folder's version of a file that was edited on the host. NAME.old gets a file that is about to be replaced, if no
+// earlier version of this folder installed it, or if it has a backup key that would be lost.
 func (files fileSet) commit(gid int) error {
 	if err := os.MkdirAll(recordDir, 0o700); err != nil {
 		return err
@@ -127,7 +128,7 @@ func (f file) keepOtherVersion() error {
 // replace installs the changed files in such a way that the service could start after each step. While a certificate is
 // replaced, its key file therefore holds both the old and the new private key.
 func (files fileSet) replace(gid int) error {
-	defer hideFromAgent(files.changed()) // also after a failure, by which time some files may have been replaced
+	defer hideFromAgent(files.changed()) // runs even after a failure, since some files may have been replaced by then
 	var keys fileSet
 	for _, f := range files {
 		if f.changes() && hasPrivateKey(f.present) && filepath.Ext(f.name) == ".key" {

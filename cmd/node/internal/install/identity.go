@@ -29,7 +29,8 @@ func (i installation) checkIdentity(present, offered settings) (isUpdate bool, e
 	isSameCluster := ours.Cluster != "" && ours.Cluster == theirs.Cluster || overlap(i.credentials(present), i.credentials(offered))
 	if ours.Cluster == "" || theirs.Cluster == "" {
 		theirs.Name = offered.values[i.nameSetting]
-		// "holdfast check" later compares a node's id with its data directory
+		// If the host's settings have no name, assume the folder's. "holdfast check" later compares a node's id with
+		// its data directory.
 		ours.Name = cmp.Or(present.values[i.nameSetting], theirs.Name)
 	}
 	isUpdate = isSameCluster && ours.Name == theirs.Name
@@ -59,8 +60,8 @@ func reuseAdvice(present settings) string {
 		present.dir(), onHost(nodeService.settingsFile))
 }
 
-// credentials returns values from s, such as secrets and passwords, that two different clusters never share. They
-// identify a cluster when a manifest is missing.
+// credentials returns values from s, such as secrets and passwords, that two different clusters are not expected to
+// share. A common value shows that a folder belongs to the host's cluster, even if a manifest is missing.
 func (i installation) credentials(s settings) []string {
 	if i.isNode() {
 		if randomPassword.MatchString(s.values["requirepass"]) {

@@ -22,8 +22,8 @@ const (
 type Manifest struct {
 	Cluster string `json:"cluster"` // a random id from init; unlike the cluster id that the nodes choose, it survives a restore
 	Name    string `json:"name"`    // the node's id, or the application's ACL user
-	// Changes has the time of each version of the folder, oldest first. The whole history is kept so that an outdated
-	// copy is still recognized after init has changed it.
+	// Changes has the time of each version of the folder, oldest first. With only the latest time, an outdated copy of
+	// init's directory would look current as soon as init ran on it again.
 	Changes []string `json:"changes"`
 }
 

@@ -85,13 +85,14 @@ func (s service) start() error {
 
 const backupsDropIn = "/etc/systemd/system/holdfast.service.d/backups.conf"
 
-// allowBackups lets the node's sandbox write to the backup destination to, through a systemd drop-in. It does nothing
-// if to is not an absolute directory path, or is allowed already.
+// allowBackups lets the node's sandbox write to the backup destination, the parameter to, through a systemd drop-in. It
+// creates the directory if necessary. It does nothing if the destination is not an absolute path, would need quoting,
+// or is allowed already.
 func (s service) allowBackups(to string) error {
 	dir := filepath.Clean(to)
 	allowed := strings.Fields(s.unit["ReadWritePaths"])
 	if !filepath.IsAbs(dir) || strings.ContainsAny(dir, " \t\"'\\%") || slices.Contains(allowed, "-"+dir) {
-		return nil // init writes no path that needs quoting, so the operator has to allow such a path by hand
+		return nil // a path that needs quoting never comes from init, and the operator has to allow it by hand
 	}
 	if !exists(filepath.Dir(dir)) {
 		return fmt.Errorf("the backups go to %s; mount its file system first", dir)

@@ -38,8 +38,9 @@ var (
 	shownVariable  = regexp.MustCompile(`"(\w+)=([^"]*)"|(\w+)=(\S*)`)
 )
 
-// settings returns the values that the service would read if its files were where files locates them. It includes the
-// arguments and variables that an operator has added to the systemd unit; a nil unit stands for the packaged one.
+// settings returns the values that the service would read from one version of its files, which the function files
+// locates. It includes the arguments and variables that an operator has added to the systemd unit; a nil unit stands
+// for the packaged one.
 func (i installation) settings(unit precheck.Unit, files fileLocator) settings {
 	s := settings{variables: map[string]string{}}
 	s.locate = func(path string) string {
@@ -52,7 +53,8 @@ func (i installation) settings(unit precheck.Unit, files fileLocator) settings {
 		s.variables[m[1]+m[3]] = m[2] + m[4]
 	}
 	for path := range strings.FieldsSeq(onHost(i.envFile) + " " + unit["EnvironmentFiles"]) {
-		data, _ := text.ReadFile(s.locate(path)) // errors are ignored, because systemd's list also has words that are not paths
+		// Errors are ignored, because the property EnvironmentFiles also has words that are not paths.
+		data, _ := text.ReadFile(s.locate(path))
 		inFile, _, _ := precheck.ParseEnvFile(data)
 		maps.Copy(s.variables, inFile)
 	}

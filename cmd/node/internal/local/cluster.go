@@ -34,9 +34,9 @@ func newCluster(s settings) *cluster {
 
 var agentArguments = regexp.MustCompile(` agent --listen 127\.0\.0\.1:(\d+) --nodes 127\.0\.0\.1:`)
 
-// isOwnAgent reports whether a command line is that of this directory's agent. An agent's command line names no
-// directory, so its port is compared with the directory's saved settings, if there are any. A copy of a directory never
-// owns an agent.
+// isOwnAgent reports whether a command line is that of the agent of the cluster in s.dir. An agent's command line names
+// no directory, so its port is compared with the directory's saved settings, if there are any. If those settings name
+// another directory, s.dir is a copy and owns no agent.
 func (s settings) isOwnAgent(commandLine string) bool {
 	port := agentArguments.FindStringSubmatch(commandLine)
 	return port != nil && (s.last.dir == "" || isSameFile(s.last.dir, s.dir) && port[1] == strconv.Itoa(s.last.base))
@@ -120,8 +120,8 @@ func (c *cluster) down() error {
 	return errors.Join(stopTogether(running(c.agent)), stopTogether(running(c.nodes...)))
 }
 
-// stopTogether stops processes concurrently, because a node that stops alone would first hand its work over to the
-// other nodes.
+// stopTogether stops processes concurrently, because nodes that stop one by one would each hand their work, such as
+// leadership, over to the remaining nodes.
 func stopTogether(processes []*process) error {
 	faults := make([]error, len(processes))
 	var stops sync.WaitGroup

@@ -141,8 +141,8 @@ func (p *process) end(signal syscall.Signal) error {
 	})
 }
 
-// pause freezes the process with SIGSTOP and waits until it has stopped, which a process that is blocked on disk I/O
-// does only afterwards.
+// pause freezes the process with SIGSTOP and waits until it has stopped. A process that is blocked on disk I/O stops
+// only when that I/O completes.
 func (p *process) pause() error {
 	if err := p.signal(syscall.SIGSTOP); err != nil {
 		return err

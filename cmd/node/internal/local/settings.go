@@ -100,7 +100,8 @@ func variable(name, remembered string) string {
 	return remembered
 }
 
-// readSettings reads the settings that are never saved in the directory: its path, the timeout and the binary.
+// readSettings reads the settings that do not come from the saved record: the cluster's directory, the timeout and the
+// binary.
 func readSettings() (s settings, err error) {
 	s.timeout, err = flagvalue.Duration(cmp.Or(os.Getenv("HOLDFAST_PATIENCE"), "60"))
 	if err != nil {
@@ -138,7 +139,7 @@ func inherited(names *regexp.Regexp) []string {
 func (s settings) address(offset int) string { return fmt.Sprint("127.0.0.1:", s.base+offset) }
 
 // addresses returns the comma-separated addresses of all nodes, as --join and --nodes take them. offset selects the
-// kind of port: 0 for clients, or busOffset.
+// kind of port: 0 for clients, or busOffset for the connections between nodes.
 func (s settings) addresses(offset int) string {
 	var all []string
 	for i := 1; i <= nodeCount; i++ {

@@ -17,8 +17,9 @@ import (
 
 const nilReply = "(nil)"
 
-// demonstrate writes a key at one node, reads it at the other two and deletes it. A refusal is not always an error,
-// because healthy nodes may refuse the test because of settings such as TLS, ACL users or maxmemory.
+// demonstrate writes a key at one node, reads it at the other two and deletes it. It fails only if the cluster is
+// unavailable or has lost the key. Other error replies merely print a note, because settings such as TLS, ACL users or
+// maxmemory make healthy nodes refuse the test.
 func (c *cluster) demonstrate() error {
 	key := fmt.Sprint("holdfast:up:", os.Getpid())
 	reply := c.show(1, "SET "+key+" hello EX 600")
@@ -68,8 +69,8 @@ func send(address, password string, timeout time.Duration, command string) (any,
 // script is the value of os.Args[0] when the wrapper scripts/cluster runs this binary.
 const script = "scripts/cluster"
 
-// invocation returns "holdfast local" as the user has to type it: with the binary's path, which may not be in PATH, and
-// with HOLDFAST_DIR, which may not be exported.
+// invocation returns "holdfast local" as the user has to type it. It includes the binary's path, since the binary may
+// not be in PATH, and any HOLDFAST_DIR, since that variable may not be exported.
 func invocation() string {
 	command := script
 	if os.Args[0] != script {

@@ -20,10 +20,12 @@ const request = "GET /healthz HTTP/1.0\r\n\r\n"
 // probeTimeout bounds the identification of one port.
 const probeTimeout = 5 * time.Second
 
-// These are the first bytes with which a node's bus port answers a connection whose use of TLS differs from its own.
+// These are the first bytes with which a node's bus port (the port for other nodes) answers a client that uses
+// plaintext where the port requires TLS, or the reverse.
 const (
-	busWithTLS    = "\x15\x03\x03\x00\x02\x02\x46" // a TLS bus sends the TLS alert "protocol version"
-	busWithoutTLS = "HOLDF"                        // a plaintext bus sends its preamble, of which this much fills a TLS record header
+	busWithTLS = "\x15\x03\x03\x00\x02\x02\x46" // a TLS bus sends the TLS alert "protocol version"
+	// A plaintext bus sends its preamble, whose first five bytes a TLS client reports as a bad record header.
+	busWithoutTLS = "HOLDF"
 )
 
 // identify probes a port with and without TLS, and returns what it serves. If the port accepts both, the result's TLS

@@ -48,8 +48,8 @@ func ServiceOf(file string) (s Service) {
 }
 
 // Enter switches this process to the service's working directory and, if the process runs as root, to the service's
-// user, since root can read files that the service cannot. Without the packages, that user is the owner of a node's
-// data. dataDir is "" for an agent.
+// user, since root can read files that the service cannot. If no packaged systemd unit runs the service, the working
+// directory stays, and the user is the owner of the node's data in dataDir. dataDir is "" for an agent.
 func (s Service) Enter(dataDir string) error {
 	account := s.packaged
 	if account == nil && dataDir != "" {

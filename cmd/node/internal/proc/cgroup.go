@@ -22,7 +22,7 @@ func Memory() cluster.Memory { return memoryOf("/", debug.SetMemoryLimit(-1)) }
 
 func memoryOf(root string, goLimit int64) cluster.Memory {
 	name, _ := os.Hostname()
-	// identifies the machine, and is the same in all its containers
+	// The boot id identifies the machine, and is the same in all its containers.
 	boot, _ := os.ReadFile(filepath.Join(root, "proc/sys/kernel/random/boot_id"))
 	machine := cmp.Or(strings.TrimSpace(string(boot)), name)
 	memory := cluster.Memory{Bytes: int64(resp.TotalMemory()), Host: machine}
@@ -43,9 +43,9 @@ type cgroupLimit struct {
 	group string // distinguishes the cgroup from others on the same machine
 }
 
-// cgroupLimits returns the memory limits that apply to this process, from the innermost cgroup to the outermost. root
-// is the file system's root. Missing directories are skipped, because a container may see its own cgroup as the
-// outermost one while /proc shows the whole path.
+// cgroupLimits returns the memory limits that apply to this process: first those from inheritedLimit, then those of the
+// visible cgroups, from the innermost to the outermost. root is the file system's root. Missing directories are
+// skipped, because a container may see its own cgroup as the outermost one while /proc shows the whole path.
 func cgroupLimits(root string) (limits []cgroupLimit) {
 	data, _ := os.ReadFile(filepath.Join(root, "proc/self/cgroup"))
 	for line := range strings.Lines(string(data)) { // each line is id:controllers:path
@@ -101,8 +101,9 @@ func readLimit(dir, file string) (cgroupLimit, bool) {
 	return cgroupLimit{bytes, fmt.Sprint(info.Sys().(*syscall.Stat_t).Ino)}, true
 }
 
-// inheritedLimit returns the lowest memory limit of a v1 cgroup and its ancestors, which a container cannot see.
-// Nothing identifies such an ancestor, so nodes on one machine that inherit the same amount are assumed to share it.
+// inheritedLimit returns the lowest memory limit among the v1 cgroup at dir and its ancestors, including ancestors that
+// a container cannot see. Nothing identifies such an ancestor, so nodes on one machine that inherit the same amount are
+// assumed to share the limit.
 func inheritedLimit(dir string) (cgroupLimit, bool) {
 	stat, _ := os.ReadFile(filepath.Join(dir, "memory.stat"))
 	for line := range strings.Lines(string(stat)) {

@@ -34,17 +34,17 @@ func gcPercent(live uint64) int {
 	return int(min(max(headroom*100/live, minPercent), maxPercent))
 }
 
-// A heap of at least largeHeap bytes that is growing gets growingPercent of room between collections, since the keys
-// are about to need that memory anyway. A collection takes a cache miss for each key, and in a large heap a TLB miss
-// too. With only minPercent, a keyspace that is being filled is marked six times over, which is more than a third of a
-// write's processor time.
+// A growing heap of at least largeHeap bytes may grow by growingPercent between two collections, since new keys are
+// about to need that memory anyway. A collection takes a cache miss for each key, and in a large heap a TLB miss too.
+// With only minPercent, the collector would mark each key about six times while the keyspace is being filled, which is
+// more than a third of a write's processor time.
 const (
 	largeHeap      = 512 << 20
 	growingPercent = 50
 )
 
-// growing reports whether the live heap is large and has grown by at least 5% between two collections, from before to
-// live bytes.
+// growing reports whether the live heap is large and has grown by at least 5%. before and live are its sizes in bytes
+// after two successive collections.
 func growing(before, live uint64) bool { return live >= largeHeap && live >= before+before/20 }
 
 // GCTuner sets how far the heap grows between two garbage collections, unless GOGC is set.
@@ -108,12 +108,13 @@ func LimitHeap(memory int64) {
 	}
 }
 
-// TargetHeap keeps the heap within target bytes for as long as that leaves minPercent for garbage, and within the limit
-// of LimitHeap, which has to be called first. GOGC and GOMEMLIMIT take precedence.
+// TargetHeap keeps the heap within target bytes, unless that leaves less than minPercent of the live heap as room for
+// garbage. It never exceeds the limit of LimitHeap, which has to be called first. It does nothing if GOGC or GOMEMLIMIT
+// is set.
 //
-// A growth percentage would not do: when the live heap jumps, the percentage for a small heap applies until a busy
-// process has run the tuner's finalizer. TargetHeap therefore sets the runtime's memory limit, and raises it with the
-// live heap, so that the collector never runs continuously.
+// A GOGC percentage alone cannot do this: when the live heap jumps, the high percentage for a small heap still applies
+// until a busy process has run GCTuner's finalizer. TargetHeap therefore sets the runtime's memory limit, and raises it
+// with the live heap, so that the collector never runs continuously.
 func TargetHeap(target uint64) {
 	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
 		followHeap(target, debug.SetMemoryLimit(-1))

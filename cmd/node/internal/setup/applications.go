@@ -35,8 +35,8 @@ func (p *plan) setApplications(names []string, inFile *fsm.Users, v *vault) erro
 	return nil
 }
 
-// IsConfined reports whether an application's ACL user is restricted to the keys and channels that begin with its name.
-// That holds for those added with --application.
+// IsConfined reports whether an application's ACL user is restricted to the keys and channels that begin with its name
+// and a colon. That holds for the applications added with --application, but not for the built-in one.
 func (p *plan) IsConfined(application string) bool {
 	return slices.Contains(p.Applications, application)
 }

@@ -35,7 +35,7 @@ type issuer struct {
 	vault             *vault
 	certFile, keyFile string // paths of the operator's own CA, from --ca-cert and --ca-key; may be ""
 	now               time.Time
-	replacesLostKey   bool // with --rebuild: replace a lost CA key by a new CA, while clients still trust the old CA
+	replacesLostKey   bool // set by --rebuild: if the CA's key is lost, create a new CA, and keep the old one in the clients' bundle
 
 	trusted []*x509.Certificate // the CA certificates that clients trust; the first signs new certificates
 	key     crypto.Signer       // the signing CA's key; nil until it is needed, so that it can be kept offline
@@ -74,7 +74,8 @@ func (i *issuer) findCA() (err error) {
 	}
 	switch {
 	case i.replacesLostKey && i.keyFile == "" && (!i.vault.has(caKeyFile) || !i.vault.has(caCertFile)) && !isOperatorsCertificate(i.vault.path(caCertFile)):
-		i.trusted, _ = pemfile.Bundle(i.vault.path(caCertFile)) // the file is missing if the folders had the operator's own CA
+		// The error is ignored: a rebuild does not recover the CA's certificate if the CA was the operator's own.
+		i.trusted, _ = pemfile.Bundle(i.vault.path(caCertFile))
 		return i.makeCA()
 	case !i.vault.isNew():
 		i.trusted, err = pemfile.Bundle(i.vault.path(caCertFile))

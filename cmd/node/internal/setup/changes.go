@@ -18,8 +18,8 @@ import (
 	"holdfast/resp/text"
 )
 
-// change is one line of init's report, with the folders that it concerns. It is derived by comparing file contents, so
-// it cannot differ from what the hosts get.
+// change is one line of the report that "holdfast init" prints, with the folders that it concerns. Changes are found by
+// comparing file contents, so the report always matches what the hosts get.
 type change struct {
 	text    string
 	folders []string

@@ -42,8 +42,8 @@ func (*Command) Help() string {
 Keep the directory, and run the command again to add a host, to schedule backups or to renew the certificates. Such a run changes only what its flags name, and ignores variables. It replaces no secret, and no file that you have edited.`
 }
 
-// ChooseSources discards the flag values that come from environment variables, unless this is the first run for the
-// output directory, because the shell may hold another cluster's variables. It also records which flags are set.
+// ChooseSources discards the flag values that come from environment variables, because the shell may hold another
+// cluster's variables. Only the first run for an output directory keeps them. It also records which flags are set.
 func (c *Command) ChooseSources(readings *cli.Readings) {
 	if c.Rebuild || exists(filepath.Join(readings.Values()["out"], vaultFolder, planFile)) {
 		c.ignored = readings.IgnoreVariables()
@@ -90,7 +90,8 @@ func (c *Command) run(out io.Writer, now time.Time) error {
 	if err := d.write(files); err != nil {
 		return err
 	}
-	// An unchanged --restore-from also means a restore, since the setting may remain from an earlier one.
+	// If this run gives --restore-from and changes no folder, it is a restore too: the setting was left over from an
+	// earlier restore.
 	d.IsRestore = d.IsRestore || c.RestoreFrom != "" && len(d.Changed) == 0
 	d.review(now)
 	return templates.ExecuteTemplate(out, "report", d)
@@ -110,7 +111,7 @@ func (c *Command) apply(d *deployment, now time.Time) error {
 	if err := d.setBackups(c, d.vault); err != nil {
 		return err
 	}
-	if isRelocated { // report the changed backup settings here, since no old node's file may be left to compare
+	if isRelocated { // Report the changed backup settings here, because the new hosts have no previous settings file to compare with.
 		d.describeValues("the new folders", nodeSettingsFile, before, d.Backups)
 	}
 	if err := d.vault.makeSecrets(c.Application); err != nil {

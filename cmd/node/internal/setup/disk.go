@@ -17,8 +17,8 @@ import (
 
 const folderMode = 0o700
 
-// write saves the folder private/ with its plan, and then brings the other folders in line with files, which maps paths
-// below --out to contents. In that order, the next run can complete an interrupted one.
+// write saves the folder private/ with its plan, and then updates the other folders from files, which maps paths below
+// --out to contents. Saving private/ first lets the next run complete an interrupted one.
 func (d *deployment) write(files map[string][]byte) error {
 	d.IsNew = len(d.Checksums) == 0
 	d.affected = map[string][]string{}
@@ -97,8 +97,8 @@ func isForInstaller(file string) bool {
 	return file == installFile || file == install.NodeManifest || file == install.AgentManifest
 }
 
-// isEdited reports whether the operator has edited the file name: its contents on disk, present, match neither data,
-// which this run generates, nor what an earlier run has written.
+// isEdited reports whether the operator has edited the file name. That is the case if present, its contents on disk, is
+// neither what this run generates (data) nor what an earlier run has written.
 func (p *plan) isEdited(name string, present, data []byte) bool {
 	isMade := bytes.Equal(present, data) || checksum(present) == p.Checksums[name] || slices.Contains(p.Pending, name+checksum(present))
 	return present != nil && !isMade && !isForInstaller(filepath.Base(name))

@@ -76,7 +76,8 @@ func (d *deployment) nodeFolder(h host) folder {
 	if d.BackupSettings()["backup-s3-keys-file"] != "" {
 		f.copied[s3KeysFile] = s3KeysFile
 	} else if exists(filepath.Join(d.Out, f.name, s3KeysFile)) {
-		// Render an empty file over the old one, because the unit would otherwise keep giving the node the old keys.
+		// Render an empty S3 keys file over the old one, because the systemd unit would otherwise keep passing the old
+		// keys to the node.
 		f.rendered = append(f.rendered, s3KeysFile)
 	}
 	return f

@@ -18,11 +18,11 @@ import (
 const (
 	defaultPort = 6379
 	httpPort    = 8080
-	busOffset   = 10000 // a node's bus port is its client port plus this offset
+	busOffset   = 10000 // a node listens for other nodes at its client port plus this offset
 	fewestHosts = 3
 
-	// The range of client ports. The service has no right to bind a lower port, and a higher one would leave no room
-	// for the bus port.
+	// The range of client ports. The service has no right to bind a lower port, and above the range, adding busOffset
+	// would exceed 65535.
 	lowestPort  = 1024
 	highestPort = 65535 - busOffset
 )
@@ -168,7 +168,7 @@ func parseHost(address string) (host, error) {
 // Nodes returns the nodes' client addresses, separated by commas, for the setting nodes.
 func (p *plan) Nodes() string { return p.list(host.Address) }
 
-// Join returns the nodes' bus addresses, separated by commas, for the setting join.
+// Join returns the addresses at which the nodes listen for each other, separated by commas, for the setting join.
 func (p *plan) Join() string { return p.list(host.Bus) }
 
 func (p *plan) list(address func(host) string) string {

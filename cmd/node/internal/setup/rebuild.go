@@ -46,8 +46,10 @@ func (d *deployment) rebuild(isOwnCA bool) error {
 			case sources[original] != "" && !bytes.Equal(data, d.vault.unsaved[original]):
 				return fmt.Errorf("%s and %s differ; copy the right one to %s", sources[original], path, d.vault.path(original))
 			}
-			inVault, _ := d.copyOf(original)                               // if this fails, deployment.files reports the error
-			if sources[original] != "" || bytes.HasSuffix(inVault, data) { // compare by suffix: an interrupted run may have prepended a CA
+			inVault, _ := d.copyOf(original) // if this fails, deployment.files reports the error
+			if sources[original] != "" || bytes.HasSuffix(inVault, data) {
+				// Contents are compared by suffix, because an interrupted rebuild may have prepended a new CA to the
+				// file in private/.
 				d.Checksums[filepath.Join(f.name, name)] = checksum(data)
 			} else if d.Checksums[filepath.Join(f.name, name)] == "" {
 				d.warn("%s differs from its original in private/, and is kept as your edit; to get the original, delete it and run init", path)
@@ -112,8 +114,8 @@ func (d *deployment) rebuildPlan() (err error) {
 	return nil
 }
 
-// assumeUnchanged fills in the checksums that a rebuilt plan lacks, as if the last run had generated files. Any file on
-// disk that differs then counts as the operator's edit.
+// assumeUnchanged fills in the checksums that a rebuilt plan lacks from files, this run's generated contents by path,
+// as if the last run had written the same. Any file on disk that differs then counts as the operator's edit.
 func (d *deployment) assumeUnchanged(files map[string][]byte) {
 	for name, data := range files {
 		d.Checksums[name] = cmp.Or(d.Checksums[name], checksum(data))

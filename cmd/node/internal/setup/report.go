@@ -63,8 +63,9 @@ func (d *deployment) ToInstall() []host {
 	return d.hostsWhere(func(id string) bool { return d.IsRestore || d.HasChanged(id) })
 }
 
-// ToRestart lists the hosts with a changed setting that a node reads only at startup. A change of join does not count,
-// because a member learns of the other members through the cluster.
+// ToRestart lists the hosts with a changed setting that a node reads only at startup, or none if the run prepares a
+// restore. A change of the setting join does not count, because a member learns of the other members through the
+// cluster.
 func (d *deployment) ToRestart() []host {
 	needsRestart := func(name string) bool {
 		return slices.Contains([]string{s3KeysFile, "announce", "requirepass"}, name) || slices.Contains(backupSettings, name)

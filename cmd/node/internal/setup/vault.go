@@ -127,9 +127,9 @@ func (v *vault) copyIn(name, path string) error {
 	return cli.WithoutPath(err)
 }
 
-// adoptBackupKey adds the operator's backup key at path to backup.key. It never replaces an existing key, which backups
-// may need. The new key is put first, where it is the one that encrypts; that is refused if isHandedOut says that the
-// nodes already have a key.
+// adoptBackupKey adds the operator's backup key at path to backup.key. It never removes an existing key, which older
+// backups may need. The added key goes first, and so encrypts new backups. isHandedOut means that the nodes already
+// have a backup key, in which case a different key is an error.
 func (v *vault) adoptBackupKey(path string, isHandedOut bool) error {
 	const name = backupKeyFile
 	if path == "" || !v.has(name) {

@@ -18,16 +18,16 @@ type Answer struct {
 const (
 	holdInterval  = time.Second      // time between two polls in Hold; also the resolution of Pod.Deadline
 	podsTimeout   = 5 * time.Second  // bounds one reading of all pods from the API server
-	answerTimeout = 10 * time.Second // how long Hold waits for a node that gives no Answer; longer than an election
-	stopReserve   = time.Minute      // end of the grace period that is reserved for the node to drain and leave the cluster
+	answerTimeout = 10 * time.Second // how long Hold keeps asking a node that gives no Answer; longer than an election
+	stopReserve   = time.Minute      // final part of the pod's grace period, which Hold leaves for the node to drain and leave the cluster
 )
 
 // Hold blocks until the pod named self can stop without costing the cluster its majority, or until it is clear that the
-// stop is not a mere restart (see isRestart). It polls readPods for the StatefulSet's pods, and ask for the node's
-// verdict.
+// stop is not a mere restart (see isRestart). It polls two callbacks: readPods returns the StatefulSet's pods, and ask
+// returns the node's verdict.
 //
-// Kubernetes stops the pod whatever the result, so an error only says that Hold has given up: the grace period is
-// running out, or ask keeps failing, as it must when there is no majority to protect.
+// Kubernetes stops the pod whatever the result, so an error only says that Hold has given up. Either the grace period
+// is running out, or ask keeps failing, which it is meant to do when the cluster has no majority left to protect.
 func Hold(self string, readPods func(context.Context) ([]Pod, error), ask func() (Answer, error)) error {
 	var pods []Pod // the result of the last successful readPods
 	var own Pod
@@ -79,9 +79,10 @@ func isRestart(own Pod, pods []Pod) bool {
 	return own.isDeleted() && slices.ContainsFunc(pods, func(p Pod) bool { return !p.isDeleted() })
 }
 
-// waitsInLine reports whether the pod own has to wait for another deleted pod to stop first. Pods stop in the order of
-// their deadlines, then names, because two nodes that ask at the same time are both told that they may stop. Only nodes
-// in working take part, because the other pods may be waiting for a broken node's replacement.
+// waitsInLine reports whether the pod own has to wait for another deleted pod to stop first. Two nodes that ask at the
+// same time are both told that they may stop, so deleted pods stop in the order of their deadlines, then names. Only
+// the nodes in working (see Answer.Working) take part. A broken node does not wait, because the pods ahead of it may be
+// waiting for its replacement.
 func waitsInLine(own Pod, pods []Pod, working []string) bool {
 	isAhead := func(p Pod) bool {
 		order := cmp.Or(p.Deadline.Compare(own.Deadline), cmp.Compare(p.Name, own.Name))

@@ -26,7 +26,7 @@ type Store struct {
 	log       *slog.Logger
 	inherited map[net.Listener]string // listeners from earlier processes that Take has not claimed, with their store names
 	queues    []*os.File              // sockets that carry the client connections of earlier processes: see Pass
-	names     []string                // the name of every entry that this process has inherited or added as a listener, for Clear
+	names     []string                // names of the inherited entries and of the listeners that Keep has added, which Clear removes
 }
 
 // Open takes over the descriptors that earlier processes have left in the store, and removes those that this release

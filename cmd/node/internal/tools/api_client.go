@@ -29,8 +29,10 @@ type nodeAPI struct {
 	// address to the cluster of "holdfast local".
 	givesVerdict bool
 
-	nodes *cli.Cluster // --nodes, resolved only once because that reads files that may be pipes; nil with --http
-	at    *endpoint    // the node that requests go to; nil until one is found
+	// nodes caches the resolved --nodes, because resolving reads files that may be pipes. It is nil until then, and
+	// with --http.
+	nodes *cli.Cluster
+	at    *endpoint // the node that requests go to; nil until one is found
 }
 
 const maxAnswerBytes = 16 << 20

@@ -109,7 +109,7 @@ func findEndpoint(ctx context.Context, node keycopy.Server) (*endpoint, error) {
 		return nil, fmt.Errorf("%s %w", client.Address, err)
 	}
 	if at.tls != nil && address == info.fields["http_address"] {
-		// verify the client address's host: the certificate need not name the HTTP interface
+		// Verify the certificate against the host of the client address, because it need not name the HTTP interface.
 		host, _, _ := net.SplitHostPort(client.Address)
 		at.tls.ServerName = cmp.Or(at.tls.ServerName, host)
 	}

@@ -72,8 +72,8 @@ func (s *backupSource) restore(until string) (*backups.State, error) {
 	return restore.Read(context.Background())
 }
 
-// overview lists the destination's backups and restorable periods, and with flushes also the flush commands in its log
-// archive. It fails if there is no backup.
+// overview lists the destination's backups and restorable periods. If flushes is set, it also lists the FLUSHALL and
+// FLUSHDB commands in the log archive. It fails if there is no backup.
 func (s *backupSource) overview(ctx context.Context, flushes bool) (*backups.Overview, error) {
 	from, err := s.location()
 	if err != nil {

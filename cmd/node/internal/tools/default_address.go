@@ -41,8 +41,9 @@ func (a *nodeAPI) replaceDefault() error {
 	return err
 }
 
-// useLocal returns the cluster of "holdfast local up" in place of refused, a default address at which nothing listens,
-// and says so on standard error. If none of that cluster's nodes is running, the error says what to type.
+// useLocal returns found, the cluster of "holdfast local up", as the cluster to connect to, and says so on standard
+// error. refused is the default address at which nothing listens. If none of the local nodes is running, the error
+// tells the user what to type.
 func useLocal(clusterFlags *cli.ClusterFlags, refused string, found local.Found) (cli.Cluster, error) {
 	if len(found.Nodes) == 0 {
 		return cli.Cluster{}, noAddress(refused, found)

@@ -54,8 +54,8 @@ func (h *healthCommand) Run() error {
 	return h.askNodes()
 }
 
-// askNodes checks that every node in --nodes is ready. No node stands in for another, since readiness is a property of
-// one process.
+// askNodes checks that every node in --nodes is ready. It does not stop at the first ready node, since readiness is a
+// property of each process.
 func (h *healthCommand) askNodes() error {
 	nodes, err := h.Resolve()
 	if err != nil {

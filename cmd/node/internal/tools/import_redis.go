@@ -93,7 +93,7 @@ type liveImport struct {
 	copier     *keycopy.Copier
 	rolledBack bool // whether the copy was run as the rollback of a migration
 	databases  []keycopy.DB
-	total      int64 // number of source keys in those databases; -1 if unknown, as with --match
+	total      int64 // number of source keys in the databases to import; -1 if unknown, as with --match
 
 	counts    map[keycopy.Outcome]int // keys by outcome in the current phase
 	done, end int64                   // the progress bar's position and total; end is -1 if unknown
@@ -129,8 +129,8 @@ func (r *liveImport) run(ctx context.Context, o keycopy.Options, named keycopy.D
 }
 
 // write copies the keys, unless the copy would fail halfway or its source is the stale side of a migration. Mirroring a
-// whole cluster onto the Redis that it migrated from amounts to a rollback, so write runs that case as "migrate back",
-// which records it.
+// whole cluster onto the Redis that it migrated from amounts to a rollback, so write runs that case as "holdfast
+// migrate back", which updates the migration's record.
 func (r *liveImport) write(ctx context.Context, o keycopy.Options, named keycopy.DB) error {
 	check := migrate.Import{Source: o.Source, Target: o.Target, AllowStale: r.AllowStale, RetryTimeout: r.Timeout}
 	for _, db := range slices.Backward(r.databases) { // check the highest database first, so that an error says how many the target needs
@@ -305,7 +305,7 @@ func (r *liveImport) verify(ctx context.Context) error {
 	return err
 }
 
-// findings maps the outcomes for which each key is printed by name to their labels.
+// findings has a label for each outcome whose keys are printed one by one, rather than only counted.
 var findings = map[keycopy.Outcome]string{
 	keycopy.Failed: "failed", keycopy.Differs: "different", keycopy.Missing: "only at the source", keycopy.Extra: "only at the target",
 }

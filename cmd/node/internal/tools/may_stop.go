@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// mayStopCommand is "holdfast may-stop", the check before each step of a rolling restart that writes can continue
-// without a node.
+// mayStopCommand is "holdfast may-stop", which checks that writes can continue without a given node. Operators run it
+// before each step of a rolling restart.
 type mayStopCommand struct {
 	nodeAPI
 	ID   string        `arg:"" optional:"" help:"Ask about the node with this id. Default: the node that is asked."`

@@ -11,7 +11,7 @@ import (
 // node of Cluster that answers.
 type Operator struct{ Cluster cli.Cluster }
 
-// operatorTimeout bounds each request of an Operator. It equals the default of the tools' --timeout.
+// operatorTimeout bounds each request of an Operator. It equals the default of nodeAPI.Timeout.
 const operatorTimeout = 40 * time.Second
 
 func (o Operator) api() *nodeAPI { return &nodeAPI{nodes: &o.Cluster, Timeout: operatorTimeout} }

@@ -23,8 +23,8 @@ if a scale-down removes the pod or all pods are stopping. It waits 10 s at most 
 or does not answer. The exit status is 1 if it has given up.`
 }
 
-// preStopTimeout bounds each request of pre-stop, so that a hung node does not use up the pod's grace period. A working
-// node answers within 2.4 s.
+// preStopTimeout bounds each request of pre-stop, so that a hung node does not use up the pod's grace period. A node's
+// health check normally takes at most 2.4 s.
 const preStopTimeout = 5 * time.Second
 
 func (c *preStopCommand) Run() error {

@@ -32,7 +32,7 @@ type recoverCommand struct {
 
 	BackupTo string `group:"Backups" help:"Compare the node with the scheduled backups in this destination." placeholder:"DIR|s3://BUCKET/PREFIX"`
 	cli.BackupAccess
-	cli.BusCredentials // used to ask the old members; the recovery also writes a new secret to --secret-file
+	cli.BusCredentials // authenticates the queries to the old members; the recovery also replaces the secret in --secret-file
 }
 
 func (recoverCommand) Help() string {
@@ -85,8 +85,8 @@ func (r *recoverCommand) Run() error {
 	return r.recover(node)
 }
 
-// checkLost asks the old members, and returns an error unless the old cluster is really lost. An address in --join
-// without a port gets the port of this node's bus.
+// checkLost contacts the old members, and returns an error unless the old cluster is really lost. An address in --join
+// without a port gets the port at which this node listened for other nodes.
 func (r *recoverCommand) checkLost(node *cluster.Remains) error {
 	_, port, _ := cli.SplitPort("bus", node.Bus())
 	join, joinErr := flagvalue.Addresses(r.Join, port)
@@ -138,8 +138,8 @@ func (r *recoverCommand) checkUser() error {
 	return nil
 }
 
-// confirmCommand returns the command line that performs the recovery: this run's flags for the node and the bus, plus
-// --confirm. It omits --secret, which is never printed.
+// confirmCommand returns the command line that performs the recovery: this run's flags for locating the node and
+// contacting the old members, plus --confirm. It omits --secret, which is never printed.
 func (r *recoverCommand) confirmCommand(node *cluster.Remains) string {
 	line := "    holdfast recover"
 	for _, flag := range [][2]string{

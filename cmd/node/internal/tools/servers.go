@@ -16,9 +16,9 @@ import (
 	"holdfast/cmd/node/internal/local"
 )
 
-// servers returns the servers that a tool connects to: urls, the value of its own flag (such as "to"), or else --nodes
-// or --config. If the user named none and nothing listens at the default address, it returns the cluster of "holdfast
-// local".
+// servers returns the servers that a tool connects to. flag names the tool's own address flag, such as "to", and urls
+// is that flag's value; ClusterFlags.Prefers chooses between it and --nodes or --config. If the user named no server
+// and nothing listens at the default address, servers returns the cluster of "holdfast local".
 func servers(clusterFlags *cli.ClusterFlags, flag string, urls []string) (keycopy.Server, error) {
 	prefersURLs, err := clusterFlags.Prefers(flag)
 	if err != nil {
@@ -58,7 +58,7 @@ func oneServer(ctx context.Context, clusterFlags *cli.ClusterFlags, argument, fr
 	return firstAnswer(ctx, all, ifReadable)
 }
 
-// ifReadable returns node, and an error unless the node can serve a read, which it cannot if it is down or has no
+// ifReadable returns node unchanged, with an error if the node cannot serve a read, as when it is down or has no
 // majority.
 func ifReadable(ctx context.Context, node keycopy.Server) (keycopy.Server, error) {
 	conn, err := node.Connect(ctx)
@@ -94,8 +94,9 @@ func serversAt(clusterFlags *cli.ClusterFlags, flag string, urls []string) (serv
 	return server, addClusterLogin(clusterFlags, server)
 }
 
-// addClusterLogin fills the cluster's credentials into the URLs of server, if none has its own. A URL may name any
-// Redis, so the server first has to show that it is Holdfast. If tls is set, URLs without TLS get no credentials.
+// addClusterLogin fills the cluster's credentials into the URLs of server. A URL may name any Redis, so it first probes
+// that the server is Holdfast. It does nothing if any URL has its own credentials, or lacks TLS although the setting
+// tls is on.
 func addClusterLogin(clusterFlags *cli.ClusterFlags, server keycopy.Server) error {
 	isUnfit := func(u flagvalue.URL) bool { return u.User != "" || u.Password != "" || clusterFlags.TLS && !u.TLS }
 	if slices.ContainsFunc(server.URLs, isUnfit) {

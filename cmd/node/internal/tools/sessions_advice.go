@@ -44,7 +44,7 @@ func isExempt(w io.Writer, f preset.Finding, sampled transfer.Sampled) bool {
 }
 
 // advise prints the commands that would protect the sessions of f, a finding in which users were identified. If the
-// policies in force do as well, it says so instead.
+// policies in force already protect them equally well, it says so instead.
 func advise(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 	s := newAssessment(f, sampled)
 	rule, tried := s.rule, s.tried
@@ -132,7 +132,8 @@ func presetLines(f preset.Finding, sampled transfer.Sampled) string {
 func commandLines(f preset.Finding, sampled transfer.Sampled) (lines string) {
 	commands := f.Commands()
 	if f.Preset.MarksLogins && f.HasNeighbours(sampled.Samples) {
-		// without a SHAPE, the preset's login MARK would also be written into other keys
+		// Set the policies together with the SHAPE. The preset alone would match other keys under the prefix too, and
+		// its policy MARK login would write a fencing token into them.
 		commands = [][]string{newAssessment(f, transfer.Sampled{}).amendment()}
 	}
 	for _, command := range commands {

@@ -42,8 +42,8 @@ func (d *detectCommand) apply(w io.Writer, conn redis.Conn, sampled transfer.Sam
 	if len(findings) == 0 {
 		return fmt.Errorf("nothing was changed: the sampled sessions lie outside database %d", db)
 	}
-	// If there are clear findings, drop the faint ones. They are probably other data, and must not fail the setup of a
-	// real application.
+	// Drop the findings that rest only on a preset's default prefix, unless there are no others. They are probably not
+	// sessions, and must not fail the setup of a real application.
 	if plain := slices.DeleteFunc(slices.Clone(findings), preset.Finding.IsFaint); len(plain) > 0 {
 		findings = plain
 	}
@@ -70,9 +70,9 @@ func checkApplicable(sampled transfer.Sampled) error {
 	return nil
 }
 
-// protect sets the policies of one application. objection and doubt are the results of the assessment's methods of
-// those names: a non-empty objection prevents all changes, and a non-empty doubt all but the TOUCH policy. Either makes
-// protect print advice and return an error.
+// protect sets the policies of one application. objection and doubt are the results of s.objection and s.doubt. A
+// non-empty objection prevents all changes, and a non-empty doubt allows only the TOUCH policy. Either makes protect
+// print advice and return an error.
 func (d *detectCommand) protect(w io.Writer, conn redis.Conn, s *assessment, objection, doubt string) error {
 	prefix := preset.Quote(s.found.Prefix)
 	undecided := fmt.Errorf("the sessions under the prefix %s need your decision", prefix)
@@ -93,9 +93,9 @@ func (d *detectCommand) protect(w io.Writer, conn redis.Conn, s *assessment, obj
 	return nil
 }
 
-// setTouch sets the TOUCH policy for the assessed sessions if that saves writes. TOUCH ignores a SHAPE and so affects
-// every key under the prefix. If the prefix is not clearly reserved for sessions, setTouch therefore at most proposes
-// the policy.
+// setTouch sets the TOUCH policy for the sessions in s if that saves writes. TOUCH affects every key under the prefix,
+// even keys that do not match the SHAPE of the session ids. If the prefix is not clearly reserved for sessions,
+// setTouch therefore never sets the policy, though it may propose it.
 func setTouch(w io.Writer, conn redis.Conn, s *assessment) error {
 	touch, ok := s.sampled.ProposeTouch(s.found)
 	if !ok || s.rule.Prefix != s.found.Prefix {
@@ -175,8 +175,8 @@ type prefixStats struct {
 	Warning    string `redis:"warning"`
 }
 
-// hasFoundUsers reports whether the prefix's policy has ever identified a user. Without current sessions, it infers
-// that from the absence of the warning that a policy gets once it has three keys and has never found a user.
+// hasFoundUsers reports whether the prefix's policy has ever identified a user. If there are no sessions at present, it
+// relies on Warning, which a policy gets if it has at least three keys and has never found a user.
 func (s prefixStats) hasFoundUsers() bool { return s.Sessions > 0 || s.Keys > 2 && s.Warning == "" }
 
 // awaitIndex waits until the cluster has indexed every key under the current policies, and returns SESSION STATS by

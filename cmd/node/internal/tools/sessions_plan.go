@@ -31,8 +31,8 @@ func newAssessment(f preset.Finding, sampled transfer.Sampled) *assessment {
 	return s
 }
 
-// works reports whether the rule in force identifies users in the sampled sessions, and has no gap through which a
-// revoke would miss any.
+// works reports whether the policies in force (s.rule) identify users in the sampled sessions, and have no gap through
+// which a revoke would miss a session.
 func (s *assessment) works() bool { return s.tried.Users > 0 && len(s.gaps) == 0 }
 
 // isSet reports whether the rule in force has a policy of the given kind, such as "fence". A policy inherited from a
@@ -95,7 +95,8 @@ func (s *assessment) doubt(stats prefixStats) string {
 // change returns the Redis command that sets the session policies, or nil if none is needed. shown has the equivalent
 // commands to print for the operator.
 func (s *assessment) change() (command []string, shown [][]string) {
-	// A whole preset would overwrite policies that the operator has chosen.
+	// If the operator has already set one of these policies, a whole preset must not be applied, since it would
+	// overwrite that choice.
 	chosen := slices.ContainsFunc([]string{"user", "shape", "guest", "fence", "mark"}, s.isSet)
 	switch f := s.found; {
 	case f.Doubt != "": // the sample is ambiguous, but the operator has settled it with a policy that works
@@ -141,7 +142,8 @@ func (s *assessment) amendment() []string {
 func (s *assessment) needs(kind, value string) bool {
 	switch p := s.found.Preset; {
 	case kind == "fence":
-		// A rule that does not work also gets the fence mode that suits the framework.
+		// Set FENCE if it is unset, or if the policies in force find no users or miss sessions, and their fence mode
+		// differs from the preset's.
 		return !s.isSet(kind) || !s.works() && s.rule.FenceAll != (p.Fence == preset.FenceAll)
 	case kind == "mark":
 		return !s.isSet(kind) || p.MarksLogins && s.rule.Marks == session.MarkLogout

@@ -138,7 +138,7 @@ func Authorized(r *http.Request) {
 }
 
 // refusePlain responds with 403 and returns true if a request from another machine lacks TLS although the node has a
-// certificate, which secure says.
+// certificate. secure says whether it has one.
 func refusePlain(w http.ResponseWriter, r *http.Request, secure bool) (refused bool) {
 	client := peerOf(r)
 	tcp, ok := client.RemoteAddr().(*net.TCPAddr)

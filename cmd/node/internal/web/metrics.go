@@ -45,8 +45,8 @@ func Metrics(node *cluster.Node, server *resp.Server, secure certs.Source, sched
 	}}.handler()
 }
 
-// verdict emits the metric health, with a series for each finding of the health check. Findings that differ only in
-// their text share a series.
+// verdict emits the gauge holdfast_health, with a series for each finding of the health check. Findings that differ
+// only in their text share a series.
 func (m samples) verdict(v health.Verdict) {
 	series := map[[3]string]bool{}
 	for _, f := range v.Findings {
