@@ -138,8 +138,8 @@ func TestRequestCountsOnce(t *testing.T) {
 // memory, and the others lose none of theirs. What was answered does not run again.
 func TestRepliesThatNobodyTakes(t *testing.T) {
 	m := New()
-	const origins, requests = 1000, 50
-	for i := range origins {
+	const registrations, requests = 1000, 50
+	for i := range registrations {
 		m.Apply(m.Index()+1, AppendRegistration(nil, 1, fmt.Sprint("agent:", i), 1, 0))
 	}
 	m.settings = settings{{"maxmemory", "33554432"}}
@@ -177,7 +177,7 @@ func TestRepliesThatNobodyTakes(t *testing.T) {
 		t.Error("no reply was dropped")
 	}
 	replies, _ := m.Read(1, 1, []Call{callOf("GET k")})
-	if want := string(BulkString(fmt.Sprint((origins-1)*requests + 1))); string(replies[0]) != want {
+	if want := string(BulkString(fmt.Sprint((registrations-1)*requests + 1))); string(replies[0]) != want {
 		t.Errorf("the counter is %q, want %q", replies[0], want)
 	}
 }

@@ -81,8 +81,8 @@ func (v *visitor) user() string {
 	return user
 }
 
-// eachHabit runs a test for every combination. exact means that the marks can tell all its logins from late writes.
-func eachHabit(t *testing.T, test func(t *testing.T, v *visitor, exact bool, dice *rand.Rand)) {
+// eachAppBehavior runs a test for every combination. exact means that the marks can tell all its logins from late writes.
+func eachAppBehavior(t *testing.T, test func(t *testing.T, v *visitor, exact bool, dice *rand.Rand)) {
 	for bits := range 16 {
 		h := appBehavior{[]string{"logout", "login"}[bits&1], bits&2 != 0, bits&4 != 0, bits&8 != 0}
 		if h.marks == "logout" && h.reuses {
@@ -104,7 +104,7 @@ func randomRequest(dice *rand.Rand) (action, word string) {
 
 // The clock stands still, so nothing can depend on a pause between requests.
 func TestFlowsWithoutRace(t *testing.T) {
-	eachHabit(t, func(t *testing.T, v *visitor, exact bool, dice *rand.Rand) {
+	eachAppBehavior(t, func(t *testing.T, v *visitor, exact bool, dice *rand.Rand) {
 		plain := &visitor{appBehavior: v.appBehavior, m: newSessionMachine(t)}
 		for step := 0; exact && step < 300; step++ {
 			action, word := randomRequest(dice)
@@ -125,7 +125,7 @@ func TestFlowsWithRaces(t *testing.T) {
 	for range scan.MaxDepth {
 		deep = []any{deep}
 	}
-	eachHabit(t, func(t *testing.T, v *visitor, exact bool, dice *rand.Rand) {
+	eachAppBehavior(t, func(t *testing.T, v *visitor, exact bool, dice *rand.Rand) {
 		var running, late []loaded
 		for step := range need.Count(600, 1500) {
 			before := v.user()

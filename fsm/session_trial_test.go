@@ -18,7 +18,7 @@ func (m *sessionMachine) reload() {
 
 // Under a trial, late writes included, the keys are byte for byte those of a store without policies.
 func TestTrialChangesNoValue(t *testing.T) {
-	eachHabit(t, func(t *testing.T, v *visitor, _ bool, dice *rand.Rand) {
+	eachAppBehavior(t, func(t *testing.T, v *visitor, _ bool, dice *rand.Rand) {
 		plain := &visitor{appBehavior: v.appBehavior, m: newSessionMachine(t)}
 		v.m.do("POLICY DEL s:")
 		for _, one := range []*visitor{v, plain} {
@@ -51,7 +51,7 @@ func TestTrialChangesNoValue(t *testing.T) {
 
 // No login is lost because a trial has begun or ended since the logout.
 func TestFlowsAcrossTrials(t *testing.T) {
-	eachHabit(t, func(t *testing.T, v *visitor, exact bool, dice *rand.Rand) {
+	eachAppBehavior(t, func(t *testing.T, v *visitor, exact bool, dice *rand.Rand) {
 		plain := &visitor{appBehavior: v.appBehavior, m: newSessionMachine(t)}
 		for step := 0; exact && step < need.Count(500, 2000); step++ {
 			if dice.IntN(3) == 0 {

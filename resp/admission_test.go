@@ -45,8 +45,8 @@ func TestIdleFloodersHoldNoPermit(t *testing.T) {
 		withPacedAgent(t, func(a *pacedAgent) {
 			a.flood(50, input, false)
 			time.Sleep(9 * time.Second)
-			if turns, ran := a.server.admission.bulk.permits.Load(), a.ran.Load(); turns != 0 || ran > 2000 {
-				t.Errorf("%q: %d turns are held, and %d commands have run", input, turns, ran)
+			if permits, ran := a.server.admission.bulk.permits.Load(), a.ran.Load(); permits != 0 || ran > 2000 {
+				t.Errorf("%q: %d turns are held, and %d commands have run", input, permits, ran)
 			}
 		})
 	}

@@ -17,7 +17,7 @@ import (
 func TestStopDeliversUnsentReplies(t *testing.T) {
 	for name, stop := range map[string]func(*Server){
 		"stop":    func(s *Server) { s.Shutdown(context.Background()) },
-		"restart": func(s *Server) { s.Detach(wait.Patience) },
+		"restart": func(s *Server) { s.Detach(wait.Timeout) },
 	} {
 		s, address := serve(t, DefaultConfig(), newMemoryStore())
 		c := dial(t, address)

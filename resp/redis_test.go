@@ -137,7 +137,7 @@ const (
 	endOfReply = "end-of-reply"
 	silent     = "<silent>"
 
-	replyTimeout   = wait.Patience
+	replyTimeout   = wait.Timeout
 	silenceTimeout = 200 * time.Millisecond
 )
 
@@ -182,7 +182,7 @@ func TestClientFlags(t *testing.T) {
 			converse(c, "HELLO 3 SETNAME "+name+"\r\n", replyTimeout)
 			c.send(test.does)
 			defer c.Close()
-			wait.Within(wait.Patience/2, func() error { // before the deadline of the connection
+			wait.Within(wait.Timeout/2, func() error { // before the deadline of the connection
 				for line := range strings.Lines(converse(observer, "CLIENT LIST\r\n", replyTimeout)) {
 					if strings.Contains(line, "name="+name+" ") {
 						seen = strings.Join(fields.FindAllString(line, -1), "")

@@ -222,6 +222,6 @@ func dialFrom(t *testing.T, host, address string) *testClient {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { nc.Close() })
-	nc.SetDeadline(time.Now().Add(wait.Patience))
+	nc.SetDeadline(time.Now().Add(wait.Timeout))
 	return &testClient{t, nc, bufio.NewReader(nc)}
 }

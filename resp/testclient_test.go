@@ -32,7 +32,7 @@ func dial(t testing.TB, address string) *testClient {
 
 func newTestClient(t testing.TB, nc net.Conn) *testClient {
 	t.Cleanup(func() { nc.Close() })
-	nc.SetDeadline(time.Now().Add(wait.Patience))
+	nc.SetDeadline(time.Now().Add(wait.Timeout))
 	return &testClient{t, nc, bufio.NewReader(nc)}
 }
 

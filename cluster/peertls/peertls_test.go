@@ -56,7 +56,7 @@ func meet(t *testing.T, dials, accepts *Credentials) (dialled, accepted error) {
 }
 
 func greet(c *Credentials, raw net.Conn, accepted bool) error {
-	raw.SetDeadline(time.Now().Add(wait.Patience))
+	raw.SetDeadline(time.Now().Add(wait.Timeout))
 	conn, err := c.Handshake(raw, accepted)
 	if err != nil {
 		return err
@@ -152,7 +152,7 @@ func TestStrangers(t *testing.T) {
 		},
 	} {
 		near, far := connect(t)
-		near.SetDeadline(time.Now().Add(wait.Patience))
+		near.SetDeadline(time.Now().Add(wait.Timeout))
 		done := make(chan error, 1)
 		go func() { done <- greet(node, far, true) }()
 		if err := attack(near); err == nil {

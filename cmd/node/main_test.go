@@ -91,7 +91,7 @@ func newShell(t *testing.T) shell {
 	t.Cleanup(ports.Close)
 	s := shell{dir: t.TempDir(), defaultAddress: refusingAddress(t), base: ports.Base}
 	return s.with("PATH="+os.Getenv("PATH"), "HOME="+s.dir, "TMPDIR="+s.dir, "GORACE=atexit_sleep_ms=0",
-		defaultVariable+"="+s.defaultAddress, fmt.Sprint("HOLDFAST_BASE=", s.base), "HOLDFAST_PATIENCE="+wait.Patience.String())
+		defaultVariable+"="+s.defaultAddress, fmt.Sprint("HOLDFAST_BASE=", s.base), "HOLDFAST_PATIENCE="+wait.Timeout.String())
 }
 
 // refusingAddress holds a port by binding it without listening.
@@ -129,7 +129,7 @@ func (s shell) run(t *testing.T, args ...string) outcome {
 	t.Helper()
 	path, err := binary()
 	must(t, err)
-	ctx, cancel := context.WithTimeout(context.Background(), wait.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), wait.Timeout)
 	defer cancel()
 	var stdout, stderr bytes.Buffer
 	command := exec.CommandContext(ctx, path, args...)

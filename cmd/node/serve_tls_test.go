@@ -58,7 +58,7 @@ func echo(t *testing.T, l net.Listener) {
 
 func wantEcho(t *testing.T, nc net.Conn, lines ...string) {
 	t.Helper()
-	nc.SetDeadline(time.Now().Add(wait.Patience))
+	nc.SetDeadline(time.Now().Add(wait.Timeout))
 	in := bufio.NewReader(nc)
 	for _, line := range lines {
 		io.WriteString(nc, line)

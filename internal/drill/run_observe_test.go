@@ -76,12 +76,12 @@ func (w *world) fail(fault string, lasts time.Duration, addrs ...string) {
 
 var worldAddrs = []string{"a", "b", "c"}
 
-const worldPace = 50 * time.Millisecond
+const worldInterval = 50 * time.Millisecond
 
 // observe runs a story under an observed load.
 func (w *world) observe(mortal []string, story func(failovers chan<- string)) *Report {
 	w.data = map[string]string{}
-	run := Begin(io.Discard, worldAddrs, Options{Clients: 2, Interval: worldPace, Prefix: "p:", TTL: time.Hour, Dial: w.dial, MayGoDown: mortal})
+	run := Begin(io.Discard, worldAddrs, Options{Clients: 2, Interval: worldInterval, Prefix: "p:", TTL: time.Hour, Dial: w.dial, MayGoDown: mortal})
 	ctx, cancel := context.WithCancel(context.Background())
 	failovers := make(chan string)
 	go func() {
@@ -116,7 +116,7 @@ func TestObserveRandomFailovers(t *testing.T) {
 				time.Sleep(2*time.Second + upTo(time.Second))
 			}
 		})
-		isNear := func(a, b time.Duration) bool { return (a - b).Abs() <= worldPace+time.Millisecond }
+		isNear := func(a, b time.Duration) bool { return (a - b).Abs() <= worldInterval+time.Millisecond }
 		if got := report.Pauses(Failover); !report.Good() || !slices.EqualFunc(got, elections, isNear) {
 			t.Errorf("seed %d: got %v, want %v: %v", seed, []time.Duration(got), []time.Duration(elections), report.Findings)
 		}

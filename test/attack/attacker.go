@@ -58,7 +58,7 @@ func FromSecret(secret string) (tls.Certificate, error) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, err
 }
 
-const patience = 2 * time.Second
+const attackTimeout = 2 * time.Second
 
 // identity is what a node says of itself first.
 type identity struct {
@@ -91,11 +91,11 @@ func (a *Attacker) other(target string) identity {
 
 // open connects to a node, and sends the first message.
 func (a *Attacker) open(target string, kind byte, as identity) (net.Conn, error) {
-	raw, err := net.DialTimeout("tcp", a.Nodes[target], patience)
+	raw, err := net.DialTimeout("tcp", a.Nodes[target], attackTimeout)
 	if err != nil {
 		return nil, err
 	}
-	raw.SetDeadline(time.Now().Add(patience))
+	raw.SetDeadline(time.Now().Add(attackTimeout))
 	conn, err := a.Secure(raw)
 	if err == nil {
 		message := append([]byte("HOLDFAST\x01"), kind)
@@ -313,7 +313,7 @@ func asOtherNode(kind byte) func(*Attacker, string) error {
 // overRaft makes an attempt of a call of raft's own transport.
 func overRaft(call func(*raft.NetworkTransport, raft.RPCHeader, raft.ServerID, raft.ServerAddress) error) func(*Attacker, string) error {
 	return func(a *Attacker, target string) error {
-		transport := raft.NewNetworkTransport(stream{a, target}, 1, patience, io.Discard)
+		transport := raft.NewNetworkTransport(stream{a, target}, 1, attackTimeout, io.Discard)
 		defer transport.Close()
 		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(stranger.id), Addr: []byte(address)}
 		return call(transport, header, raft.ServerID(target), raft.ServerAddress(a.Nodes[target]))

@@ -59,7 +59,7 @@ func (w *world) logWork(s zoneStore) (work logWork, err error) {
 
 // scrape reads metrics without labels. It skips those that the node lacks, as an earlier release may.
 func scrape(addr string, into map[string]*float64) error {
-	client := http.Client{Timeout: wait.Patience}
+	client := http.Client{Timeout: wait.Timeout}
 	text, err := bodyOf(client.Get("http://" + addr + "/metrics"))
 	if err != nil {
 		return err

@@ -40,7 +40,7 @@ func (w *world) locate() (all []placement, err error) {
 // to tell close zones apart, and is then measured with the node that it has.
 func (w *world) settle() error {
 	begun := time.Now()
-	return wait.Within(wait.Patience, func() error {
+	return wait.Within(wait.Timeout, func() error {
 		now, err := w.locate()
 		if err != nil {
 			return err

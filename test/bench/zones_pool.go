@@ -150,7 +150,7 @@ func (c *connection) flush() error {
 	if len(c.unsent) == 0 {
 		return nil
 	}
-	c.conn.SetDeadline(time.Now().Add(wait.Patience))
+	c.conn.SetDeadline(time.Now().Add(wait.Timeout))
 	_, err := c.conn.Write(c.unsent)
 	c.unsent = c.unsent[:0]
 	return err

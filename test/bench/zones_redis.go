@@ -50,7 +50,7 @@ func awaitReplicas(primary *harness.Node) error {
 		return err
 	}
 	defer conn.Close()
-	return wait.Within(wait.Patience, func() error {
+	return wait.Within(wait.Timeout, func() error {
 		replies, err := conn.Pipeline([]string{"SET", "replicated", "yes"}, []string{"WAITAOF", "1", "2", "1000"})
 		if err == nil && fmt.Sprint(replies) != "[OK [1 2]]" {
 			err = fmt.Errorf("the replicas of Redis do not sync: %v", replies)

@@ -131,7 +131,7 @@ func (w *world) startZonedCluster(into **harness.Cluster, binary, name string) e
 	err = w.startNodes(c)
 	for _, n := range c.Nodes {
 		if err == nil {
-			err = errors.Join(w.agents[n].Start(), w.agents[n].WaitServing(wait.Patience))
+			err = errors.Join(w.agents[n].Start(), w.agents[n].WaitServing(wait.Timeout))
 		}
 	}
 	return err

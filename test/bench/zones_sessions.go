@@ -58,7 +58,7 @@ func (w *world) prepare(t zoneTrial) (err error) {
 
 // setTouch sets the policy of a store. Only local touches may be refused, because every release has the others.
 func setTouch(server *harness.Node, s zoneStore) error {
-	return wait.Within(wait.Patience, func() error {
+	return wait.Within(wait.Timeout, func() error {
 		_, err := server.Do("POLICY", "SET", s.prefix(), "TOUCH", s.touch)
 		refusal, _ := errors.AsType[harness.Error](err)
 		switch {

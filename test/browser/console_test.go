@@ -58,7 +58,7 @@ func TestPage(t *testing.T) {
 	if _, err := suite.DialNode(t, c.Nodes[0]).Pipeline(touches...); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 3*wait.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*wait.Timeout)
 	defer cancel()
 	script := exec.CommandContext(ctx, "node", "page.js", "http://"+c.Nodes[0].HTTP, strconv.Itoa(c.Nodes[2].PID()))
 	if out, err := script.CombinedOutput(); err != nil {

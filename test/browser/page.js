@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { Browser } from 'happy-dom'
 
 const [url, victim] = process.argv.slice(2)
-const patience = 120_000
+const timeout = 120_000
 const problems = []
 
 // Nothing is drawn, so this takes the place of the chart library, and accepts every call.
@@ -22,7 +22,7 @@ await page.goto(url, {
 const { document, location } = page.mainFrame.window
 
 async function sees(text, selector = 'main') {
-  const deadline = Date.now() + patience
+  const deadline = Date.now() + timeout
   while (!document.querySelector(selector)?.textContent.includes(text)) {
     assert.deepEqual(problems, [])
     assert.ok(Date.now() < deadline, `${selector} does not show "${text}": ${document.body.textContent}`)

@@ -50,7 +50,7 @@ func TestKilledAgents(t *testing.T) {
 	a.Ready()
 	close(a.stop)
 	a.running.Wait()
-	a.judge()
+	a.evaluate()
 	for _, text := range a.found() {
 		t.Error(text)
 	}

@@ -50,7 +50,7 @@ type arena struct {
 	file     *os.File
 	history  *bufio.Writer
 	findings []string
-	excused  map[*harness.Node]bool // nodes with a full disk: they may end by themselves
+	exempt   map[*harness.Node]bool // nodes with a full disk: they may end by themselves
 	away     *harness.Node          // see leave
 
 	longestRecovery time.Duration // until all nodes were ready again
@@ -58,7 +58,7 @@ type arena struct {
 
 // openArena makes an arena in a directory. No process runs before Start.
 func openArena(dir, binary string, nodes int, seed uint64, flags ...string) (*arena, error) {
-	a := &arena{dir: dir, stop: make(chan struct{}), excused: map[*harness.Node]bool{}}
+	a := &arena{dir: dir, stop: make(chan struct{}), exempt: map[*harness.Node]bool{}}
 	a.book = &consistency.Book{Start: time.Now(), Seed: seed, Skew: maxOff, Find: a.find}
 	var err error
 	if a.file, err = os.Create(filepath.Join(dir, "history.jsonl")); err != nil {

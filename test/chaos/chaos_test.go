@@ -57,7 +57,7 @@ func TestChaos(t *testing.T) {
 	a.Ready()
 	close(a.stop)
 	a.running.Wait()
-	a.judge()
+	a.evaluate()
 	for _, text := range a.found() {
 		t.Error(text)
 	}
@@ -109,10 +109,10 @@ func openChaos(t *testing.T, nodes int, seed uint64) *arena {
 	return a
 }
 
-// judge looks for broken promises in what the clients saw, in the nodes' states and in their logs.
-func (a *arena) judge() {
+// evaluate looks for broken promises in what the clients saw, in the nodes' states and in their logs.
+func (a *arena) evaluate() {
 	if !a.Failed() {
-		consistency.Judge(a.workloads, a.newClient(a.Nodes[0]))
+		consistency.Evaluate(a.workloads, a.newClient(a.Nodes[0]))
 		if err := errors.Join(a.Agree(), a.compared(), a.indexed()); err != nil {
 			a.find("%v", err)
 		}

@@ -24,8 +24,8 @@ func (a *arena) newClient(n *harness.Node) *consistency.Client {
 	return a.book.NewClient(n.Name, &connection{arena: a, node: n, agent: slices.Contains(a.agents, n)})
 }
 
-// patience is longer than any node may take to answer, even a paused one.
-const patience = 45 * time.Second
+// replyTimeout is longer than any node may take to answer, even a paused one.
+const replyTimeout = 45 * time.Second
 
 // Run sends all commands at once. A node may answer that the commands did not run, or that it does
 // not know. Any other error reply is a finding.
@@ -48,7 +48,7 @@ func (c *connection) Run(client *consistency.Client, multi bool, commands ...[]s
 	for _, args := range sent {
 		e.Args = append(e.Args, args...)
 	}
-	c.conn.SetDeadline(time.Now().Add(patience))
+	c.conn.SetDeadline(time.Now().Add(replyTimeout))
 	begun := time.Now()
 	replies, err := c.conn.Pipeline(sent...)
 	client.Call, client.End = client.At(begun), client.At(time.Now())
@@ -114,7 +114,7 @@ func (c *connection) record(client *consistency.Client, e event, broken error) {
 	case e.Error == "" && !c.agent:
 		client.Served()
 	case e.Error != "" && c.agent:
-		client.JudgeAgent(agentTimeout, e.Args, e.Error)
+		client.CheckAgent(agentTimeout, e.Args, e.Error)
 	}
 }
 
@@ -124,7 +124,7 @@ func (c *connection) outcome(commands [][]string, last any, err error) (consiste
 	if err != nil {
 		var timeout interface{ Timeout() bool }
 		if errors.As(err, &timeout) && timeout.Timeout() {
-			c.arena.find("%s does not answer %q within %v", c.node.Name, commands, patience)
+			c.arena.find("%s does not answer %q within %v", c.node.Name, commands, replyTimeout)
 		}
 		return consistency.Unknown, err.Error()
 	}

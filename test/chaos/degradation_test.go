@@ -97,7 +97,7 @@ func flappingLink(t *testing.T, a *arena) {
 			w.Cut(cut)
 		}
 	}
-	a.mendWires()
+	a.repairWires()
 	unharmed(t, ps, time.Second)
 	a.stillLeads(t, leader, term)
 }

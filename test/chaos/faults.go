@@ -68,27 +68,27 @@ func (a *arena) Do(fault string, victims []*harness.Node, dice *rand.Rand) {
 	}
 }
 
-// Mend ends all faults. If a node has ended by itself, that is a finding, unless its disk was
+// Repair ends all faults. If a node has ended by itself, that is a finding, unless its disk was
 // full.
-func (a *arena) Mend() {
+func (a *arena) Repair() {
 	var errs []error
 	for _, n := range a.Nodes {
 		n.Resume() // an error means that the node does not run: see below
 		disk := a.hostOf(n).Disk
 		errs = append(errs, disk.Fast(), disk.Free(), a.setClock(n, 0))
 	}
-	a.mendWires()
+	a.repairWires()
 	for _, n := range a.Nodes {
 		if n.Crashed() {
 			a.Note("%v has ended: %s", n, tail(n.Log()))
-			if !a.isExcused(n) {
+			if !a.isExempt(n) {
 				a.find("%v has ended by itself:\n%s", n, tail(n.Log()))
 			}
 		}
 		if !n.Running() {
 			errs = append(errs, n.Start())
 		}
-		a.excuse(n, false)
+		a.setExempt(n, false)
 	}
 	if err := errors.Join(errs...); err != nil {
 		a.find("mend: %v", err)
@@ -142,7 +142,7 @@ func (a *arena) cutPower(nodes []*harness.Node) error {
 // crash kills the victims and starts them again. The next call kills them while they start.
 func crash(a *arena, victims []*harness.Node, dice *rand.Rand) error {
 	for _, n := range victims {
-		if err := n.Kill(); err != nil && !a.isExcused(n) {
+		if err := n.Kill(); err != nil && !a.isExempt(n) {
 			return err
 		}
 	}
@@ -158,7 +158,7 @@ func restartLeader(a *arena, _ []*harness.Node, _ *rand.Rand) error {
 		time.Sleep(50 * time.Millisecond)
 		return nil
 	}
-	if err := leader.Stop(); err != nil && !a.isExcused(leader) {
+	if err := leader.Stop(); err != nil && !a.isExempt(leader) {
 		return fmt.Errorf("stop %v: %w", leader, err)
 	}
 	if err := leader.Start(); err != nil {
@@ -208,21 +208,21 @@ func fillDisks(a *arena, victims []*harness.Node, dice *rand.Rand) error {
 		leave = dice.Int64N(1 << 20)
 	}
 	return all(victims, func(n *harness.Node) error {
-		a.excuse(n, true)
+		a.setExempt(n, true)
 		return a.hostOf(n).Disk.Fill(leave)
 	})
 }
 
-func (a *arena) excuse(n *harness.Node, yes bool) {
+func (a *arena) setExempt(n *harness.Node, yes bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.excused[n] = yes
+	a.exempt[n] = yes
 }
 
-func (a *arena) isExcused(n *harness.Node) bool {
+func (a *arena) isExempt(n *harness.Node) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.excused[n]
+	return a.exempt[n]
 }
 
 func slowDisks(a *arena, victims []*harness.Node, dice *rand.Rand) error {
@@ -269,8 +269,8 @@ func weather(choose func(*rand.Rand) host.Weather) action {
 	}
 }
 
-// mendWires ends what cut and weather have done.
-func (a *arena) mendWires() {
+// repairWires ends what cut and weather have done.
+func (a *arena) repairWires() {
 	a.network.Wires(func(_, _ int, w *host.Wire) {
 		w.Cut(false)
 		w.SetWeather(host.Weather{})

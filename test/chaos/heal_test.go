@@ -49,7 +49,7 @@ func TestHealedWire(t *testing.T) {
 	}()
 	cut("cut")(a, []*harness.Node{victim}, nil)
 	time.Sleep(17 * time.Second)
-	a.mendWires()
+	a.repairWires()
 	healed := time.Now()
 	const soon = 4 * time.Second
 	took := time.Duration(0)

@@ -105,7 +105,7 @@ func (l library) program(t *testing.T, mode string, addrs []string) client {
 	return func(commands ...string) (reply string, err error) {
 		// The program gets all at once, so that no more time passes between them than in an application.
 		io.WriteString(input, strings.Join(commands, "\n")+"\n")
-		output.(*os.File).SetReadDeadline(time.Now().Add(wait.Patience))
+		output.(*os.File).SetReadDeadline(time.Now().Add(wait.Timeout))
 		for left := len(commands); left > 0; {
 			if !lines.Scan() {
 				return "", fmt.Errorf("%w: %v", errNoAnswer, lines.Err())

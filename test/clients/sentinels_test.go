@@ -26,7 +26,7 @@ func TestSentinelWithoutMaster(t *testing.T) {
 	all := libraries(t, "sentinel")
 	unformed := newSite(t)
 	lonely := unformed.Nodes[0]
-	if err := errors.Join(lonely.Start(), lonely.WaitServing(wait.Patience)); err != nil {
+	if err := errors.Join(lonely.Start(), lonely.WaitServing(wait.Timeout)); err != nil {
 		t.Fatal(err)
 	}
 	s := atNodes(t)

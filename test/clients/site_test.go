@@ -135,11 +135,11 @@ func (s site) inflict(t *testing.T, f fault, workers []worker, nodes []*harness.
 			times--
 		}
 		hit = append(hit, n == used)
-		s.breakAndMend(t, f, n, workers)
+		s.breakAndRepair(t, f, n, workers)
 		for j, w := range workers {
 			_, longest, failures := w.State()
 			w.Reset()
-			s.judge(t, fmt.Sprintf("%s, %s of %s", w.Name, f.name, n.Name), w, longest, failures)
+			s.evaluate(t, fmt.Sprintf("%s, %s of %s", w.Name, f.name, n.Name), w, longest, failures)
 			records[j].errors = append(records[j].errors, len(failures))
 			records[j].pauses = append(records[j].pauses, longest)
 		}
@@ -155,7 +155,7 @@ func (s site) inflict(t *testing.T, f fault, workers []worker, nodes []*harness.
 	t.Log(table)
 }
 
-func (s site) breakAndMend(t *testing.T, f fault, n *harness.Node, workers []worker) {
+func (s site) breakAndRepair(t *testing.T, f fault, n *harness.Node, workers []worker) {
 	t.Helper()
 	if err := f.begin(n); err != nil {
 		t.Fatal(err)
@@ -184,8 +184,8 @@ func goOn(t *testing.T, workers []worker) {
 // timedOut matches the error of a client whose time limit has passed.
 var timedOut = regexp.MustCompile(`(?i)timeout|timed out`)
 
-// judge checks the failures of a worker in one fault.
-func (s site) judge(t *testing.T, what string, w worker, longest time.Duration, failures []string) {
+// evaluate checks the failures of a worker in one fault.
+func (s site) evaluate(t *testing.T, what string, w worker, longest time.Duration, failures []string) {
 	t.Helper()
 	if len(failures) == 0 {
 		return

@@ -95,7 +95,7 @@ func cachedReaders(t *testing.T, server *harness.Node) []*suite.Counter {
 	t.Helper()
 	goRedis := redis.NewClient(&redis.Options{Addr: server.Addr, Protocol: 3, DialerRetries: 1, ClientSideCacheConfig: &redis.ClientSideCacheConfig{}})
 	t.Cleanup(func() { goRedis.Close() })
-	other, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{server.Addr}, ConnWriteTimeout: clientPatience})
+	other, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{server.Addr}, ConnWriteTimeout: clientTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}

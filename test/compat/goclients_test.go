@@ -39,8 +39,8 @@ var goClients = []struct {
 	{"rueidis", 3, openRueidis},
 }
 
-// clientPatience is long, because other tests measure the pauses.
-const clientPatience = 20 * time.Second
+// clientTimeout is long, because other tests measure the pauses.
+const clientTimeout = 20 * time.Second
 
 // Client libraries for Go connect to every node with a user and a password, and run their
 // commands. Their counters are exact while the leader is killed.

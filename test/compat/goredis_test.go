@@ -17,7 +17,7 @@ type goRedis struct{ *redis.Client }
 func openGoRedis(addr, password string, protocol int) (goClient, error) {
 	return goRedis{redis.NewClient(&redis.Options{
 		Addr: addr, Username: "default", Password: password, ClientName: "app", DB: 3, Protocol: protocol,
-		MaxRetries: -1, ReadTimeout: clientPatience,
+		MaxRetries: -1, ReadTimeout: clientTimeout,
 	})}, nil
 }
 

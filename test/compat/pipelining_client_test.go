@@ -159,7 +159,7 @@ func (b behaviour) end(nc net.Conn) error {
 
 func (b behaviour) write(nc net.Conn, input []byte) error {
 	for len(input) > 0 {
-		nc.SetWriteDeadline(time.Now().Add(wait.Patience))
+		nc.SetWriteDeadline(time.Now().Add(wait.Timeout))
 		n, err := nc.Write(input[:min(len(input), b.WriteSize)])
 		if err != nil {
 			return fmt.Errorf("%d bytes are left: %w", len(input)-n, err)
@@ -181,7 +181,7 @@ type replyReader struct {
 
 func (r *replyReader) readUpTo(bytes int64) error {
 	for r.bytes < bytes {
-		r.nc.SetReadDeadline(time.Now().Add(wait.Patience))
+		r.nc.SetReadDeadline(time.Now().Add(wait.Timeout))
 		n, err := r.nc.Read(r.buf[:min(int64(len(r.buf)), bytes-r.bytes)])
 		r.sum.Write(r.buf[:n])
 		r.bytes += int64(n)

@@ -114,7 +114,7 @@ func TestDeadlockedClientsFitAgent(t *testing.T) {
 // sendUntilClosed repeats input, and returns how long the write was blocked that failed.
 func sendUntilClosed(nc net.Conn, input []byte) time.Duration {
 	defer nc.Close()
-	nc.SetDeadline(time.Now().Add(wait.Patience))
+	nc.SetDeadline(time.Now().Add(wait.Timeout))
 	for {
 		begun := time.Now()
 		if _, err := nc.Write(input); err != nil {

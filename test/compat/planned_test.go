@@ -30,7 +30,7 @@ func TestPlannedRestart(t *testing.T) {
 	for _, n := range c.Nodes {
 		env := []string{"NODES=" + n.Addr, "PASSWORD=" + password}
 		clients = append(clients, suite.StartCounter(t, "node-redis at "+n.Name, env, "node", filepath.Join(suite.ClientsDir(), "counters", "node-redis.js")))
-		client := redis.NewClient(&redis.Options{Addr: n.Addr, Password: password, MaxRetries: -1, ReadTimeout: clientPatience, PoolSize: 4,
+		client := redis.NewClient(&redis.Options{Addr: n.Addr, Password: password, MaxRetries: -1, ReadTimeout: clientTimeout, PoolSize: 4,
 			MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeEnabled}})
 		defer client.Close()
 		for i := range 2 {
@@ -103,7 +103,7 @@ func TestPlannedStopBehindLoadBalancer(t *testing.T) {
 
 	script := filepath.Join(suite.ClientsDir(), "counters", "node-redis.js")
 	env := []string{"NODES=" + balancer, "PASSWORD=" + password}
-	client := redis.NewClient(&redis.Options{Addr: balancer, Password: password, MaxRetries: -1, ReadTimeout: clientPatience,
+	client := redis.NewClient(&redis.Options{Addr: balancer, Password: password, MaxRetries: -1, ReadTimeout: clientTimeout,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeEnabled, EndpointType: maintnotifications.EndpointTypeNone}})
 	defer client.Close()
 	clients := []*suite.Counter{

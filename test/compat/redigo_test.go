@@ -16,7 +16,7 @@ type redigo struct{ *redis.Pool }
 func openRedigo(addr, password string, protocol int) (goClient, error) {
 	return redigo{&redis.Pool{DialContext: func(ctx context.Context) (redis.Conn, error) {
 		return redis.DialURLContext(ctx, "redis://default:"+password+"@"+addr+"/3",
-			redis.DialClientName("app"), redis.DialReadTimeout(clientPatience))
+			redis.DialClientName("app"), redis.DialReadTimeout(clientTimeout))
 	}}}, nil
 }
 

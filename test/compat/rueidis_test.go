@@ -16,7 +16,7 @@ type rueidisClient struct{ rueidis.Client }
 func openRueidis(addr, password string, protocol int) (goClient, error) {
 	client, err := rueidis.NewClient(rueidis.ClientOption{
 		InitAddress: []string{addr}, Username: "default", Password: password, ClientName: "app", SelectDB: 3,
-		AlwaysRESP2: protocol == 2, DisableCache: true, DisableRetry: true, ConnWriteTimeout: clientPatience,
+		AlwaysRESP2: protocol == 2, DisableCache: true, DisableRetry: true, ConnWriteTimeout: clientTimeout,
 	})
 	return rueidisClient{client}, err
 }

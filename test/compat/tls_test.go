@@ -115,7 +115,7 @@ func TestTLSClients(t *testing.T) {
 	t.Run("go-redis", func(t *testing.T) {
 		clients := map[*harness.Node]goClient{}
 		for _, n := range c.Nodes {
-			client := goRedis{redis.NewClient(&redis.Options{Addr: n.Addr, TLSConfig: c.config(t, c.app), MaxRetries: -1, ReadTimeout: clientPatience})}
+			client := goRedis{redis.NewClient(&redis.Options{Addr: n.Addr, TLSConfig: c.config(t, c.app), MaxRetries: -1, ReadTimeout: clientTimeout})}
 			defer client.close()
 			if user, err := client.Do(t.Context(), "ACL", "WHOAMI").Text(); user != "app" || err != nil {
 				t.Errorf("%s: user %q, %v", n.Name, user, err)
@@ -177,7 +177,7 @@ func TestCertificatesReplaced(t *testing.T) {
 	var commands atomic.Int64
 	work, ctx := errgroup.WithContext(t.Context())
 	for _, n := range c.Nodes {
-		client := redis.NewClient(&redis.Options{Addr: n.Addr, TLSConfig: c.config(t, c.app), MaxRetries: -1, ReadTimeout: clientPatience, PoolSize: 4})
+		client := redis.NewClient(&redis.Options{Addr: n.Addr, TLSConfig: c.config(t, c.app), MaxRetries: -1, ReadTimeout: clientTimeout, PoolSize: 4})
 		defer client.Close()
 		for range 4 {
 			work.Go(func() error { // a connection that stays
@@ -258,7 +258,7 @@ func TestExpiredCertificate(t *testing.T) {
 	t.Parallel()
 	c := startTLS(t)
 	n := c.Nodes[0]
-	client := redis.NewClient(&redis.Options{Addr: n.Addr, TLSConfig: c.config(t, c.app), MaxRetries: -1, ReadTimeout: clientPatience, PoolSize: 1})
+	client := redis.NewClient(&redis.Options{Addr: n.Addr, TLSConfig: c.config(t, c.app), MaxRetries: -1, ReadTimeout: clientTimeout, PoolSize: 1})
 	defer client.Close()
 	if err := client.Ping(t.Context()).Err(); err != nil {
 		t.Fatal(err)

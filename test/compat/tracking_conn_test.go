@@ -28,7 +28,7 @@ type hearingConn struct {
 }
 
 func dialHearing(t *testing.T, address string) *hearingConn {
-	nc, err := net.DialTimeout("tcp", address, wait.Patience)
+	nc, err := net.DialTimeout("tcp", address, wait.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +61,7 @@ func (c *hearingConn) send(commands [][]string) {
 	for _, args := range commands {
 		out = harness.AppendCommand(out, args...)
 	}
-	c.SetDeadline(time.Now().Add(wait.Patience))
+	c.SetDeadline(time.Now().Add(wait.Timeout))
 	if _, err := c.Write(out); err != nil {
 		c.t.Fatal(err)
 	}

@@ -21,25 +21,25 @@ const (
 	besideScript  = "BCAST NOLOOP and a write beside a script"
 )
 
-// excuses has the reasons for which one connection may hear of more keys than its twin at Redis.
-type excuses struct {
+// exemptions has the reasons for which one connection may hear of more keys than its twin at Redis.
+type exemptions struct {
 	now     map[string]string // for the present step, by key
 	tracked map[string]string // for the keys that Holdfast alone may be tracking
 	renewed []string          // those of them that the present step has read
 	hidden  bool              // NOLOOP hides the changes of the present step
 }
 
-func (e *excuses) track(key, reason string) {
+func (e *exemptions) track(key, reason string) {
 	e.tracked[key] = reason
 	e.renewed = append(e.renewed, key)
 }
 
 // endStep takes the keys that have changed. Nobody tracks them any more, unless the step has read them again.
-func (e *excuses) endStep(changed map[string]bool) {
+func (e *exemptions) endStep(changed map[string]bool) {
 	maps.DeleteFunc(e.tracked, func(key, _ string) bool {
 		return changed[allKeys] || changed[key] && !slices.Contains(e.renewed, key)
 	})
-	*e = excuses{now: map[string]string{}, tracked: e.tracked}
+	*e = exemptions{now: map[string]string{}, tracked: e.tracked}
 }
 
 // keyedCall is a command for the keyspace.
@@ -68,9 +68,9 @@ func keyedCalls(commands [][]string) (calls []keyedCall) {
 	return calls
 }
 
-// excuse notes what a pipeline may cause that a connection has just run.
-func (r *trackingRound) excuse(who int, commands [][]string) {
-	e, calls, words := &r.excuses[who], keyedCalls(commands), slices.Concat(commands...)
+// exempt notes what a pipeline may cause that a connection has just run.
+func (r *trackingRound) exempt(who int, commands [][]string) {
+	e, calls, words := &r.exemptions[who], keyedCalls(commands), slices.Concat(commands...)
 	if len(calls) == 0 {
 		return
 	}
@@ -105,9 +105,9 @@ func (r *trackingRound) reasonFor(who int, key string) string {
 	if r.ours.flushed {
 		return afterFlush
 	}
-	sources := r.excuses[who : who+1]
-	if trackers <= who && who < witness {
-		sources = r.excuses[:trackers]
+	sources := r.exemptions[who : who+1]
+	if trackers <= who && who < observer {
+		sources = r.exemptions[:trackers]
 	}
 	reasons := map[string]string{}
 	for _, e := range sources {

@@ -76,7 +76,7 @@ func (r *trackingRound) replaceTarget(who int) {
 		if quits {
 			old.do("QUIT")
 		} else {
-			s.conns[witness].do("CLIENT KILL ID " + old.id)
+			s.conns[observer].do("CLIENT KILL ID " + old.id)
 		}
 		s.conns[who] = dialHearing(r.t, s.address)
 	})
@@ -88,7 +88,7 @@ func (r *trackingRound) expire(who int) {
 	key := fmt.Sprint("k-short", len(r.history))
 	read := slices.Concat(pipelineOf("SELECT 0"), r.caching(), pipelineOf("EXISTS "+key))
 	r.both(fmt.Sprintf("%d: %q, which expires", who, read), func(s *trackingSide) {
-		w := s.conns[witness]
+		w := s.conns[observer]
 		for ttl, exists := 10, false; !exists; ttl *= 2 { // on a slow machine the read may be too late
 			w.do(fmt.Sprint("SET ", key, " 1 PX ", ttl))
 			s.collect()
@@ -101,7 +101,7 @@ func (r *trackingRound) expire(who int) {
 // evict evicts all keys, since the sides would choose different ones.
 func (r *trackingRound) evict() {
 	r.both("eviction", func(s *trackingSide) {
-		w := s.conns[witness]
+		w := s.conns[observer]
 		if reply := w.do("CONFIG SET maxmemory-policy allkeys-random maxmemory 1"); reply.Kind == '-' {
 			r.t.Fatal(reply)
 		}
@@ -122,14 +122,14 @@ func (r *trackingRound) block(who int) {
 	r.both(fmt.Sprintf("%d: %s, %d: %s", who, waits, adder, adds), func(s *trackingSide) {
 		s.conns[who].send(pipelineOf(waits))
 		wait.Until(r.t, "a blocked client", func() bool {
-			return strings.Contains(s.conns[witness].do("INFO clients").Text, "\nblocked_clients:1")
+			return strings.Contains(s.conns[observer].do("INFO clients").Text, "\nblocked_clients:1")
 		})
 		s.conns[adder].do(adds)
 		s.conns[who].reply()
 	})
-	r.excuses[adder].now["k0"] = afterBlocking
-	r.excuses[who].now["k1"] = afterBlocking
-	r.excuses[who].track("k0", afterBlocking)
+	r.exemptions[adder].now["k0"] = afterBlocking
+	r.exemptions[who].now["k1"] = afterBlocking
+	r.exemptions[who].track("k0", afterBlocking)
 }
 
 // overwrite changes the keys of the last commands, which shows who tracks them. Tracking ignores databases, so it spares their values.
@@ -206,7 +206,7 @@ func (r *trackingRound) loadScripts() {
 	}
 	load = append(load, []string{"FUNCTION", "LOAD", library})
 	r.both("scripts are loaded", func(s *trackingSide) {
-		if reply := s.conns[witness].run(load); reply.Kind == '-' {
+		if reply := s.conns[observer].run(load); reply.Kind == '-' {
 			r.t.Fatal(reply)
 		}
 	})

@@ -62,8 +62,8 @@ func TestTrackingDifferential(t *testing.T) {
 const (
 	trackers = 4                  // the first ones run commands and track keys
 	targets  = 2                  // the next ones only receive redirected invalidations
-	witness  = trackers + targets // hears of all changes
-	stranger = witness + 1        // tracks nothing, and is connected to another node
+	observer = trackers + targets // hears of all changes
+	stranger = observer + 1       // tracks nothing, and is connected to another node
 )
 
 // trackingSide has the connections to Holdfast, or those to Redis.
@@ -86,13 +86,13 @@ func newTrackingSide(t *testing.T, address, elsewhere string) *trackingSide {
 			c.Close()
 		}
 	})
-	s.conns[witness].do("FLUSHALL; FUNCTION FLUSH; HELLO 3; CLIENT TRACKING ON BCAST")
+	s.conns[observer].do("FLUSHALL; FUNCTION FLUSH; HELLO 3; CLIENT TRACKING ON BCAST")
 	return s
 }
 
 // collect returns what each connection has heard of all changes so far. Changes are reported in order, so it waits for one more.
 func (s *trackingSide) collect() (heard []map[string]bool) {
-	w := s.conns[witness]
+	w := s.conns[observer]
 	s.barriers++
 	barrier := fmt.Sprint("barrier", s.barriers)
 	w.do("SET " + barrier + " 1; DEL " + barrier)
@@ -106,12 +106,12 @@ func (s *trackingSide) collect() (heard []map[string]bool) {
 		heard = append(heard, c.heard)
 		c.heard = map[string]bool{}
 	}
-	s.flushed = s.flushed || heard[witness][allKeys]
+	s.flushed = s.flushed || heard[observer][allKeys]
 	return heard
 }
 
 func (s *trackingSide) awaitChange(key string) {
-	w := s.conns[witness]
+	w := s.conns[observer]
 	wait.Until(s.t, "the invalidation of "+key, func() bool {
 		w.do("PING")
 		return w.heard[key]
@@ -125,18 +125,18 @@ type trackingRound struct {
 	ours, redis *trackingSide
 	history     []string
 	recent      []string // the keys of the last commands
-	excuses     [stranger + 1]excuses
+	exemptions  [stranger + 1]exemptions
 	counts      map[string]int // of invalidations, by reason
 }
 
 func (r *trackingRound) run() {
 	// SPOP would leave different sets, and XSETID different tracked keys. Scripts and functions have to stay loaded.
 	r.Source = random.New(r.seed, append(withoutPeer(), "spop", "xsetid", "script|flush", "function|flush", "function|restore")...)
-	for who := range r.excuses {
-		r.excuses[who] = excuses{now: map[string]string{}, tracked: map[string]string{}}
+	for who := range r.exemptions {
+		r.exemptions[who] = exemptions{now: map[string]string{}, tracked: map[string]string{}}
 	}
 	r.loadScripts()
-	for who := trackers; who < witness; who++ {
+	for who := trackers; who < observer; who++ {
 		r.listen(who)
 	}
 	for who := range trackers {
@@ -168,7 +168,7 @@ func (r *trackingRound) send(who int, commands [][]string) {
 		}
 		s.conns[who].run(own)
 	})
-	r.excuse(who, commands)
+	r.exempt(who, commands)
 }
 
 func (r *trackingRound) compare() {
@@ -193,8 +193,8 @@ func (r *trackingRound) compare() {
 			r.counts[reason]++
 		}
 	}
-	for who := range r.excuses {
-		r.excuses[who].endStep(got[witness])
+	for who := range r.exemptions {
+		r.exemptions[who].endStep(got[observer])
 	}
 	if r.ours.flushed { // unlike Redis, also at SWAPDB or if it lags
 		r.forgetReads()
@@ -204,7 +204,7 @@ func (r *trackingRound) compare() {
 // forgetReads makes both sides forget who has read what, by flushing an empty database.
 func (r *trackingRound) forgetReads() {
 	r.both("all reads are forgotten", func(s *trackingSide) {
-		s.conns[witness].do("SELECT 9; FLUSHDB; SELECT 0")
+		s.conns[observer].do("SELECT 9; FLUSHDB; SELECT 0")
 		s.collect()
 		s.flushed = false
 	})

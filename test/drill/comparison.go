@@ -148,7 +148,7 @@ func (r *comparisonReport) goals(kind string, at drill.Row) (lines []string) {
 	if !own(at.Name) || !survivors(at.Name) {
 		return nil
 	}
-	if text := judged(kind, r.load, at.Pauses); text != "" {
+	if text := goalVerdict(kind, r.load, at.Pauses); text != "" {
 		lines = append(lines, "goal: "+text)
 	}
 	if m, ok := r.states[kind]; ok {

@@ -48,7 +48,7 @@ func TestKinds(t *testing.T) {
 }
 
 // A pause that is as long as the goal reaches it; a longer one misses it.
-func TestJudged(t *testing.T) {
+func TestGoalVerdict(t *testing.T) {
 	tests := []struct {
 		kind string
 		load bool
@@ -65,7 +65,7 @@ func TestJudged(t *testing.T) {
 		{"kill-follower", false, 1, ""},
 	}
 	for _, test := range tests {
-		if got := judged(test.kind, test.load, drill.Pauses{time.Duration(test.ms) * time.Millisecond}); got != test.want {
+		if got := goalVerdict(test.kind, test.load, drill.Pauses{time.Duration(test.ms) * time.Millisecond}); got != test.want {
 			t.Errorf("%s of %d ms, load %v: %q, want %q", test.kind, test.ms, test.load, got, test.want)
 		}
 	}

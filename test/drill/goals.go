@@ -28,9 +28,9 @@ var goals = map[string]goal{
 
 const goalHeap = 300 << 20
 
-// judged says which goals the pauses of a kind of fault reach; "" if there are none. Under full
+// goalVerdict says which goals the pauses of a kind of fault reach; "" if there are none. Under full
 // load there are goals only for kills.
-func judged(kind string, load bool, pauses drill.Pauses) string {
+func goalVerdict(kind string, load bool, pauses drill.Pauses) string {
 	if load {
 		if kind != "kill-leader" && kind != "kill-loaded-leader" {
 			return ""
@@ -63,7 +63,7 @@ func (o *options) goals(r *drill.Report, states map[string]state) (lines []strin
 		if len(pauses) == 0 {
 			continue
 		}
-		if text := judged(k.name, o.load, pauses); text != "" && o.stored == 0 && !o.agents {
+		if text := goalVerdict(k.name, o.load, pauses); text != "" && o.stored == 0 && !o.agents {
 			lines = append(lines, fmt.Sprintf("%-18s goal: %s", k.name, text))
 		}
 		if m, ok := states[k.name]; ok {

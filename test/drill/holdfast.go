@@ -47,7 +47,7 @@ func (holdfast) heals() time.Duration       { return time.Second }
 func (h holdfast) equal() error             { return h.Agree() }
 func (holdfast) stop(n *harness.Node) error { return n.Stop() }
 
-func (holdfast) mend(_ *harness.Node, start func() error) error { return start() }
+func (holdfast) repair(_ *harness.Node, start func() error) error { return start() }
 
 func (h holdfast) hosts() (hosts []harness.Host) {
 	for _, p := range h.lan.Places {

@@ -16,37 +16,37 @@ type kind struct {
 	name    string
 	leader  bool // the leader is broken, otherwise a follower
 	breaks  func(store, *harness.Node) error
-	mends   func(store, *harness.Node) error
+	repairs func(store, *harness.Node) error
 	silent  bool // while it is broken, the node still accepts questions, and answers them afterwards
 	cut     bool // it needs a network that can be cut
 	loaded  bool // clients do not rest meanwhile
 	planned bool // nothing is left to mend: leadership moves, or nodes restart
 	agents  bool // only for clients of agents
 
-	limps func(*limps, *harness.Node) (end func() error) // in place of breaks and mends
+	degrades func(*degrader, *harness.Node) (end func() error) // in place of breaks and mends
 }
 
 var kinds = []kind{
 	{name: drill.NoFault},
-	{name: "kill-leader", leader: true, breaks: kill, mends: start},
-	{name: "kill-loaded-leader", leader: true, breaks: kill, mends: start, loaded: true},
-	{name: "kill-follower", breaks: kill, mends: start},
-	{name: "pause-leader", leader: true, breaks: pause, mends: resume, silent: true},
-	{name: "pause-follower", breaks: pause, mends: resume, silent: true},
-	{name: "cut-leader", leader: true, breaks: cut, mends: join, silent: true, cut: true},
-	{name: "cut-follower", breaks: cut, mends: join, silent: true, cut: true},
-	{name: "stop-leader", leader: true, breaks: store.stop, mends: start},
-	{name: "stop-follower", breaks: store.stop, mends: start},
+	{name: "kill-leader", leader: true, breaks: kill, repairs: start},
+	{name: "kill-loaded-leader", leader: true, breaks: kill, repairs: start, loaded: true},
+	{name: "kill-follower", breaks: kill, repairs: start},
+	{name: "pause-leader", leader: true, breaks: pause, repairs: resume, silent: true},
+	{name: "pause-follower", breaks: pause, repairs: resume, silent: true},
+	{name: "cut-leader", leader: true, breaks: cut, repairs: join, silent: true, cut: true},
+	{name: "cut-follower", breaks: cut, repairs: join, silent: true, cut: true},
+	{name: "stop-leader", leader: true, breaks: store.stop, repairs: start},
+	{name: "stop-follower", breaks: store.stop, repairs: start},
 	{name: "failover-leader", leader: true, breaks: failover, planned: true},
 	{name: "restarts-all", leader: true, breaks: restartAll, planned: true, agents: true},
-	{name: "throttle-leader", leader: true, limps: (*limps).throttle},
-	{name: "hung-disk-leader", leader: true, limps: (*limps).hangDisk},
+	{name: "throttle-leader", leader: true, degrades: (*degrader).throttle},
+	{name: "hung-disk-leader", leader: true, degrades: (*degrader).hangDisk},
 }
 
 func kill(_ store, n *harness.Node) error   { return n.Kill() }
-func start(s store, n *harness.Node) error  { return s.mend(n, n.Start) }
+func start(s store, n *harness.Node) error  { return s.repair(n, n.Start) }
 func pause(_ store, n *harness.Node) error  { return n.Pause() }
-func resume(s store, n *harness.Node) error { return s.mend(n, n.Resume) }
+func resume(s store, n *harness.Node) error { return s.repair(n, n.Resume) }
 
 // cut loses all packets between a node and the others. Clients of the node still reach it. Only
 // Holdfast has a network that can be cut.
@@ -63,14 +63,14 @@ func failover(s store, leader *harness.Node) error {
 
 // verb is the name of the fault in package faults.
 func (k kind) verb() string {
-	if k.isLimp() {
+	if k.isDegradation() {
 		return strings.TrimSuffix(k.name, "-leader")
 	}
 	verb, _, _ := strings.Cut(k.name, "-")
 	return verb
 }
 
-func (k kind) isLimp() bool { return k.limps != nil }
+func (k kind) isDegradation() bool { return k.degrades != nil }
 
 // back names the pause at the return of the node.
 func (k kind) back() string {
@@ -88,8 +88,8 @@ func (k kind) lasts() time.Duration {
 	switch {
 	case k.name == drill.NoFault:
 		return drill.Watch
-	case k.isLimp():
-		return limpsApart + 10*time.Second
+	case k.isDegradation():
+		return degradationsApart + 10*time.Second
 	case k.agents:
 		return 10*time.Second + drill.Watch + drill.Settle
 	case k.planned:

@@ -8,7 +8,7 @@
 //   - peers.go, comparison.go: the comparison with other stores (--peers) and its report
 //   - agents.go: clients of agents (--agents), and a restart of all nodes
 //   - holdfast.go, sentinel.go, etcd.go: the stores. goredis.go, etcdconn.go: their clients.
-//   - limps.go: a slow leader and a hung disk
+//   - degrader.go: a slow leader and a hung disk
 //   - settings.go: what the report says about the run
 //
 // The load, the measurement and the report are those of "holdfast drill": see package drill.
@@ -130,9 +130,9 @@ func (o *options) check() ([]kind, error) {
 	}
 	chosen, err := parseKinds(o.kinds)
 	if o.kinds == "all" {
-		chosen = slices.DeleteFunc(slices.Clone(chosen), kind.isLimp)
+		chosen = slices.DeleteFunc(slices.Clone(chosen), kind.isDegradation)
 	}
-	if slices.ContainsFunc(chosen, kind.isLimp) && !chosen[0].isLimp() { // they are the last rows
+	if slices.ContainsFunc(chosen, kind.isDegradation) && !chosen[0].isDegradation() { // they are the last rows
 		return nil, errors.New("want throttle and hung-disk in a run of their own, because it intercepts every fsync")
 	}
 	if !o.agents {

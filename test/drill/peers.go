@@ -30,7 +30,7 @@ type store interface {
 	// stop ends a node in the recommended way. mend brings a broken node back; start is the
 	// function that starts or resumes it.
 	stop(n *harness.Node) error
-	mend(n *harness.Node, start func() error) error
+	repair(n *harness.Node, start func() error) error
 	// deadlines reports whether one command can set a value with a deadline.
 	deadlines() bool
 	// heals estimates the time from a fault until all nodes agree again.
@@ -61,7 +61,7 @@ const (
 type comparison struct {
 	peers    []store // Holdfast is the first
 	holdfast holdfast
-	limps    *limps
+	degrader *degrader
 	clients  int
 	interval time.Duration
 	rounds   int
@@ -95,8 +95,8 @@ func (o *options) compare(ctx context.Context, dir string, chosen []kind) (good 
 		clients: o.clients, interval: o.interval(), rounds: o.rounds, shared: o.others, rand: rand.New(rand.NewPCG(o.seed, 0)),
 		results: map[result]*outcome{}, states: map[string]state{}, faults: map[string]int{},
 	}
-	c.limps = newLimps()
-	defer c.limps.close()
+	c.degrader = newDegrader()
+	defer c.degrader.close()
 	redis.SetLogger(noLog{})
 	binary, err := harness.Build(dir)
 	if err != nil {
@@ -118,8 +118,8 @@ func (o *options) compare(ctx context.Context, dir string, chosen []kind) (good 
 		if p != nil {
 			c.peers = append(c.peers, p)
 		}
-		if err == nil && chosen[0].isLimp() {
-			err = c.limps.prepare(p)
+		if err == nil && chosen[0].isDegradation() {
+			err = c.degrader.prepare(p)
 		}
 		if err != nil {
 			return false, err
@@ -170,8 +170,8 @@ func (c *comparison) estimate(chosen []kind) (total time.Duration) {
 			if k.name != drill.NoFault {
 				each += p.heals()
 			}
-			if k.isLimp() {
-				each += limpsApart / 3
+			if k.isDegradation() {
+				each += degradationsApart / 3
 			}
 			total += each * time.Duration(rounds)
 		}
@@ -231,7 +231,7 @@ func (c *comparison) crowds(p store, k kind, victim *harness.Node, round int) []
 		all := crowds[0]
 		all.addrs = append(all.addrs, victim.Addr)
 		return []crowd{all}
-	case k.cut, k.isLimp(), k.silent && !c.together(round):
+	case k.cut, k.isDegradation(), k.silent && !c.together(round):
 		return crowds[:1]
 	}
 	return crowds
@@ -241,7 +241,7 @@ func (c *comparison) crowds(p store, k kind, victim *harness.Node, round int) []
 // node and checks the promises. At the end it removes the clients' keys, so that every fault finds
 // the same store.
 func (c *comparison) fault(p store, k kind, round int) error {
-	c.limps.rest(p)
+	c.degrader.rest(p)
 	victim, err := p.leader()
 	if err != nil {
 		return err
@@ -285,8 +285,8 @@ func (c *comparison) fault(p store, k kind, round int) error {
 		o.pauses = append(o.pauses, pause)
 		fmt.Printf("%6.1fs  round %d  %-18s %-42s %9s ms\n", time.Since(c.began).Seconds(), round+1, k.name, crowds[i].name, drill.Millis(pause))
 	}
-	if k.mends != nil {
-		if err := k.mends(p, victim); err != nil {
+	if k.repairs != nil {
+		if err := k.repairs(p, victim); err != nil {
 			return err
 		}
 	}
@@ -317,8 +317,8 @@ func (c *comparison) fault(p store, k kind, round int) error {
 
 // measure breaks a node, and returns the pause of each load.
 func (c *comparison) measure(p store, k kind, victim *harness.Node, loads []*drill.Load) (pauses []time.Duration, err error) {
-	if k.isLimp() {
-		recovery, err := c.limps.measure(p, k, victim, loads[0])
+	if k.isDegradation() {
+		recovery, err := c.degrader.measure(p, k, victim, loads[0])
 		return []time.Duration{recovery}, err
 	}
 	for _, load := range loads {

@@ -18,14 +18,14 @@ const readyTimeout = 90 * time.Second // enough for a node with millions of keys
 // trial is a cluster with its clients, and the measurements.
 type trial struct {
 	holdfast
-	agents []*harness.Node // see agents.go
-	limps  *limps
-	run    *drill.Run
-	total  int // number of rounds
-	brief  bool
-	rest   time.Duration
-	states map[string]state // before a fault, by kind
-	early  string           // why it ended before the last fault; "": it did not
+	agents   []*harness.Node // see agents.go
+	degrader *degrader
+	run      *drill.Run
+	total    int // number of rounds
+	brief    bool
+	rest     time.Duration
+	states   map[string]state // before a fault, by kind
+	early    string           // why it ended before the last fault; "": it did not
 }
 
 // drill runs the drill and reports whether all promises were kept.
@@ -35,13 +35,13 @@ func (o *options) drill(ctx context.Context, dir string, chosen []kind) (good bo
 		return false, err
 	}
 	d := &trial{total: o.rounds, brief: o.brief, rest: o.interval(), states: map[string]state{}}
-	d.limps = newLimps()
-	defer d.limps.close()
+	d.degrader = newDegrader()
+	defer d.degrader.close()
 	base, _ := strconv.Atoi(os.Getenv("HOLDFAST_BASE"))
 	d.holdfast, err = startHoldfast(binary, dir, base, o.seed, o.plain)
 	defer d.close()
-	if err == nil && chosen[0].isLimp() {
-		err = d.limps.prepare(d.holdfast)
+	if err == nil && chosen[0].isDegradation() {
+		err = d.degrader.prepare(d.holdfast)
 	}
 	if err == nil && o.agents {
 		err = d.startAgents()
@@ -129,8 +129,8 @@ func (d *trial) fault(round int, k kind) error {
 	if k.name == drill.NoFault {
 		return d.run.MeasureBaseline()
 	}
-	if k.isLimp() {
-		return d.limp(k)
+	if k.isDegradation() {
+		return d.degrade(k)
 	}
 	victim, err := d.victim(k.leader)
 	if err != nil {
@@ -149,7 +149,7 @@ func (d *trial) fault(round int, k kind) error {
 	if !k.planned {
 		step.IsBrief = d.brief
 		step.Return = k.back()
-		step.Repair = func() error { return k.mends(d.holdfast, victim) }
+		step.Repair = func() error { return k.repairs(d.holdfast, victim) }
 		step.AwaitReady = func() error { return victim.WaitReady(readyTimeout) }
 	}
 	return d.run.Inject(step)

@@ -134,10 +134,10 @@ func (s *sentinelStore) stop(n *harness.Node) error {
 	return errors.New("the sentinels do not hand over")
 }
 
-// mend first waits until no sentinel names the broken node as the primary. Otherwise clients would
+// repair first waits until no sentinel names the broken node as the primary. Otherwise clients would
 // go to it when it is back, and their writes would be lost. Then it tells the node to follow the
 // new primary, as the sentinels would do ten seconds later.
-func (s *sentinelStore) mend(n *harness.Node, start func() error) error {
+func (s *sentinelStore) repair(n *harness.Node, start func() error) error {
 	addr, err := s.agreed()
 	if err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 )
 
 // A replaced primary comes back only when no sentinel sends clients to it any more.
-func TestMendWaitsForSentinels(t *testing.T) {
+func TestRepairWaitsForSentinels(t *testing.T) {
 	t.Parallel()
 	need.Programs(t, "redis-server")
 	store, _, err := startSentinel(t.TempDir())
@@ -26,7 +26,7 @@ func TestMendWaitsForSentinels(t *testing.T) {
 	s := store.(*sentinelStore)
 	// Left to themselves, sentinels take a server that waits for a processor for dead, and fail over once more.
 	for _, n := range s.sentinels {
-		if err := n.WaitServing(wait.Patience); err != nil {
+		if err := n.WaitServing(wait.Timeout); err != nil {
 			t.Fatal(err)
 		}
 		suite.MustDo(t, n, "SENTINEL", "SET", masterName, "down-after-milliseconds", "3600000")
@@ -50,7 +50,7 @@ func TestMendWaitsForSentinels(t *testing.T) {
 		return err
 	})
 	wait.Until(t, "another primary", func() bool { return knows(first) })
-	err = s.mend(old, func() error {
+	err = s.repair(old, func() error {
 		for _, n := range s.sentinels {
 			if !knows(n) {
 				return fmt.Errorf("%s sends clients to %s", n.Name, old.Name)

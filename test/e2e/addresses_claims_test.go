@@ -35,7 +35,7 @@ func (e entrance) dial(address string) (*harness.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	nc.SetDeadline(time.Now().Add(wait.Patience))
+	nc.SetDeadline(time.Now().Add(wait.Timeout))
 	if e.tls != nil {
 		nc = tls.Client(nc, e.tls)
 	}

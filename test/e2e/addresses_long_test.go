@@ -20,7 +20,7 @@ func TestNamedServersOfLastRelease(t *testing.T) {
 			must(t, s.Start())
 			for _, e := range s.entrances {
 				if e.server != old {
-					s.waitTruth(t, e)
+					s.waitAccurate(t, e)
 				}
 			}
 		})

@@ -97,8 +97,8 @@ func (s *portSite) peers(e entrance) (count int) {
 	return count
 }
 
-// waitTruth waits until an entrance names a master and all its peers, and nothing false. It returns the counts of follow.
-func (s *portSite) waitTruth(t *testing.T, e entrance) (named []int) {
+// waitAccurate waits until an entrance names a master and all its peers, and nothing false. It returns the counts of follow.
+func (s *portSite) waitAccurate(t *testing.T, e entrance) (named []int) {
 	t.Helper()
 	wait.For(t, func() (err error) {
 		named, err = e.follow()
@@ -139,14 +139,14 @@ func TestNamedServers(t *testing.T) {
 			must(t, s.Start())
 			s.addAgent(t, pick("no", "emulated"))
 			for _, e := range s.entrances {
-				for i, count := range s.waitTruth(t, e) {
+				for i, count := range s.waitAccurate(t, e) {
 					followed[i] += count
 				}
 			}
 			must(t, s.Nodes[1+random.IntN(2)].Kill())
 			for _, e := range s.entrances {
 				if e.server.Running() {
-					s.waitTruth(t, e)
+					s.waitAccurate(t, e)
 				}
 			}
 		})
@@ -169,7 +169,7 @@ func TestSentinelPortMessages(t *testing.T) {
 		if !e.sentinel {
 			continue
 		}
-		s.waitTruth(t, e)
+		s.waitAccurate(t, e)
 		conn, err := e.dial(e.address)
 		must(t, err)
 		defer conn.Close()

@@ -54,7 +54,7 @@ func TestAgentsOutliveNodes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := c.WaitReady(wait.Patience); err != nil {
+		if err := c.WaitReady(wait.Timeout); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -94,7 +94,7 @@ func TestAgentLearnsTLSPorts(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer agent.Kill()
-	if err := agent.WaitServing(wait.Patience); err != nil {
+	if err := agent.WaitServing(wait.Timeout); err != nil {
 		t.Fatal(err)
 	}
 	suite.MustDo(t, agent, "SET", "k", "v")

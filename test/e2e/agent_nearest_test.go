@@ -36,7 +36,7 @@ func testAgentMoves(t *testing.T, binary string) {
 	agent := harness.NewProcess("agent", address, t.TempDir(), suite.Binary, "agent", "--nodes", proxies[0], "--listen", address, "--commit-timeout", "2m")
 	must(t, agent.Start())
 	defer agent.Kill()
-	must(t, agent.WaitServing(wait.Patience))
+	must(t, agent.WaitServing(wait.Timeout))
 	subscriber := suite.DialNode(t, agent)
 	suite.Do(t, subscriber, "SUBSCRIBE", "news")
 	load := crowd(t, []*harness.Node{agent}, "nearest.")
@@ -44,7 +44,7 @@ func testAgentMoves(t *testing.T, binary string) {
 	publish := func() {
 		sent++
 		suite.MustDo(t, agent, "PUBLISH", "news", strconv.Itoa(sent))
-		subscriber.SetReadDeadline(time.Now().Add(wait.Patience))
+		subscriber.SetReadDeadline(time.Now().Add(wait.Timeout))
 		message, err := subscriber.Receive()
 		must(t, err)
 		if got, want := fmt.Sprint(message), fmt.Sprintf("[message news %d]", sent); got != want {

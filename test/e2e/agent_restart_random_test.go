@@ -53,7 +53,7 @@ func repliesTo(address string, send func(net.Conn)) ([]byte, error) {
 	defer sending.Wait()
 	sending.Go(func() {
 		send(nc)
-		nc.SetDeadline(time.Now().Add(wait.Patience))
+		nc.SetDeadline(time.Now().Add(wait.Timeout))
 		io.WriteString(nc, "QUIT\r\n")
 	})
 	return io.ReadAll(nc)

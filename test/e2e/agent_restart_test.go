@@ -86,7 +86,7 @@ func (s *service) dial(address string, commands ...string) *harness.Conn {
 // want checks how a command's reply or error begins. "closed" stands for the end of the connection.
 func (s *service) want(c *harness.Conn, command, prefix string) {
 	s.t.Helper()
-	c.SetDeadline(time.Now().Add(wait.Patience))
+	c.SetDeadline(time.Now().Add(wait.Timeout))
 	got, err := c.Do(strings.Fields(command)...)
 	switch {
 	case err == io.EOF, errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
@@ -211,7 +211,7 @@ func TestAgentRestartKeepsLimitsOfNode(t *testing.T) {
 	if strings.Contains(s.Log(), "no node has answered") {
 		t.Skip("the node was too slow")
 	}
-	c.SetDeadline(time.Now().Add(wait.Patience))
+	c.SetDeadline(time.Now().Add(wait.Timeout))
 	if _, err := c.Receive(); !strings.Contains(fmt.Sprint(err), "invalid bulk length") {
 		t.Errorf("got %v", err)
 	}
@@ -245,7 +245,7 @@ func TestAgentCrashKeepsListeners(t *testing.T) {
 	for _, c := range waiting {
 		s.want(c, "PING", "PONG")
 	}
-	must(t, s.WaitReady(wait.Patience))
+	must(t, s.WaitReady(wait.Timeout))
 
 	must(t, os.Remove(s.socket))
 	s.restart()

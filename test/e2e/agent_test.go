@@ -36,8 +36,8 @@ func TestAgentWaitsForMajority(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, test := range []struct {
-		name       string
-		fail, mend func() error
+		name         string
+		fail, repair func() error
 	}{
 		{"two nodes are killed", func() error { return errors.Join(c.Nodes[0].Kill(), c.Nodes[1].Kill()) }, c.Start},
 		{"all nodes are paused", func() error { return each(c, (*harness.Node).Pause) }, func() error { return each(c, (*harness.Node).Resume) }},
@@ -54,7 +54,7 @@ func TestAgentWaitsForMajority(t *testing.T) {
 			}()
 		}
 		time.Sleep(1500 * time.Millisecond)
-		if err := test.mend(); err != nil {
+		if err := test.repair(); err != nil {
 			t.Fatal(err)
 		}
 		for range commands {

@@ -118,7 +118,7 @@ func compareCheckWithStart(t *testing.T, role, file string, edits []string) {
 	}
 }
 
-func TestCheckReadsTheBackupOfAFounder(t *testing.T) {
+func TestCheckReadsTheBackupOfABootstrapper(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	file := s.fileOf(s.Nodes[0])

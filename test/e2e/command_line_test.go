@@ -16,7 +16,7 @@ import (
 
 // printed runs the program, and returns all that it prints and whether it has succeeded.
 func printed(t *testing.T, args ...string) (out string, succeeded bool) {
-	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Timeout)
 	defer cancel()
 	command := exec.CommandContext(ctx, suite.Binary, args...)
 	command.Env, command.Dir = harness.Environment(), t.TempDir()

@@ -92,7 +92,7 @@ func (w *waits) add(t *testing.T, load *loadgen.Load, plan func() error) {
 	w.calm, w.planned = append(w.calm, calm), append(w.planned, planned)
 }
 
-func (w *waits) judge(t *testing.T, what string) {
+func (w *waits) evaluate(t *testing.T, what string) {
 	t.Helper()
 	t.Logf("%s, the longest wait: %v; without a fault: %v", what, w.planned, w.calm)
 	if p50, limit := w.planned.Percentile(50), 50*time.Millisecond+w.calm.Percentile(50); p50 > limit {
@@ -148,7 +148,7 @@ func TestStopLeader(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	waits.judge(t, "SIGTERM of the leader, 20 clients")
+	waits.evaluate(t, "SIGTERM of the leader, 20 clients")
 	suite.Agree(t, c)
 }
 
@@ -175,7 +175,7 @@ func TestClusterFailover(t *testing.T) {
 			t.Errorf("%v leads (%v), want %s", now, err, heir.Name)
 		}
 	}
-	waits.judge(t, "CLUSTER FAILOVER, 30 clients")
+	waits.evaluate(t, "CLUSTER FAILOVER, 30 clients")
 
 	leader, err := c.Leader()
 	if err != nil {

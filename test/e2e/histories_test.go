@@ -101,7 +101,7 @@ func (f faultyNodes) Do(fault string, victims []*harness.Node, _ *rand.Rand) {
 	}
 }
 
-func (f faultyNodes) Mend() {
+func (f faultyNodes) Repair() {
 	for _, n := range f.Nodes {
 		if n.Running() {
 			n.Resume()

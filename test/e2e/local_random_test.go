@@ -141,7 +141,7 @@ func (u *localUser) upWith(env ...string) {
 
 // write shows that the process has all earlier writes.
 func (u *localUser) write(i int, password string) {
-	conn, err := redis.Dial("tcp", fmt.Sprint("127.0.0.1:", u.base+i), redis.DialPassword(password), redis.DialReadTimeout(wait.Patience))
+	conn, err := redis.Dial("tcp", fmt.Sprint("127.0.0.1:", u.base+i), redis.DialPassword(password), redis.DialReadTimeout(wait.Timeout))
 	if err != nil {
 		u.Fatal(err)
 	}

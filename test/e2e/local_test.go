@@ -81,7 +81,7 @@ func (s *localShell) processes() (pids []int) {
 func (s *localShell) run(line string, env ...string) (string, error) {
 	cmd := exec.Command("sh", "-c", line, s.binary)
 	cmd.Dir = s.dir
-	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "HOLDFAST_PATIENCE=" + wait.Patience.String()}, env...)
+	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "HOLDFAST_PATIENCE=" + wait.Timeout.String()}, env...)
 	cmd.Stdin = strings.NewReader(localPassword + "\n")
 	out, err := cmd.CombinedOutput()
 	s.Logf("%q %s: %v\n%s", env, line, err, out)

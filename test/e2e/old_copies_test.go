@@ -74,7 +74,7 @@ func testTwoHistories(t *testing.T, old release) {
 		clusterID := regexp.MustCompile(`--confirm (\S+)`).FindStringSubmatch(wantRecover(t, n, true))[1]
 		wantRecover(t, n, true, "--confirm", clusterID)
 		must(t, n.Start())
-		must(t, n.WaitReady(wait.Patience))
+		must(t, n.WaitReady(wait.Timeout))
 		if got, err := n.Do("GET", "k"); got != want {
 			t.Errorf("%s has %v, %v, want %q", n, got, err, want)
 		}
@@ -97,7 +97,7 @@ func testLoneCopyOfEarlierRelease(t *testing.T, old release) {
 	alone.SetBinary(old.binary(t))
 	t.Cleanup(func() { alone.Kill() })
 	must(t, alone.Start())
-	must(t, alone.WaitReady(wait.Patience))
+	must(t, alone.WaitReady(wait.Timeout))
 	must(t, alone.Stop())
 	must(t, exec.Command("cp", "-a", first.Dir, first.Dir+".copy").Run())
 	for _, n := range c.Nodes {
@@ -112,7 +112,7 @@ func testLoneCopyOfEarlierRelease(t *testing.T, old release) {
 		must(t, n.Pause())
 	}
 	must(t, alone.Start())
-	must(t, alone.WaitReady(wait.Patience))
+	must(t, alone.WaitReady(wait.Timeout))
 	for _, n := range others {
 		must(t, n.Resume())
 	}
@@ -122,7 +122,7 @@ func testLoneCopyOfEarlierRelease(t *testing.T, old release) {
 		})
 		must(t, n.Stop())
 		must(t, n.Start())
-		must(t, n.WaitReady(wait.Patience))
+		must(t, n.WaitReady(wait.Timeout))
 		if got, err := n.Do("GET", "k"); got != "kept" {
 			t.Errorf("%s has %v, %v", n, got, err)
 		}

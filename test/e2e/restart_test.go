@@ -59,7 +59,7 @@ func TestRestartOfAllNodes(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if err := c.WaitReady(wait.Patience); err != nil {
+			if err := c.WaitReady(wait.Timeout); err != nil {
 				t.Fatal(err)
 			}
 			wantKept(t, c, load, first, second)
@@ -170,7 +170,7 @@ func TestReplaceHungNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { fresh.Kill() })
-	if err := fresh.WaitReady(wait.Patience); err != nil {
+	if err := fresh.WaitReady(wait.Timeout); err != nil {
 		t.Fatalf("%v; its log:\n%s", err, fresh.Log())
 	}
 	if got, err := fresh.Do("GET", "k"); err != nil || got != "v" {
@@ -181,7 +181,7 @@ func TestReplaceHungNode(t *testing.T) {
 	if err := hung.Resume(); err != nil {
 		t.Fatal(err)
 	}
-	if status, err := hung.Wait(wait.Patience); err != nil || status != 1 {
+	if status, err := hung.Wait(wait.Timeout); err != nil || status != 1 {
 		t.Errorf("the node that was replaced: status %d, %v", status, err)
 	}
 	suite.WaitLog(t, hung, "holdfast: duplicate id", "keep that one off")

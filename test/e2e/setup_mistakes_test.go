@@ -111,7 +111,7 @@ func TestCopiedSettingsFile(t *testing.T) {
 	}
 	editFile(t, s.fileOf(first), "join "+first.Bus, "bootstrap-expect 1") // a member, so that the other one gives way
 	must(t, first.Start())
-	must(t, first.WaitReady(wait.Patience))
+	must(t, first.WaitReady(wait.Timeout))
 	wantRefusal(t, copied, "duplicate id", "its own --id")
 	editFile(t, s.fileOf(copied), "id n2")
 	wantRefusal(t, copied, `leads to node "n1"`, "remove the setting")

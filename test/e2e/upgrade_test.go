@@ -233,7 +233,7 @@ func (u *upgrade) lead(leader *harness.Node) {
 		_, err := leader.Do("CLUSTER", "FAILOVER")
 		return err
 	})
-	u.check(u.load.Served(wait.Patience))
+	u.check(u.load.Served(wait.Timeout))
 	served := time.Now()
 	for _, n := range u.Nodes {
 		wait.For(u.t, func() error { return agreedSince(n, served) })

@@ -64,7 +64,7 @@ func (d *deployment) newAgent(config string, port int, flags ...string) *harness
 
 func (d *deployment) startAgent(agent *harness.Node) {
 	must(d.t, agent.Start())
-	must(d.t, agent.WaitServing(wait.Patience))
+	must(d.t, agent.WaitServing(wait.Timeout))
 }
 
 // shell runs a line in the operator's shell.
@@ -102,7 +102,7 @@ func (d *deployment) faults() []fault {
 			must(t, leader.Pause())
 			served()
 			must(t, leader.Resume())
-			must(t, d.WaitReady(wait.Patience))
+			must(t, d.WaitReady(wait.Timeout))
 		}},
 		{name: "rolling restart", unnoticed: true, run: func(served func()) {
 			for _, n := range d.Nodes {

@@ -97,7 +97,7 @@ func TestQueues(t *testing.T) {
 // connectAll returns a client of go-redis for each server.
 func connectAll(t *testing.T, servers []string) (clients []*redis.Client) {
 	for _, server := range servers {
-		client := redis.NewClient(&redis.Options{Addr: server, ReadTimeout: wait.Patience, MaxRetries: -1})
+		client := redis.NewClient(&redis.Options{Addr: server, ReadTimeout: wait.Timeout, MaxRetries: -1})
 		t.Cleanup(func() { client.Close() })
 		clients = append(clients, client)
 	}

@@ -62,7 +62,7 @@ func (s *sentinels) launch(settings string, flags ...string) *harness.Node {
 func (s *sentinels) start(nodes ...*harness.Node) {
 	for _, n := range nodes {
 		must(s.t, n.Start())
-		must(s.t, n.WaitServing(wait.Patience))
+		must(s.t, n.WaitServing(wait.Timeout))
 	}
 }
 

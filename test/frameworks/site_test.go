@@ -49,7 +49,7 @@ func (s site) endure(t *testing.T, faults []fault) {
 				served()
 			}
 		})
-		s.judge(t, f)
+		s.evaluate(t, f)
 	}
 }
 
@@ -86,8 +86,8 @@ func (s site) awaitPages(t *testing.T) {
 	}
 }
 
-// judge checks what the users have seen of a fault, and logs its cell of the table in docs/measurements.md.
-func (s site) judge(t *testing.T, f fault) {
+// evaluate checks what the users have seen of a fault, and logs its cell of the table in docs/measurements.md.
+func (s site) evaluate(t *testing.T, f fault) {
 	var total suite.Tally
 	loggedOut := 0
 	details := ""

@@ -19,8 +19,8 @@ const (
 	// else to do. On a slow machine it is twice the time of a plain loop: see arena.loop.
 	mostWait = 2 * time.Second
 
-	// patience is how long the test waits for nodes that do not serve. Then it starts a new cluster.
-	patience = 30 * time.Second
+	// serveTimeout is how long the test waits for nodes that do not serve. Then it starts a new cluster.
+	serveTimeout = 30 * time.Second
 
 	// mostMemory is the resident memory of a node at which the test ends it, so that an attack
 	// cannot use up the machine.
@@ -109,7 +109,7 @@ func (a *arena) startClients() error {
 	a.load = loadgen.Start(a.Addrs(), loadgen.Options{
 		Clients: 4, Interval: 10 * time.Millisecond, Prefix: fmt.Sprintf("load%d:", a.loads), NoDeadlines: true,
 	})
-	return a.load.Served(patience)
+	return a.load.Served(serveTimeout)
 }
 
 // again starts an empty cluster in place of one that is broken.
@@ -174,9 +174,9 @@ type outcome struct {
 
 var errWaited = errors.New("another client waited too long")
 
-// judge is run, but repeats an attack that only kept other clients waiting, each time after a plain loop. The speed of a shared
+// evaluate is run, but repeats an attack that only kept other clients waiting, each time after a plain loop. The speed of a shared
 // machine changes by half within a minute, so one comparison proves nothing.
-func (a *arena) judge(hostile attack, n *harness.Node) (outcome, error) {
+func (a *arena) evaluate(hostile attack, n *harness.Node) (outcome, error) {
 	const tries = 3
 	o, err := a.run(hostile, n)
 	for try := 0; try < tries && err == nil && errors.Is(o.broken, errWaited); try++ {
@@ -204,7 +204,7 @@ func (a *arena) run(attack attack, n *harness.Node) (o outcome, err error) {
 		return o, err
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(time.Duration(a.slack) * patience)) // the nodes are busy until the attack has its reply
+	conn.SetDeadline(time.Now().Add(time.Duration(a.slack) * serveTimeout)) // the nodes are busy until the attack has its reply
 	o.reply, o.broken = send(conn, attack)
 	o.took = time.Since(began)
 	if err := a.serves(); err != nil {
@@ -212,7 +212,7 @@ func (a *arena) run(attack attack, n *harness.Node) (o outcome, err error) {
 		o.wait, o.memory = time.Since(began), a.memory.Load()
 		return o, a.again()
 	}
-	if o.wait, err = a.load.Pause(patience); err != nil {
+	if o.wait, err = a.load.Pause(serveTimeout); err != nil {
 		return o, err
 	}
 	o.memory = a.memory.Load()
@@ -248,7 +248,7 @@ func send(conn *harness.Conn, attack attack) (string, error) {
 
 // serves waits until all nodes serve their clients. An error says which one does not.
 func (a *arena) serves() error {
-	for deadline := time.Now().Add(patience); ; {
+	for deadline := time.Now().Add(serveTimeout); ; {
 		err := a.load.Served(time.Second)
 		if slices.ContainsFunc(a.Nodes, (*harness.Node).Crashed) {
 			time.Sleep(time.Second) // others may follow
@@ -263,7 +263,7 @@ func (a *arena) serves() error {
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("the nodes have not served for %v: %w", patience, err)
+			return fmt.Errorf("the nodes have not served for %v: %w", serveTimeout, err)
 		}
 	}
 }

@@ -92,7 +92,7 @@ func BenchmarkScriptCosts(b *testing.B) {
 
 // startAlone starts a cluster of one node, whose scripts may take the default amount of memory.
 func startAlone(t testing.TB) *harness.Node {
-	c, err := harness.New(harness.Config{Binary: suite.Binary, Dir: t.TempDir(), Nodes: 1, Flags: []string{"--commit-timeout", wait.Patience.String()}})
+	c, err := harness.New(harness.Config{Binary: suite.Binary, Dir: t.TempDir(), Nodes: 1, Flags: []string{"--commit-timeout", wait.Timeout.String()}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +134,7 @@ func runToLimit(t testing.TB, n *harness.Node, script string) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(wait.Patience))
+	conn.SetDeadline(time.Now().Add(wait.Timeout))
 	if reply, err := conn.Do("EVAL", script, "0"); err == nil || !strings.Contains(err.Error(), "exceeded the limit") {
 		t.Fatalf("%s: got %s, want the error of a limit", script, describe(reply, err))
 	}

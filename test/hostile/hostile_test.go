@@ -96,7 +96,7 @@ func TestHostileScripts(t *testing.T) {
 			t.Run(family.name, func(t *testing.T) {
 				for i, attack := range family.attacks {
 					t.Run(attack.name, func(t *testing.T) {
-						o, err := a.judge(attack, a.Nodes[i%len(a.Nodes)])
+						o, err := a.evaluate(attack, a.Nodes[i%len(a.Nodes)])
 						if err != nil {
 							t.Fatal(err)
 						}

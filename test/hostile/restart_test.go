@@ -38,7 +38,7 @@ func (a *arena) restart(t *testing.T, scripts time.Duration) {
 				t.Fatal(err)
 			}
 		}
-		if err := a.WaitReady(time.Duration(a.slack)*scripts + patience); err != nil { // the scripts may take as long as before
+		if err := a.WaitReady(time.Duration(a.slack)*scripts + serveTimeout); err != nil { // the scripts may take as long as before
 			t.Fatalf("started from %s: %v", from, err)
 		}
 		t.Logf("started from %s in %v", from, time.Since(began).Round(time.Millisecond))

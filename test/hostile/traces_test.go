@@ -142,7 +142,7 @@ func everywhere(c *harness.Cluster, conns int, use func(*harness.Conn)) {
 			done.Go(func() {
 				if conn, err := n.Dial(); err == nil {
 					defer conn.Close()
-					conn.SetDeadline(time.Now().Add(patience))
+					conn.SetDeadline(time.Now().Add(serveTimeout))
 					use(conn)
 				}
 			})

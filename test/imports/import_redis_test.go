@@ -417,7 +417,7 @@ func TestImportRedisSessionPolicies(t *testing.T) {
 }
 
 // The marks of a preset are no difference, and importing again is no new login.
-func TestImportRedisMarkedSessions(t *testing.T) {
+func TestImportRedisSessionsWithFencingTokens(t *testing.T) {
 	redis, ours := suite.StartRedis(t), oneHoldfast(t)
 	runLines(t, ours, "POLICY PRESET flask")
 	runLines(t, redis, `SET session:1 {"_user_id":"ann"};SET session:2 {"_user_id":"bob"}`)

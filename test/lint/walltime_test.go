@@ -16,12 +16,12 @@ import (
 // sleep, and may not require that something ends within less than a minute.
 const (
 	sleeps     = "sleeps: wait for a condition with package wait, or run the test in testing/synctest"
-	timesOut   = "gives up after less than a minute: use wait.Patience, or run the test in testing/synctest"
+	timesOut   = "gives up after less than a minute: use wait.Timeout, or run the test in testing/synctest"
 	upperBound = "has an upper bound on wall time: report it with need.TooSlow, or run the test in testing/synctest"
 )
 
-// excuse begins a comment that exempts its line, and says why a slow machine cannot fail it.
-const excuse = "// wall time: "
+// exemptionPrefix begins a comment that exempts its line, and says why a slow machine cannot fail it.
+const exemptionPrefix = "// wall time: "
 
 func TestNoWallTime(t *testing.T) {
 	for _, finding := range wallTime(parseGate(t)) {
@@ -34,7 +34,7 @@ func wallTime(s *sources) (findings []string) {
 	for _, d := range s.inRealTime() {
 		measured := stopwatches(d.node)
 		s.inspectRealTime(d.node, func(node ast.Node) {
-			if why := judge(node, measured); why != "" && !s.excused(d.file, node) {
+			if why := checkNode(node, measured); why != "" && !s.isExempt(d.file, node) {
 				at := s.positions.Position(node.Pos())
 				findings = append(findings, fmt.Sprintf("%s:%d: %s %s", at.Filename, at.Line, d.name, why))
 			}
@@ -44,11 +44,11 @@ func wallTime(s *sources) (findings []string) {
 	return slices.Compact(findings)
 }
 
-func (s *sources) excused(file *ast.File, node ast.Node) bool {
+func (s *sources) isExempt(file *ast.File, node ast.Node) bool {
 	line := s.positions.Position(node.Pos()).Line
 	return slices.ContainsFunc(file.Comments, func(group *ast.CommentGroup) bool {
 		comment := group.List[0]
-		return s.positions.Position(comment.Pos()).Line == line && strings.HasPrefix(comment.Text, excuse)
+		return s.positions.Position(comment.Pos()).Line == line && strings.HasPrefix(comment.Text, exemptionPrefix)
 	})
 }
 
@@ -56,12 +56,12 @@ var (
 	// takesTimeout matches the functions whose last argument is a timeout or a deadline.
 	takesTimeout = regexp.MustCompile(`^time\.(After|NewTimer)$|\.(WithTimeout|DialTimeout|Set\w*Deadline|Wait\w*)$`)
 	short        = regexp.MustCompile(`\btime\.(Nano|Micro|Milli)?[sS]econd\b`)
-	patient      = regexp.MustCompile(`\btime\.(Minute|Hour)\b|Patience|^time\.Time\{\}$|^timeout$|\(timeout\)$`)
+	longEnough   = regexp.MustCompile(`\btime\.(Minute|Hour)\b|\bwait\.Timeout\b|^time\.Time\{\}$|^timeout$|\(timeout\)$`)
 	elapsed      = regexp.MustCompile(`\btime\.Since\(`)
 )
 
-// judge returns what is wrong with a piece of code, or "".
-func judge(node ast.Node, measured map[string]bool) string {
+// checkNode returns what is wrong with a piece of code, or "".
+func checkNode(node ast.Node, measured map[string]bool) string {
 	switch node := node.(type) {
 	case *ast.CallExpr:
 		name := types.ExprString(node.Fun)
@@ -71,9 +71,9 @@ func judge(node ast.Node, measured map[string]bool) string {
 		case len(node.Args) == 0:
 			return ""
 		case name == "wait.Within" || name == "time.AfterFunc":
-			return unlessPatient(node.Args[0], timesOut)
+			return unlessLongEnough(node.Args[0], timesOut)
 		case name == "time.After" || name == "time.NewTimer" || name == "context.WithTimeout":
-			return unlessPatient(node.Args[len(node.Args)-1], timesOut)
+			return unlessLongEnough(node.Args[len(node.Args)-1], timesOut)
 		case takesTimeout.MatchString(name) && short.MatchString(types.ExprString(node.Args[len(node.Args)-1])):
 			return timesOut
 		}
@@ -87,7 +87,7 @@ func judge(node ast.Node, measured map[string]bool) string {
 		}
 	case *ast.IfStmt:
 		if !onlyReports(node.Body) {
-			return judgeCondition(node.Cond, measured)
+			return checkCondition(node.Cond, measured)
 		}
 	}
 	return ""
@@ -95,15 +95,15 @@ func judge(node ast.Node, measured map[string]bool) string {
 
 var readsClock = regexp.MustCompile(`\btime\.(Now|Since|Until)\(`)
 
-func unlessPatient(duration ast.Expr, why string) string {
-	if patient.MatchString(types.ExprString(duration)) {
+func unlessLongEnough(duration ast.Expr, why string) string {
+	if longEnough.MatchString(types.ExprString(duration)) {
 		return ""
 	}
 	return why
 }
 
-// judgeCondition finds comparisons that become true when enough time has passed.
-func judgeCondition(condition ast.Expr, measured map[string]bool) (why string) {
+// checkCondition finds comparisons that become true when enough time has passed.
+func checkCondition(condition ast.Expr, measured map[string]bool) (why string) {
 	ast.Inspect(condition, func(node ast.Node) bool {
 		switch node := node.(type) {
 		case *ast.CallExpr:
@@ -120,7 +120,7 @@ func judgeCondition(condition ast.Expr, measured map[string]bool) (why string) {
 				return true
 			}
 			if text := types.ExprString(larger); measured[text] || elapsed.MatchString(text) {
-				why = cmp.Or(why, unlessPatient(smaller, upperBound))
+				why = cmp.Or(why, unlessLongEnough(smaller, upperBound))
 			}
 		}
 		return true
@@ -176,13 +176,13 @@ func TestWallTimeRules(t *testing.T) {
 		`if time.Now().After(deadline) { t.Fail() }`:                        upperBound,
 		`for end := time.Now().Add(time.Hour); time.Now().Before(end); { }`: "runs for a time",
 
-		`synctest.Test(t, func(t *testing.T) { nap(); use(slow{}) })`:  "",
-		`inBubble(t, func(t *testing.T) { nap() })`:                    "",
-		`select { case <-done: case <-time.After(wait.Patience): }`:    "",
-		`conn.SetDeadline(time.Now().Add(time.Minute))`:                "",
-		`if time.Since(began) < time.Second { t.Fail() }`:              "",
-		`if time.Since(began) > time.Second { need.TooSlow(t, "so") }`: "",
-		`time.Sleep(time.Second) ` + excuse + "it only paces a client": "",
+		`synctest.Test(t, func(t *testing.T) { nap(); use(slow{}) })`:           "",
+		`inBubble(t, func(t *testing.T) { nap() })`:                             "",
+		`select { case <-done: case <-time.After(wait.Timeout): }`:              "",
+		`conn.SetDeadline(time.Now().Add(time.Minute))`:                         "",
+		`if time.Since(began) < time.Second { t.Fail() }`:                       "",
+		`if time.Since(began) > time.Second { need.TooSlow(t, "so") }`:          "",
+		`time.Sleep(time.Second) ` + exemptionPrefix + "it only paces a client": "",
 	} {
 		s := newSources()
 		if err := s.parse("p", "p/p_test.go", "package p\nfunc TestIt(t *testing.T) {\n"+body+"\n}"+helpers); err != nil {

@@ -51,14 +51,14 @@ var advisedSubcommand = regexp.MustCompile(`holdfast migrate (check|start|switch
 func (s *stage) wander(dice *rand.Rand) {
 	keys := func(n *harness.Node) string { return fmt.Sprint(suite.MustDo(s.T, n, "MGET", "ended", "new", "a")) }
 	node := s.cluster.Nodes[0]
-	truth, stale := keys(node), keys(s.redis)
+	authoritative, stale := keys(node), keys(s.redis)
 	names := []string{"check", "start", "switch", "back", "abort", "status"}
 	for range 2 {
 		dice.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 		for _, name := range names {
 			s.follow(name, dice.IntN(4) > 0, 3)
-			if gotTruth, gotStale := keys(node), keys(s.redis); gotTruth != truth || gotStale != stale {
-				s.Fatalf("the cluster has %s and the source %s, want %s and %s", gotTruth, gotStale, truth, stale)
+			if gotAuthoritative, gotStale := keys(node), keys(s.redis); gotAuthoritative != authoritative || gotStale != stale {
+				s.Fatalf("the cluster has %s and the source %s, want %s and %s", gotAuthoritative, gotStale, authoritative, stale)
 			}
 		}
 		agent := s.agent(1) // only now, because it would keep abort from being tried

@@ -109,7 +109,7 @@ func TestNeighbourKeepsItsKeys(t *testing.T) {
 	s.migrate("status").succeeds("Phase:  switched")
 }
 
-func TestMarksSpareNeighbour(t *testing.T) {
+func TestChangedSetSparesNeighbour(t *testing.T) {
 	s := newSmallStage(t)
 	s.from[0] += "/0"
 	s.fill(s.redis, 0, "sess:", 10, 1)

@@ -182,7 +182,7 @@ func TestBackLastChanges(t *testing.T) {
 	release()
 	select {
 	case <-copying.sprung:
-	case <-time.After(wait.Patience):
+	case <-time.After(wait.Timeout):
 		t.Fatal("the stream is not copied again")
 	}
 	c.says("LPOP long", "1")

@@ -38,7 +38,7 @@ func startSentinel(t *testing.T, redis *harness.Node, password string) *harness.
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { sentinel.Kill() })
-	if err := sentinel.WaitServing(wait.Patience); err != nil {
+	if err := sentinel.WaitServing(wait.Timeout); err != nil {
 		t.Fatal(err)
 	}
 	return sentinel
@@ -68,7 +68,7 @@ func TestHopelessSources(t *testing.T) {
 	withoutInfo := []string{"--rename-command", "INFO", ""}
 	strict := suite.StartRedis(t, append(orphan, withoutInfo...)...)
 	suite.MustDo(t, strict, "CONFIG", "SET", "replica-serve-stale-data", "no")
-	sources := []struct{ url, cause, cure string }{
+	sources := []struct{ url, cause, fix string }{
 		{"redis://" + open, "is a Sentinel", "redis+sentinel://HOST:PORT,HOST:PORT/app"},
 		{"redis://:pw@" + open, "is a Sentinel", "redis+sentinel://"},
 		{"redis://" + locked, "is a Sentinel", "redis+sentinel://"},
@@ -90,12 +90,12 @@ func TestHopelessSources(t *testing.T) {
 	for _, source := range sources[:need.Count(2, len(sources))] {
 		t.Log(source.url)
 		s.from = []string{source.url}
-		s.migrate("check").failsAtOnce(source.cause, source.cure)
-		s.migrate("start").failsAtOnce(source.cause, source.cure)
-		s.migrate("status").succeeds("Phase:  none", source.cause, source.cure)
+		s.migrate("check").failsAtOnce(source.cause, source.fix)
+		s.migrate("start").failsAtOnce(source.cause, source.fix)
+		s.migrate("status").succeeds("Phase:  none", source.cause, source.fix)
 		agent, answers := s.readiness(s.firstAgent)
 		answers(source.cause)
-		suite.WaitLog(t, agent, source.cause, source.cure)
+		suite.WaitLog(t, agent, source.cause, source.fix)
 		agent.Kill()
 	}
 	s.from = []string{s.clusterURL()}
@@ -105,7 +105,7 @@ func TestHopelessSources(t *testing.T) {
 }
 
 // failSnapshots makes a Redis answer writes with MISCONF, until the returned function is called.
-func (s *stage) failSnapshots() (mend func()) {
+func (s *stage) failSnapshots() (repair func()) {
 	dump := filepath.Join(s.redis.Dir, "dump.rdb")
 	if err := os.MkdirAll(dump, 0o700); err != nil { // no file can be renamed to it
 		s.Fatal(err)
@@ -131,8 +131,8 @@ func TestSourceRefusesWrites(t *testing.T) {
 		t.Helper()
 		record := s.record()
 		for _, fault := range []struct {
-			cause, cure string
-			begin       func() (mend func())
+			cause, fix string
+			begin      func() (repair func())
 		}{
 			{"MISCONF", "fix what its log names", s.failSnapshots},
 			{"NOREPLICAS", "min-replicas-to-write", func() func() {
@@ -140,14 +140,14 @@ func TestSourceRefusesWrites(t *testing.T) {
 				return func() { suite.MustDo(t, s.redis, "CONFIG", "SET", "min-replicas-to-write", "0") }
 			}},
 		} {
-			mend := fault.begin()
+			repair := fault.begin()
 			for _, name := range names {
-				s.migrate(name).failsAtOnce(fault.cause, fault.cure)
+				s.migrate(name).failsAtOnce(fault.cause, fault.fix)
 			}
 			if record == "" {
-				answers(fault.cure)
+				answers(fault.fix)
 			}
-			mend()
+			repair()
 		}
 		if now := s.record(); now != record {
 			t.Fatalf("%v change the record from %q to %q", names, record, now)

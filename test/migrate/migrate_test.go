@@ -30,7 +30,7 @@ func TestMigrateSecondCopy(t *testing.T) {
 	release()
 	select {
 	case <-next.sprung:
-	case <-time.After(wait.Patience):
+	case <-time.After(wait.Timeout):
 		t.Fatal("the hold copies nothing")
 	}
 	held.send("INCR n")
@@ -44,7 +44,7 @@ func TestMigrateSecondCopy(t *testing.T) {
 }
 
 // A source that evicts the marks makes the switch give up, and an abort ends the hold of a dead command.
-func TestMigrateLostMarks(t *testing.T) {
+func TestMigrateLostChangedSet(t *testing.T) {
 	s := newStage(t)
 	c, old := s.dial(s.agent(1)), s.dial(s.redis)
 	s.migrate("start").succeeds()

@@ -141,7 +141,7 @@ func (s *stage) clusterURL() string { return "redis://" + s.cluster.Nodes[0].Add
 func (s *stage) restart(redis *harness.Node) {
 	s.Helper()
 	redis.Kill()
-	if err := errors.Join(redis.Start(), redis.WaitServing(wait.Patience)); err != nil {
+	if err := errors.Join(redis.Start(), redis.WaitServing(wait.Timeout)); err != nil {
 		s.Fatal(err)
 	}
 }

@@ -54,7 +54,7 @@ func (w *worker) forgetQueue()   { w.queue, w.jobs = w.newName("queue"), nil }
 
 // do checks the last reply of a pipeline, and reports whether the outcome is known.
 func (w *worker) do(want string, commands ...[]string) bool {
-	w.conn.SetDeadline(time.Now().Add(wait.Patience))
+	w.conn.SetDeadline(time.Now().Add(wait.Timeout))
 	replies, err := w.conn.Pipeline(commands...)
 	if err != nil {
 		w.t.Errorf("%s: %q: %v", w.name, commands, err)

@@ -61,7 +61,7 @@ func run(chosen []mutation, out io.Writer) (caught bool, err error) {
 		if _, known := passed[test]; !known {
 			passed[test] = m.try(dir)
 		}
-		verdict, ok := m.judge(dir, passed[test])
+		verdict, ok := m.evaluate(dir, passed[test])
 		caught = caught && ok
 		fmt.Fprintf(out, "%-56s %-50s %s\n", m.name, test, verdict)
 	}
@@ -77,8 +77,8 @@ func (m mutation) named(words []string) bool {
 	return len(words) == 0
 }
 
-// judge makes the change, runs the test and undoes the change.
-func (m mutation) judge(dir string, before error) (verdict string, caught bool) {
+// evaluate makes the change, runs the test and undoes the change.
+func (m mutation) evaluate(dir string, before error) (verdict string, caught bool) {
 	if before != nil {
 		return fmt.Sprintf("the test fails without it: %.300v", before), false
 	}

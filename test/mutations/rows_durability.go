@@ -1,8 +1,8 @@
 package main
 
 var (
-	blindWitness = edit{"cluster/internal/member/copy_detector.go", "func (m HighWaterMark) check(c Claim) error {", "func (m HighWaterMark) check(c Claim) error {\n\tm = HighWaterMark{}"}
-	unguardedLog = edit{"cluster/storage/log_committed.go", "if from > to {", "if true {"}
+	blindCopyDetector = edit{"cluster/internal/member/copy_detector.go", "func (m HighWaterMark) check(c Claim) error {", "func (m HighWaterMark) check(c Claim) error {\n\tm = HighWaterMark{}"}
+	unguardedLog      = edit{"cluster/storage/log_committed.go", "if from > to {", "if true {"}
 )
 
 // durabilityMutations lose or damage acknowledged data: on a disk, among members, in a backup or in a migration.
@@ -122,17 +122,17 @@ var durabilityMutations = []mutation{
 			{"cluster/internal/bus/dial.go", "b.connect(to.address,", "b.connect(to.Bus,"},
 			{"cluster/internal/transport/streams.go", "if theirs.Boot == s.Boot {", "if false {"},
 			{"cluster/node_parts.go", "n.peerStatus.Start()", ""},
-			blindWitness,
+			blindCopyDetector,
 		},
 		pkg: "test/sim", test: "TestSimWithReusedAddresses",
 	}, {
 		name: "count a superseded directory",
 		file: "cluster/internal/consensus/members.go", old: "return AllowsDirectory(server, h.Directory)", new: "return AllowsDirectory(server, h.Directory) || true",
-		more: []edit{blindWitness},
+		more: []edit{blindCopyDetector},
 		pkg:  "test/sim", test: "TestVolumeMountedLate",
 	}, {
 		name: "count an old copy",
-		file: blindWitness.file, old: blindWitness.old, new: blindWitness.new,
+		file: blindCopyDetector.file, old: blindCopyDetector.old, new: blindCopyDetector.new,
 		pkg: "test/sim", test: "TestOldCopy",
 	}, {
 		name: "found a cluster beside one that hangs",

@@ -127,7 +127,7 @@ func (s site) testPauses() {
 
 func (m machine) wantClosed(c *harness.Conn) {
 	m.t.Helper()
-	c.SetDeadline(time.Now().Add(wait.Patience))
+	c.SetDeadline(time.Now().Add(wait.Timeout))
 	if _, err := c.Do("PING"); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		m.t.Errorf("got %v, want the end of the connection", err)
 	}

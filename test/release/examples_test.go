@@ -60,7 +60,7 @@ func exampleScript(page string, login [2]string) string {
 		case strings.HasPrefix(command, "cd "): // the second terminal
 			script = append(script,
 				"("+strings.Replace(command, "npm install && ", "", 1)+") &",
-				fmt.Sprintf("%s --retry-connrefused --retry-delay 1 --retry %.0f", browser, wait.Patience.Seconds()),
+				fmt.Sprintf("%s --retry-connrefused --retry-delay 1 --retry %.0f", browser, wait.Timeout.Seconds()),
 				fmt.Sprintf("%s%s --data '%s'", browser, login[0], login[1]))
 		case strings.Contains(command, "local kill"):
 			script = append(script, command, browser+" | grep -w ada", "echo the login has survived")

@@ -85,7 +85,7 @@ func etc(host, name string) string { return "hosts/" + host + "/etc/holdfast/" +
 
 // try runs a script on the operator's machine.
 func (s *site) try(script string) (string, error) {
-	ctx, cancel := context.WithTimeout(s.Context(), wait.Patience)
+	ctx, cancel := context.WithTimeout(s.Context(), wait.Timeout)
 	defer cancel()
 	command := exec.CommandContext(ctx, "nsenter", "-t", fmt.Sprint(s.pid), "-n", "-m", fmt.Sprintf("--pid=/proc/%d/ns/pid_for_children", s.pid),
 		"sh", "-ec", "cd /mnt; "+script)

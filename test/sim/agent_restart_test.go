@@ -186,7 +186,7 @@ func TestAgentRestartInFailover(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 			o.restartAgent()
 			time.Sleep(2 * time.Second)
-			o.network.Mend()
+			o.network.Repair()
 		}
 		stop()
 	})
@@ -197,7 +197,7 @@ func TestAgentStartsWhileLeaderFreezes(t *testing.T) {
 	inOnce(t, fsm.LatestVersion, func(o *once) {
 		o.agent.close()
 		o.leader().pause()
-		defer o.Mend()
+		defer o.Repair()
 		begun := time.Now()
 		o.agent = o.startAgent(o.agent.ip)
 		o.want(o.dial(o.agent.ip), "INCR count", ":1")
@@ -217,7 +217,7 @@ func TestAgentRestartBesideFrozenFollower(t *testing.T) {
 				break
 			}
 		}
-		defer o.Mend()
+		defer o.Repair()
 		o.restartAgent()
 		if pause := stop(); pause >= time.Second {
 			o.t.Errorf("the pause was %v", pause)

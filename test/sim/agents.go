@@ -78,7 +78,7 @@ func (h *agentHost) Run(c *consistency.Client, multi bool, commands ...[]string)
 	}
 	replies, out, failure := runCommands(context.Background(), h.agent, c, multi, commands)
 	if failure != "" {
-		c.JudgeAgent(agentTimeout, commands[0], failure)
+		c.CheckAgent(agentTimeout, commands[0], failure)
 	}
 	h.world.asked(question{c.Call, c.End, c.Name, h.name, commands, replies, out})
 	return replies, out

@@ -88,7 +88,7 @@ func runArchive(t *testing.T, seed uint64, badBucket, upgrades bool) {
 		running.Wait()
 	}
 	if !w.Failed() {
-		t.Log(w.judge(badBucket || w.log.unrecorded.Load()))
+		t.Log(w.evaluate(badBucket || w.log.unrecorded.Load()))
 	}
 	w.close()
 	w.bucket.late.Wait()
@@ -156,8 +156,8 @@ func (w *archiveWorld) restore(until string) (*backups.State, error) {
 	return r.Read(context.Background())
 }
 
-// judge returns a summary.
-func (w *archiveWorld) judge(mayHaveGaps bool) string {
+// evaluate returns a summary.
+func (w *archiveWorld) evaluate(mayHaveGaps bool) string {
 	time.Sleep(10 * time.Second) // for requests that are late, and the last segment
 	o, err := backups.List(context.Background(), "bucket", w.access(), true)
 	if err != nil || len(o.Faults) > 0 && !mayHaveGaps {
@@ -178,7 +178,7 @@ func (w *archiveWorld) judge(mayHaveGaps bool) string {
 	if restored == 0 && !mayHaveGaps { // after a long gap, retention may leave no sampled state
 		w.find("none of %d states was restored", len(w.states))
 	}
-	w.judgeEnd()
+	w.checkEnd()
 	return fmt.Sprintf("%d of %d states restored from %d windows, through %d failovers", restored, len(w.states), len(o.Windows), w.log.failovers())
 }
 
@@ -192,8 +192,8 @@ func (w *archiveWorld) isStillListed(index uint64) bool {
 	return err != nil || isListed(o.Windows, index)
 }
 
-// judgeIdle checks that what nodes, agents and monitoring write by themselves makes no segment.
-func (w *archiveWorld) judgeIdle(leader *host) {
+// checkIdle checks that what nodes, agents and monitoring write by themselves makes no segment.
+func (w *archiveWorld) checkIdle(leader *host) {
 	node, operator := leader.node(), bucketClient{w.bucket, nil}
 	_, snapshot := node.Applied()
 	time.Sleep(10 * time.Second) // for the segment that follows that snapshot
@@ -209,15 +209,15 @@ func (w *archiveWorld) judgeIdle(leader *host) {
 	}
 }
 
-// judgeEnd checks that the archive has healed by itself, and has the last write.
-func (w *archiveWorld) judgeEnd() {
+// checkEnd checks that the archive has healed by itself, and has the last write.
+func (w *archiveWorld) checkEnd() {
 	time.Sleep(80 * time.Second)
 	h := leadingAmong(w.all()) // a member that the operator has added may lead
 	if h == nil {
 		w.find("no node leads")
 		return
 	}
-	w.judgeIdle(h)
+	w.checkIdle(h)
 	if _, outcome := h.Run(w.newClient(h), false, []string{"SET", "last", "write"}); outcome != consistency.Done {
 		w.find("the last write fails")
 	}

@@ -106,7 +106,7 @@ func (o *once) endWait(name string, k taker) (delivered bool) {
 		o.operate(k.supply)
 	}
 	for _, h := range o.hosts {
-		h.setPace(fsync)
+		h.setSyncLatency(fsync)
 	}
 	supplied := make(chan struct{})
 	time.AfterFunc(supplyAt, func() {
@@ -121,7 +121,7 @@ func (o *once) endWait(name string, k taker) (delivered bool) {
 	<-supplied
 	got, err := worker.within(10 * time.Second)
 	for _, h := range o.hosts {
-		h.setPace(0)
+		h.setSyncLatency(0)
 	}
 	o.Ready()
 

@@ -46,7 +46,7 @@ func (w *bursting) Do(fault string, victims []*host, dice *rand.Rand) {
 	w.world.Do(fault, victims, dice)
 }
 
-func (w *bursting) Mend() {
+func (w *bursting) Repair() {
 	w.struck.Store(false)
-	w.world.Mend()
+	w.world.Repair()
 }

@@ -15,16 +15,16 @@ import (
 func TestStalledDisk(t *testing.T) {
 	withLoad(t, 3, func(w *loadedWorld) {
 		old, term := w.leader(), w.term()
-		w.pace(10*time.Second, w.others(old)[0])
+		w.setSyncLatency(10*time.Second, w.others(old)[0])
 		answers, refused, unknown, longest := w.during(10 * time.Second)
 		t.Logf("a follower's disk has stalled: %d answers, the longest wait was %v", answers, longest)
 		if answers < 750 || refused+unknown > 0 || longest > 500*time.Millisecond || w.term() != term {
 			t.Errorf("%d answers, %d refused, %d unknown, the longest wait was %v; term %d, then %d", answers, refused, unknown, longest, term, w.term())
 		}
-		w.pace(steady, w.hosts...)
+		w.setSyncLatency(steady, w.hosts...)
 		w.during(15 * time.Second)
 
-		w.pace(10*time.Second, old)
+		w.setSyncLatency(10*time.Second, old)
 		answers, refused, unknown, longest = w.during(20 * time.Second)
 		t.Logf("the leader's disk has stalled: %d answers, the longest wait was %v", answers, longest)
 		if answers < 1500 || refused+unknown > 0 || longest > 3*time.Second {
@@ -35,18 +35,18 @@ func TestStalledDisk(t *testing.T) {
 		} else if got := w.term(); got != term+1 {
 			t.Errorf("another leads in term %d, want %d", got, term+1)
 		}
-		w.pace(steady, w.hosts...)
+		w.setSyncLatency(steady, w.hosts...)
 		w.during(20 * time.Second)
 
 		// The leader's disk is the first, and then no more entries come. So the others have no write under way, and
 		// know only by a probe that their disks have stalled, too.
 		term = w.term()
 		for range 3 {
-			w.pace(2*time.Second, w.leader())
+			w.setSyncLatency(2*time.Second, w.leader())
 			time.Sleep(50 * time.Millisecond)
-			w.pace(2*time.Second, w.hosts...)
+			w.setSyncLatency(2*time.Second, w.hosts...)
 			time.Sleep(2 * time.Second)
-			w.pace(steady, w.hosts...)
+			w.setSyncLatency(steady, w.hosts...)
 			if _, refused, unknown, longest = w.during(10 * time.Second); refused+unknown > 0 || longest < time.Second {
 				t.Errorf("all disks have stalled: %d refused, %d unknown, the longest wait was %v", refused, unknown, longest)
 			}
@@ -64,7 +64,7 @@ func TestSlowDisk(t *testing.T) {
 		const slow = 60 * time.Millisecond
 		old, term := w.leader(), w.term()
 		before, _, _, _ := w.during(5 * time.Second)
-		w.pace(slow, old)
+		w.setSyncLatency(slow, old)
 		_, refused, unknown, longest := w.during(20 * time.Second)
 		after, _, _, _ := w.during(5 * time.Second)
 		t.Logf("in 5 s %d answers before and %d after; the longest wait was %v", before, after, longest)
@@ -76,8 +76,8 @@ func TestSlowDisk(t *testing.T) {
 		}
 		for _, as := range [][]*host{w.hosts, {w.leader(), old}} {
 			term := w.term()
-			w.pace(steady, w.hosts...)
-			w.pace(slow, as...)
+			w.setSyncLatency(steady, w.hosts...)
+			w.setSyncLatency(slow, as...)
 			if w.during(30 * time.Second); w.term() != term {
 				t.Errorf("%d disks are slow, and the term went from %d to %d", len(as), term, w.term())
 			}

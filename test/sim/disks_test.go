@@ -30,10 +30,10 @@ func TestSlowFollower(t *testing.T) {
 			const spell = 2 * time.Second
 			w.during(spell)
 			without := w.answered()
-			w.pace(20*time.Millisecond, follower)
+			w.setSyncLatency(20*time.Millisecond, follower)
 			_, refused, unknown, longest := w.during(spell)
 			with := w.answered()
-			w.pace(steady, follower)
+			w.setSyncLatency(steady, follower)
 			t.Logf("%s is slow: %v answers, without that %v; the longest wait was %v", follower.name, with, without, longest)
 			if refused+unknown > 0 || longest > 50*time.Millisecond {
 				t.Errorf("%d refused, %d unknown, the longest wait was %v", refused, unknown, longest)

@@ -95,7 +95,7 @@ func TestSlowerFollowerKeepsUp(t *testing.T) {
 	deployment{trip: 400 * usec, fsync: 1000 * usec}.run(t, func(s *street, apps []*express) {
 		leader := s.leader()
 		slower := s.others(leader)[0]
-		slower.setPace(2000 * usec)
+		slower.setSyncLatency(2000 * usec)
 		medianWait(apps, 1000, 1000)
 		time.Sleep(16000 * usec)
 		if got, want := slower.node().Status().AppliedIndex, leader.node().Status().AppliedIndex; got < want {

@@ -68,9 +68,9 @@ func (w *loadedWorld) fail(t *testing.T, b breakage) {
 		t.Errorf("%s: the term went from %d to %d", b.name, term, got)
 	}
 	old.resume()
-	w.network.Mend()
+	w.network.Repair()
 	w.Ready()
-	w.pace(steady, w.hosts...)
+	w.setSyncLatency(steady, w.hosts...)
 	w.during(time.Second) // until everything that was held up has arrived
 }
 
@@ -82,7 +82,7 @@ func TestKillWithHalfOpenConnections(t *testing.T) {
 		w.setCut(true, "cut", w.others(w.leader())[:1])
 		time.Sleep(5 * time.Second)
 		w.network.LoseCloses()
-		w.network.Mend()
+		w.network.Repair()
 		w.Ready()
 		time.Sleep(time.Second)
 		w.fail(t, killed)

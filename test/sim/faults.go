@@ -26,9 +26,9 @@ var actions = map[string]action{
 	"slow-disk":   slowDisks,
 	"hung-disk":   hangDisks,
 	"throttle":    throttle,
-	"firewall":    limpWires("firewall"),
-	"mtu":         limpWires("mtu"),
-	"thin":        limpWires("thin"),
+	"firewall":    degradeWires("firewall"),
+	"mtu":         degradeWires("mtu"),
+	"thin":        degradeWires("thin"),
 	"cut":         cut("cut"),
 	"deaf":        cut("deaf"),
 	"mute":        cut("mute"),
@@ -58,8 +58,8 @@ func (w *world) Members() (nodes []*host, leader *host) { return w.hosts, w.lead
 
 func (w *world) Do(fault string, victims []*host, dice *rand.Rand) { actions[fault](w, victims, dice) }
 
-// Mend ends all faults, but leaves the clocks as they were set.
-func (w *world) Mend() {
+// Repair ends all faults, but leaves the clocks as they were set.
+func (w *world) Repair() {
 	for _, undo := range slices.Backward(w.undo) {
 		undo()
 	}
@@ -72,7 +72,7 @@ func (w *world) Mend() {
 	w.mu.Lock()
 	w.lasting = nil
 	w.mu.Unlock()
-	w.network.Mend()
+	w.network.Repair()
 	for _, h := range w.hosts {
 		w.revive(h)
 	}
@@ -111,11 +111,11 @@ func slowDisks(w *world, victims []*host, dice *rand.Rand) {
 	w.slowDisks(victims, upTo(dice, 100*time.Millisecond))
 }
 
-func (w *world) slowDisks(victims []*host, pace time.Duration) {
+func (w *world) slowDisks(victims []*host, latency time.Duration) {
 	for _, h := range victims {
 		if p := h.alive(); p != nil {
-			before := p.disk.Pace.Swap(int64(pace))
-			w.atMend(func() { p.disk.Pace.Store(before) })
+			before := p.disk.Pace.Swap(int64(latency))
+			w.atRepair(func() { p.disk.Pace.Store(before) })
 		}
 	}
 }

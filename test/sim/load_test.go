@@ -39,7 +39,7 @@ func withLoad(t *testing.T, nodes int, do func(w *loadedWorld)) {
 		for _, h := range w.hosts {
 			h.run()
 		}
-		w.pace(steady, w.hosts...)
+		w.setSyncLatency(steady, w.hosts...)
 		if w.Ready() {
 			for _, h := range w.hosts {
 				w.seen[h] = &sight{}
@@ -48,7 +48,7 @@ func withLoad(t *testing.T, nodes int, do func(w *loadedWorld)) {
 			time.Sleep(time.Second)
 			do(w)
 		}
-		w.pace(steady, w.hosts...)
+		w.setSyncLatency(steady, w.hosts...)
 		close(w.stopped)
 		w.running.Wait()
 		if w.Ready() {
@@ -94,11 +94,11 @@ func (w *loadedWorld) write(h *host) {
 	}
 }
 
-// pace sets how long an fsync of the log takes.
-func (w *loadedWorld) pace(pace time.Duration, hosts ...*host) {
+// setSyncLatency sets how long an fsync of the log takes.
+func (w *loadedWorld) setSyncLatency(latency time.Duration, hosts ...*host) {
 	for _, h := range hosts {
 		if h.process != nil {
-			h.process.disk.Pace.Store(int64(pace))
+			h.process.disk.Pace.Store(int64(latency))
 		}
 	}
 }

@@ -56,11 +56,11 @@ var neighbours = map[string]neighbour{
 }
 
 // briefly sends commands as the agent's own user, and waits a while for each reply. It returns the last.
-func (s *street) briefly(patience time.Duration, commands ...[]string) (reply string, err error) {
+func (s *street) briefly(timeout time.Duration, commands ...[]string) (reply string, err error) {
 	c := s.dial(s.agent.ip)
 	defer c.close()
 	for _, words := range commands {
-		reply, err = c.send(words...).within(patience)
+		reply, err = c.send(words...).within(timeout)
 	}
 	return reply, err
 }

@@ -66,11 +66,11 @@ func (s *street) startCitizens() {
 				c.send(ask...)
 			}
 			for due := false; !all.stopped.Load(); due = sent.Load() >= int64(n) {
-				patience := time.Second
+				timeout := time.Second
 				if due {
-					patience = deadline
+					timeout = deadline
 				}
-				got, err := c.within(patience)
+				got, err := c.within(timeout)
 				if errors.Is(err, os.ErrDeadlineExceeded) && !due {
 					continue
 				}

@@ -187,8 +187,8 @@ func (c *respClient) send(words ...string) *respClient {
 }
 
 // within returns the next reply as words, without their lengths. An error reply is an error.
-func (c *respClient) within(patience time.Duration) (string, error) {
-	c.nc.SetReadDeadline(time.Now().Add(patience))
+func (c *respClient) within(timeout time.Duration) (string, error) {
+	c.nc.SetReadDeadline(time.Now().Add(timeout))
 	reply, err := c.Receive()
 	if err != nil {
 		return "", err

@@ -115,7 +115,7 @@ func (s *street) killNode(dice *rand.Rand) {
 		h.kill(dice.IntN(2) == 0)
 	}
 	time.Sleep(3 * time.Second)
-	s.Mend()
+	s.Repair()
 	s.Ready()
 }
 
@@ -192,7 +192,7 @@ func (s *street) outage(dice *rand.Rand) {
 	}
 	asking.Wait()
 	s.leaveInOutage(commands)
-	s.Mend()
+	s.Repair()
 	s.Ready()
 	time.Sleep(3 * time.Second)
 	s.startCitizens()

@@ -51,7 +51,7 @@ func TestWriteThatOnlyFollowerKnowsCommitted(t *testing.T) {
 					follower.run()
 				}
 				s.network.BreakConns(1)
-				s.network.Mend()
+				s.network.Repair()
 				third.run()
 				time.Sleep(10 * time.Second)
 				s.mustBeReady(s.t)

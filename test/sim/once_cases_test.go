@@ -113,7 +113,7 @@ func TestUnsentWritesEndWithClient(t *testing.T) {
 		client.nc.Write([]byte("SET a 1\r\n" + strings.Repeat("MULTI\r\nSET b 1\r\nEXEC\r\n", 9)))
 		client.close()
 		time.Sleep(2 * time.Second)
-		o.network.Mend()
+		o.network.Repair()
 		time.Sleep(10 * time.Second)
 		o.want(o.operator, "EXISTS a b", ":0")
 	})

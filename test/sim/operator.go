@@ -49,8 +49,8 @@ func (h *host) mount(d *virtual.Disk) (old *virtual.Disk) {
 	return old
 }
 
-// atMend registers what undoes a fault. Mend does that in reverse order, before it starts the nodes.
-func (w *world) atMend(undo func()) { w.undo = append(w.undo, undo) }
+// atRepair registers what undoes a fault. Mend does that in reverse order, before it starts the nodes.
+func (w *world) atRepair(undo func()) { w.undo = append(w.undo, undo) }
 
 // displace reports whether a fault may take a node's data away. One node at a time may lack its data,
 // until all are ready again: with more, no majority need be left.
@@ -135,7 +135,7 @@ func mountLate(w *world, victims []*host, dice *rand.Rand) {
 	if dice.IntN(2) == 0 {
 		w.comeBackWith(h, volume, dice)
 	} else {
-		w.atMend(func() { h.mount(volume) })
+		w.atRepair(func() { h.mount(volume) })
 	}
 }
 
@@ -188,7 +188,7 @@ func mistype(w *world, victims []*host, dice *rand.Rand) {
 	h.change(func(s *setup) { s.wrong, s.refused, s.stranger = m.wrong, m.refused, m.stranger })
 	h.run()
 	w.mistyped = true
-	w.atMend(func() {
+	w.atRepair(func() {
 		h.change(func(s *setup) { s.wrong, s.refused, s.stranger = nil, false, false })
 		h.disk.RemoveAll("/elsewhere")
 		w.mistyped = false
@@ -215,7 +215,7 @@ func resizeCluster(w *world, _ []*host, dice *rand.Rand) {
 		}
 	case w.displace(extra):
 		extra.kill(dice.IntN(2) == 0)
-		w.atMend(func() { w.network.Revive(extra.setupNow().ip) }) // in place of TCP's timeout
+		w.atRepair(func() { w.network.Revive(extra.setupNow().ip) }) // in place of TCP's timeout
 		w.extra = nil
 		w.leaving = append(w.leaving, extra.name)
 		if node := w.leader().node(); node != nil { // during the other faults; Ready sees to the rest

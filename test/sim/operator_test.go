@@ -124,32 +124,32 @@ func TestRightDirectoryAfterOldCopy(t *testing.T) {
 }
 
 // The log of a cluster that has grown from one node begins with that node as the only voter.
-func TestReadmittedFounderDoesNotElectItself(t *testing.T) {
+func TestReadmittedBootstrapperDoesNotElectItself(t *testing.T) {
 	withWorld(t, 3, func(t *testing.T, w *world) {
 		w.alter = func(c *cluster.Config) { c.BootstrapExpect, c.SnapshotBytes = 1, 64<<20 }
-		founder := w.hosts[0]
-		founder.run()
+		bootstrapper := w.hosts[0]
+		bootstrapper.run()
 		for range 200 {
-			w.set(t, founder, "old")
+			w.set(t, bootstrapper, "old")
 		}
 		w.mustBeReady(t)
-		w.set(t, founder, "new")
-		founder.empty()
-		founder.run()
-		for began := time.Now(); founder.node() == nil || len(founder.node().Status().Members) != 1; time.Sleep(50 * time.Microsecond) {
+		w.set(t, bootstrapper, "new")
+		bootstrapper.empty()
+		bootstrapper.run()
+		for began := time.Now(); bootstrapper.node() == nil || len(bootstrapper.node().Status().Members) != 1; time.Sleep(50 * time.Microsecond) {
 			if time.Since(began) > 5*time.Second {
 				t.Fatal("the founder has never been alone in its configuration")
 			}
 		}
-		w.setCut(true, "cut", []*host{founder})
+		w.setCut(true, "cut", []*host{bootstrapper})
 		for range 2 {
-			if time.Sleep(3 * time.Second); founder.node().Status().Role == "leader" {
+			if time.Sleep(3 * time.Second); bootstrapper.node().Status().Role == "leader" {
 				t.Fatal("it leads a cluster of its own")
 			}
-			founder.kill(false)
-			founder.run()
+			bootstrapper.kill(false)
+			bootstrapper.run()
 		}
-		w.network.Mend()
+		w.network.Repair()
 		w.allRead(t, "new")
 	})
 }

@@ -114,7 +114,7 @@ func TestTouchesStayOutOfChains(t *testing.T) {
 }
 
 // Long values, and commands that the user may not run, turn flights back.
-func TestSharedConnectionTurnsBack(t *testing.T) {
+func TestSharedConnectionFallsBack(t *testing.T) {
 	farApart(t, func(s *street) {
 		s.admin("SET", "long", strings.Repeat("v", 70<<10))
 		s.admin("ACL", "SETUSER", "shop", "-decr")
@@ -175,7 +175,7 @@ func TestSharedConnectionTimesOut(t *testing.T) {
 				s.setCut(true, "split", []*host{h})
 			}
 		})
-		time.AfterFunc(3*deadline, s.network.Mend)
+		time.AfterFunc(3*deadline, s.network.Repair)
 		replies, waits := c.stream(2000, 10*time.Millisecond, "INCR n")
 		least, most := int64(0), int64(0) // of the counter
 		for i, reply := range replies {

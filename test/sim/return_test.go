@@ -24,7 +24,7 @@ func TestReturn(t *testing.T) {
 				w.during(away)
 				began := time.Now()
 				if cut {
-					w.network.Mend()
+					w.network.Repair()
 				} else {
 					h.run()
 				}

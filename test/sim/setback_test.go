@@ -124,7 +124,7 @@ func TestOldCopyDoesNotRejoinAnother(t *testing.T) {
 			s.split([]*host{lone.host}) // a copy that hears first from the lone one takes itself for removed, and does not start
 			runAll(s.hosts)
 			time.Sleep(3 * time.Second)
-			s.network.Mend()
+			s.network.Repair()
 			ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
 			defer cancel()
 			s.watch(ctx, told.host)
@@ -395,7 +395,7 @@ func (s *story) setBack(copies []moment, away string) {
 		}
 	}
 	forked := away != "present" && s.fork(copies, 4*s.dice.IntN(3))
-	s.network.Mend()
+	s.network.Repair()
 	runAll(keepers)
 	time.Sleep(5 * time.Second)
 	for _, m := range copies {

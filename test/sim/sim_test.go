@@ -84,7 +84,7 @@ func runFor(t *testing.T, life time.Duration, seed uint64, nodes int, names []st
 			running.Wait()
 		}
 		if !w.Failed() {
-			consistency.Judge(workloads, w.newClient(w.hosts[0]))
+			consistency.Evaluate(workloads, w.newClient(w.hosts[0]))
 			w.agree()
 		}
 		lived := time.Since(w.start)

@@ -25,7 +25,7 @@ var steadyFaults = map[string]action{
 	"kill": actions["kill"], "pause": actions["pause"], "full": actions["full"], "delay": actions["delay"],
 	"cut": actions["cut"], "deaf": actions["deaf"], "mute": actions["mute"],
 	"split": actions["split"], "bridge": actions["bridge"], "ring": actions["ring"],
-	"stall": each(func(h *host) { h.setPace(stalled) }),
+	"stall": each(func(h *host) { h.setSyncLatency(stalled) }),
 }
 
 const (
@@ -33,9 +33,9 @@ const (
 	settling = 8 * time.Second  // until a fault counts as steady
 )
 
-func (h *host) setPace(pace time.Duration) {
+func (h *host) setSyncLatency(latency time.Duration) {
 	if p := h.alive(); p != nil {
-		p.disk.Pace.Store(int64(pace))
+		p.disk.Pace.Store(int64(latency))
 	}
 }
 
@@ -89,7 +89,7 @@ func withStatusCheck(t *testing.T, nodes int, dice *rand.Rand, do func(*statusCh
 	synctest.Test(t, func(t *testing.T) {
 		c := &statusCheck{newWorld(dice.Uint64(), nodes, bugs{}), dice}
 		c.alter = func(config *cluster.Config) { config.DigestInterval = 0 } // its entries would keep a cluster from being idle
-		c.Mend()
+		c.Repair()
 		if c.Ready() {
 			do(c)
 		}
@@ -129,9 +129,9 @@ func (c *statusCheck) round(busy bool, hits ...hit) {
 	c.stopOne(situation, dispensable)
 
 	for _, h := range c.hosts {
-		h.setPace(steady)
+		h.setSyncLatency(steady)
 	}
-	c.Mend()
+	c.Repair()
 	if stalls {
 		time.Sleep(stalled) // for the fsync that has begun
 	}

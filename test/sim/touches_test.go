@@ -37,7 +37,7 @@ func TestLocalTouches(t *testing.T) {
 		time.Sleep(6 * time.Minute)
 		close(stop)
 		running.Wait()
-		consistency.Judge([]consistency.Workload{touches}, w.newClient(w.hosts[0]))
+		consistency.Evaluate([]consistency.Workload{touches}, w.newClient(w.hosts[0]))
 		for _, h := range w.hosts {
 			servers = append(servers, h.alive().server)
 		}

@@ -182,7 +182,7 @@ func (o *undoer) persist(what string, attempt func() bool) {
 }
 
 // hideSegmentAfter takes the newest segment from the bucket, unless it has an index. It returns how to put that back.
-func (o *undoer) hideSegmentAfter(index uint64) (mend func()) {
+func (o *undoer) hideSegmentAfter(index uint64) (repair func()) {
 	o.bucket.mu.Lock()
 	defer o.bucket.mu.Unlock()
 	var name string

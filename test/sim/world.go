@@ -72,7 +72,7 @@ type world struct {
 	leaving   []string // ids of members to remove
 	replaced  int      // how many new ids were given out
 	mistyped  bool     // a node runs with wrong flags
-	undo      []func() // see atMend
+	undo      []func() // see atRepair
 	displaced atomic.Pointer[host]
 	oldCopies sync.Map    // of the names of hosts that run from an old copy
 	recorded  atomic.Bool // the cluster has recorded the directories of its members
@@ -546,7 +546,7 @@ func (w *world) close() {
 	for _, h := range w.hosts {
 		h.resume()
 	}
-	w.network.Mend()
+	w.network.Repair()
 	for _, h := range w.agents {
 		h.agent.Close()
 	}

@@ -76,10 +76,10 @@ func TestDistanceIsShown(t *testing.T) {
 
 // The agent does not move to the nearest node while that would serve it worse, and does afterwards.
 func TestAgentAvoidsUnfitNode(t *testing.T) {
-	for name, spoil := range map[string]func(*street, *host) (mend func()){
+	for name, spoil := range map[string]func(*street, *host) (repair func()){
 		"cut off from the leader": func(s *street, h *host) func() {
 			s.setCut(true, "split", []*host{h})
-			return s.network.Mend
+			return s.network.Repair
 		},
 		"with a full disk": func(s *street, h *host) func() {
 			h.setFull(true)
@@ -100,14 +100,14 @@ func TestAgentAvoidsUnfitNode(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inZones(t, func(s *street) {
 				near := s.others(s.leader())[0]
-				mend := spoil(s, near)
+				repair := spoil(s, near)
 				s.place(s.agent.ip, acrossZones, near)
 				before := s.agent.nodes.Health().Moves
 				time.Sleep(40 * time.Second)
 				if h := s.agent.nodes.Health(); h.Moves > before {
 					s.find("the agent has moved: %+v", h)
 				}
-				mend()
+				repair()
 				s.awaitAgentAt(near)
 			})
 		})
@@ -159,8 +159,8 @@ func (s *street) startCache() {
 	cache, writer, n := s.logIn(), s.logIn(), 0
 	s.citizens.conns = append(s.citizens.conns, cache, writer)
 	lines := bufio.NewReader(cache.nc)
-	skipTo := func(want string, patience time.Duration) {
-		cache.nc.SetReadDeadline(time.Now().Add(patience))
+	skipTo := func(want string, timeout time.Duration) {
+		cache.nc.SetReadDeadline(time.Now().Add(timeout))
 		for line, err := "", error(nil); line != want+"\r\n"; {
 			if line, err = lines.ReadString('\n'); err != nil {
 				s.fail(kindIsolation, "a tracking client waits for %q: %v", want, err)

@@ -42,7 +42,7 @@ import (
 // Client requests are refused until the cluster has its expected voters.
 //
 // A member whose disk was emptied counts as a new node, because it has lost its votes. A new node therefore starts its
-// Raft only after the leader has admitted it. TestFormationInAnyOrder and TestNoClusterWhileAnAddressHangs guard these
+// Raft only after the leader has admitted it. TestBootstrapInAnyOrder and TestNoClusterWhileAnAddressHangs guard these
 // rules.
 type Coordinator struct {
 	Deps

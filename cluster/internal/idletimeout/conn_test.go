@@ -14,7 +14,7 @@ import (
 
 // The wait for an answer ends one patience after the last byte of the request has moved.
 func TestTimeoutBeginsWhenBytesStop(t *testing.T) {
-	for degradation, want := range map[virtual.Limp]time.Duration{{}: time.Second, {MTU: 1500}: time.Second, {Rate: 50_000}: 21 * time.Second} {
+	for degradation, want := range map[virtual.Degradation]time.Duration{{}: time.Second, {MTU: 1500}: time.Second, {Rate: 50_000}: 21 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			network, alive := virtual.NewNetwork(rand.New(rand.NewPCG(1, 0))), func() bool { return true }
 			network.Listen("b", "b:1", alive)
@@ -22,7 +22,7 @@ func TestTimeoutBeginsWhenBytesStop(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			network.SetLimp(degradation, virtual.Wire{From: "a", To: "b"})
+			network.Degrade(degradation, virtual.Wire{From: "a", To: "b"})
 			c, began := &Conn{Conn: raw}, time.Now()
 			c.SetIdleTimeout(time.Second)
 			c.Write(make([]byte, 1_000_000))

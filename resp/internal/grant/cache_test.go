@@ -59,14 +59,14 @@ type server struct {
 	machine *conversation.Machine
 	clients []*client
 
-	events  int // counts whatever happens, and so orders it
-	flights []*flight
-	recent  []*command
-	local   int
+	events   int // counts whatever happens, and so orders it
+	inflight []*inflightBatch
+	recent   []*command
+	local    int
 }
 
-// flight is a pipeline on its way.
-type flight struct {
+// inflightBatch is a pipeline on its way.
+type inflightBatch struct {
 	use      Use
 	sent     []fsm.Request
 	commands []*command // for each of sent; nil for a GRANT
@@ -77,7 +77,7 @@ type flight struct {
 // command is what a client has sent to the keyspace.
 type command struct {
 	*client
-	*flight
+	*inflightBatch
 	db               int
 	words            []string
 	at               time.Time
@@ -100,10 +100,10 @@ func (s *server) step() {
 		pause := s.IntN([]int{30, 30, 30, 1200}[s.IntN(4)])
 		time.Sleep(time.Duration(pause) * time.Millisecond)
 		s.machine.Clock += fsm.Millis(pause)
-	case len(s.flights) == 0 || n < 300:
+	case len(s.inflight) == 0 || n < 300:
 		s.begin(s.clients[s.IntN(len(s.clients))], s.IntN(8)/7)
 	default:
-		s.advance(s.IntN(len(s.flights)))
+		s.advance(s.IntN(len(s.inflight)))
 	}
 }
 
@@ -131,7 +131,7 @@ func (s *server) begin(c *client, db int) {
 	if len(group) == 0 {
 		return
 	}
-	f := &flight{}
+	f := &inflightBatch{}
 	f.use, f.sent = s.memory.BeginPipeline(c, group)
 	f.commands = make([]*command, len(f.sent))
 	for _, r := range group {
@@ -140,10 +140,10 @@ func (s *server) begin(c *client, db int) {
 			s.check(c, r)
 			continue
 		}
-		f.commands[i] = &command{client: c, flight: f, db: db, words: wordsOf(r), at: time.Now(), began: s.event()}
+		f.commands[i] = &command{client: c, inflightBatch: f, db: db, words: wordsOf(r), at: time.Now(), began: s.event()}
 		s.recent = append(s.recent, f.commands[i])
 	}
-	s.flights = append(s.flights, f)
+	s.inflight = append(s.inflight, f)
 }
 
 func wordsOf(r fsm.Request) (words []string) {
@@ -155,7 +155,7 @@ func wordsOf(r fsm.Request) (words []string) {
 
 // advance runs a pipeline, or ends it if it has run.
 func (s *server) advance(i int) {
-	f := s.flights[i]
+	f := s.inflight[i]
 	if !f.ran {
 		s.run(f)
 		return
@@ -169,13 +169,13 @@ func (s *server) advance(i int) {
 			c.done = s.event()
 		}
 	}
-	s.flights = slices.Delete(s.flights, i, i+1)
-	if len(s.flights) == 0 {
+	s.inflight = slices.Delete(s.inflight, i, i+1)
+	if len(s.inflight) == 0 {
 		s.recent = slices.DeleteFunc(s.recent, func(c *command) bool { return time.Since(c.at) > time.Second && c.done < s.events-1000 })
 	}
 }
 
-func (s *server) run(f *flight) {
+func (s *server) run(f *inflightBatch) {
 	f.ran = true
 	for i, r := range f.sent {
 		db := r.Calls[0].DB
@@ -231,7 +231,7 @@ func (c *command) ends(read *command, key string) bool {
 	switch {
 	case !anyKey && !slices.Contains(c.words[1:], key), c.done != 0 && c.done < read.began:
 		return false
-	case c.flight == read.flight && c.began < read.began:
+	case c.inflightBatch == read.inflightBatch && c.began < read.began:
 		return false
 	case c.grants(key) && c.words[0] != "HSET":
 		return c.done != 0 && c.ran > read.ran && c.db == read.db && (c.value != read.value || c.deadline != read.deadline)

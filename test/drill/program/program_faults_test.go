@@ -73,7 +73,7 @@ func TestProgramFindsStaleReads(t *testing.T) {
 	for _, path := range []string{"PATH=" + os.Getenv("PATH"), withoutCuts} {
 		for run := 1; ; run++ {
 			p := launch(t, []string{path, "HOLDFAST_FLAGS=--unsafe-local-reads"})
-			if status, _ := p.Wait(wait.Patience); status != 0 || run == runs {
+			if status, _ := p.Wait(wait.Timeout); status != 0 || run == runs {
 				p.ends(1, `FAIL.*\d stale reads`)
 				t.Logf("found in run %d", run)
 				break
@@ -109,7 +109,7 @@ func freezing(c *harness.Cluster) (env, args []string) {
 	return env, []string{"--for", "1s", "--break", "kill -STOP $(printenv $DRILL_NODE)", "--mend", "kill -CONT $(printenv $DRILL_NODE)"}
 }
 
-func TestProgramBreaksAndMends(t *testing.T) {
+func TestProgramBreaksAndRepairs(t *testing.T) {
 	c := suite.Start(t)
 	// Keys under a policy that can tell them from sessions outlive its limits.
 	ask(t, c.Nodes[0], "POLICY SET holdfast: USER @json.id LIFETIME 2s TOUCH 50%")
@@ -121,14 +121,14 @@ func TestProgramBreaksAndMends(t *testing.T) {
 		p.says("went down")
 		must(t, p.Signal(signal))
 		p.ends(0, "All members")
-		must(t, c.WaitReady(wait.Patience))
+		must(t, c.WaitReady(wait.Timeout))
 	}
-	for _, test := range []struct{ breaks, mends, want string }{
+	for _, test := range []struct{ breaks, repairs, want string }{
 		{"true", "true", "--break has had no effect on n"},
 		{"echo sorry; false", "true", `--break: exit status 1; its output is in`},
 		{"false", "false", "may still be broken"},
 	} {
-		launch(t, nil, nodesOf(c), "--for", "1s", "--break", test.breaks, "--mend", test.mends).ends(1, test.want)
+		launch(t, nil, nodesOf(c), "--for", "1s", "--break", test.breaks, "--mend", test.repairs).ends(1, test.want)
 	}
 }
 

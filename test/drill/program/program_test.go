@@ -68,7 +68,7 @@ func (p program) says(pattern string) {
 
 func (p program) ends(want int, patterns ...string) {
 	p.t.Helper()
-	if status, err := p.Wait(wait.Patience); status != want || err != nil {
+	if status, err := p.Wait(wait.Timeout); status != want || err != nil {
 		p.t.Fatalf("status %d, %v, want %d:\n%s", status, err, want, p.Log())
 	}
 	for _, pattern := range patterns {
@@ -155,7 +155,7 @@ func TestProgramThroughAgent(t *testing.T) {
 	must(t, leader.Kill())
 	p.says(failoverLine)
 	must(t, leader.Start())
-	must(t, c.WaitReady(wait.Patience))
+	must(t, c.WaitReady(wait.Timeout))
 	p.interrupt().ends(0, "PASS. No errors at the agent", "All members")
 }
 

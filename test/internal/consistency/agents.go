@@ -14,7 +14,7 @@ type service struct {
 
 const serviceSpan = 250 * time.Millisecond
 
-// Served is called when a node has answered its own client: see JudgeAgent.
+// Served is called when a node has answered its own client: see CheckAgent.
 func (c *Client) Served() {
 	if c.End-c.Call > serviceSpan.Microseconds() {
 		return
@@ -41,10 +41,10 @@ func (s *service) longest(from, to int64) (longest time.Duration) {
 	return longest
 }
 
-// JudgeAgent is called when an agent has answered a command with an error. That is right only if no node could serve
+// CheckAgent is called when an agent has answered a command with an error. That is right only if no node could serve
 // clients for a long time. So it finds an agent that gives up before its timeout, or although nodes served their own
 // clients meanwhile.
-func (c *Client) JudgeAgent(timeout time.Duration, command []string, said string) {
+func (c *Client) CheckAgent(timeout time.Duration, command []string, said string) {
 	const enough = 3 * time.Second // to find a node that serves
 	waited := time.Duration(c.End-c.Call) * time.Microsecond
 	since := max(c.Call, c.End-timeout.Microseconds()) // before that, a blocking command has waited for an element

@@ -127,7 +127,7 @@ func (w *bursts) probe(c *Client, r *round, read []string) func() {
 	}
 }
 
-func (w *bursts) judge(c *Client) error {
+func (w *bursts) evaluate(c *Client) error {
 	for _, rounds := range w.rounds {
 		for _, r := range rounds {
 			for began := time.Now(); !r.finish(c); time.Sleep(100 * time.Millisecond) {

@@ -55,27 +55,27 @@ func integer(reply any) int64 {
 	return 0
 }
 
-func (w *counters) judge(c *Client) error {
+func (w *counters) evaluate(c *Client) error {
 	for k := range w.ops {
 		reply, err := c.Must("GET", counter(k))
 		if err != nil {
 			return err
 		}
 		ops := append(w.ops[k], counting{call: c.Call, end: c.End, known: true, value: integer(reply)})
-		for _, wrong := range judgeCounter(ops) {
+		for _, wrong := range checkCounter(ops) {
 			c.Find("%s: %s", counter(k), wrong)
 		}
 	}
 	return nil
 }
 
-// judgeCounter returns what is wrong with the history of a counter:
+// checkCounter returns what is wrong with the history of a counter:
 //
 //   - two increments got the same answer
 //   - an answer is behind an earlier one
 //   - an answer lacks increments that were acknowledged before the question
 //   - an answer counts more increments than had been sent
-func judgeCounter(ops []counting) (wrong []string) {
+func checkCounter(ops []counting) (wrong []string) {
 	slices.SortFunc(ops, func(a, b counting) int { return int(a.call - b.call) })
 	byEnd := slices.Clone(ops)
 	slices.SortFunc(byEnd, func(a, b counting) int { return int(a.end - b.end) })

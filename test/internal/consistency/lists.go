@@ -63,7 +63,7 @@ func numbers(reply any) []int {
 	return all
 }
 
-func (w *lists) judge(c *Client) error {
+func (w *lists) evaluate(c *Client) error {
 	for key := range w.keys {
 		reply, err := c.Must("LRANGE", key, "0", "-1")
 		if err != nil {
@@ -71,7 +71,7 @@ func (w *lists) judge(c *Client) error {
 		}
 		w.transactions = append(w.transactions, transaction{c.Call, c.End, true, []micro{{key: key, read: numbers(reply)}}})
 	}
-	for _, wrong := range judgeTransactions(w.transactions) {
+	for _, wrong := range checkTransactions(w.transactions) {
 		c.Find("lists: %s", wrong)
 	}
 	return nil

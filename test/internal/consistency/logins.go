@@ -133,7 +133,7 @@ func wildCommand(c *Client) []string {
 	return []string{"GET", key()}
 }
 
-func (l *logins) judge(c *Client) error {
+func (l *logins) evaluate(c *Client) error {
 	if !l.fenced.Load() {
 		return nil // the cluster has stayed at a version without sessions
 	}
@@ -156,14 +156,14 @@ func (l *logins) judge(c *Client) error {
 			return errors.New("the sessions cannot be read although everything is mended")
 		}
 	}
-	for _, wrong := range judgeLogins(l.all, list(replies[0])[1:], replies[1:]) {
+	for _, wrong := range checkLogins(l.all, list(replies[0])[1:], replies[1:]) {
 		c.Find("%s", wrong)
 	}
 	return nil
 }
 
-// judgeLogins compares the final values of the sessions with their fates, and with SESSION COUNT of each user.
-func judgeLogins(all []*login, values []string, counts []any) (wrong []string) {
+// checkLogins compares the final values of the sessions with their fates, and with SESSION COUNT of each user.
+func checkLogins(all []*login, values []string, counts []any) (wrong []string) {
 	there := map[string]int64{}
 	for i, s := range all {
 		if there[values[i]]++; s.ended.Load() && values[i] == s.user {

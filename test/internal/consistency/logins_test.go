@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestJudgeLogins(t *testing.T) {
+func TestCheckLogins(t *testing.T) {
 	all := []*login{{key: "login:0", user: "user0"}, {key: "login:1", user: "user0"}}
 	all[1].ended.Store(true)
 	for _, test := range []struct {
@@ -17,7 +17,7 @@ func TestJudgeLogins(t *testing.T) {
 		{[]string{"user0", "user0"}, 2, "login:1 has come back"},
 		{[]string{"user0", ""}, 0, "the index counts 0"},
 	} {
-		got := strings.Join(judgeLogins(all, test.values, []any{test.count}), "\n")
+		got := strings.Join(checkLogins(all, test.values, []any{test.count}), "\n")
 		if (got == "") != (test.wrong == "") || !strings.Contains(got, test.wrong) {
 			t.Errorf("got %q, want %q", got, test.wrong)
 		}

@@ -32,8 +32,8 @@ type duel struct {
 	saw   [2]bool
 }
 
-// patience is how long a client waits for another one.
-const patience = 300 * time.Millisecond
+// duelTimeout is how long a client waits for another one.
+const duelTimeout = 300 * time.Millisecond
 
 func (w *pipelines) step(c *Client) {
 	if c.dice.IntN(3) == 0 {
@@ -61,7 +61,7 @@ func (w *pipelines) count(c *Client) {
 		delete(w.counts, id)
 		return
 	}
-	count, wrong := judgePipeline(w.counts[id], commands, replies)
+	count, wrong := checkPipeline(w.counts[id], commands, replies)
 	if wrong != "" {
 		c.Find("%s at %s: %s", key, c.Node, wrong)
 	}
@@ -70,9 +70,9 @@ func (w *pipelines) count(c *Client) {
 
 func pipelineCounter(id int64) string { return fmt.Sprintf("pipeline:%d", id) }
 
-// judgePipeline returns the value of a counter after a pipeline of GET and INCR, and what is wrong with the
+// checkPipeline returns the value of a counter after a pipeline of GET and INCR, and what is wrong with the
 // replies.
-func judgePipeline(count int64, commands [][]string, replies []any) (after int64, wrong string) {
+func checkPipeline(count int64, commands [][]string, replies []any) (after int64, wrong string) {
 	before := count
 	for i, reply := range replies {
 		if reply == Refused {
@@ -109,7 +109,7 @@ func (w *pipelines) fight(c *Client) {
 		d.saw[side] = replies[len(replies)-1] == "x" || replies[0] == "x"
 	}
 	d.over++
-	over, wrong := d.over == 2, d.judge()
+	over, wrong := d.over == 2, d.evaluate()
 	w.mu.Unlock()
 	if wrong != "" {
 		c.Find("%s", wrong)
@@ -135,7 +135,7 @@ func (w *pipelines) enter(c *Client) (d *duel, side int) {
 	select {
 	case <-d.full:
 		return d, 0
-	case <-time.After(patience):
+	case <-time.After(duelTimeout):
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -146,8 +146,8 @@ func (w *pipelines) enter(c *Client) (d *duel, side int) {
 	return d, 0
 }
 
-// judge returns what is wrong with a duel that is over.
-func (d *duel) judge() (wrong string) {
+// evaluate returns what is wrong with a duel that is over.
+func (d *duel) evaluate() (wrong string) {
 	switch {
 	case d.over < 2 || !d.known[0] || !d.known[1] || d.saw[0] != d.saw[1]:
 	case d.writeFirst && !d.saw[0]:
@@ -158,8 +158,8 @@ func (d *duel) judge() (wrong string) {
 	return ""
 }
 
-// judge reads every counter once more.
-func (w *pipelines) judge(c *Client) error {
+// evaluate reads every counter once more.
+func (w *pipelines) evaluate(c *Client) error {
 	for id, count := range w.counts {
 		reply, err := c.Must("GET", pipelineCounter(id))
 		if err != nil {

@@ -105,7 +105,7 @@ func (w *queues) finish(c *Client, name string) {
 	}
 }
 
-func (w *queues) judge(c *Client) error {
+func (w *queues) evaluate(c *Client) error {
 	left := map[string]int{}
 	keys := []string{queueKey}
 	for worker := range w.workers {
@@ -133,12 +133,12 @@ func (w *queues) judge(c *Client) error {
 			c.Find("job %s is lost", name)
 		}
 	}
-	w.judgeOrder(c)
+	w.checkOrder(c)
 	return nil
 }
 
-// judgeOrder finds jobs that were handed out after a job that was queued later.
-func (w *queues) judgeOrder(c *Client) {
+// checkOrder finds jobs that were handed out after a job that was queued later.
+func (w *queues) checkOrder(c *Client) {
 	type moved struct {
 		name string
 		*job

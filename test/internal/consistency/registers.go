@@ -42,8 +42,8 @@ func keep(c *Client, op history.Op) (porcupine.Operation, bool) {
 	return history.Learned(int(id), op, reply, out)
 }
 
-// judge reads every register once more, to see whether acknowledged writes are still there.
-func (r *registers) judge(c *Client) error {
+// evaluate reads every register once more, to see whether acknowledged writes are still there.
+func (r *registers) evaluate(c *Client) error {
 	for turn := range c.turn(registerTurn) + 1 {
 		for k := range registersAtATime {
 			if operation, ok := keep(c, history.Op{Name: "GET", Key: register(turn, k)}); ok {

@@ -21,7 +21,7 @@ type micro struct {
 	read   []int
 }
 
-// judgeTransactions returns why the transactions are not strictly serializable, as far as lists
+// checkTransactions returns why the transactions are not strictly serializable, as far as lists
 // can show it (Kingsbury and Alvaro, "Elle", VLDB 2020, section 3):
 //
 //   - Each list must have one order, and every read must be a beginning of it.
@@ -29,7 +29,7 @@ type micro struct {
 //     before those whose elements it has not seen, and after those that had ended when it began.
 //
 // Each list has to be read at the end, when no transaction is under way.
-func judgeTransactions(all []transaction) (wrong []string) {
+func checkTransactions(all []transaction) (wrong []string) {
 	writers := map[int]int{} // element -> its transaction
 	for i, t := range all {
 		for _, step := range t.steps {

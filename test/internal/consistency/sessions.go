@@ -109,7 +109,7 @@ func (s *sessions) prolong(key string, ttl time.Duration) {
 	}
 }
 
-func (s *sessions) judge(c *Client) error {
+func (s *sessions) evaluate(c *Client) error {
 	// Each session is read once more.
 	for i := int64(1); i <= s.last; i++ {
 		if operation, ok := keep(c, history.Op{Name: "GET", Key: fmt.Sprintf("session:%d", i)}); ok {

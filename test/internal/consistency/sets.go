@@ -87,7 +87,7 @@ func (w *sets) read(c *Client, key string, members []string) {
 	}
 }
 
-func (w *sets) judge(c *Client) error {
+func (w *sets) evaluate(c *Client) error {
 	for key := range w.sets {
 		reply, err := c.Must("SMEMBERS", key)
 		if err != nil {

@@ -104,7 +104,7 @@ func (w *touches) do(c *Client, op history.Op) (result history.Result, ok bool) 
 	return v.result(), out == Done
 }
 
-func (w *touches) judge(c *Client) error {
+func (w *touches) evaluate(c *Client) error {
 	if err := history.CheckSkewed(atTheirReads(w.visits), c.Skew, checkTime); err != nil {
 		c.Find("touches: %v", err)
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // The judge lets a touch count as of the read before it, and allows nothing else. Server a reads the value 1 at 10 ms.
-func TestJudgeTouches(t *testing.T) {
+func TestCheckTouches(t *testing.T) {
 	const ms = 1000
 	at := func(server string, call int64, op history.Op, result history.Result) visit {
 		op.Key, op.Call, op.End = "k", call*ms, (call+1)*ms

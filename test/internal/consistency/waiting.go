@@ -133,7 +133,7 @@ func elementIn(reply any) string {
 	return ""
 }
 
-func (w *waiting) judge(c *Client) error {
+func (w *waiting) evaluate(c *Client) error {
 	left := map[source]bool{}
 	for _, e := range w.elements {
 		if !e.taken {

@@ -7,9 +7,9 @@ type Workload interface {
 	// step does one thing. Several clients call it at the same time.
 	step(c *Client)
 
-	// judge is called when nothing is broken any more and the clients have stopped. It reports
+	// evaluate is called when nothing is broken any more and the clients have stopped. It reports
 	// what is wrong to Book.Find. An error means that the answers could not be checked.
-	judge(c *Client) error
+	evaluate(c *Client) error
 }
 
 // Workloads returns one of each kind.
@@ -21,10 +21,10 @@ func Workloads() []Workload {
 	}
 }
 
-// Judge checks the answers of all workloads.
-func Judge(workloads []Workload, c *Client) {
+// Evaluate checks the answers of all workloads.
+func Evaluate(workloads []Workload, c *Client) {
 	for _, w := range workloads {
-		if err := w.judge(c); err != nil {
+		if err := w.evaluate(c); err != nil {
 			c.Find("%T: %v", w, err)
 		}
 	}

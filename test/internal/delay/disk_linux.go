@@ -62,7 +62,7 @@ func (d *Disk) run(delay time.Duration, start func() error) (err error) {
 	if err != nil {
 		return fmt.Errorf("intercept fsync with seccomp: %w", err)
 	}
-	held := make(chan heldSync, maxUnderway)
+	held := make(chan heldSync, maxInflight)
 	d.running.Go(func() { d.hold(delay, held) })
 	d.running.Go(func() { d.release(held) })
 	return start()

@@ -26,8 +26,8 @@ type Proxy struct {
 	running sync.WaitGroup
 }
 
-// maxUnderway bounds the reads that travel in one direction. Beyond it the sender waits, as for a full TCP window.
-const maxUnderway = 1024
+// maxInflight bounds the reads that travel in one direction. Beyond it the sender waits, as for a full TCP window.
+const maxInflight = 1024
 
 // Listen starts a proxy. oneWay returns the delay of a new connection in each direction; after an error the proxy closes the
 // connection, which is better than measuring it at a wrong distance.
@@ -72,11 +72,11 @@ func (p *Proxy) serve(ctx context.Context, client net.Conn) {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 	for from, to := range map[net.Conn]net.Conn{client: server, server: client} {
-		underway := make(chan chunk, maxUnderway)
-		p.running.Go(func() { receive(ctx, from, delay, underway) })
+		inflight := make(chan chunk, maxInflight)
+		p.running.Go(func() { receive(ctx, from, delay, inflight) })
 		p.running.Go(func() {
 			defer end()
-			deliver(underway, to)
+			deliver(inflight, to)
 		})
 	}
 	<-ctx.Done()
@@ -89,8 +89,8 @@ type chunk struct {
 }
 
 // receive reads on while earlier chunks are under way, so that their delays overlap as on a wire.
-func receive(ctx context.Context, from net.Conn, delay time.Duration, underway chan<- chunk) {
-	defer close(underway)
+func receive(ctx context.Context, from net.Conn, delay time.Duration, inflight chan<- chunk) {
+	defer close(inflight)
 	buffer := make([]byte, 32<<10)
 	for {
 		n, err := from.Read(buffer)
@@ -98,7 +98,7 @@ func receive(ctx context.Context, from net.Conn, delay time.Duration, underway c
 			return
 		}
 		select {
-		case underway <- chunk{bytes.Clone(buffer[:n]), time.Now().Add(delay)}:
+		case inflight <- chunk{bytes.Clone(buffer[:n]), time.Now().Add(delay)}:
 		case <-ctx.Done():
 			return
 		}
@@ -106,13 +106,13 @@ func receive(ctx context.Context, from net.Conn, delay time.Duration, underway c
 }
 
 // deliver writes each chunk when it is due. It returns after the last one, or at the first error.
-func deliver(underway <-chan chunk, to net.Conn) {
+func deliver(inflight <-chan chunk, to net.Conn) {
 	timer, err := NewTimer()
 	if err != nil {
 		return
 	}
 	defer timer.Close()
-	for c := range underway {
+	for c := range inflight {
 		err := timer.SleepUntil(c.due)
 		if err == nil {
 			_, err = to.Write(c.data)

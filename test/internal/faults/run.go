@@ -17,8 +17,8 @@ type World[N comparable] interface {
 	// Do begins a fault. A fault that is repeated in the table is done again and again until the end
 	// of the step, at the same time as others.
 	Do(fault string, victims []N, dice *rand.Rand)
-	// Mend ends all faults.
-	Mend()
+	// Repair ends all faults.
+	Repair()
 	// Ready waits until all nodes are ready. False means that this took too long, which is a finding.
 	Ready() bool
 	// Failed reports whether there is a finding.
@@ -60,7 +60,7 @@ func Run[N comparable](w World[N], plan []Step) Counts {
 		time.Sleep(s.Hold)
 		running.Wait()
 		w.Note("mend")
-		w.Mend()
+		w.Repair()
 		if s.Calm && !w.Ready() {
 			break
 		}

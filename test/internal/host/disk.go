@@ -77,7 +77,7 @@ func (d *Disk) CutPower() error {
 	})
 }
 
-func (d *Disk) ballast() string { return filepath.Join(d.Path, "ballast") }
+func (d *Disk) fillerPath() string { return filepath.Join(d.Path, "ballast") }
 
 // Fill leaves only so many bytes of free space. If there are fewer, it changes nothing.
 func (d *Disk) Fill(leave int64) error {
@@ -90,7 +90,7 @@ func (d *Disk) Fill(leave int64) error {
 		if take <= 0 {
 			return nil
 		}
-		file, err := os.Create(d.ballast())
+		file, err := os.Create(d.fillerPath())
 		if err != nil {
 			return err
 		}
@@ -106,7 +106,7 @@ func (d *Disk) Fill(leave int64) error {
 // Free ends Fill. It is fsynced, so that the disk is not full again after a power cut.
 func (d *Disk) Free() error {
 	return d.host.Enter(func() error {
-		if err := os.Remove(d.ballast()); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := os.Remove(d.fillerPath()); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 		root, err := os.Open(d.Path)

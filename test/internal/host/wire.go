@@ -31,12 +31,12 @@ type Wire struct {
 	mu        sync.Mutex
 	dice      *rand.Rand
 	weather   Weather
-	underway  underway
+	inflight  inflight
 	sequences uint64
 }
 
-// maxUnderway bounds the packets on a wire. Further packets are lost, as in a router.
-const maxUnderway = 1000
+// maxInflight bounds the packets on a wire. Further packets are lost, as in a router.
+const maxInflight = 1000
 
 func newWire(to *os.File, seed uint64, from, target int) *Wire {
 	w := &Wire{to: to, wake: make(chan struct{}, 1), end: make(chan struct{}), dice: rand.New(rand.NewPCG(seed, uint64(from)<<8|uint64(target)))}
@@ -86,17 +86,17 @@ func (w *Wire) sendOne(packet []byte, now Weather) {
 	if w.dice.Float64() < now.Reorder {
 		delay = 0
 	}
-	if delay == 0 && (len(w.underway) == 0 || now.Reorder > 0) {
+	if delay == 0 && (len(w.inflight) == 0 || now.Reorder > 0) {
 		w.to.Write(packet)
 		w.carried.Add(1)
 		return
 	}
-	if len(w.underway) == maxUnderway {
+	if len(w.inflight) == maxInflight {
 		w.dropped.Add(1)
 		return
 	}
 	w.sequences++
-	heap.Push(&w.underway, late{time.Now().Add(delay), w.sequences, append([]byte(nil), packet...)})
+	heap.Push(&w.inflight, late{time.Now().Add(delay), w.sequences, append([]byte(nil), packet...)})
 	select {
 	case w.wake <- struct{}{}:
 	default:
@@ -115,12 +115,12 @@ func (w *Wire) deliver() {
 			return
 		}
 		w.mu.Lock()
-		for len(w.underway) > 0 {
-			if wait := time.Until(w.underway[0].due); wait > 0 {
+		for len(w.inflight) > 0 {
+			if wait := time.Until(w.inflight[0].due); wait > 0 {
 				timer.Reset(wait)
 				break
 			}
-			packet := heap.Pop(&w.underway).(late)
+			packet := heap.Pop(&w.inflight).(late)
 			w.to.Write(packet.data)
 			w.carried.Add(1)
 		}
@@ -137,19 +137,19 @@ type late struct {
 	data     []byte
 }
 
-// underway is a heap. The packet that is due next is on top.
-type underway []late
+// inflight is a heap. The packet that is due next is on top.
+type inflight []late
 
-func (u underway) Len() int { return len(u) }
-func (u underway) Less(i, j int) bool {
+func (u inflight) Len() int { return len(u) }
+func (u inflight) Less(i, j int) bool {
 	if !u[i].due.Equal(u[j].due) {
 		return u[i].due.Before(u[j].due)
 	}
 	return u[i].sequence < u[j].sequence
 }
-func (u underway) Swap(i, j int) { u[i], u[j] = u[j], u[i] }
-func (u *underway) Push(x any)   { *u = append(*u, x.(late)) }
-func (u *underway) Pop() any {
+func (u inflight) Swap(i, j int) { u[i], u[j] = u[j], u[i] }
+func (u *inflight) Push(x any)   { *u = append(*u, x.(late)) }
+func (u *inflight) Pop() any {
 	last := (*u)[len(*u)-1]
 	(*u)[len(*u)-1] = late{}
 	*u = (*u)[:len(*u)-1]

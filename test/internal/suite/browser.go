@@ -23,7 +23,7 @@ func NewBrowser(t *testing.T) *Browser {
 		t.Fatal(err)
 	}
 	transport := &http.Transport{DisableKeepAlives: true} // a POST is not repeated if it meets the close of an idle connection
-	return &Browser{t, http.Client{Transport: transport, Jar: guarded{jar, t}, Timeout: wait.Patience}}
+	return &Browser{t, http.Client{Transport: transport, Jar: guarded{jar, t}, Timeout: wait.Timeout}}
 }
 
 // guarded is a cookie jar that checks the cookies that it gets.

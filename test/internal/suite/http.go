@@ -14,7 +14,7 @@ func AgentHTTP(c *harness.Cluster) string { return fmt.Sprintf("127.0.0.1:%d", c
 
 // Fetch returns the body at a URL, which may have a user and a password, and an error unless it comes with this status.
 func Fetch(url string, status int) (string, error) {
-	client := http.Client{Timeout: wait.Patience, Transport: &http.Transport{DisableKeepAlives: true}}
+	client := http.Client{Timeout: wait.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}
 	response, err := client.Get(url)
 	if err != nil {
 		return "", err

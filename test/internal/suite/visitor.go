@@ -54,7 +54,7 @@ func LogIn(t *testing.T, name string, port int) *Visitor {
 	}
 	v := &Visitor{name: name, page: fmt.Sprintf("http://127.0.0.1:%d/", port), counts: map[int]bool{}}
 	// On a connection that it has used before, net/http would repeat a failed request and so hide the failure.
-	v.browser = http.Client{Jar: jar, Timeout: wait.Patience, Transport: &http.Transport{DisableKeepAlives: true}}
+	v.browser = http.Client{Jar: jar, Timeout: wait.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}
 	var reply string
 	wait.Until(t, name+" to listen", func() bool {
 		reply, err = body(v.browser.PostForm(v.page, url.Values{"user": {"ada"}, "password": {"secret"}}))

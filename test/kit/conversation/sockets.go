@@ -36,7 +36,7 @@ type waitingSocket struct {
 func Dial(version int, addresses ...string) (*Sockets, error) {
 	s := &Sockets{version: version, addresses: addresses, waiting: map[string]*waitingSocket{}}
 	for _, address := range addresses {
-		conn, err := net.DialTimeout("tcp", address, wait.Patience)
+		conn, err := net.DialTimeout("tcp", address, wait.Timeout)
 		if err != nil {
 			s.Close()
 			return nil, err
@@ -86,7 +86,7 @@ func (s *Sockets) Do(args []string) (Value, error) {
 func (s *Sockets) Pipeline(commands [][]string) (replies []Value, err error) {
 	at := s.next % len(s.conns)
 	s.next++
-	s.closers[at].SetDeadline(time.Now().Add(wait.Patience))
+	s.closers[at].SetDeadline(time.Now().Add(wait.Timeout))
 	var out []byte
 	for _, args := range commands {
 		out = harness.AppendCommand(out, args...)
@@ -112,7 +112,7 @@ func (s *Sockets) all(args []string) (v Value, err error) {
 }
 
 func (s *Sockets) do(i int, args []string) (Value, error) {
-	s.closers[i].SetDeadline(time.Now().Add(wait.Patience))
+	s.closers[i].SetDeadline(time.Now().Add(wait.Timeout))
 	s.conns[i].Write(harness.AppendCommand(nil, args...))
 	if err := s.conns[i].Flush(); err != nil {
 		return Value{}, err
@@ -129,11 +129,11 @@ func (s *Sockets) Wait(client string, args []string) error {
 		return err
 	}
 	s.waiting[client] = w
-	w.closers[0].SetDeadline(time.Now().Add(wait.Patience))
+	w.closers[0].SetDeadline(time.Now().Add(wait.Timeout))
 	if _, err := w.closers[0].Write(harness.AppendCommand(nil, args...)); err != nil {
 		return err
 	}
-	return wait.Within(wait.Patience, func() error {
+	return wait.Within(wait.Timeout, func() error {
 		all, err := s.allWait()
 		switch {
 		case err != nil:

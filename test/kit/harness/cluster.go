@@ -113,7 +113,7 @@ func (c *Cluster) Start() error {
 			}
 		}
 	}
-	return c.WaitReady(wait.Patience)
+	return c.WaitReady(wait.Timeout)
 }
 
 // WaitReady returns when every node is ready.
@@ -149,7 +149,7 @@ func (c *Cluster) Addrs() []string {
 // Leader waits until a node says that it leads and another one says that it follows that node. In
 // a cluster of one, the first is enough. Leave out nodes that are paused: they would not answer.
 func (c *Cluster) Leader(without ...*Node) (leader *Node, err error) {
-	err = wait.Within(wait.Patience, func() error {
+	err = wait.Within(wait.Timeout, func() error {
 		leading := map[string]*Node{}
 		followed := map[string]bool{}
 		for _, n := range c.Others(without...) {
@@ -191,7 +191,7 @@ next:
 // Agree returns nil once all nodes have applied the same entries and have the same DEBUG DIGEST.
 // Tests call it last. No client may write meanwhile; keys may expire.
 func (c *Cluster) Agree() error {
-	return wait.Within(wait.Patience, func() error {
+	return wait.Within(wait.Timeout, func() error {
 		before, _, err := c.states()
 		if err != nil {
 			return err

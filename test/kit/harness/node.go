@@ -227,7 +227,7 @@ func (n *Node) Pause() error {
 	if err := n.Signal(syscall.SIGSTOP); err != nil {
 		return err
 	}
-	return wait.Within(wait.Patience, func() error {
+	return wait.Within(wait.Timeout, func() error {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.PID()))
 		if err != nil {
 			return wait.GiveUp(err)
@@ -293,7 +293,7 @@ func (n *Node) Index(name string) (uint64, error) {
 
 // Ready returns nil if /readyz answers 200. Otherwise the error says why not.
 func (n *Node) Ready() error {
-	client := http.Client{Timeout: wait.Patience, Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(_ context.Context, _, addr string) (net.Conn, error) {
+	client := http.Client{Timeout: wait.Timeout, Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(_ context.Context, _, addr string) (net.Conn, error) {
 		return n.host.dial(addr)
 	}}}
 	response, err := client.Get("http://" + n.HTTP + "/readyz")

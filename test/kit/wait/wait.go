@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// Patience is how long a test waits for something that has to happen. It only turns a hang into a failure with a message,
+// Timeout is how long a test waits for something that has to happen. It only turns a hang into a failure with a message,
 // so it lies far above what a slow and busy machine needs.
-const Patience = 2 * time.Minute
+const Timeout = 2 * time.Minute
 
 const interval = 5 * time.Millisecond
 
@@ -37,7 +37,7 @@ func Within(timeout time.Duration, check func() error) error {
 // For calls check until it returns nil. After Patience, the test ends with check's last error.
 func For(t testing.TB, check func() error) {
 	t.Helper()
-	if err := Within(Patience, check); err != nil {
+	if err := Within(Timeout, check); err != nil {
 		t.Fatal(err)
 	}
 }

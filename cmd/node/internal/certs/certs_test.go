@@ -61,7 +61,7 @@ func echo(t *testing.T, l net.Listener) {
 
 func wantEcho(t *testing.T, nc net.Conn, lines ...string) {
 	t.Helper()
-	nc.SetDeadline(time.Now().Add(wait.Patience))
+	nc.SetDeadline(time.Now().Add(wait.Timeout))
 	in := bufio.NewReader(nc)
 	for _, line := range lines {
 		io.WriteString(nc, line)
@@ -113,7 +113,7 @@ func TestEitherKind(t *testing.T) {
 	if err := old.Handshake(); err == nil {
 		t.Error("TLS 1.1 is possible")
 	}
-	stuck.SetDeadline(time.Now().Add(wait.Patience))
+	stuck.SetDeadline(time.Now().Add(wait.Timeout))
 	if _, err := io.Copy(io.Discard, stuck); err != nil && strings.Contains(err.Error(), "timeout") {
 		t.Error("a handshake that does not go on is not given up")
 	}

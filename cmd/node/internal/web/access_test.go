@@ -61,7 +61,7 @@ func newWebNode(t *testing.T, password string, withTLS bool) *webNode {
 	t.Cleanup(func() { server.Close() })
 	node.Listen(server)
 
-	n := &webNode{t: t, node: node, client: &http.Client{Timeout: wait.Patience}}
+	n := &webNode{t: t, node: node, client: &http.Client{Timeout: wait.Timeout}}
 	t.Cleanup(n.client.CloseIdleConnections)
 	var secure certs.Source
 	if withTLS {
@@ -191,7 +191,7 @@ func TestHTTPStrangers(t *testing.T) {
 	}
 	n.want(http.StatusOK, "http://"+n.far+"/readyz", "")
 	for i, nc := range silent[:100] {
-		nc.SetReadDeadline(time.Now().Add(wait.Patience))
+		nc.SetReadDeadline(time.Now().Add(wait.Timeout))
 		if _, err := nc.Read(make([]byte, 1)); err == nil || strings.Contains(err.Error(), "timeout") {
 			t.Fatalf("connection %d is still open: %v", i, err)
 		}

@@ -8,7 +8,7 @@ import (
 )
 
 // Transactions that are right or wrong in a known way.
-func TestJudgeTransactions(t *testing.T) {
+func TestCheckTransactions(t *testing.T) {
 	add := func(key string, element int) micro { return micro{key: key, append: element} }
 	see := func(key string, elements ...int) micro { return micro{key: key, read: elements} }
 	at := func(call, end int64, steps ...micro) transaction { return transaction{call, end, true, steps} }
@@ -62,7 +62,7 @@ func TestJudgeTransactions(t *testing.T) {
 		}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			got := strings.Join(judgeTransactions(test.all), "\n")
+			got := strings.Join(checkTransactions(test.all), "\n")
 			if (got == "") != (test.wrong == "") || !strings.Contains(got, test.wrong) {
 				t.Errorf("got %q, want %q", got, test.wrong)
 			}
@@ -71,7 +71,7 @@ func TestJudgeTransactions(t *testing.T) {
 }
 
 // Histories of a counter that are right or wrong in a known way.
-func TestJudgeCounter(t *testing.T) {
+func TestCheckCounter(t *testing.T) {
 	incr := func(call, end, value int64) counting { return counting{call, end, true, true, value} }
 	get := func(call, end, value int64) counting { return counting{call, end, false, true, value} }
 	lost := func(call, end int64) counting { return counting{call: call, end: end, add: true} }
@@ -92,7 +92,7 @@ func TestJudgeCounter(t *testing.T) {
 		{"before its time", "had been sent", []counting{get(0, 1, 1), incr(2, 3, 1)}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			got := strings.Join(judgeCounter(slices.Clone(test.ops)), "\n")
+			got := strings.Join(checkCounter(slices.Clone(test.ops)), "\n")
 			if (got == "") != (test.wrong == "") || !strings.Contains(got, test.wrong) {
 				t.Errorf("got %q, want %q", got, test.wrong)
 			}
@@ -101,7 +101,7 @@ func TestJudgeCounter(t *testing.T) {
 }
 
 // Pipelines that are right or wrong in a known way.
-func TestJudgePipelines(t *testing.T) {
+func TestCheckPipelines(t *testing.T) {
 	get, incr := []string{"GET", "k"}, []string{"INCR", "k"}
 	for _, test := range []struct {
 		name     string
@@ -119,7 +119,7 @@ func TestJudgePipelines(t *testing.T) {
 		{"a read that misses what is before it", false, 7, [][]string{get, incr, get}, []any{"7", int64(8), "7"}, 8},
 		{"counted twice", false, 7, [][]string{incr, get}, []any{int64(9), "9"}, 8},
 	} {
-		after, wrong := judgePipeline(test.before, test.commands, test.replies)
+		after, wrong := checkPipeline(test.before, test.commands, test.replies)
 		if after != test.after || (wrong == "") != test.right {
 			t.Errorf("%s: got %d, %q", test.name, after, wrong)
 		}
@@ -136,18 +136,18 @@ func TestJudgePipelines(t *testing.T) {
 		{duel{}, true},
 	} {
 		test.d.over, test.d.known = 2, [2]bool{true, true}
-		if wrong := test.d.judge(); (wrong == "") != test.right {
+		if wrong := test.d.evaluate(); (wrong == "") != test.right {
 			t.Errorf("%+v: %q", test.d, wrong)
 		}
 		test.d.known[1] = false
-		if wrong := test.d.judge(); wrong != "" {
+		if wrong := test.d.evaluate(); wrong != "" {
 			t.Errorf("without an outcome: %q", wrong)
 		}
 	}
 }
 
 // An agent gives up after its timeout, which is 8 s here. Nodes served their clients for a part of this time.
-func TestJudgeAgent(t *testing.T) {
+func TestCheckAgent(t *testing.T) {
 	const second = int64(1_000_000)
 	for _, test := range []struct {
 		name   string
@@ -171,7 +171,7 @@ func TestJudgeAgent(t *testing.T) {
 		}
 		c := book.NewClient("agent1", nil)
 		c.End = test.waited * second
-		if c.JudgeAgent(8*time.Second, []string{"GET", "k"}, test.said); found == test.right {
+		if c.CheckAgent(8*time.Second, []string{"GET", "k"}, test.said); found == test.right {
 			t.Errorf("%s: found is %v", test.name, found)
 		}
 	}

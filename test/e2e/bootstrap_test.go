@@ -31,7 +31,7 @@ func newCluster(t *testing.T, nodes int, flags ...string) *harness.Cluster {
 
 // A cluster forms once, in whatever order its nodes start and however late they are. Later it can
 // start in any order.
-func TestFormationInAnyOrder(t *testing.T) {
+func TestBootstrapInAnyOrder(t *testing.T) {
 	t.Parallel()
 	seed := need.Seed(t)
 	t.Logf("seed %d", seed)

@@ -27,37 +27,39 @@ const (
 	leastSlow     = 20 * time.Millisecond // a shorter wait is no reason to leave a node
 )
 
-// limp is a kind of fault at a place: the leader, a follower, the link between those two, or that between an agent and its node.
-type limp struct{ kind, at string }
+// degradation is a kind of fault at a place: the leader, a follower, the link between those two, or that between an agent and its node.
+type degradation struct{ kind, at string }
 
-func (l limp) stalls() bool { return l.kind == "firewall" || l.kind == "mtu" || l.kind == "hung-disk" }
+func (l degradation) stalls() bool {
+	return l.kind == "firewall" || l.kind == "mtu" || l.kind == "hung-disk"
+}
 
-func allLimps() (all []limp) {
+func allDegradations() (all []degradation) {
 	for _, kind := range []string{"firewall", "mtu", "far", "thin", "lossy", "throttle", "slow-disk", "hung-disk"} {
-		all = append(all, limp{kind, "leader"}, limp{kind, "follower"})
-		if wireLimps[kind] != nil {
-			all = append(all, limp{kind, "link"}, limp{kind, "agent"})
+		all = append(all, degradation{kind, "leader"}, degradation{kind, "follower"})
+		if wireDegradations[kind] != nil {
+			all = append(all, degradation{kind, "link"}, degradation{kind, "agent"})
 		}
 	}
 	return all
 }
 
-// quickLimps has each kind once, and each place. It lacks lossy links, whose outcome depends on luck that the seed does not fix.
-var quickLimps = []limp{
+// quickDegradations has each kind once, and each place. It lacks lossy links, whose outcome depends on luck that the seed does not fix.
+var quickDegradations = []degradation{
 	{"firewall", "follower"}, {"mtu", "link"}, {"far", "leader"}, {"thin", "agent"},
 	{"throttle", "leader"}, {"slow-disk", "follower"}, {"hung-disk", "leader"},
 }
 
-// TestLimping tries every limp at a random severity and for a random time. HOLDFAST_SIM_ROUNDS is how often.
-// A single round, as in `make test`, has only quickLimps.
-func TestLimping(t *testing.T) {
+// TestDegradation tries every limp at a random severity and for a random time. HOLDFAST_SIM_ROUNDS is how often.
+// A single round, as in `make test`, has only quickDegradations.
+func TestDegradation(t *testing.T) {
 	rounds := harness.Setting(t, "HOLDFAST_SIM_ROUNDS", need.Count(1, 4), strconv.Atoi)
 	seed := need.Seed(t)
-	limps := allLimps()
+	degradations := allDegradations()
 	if rounds == 1 && os.Getenv("HOLDFAST_SEED") == "" {
-		limps = quickLimps
+		degradations = quickDegradations
 	}
-	for _, l := range limps {
+	for _, l := range degradations {
 		t.Run(l.kind+"-"+l.at, func(t *testing.T) {
 			t.Parallel()
 			for round := range uint64(rounds) {
@@ -68,15 +70,15 @@ func TestLimping(t *testing.T) {
 	}
 }
 
-// cripple begins a limp of some nodes.
-func (r *region) cripple(l limp, victims ...*host) {
+// degrade begins a limp of some nodes.
+func (r *region) degrade(l degradation, victims ...*host) {
 	switch {
 	case l.kind == "slow-disk":
-		pace := 40*time.Millisecond + upTo(r.dice, 600*time.Millisecond)
-		r.Note("the disks of %v take %v", victims, pace)
-		r.slowDisks(victims, pace)
+		latency := 40*time.Millisecond + upTo(r.dice, 600*time.Millisecond)
+		r.Note("the disks of %v take %v", victims, latency)
+		r.slowDisks(victims, latency)
 		return
-	case wireLimps[l.kind] == nil:
+	case wireDegradations[l.kind] == nil:
 		r.Note("%s of %v", l.kind, victims)
 		r.Do(l.kind, victims, r.dice)
 		return
@@ -94,12 +96,12 @@ func (r *region) cripple(l limp, victims ...*host) {
 	if l.stalls() { // one direction is enough
 		wires = [][]virtual.Wire{wires, between(these, those), between(those, these)}[r.seed%3]
 	}
-	severity := wireLimps[l.kind](r.dice)
+	severity := wireDegradations[l.kind](r.dice)
 	r.Note("%+v on %v", severity, wires)
-	r.network.SetLimp(severity, wires...)
+	r.network.Degrade(severity, wires...)
 }
 
-func (r *region) endure(t *testing.T, l limp) {
+func (r *region) endure(t *testing.T, l degradation) {
 	victim := r.follower()
 	if l.at == "leader" || l.at == "agent" && r.dice.IntN(2) == 0 {
 		victim = r.leader()
@@ -108,7 +110,7 @@ func (r *region) endure(t *testing.T, l limp) {
 	checkVouching := r.relyOn(victim)
 	electionsBefore, movesBefore := r.movements()
 	began := time.Now()
-	r.cripple(l, victim)
+	r.degrade(l, victim)
 	checkVouching()
 	time.Sleep(time.Until(began.Add(leftIfSlow)))
 	if l.at != "agent" {
@@ -215,8 +217,8 @@ func (r *region) wantTerseLog(elections int) {
 // wantResumption mends all faults. The node must soon take entries and writes again, and later be called healthy.
 func (r *region) wantResumption(victim *host) {
 	r.Note("mended")
-	r.Mend()
-	mended, applied := time.Now(), victim.node().Status().AppliedIndex
+	r.Repair()
+	repaired, applied := time.Now(), victim.node().Status().AppliedIndex
 	if !within(resumesWithin, func() bool { return victim.node().Status().AppliedIndex > applied }) {
 		r.find("%s applies nothing after the fault", victim)
 	}
@@ -225,7 +227,7 @@ func (r *region) wantResumption(victim *host) {
 		_, err := c.do("SET", "k", "v")
 		return err == nil
 	})
-	if took := time.Since(mended); took > resumesWithin {
+	if took := time.Since(repaired); took > resumesWithin {
 		r.find("the first write at %s has ended %v after the fault", victim, took)
 	}
 	var verdict health.Verdict

@@ -61,7 +61,7 @@ func inRegion(t *testing.T, seed uint64, nodes int, alter func(*cluster.Config),
 			r.startZones()
 			test(r)
 		}
-		r.Mend()
+		r.Repair()
 		r.clients.stop()
 		for _, z := range r.zones {
 			z.agent.close()

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Limp is how a wire fails by halves. The zero value is a sound wire.
-type Limp struct {
+// Degradation is how a wire fails by halves. The zero value is a sound wire.
+type Degradation struct {
 	Delay    time.Duration // added to each packet
 	Rate     int           // bytes a second, shared by the connections that have data on their way
 	Loss     float64       // the probability that a packet has to be sent again
@@ -23,11 +23,11 @@ const (
 	routerQueue    = 50 * time.Millisecond  // at a thin wire that another connection fills
 )
 
-// SetLimp makes wires limp until Mend.
-func (n *Network) SetLimp(limp Limp, wires ...Wire) {
+// Degrade makes wires limp until Mend.
+func (n *Network) Degrade(degradation Degradation, wires ...Wire) {
 	n.change(func() {
 		for _, w := range wires {
-			n.limps[w] = limp
+			n.degradations[w] = degradation
 		}
 	})
 }
@@ -51,11 +51,11 @@ func (t Throttle) next(at time.Time) time.Time {
 	return began.Add(t.Period)
 }
 
-// endLimps also delivers what the limps have held up.
-func (n *Network) endLimps() {
+// endDegradations also delivers what the limps have held up.
+func (n *Network) endDegradations() {
 	now := time.Now()
 	for e := range n.ends {
-		if n.limps[e.in] == (Limp{}) {
+		if n.degradations[e.in] == (Degradation{}) {
 			continue
 		}
 		e.last, e.peer.sending = now, now
@@ -63,25 +63,25 @@ func (n *Network) endLimps() {
 			e.packets[i].at, e.packets[i].dropped = now, false
 		}
 	}
-	clear(n.limps)
+	clear(n.degradations)
 	clear(n.throttles)
 }
 
 // transmit sends a write as its wire allows.
 func (e *end) transmit(data []byte) {
 	wire := e.peer.in
-	limp := e.network.limps[wire]
+	degradation := e.network.degradations[wire]
 	e.network.carried[wire] += len(data)
 	switch {
-	case limp.MTU > 0 && len(data) > limp.MTU, limp.Firewall && e.dialled:
+	case degradation.MTU > 0 && len(data) > degradation.MTU, degradation.Firewall && e.dialled:
 		e.drop(data)
-	case limp.Rate > 0 || limp.Loss > 0:
+	case degradation.Rate > 0 || degradation.Loss > 0:
 		for segment := range slices.Chunk(data, segmentBytes) {
-			resent := e.network.retransmissions(limp)
+			resent := e.network.retransmissions(degradation)
 			if e.deliveryTimeout > 0 && resent > e.deliveryTimeout {
 				e.drop(segment)
 			} else {
-				e.send(segment, resent+e.queue(limp, len(segment)))
+				e.send(segment, resent+e.queue(degradation, len(segment)))
 			}
 		}
 	default:
@@ -90,16 +90,16 @@ func (e *end) transmit(data []byte) {
 }
 
 // retransmissions returns how long a segment is held up by a lossy wire.
-func (n *Network) retransmissions(limp Limp) (wait time.Duration) {
-	for timeout := retransmission; n.dice.Float64() < limp.Loss; timeout *= 2 {
+func (n *Network) retransmissions(degradation Degradation) (wait time.Duration) {
+	for timeout := retransmission; n.dice.Float64() < degradation.Loss; timeout *= 2 {
 		wait += timeout
 	}
 	return wait
 }
 
 // queue returns how long a segment waits for a thin wire.
-func (e *end) queue(limp Limp, bytes int) (wait time.Duration) {
-	if limp.Rate == 0 {
+func (e *end) queue(degradation Degradation, bytes int) (wait time.Duration) {
+	if degradation.Rate == 0 {
 		return 0
 	}
 	now, senders := time.Now(), 1
@@ -109,7 +109,7 @@ func (e *end) queue(limp Limp, bytes int) (wait time.Duration) {
 			wait = max(wait, min(other.sending.Sub(now), routerQueue))
 		}
 	}
-	queued := max(e.sending.Sub(now), 0) + time.Duration(senders*bytes)*time.Second/time.Duration(limp.Rate)
+	queued := max(e.sending.Sub(now), 0) + time.Duration(senders*bytes)*time.Second/time.Duration(degradation.Rate)
 	e.sending = now.Add(queued)
 	return wait + queued
 }

@@ -23,10 +23,10 @@ func TestAllSlowAlike(t *testing.T) {
 			inRegion(t, need.Seed(t), 3, nil, func(r *region) {
 				r.startLoad()
 				elections, moves := r.movements()
-				r.cripple(limp{kind, "all"}, r.hosts...)
+				r.degrade(degradation{kind, "all"}, r.hosts...)
 				if kind == "hung-disk" {
 					time.Sleep(8 * time.Second)
-					r.Mend()
+					r.Repair()
 				}
 				time.Sleep(25 * time.Second)
 				for _, f := range r.leader().node().Health(context.Background()).Judge().Findings {
@@ -44,7 +44,7 @@ func TestAllSlowAlike(t *testing.T) {
 
 // ousted slows a leader's disk down until another node leads, and returns how long that took.
 func (r *region) ousted(leader *host) time.Duration {
-	defer r.Mend()
+	defer r.Repair()
 	began := time.Now()
 	r.slowDisks([]*host{leader}, 60*time.Millisecond)
 	within(2*time.Minute, func() bool { return r.leading() != leader && r.leading() != nil })
@@ -74,10 +74,10 @@ func TestFormerLeaderDefers(t *testing.T) {
 		for range rounds {
 			former := r.leader()
 			writer := r.dialNode(former)
-			r.network.SetLimp(virtual.Limp{Delay: 700 * time.Millisecond}, wires...)
+			r.network.Degrade(virtual.Degradation{Delay: 700 * time.Millisecond}, wires...)
 			writer.send("INCR", "k")
 			within(time.Second, func() bool { return r.leading() == nil })
-			r.network.SetLimp(virtual.Limp{}, wires...)
+			r.network.Degrade(virtual.Degradation{}, wires...)
 			time.Sleep(5 * time.Second)
 			if r.leader() == former {
 				again++
@@ -95,11 +95,11 @@ func TestAgentWithOneNode(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			inRegion(t, need.Seed(t), 3, nil, func(r *region) {
-				z, l := r.zoneOf(r.follower()), limp{kind, "link"}
+				z, l := r.zoneOf(r.follower()), degradation{kind, "link"}
 				r.network.SetCut(true, bothWays([]string{z.agent.ip}, addresses(r.others(z.node)))...)
 				r.startLoad()
 				began := time.Now()
-				r.cripple(l, z.node)
+				r.degrade(l, z.node)
 				time.Sleep(leftIfSlow + 5*time.Second)
 				before, _ := z.waited(r.start, began)
 				after, _ := z.waited(began.Add(leftIfSlow), time.Now())
@@ -122,7 +122,7 @@ func TestAppealAfterHandover(t *testing.T) {
 		r.network.SetCut(true, bothWays([]string{z.agent.ip}, addresses(r.others(z.node)))...)
 		time.Sleep(5 * time.Second)
 		began := time.Now()
-		r.cripple(limp{"mtu", "link"}, z.node)
+		r.degrade(degradation{"mtu", "link"}, z.node)
 		time.Sleep(leftIfSlow)
 		if _, longest := z.waited(began, time.Now()); longest > leftIfStalled {
 			r.find("the longest wait was %v", longest)
@@ -131,8 +131,8 @@ func TestAppealAfterHandover(t *testing.T) {
 }
 
 // Clients pile up at a node that limps, so it may have no place left for the connection of a trial.
-func TestLimpAtMaxClients(t *testing.T) {
-	for _, l := range need.Cases(2, limp{"mtu", "link"}, limp{"thin", "agent"}, limp{"far", "link"}, limp{"mtu", "agent"}) {
+func TestDegradationAtMaxClients(t *testing.T) {
+	for _, l := range need.Cases(2, degradation{"mtu", "link"}, degradation{"thin", "agent"}, degradation{"far", "link"}, degradation{"mtu", "agent"}) {
 		t.Run(l.kind+"-"+l.at, func(t *testing.T) {
 			t.Parallel()
 			inRegion(t, need.Seed(t), 3, nil, func(r *region) {
@@ -144,7 +144,7 @@ func TestLimpAtMaxClients(t *testing.T) {
 				}
 				r.admin("CONFIG", "SET", "maxclients", fmt.Sprint(maxClients))
 				began := time.Now()
-				r.cripple(l, z.node)
+				r.degrade(l, z.node)
 				time.Sleep(leftIfSlow + 5*time.Second)
 				before, _ := z.waited(r.start, began)
 				after, _ := z.waited(began.Add(leftIfSlow), time.Now())
@@ -161,7 +161,7 @@ func TestFarAgent(t *testing.T) {
 	inRegion(t, need.Seed(t), 3, nil, func(r *region) {
 		const ip = "10.0.1.9"
 		r.timeout = time.Minute
-		r.network.SetLimp(virtual.Limp{Delay: 600 * time.Millisecond}, bothWays([]string{ip}, addresses(r.hosts))...)
+		r.network.Degrade(virtual.Degradation{Delay: 600 * time.Millisecond}, bothWays([]string{ip}, addresses(r.hosts))...)
 		far := r.startAgent(ip)
 		defer far.close()
 		c := r.dial(ip)
@@ -190,7 +190,7 @@ func TestSlowTransfers(t *testing.T) {
 				}
 				time.Sleep(time.Second)
 				wire := virtual.Wire{From: leader.setupNow().ip, To: late.setupNow().ip}
-				r.network.SetLimp(virtual.Limp{Rate: rate}, wire)
+				r.network.Degrade(virtual.Degradation{Rate: rate}, wire)
 				before, wanted := r.network.Carried(wire), leader.node().Status().AppliedIndex
 				late.run()
 				caughtUp := within(2*bytes/rate*time.Second, func() bool { return late.node() != nil && late.node().Status().AppliedIndex >= wanted })
@@ -202,7 +202,7 @@ func TestSlowTransfers(t *testing.T) {
 	}
 	t.Run("a value", func(t *testing.T) {
 		inRegion(t, need.Seed(t), 3, nil, func(r *region) {
-			r.network.SetLimp(virtual.Limp{Rate: 4 * rate}, between(addresses(r.hosts), addresses(r.hosts))...)
+			r.network.Degrade(virtual.Degradation{Rate: 4 * rate}, between(addresses(r.hosts), addresses(r.hosts))...)
 			elections, moves := r.movements()
 			c := r.dial(r.zoneOf(r.leader()).agent.ip)
 			defer c.close()
@@ -219,7 +219,7 @@ func TestLongRoundTrips(t *testing.T) {
 	for _, timeout := range []time.Duration{500 * time.Millisecond, 3 * time.Second} {
 		alter := func(c *cluster.Config) { c.ElectionTimeout, c.CommitTimeout = timeout, 20*timeout }
 		inRegion(t, need.Seed(t), 3, alter, func(r *region) {
-			r.network.SetLimp(virtual.Limp{Delay: timeout * 22 / 100}, between(addresses(r.hosts), addresses(r.hosts))...)
+			r.network.Degrade(virtual.Degradation{Delay: timeout * 22 / 100}, between(addresses(r.hosts), addresses(r.hosts))...)
 			time.Sleep(5 * time.Second)
 			for _, restarted := range []*host{r.follower(), r.leader()} {
 				restarted.stop()
@@ -250,7 +250,7 @@ func TestResumptionAfterLongFault(t *testing.T) {
 			inRegion(t, need.Seed(t), 3, nil, func(r *region) {
 				victim := r.follower()
 				r.startLoad()
-				r.cripple(limp{kind, "follower"}, victim)
+				r.degrade(degradation{kind, "follower"}, victim)
 				time.Sleep(time.Minute + upTo(r.dice, 10*time.Second))
 				r.wantResumption(victim)
 			})
@@ -263,7 +263,7 @@ func TestNothingPilesUpAtHungDisk(t *testing.T) {
 	inRegion(t, need.Seed(t), 3, nil, func(r *region) {
 		victim := r.leader()
 		writers := []*respClient{r.dialNode(victim), r.dialNode(victim), r.dialNode(victim)}
-		r.cripple(limp{"hung-disk", "leader"}, victim)
+		r.degrade(degradation{"hung-disk", "leader"}, victim)
 		for _, c := range writers {
 			c.send("SET", "k", "v")
 			time.Sleep(50 * time.Millisecond)

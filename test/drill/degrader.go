@@ -9,9 +9,9 @@ import (
 	"holdfast/test/kit/harness"
 )
 
-// limps makes the faults that leave a node alive. Clients may then never be without a reply for long, and still be served badly, so
+// degrader makes the faults that leave a node alive. Clients may then never be without a reply for long, and still be served badly, so
 // the figure of such a fault is not the pause but the time to recover.
-type limps struct {
+type degrader struct {
 	disks map[*harness.Node]*delay.Disk
 	ended map[string]time.Time // the last fault, by store
 }
@@ -20,20 +20,20 @@ const (
 	throttledFor = 140 * time.Millisecond // and then the process runs for runsFor
 	runsFor      = 10 * time.Millisecond
 
-	badWait     = 100 * time.Millisecond
-	recoveredIn = 3 * time.Second  // without such a wait
-	longestLimp = 30 * time.Second // the figure of a store that does not recover
+	badWait        = 100 * time.Millisecond
+	recoveredIn    = 3 * time.Second  // without such a wait
+	maxDegradation = 30 * time.Second // the figure of a store that does not recover
 
-	// limpsApart lets each fault count as a first one. Holdfast delays a handover that closely follows another.
-	limpsApart = 70 * time.Second
+	// degradationsApart lets each fault count as a first one. Holdfast delays a handover that closely follows another.
+	degradationsApart = 70 * time.Second
 )
 
-func newLimps() *limps {
-	return &limps{disks: map[*harness.Node]*delay.Disk{}, ended: map[string]time.Time{}}
+func newDegrader() *degrader {
+	return &degrader{disks: map[*harness.Node]*delay.Disk{}, ended: map[string]time.Time{}}
 }
 
 // prepare restarts the nodes of a store, so that their fsyncs can be held.
-func (l *limps) prepare(s store) error {
+func (l *degrader) prepare(s store) error {
 	for _, n := range s.nodes() {
 		if _, err := s.leader(); err != nil {
 			return err
@@ -51,31 +51,31 @@ func (l *limps) prepare(s store) error {
 	return err
 }
 
-func (l *limps) close() {
+func (l *degrader) close() {
 	for _, disk := range l.disks {
 		disk.Close()
 	}
 }
 
 // rest waits until a store may get its next limp.
-func (l *limps) rest(s store) { time.Sleep(time.Until(l.ended[s.name()].Add(limpsApart))) }
+func (l *degrader) rest(s store) { time.Sleep(time.Until(l.ended[s.name()].Add(degradationsApart))) }
 
 // measure makes a node limp until the clients have recovered, and returns how long that took.
-func (l *limps) measure(s store, k kind, victim *harness.Node, load *drill.Load) (recovery time.Duration, err error) {
+func (l *degrader) measure(s store, k kind, victim *harness.Node, load *drill.Load) (recovery time.Duration, err error) {
 	began := time.Now()
-	end := k.limps(l, victim)
-	for time.Since(began) < recovery+recoveredIn && recovery < longestLimp {
+	end := k.degrades(l, victim)
+	for time.Since(began) < recovery+recoveredIn && recovery < maxDegradation {
 		load.Watch()
 		time.Sleep(badWait)
-		if wait, err := load.Pause(longestLimp); err != nil || wait >= badWait {
-			recovery = min(time.Since(began), longestLimp)
+		if wait, err := load.Pause(maxDegradation); err != nil || wait >= badWait {
+			recovery = min(time.Since(began), maxDegradation)
 		}
 	}
 	l.ended[s.name()] = time.Now()
-	return recovery, s.mend(victim, end)
+	return recovery, s.repair(victim, end)
 }
 
-func (l *limps) hangDisk(n *harness.Node) (end func() error) {
+func (l *degrader) hangDisk(n *harness.Node) (end func() error) {
 	l.disks[n].SetHung(true)
 	return func() error {
 		l.disks[n].SetHung(false)
@@ -84,7 +84,7 @@ func (l *limps) hangDisk(n *harness.Node) (end func() error) {
 }
 
 // throttle stops and continues a process, as a CPU quota does.
-func (*limps) throttle(n *harness.Node) (end func() error) {
+func (*degrader) throttle(n *harness.Node) (end func() error) {
 	ended := make(chan error)
 	go func() {
 		var err error
@@ -102,9 +102,9 @@ func (*limps) throttle(n *harness.Node) (end func() error) {
 	return func() error { return <-ended }
 }
 
-// limp is trial.fault for a limp. Clients that are connected directly to that node stay slow, so they do not count.
-func (d *trial) limp(k kind) error {
-	d.limps.rest(d.holdfast)
+// degrade is trial.fault for a limp. Clients that are connected directly to that node stay slow, so they do not count.
+func (d *trial) degrade(k kind) error {
+	d.degrader.rest(d.holdfast)
 	victim, err := d.victim(true)
 	if err != nil {
 		return err
@@ -112,7 +112,7 @@ func (d *trial) limp(k kind) error {
 	began := time.Now()
 	d.run.Load.Down(victim.Addr)
 	defer d.run.Load.Up(victim.Addr)
-	recovery, err := d.limps.measure(d.holdfast, k, victim, d.run.Load)
+	recovery, err := d.degrader.measure(d.holdfast, k, victim, d.run.Load)
 	if err != nil {
 		return err
 	}

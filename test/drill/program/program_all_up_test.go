@@ -65,7 +65,7 @@ func TestProgramWaitsForLateCommands(t *testing.T) {
 	p := launch(t, env, args...)
 	p.says("no effect|went down")
 	p.interrupt().ends(0, "All members")
-	must(t, c.WaitReady(wait.Patience))
+	must(t, c.WaitReady(wait.Timeout))
 }
 
 func TestProgramFreezesRedis(t *testing.T) {
