@@ -97,7 +97,7 @@ func (c *testCluster) throughLeaderChanges(clients int, step func(client, n int)
 	c.same()
 }
 
-// Counters stay exact through changes of leader, although every request that was on its way is sent
+// Counters stay exact through changes of leader, although every request that was in flight is sent
 // again.
 func TestCountersThroughLeaderChanges(t *testing.T) {
 	synctest.Test(t, testCountersThroughLeaderChanges)
@@ -250,7 +250,7 @@ func testWaitForDisks(t *testing.T) {
 	}
 }
 
-// A failure may come while the node is being closed. The race detector judges this.
+// A failure may come while the node is being closed. The race detector checks this.
 func TestFailDuringClose(t *testing.T) { synctest.Test(t, testFailDuringClose) }
 
 func testFailDuringClose(t *testing.T) {

@@ -180,7 +180,7 @@ func testCrashedLeaderOnSlowNetwork(t *testing.T) {
 	c.replaced(1)
 }
 
-// The last entries of a dead leader may still be on their way into a follower's log while the
+// The last entries of a dead leader may still be in flight to a follower's log while the
 // followers compare. The follower that gets them has to stand for election, because it refuses its
 // vote to the other.
 func TestLastEntryOfCrashedLeader(t *testing.T) { synctest.Test(t, testLastEntryOfCrashedLeader) }

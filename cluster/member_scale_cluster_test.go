@@ -60,7 +60,7 @@ func (s *replicaSet) scale(replicas int) {
 	stopping.Wait()
 }
 
-// await waits until the members are so many voters. It reopens nodes that ask for that, as the program does.
+// await waits until the members are so many voters. It reopens nodes that ask for that, as the binary does.
 func (s *replicaSet) await(voters int) {
 	s.t.Helper()
 	s.eventually(func() (err error) {

@@ -86,7 +86,7 @@ func (r *restoring) wantRestored(choice string) {
 	}
 }
 
-// interrupted returns a site where n1 has founded a cluster and admitted some of the others, and the rest are down. Until they
+// interrupted returns a site where n1 has bootstrapped a cluster and admitted some of the others, and the rest are down. Until they
 // are restarted, the members wait for a fourth node, which has promised to follow and has then gone.
 func interrupted(t *testing.T, choice string, admitted int) *restoring {
 	r := newRestoring(t)

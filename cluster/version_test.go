@@ -155,7 +155,7 @@ func testStartRefusesNewerEntry(t *testing.T) {
 	}
 }
 
-// A node that has not applied the rise cannot judge an agent's request, which may have run through another node. An error makes the
+// A node that has not applied the rise cannot evaluate an agent's request, which may have run through another node. An error makes the
 // agent send it again under its id, whereas a reply would tell the client that it has not run.
 func TestLaggingNodeRefusesNoRequestOfAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

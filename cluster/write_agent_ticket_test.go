@@ -102,7 +102,7 @@ func testForgetAgentThroughFailover(t *testing.T) {
 	a := &testAgent{c: c}
 	a.register(0)
 	forgotten := make(chan error, 1)
-	network.slow(func(_, _ string, kind byte) time.Duration { // the request is on its way when the leader dies
+	network.slow(func(_, _ string, kind byte) time.Duration { // the request is in flight when the leader dies
 		if kind == bus.LinkConn {
 			return time.Millisecond
 		}

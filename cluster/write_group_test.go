@@ -92,7 +92,7 @@ func testMixedGroup(t *testing.T) {
 
 func firstOf(replies string, _ int) string { return replies }
 
-// Pipelines are answered in order while the leader changes, although everything that was on its way is
+// Pipelines are answered in order while the leader changes, although everything that was in flight is
 // sent again.
 func TestMixedGroupsThroughLeaderChanges(t *testing.T) {
 	synctest.Test(t, testMixedGroupsThroughLeaderChanges)

@@ -12,7 +12,7 @@ import (
 	"holdfast/test/kit/need"
 )
 
-// dedupModel is a naive model of client origins: it keeps every reply for ever.
+// dedupModel is a naive model of client registrations: it keeps every reply for ever.
 type dedupModel struct {
 	present map[string]uint64 // the incarnation of a node
 	nonces  map[uint64]uint64
@@ -20,7 +20,7 @@ type dedupModel struct {
 	replies map[[2]uint64]string
 }
 
-// An origin answers exactly the requests that were applied, drops the replies that the node
+// A registration answers exactly the requests that were applied, drops the replies that the node
 // has, and is the same after a snapshot.
 func TestDedup(t *testing.T) {
 	rand := Rand{9}
@@ -134,7 +134,7 @@ func TestRequestCountsOnce(t *testing.T) {
 	want("one of this life", send(next, 0, 1), ":3\r\n")
 }
 
-// Somebody with a password can register many origins, and never say that he has the replies. They do not take all
+// Somebody with a password can make many registrations, and never say that he has the replies. They do not take all
 // memory, and the others lose none of theirs. What was answered does not run again.
 func TestRepliesThatNobodyTakes(t *testing.T) {
 	m := New()

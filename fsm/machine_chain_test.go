@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// chained applies one request in an entry of its own, and returns its fate.
+// chained applies one request in an entry of its own, and returns its outcome.
 func (m *versioned) chained(seq uint64, behind uint32, lowWater uint64, line string) Fate {
 	r := requestOf(line)
 	r.Behind = behind

@@ -268,7 +268,7 @@ func TestLongTransactionOfReads(t *testing.T) {
 }
 
 // limitedMachine returns a machine that refuses replies of more than a megabyte in the log, and a function that applies
-// an entry with a mark.
+// an entry with a marker section.
 func limitedMachine() (*Machine, func(marker Section, pipeline string) Reply) {
 	m := New()
 	m.settings = settings{{MaxMemorySetting, "8388608"}}

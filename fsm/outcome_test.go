@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// A request that is sent again gets the fate of its first time, also from a snapshot, and also if that was saved without one.
+// A request that is sent again gets the outcome of its first time, also from a snapshot, and also if that was saved without one.
 func TestOutcomesAreRetained(t *testing.T) {
 	heavy, deferred := requestOf("BITCOUNT|big"), requestOf("INCR|n")
 	mimic := func(err error) Request { return requestOf("EVAL|return {err=ARGV[1]}|0|" + err.Error()) }

@@ -81,7 +81,7 @@ func (v *visitor) user() string {
 	return user
 }
 
-// eachAppBehavior runs a test for every combination. exact means that the marks can tell all its logins from late writes.
+// eachAppBehavior runs a test for every combination. exact means that the fencing tokens can tell all its logins from late writes.
 func eachAppBehavior(t *testing.T, test func(t *testing.T, v *visitor, exact bool, dice *rand.Rand)) {
 	for bits := range 16 {
 		h := appBehavior{[]string{"logout", "login"}[bits&1], bits&2 != 0, bits&4 != 0, bits&8 != 0}
@@ -119,7 +119,7 @@ func TestFlowsWithoutRace(t *testing.T) {
 }
 
 // A request that has read a session before its end never changes who is logged in, whatever it saves. A login succeeds at
-// once, or where the marks cannot tell, at the second attempt.
+// once, or where the fencing tokens cannot tell, at the second attempt.
 func TestFlowsWithRaces(t *testing.T) {
 	var deep any
 	for range scan.MaxDepth {

@@ -159,7 +159,7 @@ func TestLifetime(t *testing.T) {
 	m.want("GET s:2", "$3 ann")
 	m.Clock++
 	m.want("SESSION COUNT ann", ":0")
-	m.want("SET s:2 ann EX 3600", "+OK") // a request that was under way
+	m.want("SET s:2 ann EX 3600", "+OK") // a request that was in flight
 	m.want("EXISTS s:2", ":0")
 }
 
@@ -233,7 +233,7 @@ func TestOnlySessionsAreTouched(t *testing.T) {
 	m.want("SESSION CHECK", ":8")
 }
 
-// Under MARK login, sessions that are older than the policy get their marks at once, since PHP saves only what has changed.
+// Under MARK login, sessions that are older than the policy get their fencing tokens at once, since PHP saves only what has changed.
 func TestReindexedSessionsGetFencingTokens(t *testing.T) {
 	m := newSessionMachine(t, "SET s:1 user|i:7; EX 100", "POLICY SET s: USER @phpsession.user FENCE 1m MARK login")
 	read, _ := m.Do([]string{"GET", "s:1"})
@@ -245,7 +245,7 @@ func TestReindexedSessionsGetFencingTokens(t *testing.T) {
 	m.want("SESSION COUNT 7", ":1")
 }
 
-// Where a value can carry no mark, a login is dropped once, and the key is freed so that the next attempt gets a new id.
+// Where a value can carry no fencing token, a login is dropped once, and the key is freed so that the next attempt gets a new id.
 func TestLoginsWithoutFencingTokens(t *testing.T) {
 	for _, lines := range []string{
 		`SET s cipher;SESSION SETUSER s ann;SESSION SETUSER s "";SESSION SETUSER s ann`,

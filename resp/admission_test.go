@@ -39,7 +39,7 @@ func TestFloodSparesOthers(t *testing.T) {
 	}
 }
 
-// Clients that do not read hold no turn. Few of their replies are fetched.
+// Clients that do not read hold no permit. Few of their replies are fetched.
 func TestIdleFloodersHoldNoPermit(t *testing.T) {
 	for _, input := range []string{"GET long\r\n", "GETDEL long\r\n"} {
 		withPacedAgent(t, func(a *pacedAgent) {
@@ -52,7 +52,7 @@ func TestIdleFloodersHoldNoPermit(t *testing.T) {
 	}
 }
 
-// Clients that do not read are not among the turns, so each would get a whole share of replies if they came one by one.
+// Clients that do not read hold no permit, so each would get a whole share of replies if they came one by one.
 func TestUnreadRepliesShrinkBatches(t *testing.T) {
 	withPacedAgent(t, func(a *pacedAgent) {
 		for range 50 {
@@ -67,7 +67,7 @@ func TestUnreadRepliesShrinkBatches(t *testing.T) {
 	})
 }
 
-// While writes are stuck, each fails one commit timeout after its arrival, with or without a turn. Reads go on.
+// While writes are stuck, each fails one commit timeout after its arrival, with or without a permit. Reads go on.
 func TestFloodInOutage(t *testing.T) {
 	withPacedAgent(t, func(a *pacedAgent) {
 		a.stall.Store(int64(time.Hour))

@@ -23,7 +23,7 @@ const testTrip = 10 * time.Millisecond
 // overlapStore is a memoryStore at which batches overlap.
 type overlapStore struct {
 	*memoryStore
-	delay func(number int64) time.Duration // before a flight runs
+	delay func(number int64) time.Duration // before an in-flight batch runs
 	runs  func(number int64) int           // how many of its requests run at most
 
 	batches, chained atomic.Int64
@@ -80,7 +80,7 @@ func (l sharedListener) Accept() (net.Conn, error) {
 	return sharedConn{nc}, err
 }
 
-// dialShared returns a client whose next batch is a flight.
+// dialShared returns a client whose next batch is sent overlapped.
 func dialShared(t *testing.T, cfg Config, store Node) *testClient {
 	t.Cleanup(func() { time.Sleep(time.Minute) })
 	l := newMemoryListener()
@@ -102,7 +102,7 @@ func (c *testClient) trickle(lines ...string) {
 	}
 }
 
-// Whatever a client sends, however that is cut and whichever flights turn back, it gets the bytes that it would without flights.
+// Whatever a client sends, however that is cut and whichever batches fall back, it gets the bytes that it would without overlap.
 func TestOverlapChangesNoReply(t *testing.T) {
 	quick := strings.Split("GET a;GET b;MGET a b;HGETALL h;INCR a;INCR b;DEL b;HINCRBY h f 1;LPUSH a x", ";")
 	others := strings.Split("PING;SELECT 1;SELECT 0;NOSUCH;GET;KEYS a;MULTI;EXEC;EXEC;EXEC;RESET;PUBLISH c m;CLIENT REPLY SKIP;"+
@@ -198,7 +198,7 @@ func TestInflightBatchesAreBounded(t *testing.T) {
 	}
 }
 
-// Attempts become rare while they all turn back.
+// Attempts become rare while they all fall back.
 func TestOverlapBacksOffAfterFallback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := newOverlapStore()
@@ -245,7 +245,7 @@ func (l brokenListener) Accept() (net.Conn, error) {
 	return brokenConn{sharedConn{nc}}, err
 }
 
-// An agent gives up the flights of a client that seems to have gone. If that still reads, no later reply passes for theirs.
+// An agent gives up the in-flight batches of a client that seems to have gone. If that still reads, no later reply passes for theirs.
 func TestNoReplyAfterDroppedBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		defer time.Sleep(time.Minute)

@@ -8,7 +8,7 @@ import (
 	"holdfast/fsm"
 )
 
-// SYNC sends the file after its length, or between two marks if the client supports them.
+// SYNC sends the file after its length, or between two EOF markers if the client supports them.
 // Then the connection is closed.
 func TestDump(t *testing.T) {
 	store := newMemoryStore()

@@ -35,7 +35,7 @@ func (s *fadingStore) Write(ctx context.Context, group []fsm.Request, limit int)
 	return s.memoryStore.Write(ctx, group, limit)
 }
 
-// CLUSTERDOWN promises that a command has changed nothing.
+// CLUSTERDOWN guarantees that a command has changed nothing.
 func TestLeaderLostBetweenSteps(t *testing.T) {
 	for _, test := range []struct {
 		line  string

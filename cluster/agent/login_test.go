@@ -129,7 +129,7 @@ func testReplacedPassword(t *testing.T) {
 	}
 }
 
-// The password changes while a write is on its way, and the node dies. The client hears at once that the outcome is not known:
+// The password changes while a write is in flight, and the node dies. The client hears at once that the outcome is not known:
 // more attempts would only be more wrong passwords.
 func TestReplacedPasswordDuringWrite(t *testing.T) { synctest.Test(t, testReplacedPasswordDuringWrite) }
 

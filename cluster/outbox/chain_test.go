@@ -20,7 +20,7 @@ import (
 type chainRig struct {
 	*Outbox
 	machine  *fsm.Machine
-	outcomes []string // of each request: "ran", "back", the code of an error, or "" while it is on its way
+	outcomes []string // of each request: "ran", "back", the code of an error, or "" while it is in flight
 }
 
 func newChainRig() *chainRig {
@@ -86,7 +86,7 @@ func (r *chainRig) want(t *testing.T, want string) {
 	}
 }
 
-// After a deferral, a successor is not sent again under a mark that would let it overtake.
+// After a deferral, a successor is not sent again under a low-water mark that would let it overtake.
 func TestDeferralWithdrawsSuccessors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newChainRig()
@@ -117,7 +117,7 @@ func TestRefusalBreaksChain(t *testing.T) {
 	})
 }
 
-// A request that was given up does not run after its client's next one, although another client holds the mark down.
+// A request that was given up does not run after its client's next one, although another client holds the low-water mark down.
 func TestNothingOvertakesTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newChainRig()
@@ -138,7 +138,7 @@ func TestNothingOvertakesTimeout(t *testing.T) {
 	})
 }
 
-// Batches are lost, doubled, delayed, refused and given up at random. Each outcome is true, and each client's order holds.
+// Batches are lost, duplicated, delayed, refused and given up at random. Each outcome is true, and each client's order holds.
 func TestChainsKeepOrder(t *testing.T) {
 	dice := rand.New(rand.NewPCG(need.Seed(t), 0))
 	seen := map[string]int{}

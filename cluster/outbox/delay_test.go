@@ -62,7 +62,7 @@ func TestBatchDelay(t *testing.T) {
 	}
 }
 
-// Many senders get more patience, but the limit is the same.
+// Many senders get a longer timeout, but the limit is the same.
 func TestDelayOfMany(t *testing.T) {
 	const took = 8 * time.Millisecond
 	for gap, want := range map[time.Duration]time.Duration{took / 2: 2 * took, time.Hour: took} {

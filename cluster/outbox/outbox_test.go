@@ -140,7 +140,7 @@ func TestDeferredRequests(t *testing.T) {
 	})
 }
 
-// A batch that is on its way keeps the writes of a client that has gone, while other groups use their memory. And nothing
+// A batch that is in flight keeps the writes of a client that has gone, while other groups use their memory. And nothing
 // is left of such clients.
 func TestMemoryOfGoneClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"holdfast/cmd/node/internal/cli"
 )
 
-// reachesNoCluster lists the commands, with their subcommands, that do without cli.Reach. Any other has to embed it.
+// reachesNoCluster lists the commands, with their subcommands, that do without cli.ClusterFlags. Any other has to embed it.
 var reachesNoCluster = []string{"serve", "check", "recover", "backups list", "backups verify", "version", "template", "completion", "local", "init", "install"}
 
 // forEachCommand passes a function that parses a command with some flags, and with whatever it requires.

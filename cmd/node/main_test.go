@@ -20,7 +20,7 @@ import (
 	"holdfast/test/kit/wait"
 )
 
-// TestMain runs the program in place of the tests if the binary is named holdfast. Every default address is then that of
+// TestMain runs main in place of the tests if the binary is named holdfast. Every default address is then that of
 // defaultVariable, so that no command connects to whatever listens on this machine.
 func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == "holdfast" {
@@ -77,7 +77,7 @@ var binary = sync.OnceValues(func() (string, error) {
 	return path, exec.Command("cp", self, path).Run()
 })
 
-// shell runs the program in a directory of its own.
+// shell runs the binary in a directory of its own.
 type shell struct {
 	dir            string
 	defaultAddress string // it refuses connections, and no process can listen there
@@ -114,7 +114,7 @@ func (s shell) with(variables ...string) shell {
 	return s
 }
 
-// outcome is how a run of the program has ended.
+// outcome is how a run of the binary has ended.
 type outcome struct {
 	status         int
 	stdout, stderr string
@@ -124,7 +124,7 @@ type outcome struct {
 var internalError = regexp.MustCompile(`panic|goroutine \d|redigo|net/http|malformed HTTP|first record|strconv\.|reflect[.:]|EOF|` +
 	`context (deadline|canceled)|expected (one of|")|%!|<nil>`)
 
-// run fails the test if the program crashes, prints an internal error, or fails without a message.
+// run fails the test if the binary crashes, prints an internal error, or fails without a message.
 func (s shell) run(t *testing.T, args ...string) outcome {
 	t.Helper()
 	path, err := binary()
@@ -156,7 +156,7 @@ func (s shell) want(t *testing.T, line string, status int, stderr string) outcom
 	return o
 }
 
-// startNodes starts a cluster of the program.
+// startNodes starts a cluster of the binary.
 func startNodes(t *testing.T, config harness.Config, flags func(*harness.Node) []string) *harness.Cluster {
 	path, err := binary()
 	must(t, err)

@@ -82,7 +82,7 @@ func (s *server) run(args []string) string {
 	return fmt.Sprintf("$%d\r\n%s", len(value), value)
 }
 
-// Each broken promise is built into a server, and has to be found there.
+// Each broken guarantee is built into a server, and has to be found there.
 func TestFindings(t *testing.T) {
 	times := func(count int, command string, fault func(s *server, args []string) string) func(*server, []string) (string, bool) {
 		seen := 0

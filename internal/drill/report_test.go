@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A pass shows neither statistics nor the excused errors of broken nodes.
+// A pass shows neither statistics nor the exempted errors of broken nodes.
 func TestPassIsOnlyTheVerdict(t *testing.T) {
 	const want = `
 PASS. No errors at surviving nodes, no write lost or applied twice, and no stale read.

@@ -20,7 +20,7 @@ import (
 )
 
 // Every load has a row for every target, with figures. It has a ratio if there is something to
-// compare with. The test does not judge the figures.
+// compare with. The test does not check the figures.
 func TestTable(t *testing.T) { testTable(t, options{keys: 1000}) }
 
 // The same for the commands of each type.

@@ -15,7 +15,7 @@ import (
 	"holdfast/test/kit/wait"
 )
 
-// Both are far above the requests that a zone has under way, so that none waits for a connection.
+// Both are far above the requests that a zone has in flight, so that none waits for a connection.
 const (
 	poolSize       = 32
 	maxOverlapping = 1024

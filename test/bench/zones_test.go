@@ -16,7 +16,7 @@ import (
 	"holdfast/test/kit/need"
 )
 
-// Every trial has a row with figures, and the page gets them in the section of --zones alone. The test does not judge them.
+// Every trial has a row with figures, and the page gets them in the section of --zones alone. The test does not check them.
 func TestZones(t *testing.T) {
 	t.Parallel()
 	need.Programs(t, "redis-server", newerRedis())

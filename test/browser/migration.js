@@ -1,4 +1,4 @@
-// Shows the console of a cluster that a migration has made a copy, and then the truth.
+// Shows the console of a cluster that a migration has made a copy, and then the authoritative side.
 import assert from 'node:assert/strict'
 import { check, logIn, page, press, redis, run, sees, urls, visit } from './chromium.js'
 

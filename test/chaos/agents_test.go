@@ -12,7 +12,7 @@ import (
 	"holdfast/test/kit/harness"
 )
 
-// Agents are killed and stopped all the time, while nodes break as well. Only commands on their way may fail, and
+// Agents are killed and stopped all the time, while nodes break as well. Only commands in flight may fail, and
 // each counts once at most.
 func TestKilledAgents(t *testing.T) {
 	const duration = 15 * time.Second

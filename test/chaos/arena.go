@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package chaos breaks a cluster of real processes in every way at once, and judges what the
+// Package chaos breaks a cluster of real processes in every way at once, and checks what the
 // clients saw meanwhile. Each node runs on a host of its own: see package host. It needs root.
 //
 //   - chaos_test.go: TestChaos breaks the cluster at random. Begin there.
@@ -149,7 +149,7 @@ func (a *arena) Note(format string, args ...any) {
 // maxFindings is how many findings are kept. The first ones explain the rest.
 const maxFindings = 20
 
-// find notes a broken promise.
+// find notes a broken guarantee.
 func (a *arena) find(format string, args ...any) {
 	text := fmt.Sprintf("at %.3f s: ", time.Since(a.book.Start).Seconds()) + fmt.Sprintf(format, args...)
 	a.Note("FOUND %s", text)

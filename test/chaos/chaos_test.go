@@ -20,7 +20,7 @@ import (
 	"holdfast/test/kit/need"
 )
 
-// TestChaos breaks processes, disks and wires in every way. The cluster keeps its promises.
+// TestChaos breaks processes, disks and wires in every way. The cluster keeps its guarantees.
 //
 //   - HOLDFAST_CHAOS: for how long. Default: a minute.
 //   - HOLDFAST_SEED: the seed of an earlier run. The plan is the same again, but not the exact moments.
@@ -109,7 +109,7 @@ func openChaos(t *testing.T, nodes int, seed uint64) *arena {
 	return a
 }
 
-// evaluate looks for broken promises in what the clients saw, in the nodes' states and in their logs.
+// evaluate looks for broken guarantees in what the clients saw, in the nodes' states and in their logs.
 func (a *arena) evaluate() {
 	if !a.Failed() {
 		consistency.Evaluate(a.workloads, a.newClient(a.Nodes[0]))

@@ -14,7 +14,7 @@ import (
 	"holdfast/test/kit/harness"
 )
 
-// action does a fault of package faults to a cluster of real processes. Mend ends it.
+// action does a fault of package faults to a cluster of real processes. Repair ends it.
 type action = func(a *arena, victims []*harness.Node, dice *rand.Rand) error
 
 var actions = map[string]action{
@@ -95,7 +95,7 @@ func (a *arena) Repair() {
 	}
 }
 
-// recovery is how long the cluster may take to be ready once everything is mended.
+// recovery is how long the cluster may take to be ready once everything is repaired.
 const recovery = 90 * time.Second
 
 func (a *arena) Ready() bool {

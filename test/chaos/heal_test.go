@@ -11,7 +11,7 @@ import (
 	"holdfast/test/kit/need"
 )
 
-// A node that was cut off works again soon after the wires are mended. It does not wait until the
+// A node that was cut off works again soon after the wires are repaired. It does not wait until the
 // kernel sends the lost packets again: the kernel waits longer after each try.
 func TestHealedWire(t *testing.T) {
 	t.Parallel()
@@ -26,7 +26,7 @@ func TestHealedWire(t *testing.T) {
 	if _, err := c.Must("SET", "k", "before"); err != nil {
 		t.Fatal(err)
 	}
-	// The client never pauses, so that some packet is always under way.
+	// The client never pauses, so that some packet is always in flight.
 	stop, ended := make(chan struct{}), make(chan struct{})
 	answered := make(chan time.Time, 1)
 	go func() {

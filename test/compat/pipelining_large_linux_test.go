@@ -30,7 +30,7 @@ var sessionKey = strings.Repeat("k", 64)
 // writesFirst sends a whole pipeline before it reads, as redis-py does.
 var writesFirst = behaviour{WriteSize: 64 << 10, ReadSize: 64 << 10}
 
-// The largest pipelines that the manual promises get the replies of Redis over each kind of connection.
+// The largest pipelines that the manual guarantees get the replies of Redis over each kind of connection.
 func TestLargestPipelines(t *testing.T) {
 	need.ReferenceRedis(t)
 	redis := endpoint{network: "tcp", process: suite.StartRedis(t)}

@@ -72,7 +72,7 @@ type trackingSide struct {
 	address  string
 	conns    []*hearingConn
 	barriers int
-	flushed  bool // the witness has heard of all keys
+	flushed  bool // the observer has heard of all keys
 }
 
 func newTrackingSide(t *testing.T, address, elsewhere string) *trackingSide {

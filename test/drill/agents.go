@@ -9,7 +9,7 @@ import (
 	"holdfast/test/kit/harness"
 )
 
-// With --agents, clients use agents instead of nodes. No client is excused then, whichever node breaks. And the
+// With --agents, clients use agents instead of nodes. No client is exempt then, whichever node breaks. And the
 // node that breaks is always one that an agent uses.
 
 const agentCount = 3

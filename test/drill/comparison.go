@@ -61,7 +61,7 @@ func (r *comparisonReport) comparedKinds() (titles []titledKind) {
 
 type titledKind struct{ name, title, text string }
 
-// good reports whether Holdfast kept its promises. Increments of clients at the broken node may
+// good reports whether Holdfast kept its guarantees. Increments of clients at the broken node may
 // count twice, because go-redis sends commands again by itself.
 func (r *comparisonReport) good() bool { return len(r.broken()) == 0 }
 
@@ -157,7 +157,7 @@ func (r *comparisonReport) goals(kind string, at drill.Row) (lines []string) {
 	return lines
 }
 
-// details returns the first broken promises of each group.
+// details returns the first broken guarantees of each group.
 func (r *comparisonReport) details() (list []string) {
 	for _, k := range r.comparedKinds() {
 		rows, outcomes := r.rowsOf(k.name)

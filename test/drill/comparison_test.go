@@ -21,7 +21,7 @@ func sampleComparison() *comparisonReport {
 	return r
 }
 
-// The comparison judges only Holdfast. Increments that go-redis sends again at the broken node do
+// The comparison checks only Holdfast. Increments that go-redis sends again at the broken node do
 // not count against it.
 func TestComparison(t *testing.T) {
 	tests := []struct {

@@ -57,10 +57,10 @@ func (l *degrader) close() {
 	}
 }
 
-// rest waits until a store may get its next limp.
+// rest waits until a store may get its next degradation.
 func (l *degrader) rest(s store) { time.Sleep(time.Until(l.ended[s.name()].Add(degradationsApart))) }
 
-// measure makes a node limp until the clients have recovered, and returns how long that took.
+// measure degrades a node until the clients have recovered, and returns how long that took.
 func (l *degrader) measure(s store, k kind, victim *harness.Node, load *drill.Load) (recovery time.Duration, err error) {
 	began := time.Now()
 	end := k.degrades(l, victim)
@@ -102,7 +102,7 @@ func (*degrader) throttle(n *harness.Node) (end func() error) {
 	return func() error { return <-ended }
 }
 
-// degrade is trial.fault for a limp. Clients that are connected directly to that node stay slow, so they do not count.
+// degrade is trial.fault for a degradation. Clients that are connected directly to that node stay slow, so they do not count.
 func (d *trial) degrade(k kind) error {
 	d.degrader.rest(d.holdfast)
 	victim, err := d.victim(true)

@@ -10,7 +10,7 @@ import (
 	"holdfast/test/kit/harness"
 )
 
-// kind is a row of the table of faults: a way to break a node and to mend it. Its name is that of the
+// kind is a row of the table of faults: a way to break a node and to repair it. Its name is that of the
 // fault in package faults, and whether the leader or a follower is broken.
 type kind struct {
 	name    string
@@ -20,10 +20,10 @@ type kind struct {
 	silent  bool // while it is broken, the node still accepts questions, and answers them afterwards
 	cut     bool // it needs a network that can be cut
 	loaded  bool // clients do not rest meanwhile
-	planned bool // nothing is left to mend: leadership moves, or nodes restart
+	planned bool // nothing is left to repair: leadership moves, or nodes restart
 	agents  bool // only for clients of agents
 
-	degrades func(*degrader, *harness.Node) (end func() error) // in place of breaks and mends
+	degrades func(*degrader, *harness.Node) (end func() error) // in place of breaks and repairs
 }
 
 var kinds = []kind{

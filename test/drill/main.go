@@ -1,6 +1,6 @@
 // Drill produces the failover figures (scripts/drill). Clients write and read through every node
 // of a cluster. Meanwhile the drill kills, pauses, cuts off, stops and restarts the nodes in turn.
-// Then it reports what the clients saw. If a promise was broken, the exit status is 1.
+// Then it reports what the clients saw. If a guarantee was broken, the exit status is 1.
 //
 //   - main.go: flags
 //   - kinds.go, goals.go: the table of faults, and how long clients may wait at each
@@ -158,8 +158,8 @@ func (o *options) check() ([]kind, error) {
 	return rest, nil
 }
 
-// run runs the drill and reports whether all promises were kept. An interrupt ends the drill after
-// the fault that is under way. The report then has what was done.
+// run runs the drill and reports whether all guarantees were kept. An interrupt ends the drill after
+// the fault that is in progress. The report then has what was done.
 func (o *options) run(chosen []kind) (good bool, err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

@@ -27,7 +27,7 @@ type store interface {
 	crowds(victim *harness.Node) []crowd
 	// dial returns a client with its usual behaviour after errors.
 	dial(addr string) (drill.Conn, error)
-	// stop ends a node in the recommended way. mend brings a broken node back; start is the
+	// stop ends a node in the recommended way. repair brings a broken node back; start is the
 	// function that starts or resumes it.
 	stop(n *harness.Node) error
 	repair(n *harness.Node, start func() error) error
@@ -85,7 +85,7 @@ type outcome struct {
 	findings drill.Findings
 }
 
-// compare runs the comparison and reports whether Holdfast kept its promises.
+// compare runs the comparison and reports whether Holdfast kept its guarantees.
 func (o *options) compare(ctx context.Context, dir string, chosen []kind) (good bool, err error) {
 	chosen = slices.DeleteFunc(slices.Clone(chosen), func(k kind) bool { return !k.leader && k.name != drill.NoFault })
 	if len(chosen) == 0 {
@@ -223,7 +223,7 @@ func (c *comparison) run(ctx context.Context, chosen []kind) error {
 
 // crowds returns the groups of clients for a fault. Clients of a silent node wait for their own
 // time limit, which is some seconds. To save time they are there only in rounds with all stores.
-// Clients of a node that is cut off are left out: they could go nowhere. Nor would those of one that limps.
+// Clients of a node that is cut off are left out: they could go nowhere. Nor would those of a degraded node.
 func (c *comparison) crowds(p store, k kind, victim *harness.Node, round int) []crowd {
 	crowds := p.crowds(victim)
 	switch {
@@ -237,8 +237,8 @@ func (c *comparison) crowds(p store, k kind, victim *harness.Node, round int) []
 	return crowds
 }
 
-// fault starts new clients, breaks the leader, waits until all clients are served again, mends the
-// node and checks the promises. At the end it removes the clients' keys, so that every fault finds
+// fault starts new clients, breaks the leader, waits until all clients are served again, repairs the
+// node and checks the guarantees. At the end it removes the clients' keys, so that every fault finds
 // the same store.
 func (c *comparison) fault(p store, k kind, round int) error {
 	c.degrader.rest(p)

@@ -28,7 +28,7 @@ type trial struct {
 	early    string           // why it ended before the last fault; "": it did not
 }
 
-// drill runs the drill and reports whether all promises were kept.
+// drill runs the drill and reports whether all guarantees were kept.
 func (o *options) drill(ctx context.Context, dir string, chosen []kind) (good bool, err error) {
 	binary, err := harness.Build(dir)
 	if err != nil {
@@ -123,7 +123,7 @@ func (d *trial) rounds(ctx context.Context, chosen []kind) error {
 	return nil
 }
 
-// fault breaks one node and mends it.
+// fault breaks one node and repairs it.
 func (d *trial) fault(round int, k kind) error {
 	d.run.Label = fmt.Sprintf("round %d of %d  ", round+1, d.total)
 	if k.name == drill.NoFault {

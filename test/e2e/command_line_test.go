@@ -14,7 +14,7 @@ import (
 	"holdfast/test/kit/wait"
 )
 
-// printed runs the program, and returns all that it prints and whether it has succeeded.
+// printed runs the binary, and returns all that it prints and whether it has succeeded.
 func printed(t *testing.T, args ...string) (out string, succeeded bool) {
 	ctx, cancel := context.WithTimeout(t.Context(), wait.Timeout)
 	defer cancel()

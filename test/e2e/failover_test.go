@@ -62,7 +62,7 @@ func crowd(t *testing.T, nodes []*harness.Node, name string) *loadgen.Load {
 	return load
 }
 
-// verify stops a crowd and checks all promises.
+// verify stops a crowd and checks all guarantees.
 func verify(t *testing.T, load *loadgen.Load, addr string) {
 	t.Helper()
 	load.Stop()

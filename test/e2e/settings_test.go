@@ -66,7 +66,7 @@ func TestACLFileOfNewCluster(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			file := writeText(t, filepath.Join(t.TempDir(), "users.acl"), "\ufeffuser default off\r\nuser admin on >hunter2 ~* +@all\r\nuser shop on >a\r\n")
-			c := clusterOf(t, harness.Config{Binary: suite.Binary, Flags: []string{"--auth-timeout", "10m"}}) // early connections outlast the formation
+			c := clusterOf(t, harness.Config{Binary: suite.Binary, Flags: []string{"--auth-timeout", "10m"}}) // early connections outlast the bootstrap
 			for _, i := range withFile {
 				c.Nodes[i].Flags = append(c.Nodes[i].Flags, "--acl-file", file)
 			}

@@ -14,7 +14,7 @@ import (
 )
 
 // The previous release took quotes, a line end and a BOM for parts of the password, the directory and the secret. A rolling upgrade
-// keeps all three, and the operator can then mend the files one node at a time.
+// keeps all three, and the operator can then fix the files one node at a time.
 func TestUpgradeKeepsFormerReadings(t *testing.T) {
 	t.Parallel()
 	const secret, warning = "hunter2hunter2hunter2hunter2\n", "read a setting differently"

@@ -11,7 +11,7 @@ import (
 	"holdfast/test/kit/wait"
 )
 
-// says runs the program until it prints a text.
+// says runs the binary until it prints a text.
 func says(t *testing.T, line string, succeeds bool, want string) {
 	t.Helper()
 	wait.For(t, func() error { // the node may not have applied the last command yet

@@ -169,7 +169,7 @@ type outcome struct {
 	used   time.Duration // processor time of the node that used most
 	limit  time.Duration // for wait, with the machine as busy as it was; 0: the nodes did not serve again
 	memory int64         // the most of a node
-	broken error         // the promise that the attack has broken
+	broken error         // the guarantee that the attack has broken
 }
 
 var errWaited = errors.New("another client waited too long")

@@ -416,7 +416,7 @@ func TestImportRedisSessionPolicies(t *testing.T) {
 	runLines(t, ours, "SESSION CHECK")
 }
 
-// The marks of a preset are no difference, and importing again is no new login.
+// The fencing tokens of a preset are no difference, and importing again is no new login.
 func TestImportRedisSessionsWithFencingTokens(t *testing.T) {
 	redis, ours := suite.StartRedis(t), oneHoldfast(t)
 	runLines(t, ours, "POLICY PRESET flask")

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// heldFor is several times as long as a pod takes to stop, and longer than the hook's patience with a node that does not answer.
+// heldFor is several times as long as a pod takes to stop, and longer than the hook's timeout for a node that does not answer.
 const heldFor = 20 * time.Second
 
 // A pod stays while the majority needs it, and only then.

@@ -42,7 +42,7 @@ func TestEarlierReleasesKeepToTheirPages(t *testing.T) {
 	}
 }
 
-// Whoever searches the table of cures for a message finds it, because the table quotes the source.
+// Whoever searches the table of fixes for a message finds it, because the table quotes the source.
 func TestMessagesAreQuoted(t *testing.T) {
 	sources := files(t, ".go")
 	maps.Copy(sources, files(t, ".sh"))

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// product returns the Go files of the program, without tests, by their path.
+// product returns the Go files of Holdfast, without tests, by their path.
 func product(t *testing.T) map[string]string {
 	sources := files(t, ".go")
 	for name := range sources {

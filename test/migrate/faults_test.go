@@ -58,7 +58,7 @@ func startGreeter(t *testing.T, text string) (address string) {
 	return l.Addr().String()
 }
 
-// The commands and the agent name a source that can never work, and its cure.
+// The commands and the agent name a source that can never work, and its fix.
 func TestHopelessSources(t *testing.T) {
 	s := newSmallStage(t)
 	redis := func(flags ...string) string { return suite.StartRedis(t, flags...).Addr }

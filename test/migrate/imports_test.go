@@ -72,7 +72,7 @@ func TestImportMiscountedStream(t *testing.T) {
 	s.dial(s.cluster.Nodes[0]).says("XLEN s", "2", "XRANGE s - +", "[[7-7 [f v]] [9-9 [f w]]]")
 }
 
-// Before start, the agents show which side is the truth. After the switch, the mirror of 0.1.0's manual is the way back.
+// Before start, the agents show which side is authoritative. After the switch, the mirror of 0.1.0's manual is the way back.
 func TestImportOntoSource(t *testing.T) {
 	s := newPlainStage(t)
 	c := s.dial(s.agent(1))

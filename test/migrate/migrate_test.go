@@ -43,7 +43,7 @@ func TestMigrateSecondCopy(t *testing.T) {
 	s.dial(s.redis).says("GET n", "2")
 }
 
-// A source that evicts the marks makes the switch give up, and an abort ends the hold of a dead command.
+// A source that evicts the changed set makes the switch give up, and an abort ends the hold of a dead command.
 func TestMigrateLostChangedSet(t *testing.T) {
 	s := newStage(t)
 	c, old := s.dial(s.agent(1)), s.dial(s.redis)

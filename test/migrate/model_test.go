@@ -19,8 +19,8 @@ import (
 )
 
 // An operator runs every command that writes in bulk, in any order, with swapped addresses and interruptions, while the source restarts
-// and fails over. No write that the true side has acknowledged and still has may be lost, doubled or undone. And if the source has lost
-// sessions that the copy has, they stay there until the operator passes --discard.
+// and fails over. No write that the authoritative side has acknowledged and still has may be lost, applied twice or undone. And if the
+// source has lost sessions that the copy has, they stay there until the operator passes --discard.
 //
 // HOLDFAST_WITHOUT lists what to leave out, so that one fault does not hide another: scripts, failovers, imports.
 func TestOperatorModel(t *testing.T) {

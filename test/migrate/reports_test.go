@@ -28,7 +28,7 @@ func TestCounts(t *testing.T) {
 	}
 }
 
-// Any other subcommand that takes over ends start --follow, and the marks grow from then on.
+// Any other subcommand that takes over ends start --follow, and the changed set grows from then on.
 func TestFollowSaysWhyItEnds(t *testing.T) {
 	s := newPlainStage(t)
 	follow := s.migrate("start", "--follow")

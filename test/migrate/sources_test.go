@@ -18,7 +18,7 @@ import (
 	"holdfast/test/kit/wait"
 )
 
-// Each obstacle is named with its cure, by check and by start, and nothing changes.
+// Each obstacle is named with its fix, by check and by start, and nothing changes.
 func TestCheck(t *testing.T) {
 	s := newPlainStage(t, "--databases", "32")
 	old, node, plain := s.dial(s.redis), s.dial(s.cluster.Nodes[0]), s.from

@@ -8,7 +8,7 @@ import (
 	"holdfast/test/kit/wait"
 )
 
-// An agent of a migration answers no touch itself, because the way back can make the old Redis the truth again.
+// An agent of a migration answers no touch itself, because the way back can make the old Redis authoritative again.
 func TestNoLocalTouchesInMigration(t *testing.T) {
 	s := newPlainStage(t)
 	agent := s.agent(1)

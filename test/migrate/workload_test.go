@@ -42,7 +42,7 @@ func (w *worker) newName(kind string) string {
 	return fmt.Sprintf("%s:%s:%d", kind, w.name, w.names)
 }
 
-// forget follows a loss of all data by the side that was the truth.
+// forget follows a loss of all data by the side that was authoritative.
 func (w *worker) forget() {
 	w.sessions = map[string]string{}
 	w.forgetCounter()

@@ -1,4 +1,4 @@
-// Mutations breaks the program on purpose, one promise at a time, and shows that a test notices.
+// Mutations breaks Holdfast on purpose, one guarantee at a time, and shows that a test notices.
 // It works on a copy of the tree. The test that is named for a mutation has to pass before the
 // change, and to fail after it.
 //

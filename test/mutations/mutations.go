@@ -2,14 +2,14 @@ package main
 
 import "slices"
 
-// mutation is a change that breaks a promise, and the test that has to notice.
+// mutation is a change that breaks a guarantee, and the test that has to notice.
 type mutation struct {
 	name     string
 	file     string
 	old, new string
 	pkg      string
 	test     string
-	more     []edit // further changes, for a promise that several checks keep
+	more     []edit // further changes, for a guarantee that several checks keep
 }
 
 // edit replaces the one occurrence of a text in a file.

@@ -117,7 +117,7 @@ func testFirstSteps(t *testing.T, dir, path string, steps []step) {
 	}
 }
 
-// testInstalled forms three nodes, and operates them with the program alone.
+// testInstalled forms three nodes, and operates them with the binary alone.
 func testInstalled(t *testing.T, program string) {
 	c, err := harness.New(harness.Config{Binary: program, Dir: t.TempDir()})
 	noError(t, err)

@@ -11,11 +11,11 @@ import (
 	"holdfast/test/kit/need"
 )
 
-// TestPlantedBugs plants bugs in the simulated disk. The judges of the clients find them.
+// TestPlantedBugs plants bugs in the simulated disk. The checkers of the clients find them.
 //
 // Each bug is looked for under the faults that bring it to light, which takes seconds. TestSim would
 // find it as well. The forgotten vote takes up to a minute: only long runs, those with HOLDFAST_SIM,
-// look for it. Bugs in the program itself are planted by test/mutations.
+// look for it. Bugs in Holdfast itself are planted by test/mutations.
 func TestPlantedBugs(t *testing.T) {
 	type planted struct {
 		bugs   bugs

@@ -14,7 +14,7 @@ type bursting struct {
 	*world
 	trip   time.Duration
 	cue    chan struct{}
-	struck atomic.Bool // since the last Mend
+	struck atomic.Bool // since the last Repair
 }
 
 // startBursts starts clients that send without waiting, at every port, until stop is closed. The agents' ports

@@ -130,7 +130,7 @@ func TestAppealAfterHandover(t *testing.T) {
 	})
 }
 
-// Clients pile up at a node that limps, so it may have no place left for the connection of a trial.
+// Clients pile up at a degraded node, so it may have no place left for the connection of a probe.
 func TestDegradationAtMaxClients(t *testing.T) {
 	for _, l := range need.Cases(2, degradation{"mtu", "link"}, degradation{"thin", "agent"}, degradation{"far", "link"}, degradation{"mtu", "agent"}) {
 		t.Run(l.kind+"-"+l.at, func(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"holdfast/test/kit/virtual"
 )
 
-// The promises of docs/operate/failures.md.
+// The guarantees of docs/operate/failures.md.
 const (
 	leftIfStalled = 3 * time.Second
 	leftIfSlow    = 15 * time.Second
@@ -50,7 +50,7 @@ var quickDegradations = []degradation{
 	{"throttle", "leader"}, {"slow-disk", "follower"}, {"hung-disk", "leader"},
 }
 
-// TestDegradation tries every limp at a random severity and for a random time. HOLDFAST_SIM_ROUNDS is how often.
+// TestDegradation tries every degradation at a random severity and for a random time. HOLDFAST_SIM_ROUNDS is how often.
 // A single round, as in `make test`, has only quickDegradations.
 func TestDegradation(t *testing.T) {
 	rounds := harness.Setting(t, "HOLDFAST_SIM_ROUNDS", need.Count(1, 4), strconv.Atoi)
@@ -70,7 +70,7 @@ func TestDegradation(t *testing.T) {
 	}
 }
 
-// degrade begins a limp of some nodes.
+// degrade begins a degradation of some nodes.
 func (r *region) degrade(l degradation, victims ...*host) {
 	switch {
 	case l.kind == "slow-disk":
@@ -214,7 +214,7 @@ func (r *region) wantTerseLog(elections int) {
 	}
 }
 
-// wantResumption mends all faults. The node must soon take entries and writes again, and later be called healthy.
+// wantResumption repairs all faults. The node must soon take entries and writes again, and later be called healthy.
 func (r *region) wantResumption(victim *host) {
 	r.Note("mended")
 	r.Repair()

@@ -38,7 +38,7 @@ func bothWays(these, those []string) []virtual.Wire {
 	return append(between(these, those), between(those, these)...)
 }
 
-// degradeWires makes the wires between the first victim and the other nodes limp.
+// degradeWires degrades the wires between the first victim and the other nodes.
 func degradeWires(kind string) action {
 	return func(w *world, victims []*host, dice *rand.Rand) {
 		w.network.Degrade(wireDegradations[kind](dice), between(addresses(victims[:1]), addresses(w.hosts))...)

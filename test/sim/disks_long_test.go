@@ -38,7 +38,7 @@ func TestStalledDisk(t *testing.T) {
 		w.setSyncLatency(steady, w.hosts...)
 		w.during(20 * time.Second)
 
-		// The leader's disk is the first, and then no more entries come. So the others have no write under way, and
+		// The leader's disk is the first, and then no more entries come. So the others have no write in progress, and
 		// know only by a probe that their disks have stalled, too.
 		term = w.term()
 		for range 3 {

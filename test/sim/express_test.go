@@ -85,7 +85,7 @@ func (d deployment) lay(s *street) {
 	}
 }
 
-// medianWait leaves out the first requests, during which connections open and the habits of a client become known.
+// medianWait leaves out the first requests, during which connections open and the traffic statistics of a client become known.
 func medianWait(apps []*express, rate, requests int) time.Duration {
 	waits := make([][]time.Duration, len(apps))
 	var running sync.WaitGroup

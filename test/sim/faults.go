@@ -10,7 +10,7 @@ import (
 	"holdfast/test/kit/virtual"
 )
 
-// action does a fault of package faults to a simulated cluster. Mend ends it.
+// action does a fault of package faults to a simulated cluster. Repair ends it.
 type action = func(w *world, victims []*host, dice *rand.Rand)
 
 var actions = map[string]action{
@@ -120,7 +120,7 @@ func (w *world) slowDisks(victims []*host, latency time.Duration) {
 	}
 }
 
-// cut cuts the wires that a fault is about until the next Mend.
+// cut cuts the wires that a fault is about until the next Repair.
 func cut(fault string) action {
 	return func(w *world, victims []*host, _ *rand.Rand) {
 		wires := w.wires(fault, victims)
@@ -138,7 +138,7 @@ func flap(w *world, victims []*host, dice *rand.Rand) {
 	}
 }
 
-// setCut cuts or mends the wires that a fault is about, except those that a lasting fault has cut. To mend a part of these
+// setCut cuts or repairs the wires that a fault is about, except those that a lasting fault has cut. To repair a part of these
 // would let a mute node lead, and serve its own clients, while no agent hears it.
 func (w *world) setCut(cut bool, fault string, victims []*host) {
 	wires := w.wires(fault, victims)

@@ -65,7 +65,7 @@ func (s *street) briefly(timeout time.Duration, commands ...[]string) (reply str
 	return reply, err
 }
 
-// asShop logs in without judging the outcome.
+// asShop logs in without checking the outcome.
 func (s *street) asShop() *respClient {
 	c := s.dial(s.agent.ip)
 	c.send("AUTH", "shop", *s.password.Load()).within(time.Second)

@@ -20,7 +20,7 @@ type setup struct {
 	held     bool                  // at an earlier cluster version
 	wrong    func(*cluster.Config) // a mistake in the flags, or nil
 	refused  bool                  // the mistake keeps the node from starting
-	stranger bool                  // the node founds a cluster of its own, which no client may use
+	stranger bool                  // the node bootstraps a cluster of its own, which no client may use
 }
 
 func (h *host) setupNow() setup {
@@ -49,7 +49,7 @@ func (h *host) mount(d *virtual.Disk) (old *virtual.Disk) {
 	return old
 }
 
-// atRepair registers what undoes a fault. Mend does that in reverse order, before it starts the nodes.
+// atRepair registers what undoes a fault. Repair does that in reverse order, before it starts the nodes.
 func (w *world) atRepair(undo func()) { w.undo = append(w.undo, undo) }
 
 // displace reports whether a fault may take a node's data away. One node at a time may lack its data,
@@ -165,7 +165,7 @@ func changeID(w *world, victims []*host, dice *rand.Rand) {
 // mistype starts a node with wrong flags.
 func mistype(w *world, victims []*host, dice *rand.Rand) {
 	h := victims[0]
-	// A node without data cannot know better: told to be alone it founds a cluster, and beside a stranger it
+	// A node without data cannot know better: told to be alone it bootstraps a cluster, and beside a stranger it
 	// joins that one, or exits because --join names two clusters.
 	if h.setupNow().wrong != nil || w.displaced.Load() != nil {
 		return

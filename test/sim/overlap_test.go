@@ -113,7 +113,7 @@ func TestTouchesStayOutOfChains(t *testing.T) {
 	})
 }
 
-// Long values, and commands that the user may not run, turn flights back.
+// Long values, and commands that the user may not run, make in-flight batches fall back.
 func TestSharedConnectionFallsBack(t *testing.T) {
 	farApart(t, func(s *street) {
 		s.admin("SET", "long", strings.Repeat("v", 70<<10))

@@ -23,11 +23,11 @@ import (
 
 var (
 	errorCode = regexp.MustCompile(`^[A-Z]{3,}$`)
-	// A literal that is a reply, or with which the program compares the beginning of one.
+	// A literal that is a reply, or with which Holdfast compares the beginning of one.
 	replyLiteral = regexp.MustCompile(`^([-+][A-Z]{2,}|ERR )`)
 )
 
-// ownTexts collects from the program's source the errors and statuses that it can answer with.
+// ownTexts collects from Holdfast's source the errors and statuses that it can answer with.
 func ownTexts(t *testing.T) (texts []string) {
 	for _, dir := range []string{"cluster", "cmd", "fsm", "internal", "resp"} {
 		err := filepath.WalkDir("../../"+dir, func(path string, _ fs.DirEntry, err error) error {
@@ -165,7 +165,7 @@ func echoes(text string) (scripts, values, reads []exchange) {
 	return scripts, values, []exchange{{[]string{"EVAL_RO", "return {err=ARGV[1]}", "0", text}, failure}}
 }
 
-// Scripts and values get every text that the program itself can answer with. Each command runs once, and its client gets that text.
+// Scripts and values get every text that Holdfast itself can answer with. Each command runs once, and its client gets that text.
 func TestRepliesSteerNothing(t *testing.T) {
 	t.Parallel()
 	texts, seed := ownTexts(t), harness.Seed(t)

@@ -130,7 +130,7 @@ func voters(seed uint64) int {
 	return 3
 }
 
-// TestSim breaks clusters in every way, in virtual time. They keep their promises.
+// TestSim breaks clusters in every way, in virtual time. They keep their guarantees.
 //
 //   - HOLDFAST_SIM: how long all clusters together live, in virtual time. Default: 30 seconds, which is enough for each
 //     fault once, and 30 minutes in `make test-long`.

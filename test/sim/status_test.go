@@ -20,7 +20,7 @@ import (
 	"holdfast/test/kit/need"
 )
 
-// steadyFaults are the faults that last until they are mended. Most have an action of TestSim.
+// steadyFaults are the faults that last until they are repaired. Most have an action of TestSim.
 var steadyFaults = map[string]action{
 	"kill": actions["kill"], "pause": actions["pause"], "full": actions["full"], "delay": actions["delay"],
 	"cut": actions["cut"], "deaf": actions["deaf"], "mute": actions["mute"],
@@ -43,7 +43,7 @@ func (h *host) setSyncLatency(latency time.Duration) {
 //
 //   - If a node does not call it critical, a write succeeds there.
 //   - If any node says that a member may stop or fail, writes go on without that member.
-//   - Once all is mended, every node says that all is well, and keeps saying so.
+//   - Once all is repaired, every node says that all is well, and keeps saying so.
 //
 // Each fault hits a follower and the leader, and then comes with a second one. HOLDFAST_SIM_ROUNDS is how often.
 // A single round, as in `make test`, has a sample of the faults of processes, disks and links, and only the first gets a second one.
@@ -107,7 +107,7 @@ func withStatusCheck(t *testing.T, nodes int, dice *rand.Rand, do func(*statusCh
 func (c *statusCheck) anyHost() *host  { return c.hosts[c.dice.IntN(len(c.hosts))] }
 func (c *statusCheck) follower() *host { return c.others(c.leader())[c.dice.IntN(len(c.hosts)-1)] }
 
-// round does faults, checks what the nodes say, mends the faults, and checks that again.
+// round does faults, checks what the nodes say, repairs the faults, and checks that again.
 func (c *statusCheck) round(busy bool, hits ...hit) {
 	if busy {
 		defer c.keepWriting()()

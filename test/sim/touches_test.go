@@ -10,7 +10,7 @@ import (
 	"holdfast/test/kit/need"
 )
 
-// Without faults the clocks agree, so the judge of local touches needs no allowance for them.
+// Without faults the clocks agree, so the checker of local touches needs no allowance for them.
 func TestLocalTouches(t *testing.T) {
 	seed := need.Seed(t)
 	synctest.Test(t, func(t *testing.T) {

@@ -1,5 +1,5 @@
 // Package sim runs whole clusters in virtual time, on the network and disks of package virtual. It breaks
-// them in every way and judges what the clients saw meanwhile.
+// them in every way and checks what the clients saw meanwhile.
 //
 //   - sim_test.go: TestSim breaks clusters at random. Begin there.
 //   - faults.go, damage.go: how each fault of package faults is done here
@@ -15,7 +15,7 @@
 //   - client.go, history.go, journal.go: clients, what they saw, and what the nodes logged
 //   - load_test.go: a cluster under load, for tests that measure pauses (failover_test.go,
 //     disks*_test.go)
-//   - limping*_test.go: nodes, disks and links that fail by halves
+//   - degradation*_test.go: nodes, disks and links that fail by halves
 //   - status_test.go: whether what the nodes say about the cluster's health is true
 //   - archive_test.go, bucket_test.go: backups and the archive of the log, in a store that fails
 //   - undo_test.go, undo_twins_test.go: a cluster whose mistakes are undone, beside one that has none
@@ -80,10 +80,10 @@ type world struct {
 	mu       sync.Mutex
 	findings []string
 	history  []question
-	lasting  []virtual.Wire // cut until the next Mend
+	lasting  []virtual.Wire // cut until the next Repair
 }
 
-// bugs are planted in the simulated hosts. They break promises, and tests have to find that.
+// bugs are planted in the simulated hosts. They break guarantees, and tests have to find that.
 type bugs struct {
 	noFsync    bool // acknowledge what is not on the disk
 	forgetVote bool // lose the vote when a process ends
@@ -144,7 +144,7 @@ func (w *world) newHost(name, ip string) *host {
 // dice returns random numbers that depend on the seed. Each part of the world has its own.
 func (w *world) dice(part uint64) *rand.Rand { return rand.New(rand.NewPCG(w.seed, part)) }
 
-// find notes a broken promise.
+// find notes a broken guarantee.
 func (w *world) find(format string, args ...any) {
 	text := fmt.Sprintf("at %.6f s: ", time.Since(w.start).Seconds()) + fmt.Sprintf(format, args...)
 	w.Note("FOUND %s", text)
@@ -271,7 +271,7 @@ func (h *host) restart(p *process) {
 	h.mu.Unlock()
 	switch {
 	case !same:
-	case h.stopping.Load() > 0: // the next mend starts it
+	case h.stopping.Load() > 0: // the next Repair starts it
 		p.die(false)
 	default:
 		h.kill(false)
@@ -478,7 +478,7 @@ func (w *world) revive(h *host) {
 	h.run()
 }
 
-// recovery is how long the nodes may take to be ready once everything is mended.
+// recovery is how long the nodes may take to be ready once everything is repaired.
 const recovery = time.Minute
 
 // Ready waits until all nodes are ready. It starts hosts that do not run.

@@ -140,7 +140,7 @@ func TestMovesUnderLoad(t *testing.T) {
 // noPause is less than any timeout of an agent, and more than a write takes across zones.
 const noPause = 60 * time.Millisecond
 
-// startEagerSubscriber sends messages without a break, from a node, so that some are on their way at each moment of a move.
+// startEagerSubscriber sends messages without a break, from a node, so that some are in flight at each moment of a move.
 func (s *street) startEagerSubscriber() {
 	subscriber, publisher, n := s.logIn(), s.dialAdmin(), 0
 	s.citizens.conns = append(s.citizens.conns, subscriber, publisher)

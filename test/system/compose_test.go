@@ -271,7 +271,7 @@ func (c composeTest) load(prefix string) *loadgen.Load {
 	return loadgen.Start(c.stack.Cluster.Addrs(), loadgen.Options{Clients: 4, Interval: time.Millisecond, Prefix: prefix})
 }
 
-// verify ends a load after a while, and checks all promises on all nodes.
+// verify ends a load after a while, and checks all guarantees on all nodes.
 func (c composeTest) verify(load *loadgen.Load) {
 	c.Helper()
 	time.Sleep(time.Second)

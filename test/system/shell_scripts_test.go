@@ -422,7 +422,7 @@ func drill(t *testing.T, flags string, args ...string) (string, int) {
 	return string(out), command.ProcessState.ExitCode()
 }
 
-// The drill passes if the cluster keeps its promises. It fails if nodes give up commands before a
+// The drill passes if the cluster keeps its guarantees. It fails if nodes give up commands before a
 // silent leader is replaced.
 func TestScriptsDrill(t *testing.T) {
 	t.Parallel()

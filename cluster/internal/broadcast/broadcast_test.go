@@ -30,7 +30,7 @@ func TestLongAnswersTogether(t *testing.T) {
 	}
 }
 
-// Messages share an RPC, except on their way to a node of version 1.
+// Messages share an RPC, except when they go to a node of version 1.
 func TestMessagesShareRPCs(t *testing.T) {
 	parttest.Run(t, 3, func(t *testing.T, rig *parttest.Rig) {
 		b := New(Deps{Env: rig.Env, Bus: rig.Bus, Peers: rig.Peers, Listener: &long{}})

@@ -12,7 +12,7 @@ import (
 	"holdfast/test/kit/virtual"
 )
 
-// The wait for an answer ends one patience after the last byte of the request has moved.
+// The wait for an answer ends one idle timeout after the last byte of the request has moved.
 func TestTimeoutBeginsWhenBytesStop(t *testing.T) {
 	for degradation, want := range map[virtual.Degradation]time.Duration{{}: time.Second, {MTU: 1500}: time.Second, {Rate: 50_000}: 21 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {

@@ -25,7 +25,7 @@ func exchangesIn(s *rounds, reports map[string]probe.Report, entriesPerRound uin
 	return exchanges
 }
 
-// A node of 0.2.0 runs no trials, and its links must not pass for the fastest. Its disk still counts.
+// A node of 0.2.0 runs no probes, and its links must not pass for the fastest. Its disk still counts.
 func TestRoundsBesideEarlierRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		far := map[string]time.Duration{"n2": 50 * time.Millisecond, "n3": 50 * time.Millisecond}

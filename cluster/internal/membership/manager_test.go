@@ -23,7 +23,7 @@ import (
 	"holdfast/fsm"
 )
 
-// standIn is the gate, the quorum, the proposer and the formation of a test.
+// standIn is the peer filter, the quorum, the proposer and the bootstrap coordinator of a test.
 type standIn struct {
 	Proposer
 	Bootstrap

@@ -36,7 +36,7 @@ func TestBatcherAsksAfterwards(t *testing.T) {
 		}
 		go ask()
 		time.Sleep(time.Millisecond / 2)
-		for range 5 { // the first RPC is on its way
+		for range 5 { // the first RPC is in flight
 			go ask()
 		}
 		time.Sleep(10 * time.Millisecond)

@@ -235,7 +235,7 @@ func (m *month) loseSite() {
 	m.nodes, m.stop = m.start(m.cluster, "a", "b")
 }
 
-// check waits for a backup, and judges what retention has left.
+// check waits for a backup, and evaluates what retention has left.
 func (m *month) check() {
 	t, began := m.t, time.Now()
 	for m.leader().Record().At.Before(began) {

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// checkFencingTokens marks a value twice. The marks read back, the second takes the place of the first, and the user stays. It
-// returns the marked value, or nil if the value can take no mark.
+// checkFencingTokens writes a fencing token into a value twice. The tokens read back, the second takes the place of the first, and the user
+// stays. It returns the value with the token, or nil if the value can take no token.
 func checkFencingTokens(t *testing.T, path Path, value []byte) []byte {
 	t.Helper()
 	var s Scanner
@@ -60,7 +60,7 @@ func TestFencingTokensInRandomValues(t *testing.T) {
 	}
 }
 
-// The formats' own decoders find the application's entries and the mark. The frameworks' tests show that for the others.
+// The formats' own decoders find the application's entries and the fencing token. The frameworks' tests show that for the others.
 func TestFencingTokensForDecoders(t *testing.T) {
 	type user struct{ Name string }
 	type scs struct {

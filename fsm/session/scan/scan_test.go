@@ -160,7 +160,7 @@ func TestLimits(t *testing.T) {
 }
 
 // fuzz checks that a scan ends within a bound on its work, that it does not depend on what the
-// Scanner did before, and that a mark does not change its result.
+// Scanner did before, and that a fencing token does not change its result.
 func fuzz(f *testing.F, name string, check func(*testing.T, []byte)) {
 	paths := []Path{mustPath(f, "@"+name+".(u|a.*.0|0.@"+name+".u)")}
 	f.Add(encoders[name](object{{"a", object{{"b", []any{int64(7), "x"}}}}, {"u", "x"}}))

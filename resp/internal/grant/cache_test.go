@@ -65,7 +65,7 @@ type server struct {
 	local    int
 }
 
-// inflightBatch is a pipeline on its way.
+// inflightBatch is a pipeline that has been sent and not yet answered.
 type inflightBatch struct {
 	use      Use
 	sent     []fsm.Request

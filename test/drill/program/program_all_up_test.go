@@ -53,7 +53,7 @@ func TestProgramPassesWithoutRemovedMember(t *testing.T) {
 	p.interrupt().ends(0, "All members")
 }
 
-// Both commands return at once. The break takes effect when a drill that went by the clock would have mended already.
+// Both commands return at once. The break takes effect when a drill that went by the clock would have repaired already.
 func TestProgramWaitsForLateCommands(t *testing.T) {
 	c := suite.Start(t)
 	env, _ := freezing(c)

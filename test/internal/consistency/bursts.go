@@ -35,11 +35,11 @@ type bursts struct {
 	cue   <-chan struct{}
 
 	mu     sync.Mutex
-	rounds map[*Client][]*round // not judged yet, the oldest first
+	rounds map[*Client][]*round // not checked yet, the oldest first
 }
 
 const (
-	// A client has this many rounds that are not judged, so that faults have time to lose or repeat their writes.
+	// A client has this many rounds that are not checked, so that faults have time to lose or repeat their writes.
 	openRounds = 8
 
 	largeValue = 64 << 10 // bytes; a read of more does not overlap with other commands
@@ -76,7 +76,7 @@ func (c *Client) await(signal <-chan struct{}) {
 	}
 }
 
-// keep adds to a client's rounds, and judges the oldest.
+// keep adds to a client's rounds, and checks the oldest.
 func (w *bursts) keep(c *Client, played []*round) {
 	w.mu.Lock()
 	rounds := append(w.rounds[c], played...)

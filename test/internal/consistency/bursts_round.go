@@ -85,7 +85,7 @@ func (r *round) record(i int, replies []any, out Outcome) {
 	e.end = len(r.history)
 }
 
-// finish reads the keys once more, judges the round, and deletes them. It returns false if a reply is missing.
+// finish reads the keys once more, checks the round, and deletes them. It returns false if a reply is missing.
 func (r *round) finish(c *Client) bool {
 	r.mu.Lock()
 	history := slices.Clone(r.history)

@@ -46,7 +46,7 @@ type Book struct {
 	// Skew is how early or late a key may expire. One leader's clock sets a deadline, and another
 	// leader's clock may decide when it has passed. Skew is used when the answers are checked.
 	Skew time.Duration
-	// Find is called with each broken promise.
+	// Find is called with each broken guarantee.
 	Find func(format string, args ...any)
 	// Asked counts all commands. Open counts those with an unknown outcome.
 	Asked, Open atomic.Int64

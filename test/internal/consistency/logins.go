@@ -162,7 +162,7 @@ func (l *logins) evaluate(c *Client) error {
 	return nil
 }
 
-// checkLogins compares the final values of the sessions with their fates, and with SESSION COUNT of each user.
+// checkLogins compares the final values of the sessions with their outcomes, and with SESSION COUNT of each user.
 func checkLogins(all []*login, values []string, counts []any) (wrong []string) {
 	there := map[string]int64{}
 	for i, s := range all {

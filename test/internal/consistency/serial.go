@@ -28,7 +28,7 @@ type micro struct {
 //   - The transactions must have an order, too. Each comes after those that it has read from,
 //     before those whose elements it has not seen, and after those that had ended when it began.
 //
-// Each list has to be read at the end, when no transaction is under way.
+// Each list has to be read at the end, when no transaction is in progress.
 func checkTransactions(all []transaction) (wrong []string) {
 	writers := map[int]int{} // element -> its transaction
 	for i, t := range all {

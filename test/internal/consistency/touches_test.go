@@ -9,7 +9,7 @@ import (
 	"holdfast/test/internal/history"
 )
 
-// The judge lets a touch count as of the read before it, and allows nothing else. Server a reads the value 1 at 10 ms.
+// The checker lets a touch count as of the read before it, and allows nothing else. Server a reads the value 1 at 10 ms.
 func TestCheckTouches(t *testing.T) {
 	const ms = 1000
 	at := func(server string, call int64, op history.Op, result history.Result) visit {

@@ -88,7 +88,7 @@ type chunk struct {
 	due  time.Time
 }
 
-// receive reads on while earlier chunks are under way, so that their delays overlap as on a wire.
+// receive reads on while earlier chunks are in flight, so that their delays overlap as on a wire.
 func receive(ctx context.Context, from net.Conn, delay time.Duration, inflight chan<- chunk) {
 	defer close(inflight)
 	buffer := make([]byte, 32<<10)

@@ -3,7 +3,7 @@
 //
 //   - kinds.go: the table of faults, and which nodes and wires a fault is about
 //   - plan.go: the plan: which faults come at the same time, and for how long. A seed decides.
-//   - run.go: breaks and mends a cluster as a plan says
+//   - run.go: breaks and repairs a cluster as a plan says
 //
 // How a fault is done differs between a simulated cluster and one of real processes. So each test
 // has its own table of actions, with the names from here: actions in test/sim and test/chaos,
@@ -50,7 +50,7 @@ var kinds = []kind{
 	{name: "split", breaks: "wires", weight: 1},
 	{name: "bridge", breaks: "wires", weight: 1},
 	{name: "ring", breaks: "wires", weight: 1},
-	{name: "flap", breaks: "wires", weight: 1, repeated: true}, // cut and mended
+	{name: "flap", breaks: "wires", weight: 1, repeated: true}, // cut and repaired
 
 	{name: "delay", breaks: "packets", weight: 1},
 	{name: "jitter", breaks: "packets", weight: 1},

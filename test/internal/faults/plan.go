@@ -10,7 +10,7 @@ import (
 // Step is what is broken at the same time.
 type Step struct {
 	Faults []Fault
-	Hold   time.Duration // until all of it is mended
+	Hold   time.Duration // until all of it is repaired
 	Calm   bool          // all nodes have to be ready before the next step
 	Gap    time.Duration // before the next step
 }

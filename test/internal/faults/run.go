@@ -27,7 +27,7 @@ type World[N comparable] interface {
 	Note(format string, args ...any)
 }
 
-// Run breaks and mends a cluster until the end of the plan, or until there is a finding. It
+// Run breaks and repairs a cluster until the end of the plan, or until there is a finding. It
 // returns how many faults there were.
 func Run[N comparable](w World[N], plan []Step) Counts {
 	counts := Counts{}

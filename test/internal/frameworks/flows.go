@@ -76,7 +76,7 @@ func (f *flow) play(ours, theirs *site, steps int) {
 	suite.MustDo(f.t, f.store, "SESSION", "CHECK")
 }
 
-// CheckLoginThatClears runs an Express application whose login empties the session, and so discards its mark. The preset
+// CheckLoginThatClears runs an Express application whose login empties the session, and so discards its fencing token. The preset
 // drops such a login after a logout, but not the next attempt. MARK login drops none.
 func CheckLoginThatClears(t *testing.T) {
 	c, a := suite.Start(t), expressOwn
@@ -199,7 +199,7 @@ func (f *flow) revoke(b *browser) {
 }
 
 // logInAfterEachEnding pairs every way to end a session with every way to log in. The same user returns with the very next
-// request, so that no page view has given the browser a new id or a mark.
+// request, so that no page view has given the browser a new id or a fencing token.
 func (f *flow) logInAfterEachEnding(s *site) {
 	endings := []func(*browser){f.revoke}
 	for _, way := range ways(f.logouts) {

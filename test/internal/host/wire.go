@@ -44,7 +44,7 @@ func newWire(to *os.File, seed uint64, from, target int) *Wire {
 	return w
 }
 
-// Cut makes the wire lose every new packet, or ends that. Packets already under way arrive.
+// Cut makes the wire lose every new packet, or ends that. Packets already in flight arrive.
 func (w *Wire) Cut(cut bool) { w.cut.Store(cut) }
 
 // SetWeather changes how the wire treats packets from now on.
@@ -130,7 +130,7 @@ func (w *Wire) deliver() {
 
 func (w *Wire) close() { close(w.end) }
 
-// late is a packet on its way.
+// late is a packet in flight.
 type late struct {
 	due      time.Time
 	sequence uint64

@@ -12,7 +12,7 @@ import (
 // building lets parallel tests share one build of a release.
 var building sync.Mutex
 
-// Release returns the program of an earlier release, which is built from the git history. Only long parts may use it, because
+// Release returns the binary of an earlier release, which is built from the git history. Only long parts may use it, because
 // `make test` has to pass in a copy of the source without that history.
 func Release(t *testing.T, commit string) string {
 	t.Helper()

@@ -10,10 +10,10 @@ import (
 	"holdfast/test/kit/harness"
 )
 
-// Binary is the path of the program under test. Main sets it.
+// Binary is the path of the binary under test. Main sets it.
 var Binary string
 
-// Main is a suite's TestMain: it builds the program once, before any test's deadline runs.
+// Main is a suite's TestMain: it builds the binary once, before any test's deadline runs.
 func Main(m *testing.M) {
 	dir, err := os.MkdirTemp("", "holdfast-test-")
 	if err == nil {

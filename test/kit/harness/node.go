@@ -63,7 +63,7 @@ func NewProcess(name, addr, dir, binary string, flags ...string) *Node {
 	return &Node{Name: name, Addr: addr, Dir: dir, Flags: flags, binary: binary, log: filepath.Join(dir, "log")}
 }
 
-// SetBinary sets the program that the next Start runs.
+// SetBinary sets the binary that the next Start runs.
 func (n *Node) SetBinary(binary string) { n.binary = binary }
 
 // Start starts the process and returns at once.

@@ -8,7 +8,7 @@ import (
 // Degradation is how a wire fails by halves. The zero value is a sound wire.
 type Degradation struct {
 	Delay    time.Duration // added to each packet
-	Rate     int           // bytes a second, shared by the connections that have data on their way
+	Rate     int           // bytes a second, shared by the connections that have data in flight
 	Loss     float64       // the probability that a packet has to be sent again
 	MTU      int           // a longer write never arrives, and holds up its connection
 	Firewall bool          // nothing arrives on connections that the sender has dialled
@@ -23,7 +23,7 @@ const (
 	routerQueue    = 50 * time.Millisecond  // at a thin wire that another connection fills
 )
 
-// Degrade makes wires limp until Mend.
+// Degrade applies a degradation to wires until Repair.
 func (n *Network) Degrade(degradation Degradation, wires ...Wire) {
 	n.change(func() {
 		for _, w := range wires {
@@ -32,7 +32,7 @@ func (n *Network) Degrade(degradation Degradation, wires ...Wire) {
 	})
 }
 
-// SetThrottle throttles a host until Mend.
+// SetThrottle throttles a host until Repair.
 func (n *Network) SetThrottle(host string, t Throttle) { n.change(func() { n.throttles[host] = t }) }
 
 // Carried returns the bytes that were written to a wire.
@@ -51,7 +51,7 @@ func (t Throttle) next(at time.Time) time.Time {
 	return began.Add(t.Period)
 }
 
-// endDegradations also delivers what the limps have held up.
+// endDegradations also delivers what the degradations have held up.
 func (n *Network) endDegradations() {
 	now := time.Now()
 	for e := range n.ends {
@@ -114,7 +114,7 @@ func (e *end) queue(degradation Degradation, bytes int) (wait time.Duration) {
 	return wait + queued
 }
 
-// drop sends a packet that arrives only once its wire is mended, unless the delivery timeout has ended the connection by then.
+// drop sends a packet that arrives only once its wire is repaired, unless the delivery timeout has ended the connection by then.
 func (e *end) drop(data []byte) {
 	e.peer.packets = append(e.peer.packets, packet{data: data, dropped: true})
 	if e.deliveryTimeout == 0 {
@@ -130,7 +130,7 @@ func (e *end) drop(data []byte) {
 	})
 }
 
-// SetDeliveryTimeout is TCP_USER_TIMEOUT, for the packets that a Limp drops.
+// SetDeliveryTimeout is TCP_USER_TIMEOUT, for the packets that a Degradation drops.
 func (e *end) SetDeliveryTimeout(within time.Duration) {
 	e.network.mu.Lock()
 	defer e.network.mu.Unlock()

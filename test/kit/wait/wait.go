@@ -13,7 +13,7 @@ const Timeout = 2 * time.Minute
 
 const interval = 5 * time.Millisecond
 
-// final is an error that no more waiting will cure.
+// final is an error that no more waiting will fix.
 type final struct{ error }
 
 // GiveUp marks the error of a condition that cannot become true any more, as when its process has ended.
@@ -34,7 +34,7 @@ func Within(timeout time.Duration, check func() error) error {
 	}
 }
 
-// For calls check until it returns nil. After Patience, the test ends with check's last error.
+// For calls check until it returns nil. After Timeout, the test ends with check's last error.
 func For(t testing.TB, check func() error) {
 	t.Helper()
 	if err := Within(Timeout, check); err != nil {

@@ -11,7 +11,7 @@ import (
 	"holdfast/resp"
 )
 
-// staleSounding is a cluster that answers everything with the text of fsm.ErrStale, and states a fate for each request.
+// staleSounding is a cluster that answers everything with the text of fsm.ErrStale, and states an outcome for each request.
 type staleSounding struct {
 	resp.Upstream
 	outcomes fsm.Fates

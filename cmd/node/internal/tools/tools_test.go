@@ -8,7 +8,7 @@ import (
 	"holdfast/cmd/node/internal/cli"
 )
 
-// parse reads a command line as the program does. The default command has the settings that a file may name.
+// parse reads a command line as the binary does. The default command has the settings that a file may name.
 func parse(t *testing.T, args ...string) (*Commands, *kong.Context, error) {
 	var c struct {
 		Serve struct{ ID, HTTP, Requirepass string } `cmd:"" default:"withargs"`
