@@ -34,7 +34,7 @@ func testUsersAreUnknownUntilFormed(t *testing.T) {
 	open(1, users)
 	c.eventually(func() error {
 		if !firstNode.leader.IsSelf() {
-			return errors.New("the founder does not lead")
+			return errors.New("the bootstrapper does not lead")
 		}
 		return firstNode.index.CatchUp(t.Context())
 	})
@@ -49,6 +49,6 @@ func testUsersAreUnknownUntilFormed(t *testing.T) {
 		t.Errorf("the default user is %v, want that of the other node's file", user)
 	}
 	if _, left := firstNode.machine.Registered("(first users)"); left {
-		t.Error("the origin of the first users is still registered")
+		t.Error("the incarnation of the first users is still registered")
 	}
 }

@@ -155,7 +155,7 @@ func TestSettingChangesWhileTheSeedLoads(t *testing.T) {
 
 func TestSettingChangesAfterTheSeedIsStored(t *testing.T) {
 	for _, first := range []string{"right", ""} {
-		inBubble(t, fmt.Sprintf("at the founder, which had %q", first), func(t *testing.T) {
+		inBubble(t, fmt.Sprintf("at the bootstrapper, which had %q", first), func(t *testing.T) {
 			r := interrupted(t, first, 0)
 			r.restart("other", 0, 1, 2)
 			r.wantBlocked("begun with another --choice (n1 has other, the stored data has "+cmp.Or(first, "none"), 0, 1, 2)

@@ -159,7 +159,7 @@ func testLongCommandsTogetherNoRace(t *testing.T) {
 	write(own("SET k v"))
 	c.eventually(func() error {
 		if n.group.Raft().LastIndex() == last {
-			return errors.New("nothing is on its way")
+			return errors.New("nothing is in flight")
 		}
 		return nil
 	})

@@ -158,14 +158,14 @@ func TestRepliesThatNobodyTakes(t *testing.T) {
 		m.Apply(m.Index()+1, Stamp(AppendEntry(nil, 1, 1, []Section{section}), LatestVersion))
 	}
 	if kept := len(m.dedup.encode()); kept > 9<<20 || kept < 3<<20 {
-		t.Errorf("all origins keep %d bytes", kept)
+		t.Errorf("all registrations keep %d bytes", kept)
 	}
 	again := func(from *registration) string {
 		section := Section{Incarnation: from.id, Count: 1, Requests: AppendRequest(nil, 1, incr)}
 		return string(m.Apply(m.Index()+1, Stamp(AppendEntry(nil, 1, 1, []Section{section}), LatestVersion))[0].Reply)
 	}
 	if got := again(m.dedup.list[0]); got != ":1\r\n" {
-		t.Errorf("the origin with few replies gets %q", got)
+		t.Errorf("the registration with few replies gets %q", got)
 	}
 	dropped := 0
 	for _, from := range m.dedup.list {

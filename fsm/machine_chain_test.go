@@ -21,17 +21,17 @@ func TestRequestFollowsPredecessor(t *testing.T) {
 		seq, lowWater uint64
 		want          Fate
 	}{
-		{"behind the mark", 101, 100, FateAnswered},
+		{"behind the low-water mark", 101, 100, FateAnswered},
 		{"ahead of its predecessor", 103, 100, FateDeferred},
 		{"behind one that has run", 102, 100, FateAnswered},
 		{"again, after a deferral", 103, 100, FateDeferred},
 		{"behind a deferred one", 104, 100, FateDeferred},
-		{"the mark passes the deferred ones", 110, 104, FateDeferred},
-		{"a late copy, sent under an earlier mark", 105, 100, FateDeferred},
+		{"the low-water mark passes the deferred ones", 110, 104, FateDeferred},
+		{"a late copy, sent under an earlier low-water mark", 105, 100, FateDeferred},
 		{"behind one that was given up", 107, 106, FateAnswered},
 	} {
 		if got := m.chained(step.seq, 1, step.lowWater, "INCR|n"); got != step.want {
-			t.Errorf("%s: got fate %d, want %d", step.name, got, step.want)
+			t.Errorf("%s: got outcome %d, want %d", step.name, got, step.want)
 		}
 	}
 }
@@ -48,7 +48,7 @@ func TestOnlyQuickRequestsRunInChain(t *testing.T) {
 		for line := range strings.FieldsSeq(lines) {
 			seq++
 			if got := m.chained(seq, 1, seq-1, line); got != want {
-				t.Errorf("%s: got fate %d, want %d", line, got, want)
+				t.Errorf("%s: got outcome %d, want %d", line, got, want)
 			}
 		}
 	}

@@ -46,7 +46,7 @@ func TestIdleFloodersHoldNoPermit(t *testing.T) {
 			a.flood(50, input, false)
 			time.Sleep(9 * time.Second)
 			if permits, ran := a.server.admission.bulk.permits.Load(), a.ran.Load(); permits != 0 || ran > 2000 {
-				t.Errorf("%q: %d turns are held, and %d commands have run", input, permits, ran)
+				t.Errorf("%q: %d permits are held, and %d commands have run", input, permits, ran)
 			}
 		})
 	}
@@ -117,7 +117,7 @@ func TestResetDropsWork(t *testing.T) {
 	for name, wait := range map[string]func(a *pacedAgent){
 		"for the nodes": func(a *pacedAgent) { a.stall.Store(int64(3 * time.Second)) },
 		"in a pause":    func(a *pacedAgent) { a.dial().want("+OK\r\n", "CLIENT", "PAUSE", "3000") },
-		"for a turn": func(a *pacedAgent) {
+		"for a permit": func(a *pacedAgent) {
 			writes := &a.server.admission.bulk.writes
 			writes.TryTake(writeBudget)
 			time.AfterFunc(2200*time.Millisecond, func() { writes.Give(writeBudget) }) // wall time: it runs in a bubble

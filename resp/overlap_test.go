@@ -142,7 +142,7 @@ func TestOverlapChangesNoReply(t *testing.T) {
 		batches += store.batches.Load()
 	}
 	if batches == 0 {
-		t.Error("there were no flights")
+		t.Error("there were no in-flight batches")
 	}
 }
 
@@ -159,7 +159,7 @@ func TestReadThatOvertakesIsRepeated(t *testing.T) {
 		time.Sleep(2 * testTrip)
 		store.Write(t.Context(), []fsm.Request{{Calls: []fsm.Call{{Args: [][]byte{[]byte("INCR"), []byte("k")}}}}}, 1)
 		if got := c.reply() + c.reply(); got != ":1\r\n:1\r\n" || store.chained.Load() > 0 {
-			t.Errorf("got %q, with %d flights through the log", got, store.chained.Load())
+			t.Errorf("got %q, with %d in-flight batches through the log", got, store.chained.Load())
 		}
 	})
 }
@@ -192,7 +192,7 @@ func TestInflightBatchesAreBounded(t *testing.T) {
 				c.trickle(line)
 			}
 			if got := store.batches.Load(); got != want {
-				t.Errorf("%.10q: %d flights, want %d", line, got, want)
+				t.Errorf("%.10q: %d in-flight batches, want %d", line, got, want)
 			}
 		})
 	}
@@ -208,7 +208,7 @@ func TestOverlapBacksOffAfterFallback(t *testing.T) {
 			c.want(fmt.Sprintf(":%d\r\n", i+1), "INCR", "n")
 		}
 		if got := store.batches.Load(); got < 2 || got > 10 {
-			t.Errorf("%d flights", got)
+			t.Errorf("%d in-flight batches", got)
 		}
 	})
 }

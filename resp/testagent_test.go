@@ -44,7 +44,7 @@ func withPacedAgent(t *testing.T, test func(a *pacedAgent)) {
 		a.server.Close()
 		all := a.server.admission
 		if turns, ahead := all.bulk.permits.Load()+all.interactive.permits.Load(), a.server.backlogs.Used(); turns != 0 || ahead != 0 {
-			t.Errorf("%d turns and %d bytes of input are left", turns, ahead)
+			t.Errorf("%d permits and %d bytes of input are left", turns, ahead)
 		}
 		all.large.TryTake(largeBudget - 1)
 		if !all.large.TryTake(1) {

@@ -27,7 +27,7 @@ func TestClientStopsWaiting(t *testing.T) {
 		want  error
 	}{
 		{"it waits", nil, 0, time.Second, unblocked, unblocked},
-		{"AWAIT is on its way", ErrUncertain, 0, 0, gone, gone},
+		{"AWAIT is in flight", ErrUncertain, 0, 0, gone, gone},
 		{"AWAIT may have taken an element", ErrUncertain, 0, 0, unblocked, ErrUncertain},
 		{"AWAIT is given up", ErrUncertain, 0, time.Hour, unblocked, ErrUncertain},
 		{"there is no leader for a while", nil, 3, time.Second, unblocked, ErrUncertain},

@@ -20,13 +20,13 @@ func TestAwaitInterrupt(t *testing.T) {
 		signals <- syscall.SIGTERM
 		synctest.Wait()
 		if ended {
-			t.Error("the copy of the first signal ends the program at once")
+			t.Error("the copy of the first signal ends the process at once")
 		}
 		time.Sleep(2 * time.Second)
 		signals <- syscall.SIGTERM
 		synctest.Wait()
 		if !ended {
-			t.Error("another signal does not end the program")
+			t.Error("another signal does not end the process")
 		}
 	})
 }

@@ -16,7 +16,7 @@ import (
 func parseAll(t *testing.T, args ...string) (*commands, error) {
 	t.Helper()
 	c := new(commands)
-	return c, parseWith(newParser(c, kong.Exit(func(int) { t.Error("the command line ended the program") })), c, args)
+	return c, parseWith(newParser(c, kong.Exit(func(int) { t.Error("the command line ended the process") })), c, args)
 }
 
 func parseWith(parser *kong.Kong, c *commands, args []string) error {

@@ -110,7 +110,7 @@ func TestFindings(t *testing.T) {
 			n, _ := strconv.Atoi(s.data[args[1]])
 			return fmt.Sprint(":", n+1)
 		}), func(f Findings) int { return f.Lost }},
-		{"a doubled increment", once("INCR", func(s *server, args []string) string {
+		{"an increment applied twice", once("INCR", func(s *server, args []string) string {
 			n, _ := strconv.Atoi(s.data[args[1]])
 			s.data[args[1]] = strconv.Itoa(n + 2)
 			return fmt.Sprint(":", n+2)

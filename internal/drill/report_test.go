@@ -25,7 +25,7 @@ func TestVerdict(t *testing.T) {
 		report Report
 		good   bool
 	}{
-		{"promises kept, errors at nodes that were down", Report{Findings: Findings{Exempted: 1, Unknown: 1}}, true},
+		{"guarantees kept, errors at nodes that were down", Report{Findings: Findings{Exempted: 1, Unknown: 1}}, true},
 		{"an error at a surviving node", Report{Findings: Findings{Errors: 1}}, false},
 		{"a lost write", Report{Findings: Findings{Lost: 1}}, false},
 		{"a duplicated increment", Report{Findings: Findings{Duplicated: 1}}, false},

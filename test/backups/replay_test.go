@@ -89,7 +89,7 @@ func TestReplayOfAMillionWrites(t *testing.T) {
 		for i, flags := range variants {
 			took, peak, entries := timeRestore(t, c, flags)
 			alone = cmp.Or(alone, took)
-			t.Logf("%7s entries: ready after %.1f s, %.2f of the backup alone; the founder's peak is %d MB", entries, took.Seconds(), took.Seconds()/alone.Seconds(), peak)
+			t.Logf("%7s entries: ready after %.1f s, %.2f of the backup alone; the bootstrapper's peak is %d MB", entries, took.Seconds(), took.Seconds()/alone.Seconds(), peak)
 			if i == 2 && describeState(t, c.Nodes[2]) != want {
 				t.Error("the restored cluster has another state")
 			}

@@ -359,7 +359,7 @@ func TestBackupOfAMillionSessions(t *testing.T) {
 		check(t, n.Start())
 	}
 	check(t, c.WaitReady(10*time.Minute))
-	t.Logf("restore, until all are ready: %.1f s; peaks: founder %d MB, others %d and %d MB; %s", time.Since(began).Seconds(),
+	t.Logf("restore, until all are ready: %.1f s; peaks: bootstrapper %d MB, others %d and %d MB; %s", time.Since(began).Seconds(),
 		peakMemory(t, c.Nodes[0]), peakMemory(t, c.Nodes[1]), peakMemory(t, c.Nodes[2]), harness.Machine())
 	if got := describeState(t, c.Nodes[2]); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)

@@ -173,7 +173,7 @@ const steps = {
     await sees('Healthy')
   },
 
-  async 'a node that limps'() {
+  async 'a degraded node'() {
     const deadline = Date.now() + 120_000
     while (Date.now() < deadline && !(await page.getByText('n3 is degraded').count())) {
       await cluster('pause', 'n3')

@@ -63,7 +63,7 @@ func TestChaos(t *testing.T) {
 	}
 
 	t.Logf("faults: %v", counts)
-	t.Logf("%d commands, %d of them without an answer; ready at most %v after mending", a.book.Asked.Load(), a.book.Open.Load(), a.longestRecovery)
+	t.Logf("%d commands, %d of them without an answer; ready at most %v after the repair", a.book.Asked.Load(), a.book.Open.Load(), a.longestRecovery)
 	if least := int64(duration.Seconds()) * 50; a.book.Asked.Load() < least && !t.Failed() {
 		t.Errorf("%d commands are too few to show anything: want %d", a.book.Asked.Load(), least)
 	}

@@ -91,7 +91,7 @@ func (a *arena) Repair() {
 		a.setExempt(n, false)
 	}
 	if err := errors.Join(errs...); err != nil {
-		a.find("mend: %v", err)
+		a.find("repair: %v", err)
 	}
 }
 

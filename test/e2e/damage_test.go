@@ -86,7 +86,7 @@ func TestDamagedDisk(t *testing.T) {
 	}
 	t.Log(findings)
 	if findings.Bad() {
-		t.Error("promises were broken")
+		t.Error("guarantees were broken")
 	}
 	suite.Agree(t, c)
 }

@@ -260,7 +260,7 @@ func TestStopLeaderWithClients(t *testing.T) {
 	}
 	t.Log(findings)
 	if findings.Bad() {
-		t.Error("a promise was broken")
+		t.Error("a guarantee was broken")
 	}
 	suite.Agree(t, c)
 }

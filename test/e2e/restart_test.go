@@ -300,7 +300,7 @@ func wantKept(t *testing.T, c *harness.Cluster, load *loadgen.Load, sets ...keys
 	}
 	t.Log(findings)
 	if findings.Bad() {
-		t.Error("promises were broken")
+		t.Error("guarantees were broken")
 	}
 	if findings.Writes < enoughWrites {
 		t.Error("too few writes to show anything")

@@ -62,7 +62,7 @@ func TestFailedFirstStartIsNoUpgrade(t *testing.T) {
 // The file's users are in force before the first command, also at a node without the file, and are never loaded again.
 func TestACLFileOfNewCluster(t *testing.T) {
 	t.Parallel()
-	for name, withFile := range map[string][]int{"at every node": {0, 1, 2}, "not at the founder": {2}} {
+	for name, withFile := range map[string][]int{"at every node": {0, 1, 2}, "not at the bootstrapper": {2}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			file := writeText(t, filepath.Join(t.TempDir(), "users.acl"), "\ufeffuser default off\r\nuser admin on >hunter2 ~* +@all\r\nuser shop on >a\r\n")
@@ -83,10 +83,10 @@ func TestACLFileOfNewCluster(t *testing.T) {
 			must(t, c.Start())
 			for _, conn := range early {
 				if reply, err := conn.Receive(); err == nil {
-					t.Errorf("a read from before the formation got %v", reply)
+					t.Errorf("a read from before the bootstrap got %v", reply)
 				}
 				if _, err := conn.Do("SET", "k", "v"); err == nil || !strings.HasPrefix(err.Error(), "NOAUTH") {
-					t.Errorf("a connection from before the formation: got %v, want NOAUTH", err)
+					t.Errorf("a connection from before the bootstrap: got %v, want NOAUTH", err)
 				}
 			}
 			asAdmin := func(args ...string) any {

@@ -246,7 +246,7 @@ func (u *upgrade) finish() {
 	findings, err := u.load.Verify(u.Nodes[0].Addr)
 	u.check(err)
 	if u.t.Log(findings); findings.Bad() {
-		u.t.Error("promises were broken")
+		u.t.Error("guarantees were broken")
 	}
 	for _, n := range u.Nodes {
 		if strings.Contains(n.Log(), "states differ") {

@@ -17,7 +17,7 @@ var pureRedcon = strings.Fields("AppendArray AppendBulk AppendBulkString AppendE
 func TestRedconOnlyEncodes(t *testing.T) {
 	for name, text := range product(t) {
 		for _, use := range impureRedcon(t, name, text) {
-			t.Errorf("%s has %s: of redcon, the program may use only %v", name, use, pureRedcon)
+			t.Errorf("%s has %s: of redcon, Holdfast may use only %v", name, use, pureRedcon)
 		}
 	}
 }

@@ -68,7 +68,7 @@ func (w *worker) do(want string, commands ...[]string) bool {
 	case strings.Contains(got, "UNCERTAIN"), strings.Contains(got, "CLUSTERDOWN"), strings.Contains(got, "UNBLOCKED"):
 		w.uncertain++
 	default:
-		w.t.Errorf("a write was lost, doubled or undone: %s sends %q, and gets %s, want %s", w.name, commands, got, want)
+		w.t.Errorf("a write was lost, applied twice or undone: %s sends %q, and gets %s, want %s", w.name, commands, got, want)
 	}
 	return false
 }

@@ -55,11 +55,11 @@ var chainMutations = []mutation{
 		file: "resp/overlap_inflight.go", old: "f.index < q.minIndex", new: "false",
 		pkg: "resp", test: "TestReadThatOvertakesIsRepeated",
 	}, {
-		name: "chain: have any number of flights",
+		name: "chain: have any number of in-flight batches",
 		file: "resp/overlap_inflight.go", old: "len(q.list) < most", new: "most > 0",
 		pkg: "resp", test: "TestInflightBatchesAreBounded",
 	}, {
-		name: "chain: answer ahead of the flights",
+		name: "chain: answer ahead of the in-flight batches",
 		file: "resp/batch.go", old: "\tc.drainInflight()\n", new: "",
 		pkg: "resp", test: "TestOverlapChangesNoReply",
 	}, {

@@ -173,7 +173,7 @@ var consistencyMutations = []mutation{
 		file: "fsm/machine_clock.go", old: "(next == 0 || next > m.clock)", new: "next >= 0",
 		pkg: "fsm", test: "TestCorrectionBringsNothingBack",
 	}, {
-		name: "judge deadlines by a clock that goes back",
+		name: "evaluate deadlines by a clock that goes back",
 		file: "fsm/machine_apply.go", old: "m.clock = max(m.clock, at)", new: "m.clock = at",
 		pkg: "fsm", test: "TestClockGoesForward",
 	}, {
@@ -201,7 +201,7 @@ var consistencyMutations = []mutation{
 		file: "cluster/outbox/group.go", old: "outcome == fsm.FateDeferred", new: "fsm.IsPutOff(reply)",
 		pkg: "test/sim", test: "TestRepliesSteerNothing",
 	}, {
-		name: "lose the fates of saved replies in a snapshot",
+		name: "lose the outcomes of retained replies in a snapshot",
 		file: "fsm/dedup.go", old: "= outcomes.At(next)", new: "= FateUnstated",
 		pkg: "fsm", test: "TestOutcomesAreRetained",
 	},

@@ -23,15 +23,15 @@ var logoutMutations = []mutation{
 		file: "fsm/session_writes.go", old: "m.addDormantFence(k.db, k.rule, k.old)", new: "",
 		pkg: "fsm", test: "TestFlowsWithRaces",
 	}, {
-		name: "session marks: take any mark for a new login",
+		name: "fencing tokens: take any token for a new login",
 		file: "fsm/session/fences.go", old: " && w.Mark.Number >= f.Since:", new: ":",
 		pkg: "fsm", test: "TestFlowsWithRaces",
 	}, {
-		name: "session marks: keep an old mark after a logout",
+		name: "fencing tokens: keep an old token after a logout",
 		file: "fsm/session_fencing_tokens.go", old: "token.Number < least && (needed || withToken)", new: "token.Number == 0 && needed",
 		pkg: "fsm", test: "TestFlowsWithoutRace",
 	}, {
-		name: "session marks: leave a dropped login its id",
+		name: "fencing tokens: leave a dropped login its id",
 		file: "fsm/session_writes.go", old: "tx.releaseIDForLogin(k)", new: "",
 		pkg: "fsm", test: "TestFlowsWithRaces",
 	}, {

@@ -19,7 +19,7 @@ var overloadMutations = []mutation{
 		file: "resp/admission.go", old: "budget := &class.reads", new: "budget := &class.writes",
 		pkg: "resp", test: "TestFloodInOutage",
 	}, {
-		name: "overload: wait for a turn without a deadline",
+		name: "overload: wait for a permit without a deadline",
 		file: "resp/admission.go", old: "t.cost, forStep", new: "t.cost, forEver",
 		pkg: "resp", test: "TestFloodInOutage",
 	}, {
@@ -71,7 +71,7 @@ var overloadMutations = []mutation{
 		file: "resp/conn_wait.go", old: "mayStillRead && !w.sock.isBroken()", new: "mayStillRead",
 		pkg: "resp", test: "TestResetDropsWork",
 	}, {
-		name: "overload: miss a reset before a turn",
+		name: "overload: miss a reset before a permit",
 		file: "resp/conn_wait.go", old: "w.sock.isReset()", new: "false",
 		pkg: "resp", test: "TestResetDropsWork",
 	}, {

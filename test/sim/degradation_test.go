@@ -194,7 +194,7 @@ func (r *region) wantNamed(victim *host) {
 				return blamesAnother || f.Cause == health.NoLeader || strings.Contains(strings.ToLower(f.Remedy), "restart")
 			}
 			if !slices.ContainsFunc(findings, names) || slices.ContainsFunc(findings, misleads) {
-				r.find("%s limps, and %s says %v", victim, h, findings)
+				r.find("%s is degraded, and %s says %v", victim, h, findings)
 			}
 		})
 	}
@@ -216,7 +216,7 @@ func (r *region) wantTerseLog(elections int) {
 
 // wantResumption repairs all faults. The node must soon take entries and writes again, and later be called healthy.
 func (r *region) wantResumption(victim *host) {
-	r.Note("mended")
+	r.Note("repaired")
 	r.Repair()
 	repaired, applied := time.Now(), victim.node().Status().AppliedIndex
 	if !within(resumesWithin, func() bool { return victim.node().Status().AppliedIndex > applied }) {

@@ -138,7 +138,7 @@ func TestReadmittedBootstrapperDoesNotElectItself(t *testing.T) {
 		bootstrapper.run()
 		for began := time.Now(); bootstrapper.node() == nil || len(bootstrapper.node().Status().Members) != 1; time.Sleep(50 * time.Microsecond) {
 			if time.Since(began) > 5*time.Second {
-				t.Fatal("the founder has never been alone in its configuration")
+				t.Fatal("the bootstrapper has never been alone in its configuration")
 			}
 		}
 		w.setCut(true, "cut", []*host{bootstrapper})

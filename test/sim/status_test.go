@@ -240,7 +240,7 @@ func (c *statusCheck) wantAllWell(situation string) {
 			facts := at.node().Health(context.Background())
 			yes, why := facts.MayStop(c.anyHost().name)
 			if v := facts.Judge(); v.Level != health.OK || !yes || facts.FailuresTolerated() != spare || s.FailuresTolerated() != spare {
-				c.find("%s, then mended: %s says %q and %q, and INFO tolerates %d failures", situation, at, v.Summary, why, s.FailuresTolerated())
+				c.find("%s, then repaired: %s says %q and %q, and INFO tolerates %d failures", situation, at, v.Summary, why, s.FailuresTolerated())
 				return
 			}
 			time.Sleep(upTo(c.dice, time.Second))

@@ -53,7 +53,7 @@ func TestFlapLeavesOtherCuts(t *testing.T) {
 			t.Error("the mute node is heard after a flap")
 		}
 		if !reachesFlapping(whole) {
-			t.Error("the flap has not mended its own wires")
+			t.Error("the flap has not repaired its own wires")
 		}
 		w.close()
 	})

@@ -444,10 +444,10 @@ func TestScriptsDrill(t *testing.T) {
 	}
 	out, status = drill(t, "--commit-timeout 100ms", "--rounds", "1", "--clients", "4", "--kinds", "pause-leader", "--report", page)
 	if status != 1 || !strings.Contains(out, "errors at surviving nodes") || !strings.Contains(out, "the outcome was not known in time") || !strings.Contains(out, "FAIL. A guarantee was broken") {
-		t.Errorf("a drill with impatient nodes: status %d:\n%s", status, out)
+		t.Errorf("a drill of nodes with a short timeout: status %d:\n%s", status, out)
 	}
 	if text, err := os.ReadFile(page); err != nil || !strings.Contains(string(text), "FAILED") {
-		t.Errorf("the report of impatient nodes: %v:\n%s", err, text)
+		t.Errorf("the report of nodes with a short timeout: %v:\n%s", err, text)
 	}
 	if out, status = drill(t, "", "--kinds", "nonsense"); status != 2 {
 		t.Errorf("a drill without sense: status %d:\n%s", status, out)

@@ -38,7 +38,7 @@ func TestPromiseOnlyToBootstrapperThatSeedsAlike(t *testing.T) {
 			answer, err := f.handlePromise(&wire.Decoder{Buf: append(e.Buf, request...)})()
 			want := bytes.Equal(request, []byte{1}) == (seed != nil)
 			if d := (wire.Decoder{Buf: answer}); err != nil || d.Bool() != want {
-				t.Errorf("with a seed: %v; to a founder with the flag %v: %v, %v", seed != nil, request, answer, err)
+				t.Errorf("with a seed: %v; to a bootstrapper with the flag %v: %v, %v", seed != nil, request, answer, err)
 			}
 		}
 	}

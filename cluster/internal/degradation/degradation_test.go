@@ -137,7 +137,7 @@ func TestProbeTimer(t *testing.T) {
 		try(nil, ms, ms, 201*ms, ms)
 		want("one lost packet", 51*ms)
 		try(nil, 40*ms, ms, ms, ms)
-		want("slow ballast", 40*ms)
+		want("slow padding", 40*ms)
 		try(errors.New("refused"), 0)
 		time.Sleep(time.Second)
 		try(errors.New("refused"), 0)

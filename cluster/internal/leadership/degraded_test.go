@@ -61,11 +61,11 @@ func TestHandoverBackoff(t *testing.T) {
 		events []status.Event
 		until  time.Duration
 	}{
-		"one handover":                       {[]status.Event{at(0, diskSlow)}, 10},
-		"any limp doubles the rest":          {[]status.Event{at(0, diskSlow), at(10, nodeSlow), at(30, linksStalled)}, 70},
-		"an operator's handover does not":    {[]status.Event{at(0, diskSlow), at(5, "requested")}, 10},
-		"a leader that has lasted resets it": {[]status.Event{at(0, diskSlow), at(10, nodeSlow), at(100, diskSlow)}, 110},
-		"a clock that was ahead is ignored":  {[]status.Event{at(0, diskSlow), at(9000, diskSlow)}, 10},
+		"one handover":                        {[]status.Event{at(0, diskSlow)}, 10},
+		"any degradation doubles the backoff": {[]status.Event{at(0, diskSlow), at(10, nodeSlow), at(30, linksStalled)}, 70},
+		"an operator's handover does not":     {[]status.Event{at(0, diskSlow), at(5, "requested")}, 10},
+		"a leader that has lasted resets it":  {[]status.Event{at(0, diskSlow), at(10, nodeSlow), at(100, diskSlow)}, 110},
+		"a clock that was ahead is ignored":   {[]status.Event{at(0, diskSlow), at(9000, diskSlow)}, 10},
 	} {
 		if got := backoffUntil(test.events, slowBackoff, start.Add(time.Hour)).Sub(start); got != test.until*time.Second {
 			t.Errorf("%s: got %v, want %v", name, got, test.until*time.Second)

@@ -195,6 +195,6 @@ func TestCopyDetectorKeepsTheLatestFormerMembers(t *testing.T) {
 	isMember := func(id string) bool { return id == "0" }
 	highWaterMarks := w.TakeUnsaved(isMember)
 	if len(highWaterMarks) != maxFormer+1 || highWaterMarks["0"].Directory == "" || highWaterMarks["2"].Directory != "" || w.TakeUnsaved(isMember) != nil {
-		t.Errorf("the marks are %v", highWaterMarks)
+		t.Errorf("the high-water marks are %v", highWaterMarks)
 	}
 }

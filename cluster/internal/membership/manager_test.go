@@ -60,7 +60,7 @@ func TestAdmission(t *testing.T) {
 		"a new node gets no vote":               {"n1", "n4", standIn{}, "add n4"},
 		"an emptied voter first loses its vote": {"n1", "n3", standIn{}, "demote n3, add n3"},
 		"but not without a quorum":              {"n1", "n3", standIn{noQuorum: outbox.ErrNoLeader}, ""},
-		"the gate refuses":                      {"n1", "n4", standIn{refusal: errors.New("no")}, ""},
+		"the peer filter refuses":               {"n1", "n4", standIn{refusal: errors.New("no")}, ""},
 		"a formed cluster ignores how it began": {"n1", "n4", standIn{disagreement: errors.New("differ")}, "add n4"},
 		"a follower admits nobody":              {"n2", "n4", standIn{}, ""},
 	} {

@@ -39,7 +39,7 @@ func TestRecipientOfOffer(t *testing.T) {
 					t.Errorf("sent %q", sent)
 				}
 				if marks := transport.CopyDetector.TakeUnsaved(func(string) bool { return true }); len(marks) > 0 {
-					t.Errorf("the witness has %v", marks)
+					t.Errorf("the copy detector has %v", marks)
 				}
 			})
 		})

@@ -27,10 +27,10 @@ func checkFencingTokens(t *testing.T, path Path, value []byte) []byte {
 	}
 	second, _ := s.WithMark(path, first, 1<<63)
 	if a, b := s.Mark(path, first), s.Mark(path, second); a.Number != 7 || b.Number != 1<<63 || len(first) != len(second) {
-		t.Fatalf("%s: %q has the marks %+v and %+v", path, value, a, b)
+		t.Fatalf("%s: %q has the fencing tokens %+v and %+v", path, value, a, b)
 	}
 	if got := show(s.Find(path, second)); got != user {
-		t.Fatalf("%s: %q names %s, and %s with a mark", path, value, user, got)
+		t.Fatalf("%s: %q names %s, and %s with a fencing token", path, value, user, got)
 	}
 	return second
 }
@@ -54,7 +54,7 @@ func TestFencingTokensInRandomValues(t *testing.T) {
 			}
 			path := mustPath(t, "@"+name+"["+strings.Join(names, "][")+"]")
 			if checkFencingTokens(t, path, encoders[name](document)) == nil {
-				t.Fatalf("%s, seed %d: no mark in %q", name, seed, encoders[name](document))
+				t.Fatalf("%s, seed %d: no fencing token in %q", name, seed, encoders[name](document))
 			}
 		}
 	}

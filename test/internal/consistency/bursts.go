@@ -132,7 +132,7 @@ func (w *bursts) evaluate(c *Client) error {
 		for _, r := range rounds {
 			for began := time.Now(); !r.finish(c); time.Sleep(100 * time.Millisecond) {
 				if time.Since(began) > mustTime {
-					return fmt.Errorf("%s* cannot be read although everything is mended", r.prefix)
+					return fmt.Errorf("%s* cannot be read although everything is repaired", r.prefix)
 				}
 			}
 		}

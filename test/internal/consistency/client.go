@@ -112,7 +112,7 @@ func (c *Client) Must(args ...string) (any, error) {
 			return reply, nil
 		}
 		if time.Now().After(deadline) {
-			return nil, fmt.Errorf("%q has no answer within %v although everything is mended", args, mustTime)
+			return nil, fmt.Errorf("%q has no answer within %v although everything is repaired", args, mustTime)
 		}
 	}
 }

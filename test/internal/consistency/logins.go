@@ -153,7 +153,7 @@ func (l *logins) evaluate(c *Client) error {
 	replies, out := c.transaction(commands...)
 	for deadline := time.Now().Add(mustTime); out != Done; replies, out = c.transaction(commands...) {
 		if time.Now().After(deadline) {
-			return errors.New("the sessions cannot be read although everything is mended")
+			return errors.New("the sessions cannot be read although everything is repaired")
 		}
 	}
 	for _, wrong := range checkLogins(l.all, list(replies[0])[1:], replies[1:]) {

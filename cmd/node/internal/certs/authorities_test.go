@@ -43,6 +43,6 @@ func TestReloadErrors(t *testing.T) {
 	broken = nil
 	fixed()
 	if got, want := refusals.All(), []string{"no CA"}; !slices.Equal(got, want) {
-		t.Errorf("after mending one: got %q, want %q", got, want)
+		t.Errorf("after fixing one: got %q, want %q", got, want)
 	}
 }

@@ -36,7 +36,7 @@ func TestTrackedKeys(t *testing.T) {
 			got = "refused"
 		}
 		if got != want {
-			t.Errorf("%s: marks %q, want %q", command, got, want)
+			t.Errorf("%s: tracks %q, want %q", command, got, want)
 		}
 	}
 }

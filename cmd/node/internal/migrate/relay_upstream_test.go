@@ -39,7 +39,7 @@ func TestRelayGoesByOutcome(t *testing.T) {
 		outcomes := fsm.AskFates(calls)
 		read, _ := u.Read(t.Context(), calls, 1000)
 		if len(written) != want || len(read) != want || outcomes[0] != fsm.FateAnswered {
-			t.Errorf("fate %d: %d writes and %d reads are answered, want %d; the caller hears %v", second, len(written), len(read), want, outcomes)
+			t.Errorf("outcome %d: %d writes and %d reads are answered, want %d; the caller hears %v", second, len(written), len(read), want, outcomes)
 		}
 	}
 }
