@@ -27,7 +27,7 @@ func (tx *Tx) run(call Call) Reply {
 		err = NewError("ERR", "write command in a read")
 	case !tx.readOnly && !tx.hasRoomFor(cmd, call):
 		err = errOOM
-	case tx.repliesTooMuch(cmd, call):
+	case tx.replyTooLong(cmd, call):
 		err = errLongReply
 	default:
 		tx.db = int(call.DB)

@@ -104,7 +104,7 @@ func (tx *Tx) restoreUse(key []byte, o restoreOptions) {
 func (d *database) setUse(s *slot, epoch uint32) {
 	b := d.keys.own(s.hash, epoch)
 	for i := b.first(s.hash); i < len(b.slots) && b.slots[i].hash == s.hash; i++ {
-		d.rollback.useChanges(d, b.slots[i])
+		d.rollback.saveAccessStats(d, b.slots[i])
 		b.slots[i].used, b.slots[i].uses = s.used, s.uses
 	}
 }
@@ -135,9 +135,9 @@ func (h *keyHashes) add(db int, hash uint64) {
 // recorded.
 const maxNotes = 64 << 10
 
-// notesRead notes for TakeReads that a read has accessed a key, unless the access would not change the key's
+// noteRead notes for TakeReads that a read has accessed a key, unless the access would not change the key's
 // statistics.
-func (tx *Tx) notesRead(db int, s *slot) {
+func (tx *Tx) noteRead(db int, s *slot) {
 	r, now := &tx.m.memory, tx.useTime()
 	switch {
 	case r.eviction.first == leastRecent && r.usedAt(s) >= now:

@@ -130,9 +130,9 @@ func (m *Machine) expireStaged() {
 	}
 }
 
-// stagedParts is the element of the table parts that snapshots and restores the staged transactions. It writes one AUX
+// stagingPart is the element of the table parts that snapshots and restores the staged transactions. It writes one AUX
 // field per stagedPart: incarnation | number | at | bytes | request.
-var stagedParts = part{
+var stagingPart = part{
 	aux: "holdfast-staged",
 	freeze: func(s *state) frozenPart {
 		all := s.staged

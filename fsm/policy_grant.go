@@ -142,7 +142,7 @@ func (c *Command) ParseTouch(args [][]byte) (t Touch, ok bool) {
 		o, wrong := parseSet(args, 3)
 		t.time, err = o.deadline(0, c.Name)
 		t.absolute = is(o.expiry, "EXAT") || is(o.expiry, "PXAT")
-		t.Saves, t.Value, ok = true, args[2], wrong == nil && o.onlyTimes() && !o.get
+		t.Saves, t.Value, ok = true, args[2], wrong == nil && o.onlySetsDeadline() && !o.get
 	}
 	return t, ok && err == nil
 }

@@ -98,13 +98,15 @@ func getexTouch(tx *Tx, args [][]byte) (Reply, error) {
 	return getReply(tx, args[1])
 }
 
-// onlyTimes reports whether a SET with these options does nothing but set a deadline, provided that the key already has
+// onlySetsDeadline reports whether a SET with these options does nothing but set a deadline, provided that the key already has
 // the value.
-func (o *setOptions) onlyTimes() bool { return o.expiry != nil && !o.nx && o.condition.option == "" }
+func (o *setOptions) onlySetsDeadline() bool {
+	return o.expiry != nil && !o.nx && o.condition.option == ""
+}
 
 func setTouch(tx *Tx, args [][]byte) (Reply, error) {
 	o, err := parseSet(args, 3)
-	if err != nil || !o.onlyTimes() {
+	if err != nil || !o.onlySetsDeadline() {
 		return nil, err
 	}
 	asked, err := o.deadline(tx.Now(), "set")

@@ -50,9 +50,9 @@ func (m *Machine) maxReplies() int {
 
 var errLongReply = limitError("ERR", "the reply would take too much memory: ask for less at a time")
 
-// repliesTooMuch predicts whether the reply to a read would take too much memory. A short command can repeat a long
+// replyTooLong predicts whether the reply to a read would take too much memory. A short command can repeat a long
 // value a thousand times: MGET k k k, SRANDMEMBER s -1000000.
-func (tx *Tx) repliesTooMuch(cmd *Command, call Call) bool {
+func (tx *Tx) replyTooLong(cmd *Command, call Call) bool {
 	const few = 16 // a Fast read with fewer arguments than this is not checked
 	if tx.repeatsTooOften(cmd, call) {
 		return true

@@ -149,8 +149,8 @@ func (u *rollbackLog) replaced(d *database, old, now slot) {
 	}
 }
 
-// useChanges records a key's access statistics before they are changed.
-func (u *rollbackLog) useChanges(d *database, was slot) {
+// saveAccessStats records a key's access statistics before they are changed.
+func (u *rollbackLog) saveAccessStats(d *database, was slot) {
 	if u != nil && u.recording {
 		u.steps = append(u.steps, rollbackStep{d: d, was: was, useOnly: true})
 	}

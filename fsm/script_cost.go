@@ -40,8 +40,8 @@ func (tx *Tx) supplement(work int) {
 	}
 }
 
-// chargeLine charges the script the fixed cost of a redis.call and its arguments, whether or not the command then runs.
-func (r *scriptRun) chargeLine(args [][]byte) {
+// chargeCall charges the script the fixed cost of a redis.call and its arguments, whether or not the command then runs.
+func (r *scriptRun) chargeCall(args [][]byte) {
 	if !r.tx.hasSupplements() {
 		r.tx.charge(callWork + argumentWork*len(args))
 		return
@@ -56,7 +56,7 @@ func (r *scriptRun) chargeArguments(cmd *Command, args [][]byte) {
 	if !r.tx.hasSupplements() {
 		return
 	}
-	r.vm.Charge(r.findingWork(cmd, args))
+	r.vm.Charge(r.argumentLookupWork(cmd, args))
 	for i, arg := range args[1:] {
 		if i == 0 || cmd.Group != "string" { // String values are copied in preemptible pieces, but keys and elements are not.
 			r.vm.ChargeCopies(len(arg))
@@ -67,10 +67,10 @@ func (r *scriptRun) chargeArguments(cmd *Command, args [][]byte) {
 	}
 }
 
-// findingWork returns the instructions to charge for looking up a command's arguments in the keyspace, or in the set or
+// argumentLookupWork returns the instructions to charge for looking up a command's arguments in the keyspace, or in the set or
 // sorted set at its key. It excludes commands on hashes, and the per-member searches of write commands, because a write
 // changes the collection's size as it runs. In both cases the handler calls Tx.chargeSearch for each element instead.
-func (r *scriptRun) findingWork(cmd *Command, args [][]byte) int {
+func (r *scriptRun) argumentLookupWork(cmd *Command, args [][]byte) int {
 	const included = 4 // arguments of a sorted-set command, with its name, that scriptCallWork already covers
 	searches, passes := len(args)-2, 0
 	switch {
@@ -125,7 +125,7 @@ func (tx *Tx) chargeScans(searches, size int) {
 // chargeSeek charges a script for scanning the stream's block that holds id.
 func (s *stream) chargeSeek(tx *Tx, id streamID) {
 	if tx.hasSupplements() {
-		tx.charge(seekWork * s.elementsBeside(id))
+		tx.charge(seekWork * s.elementsScanned(id))
 	}
 }
 

@@ -176,7 +176,7 @@ var errScriptArity = NewError("ERR", "Wrong number of args calling Redis command
 // call runs a command for a script. The reply is valid until the next command.
 func (r *scriptRun) call(args [][]byte) (Reply, error) {
 	tx := r.tx
-	r.chargeLine(args)
+	r.chargeCall(args)
 	cmd, err := tx.lookupCommand(args)
 	switch {
 	case err != nil && connectionOnly[strings.ToLower(string(args[0]))]:
@@ -206,7 +206,7 @@ func (r *scriptRun) call(args [][]byte) (Reply, error) {
 	tx.command = cmd
 	tx.usedKey = 0
 	tx.ignoresUse = cmd.ignoresUse(args, tx.noTouch)
-	if tx.since(boundedCallReplies) && tx.repliesTooMuch(cmd, Call{DB: uint8(r.db), Args: args}) {
+	if tx.since(boundedCallReplies) && tx.replyTooLong(cmd, Call{DB: uint8(r.db), Args: args}) {
 		panic(refusal{errLongReply})
 	}
 	kept, d := tx.kept, tx.m.dbs[r.db]

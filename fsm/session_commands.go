@@ -164,9 +164,9 @@ func (tx *Tx) mayUse(args [][]byte, key []byte, use ...string) bool {
 	})
 }
 
-// selects appends the session of record r to found if the session has not expired, passes the filter, and has a key
+// appendIfSelected appends the session of record r to found if the session has not expired, passes the filter, and has a key
 // that the client may read.
-func (tx *Tx) selects(found []liveSession, f *sessionFilter, args [][]byte, db int, r session.Record) []liveSession {
+func (tx *Tx) appendIfSelected(found []liveSession, f *sessionFilter, args [][]byte, db int, r session.Record) []liveSession {
 	switch {
 	case r.Has(session.Foreign),
 		f.db >= 0 && f.db != db,
@@ -190,7 +190,7 @@ func (tx *Tx) findSessions(f sessionFilter, args [][]byte) (found []liveSession,
 	for db, d := range tx.m.dbs {
 		if f.handle == nil {
 			for r := range d.sessions.Of(f.user) {
-				found = tx.selects(found, &f, args, db, r)
+				found = tx.appendIfSelected(found, &f, args, db, r)
 			}
 			continue
 		}
@@ -199,7 +199,7 @@ func (tx *Tx) findSessions(f sessionFilter, args [][]byte) (found []liveSession,
 				break
 			}
 			if f.user == session.Nobody || f.user == r.User {
-				found = tx.selects(found, &f, args, db, r)
+				found = tx.appendIfSelected(found, &f, args, db, r)
 			}
 		}
 	}

@@ -6,13 +6,13 @@ import "cmp"
 type keyUse uint8
 
 const (
-	readsKey   keyUse = 1 << iota // reads the value, which lifts the limit that the policy PROBATION sets on unread sessions
-	changesKey                    // changes the value, which must then be scanned for its user
-	movesKey                      // moves the first key to the second, with its index record
-	copiesKey                     // copies the first key to the second
-	loadsKey                      // stores a value that was serialized elsewhere, as RESTORE does
-	timesKey                      // changes only the key's deadline
-	managesKey                    // treats the key as a session, and applies the session rules itself
+	readsKey        keyUse = 1 << iota // reads the value, which lifts the limit that the policy PROBATION sets on unread sessions
+	changesKey                         // changes the value, which must then be scanned for its user
+	movesKey                           // moves the first key to the second, with its index record
+	copiesKey                          // copies the first key to the second
+	loadsKey                           // stores a value that was serialized elsewhere, as RESTORE does
+	changesDeadline                    // changes only the key's deadline
+	managesKey                         // treats the key as a session, and applies the session rules itself
 )
 
 // mayLogIn reports whether a write of this kind can be an application's login. A write that moves, copies or loads a
@@ -65,7 +65,7 @@ func (tx *Tx) runOnSessions(c *Command, use keyUse, run Handler, args [][]byte) 
 		if tx.m.touchNeedsLog(c, tx.db, args) {
 			return nil, nil // a nil reply sends the touch (TTL extension) through the log
 		}
-		c.KeysIn(args, func(key []byte, _ KeyRange) { tx.notesSession(key) })
+		c.KeysIn(args, func(key []byte, _ KeyRange) { tx.noteSessionRead(key) })
 		return run(tx, args)
 	}
 	if tx.noTouch && c.obeysNoTouch(args) {

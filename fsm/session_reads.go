@@ -60,9 +60,9 @@ func (m *Machine) touchNeedsLog(c *Command, db int, args [][]byte) bool {
 	return record.Unread
 }
 
-// notesSession notes a read of a key for a later SEEN, if the key is a session whose last use is older than seenSeconds
+// noteSessionRead notes a read of a key for a later SEEN, if the key is a session whose last use is older than seenSeconds
 // or whose end the read postpones.
-func (tx *Tx) notesSession(key []byte) {
+func (tx *Tx) noteSessionRead(key []byte) {
 	rule := tx.m.ruleOf(view(key))
 	if rule == nil || tx.ignoresUse {
 		return

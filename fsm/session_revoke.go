@@ -121,7 +121,7 @@ func sessionRevokeAllCommand(tx *Tx, args [][]byte) (Reply, error) {
 			}
 			tx.charge(visitWork)
 			if tx.mayBeLoggedIn(db, r) {
-				found = tx.selects(found, &f, args, db, r)
+				found = tx.appendIfSelected(found, &f, args, db, r)
 			}
 		}
 	}

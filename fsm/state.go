@@ -222,7 +222,7 @@ var parts = []part{
 		adopt: func(to *Machine, from *state) { to.functions.set(nil, from.functions.Load()) },
 	},
 	sessionsPart,
-	stagedParts,
+	stagingPart,
 }
 
 // partOf returns the part that an AUX field belongs to, or nil, and the rest of the field's name after part.aux.

@@ -133,10 +133,10 @@ func (s *stream) backward(from, to streamID) iter.Seq[streamEntry] {
 	}
 }
 
-// elementsBeside returns the maximum number of listpack elements that stream.find scans to look up id, so that the
+// elementsScanned returns the maximum number of listpack elements that stream.find scans to look up id, so that the
 // command can be charged for that work. A block with a single entry counts as 1: that entry may have a million fields,
 // but find does not examine them.
-func (s *stream) elementsBeside(id streamID) int {
+func (s *stream) elementsScanned(id streamID) int {
 	if s.blocks.Len() == 0 {
 		return 0
 	}

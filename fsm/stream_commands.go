@@ -236,7 +236,7 @@ func xdelCommand(tx *Tx, args [][]byte) (Reply, error) {
 	s, _, _ := edit[*stream](tx, args[1])
 	deleted := 0
 	for _, id := range ids {
-		tx.charge(s.elementsBeside(id))
+		tx.charge(s.elementsScanned(id))
 		s.chargeSeek(tx, id)
 		if s.delete(id) {
 			deleted++

@@ -296,7 +296,7 @@ func xclaimCommand(tx *Tx, args [][]byte) (Reply, error) {
 	c := claim{tx: tx, key: args[1], s: s, group: group, name: args[3],
 		idle: Millis(idle), time: o.time, retries: o.retries, justID: o.justID}
 	for _, id := range o.ids {
-		tx.charge(s.elementsBeside(id))
+		tx.charge(s.elementsScanned(id))
 		s.chargeSeek(tx, id)
 		p, pending := s.groups.pending.Get(pendingEntry{group: group.number, id: id})
 		e, exists := s.find(id)
@@ -372,7 +372,7 @@ func xautoclaimCommand(tx *Tx, args [][]byte) (Reply, error) {
 	p, more := s.groups.nextPending(group, o.from)
 	for looked := int64(0); more && looked < attempts*o.count && int64(c.claimed+len(deleted)) < o.count; looked++ {
 		tx.visits(1)
-		tx.charge(s.elementsBeside(p.id) / 4)
+		tx.charge(s.elementsScanned(p.id) / 4)
 		s.chargeSeek(tx, p.id)
 		if e, exists := s.find(p.id); exists {
 			c.take(p, &e)

@@ -170,7 +170,7 @@ func (r *rdbReader) streamBlock(s *stream) error {
 	// rebuilt by adding its entries one by one. The factor 8 is a margin, because an encoded entry can be several times
 	// larger than the size that streamBlock.hasRoom counts for it.
 	n := b.live + b.deleted
-	asItIs := n == 1 || len(b.b) < 8*maxStreamBlockBytes
+	keepBlock := n == 1 || len(b.b) < 8*maxStreamBlockBytes
 	last := s.last
 	for e := range b.entries() {
 		if e.deleted {
@@ -182,9 +182,9 @@ func (r *rdbReader) streamBlock(s *stream) error {
 		last = e.id
 		// Also rebuild a block that breaks an assumption of stream.add and stream.find: that no live entry precedes the
 		// block's first id, and that a sole entry has that id.
-		asItIs = asItIs && !e.id.before(b.first) && (n > 1 || e.id == b.first)
+		keepBlock = keepBlock && !e.id.before(b.first) && (n > 1 || e.id == b.first)
 	}
-	if asItIs {
+	if keepBlock {
 		b.owner = s.blocks.Owner()
 		s.put(b)
 		s.n += b.live

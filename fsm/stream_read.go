@@ -323,7 +323,7 @@ func (s *stream) history(tx *Tx, c streamConsumer, after streamID, count int64) 
 		entries = append(entries, p)
 	}
 	for _, p := range entries {
-		tx.charge(pendingWork + s.elementsBeside(p.id)/4)
+		tx.charge(pendingWork + s.elementsScanned(p.id)/4)
 		s.chargeSeek(tx, p.id)
 		e, ok := s.find(p.id)
 		if !ok {

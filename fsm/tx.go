@@ -142,7 +142,7 @@ func (tx *Tx) lookupIn(db int, key []byte) slot {
 	tx.hits++
 	if tx.m.memory.tracksUse() && !tx.ignoresUse {
 		if tx.readOnly {
-			tx.notesRead(db, &s)
+			tx.noteRead(db, &s)
 		} else {
 			tx.uses(db, s)
 		}

@@ -104,7 +104,7 @@ func (c *conn) awaitElement(ctx context.Context, call fsm.Call) (fsm.Reply, erro
 		err   error
 	}
 	done := make(chan result, 1)
-	store, number := c.login.store, c.server.lastWatchID.Add(1)
+	store, number := c.login.store, c.server.lastHandleID.Add(1)
 	go func() {
 		reply, err := store.Await(ctx, number, call)
 		done <- result{reply, err}

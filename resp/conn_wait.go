@@ -48,8 +48,8 @@ const (
 	allAhead = 16 << 20 // once all backlogs together reach this size, a wait holds only backlog.Guaranteed bytes
 )
 
-// probeInterval is how often a wait that has stopped reading ahead checks whether the connection has broken.
-const probeInterval = 250 * time.Millisecond
+// brokenCheckInterval is how often a wait that has stopped reading ahead checks whether the connection has broken.
+const brokenCheckInterval = 250 * time.Millisecond
 
 // waitKind says how a wait for the nodes counts against a command's commit timeout, and what ends it.
 type waitKind int
@@ -168,7 +168,7 @@ func (w *waits) watch() {
 		select {
 		case <-w.over:
 			return
-		case <-time.After(probeInterval):
+		case <-time.After(brokenCheckInterval):
 		}
 	}
 	w.cancel(errGone)

@@ -56,7 +56,7 @@ type Server struct {
 	dumps       atomic.Int32 // number of RDB files that are being sent
 	lastDump    atomic.Pointer[Dump]
 	// the last number under which a WATCH, a blocked client or a staged transaction was made known to the keyspace
-	lastWatchID atomic.Uint64
+	lastHandleID atomic.Uint64
 
 	detacher         detacher
 	leaving          atomic.Bool   // Shutdown has begun, and clients are being sent to other nodes: see leave

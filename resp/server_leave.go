@@ -12,7 +12,7 @@ import (
 // node keeps serving meanwhile.
 func (s *Server) leave(ctx context.Context) {
 	s.leaving.Store(true)
-	if s.awaitSuccessor(ctx) {
+	if s.awaitDelisting(ctx) {
 		s.awaitMoves(ctx)
 	}
 }
@@ -20,17 +20,17 @@ func (s *Server) leave(ctx context.Context) {
 // Leaving reports whether this node is about to stop. New clients should go elsewhere.
 func (s *Server) Leaving() bool { return s.leaving.Load() }
 
-// successorTimeout is how long a stopping node waits for the leader to take it off the placement list, so that clients
+// delistingTimeout is how long a stopping node waits for the leader to take it off the placement list, so that clients
 // are sent to other nodes. Without a leader that never happens.
-const successorTimeout = 500 * time.Millisecond
+const delistingTimeout = 500 * time.Millisecond
 
-// awaitSuccessor announces that this node is stopping, and waits until the placement list has only other nodes. It
+// awaitDelisting announces that this node is stopping, and waits until the placement list has only other nodes. It
 // reports whether that happened in time.
-func (s *Server) awaitSuccessor(ctx context.Context) bool {
+func (s *Server) awaitDelisting(ctx context.Context) bool {
 	if s.hasPeers() {
 		s.role.announceLeaving()
 	}
-	ctx, cancel := context.WithTimeout(ctx, successorTimeout)
+	ctx, cancel := context.WithTimeout(ctx, delistingTimeout)
 	defer cancel()
 	for ; ctx.Err() == nil && s.hasPeers(); time.Sleep(5 * time.Millisecond) {
 		if nodes := s.placement.current(); len(nodes) > 0 && !nodes.has(s.placement.self) {

@@ -101,7 +101,7 @@ func watchCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 		return nil, errWatchMulti
 	}
 	if c.watch.id == 0 {
-		c.watch.id = c.server.lastWatchID.Add(1)
+		c.watch.id = c.server.lastHandleID.Add(1)
 	}
 	call := append([][]byte{[]byte("WATCH"), strconv.AppendUint(nil, c.watch.id, 10)}, args[1:]...)
 	reply, err := c.writeRequest(fsm.Request{Calls: []fsm.Call{{DB: c.db, Args: call}}})

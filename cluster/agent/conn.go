@@ -18,10 +18,10 @@ const (
 	silenceTimeout    = time.Second            // a connection that is silent this long during a request is replaced
 
 	// A node sends no keepalive until it has received the whole request, which may still sit in the buffers of a proxy
-	// in front of a slow link. The timeout of a request therefore grows by its length divided by slowLink, up to
-	// longestDrain.
-	slowLink     = 256 << 10 // bytes per second
-	longestDrain = 3 * time.Second
+	// in front of a slow link. The timeout of a request therefore grows by its length divided by slowLinkRate, up to
+	// maxSendAllowance.
+	slowLinkRate     = 256 << 10 // bytes per second
+	maxSendAllowance = 3 * time.Second
 )
 
 // conn is a connection to a node. One goroutine at a time sends a request and waits for the answer, unless the
@@ -87,7 +87,7 @@ func (c *conn) within(ctx context.Context, exchange func(*conn) error) error {
 
 // ask sends a request of the agent protocol and returns the answer, whose memory belongs to the caller.
 func (c *conn) ask(kind string, message []byte) ([]byte, error) {
-	c.socket.SetIdleTimeout(c.idleTimeout + min(time.Duration(len(message))*time.Second/slowLink, longestDrain))
+	c.socket.SetIdleTimeout(c.idleTimeout + min(time.Duration(len(message))*time.Second/slowLinkRate, maxSendAllowance))
 	err := c.send(kind, message)
 	if err == nil {
 		return c.receive()

@@ -157,7 +157,7 @@ func ties(distance, other time.Duration) bool { return distance <= other+toleran
 // not make the agent flap. If n was merely the first to answer at startup or in a failover, the plain tolerance
 // suffices, or chance would decide where the agent stays.
 func (n *node) isWorthLeaving(here, there time.Duration) bool {
-	if n.isChosen {
+	if n.reachedByMove {
 		return there+2*tolerance(there) < here
 	}
 	return !ties(here, there)

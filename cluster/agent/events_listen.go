@@ -217,7 +217,7 @@ func (l *listener) handleEvent(from *node, message []byte) error {
 // missedChanges reports whether a confirmation that has just arrived must invalidate all keys in client-side caches.
 // That is so if the confirmation completes a reconnection, because nodes do not replay changes of keys. It is also so
 // if the confirmation comes from a node that the agent has moved away from, which may not have reported the writes that
-// the new node has answered: see invalidateCopies.
+// the new node has answered: see invalidateClientCaches.
 func (l *listener) missedChanges(from *node) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

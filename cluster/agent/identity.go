@@ -135,7 +135,7 @@ func (f *search) cluster() (id string, decided bool) {
 	}
 	if id == "" && len(named) > 0 {
 		var votes int
-		id, votes = mostNamed(named)
+		id, votes = mostFrequentCluster(named)
 		if id == "" && f.settled {
 			f.explain("the addresses in --nodes belong to different clusters")
 			f.agent.limitedLog.Error("the addresses in --nodes belong to different clusters; list only nodes of one", "nodes", f.describe())
@@ -152,9 +152,9 @@ func (f *search) cluster() (id string, decided bool) {
 	return id, true
 }
 
-// mostNamed returns the most frequent cluster id and its count, or "" after a tie. The ids that a cluster gets through
+// mostFrequentCluster returns the most frequent cluster id and its count, or "" after a tie. The ids that a cluster gets through
 // recoveries count as its original id.
-func mostNamed(clusters []string) (most string, votes int) {
+func mostFrequentCluster(clusters []string) (most string, votes int) {
 	counts := map[string]int{}
 	for _, id := range clusters {
 		origin, _ := status.Lineage(id)

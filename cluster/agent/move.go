@@ -30,7 +30,7 @@ import (
 //     exponential backoff. Otherwise jitter or a node that keeps failing would make the agent flap.
 //  4. The old node is checked until it has drained, and its connections are closed if it stops serving. Their requests
 //     are then resent as in a failover, instead of waiting for their timeouts.
-//  5. Each answer from the old node invalidates all client-side caches (see invalidateCopies). Otherwise a client could
+//  5. Each answer from the old node invalidates all client-side caches (see invalidateClientCaches). Otherwise a client could
 //     get the reply to a write before the write's invalidation.
 //
 // TestMovesUnderLoad in test/sim, TestNoFlapping and TestUserThatCannotFollow guard this. See
@@ -44,7 +44,7 @@ type move struct {
 // node are barred for a while: see holdDown.
 func (s *nodes) proposeMove(current *node, best *measurement, moves chan<- *move) {
 	m := &move{to: best.node, conns: map[*conn]*User{}}
-	m.to.isChosen = true
+	m.to.reachedByMove = true
 	m.to.trips.add(best.distance)
 	err := s.prepare(current.used, m)
 	if err == nil {
@@ -160,10 +160,10 @@ func (u *User) dialSuccessor(ctx context.Context) <-chan *conn {
 	return successor
 }
 
-// invalidateCopies makes all clients with CLIENT TRACKING drop their cached keys. It is needed during a move, when a
+// invalidateClientCaches makes all clients with CLIENT TRACKING drop their cached keys. It is needed during a move, when a
 // write may be answered by one node while the subscriptions are at the other. The reply to a write must follow the
 // write's invalidations, and only the node that has answered the write knows when it has sent those.
-func (a *Agent) invalidateCopies() {
+func (a *Agent) invalidateClientCaches() {
 	for _, u := range a.allUsers() {
 		if len(u.events.toChanges()) > 0 {
 			a.config.Listener.Message(u, Subscription{Kind: agentproto.ToChanges}, nil)

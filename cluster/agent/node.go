@@ -10,21 +10,21 @@ import (
 // node is the agent's state for one period of using a cluster node, or of considering it as a candidate. If the agent
 // later returns to the same address, it creates a new node value.
 type node struct {
-	address      string
-	endpoint     atomic.Pointer[string] // IP address and port to which the field address was resolved: see openConn
-	cluster      string                 // id of the cluster that the agent adopts when it uses this node
-	firstLogin   loginResult            // result of the login with which the agent found the node
-	isChosen     bool                   // the agent moved here by choice, not in a failover: see isWorthLeaving
-	used         context.Context        // canceled by leave when the agent stops using the node
-	leave        context.CancelFunc
-	moved        chan struct{} // closed, before used is canceled, if the agent moves to a better node
-	deposed      chan struct{} // signals to seekNearerNode that the node has stopped leading
-	trips        roundTrips
-	reports      chan error               // errors of requests, which make monitorNode check the node: see report
-	slowReports  chan time.Duration       // waiting times of slow requests, for detectDegradation: see reportSlow
-	monitorTasks chan func(monitor *conn) // functions that monitorNode runs on monitorConn: see askMonitor
-	fullAt       atomic.Int64             // Unix nanoseconds at which the node last refused a connection at maxclients
-	monitorConn  *conn                    // connection for health checks, never used for clients; nil unless it is logged in
+	address       string
+	endpoint      atomic.Pointer[string] // IP address and port to which the field address was resolved: see openConn
+	cluster       string                 // id of the cluster that the agent adopts when it uses this node
+	firstLogin    loginResult            // result of the login with which the agent found the node
+	reachedByMove bool                   // the agent moved here by choice, not in a failover: see isWorthLeaving
+	used          context.Context        // canceled by leave when the agent stops using the node
+	leave         context.CancelFunc
+	moved         chan struct{} // closed, before used is canceled, if the agent moves to a better node
+	deposed       chan struct{} // signals to seekNearerNode that the node has stopped leading
+	trips         roundTrips
+	reports       chan error               // errors of requests, which make monitorNode check the node: see report
+	slowReports   chan time.Duration       // waiting times of slow requests, for detectDegradation: see reportSlow
+	monitorTasks  chan func(monitor *conn) // functions that monitorNode runs on monitorConn: see askMonitor
+	fullAt        atomic.Int64             // Unix nanoseconds at which the node last refused a connection at maxclients
+	monitorConn   *conn                    // connection for health checks, never used for clients; nil unless it is logged in
 
 	mu    sync.Mutex
 	conns map[*conn]struct{} // open connections other than monitorConn; nil after closeConns

@@ -30,7 +30,7 @@ const (
 	leaderlessTimeout = 300 * time.Millisecond // how long a node may lack a leader before the agent looks for another
 	avoidedDelay      = 50 * time.Millisecond  // extra delay in a failover before contacting a node that lacked missed messages
 	avoidedTime       = time.Second            // how long a failover avoids a node that lacked messages or is in another cluster
-	longestPause      = 500 * time.Millisecond // longest pause between attempts at an unreachable address while seeking a node
+	maxPollPause      = 500 * time.Millisecond // longest pause between attempts at an unreachable address while seeking a node
 )
 
 // nodes chooses the one node that the agent uses, and fails over to another when that node stops serving.

@@ -204,7 +204,7 @@ func (u *User) use(ctx context.Context, c *conn, exchange func(*conn) error) err
 	c.idleTimeout = u.agent.idleTimeoutFor(c)
 	err := c.within(ctx, exchange)
 	if c.node.hasMoved() {
-		u.agent.invalidateCopies()
+		u.agent.invalidateClientCaches()
 	}
 	if errcode.Has(err, "NOAUTH") { // the node had accepted an outdated password, so log in again on a new connection
 		err = linkError{err}

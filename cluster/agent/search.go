@@ -144,7 +144,7 @@ func (s *nodes) pollAddress(ctx context.Context, address string, delay time.Dura
 			return
 		}
 		n := s.try(ctx, address, authTimeout)
-		delay = min(max(checkInterval, time.Since(begun)/10), longestPause)
+		delay = min(max(checkInterval, time.Since(begun)/10), maxPollPause)
 		switch {
 		case n == nil:
 		case errors.Is(n.firstLogin.err, errSlowLogin):

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	backupTime   = time.Minute      // grace period before a backup is overdue, after 1.5 backup intervals and after a node's start
-	segmentTime  = 10 * time.Second // lag of the log archive that is tolerated on top of two archiving intervals
+	backupGrace  = time.Minute      // grace period before a backup is overdue, after 1.5 backup intervals and after a node's start
+	archiveGrace = 10 * time.Second // lag of the log archive that is tolerated on top of two archiving intervals
 	incidentTime = time.Hour        // how long a lost backup or a gap in the log archive is reported
 )
 
@@ -41,7 +41,7 @@ func (e *examination) checkSchedule(m Member) {
 	if b.Error != "" {
 		e.warn(BackupFailed, "", b.Error, "The last scheduled backup failed.")
 	}
-	if m.Uptime > backupTime && b.Last.Before(e.Now.Add(-3*b.Every/2-backupTime)) {
+	if m.Uptime > backupGrace && b.Last.Before(e.Now.Add(-3*b.Every/2-backupGrace)) {
 		e.warnOfOverdue(b)
 	}
 	if e.Now.Sub(b.Lost.At) < incidentTime {
@@ -66,7 +66,7 @@ func (e *examination) warnOfOverdue(b *Backups) {
 }
 
 func (e *examination) checkArchive(a *Archive) {
-	if a.Error != "" || a.Lag > 2*a.Every+segmentTime {
+	if a.Error != "" || a.Lag > 2*a.Every+archiveGrace {
 		e.warn(ArchiveBehind, "", cmp.Or(a.Error, "The backup destination is slow, or the archive waits for its first backup: see the leader's log."),
 			"The log archive is %s behind.", timetext.Duration(a.Lag))
 	}

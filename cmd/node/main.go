@@ -43,8 +43,8 @@ type commands struct {
 	VersionFlag kong.VersionFlag `name:"version" hidden:"" env:"-"`
 }
 
-// tasks maps each group of subcommands to its heading in --help.
-var tasks = kong.Groups{
+// commandGroups maps each group of subcommands to its heading in --help.
+var commandGroups = kong.Groups{
 	"start":   "Try and set up a cluster:",
 	"run":     "Run a process:",
 	"operate": "Operate a cluster:",
@@ -106,7 +106,7 @@ func run(options ...kong.Option) {
 // newParser returns the command-line parser that fills c. Values from the environment and the settings file reach c
 // only in resolve.
 func newParser(c *commands, options ...kong.Option) *kong.Kong {
-	options = append(options, kong.Description(description), tasks, kong.Vars{"version": "holdfast " + version}, defaults())
+	options = append(options, kong.Description(description), commandGroups, kong.Vars{"version": "holdfast " + version}, defaults())
 	return cli.NewParser(c, options...)
 }
 

@@ -56,7 +56,7 @@ func TestCommandsAreGroupedByTask(t *testing.T) {
 	var names []string
 	for _, command := range newParser(new(commands)).Model.Children {
 		names = append(names, command.Name)
-		if command.Group == nil || tasks[command.Group.Key] == "" {
+		if command.Group == nil || commandGroups[command.Group.Key] == "" {
 			t.Errorf("%s belongs to no task", command.Name)
 		}
 	}

@@ -76,7 +76,7 @@ func (r *Run) Observe(ctx context.Context, failovers <-chan string) {
 	for {
 		select {
 		case news := <-failovers:
-			o.tell(Failover, news)
+			o.addEvent(Failover, news)
 		case <-ticks:
 			o.tick()
 		case <-ctx.Done():
@@ -86,7 +86,7 @@ func (r *Run) Observe(ctx context.Context, failovers <-chan string) {
 	}
 }
 
-func (o *observer) tell(kind, news string) {
+func (o *observer) addEvent(kind, news string) {
 	if o.incident == nil {
 		o.incident = new(incident)
 	}
@@ -127,7 +127,7 @@ func (o *observer) collectWaits() {
 	}
 	o.recent = append(o.recent, longest)
 	if longest.length >= longWait && o.incident == nil {
-		o.tell(stalled, "")
+		o.addEvent(stalled, "")
 	}
 }
 
@@ -168,14 +168,14 @@ func (o *observer) follow(p *targetState) {
 	switch {
 	case !p.wasDown && p.isDown():
 		p.wasDown = true
-		o.tell(wentDown, p.addr+" went down")
+		o.addEvent(wentDown, p.addr+" went down")
 	case p.wasDown && p.hasRecovered():
 		// Collect the waits while the target still counts as down, so that its clients' wait for the recovery is
 		// discarded.
 		o.collectWaits()
 		p.wasDown = false
 		p.set(false)
-		o.tell(returned, p.addr+" is back")
+		o.addEvent(returned, p.addr+" is back")
 	}
 }
 

@@ -177,7 +177,7 @@ var durabilityMutations = []mutation{
 		pkg: "test/migrate", test: "TestMigrateSecondCopy",
 	}, {
 		name: "delete the copy of a source that has lost its data",
-		file: "cmd/node/internal/migrate/migrator_loss.go", old: `if err != nil || doubt == "" {`, new: `if err != nil || doubt == doubt {`,
+		file: "cmd/node/internal/migrate/migrator_loss.go", old: `if err != nil || lossReason == "" {`, new: `if err != nil || lossReason == lossReason {`,
 		pkg: "test/migrate", test: "TestLostSource",
 	},
 }

@@ -33,7 +33,7 @@ var onceMutations = []mutation{
 		pkg: "test/sim", test: "TestUnansweredFailoverIsUncertain",
 	}, {
 		name: "once: forget the last message of a quiet source",
-		file: "resp/pubsub_recent.go", old: "r.retired[name] = s.last", new: "",
+		file: "resp/pubsub_replay.go", old: "r.retired[name] = s.last", new: "",
 		pkg: "test/sim", test: "TestMessageAfterLongFreeze",
 	}, {
 		name: "once: keep the unsent writes of a client that has left",

@@ -8,14 +8,14 @@ import (
 	"holdfast/cluster/internal/base"
 )
 
-// agentUse records at the leader when each agent, identified by its incarnation, last wrote. It is not replicated, so a
+// lastWrites records at the leader when each agent, identified by its incarnation, last wrote. It is not replicated, so a
 // new leader gives every agent a full agentLifetime.
-type agentUse struct {
+type lastWrites struct {
 	mu   sync.Mutex
 	last map[uint64]time.Time
 }
 
-func (u *agentUse) wrote(incarnation uint64) {
+func (u *lastWrites) wrote(incarnation uint64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.last == nil {
@@ -26,7 +26,7 @@ func (u *agentUse) wrote(incarnation uint64) {
 
 // reset forgets all recorded times. It is called at a change of leader and while this node's disk is full. A node sees
 // no writes of agents while it proposes nothing, and would afterwards take the agents for idle.
-func (u *agentUse) reset() {
+func (u *lastWrites) reset() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	clear(u.last)
@@ -34,7 +34,7 @@ func (u *agentUse) reset() {
 
 // waited counts the agents that have blocked clients as active, since those clients do not write while they wait.
 // waiters is keyed by incarnation.
-func (u *agentUse) waited(waiters map[uint64]int) {
+func (u *lastWrites) waited(waiters map[uint64]int) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for incarnation := range waiters {
@@ -48,11 +48,11 @@ func (u *agentUse) waited(waiters map[uint64]int) {
 // because writes wait while the removal commits.
 func (a *Service) forgetOne() {
 	if a.Dir.Health.IsFull() {
-		a.agentUse.reset()
+		a.lastWrites.reset()
 		return
 	}
-	a.agentUse.waited(a.Machine.Waiters())
-	name := a.agentUse.idle(a.Machine.RegisteredNodes(), time.Now())
+	a.lastWrites.waited(a.Machine.Waiters())
+	name := a.lastWrites.idle(a.Machine.RegisteredNodes(), time.Now())
 	if name != "" {
 		a.Proposer.Depart(name) // on failure, the next sweep tries again
 	}
@@ -60,7 +60,7 @@ func (a *Service) forgetOne() {
 
 // idle returns the name of a registered agent that has not written for agentLifetime, or "" if there is none. It also
 // starts the clock for new agents, and drops the times of unregistered ones.
-func (u *agentUse) idle(registered map[string]uint64, now time.Time) (idle string) {
+func (u *lastWrites) idle(registered map[string]uint64, now time.Time) (idle string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	last := make(map[uint64]time.Time, len(registered))

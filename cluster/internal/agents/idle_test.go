@@ -8,7 +8,7 @@ import (
 // The leader forgets agents that have not written for their lifetime, and no others.
 func TestIdleAgents(t *testing.T) {
 	now := time.Now()
-	u := &agentUse{}
+	u := &lastWrites{}
 	registered := map[string]uint64{"n1": 1, "agent:idle": 2, "agent:busy": 3}
 	if got := u.idle(registered, now); got != "" {
 		t.Errorf("%q is idle for a leader that has just begun", got)

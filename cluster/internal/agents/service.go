@@ -22,7 +22,7 @@ import (
 type Service struct {
 	Deps
 
-	agentUse      agentUse
+	lastWrites    lastWrites
 	recentAgents  recentAgents
 	answeredIndex base.HighWater // log index of the latest entry whose replies this node has passed to an agent
 }
@@ -61,8 +61,8 @@ type Settler interface {
 // New returns a Service, and registers its RPC handler with the bus.
 func New(deps Deps) *Service {
 	a := &Service{Deps: deps}
-	a.Proposer.WatchBatches(a.agentUse.wrote)
-	a.Leader.OnChange(a.agentUse.reset)
+	a.Proposer.WatchBatches(a.lastWrites.wrote)
+	a.Leader.OnChange(a.lastWrites.reset)
 	a.Bus.Register(rpc.ForgetAgent, bus.Waits, a.handleForgetAgent)
 	return a
 }

@@ -18,9 +18,9 @@ import (
 // under a name that only nodes can choose, so it is replicated and expires like an agent's.
 const ticketPrefix = "ticket:"
 
-// maxTicketOrigins stops the issuing of tickets once the state machine holds this many registrations of any kind. The
+// maxRegistrationsForTickets stops the issuing of tickets once the state machine holds this many registrations of any kind. The
 // remaining slots are kept for nodes and agents, which need a registration to write.
-const maxTicketOrigins = 2048
+const maxRegistrationsForTickets = 2048
 
 func ticketsOf(user string) string {
 	sum := sha256.Sum256([]byte(user))
@@ -36,7 +36,7 @@ func (a *Service) RenewTicket(ctx context.Context, name, user string, issue bool
 	}
 	known, ok := a.Machine.Registered(base.AgentPrefix + name)
 	switch {
-	case !ok && issue && len(a.Machine.RegisteredNodes()) < maxTicketOrigins:
+	case !ok && issue && len(a.Machine.RegisteredNodes()) < maxRegistrationsForTickets:
 		return a.RegisterAgent(ctx, name, ticketPrefix+user)
 	case !ok:
 		return 0, nil

@@ -19,50 +19,50 @@ import (
 
 var errDisagreement = errors.New("not forming a cluster")
 
-// firstState names the seed that the bootstrapping node has stored, in messages that otherwise list settings by node
+// storedSeedLabel names the seed that the bootstrapping node has stored, in messages that otherwise list settings by node
 // id.
-const firstState = "the stored data"
+const storedSeedLabel = "the stored data"
 
 // Disagreement returns an error if the members and the nodes in joining differ in their restore settings, so that the
 // cluster must not be completed. The result is meaningful only at a node that has caught up, and whose cluster has not
 // formed.
-func (f *Coordinator) Disagreement(joining ...bus.Hello) error {
+func (c *Coordinator) Disagreement(joining ...bus.Hello) error {
 	settings := map[string]map[string]string{}
-	for _, server := range f.Group.Members() {
-		if said := f.Peers.LastHello(string(server.ID)); said.NodeID != "" {
+	for _, server := range c.Group.Members() {
+		if said := c.Peers.LastHello(string(server.ID)); said.NodeID != "" {
 			settings[said.NodeID] = said.SeedSettings()
 		}
 	}
 	for _, h := range joining {
 		settings[h.NodeID] = h.SeedSettings()
 	}
-	if err := f.compare(settings); err != nil {
+	if err := c.compare(settings); err != nil {
 		return err
 	}
-	return f.compareStored()
+	return c.compareStored()
 }
 
 // compareNewNodes returns an error if the discovered new nodes differ from this one in their restore settings, so that
 // they must not bootstrap a cluster.
-func (f *Coordinator) compareNewNodes(found *discovery) error {
+func (c *Coordinator) compareNewNodes(found *discovery) error {
 	settings := map[string]map[string]string{}
 	for _, l := range found.newNodes {
 		settings[l.Peer.NodeID] = l.Peer.SeedSettings()
 	}
-	return f.compare(settings)
+	return c.compare(settings)
 }
 
 // compare returns an error if this node's restore settings differ from those of other nodes, which are given by node
 // id. A node that reports none, as an earlier release does, counts as different if this node has a seed. compare adds
 // this node to the map.
-func (f *Coordinator) compare(settings map[string]map[string]string) error {
+func (c *Coordinator) compare(settings map[string]map[string]string) error {
 	for _, id := range slices.Sorted(maps.Keys(settings)) {
-		if settings[id] == nil && f.Seed != nil {
+		if settings[id] == nil && c.Seed != nil {
 			return fmt.Errorf("%w, since %s runs an earlier release, which does not tell how it would restore: run the same release on all nodes",
 				errDisagreement, id)
 		}
 	}
-	settings[f.NodeID] = f.SeedSettings
+	settings[c.NodeID] = c.SeedSettings
 	if what := differences(settings); what != "" {
 		return fmt.Errorf("%w, since the nodes differ in %s: give all nodes the same", errDisagreement, what)
 	}
@@ -71,11 +71,11 @@ func (f *Coordinator) compare(settings map[string]map[string]string) error {
 
 // compareStored returns an error if this node's restore settings differ from those with which the cluster's stored
 // state was seeded.
-func (f *Coordinator) compareStored() error {
-	if f.SeedSettingsOf == nil {
+func (c *Coordinator) compareStored() error {
+	if c.SeedSettingsOf == nil {
 		return nil
 	}
-	what := differences(map[string]map[string]string{f.NodeID: f.SeedSettings, firstState: f.SeedSettingsOf(f.Machine)})
+	what := differences(map[string]map[string]string{c.NodeID: c.SeedSettings, storedSeedLabel: c.SeedSettingsOf(c.Machine)})
 	if what != "" {
 		return fmt.Errorf("%w, since it was begun with another %s: set that back, or start again with empty directories on all nodes",
 			errDisagreement, what)

@@ -89,14 +89,14 @@ type Deps struct {
 
 // New returns a Coordinator, and registers its messages with the bus.
 func New(deps Deps) *Coordinator {
-	f := &Coordinator{Deps: deps, state: "starting"}
-	f.strangers.Store(new([]string))
-	f.Bus.Register(rpc.Promise, bus.Inline, f.handlePromise)
-	return f
+	c := &Coordinator{Deps: deps, state: "starting"}
+	c.strangers.Store(new([]string))
+	c.Bus.Register(rpc.Promise, bus.Inline, c.handlePromise)
+	return c
 }
 
 // Start begins the background search for members to which this node has no link. Raft must be running.
-func (f *Coordinator) Start() { go f.rediscover(f.Ctx) }
+func (c *Coordinator) Start() { go c.rediscover(c.Ctx) }
 
 const (
 	discoveryInterval = 100 * time.Millisecond
@@ -107,8 +107,8 @@ const (
 // run repeats discoveries until this node has been admitted to a cluster or may bootstrap one. It returns the cluster's
 // id, and whether this node is the one that bootstraps it. It fails on a refusal that retrying cannot overcome, on a
 // wrong advertised address, or when ctx ends.
-func (f *Coordinator) run(ctx context.Context) (clusterID string, bootstrapper bool, err error) {
-	targets, old := f.Join, f.Dir.Superseded
+func (c *Coordinator) run(ctx context.Context) (clusterID string, bootstrapper bool, err error) {
+	targets, old := c.Join, c.Dir.Superseded
 	if old != nil {
 		targets = slices.Concat(targets, old.Members)
 	}
@@ -117,19 +117,19 @@ func (f *Coordinator) run(ctx context.Context) (clusterID string, bootstrapper b
 	}
 	var report stateReport
 	for {
-		found := f.discover(ctx, targets)
-		if err := f.checkAdvertise(found); err != nil {
+		found := c.discover(ctx, targets)
+		if err := c.checkAdvertise(found); err != nil {
 			found.close()
 			return "", false, err
 		}
-		clusterID, bootstrapper, err = f.try(found)
+		clusterID, bootstrapper, err = c.try(found)
 		found.close()
-		if err == nil || f.PeerFilter.IsFinal(err) {
+		if err == nil || c.PeerFilter.IsFinal(err) {
 			return clusterID, bootstrapper, err
 		}
-		f.setState(err.Error())
+		c.setState(err.Error())
 		if report.wanted(err.Error(), time.Now()) {
-			f.Log.Log(ctx, levelOf(err), err.Error())
+			c.Log.Log(ctx, levelOf(err), err.Error())
 		}
 		if !ctxtime.Sleep(ctx, discoveryInterval) {
 			return "", false, ctx.Err()
@@ -139,31 +139,31 @@ func (f *Coordinator) run(ctx context.Context) (clusterID string, bootstrapper b
 
 // try makes one attempt to join or bootstrap a cluster with the discovered nodes. Its error is a refusal that retrying
 // cannot overcome, or says what the node is waiting for.
-func (f *Coordinator) try(found *discovery) (clusterID string, bootstrapper bool, err error) {
-	old := f.Dir.Superseded
-	members, inconclusive := found.members, found.inconclusive(f.BootstrapForce)
+func (c *Coordinator) try(found *discovery) (clusterID string, bootstrapper bool, err error) {
+	old := c.Dir.Superseded
+	members, inconclusive := found.members, found.inconclusive(c.BootstrapForce)
 	if old != nil {
 		members = slices.DeleteFunc(slices.Clone(members), func(l *bus.Link) bool {
 			return l.Peer.ClusterID != old.ClusterID && !status.IsReplaced(old.ClusterID, l.Peer.ClusterID)
 		})
 	}
 	summary := member.Discovery{
-		Self: f.NodeID, Expect: f.BootstrapExpect, Extra: f.Scale.IsExtra(f.NodeID), Superseded: old != nil,
+		Self: c.NodeID, Expect: c.BootstrapExpect, Extra: c.Scale.IsExtra(c.NodeID), Superseded: old != nil,
 		NewNodes: found.newIDs(), Rejoining: found.rejoining() != "", Members: len(members), Inconclusive: len(inconclusive),
 	}
-	disagreement := f.compareNewNodes(found)
-	f.mu.Lock()
-	f.mayPromise = summary.MayFollow() && disagreement == nil
-	f.mu.Unlock()
+	disagreement := c.compareNewNodes(found)
+	c.mu.Lock()
+	c.mayPromise = summary.MayFollow() && disagreement == nil
+	c.mu.Unlock()
 	if found.err != nil {
 		return "", false, found.err
 	}
 	switch summary.Next() {
 	case member.Join:
-		clusterID, err = f.join(members)
+		clusterID, err = c.join(members)
 		if errors.Is(err, outbox.ErrNoLeader) {
-			err = f.awaitLeader(found, members[0].Peer.NodeID)
-		} else if err != nil && !f.PeerFilter.IsFinal(err) {
+			err = c.awaitLeader(found, members[0].Peer.NodeID)
+		} else if err != nil && !c.PeerFilter.IsFinal(err) {
 			err = fmt.Errorf("asking to be admitted: %w", err)
 		}
 		return clusterID, false, err
@@ -178,18 +178,18 @@ func (f *Coordinator) try(found *discovery) (clusterID string, bootstrapper bool
 		return "", false, found.waiting("not forming a cluster, since one may exist at %s: correct --join or the secret, or set --bootstrap-force",
 			strings.Join(inconclusive, ", "))
 	case member.Bootstrap:
-		if f.collectPromises(found) {
+		if c.collectPromises(found) {
 			return NewClusterID(), true, nil
 		}
 	}
 	if disagreement != nil {
 		return "", false, disagreement
 	}
-	if why := f.unfollowed.Load(); why != nil && len(found.newNodes)+1 >= f.BootstrapExpect {
+	if why := c.unfollowed.Load(); why != nil && len(found.newNodes)+1 >= c.BootstrapExpect {
 		return "", false, found.waiting("%s", *why)
 	}
 	return "", false, found.waiting("waiting for new nodes to form a cluster: found %d of %d (%s)%s",
-		len(found.newNodes)+1, f.BootstrapExpect, strings.Join(found.names(), ", "), found.expectations(f.BootstrapExpect))
+		len(found.newNodes)+1, c.BootstrapExpect, strings.Join(found.names(), ", "), found.expectations(c.BootstrapExpect))
 }
 
 // levelOf returns the log level for a waiting state: error if only the operator can resolve it, and info if it may pass
@@ -203,9 +203,9 @@ func levelOf(state error) slog.Level {
 
 // checkAdvertise returns an error if another node answers at the address that this node advertises, as after copying a
 // settings file. The leader could not reach this node there.
-func (f *Coordinator) checkAdvertise(found *discovery) error {
-	address := f.Address.Advertise
-	if other, ok := found.answered[address]; ok && other.NodeID != f.NodeID {
+func (c *Coordinator) checkAdvertise(found *discovery) error {
+	address := c.Address.Advertise
+	if other, ok := found.answered[address]; ok && other.NodeID != c.NodeID {
 		return fmt.Errorf("advertise %s leads to node %q: give this node's own address, or remove the setting", address, other.NodeID)
 	}
 	return nil
@@ -214,11 +214,11 @@ func (f *Coordinator) checkAdvertise(found *discovery) error {
 // awaitLeader returns an error that says what this node is waiting for when it has found a member, peer, but no leader.
 // Every new cluster begins without a leader, so for a new node the error adds advice about lost disks only after
 // maxElectionTime.
-func (f *Coordinator) awaitLeader(found *discovery, peer string) error {
+func (c *Coordinator) awaitLeader(found *discovery, peer string) error {
 	asking := "asking to be admitted"
-	if old := f.Dir.Superseded; old != nil {
+	if old := c.Dir.Superseded; old != nil {
 		asking += " again (" + old.Reason + ")"
-	} else if timeout := f.Scaled(maxElectionTime); f.leaderless.Note(time.Now(), timeout) < timeout {
+	} else if timeout := c.Scaled(maxElectionTime); c.leaderless.Note(time.Now(), timeout) < timeout {
 		return found.waiting("%s: waiting for the cluster of %s to elect a leader", asking, peer)
 	}
 	return found.waiting("%s: %s has data of a cluster, which has no leader. %s", asking, peer, lostDisksAdvice)
@@ -243,16 +243,16 @@ func (r *stateReport) wanted(state string, now time.Time) bool {
 }
 
 // String returns what this node is waiting for in order to join or bootstrap a cluster.
-func (f *Coordinator) String() string {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.state
+func (c *Coordinator) String() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.state
 }
 
-func (f *Coordinator) setState(s string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.state = s
+func (c *Coordinator) setState(s string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.state = s
 }
 
 // NewClusterID returns a random cluster id of 32 hexadecimal digits.

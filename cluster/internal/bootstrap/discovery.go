@@ -31,8 +31,8 @@ type discovery struct {
 
 // discover resolves the host:port names and dials all their addresses concurrently. The caller must close the result,
 // which holds open links.
-func (f *Coordinator) discover(ctx context.Context, names []string) *discovery {
-	found := &discovery{self: f.NodeID, answered: map[string]bus.Hello{}, silent: map[string]error{}}
+func (c *Coordinator) discover(ctx context.Context, names []string) *discovery {
+	found := &discovery{self: c.NodeID, answered: map[string]bus.Hello{}, silent: map[string]error{}}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
@@ -45,17 +45,17 @@ func (f *Coordinator) discover(ctx context.Context, names []string) *discovery {
 			}
 			for _, address := range addresses {
 				wg.Go(func() {
-					l, err := f.Bus.DialLink(address, "", f.Scaled(bus.QueryTimeout))
+					l, err := c.Bus.DialLink(address, "", c.Scaled(bus.QueryTimeout))
 					mu.Lock()
 					defer mu.Unlock()
 					if err == nil {
-						f.Address.NoteName(name, l.Peer.Boot == f.Boot, len(addresses) == 1)
+						c.Address.NoteName(name, l.Peer.Boot == c.Boot, len(addresses) == 1)
 						found.answered[address] = l.Peer
-						found.add(l, f.Boot)
+						found.add(l, c.Boot)
 						return
 					}
 					found.silent[address] = err
-					if f.PeerFilter.IsFinal(err) && !peerfilter.IsDecisive(found.err) {
+					if c.PeerFilter.IsFinal(err) && !peerfilter.IsDecisive(found.err) {
 						found.err = err
 					}
 				})

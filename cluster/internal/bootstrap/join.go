@@ -12,7 +12,7 @@ import (
 
 // join asks the leader that the given members name to admit this node, and returns the cluster's id. It returns
 // outbox.ErrNoLeader if no member names a leader.
-func (f *Coordinator) join(members []*bus.Link) (clusterID string, err error) {
+func (c *Coordinator) join(members []*bus.Link) (clusterID string, err error) {
 	for _, l := range members {
 		if l.Peer.ClusterID != members[0].Peer.ClusterID {
 			return "", &bus.Refusal{Text: fmt.Sprintf("%s--join names nodes of two clusters, %s (node %q) and %s (node %q): list nodes of only one",
@@ -27,15 +27,15 @@ func (f *Coordinator) join(members []*bus.Link) (clusterID string, err error) {
 		}
 		asked[l.Peer.Leader] = true
 		var leader *bus.Link
-		leader, err = f.Bus.DialLink(l.Peer.Leader, "", f.Scaled(bus.DialTimeout))
+		leader, err = c.Bus.DialLink(l.Peer.Leader, "", c.Scaled(bus.DialTimeout))
 		if err != nil {
 			continue
 		}
-		clusterID, err = f.askAdmission(leader)
+		clusterID, err = c.askAdmission(leader)
 		if err == nil {
 			return clusterID, nil
 		}
-		if f.PeerFilter.IsFinal(err) {
+		if c.PeerFilter.IsFinal(err) {
 			break
 		}
 	}
@@ -44,31 +44,31 @@ func (f *Coordinator) join(members []*bus.Link) (clusterID string, err error) {
 
 // askAdmission asks the leader at the other end of a link to admit this node, and returns the cluster's id. It closes
 // the link.
-func (f *Coordinator) askAdmission(leader *bus.Link) (clusterID string, err error) {
+func (c *Coordinator) askAdmission(leader *bus.Link) (clusterID string, err error) {
 	go leader.Run()
 	defer leader.Close()
-	if err := f.checkReplacement(leader.Peer); err != nil {
+	if err := c.checkReplacement(leader.Peer); err != nil {
 		return "", err
 	}
 	// Ask for the leader's last index separately, because the hello of cluster version 2 has none.
-	before, err := peerstatus.Ask(leader, f.Scaled(bus.QueryTimeout))
+	before, err := peerstatus.Ask(leader, c.Scaled(bus.QueryTimeout))
 	if err != nil {
 		return "", err
 	}
-	answer, err := leader.Call(rpc.Join, f.PeerFilter.Hello("").Encode(), f.CommitTimeout)
+	answer, err := leader.Call(rpc.Join, c.PeerFilter.Hello("").Encode(), c.CommitTimeout)
 	if err != nil {
 		return "", err
 	}
-	f.Dir.NoteAdmission(before.LastIndex)
+	c.Dir.NoteAdmission(before.LastIndex)
 	return string(answer), nil
 }
 
 // checkReplacement returns an error if this node must discard outdated (superseded) files to rejoin, and the leader
 // lacks committed entries that those files hold, or that the peer which refused them had. Joining that leader would
 // lose those entries. A cluster that was recovered is exempt, because the operator has accepted the loss.
-func (f *Coordinator) checkReplacement(leader bus.Hello) error {
+func (c *Coordinator) checkReplacement(leader bus.Hello) error {
 	const see = "see docs/operate/recover.md#two-histories"
-	switch old := f.Dir.Superseded; {
+	switch old := c.Dir.Superseded; {
 	case old == nil || leader.ClusterID != old.ClusterID:
 	case leader.Lacks(old.Witnessed):
 		return fmt.Errorf("the leader %s lacks entry %d, which another node has committed, so it runs from an old copy too (%s). Keep all directories: %s",

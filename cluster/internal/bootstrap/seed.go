@@ -20,23 +20,23 @@ type Seed struct {
 
 // Enter blocks until this node has been admitted to a cluster or may bootstrap one, and returns the cluster's id. If
 // this node bootstraps the cluster, Enter also returns the seed, if one is configured.
-func (f *Coordinator) Enter(ctx context.Context) (clusterID string, bootstrapper bool, first *Seed, err error) {
-	clusterID, bootstrapper, err = f.run(ctx)
-	if err != nil || !bootstrapper || f.Seed == nil {
+func (c *Coordinator) Enter(ctx context.Context) (clusterID string, bootstrapper bool, first *Seed, err error) {
+	clusterID, bootstrapper, err = c.run(ctx)
+	if err != nil || !bootstrapper || c.Seed == nil {
 		return clusterID, bootstrapper, nil, err
 	}
-	f.setState("restoring a backup: this node's log has the details")
-	machine, err := f.Seed(ctx)
+	c.setState("restoring a backup: this node's log has the details")
+	machine, err := c.Seed(ctx)
 	if err != nil {
 		return "", false, nil, err
 	}
-	if machine.Version() > f.Versions.Allowed() {
-		return "", false, nil, fmt.Errorf("the backup is of cluster version %d, above max-cluster-version %d", machine.Version(), f.Versions.Allowed())
+	if machine.Version() > c.Versions.Allowed() {
+		return "", false, nil, fmt.Errorf("the backup is of cluster version %d, above max-cluster-version %d", machine.Version(), c.Versions.Allowed())
 	}
 	snapshot := machine.Snapshot()
 	// Repeat the discovery: while the seed was loading, the other nodes' promises may have expired, and a cluster may
 	// have appeared.
-	clusterID, bootstrapper, err = f.run(ctx)
+	clusterID, bootstrapper, err = c.run(ctx)
 	if err != nil || !bootstrapper {
 		return clusterID, false, nil, err
 	}

@@ -59,7 +59,7 @@ func Lock(config storage.Config, nodeID string) (*Dir, error) {
 // Load opens the storage of a node that is a member. It opens nothing for a node that is not a member, or whose files
 // are superseded: such a node gets new files from Create when it is admitted.
 func (d *Dir) Load() (err error) {
-	if !d.Returned() {
+	if !d.WasMember() {
 		return nil
 	}
 	d.Superseded, err = storage.LoadSuperseded(d.config, d.identity.ClusterID)
@@ -124,7 +124,7 @@ func (d *Dir) Create(clusterID string) (err error) {
 // RecordMembership writes the cluster's id into the directory's identity, which makes the node's admission durable.
 // After a crash before that, the node starts as a new node again.
 func (d *Dir) RecordMembership() error {
-	if d.Returned() && d.Superseded == nil {
+	if d.WasMember() && d.Superseded == nil {
 		return nil
 	}
 	id := d.identity
@@ -146,8 +146,8 @@ func (d *Dir) ClusterID() string {
 	return ""
 }
 
-// Returned reports whether the directory already belonged to a cluster when this process started.
-func (d *Dir) Returned() bool { return d.identity.ClusterID != "" }
+// WasMember reports whether the directory already belonged to a cluster when this process started.
+func (d *Dir) WasMember() bool { return d.identity.ClusterID != "" }
 
 // AdmittedAt returns the leader's last log index before this node's admission, or 0 if that is unknown.
 func (d *Dir) AdmittedAt() uint64 { return d.admitted.Load() }

@@ -27,11 +27,11 @@ type Suspect struct {
 // NewDetector returns a Detector that continues with the suspects of the previous leader, so that an election resets no
 // verdict.
 func NewDetector(known []Suspect) *Detector {
-	j := &Detector{suspects: map[Subject]Suspect{}}
+	d := &Detector{suspects: map[Subject]Suspect{}}
 	for _, c := range known {
-		j.suspects[c.Subject] = c
+		d.suspects[c.Subject] = c
 	}
-	return j
+	return d
 }
 
 // maxAbsentRounds is the number of rounds for which a degraded node keeps its verdict while it sends no reports, since
@@ -60,32 +60,32 @@ const busyProcessors = 0.25
 // extendExemption extends the time for which its load keeps the leader from counting as slow. The proposed bytes
 // justify slowFactor times their transfer time on the best link, and busy CPUs justify two rounds. The longer of the
 // two counts, up to maxExemption, minus the round that has just passed.
-func (j *Detector) extendExemption(t Table, load Load, now time.Time) {
+func (d *Detector) extendExemption(t Table, load Load, now time.Time) {
 	worth := time.Duration(slowFactor * float64(t.bestLink()) * float64(load.Proposed) / MaxPadding)
 	if load.Processors >= busyProcessors {
 		worth = max(worth, 2*Round)
 	}
-	if until := now.Add(min(worth, maxExemption) - Round); until.After(j.exemptUntil) {
-		j.exemptUntil = until
+	if until := now.Add(min(worth, maxExemption) - Round); until.After(d.exemptUntil) {
+		d.exemptUntil = until
 	}
 }
 
 // Add evaluates the measurements of one round, and updates the Record of every node and link that is slow or was
 // recently.
-func (j *Detector) Add(t Table, load Load, now time.Time) {
-	j.extendExemption(t, load, now)
+func (d *Detector) Add(t Table, load Load, now time.Time) {
+	d.extendExemption(t, load, now)
 	slow := t.Slow()
 	maps.DeleteFunc(slow, func(_ Subject, slowdown Slowdown) bool {
 		ofLeader := slowdown.Node == load.Leader || slowdown.Peer == load.Leader
-		isKnown := j.suspects[slowdown.Subject].Degraded
-		return now.Before(j.exemptUntil) && ofLeader && !isKnown && !slowdown.Disk && slowdown.Latency < StallThreshold
+		isKnown := d.suspects[slowdown.Subject].Degraded
+		return now.Before(d.exemptUntil) && ofLeader && !isKnown && !slowdown.Disk && slowdown.Latency < StallThreshold
 	})
 	for subject, slowdown := range slow {
-		c := j.suspects[subject]
+		c := d.suspects[subject]
 		c.Slowdown = slowdown
-		j.suspects[subject] = c
+		d.suspects[subject] = c
 	}
-	for subject, c := range j.suspects {
+	for subject, c := range d.suspects {
 		_, isSlow := slow[subject]
 		c.slowAgain = isSlow && !c.IsClean()
 		c.absent++
@@ -95,20 +95,20 @@ func (j *Detector) Add(t Table, load Load, now time.Time) {
 		if c.absent == 0 || c.absent > maxAbsentRounds || !c.Degraded {
 			c.Add(isSlow)
 		}
-		j.suspects[subject] = c
+		d.suspects[subject] = c
 		if c.IsClean() {
-			delete(j.suspects, subject)
+			delete(d.suspects, subject)
 		}
 	}
 }
 
 // IsCalm reports whether no node or link has been slow recently.
-func (j *Detector) IsCalm() bool { return len(j.suspects) == 0 }
+func (d *Detector) IsCalm() bool { return len(d.suspects) == 0 }
 
 // IsSettled reports whether every suspect is already degraded and was slow again in the last round. No verdict is about
 // to change then, so further probes are not urgent.
-func (j *Detector) IsSettled() bool {
-	for _, c := range j.suspects {
+func (d *Detector) IsSettled() bool {
+	for _, c := range d.suspects {
 		if !c.Degraded || !c.wasSlow() {
 			return false
 		}
@@ -119,14 +119,14 @@ func (j *Detector) IsSettled() bool {
 // Of returns a node's latest Slowdown, and two reasons to replace the node as leader. stalled means that its latency
 // satisfies Stalled with the given threshold, and slow means that its Record is degraded. Both are false unless the
 // node was slow in the last round and in one of the five before.
-func (j *Detector) Of(id string, stallThreshold time.Duration) (slowdown Slowdown, stalled, slow bool) {
-	c := j.suspects[Subject{Node: id}]
+func (d *Detector) Of(id string, stallThreshold time.Duration) (slowdown Slowdown, stalled, slow bool) {
+	c := d.suspects[Subject{Node: id}]
 	return c.Slowdown, c.slowAgain && Stalled(c.Latency, c.Baseline, stallThreshold), c.slowAgain && c.Degraded
 }
 
 // Suspects returns every node and link that was recently slow, the nodes first.
-func (j *Detector) Suspects() []Suspect {
-	return slices.SortedFunc(maps.Values(j.suspects), func(a, b Suspect) int { return cmp.Or(cmp.Compare(a.Peer, b.Peer), cmp.Compare(a.Node, b.Node)) })
+func (d *Detector) Suspects() []Suspect {
+	return slices.SortedFunc(maps.Values(d.suspects), func(a, b Suspect) int { return cmp.Or(cmp.Compare(a.Peer, b.Peer), cmp.Compare(a.Node, b.Node)) })
 }
 
 // Verdict returns the degraded nodes and links among suspects, which must be in the order of Detector.Suspects. It

@@ -43,11 +43,11 @@ type Exchange func(padding int) error
 // Run runs a probe of the given number of round trips, or returns nil at once if a probe is already running. Only the
 // first exchange carries the padding. The result, which Latency returns, is the duration of the first exchange or the
 // mean of all exchanges, whichever is longer.
-func (g *ProbeTimer) Run(ctx context.Context, exchanges, padding int, exchange Exchange) error {
-	if !g.begin() {
+func (t *ProbeTimer) Run(ctx context.Context, exchanges, padding int, exchange Exchange) error {
+	if !t.begin() {
 		return nil
 	}
-	defer g.end()
+	defer t.end()
 	var first, sum time.Duration
 	for i := range exchanges {
 		if exchanges > 1 {
@@ -58,7 +58,7 @@ func (g *ProbeTimer) Run(ctx context.Context, exchanges, padding int, exchange E
 			}
 		}
 		began := time.Now()
-		g.ExpectReply()
+		t.ExpectReply()
 		if err := exchange(padding); err != nil {
 			return err
 		}
@@ -66,67 +66,67 @@ func (g *ProbeTimer) Run(ctx context.Context, exchanges, padding int, exchange E
 		if i == 0 {
 			first, padding = sum, 0
 		}
-		g.answered(max(first, sum/time.Duration(exchanges), time.Microsecond), i == exchanges-1)
+		t.answered(max(first, sum/time.Duration(exchanges), time.Microsecond), i == exchanges-1)
 	}
 	return nil
 }
 
-func (g *ProbeTimer) begin() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.expire()
-	wasRunning := g.running
-	g.running = true
+func (t *ProbeTimer) begin() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.expire()
+	wasRunning := t.running
+	t.running = true
 	return !wasRunning
 }
 
-func (g *ProbeTimer) end() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.running, g.ended = false, time.Now()
+func (t *ProbeTimer) end() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.running, t.ended = false, time.Now()
 }
 
-func (g *ProbeTimer) expire() {
-	if !g.running && !g.ended.IsZero() && time.Since(g.ended) > resultTTL {
-		g.awaitedSince, g.took, g.ended = time.Time{}, 0, time.Time{}
+func (t *ProbeTimer) expire() {
+	if !t.running && !t.ended.IsZero() && time.Since(t.ended) > resultTTL {
+		t.awaitedSince, t.took, t.ended = time.Time{}, 0, time.Time{}
 	}
 }
 
 // answered records the reply to one exchange of the running probe. If final is set, atLeast is the probe's result.
 // Otherwise it is a lower bound of the result, and replaces the previous result only if it is higher.
-func (g *ProbeTimer) answered(atLeast time.Duration, final bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.awaitedSince = time.Time{}
-	if final || atLeast > g.took {
-		g.took = atLeast
+func (t *ProbeTimer) answered(atLeast time.Duration, final bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.awaitedSince = time.Time{}
+	if final || atLeast > t.took {
+		t.took = atLeast
 	}
 }
 
 // ExpectReply starts the wait for a reply, which Latency counts. It does nothing if a reply is already outstanding.
-func (g *ProbeTimer) ExpectReply() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.awaitedSince.IsZero() {
-		g.awaitedSince = time.Now()
+func (t *ProbeTimer) ExpectReply() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.awaitedSince.IsZero() {
+		t.awaitedSince = time.Now()
 	}
 }
 
 // AwaitsReply reports whether a reply is outstanding, which it remains after a failed exchange.
-func (g *ProbeTimer) AwaitsReply() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return !g.awaitedSince.IsZero()
+func (t *ProbeTimer) AwaitsReply() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return !t.awaitedSince.IsZero()
 }
 
 // Latency returns the last probe's result, or the age of the outstanding reply if that is longer. A dead path therefore
 // needs no special case: it appears ever slower. Latency returns 0 if there is no recent probe.
-func (g *ProbeTimer) Latency() time.Duration {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.expire()
-	if g.awaitedSince.IsZero() {
-		return g.took
+func (t *ProbeTimer) Latency() time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.expire()
+	if t.awaitedSince.IsZero() {
+		return t.took
 	}
-	return max(g.took, time.Since(g.awaitedSince))
+	return max(t.took, time.Since(t.awaitedSince))
 }

@@ -31,58 +31,58 @@ type Deps struct {
 
 // New returns a SharedTimeline, and registers its messages with the bus.
 func New(deps Deps) *SharedTimeline {
-	h := &SharedTimeline{Deps: deps, Timeline: timeline.New(deps.NodeID, 4*deps.ElectionTimeout)}
-	h.Peers.OnLinkUp(h.greet)
-	h.Bus.Register(rpc.Events, bus.Inline, h.handleEvents)
-	h.Bus.Register(rpc.HandingOver, bus.Inline, h.handleHandingOver)
-	return h
+	t := &SharedTimeline{Deps: deps, Timeline: timeline.New(deps.NodeID, 4*deps.ElectionTimeout)}
+	t.Peers.OnLinkUp(t.greet)
+	t.Bus.Register(rpc.Events, bus.Inline, t.handleEvents)
+	t.Bus.Register(rpc.HandingOver, bus.Inline, t.handleHandingOver)
+	return t
 }
 
 // Record adds events to this node's timeline, and sends them to all connected nodes.
-func (h *SharedTimeline) Record(events ...status.Event) {
+func (t *SharedTimeline) Record(events ...status.Event) {
 	if len(events) > 0 {
-		h.Merge(events)
-		h.tellAll(rpc.Events, encodeEvents(events))
+		t.Merge(events)
+		t.tellAll(rpc.Events, encodeEvents(events))
 	}
 }
 
 // HandingOver tells all nodes that this leader is about to give up leadership, and why, because it may have exited
 // before the election ends. since is how long it has been unable to commit writes. The announcement is also sent on the
 // side links in sides, so that it precedes the next message there.
-func (h *SharedTimeline) HandingOver(why string, since time.Duration, sides ...*bus.Link) {
+func (t *SharedTimeline) HandingOver(why string, since time.Duration, sides ...*bus.Link) {
 	var e wire.Encoder
-	e.String(h.NodeID)
+	e.String(t.NodeID)
 	e.String(why)
 	e.Uint(uint64(since))
-	h.noteTransfer(h.NodeID, why, since)
-	for _, l := range append(h.Peers.AllLinks(), sides...) {
-		h.tell(l, rpc.HandingOver, e.Buf)
+	t.noteTransfer(t.NodeID, why, since)
+	for _, l := range append(t.Peers.AllLinks(), sides...) {
+		t.tell(l, rpc.HandingOver, e.Buf)
 	}
 }
 
-func (h *SharedTimeline) noteTransfer(leader, why string, since time.Duration) {
+func (t *SharedTimeline) noteTransfer(leader, why string, since time.Duration) {
 	now := time.Now()
-	h.Suspect(timeline.Loss{Leader: leader, Cause: status.Transfer, Detail: why, Since: now.Add(-since)}, now)
+	t.Suspect(timeline.Loss{Leader: leader, Cause: status.Transfer, Detail: why, Since: now.Add(-since)}, now)
 }
 
-func (h *SharedTimeline) handleHandingOver(fields *wire.Decoder) bus.RespondFunc {
+func (t *SharedTimeline) handleHandingOver(fields *wire.Decoder) bus.RespondFunc {
 	leader, why, since := fields.String(), fields.String(), time.Duration(fields.Uint())
 	return func() ([]byte, error) {
-		h.noteTransfer(leader, why, since)
+		t.noteTransfer(leader, why, since)
 		return nil, nil
 	}
 }
 
 // greet sends the whole timeline over a new link.
-func (h *SharedTimeline) greet(l *bus.Link) {
-	if events := h.Events(); len(events) > 0 {
-		h.tell(l, rpc.Events, encodeEvents(events))
+func (t *SharedTimeline) greet(l *bus.Link) {
+	if events := t.Events(); len(events) > 0 {
+		t.tell(l, rpc.Events, encodeEvents(events))
 	}
 }
 
-func (h *SharedTimeline) tellAll(kind byte, payload []byte) {
-	for _, l := range h.Peers.AllLinks() {
-		h.tell(l, kind, payload)
+func (t *SharedTimeline) tellAll(kind byte, payload []byte) {
+	for _, l := range t.Peers.AllLinks() {
+		t.tell(l, kind, payload)
 	}
 }
 
@@ -112,14 +112,14 @@ func encodeEvents(events []status.Event) []byte {
 	return e.Buf
 }
 
-func (h *SharedTimeline) handleEvents(d *wire.Decoder) bus.RespondFunc {
+func (t *SharedTimeline) handleEvents(d *wire.Decoder) bus.RespondFunc {
 	events := make([]status.Event, min(d.Count(), timeline.MaxEvents))
 	for i := range events {
 		events[i] = status.Event{At: time.Unix(0, int64(d.Uint())), Kind: d.String(), Node: d.String(), Term: d.Uint(), Index: d.Uint(),
 			Previous: d.String(), Cause: d.String(), Detail: d.String(), Waited: time.Duration(d.Uint())}
 	}
 	return func() ([]byte, error) {
-		h.Merge(events)
+		t.Merge(events)
 		return nil, nil
 	}
 }

@@ -19,7 +19,7 @@ func (c *Checker) Ready() error {
 	}
 	// Only the leader or a restarted member reports that the nodes' restore settings disagree. A newly admitted node
 	// may just be catching up with a cluster that formed long ago.
-	if errors.Is(err, errForming) && (c.Leader.IsSelf() || c.Dir.Returned()) {
+	if errors.Is(err, errForming) && (c.Leader.IsSelf() || c.Dir.WasMember()) {
 		err = cmp.Or(c.Bootstrap.Disagreement(), err)
 	}
 	if why := c.Bootstrap.WhyNoMajority(); why != "" {

@@ -153,7 +153,7 @@ func (t *Transfer) handleLead(fields *wire.Decoder) bus.RespondFunc {
 //
 // During a transfer Raft accepts no entries until the successor's log is complete. If two transfers in a row time out
 // in this wait, Raft may never accept entries again. transferTo therefore waits for the successor's log itself
-// (keepsUp) before it calls Raft.
+// (awaitCaughtUp) before it calls Raft.
 func (t *Transfer) transferTo(id, why string) error {
 	select {
 	case t.transferring <- struct{}{}:
@@ -172,7 +172,7 @@ func (t *Transfer) transferTo(id, why string) error {
 	t.Log.Info("transferring leadership", "to", id, "reason", why)
 	t.Timeline.HandingOver(why, 0)
 	t.Transport.Hurry(id)
-	if !t.keepsUp(r, id) {
+	if !t.awaitCaughtUp(r, id) {
 		return errBehind
 	}
 	err := r.LeadershipTransferToServer(server.ID, server.Address).Error()
@@ -218,9 +218,9 @@ func (t *Transfer) watchTransfer(r consensus.Raft) {
 
 var errBehind = errors.New("its log is behind the leader's")
 
-// keepsUp waits until the log of the node id has every entry that this leader's log has at the time of the call. It
+// awaitCaughtUp waits until the log of the node id has every entry that this leader's log has at the time of the call. It
 // returns false after an election timeout, or if this node stops leading.
-func (t *Transfer) keepsUp(r consensus.Raft, id string) bool {
+func (t *Transfer) awaitCaughtUp(r consensus.Raft, id string) bool {
 	term, last := r.CurrentTerm(), r.LastIndex()
 	ctx, cancel := context.WithTimeout(t.Ctx, t.ElectionTimeout)
 	defer cancel()

@@ -83,50 +83,50 @@ func (m HighWaterMark) check(c Claim) error {
 }
 
 // Of returns a member's current high-water mark, or the zero value if there is none.
-func (w *CopyDetector) Of(id string) HighWaterMark {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.highWaterMarks[id]
+func (d *CopyDetector) Of(id string) HighWaterMark {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.highWaterMarks[id]
 }
 
 // Dialled checks the claim of a member that this node has dialled, and returns an error if it comes from an old copy.
 // before is the member's high-water mark from before the dial, so the check also catches a VM that was resumed with its
 // memory, and thus with the same process. If the claim passes with a new directory, the high-water mark starts afresh
 // for that directory, unless the configuration records another one.
-func (w *CopyDetector) Dialled(before HighWaterMark, c Claim) error {
+func (d *CopyDetector) Dialled(before HighWaterMark, c Claim) error {
 	verdict := before.check(c)
 	if c.OnRecord != "" && c.OnRecord != c.Directory || verdict != nil && before.Directory != c.Directory {
 		return verdict
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	m := w.highWaterMarks[c.ID]
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	m := d.highWaterMarks[c.ID]
 	if m.Directory != c.Directory {
 		m = HighWaterMark{Directory: c.Directory}
-		w.unsaved = true
+		d.unsaved = true
 	}
-	return w.recordVerdict(m, verdict, c)
+	return d.recordVerdict(m, verdict, c)
 }
 
 // Accepted checks the claim of a member that has dialled this node, and returns an error if it comes from an old copy.
 // The claim may be older than the current high-water mark, so a process that has already passed a check is not compared
 // again.
-func (w *CopyDetector) Accepted(c Claim) error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	m, known := w.highWaterMarks[c.ID]
+func (d *CopyDetector) Accepted(c Claim) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	m, known := d.highWaterMarks[c.ID]
 	switch {
 	case !known || m.Directory != c.Directory:
 		return m.check(c)
 	case m.checked == c.Boot:
-		return w.recordVerdict(m, nil, c)
+		return d.recordVerdict(m, nil, c)
 	}
-	return w.recordVerdict(m, m.check(c), c)
+	return d.recordVerdict(m, m.check(c), c)
 }
 
 // recordVerdict stores m with the outcome of a check of the process in c, and returns the verdict. A process that was
 // once found stale stays so. The caller holds mu.
-func (w *CopyDetector) recordVerdict(m HighWaterMark, verdict error, c Claim) error {
+func (d *CopyDetector) recordVerdict(m HighWaterMark, verdict error, c Claim) error {
 	switch {
 	case m.staleBoot == c.Boot:
 		return m.stale
@@ -135,19 +135,19 @@ func (w *CopyDetector) recordVerdict(m HighWaterMark, verdict error, c Claim) er
 	default:
 		m.checked = c.Boot
 	}
-	if w.highWaterMarks == nil {
-		w.highWaterMarks = map[string]HighWaterMark{}
+	if d.highWaterMarks == nil {
+		d.highWaterMarks = map[string]HighWaterMark{}
 	}
-	w.highWaterMarks[c.ID] = m
+	d.highWaterMarks[c.ID] = m
 	return verdict
 }
 
 // Saw raises a member's high-water mark to p. It does nothing unless directory is the one that Dialled has accepted for
 // the member.
-func (w *CopyDetector) Saw(id, directory string, p Progress) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	m := w.highWaterMarks[id]
+func (d *CopyDetector) Saw(id, directory string, p Progress) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	m := d.highWaterMarks[id]
 	if directory == "" || m.Directory != directory {
 		return
 	}
@@ -162,15 +162,15 @@ func (w *CopyDetector) Saw(id, directory string, p Progress) {
 	if p.Committed.Index > m.Committed.Index {
 		m.Committed = p.Committed
 	}
-	w.highWaterMarks[id] = m
-	w.unsaved = w.unsaved || m.Progress != before
+	d.highWaterMarks[id] = m
+	d.unsaved = d.unsaved || m.Progress != before
 }
 
 // Load restores the high-water marks that TakeUnsaved returned before a restart.
-func (w *CopyDetector) Load(highWaterMarks map[string]HighWaterMark) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.highWaterMarks = highWaterMarks
+func (d *CopyDetector) Load(highWaterMarks map[string]HighWaterMark) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.highWaterMarks = highWaterMarks
 }
 
 // maxFormer is how many former members keep their high-water marks. They are kept because old copies of removed nodes
@@ -179,17 +179,17 @@ const maxFormer = 32
 
 // TakeUnsaved returns a copy of all high-water marks for saving to disk, or nil if none has changed since the last
 // call. It first drops those of former members beyond the maxFormer most recent.
-func (w *CopyDetector) TakeUnsaved(isMember func(id string) bool) map[string]HighWaterMark {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !w.unsaved {
+func (d *CopyDetector) TakeUnsaved(isMember func(id string) bool) map[string]HighWaterMark {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.unsaved {
 		return nil
 	}
-	w.unsaved = false
-	former := slices.DeleteFunc(slices.Collect(maps.Keys(w.highWaterMarks)), isMember)
-	slices.SortFunc(former, func(a, b string) int { return cmp.Compare(w.highWaterMarks[b].Applied, w.highWaterMarks[a].Applied) })
+	d.unsaved = false
+	former := slices.DeleteFunc(slices.Collect(maps.Keys(d.highWaterMarks)), isMember)
+	slices.SortFunc(former, func(a, b string) int { return cmp.Compare(d.highWaterMarks[b].Applied, d.highWaterMarks[a].Applied) })
 	for _, id := range former[min(len(former), maxFormer):] {
-		delete(w.highWaterMarks, id)
+		delete(d.highWaterMarks, id)
 	}
-	return maps.Clone(w.highWaterMarks)
+	return maps.Clone(d.highWaterMarks)
 }

@@ -14,15 +14,15 @@ import (
 // Expect is called before a dial, and returns the function that checks the dialled node's hello. id is the expected
 // node id, or "" if any node will do. Expect reads how far that node's log is known to have come (member.HighWaterMark)
 // before the dial. A later value could be ahead of the hello, and make a healthy node look like an old copy.
-func (g *Filter) Expect(address, id string) func(bus.Hello) error {
-	before := g.CopyDetector.Of(id)
+func (f *Filter) Expect(address, id string) func(bus.Hello) error {
+	before := f.CopyDetector.Of(id)
 	return func(theirs bus.Hello) error {
-		err := g.Versions.Check(theirs)
+		err := f.Versions.Check(theirs)
 		switch {
 		case err != nil:
 			return err
 		case theirs.Refusal != "":
-			return g.evaluateRefusal(address, id, theirs, before)
+			return f.evaluateRefusal(address, id, theirs, before)
 		case id != "" && theirs.NodeID != id:
 			return fmt.Errorf("this is node %q, not %q", theirs.NodeID, id)
 		}
@@ -33,41 +33,41 @@ func (g *Filter) Expect(address, id string) func(bus.Hello) error {
 // evaluateRefusal handles the hello of a dialled node that refuses this one. It returns a *bus.Refusal if this node has
 // to accept the refusal, and otherwise the reason for ignoring it, such as that the other node runs from an old copy.
 // before is the other node's high-water mark from before the dial.
-func (g *Filter) evaluateRefusal(address, id string, theirs bus.Hello, before member.HighWaterMark) error {
-	if !g.sharesCluster(theirs) {
+func (f *Filter) evaluateRefusal(address, id string, theirs bus.Hello, before member.HighWaterMark) error {
+	if !f.sharesCluster(theirs) {
 		return &bus.Refusal{Text: theirs.Refusal, By: theirs}
 	}
-	stale := g.CopyDetector.Accepted(g.claim(theirs))
+	stale := f.CopyDetector.Accepted(f.claim(theirs))
 	if stale == nil && theirs.NodeID == id {
-		stale = g.CopyDetector.Dialled(before, g.claim(theirs))
+		stale = f.CopyDetector.Dialled(before, f.claim(theirs))
 	}
 	if stale != nil {
-		g.exclude(address, theirs, stale)
+		f.exclude(address, theirs, stale)
 	}
-	return g.bindingRefusal(theirs, stale)
+	return f.bindingRefusal(theirs, stale)
 }
 
 // ExpectMember is called before a member is dialled. It returns a function that checks, with verifyMember, that the
 // answering process is that member.
-func (g *Filter) ExpectMember(id string) func(bus.Hello) error {
-	before := g.CopyDetector.Of(id)
-	return func(theirs bus.Hello) error { return g.verifyMember(theirs, before) }
+func (f *Filter) ExpectMember(id string) func(bus.Hello) error {
+	before := f.CopyDetector.Of(id)
+	return func(theirs bus.Hello) error { return f.verifyMember(theirs, before) }
 }
 
 // Rejected is called when a dialled process has failed verifyMember for the reason why. If the reason is that its data
 // directory must not vote again, Rejected tells the process so.
-func (g *Filter) Rejected(address string, theirs bus.Hello, why error) {
+func (f *Filter) Rejected(address string, theirs bus.Hello, why error) {
 	if IsVerdict(why) {
-		g.exclude(address, theirs, why)
+		f.exclude(address, theirs, why)
 	}
 }
 
 // DialFailed is called when a member could not be dialled. It passes a final refusal to HandleRefusal, and logs a
 // misconfiguration, which waiting will not fix. It ignores other errors.
-func (g *Filter) DialFailed(id string, err error, log *slog.Logger) {
+func (f *Filter) DialFailed(id string, err error, log *slog.Logger) {
 	misconfigured := errors.As(err, new(*peertls.Error)) || refusedAs(err, member.OtherCluster, member.DuplicateID) != nil
-	if g.IsFinal(err) {
-		g.HandleRefusal(err)
+	if f.IsFinal(err) {
+		f.HandleRefusal(err)
 	} else if misconfigured {
 		log.Warn("no connection to a member", "peer", id, "error", err)
 	}
@@ -82,15 +82,15 @@ var ErrRejoins = fmt.Errorf("%w again", ErrNoMember)
 
 // verifyMember returns why a process that has answered under a member's id is not that member, or nil if it is. before
 // is the member's high-water mark from before the dial.
-func (g *Filter) verifyMember(h bus.Hello, before member.HighWaterMark) error {
-	if h.ClusterID != g.Dir.ClusterID() {
+func (f *Filter) verifyMember(h bus.Hello, before member.HighWaterMark) error {
+	if h.ClusterID != f.Dir.ClusterID() {
 		if h.Rejoins {
 			return ErrRejoins
 		}
 		return ErrNoMember
 	}
-	err := g.CopyDetector.Dialled(before, g.claim(h))
-	if err == nil && !g.Group.IsRecorded(&h) {
+	err := f.CopyDetector.Dialled(before, f.claim(h))
+	if err == nil && !f.Group.IsRecorded(&h) {
 		err = errors.New("its data directory is not the one on record")
 	}
 	return err
@@ -105,7 +105,7 @@ func IsVerdict(err error) bool {
 // exclude logs that a process runs from an old data directory, and dials it to deliver that verdict. The process might
 // never dial this node by itself: if its copy dates from before this node's admission, it leads a cluster without this
 // node.
-func (g *Filter) exclude(address string, stale bus.Hello, verdict error) {
-	g.LimitedLog.Error("member excluded from the quorum", "peer", stale.NodeID, "error", verdict)
-	g.Bus.Refuse(address, stale, verdict) // errors are ignored: the next dial of that member repeats the verdict
+func (f *Filter) exclude(address string, stale bus.Hello, verdict error) {
+	f.LimitedLog.Error("member excluded from the quorum", "peer", stale.NodeID, "error", verdict)
+	f.Bus.Refuse(address, stale, verdict) // errors are ignored: the next dial of that member repeats the verdict
 }

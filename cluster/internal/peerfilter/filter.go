@@ -66,77 +66,77 @@ type Quorum interface {
 
 // New returns a Filter, and subscribes it to new links between members.
 func New(deps Deps) *Filter {
-	g := &Filter{Deps: deps}
-	g.Peers.OnLinkUp(func(*bus.Link) { g.reachedMember.Store(true) })
-	return g
+	f := &Filter{Deps: deps}
+	f.Peers.OnLinkUp(func(*bus.Link) { f.reachedMember.Store(true) })
+	return f
 }
 
 // Hello returns the hello with which this node introduces itself on a new connection: its identity, addresses, log
 // position and versions. to is the id of the other node, or "" if that is not known.
-func (g *Filter) Hello(to string) bus.Hello {
-	leader, _ := g.Leader.Current()
+func (f *Filter) Hello(to string) bus.Hello {
+	leader, _ := f.Leader.Current()
 	h := bus.Hello{
-		NodeID: g.NodeID, ClusterID: g.Dir.ClusterID(), Boot: g.Boot, Bus: g.Address.Advertised(),
-		Client: g.Address.Client(), ClientTLS: g.Address.ClientTLS(), Leader: g.Peers.Address(leader), To: to, Memory: g.Memory,
-		Directory: g.Dir.ID, Term: g.Dir.AtStart.Term, LastIndex: g.Dir.AtStart.LastIndex,
-		Expect: uint64(g.BootstrapExpect), Rejoins: g.Dir.Superseded != nil, Seed: bus.EncodeSeed(g.SeedSettings),
-		Ports: g.Address.Ports(),
+		NodeID: f.NodeID, ClusterID: f.Dir.ClusterID(), Boot: f.Boot, Bus: f.Address.Advertised(),
+		Client: f.Address.Client(), ClientTLS: f.Address.ClientTLS(), Leader: f.Peers.Address(leader), To: to, Memory: f.Memory,
+		Directory: f.Dir.ID, Term: f.Dir.AtStart.Term, LastIndex: f.Dir.AtStart.LastIndex,
+		Expect: uint64(f.BootstrapExpect), Rejoins: f.Dir.Superseded != nil, Seed: bus.EncodeSeed(f.SeedSettings),
+		Ports: f.Address.Ports(),
 	}
-	if r := g.Group.Raft(); r != nil {
+	if r := f.Group.Raft(); r != nil {
 		h.Term = r.CurrentTerm()
 		h.LastIndex = r.LastIndex() // read after the term, so that the index is not from an earlier term
 	}
-	history, committed := g.Group.LogHistory()
+	history, committed := f.Group.LogHistory()
 	var e wire.Encoder
 	history.Encode(&e)
-	h.AdmittedAt, h.History, h.Committed = g.Dir.AdmittedAt(), string(e.Buf), committed
-	g.Versions.Describe(&h)
+	h.AdmittedAt, h.History, h.Committed = f.Dir.AdmittedAt(), string(e.Buf), committed
+	f.Versions.Describe(&h)
 	return h
 }
 
 // CheckHello returns the reason to refuse a node that has dialled this one, or nil.
-func (g *Filter) CheckHello(h bus.Hello) error {
-	mine := g.Dir.ClusterID()
+func (f *Filter) CheckHello(h bus.Hello) error {
+	mine := f.Dir.ClusterID()
 	switch {
-	case h.To != "" && h.To != g.NodeID:
-		return fmt.Errorf("this is node %q, not %q", g.NodeID, h.To)
-	case h.ToBoot != 0 && h.ToBoot != g.Boot:
-		return fmt.Errorf("this is another process of node %q", g.NodeID)
-	case h.Boot == g.Boot:
+	case h.To != "" && h.To != f.NodeID:
+		return fmt.Errorf("this is node %q, not %q", f.NodeID, h.To)
+	case h.ToBoot != 0 && h.ToBoot != f.Boot:
+		return fmt.Errorf("this is another process of node %q", f.NodeID)
+	case h.Boot == f.Boot:
 		return nil // this node has dialled itself, because its address is in --join
 	case status.IsReplaced(h.ClusterID, mine):
 		return fmt.Errorf("%snode %q belongs to cluster %s, which \"holdfast recover\" has replaced by cluster %s. "+
 			"Keep the node's directory, since it may have writes that the new cluster lacks, and let the node join with another --dir",
 			member.ReplacedCluster, h.NodeID, h.ClusterID, mine)
 	case status.IsReplaced(mine, h.ClusterID): // this node's cluster is the replaced one, so this refusal must not stop the dialling node
-		return fmt.Errorf("node %q belongs to cluster %s, which yours has replaced", g.NodeID, mine)
+		return fmt.Errorf("node %q belongs to cluster %s, which yours has replaced", f.NodeID, mine)
 	case h.ClusterID != "" && mine != "" && h.ClusterID != mine:
 		err := fmt.Errorf("%snode %q belongs to cluster %s, node %q to cluster %s: check --join and --dir of both",
-			member.OtherCluster, h.NodeID, h.ClusterID, g.NodeID, mine)
-		g.LimitedLog.Warn("a member of another cluster expects a peer at this node's address", "error", err)
+			member.OtherCluster, h.NodeID, h.ClusterID, f.NodeID, mine)
+		f.LimitedLog.Warn("a member of another cluster expects a peer at this node's address", "error", err)
 		return err
 	}
-	if err := g.Versions.Check(h); err != nil {
+	if err := f.Versions.Check(h); err != nil {
 		return err
 	}
 	switch {
-	case g.isForgotten(h):
-		if g.Index.ConfirmLeadership() != nil || !g.isForgotten(h) { // confirm leadership first: a deposed leader may not know a new member
+	case f.isForgotten(h):
+		if f.Index.ConfirmLeadership() != nil || !f.isForgotten(h) { // confirm leadership first: a deposed leader may not know a new member
 			return base.ErrNotLeader
 		}
-		if g.Orchestrated {
+		if f.Orchestrated {
 			return ErrReturned
 		}
 		return fmt.Errorf("%snode %q was removed from the cluster: "+
 			"to let it join again, check that a majority of the members is ready, and then give it another --dir",
 			member.Forgotten, h.NodeID)
-	case h.NodeID == g.NodeID:
+	case h.NodeID == f.NodeID:
 		return fmt.Errorf("%stwo running nodes have the id %q, one of them at %s: give each its own --id (and --dir)",
-			member.DuplicateID, h.NodeID, g.Address.Advertised())
-	case g.OtherProcessAnswers(h):
+			member.DuplicateID, h.NodeID, f.Address.Advertised())
+	case f.OtherProcessAnswers(h):
 		return ErrOtherProcess(h)
 	case h.ClusterID != "" && h.ClusterID == mine:
-		return g.checkDirectory(h)
+		return f.checkDirectory(h)
 	}
 	return nil
 }
@@ -150,17 +150,17 @@ func ErrOtherProcess(h bus.Hello) error {
 // checkDirectory refuses a member whose data directory must not vote again: it is an old copy, or the node has since
 // been admitted with another directory. Only a leader that a quorum has just confirmed can decide the latter, because
 // only it knows that its configuration is the latest.
-func (g *Filter) checkDirectory(h bus.Hello) error {
-	if err := g.CopyDetector.Accepted(g.claim(h)); err != nil {
+func (f *Filter) checkDirectory(h bus.Hello) error {
+	if err := f.CopyDetector.Accepted(f.claim(h)); err != nil {
 		return err
 	}
-	if !g.Leader.IsSelf() || g.Group.IsRecorded(&h) {
+	if !f.Leader.IsSelf() || f.Group.IsRecorded(&h) {
 		return nil
 	}
-	if err := g.Index.ConfirmLeadership(); err != nil {
+	if err := f.Index.ConfirmLeadership(); err != nil {
 		return fmt.Errorf("node %q has another data directory on record: %w", h.NodeID, err)
 	}
-	if g.Group.IsRecorded(&h) {
+	if f.Group.IsRecorded(&h) {
 		return nil
 	}
 	return fmt.Errorf("%snode %q was admitted with another data directory after it last used this one", member.Superseded, h.NodeID)
@@ -168,12 +168,12 @@ func (g *Filter) checkDirectory(h bus.Hello) error {
 
 // isForgotten reports whether a node claims to belong to this cluster but is not in the configuration. It is false
 // unless this node leads, because followers learn of new members late.
-func (g *Filter) isForgotten(h bus.Hello) bool {
-	r := g.Group.Raft()
-	if r == nil || r.State() != raft.Leader || h.ClusterID == "" || h.ClusterID != g.Dir.ClusterID() {
+func (f *Filter) isForgotten(h bus.Hello) bool {
+	r := f.Group.Raft()
+	if r == nil || r.State() != raft.Leader || h.ClusterID == "" || h.ClusterID != f.Dir.ClusterID() {
 		return false
 	}
-	return !g.Group.IsMember(h.NodeID)
+	return !f.Group.IsMember(h.NodeID)
 }
 
 // ErrReturned refuses a removed node that has returned. Its prefix member.Superseded makes that node rejoin instead of
@@ -182,8 +182,8 @@ var ErrReturned = errors.New(member.Superseded + "the node was removed from the 
 
 // claim returns what a hello says about its sender's data directory, together with the directory that the configuration
 // records for that node.
-func (g *Filter) claim(h bus.Hello) member.Claim {
-	server, _ := g.Group.Member(h.NodeID)
+func (f *Filter) claim(h bus.Hello) member.Claim {
+	server, _ := f.Group.Member(h.NodeID)
 	return member.Claim{
 		ID: h.NodeID, Boot: h.Boot, Directory: h.Directory, Term: h.Term, LastIndex: h.LastIndex,
 		AdmittedAt: h.AdmittedAt, History: h.LogHistory(), OnRecord: consensus.DirectoryOf(server),
@@ -192,19 +192,19 @@ func (g *Filter) claim(h bus.Hello) member.Claim {
 
 // OtherProcessAnswers reports whether a process other than the sender of h is connected under the same node id, and
 // answers an RPC.
-func (g *Filter) OtherProcessAnswers(h bus.Hello) bool {
-	l := g.Peers.Link(h.NodeID)
+func (f *Filter) OtherProcessAnswers(h bus.Hello) bool {
+	l := f.Peers.Link(h.NodeID)
 	if l == nil || l.Peer.Boot == h.Boot {
 		return false
 	}
-	_, err := l.Call(rpc.Term, nil, g.Scaled(300*time.Millisecond))
+	_, err := l.Call(rpc.Term, nil, f.Scaled(300*time.Millisecond))
 	return err == nil || errors.Is(err, base.ErrNotLeader) // ErrNotLeader is an answer too: the process's Raft has not started yet
 }
 
 // Introduced is called when a link from another node has been accepted. If that node is a member of this cluster, its
 // hello replaces what was known about it, such as its address.
-func (g *Filter) Introduced(h bus.Hello) {
-	if h.Boot != g.Boot && g.sharesCluster(h) {
-		g.Peers.Replace(h)
+func (f *Filter) Introduced(h bus.Hello) {
+	if h.Boot != f.Boot && f.sharesCluster(h) {
+		f.Peers.Replace(h)
 	}
 }

@@ -33,8 +33,8 @@ var ErrOtherHistory = errors.New("it refuses this node, but does not show that i
 // bindingRefusal returns the refusal in a member's hello as a *bus.Refusal if this node has to accept it (see
 // member.Refusal.Binds), and otherwise the reason for ignoring it. stale is the CopyDetector's verdict on the refusing
 // member, or nil.
-func (g *Filter) bindingRefusal(by bus.Hello, stale error) error {
-	_, committed := g.Group.LogHistory()
+func (f *Filter) bindingRefusal(by bus.Hello, stale error) error {
+	_, committed := f.Group.LogHistory()
 	r := member.Refusal{Text: by.Refusal, Leads: by.Leads(), Contains: !by.Lacks(committed), NoPosition: by.Directory == "", Stale: stale != nil}
 	switch {
 	case r.Binds():
@@ -42,21 +42,21 @@ func (g *Filter) bindingRefusal(by bus.Hello, stale error) error {
 	case stale != nil:
 		return stale
 	}
-	g.LimitedLog.Warn("refusal ignored", "peer", by.NodeID, "error", ErrOtherHistory)
+	f.LimitedLog.Warn("refusal ignored", "peer", by.NodeID, "error", ErrOtherHistory)
 	return ErrOtherHistory
 }
 
 // sharesCluster reports whether the sender of a hello belongs to the same cluster as this node.
-func (g *Filter) sharesCluster(h bus.Hello) bool {
-	return h.ClusterID != "" && h.ClusterID == g.Dir.ClusterID()
+func (f *Filter) sharesCluster(h bus.Hello) bool {
+	return h.ClusterID != "" && h.ClusterID == f.Dir.ClusterID()
 }
 
 // IsFinal reports whether err is a refusal that retrying cannot overcome. A member accepts such a refusal only from its
 // own cluster, or from a cluster that was recovered from it, because any foreign node can turn up at a peer's address.
-func (g *Filter) IsFinal(err error) bool {
+func (f *Filter) IsFinal(err error) bool {
 	r := refusedAs(err, member.OtherCluster, member.ReplacedCluster, member.DuplicateID, member.Forgotten, member.Superseded)
-	mine := g.Dir.ClusterID()
-	if old := g.Dir.Superseded; old != nil {
+	mine := f.Dir.ClusterID()
+	if old := f.Dir.Superseded; old != nil {
 		mine = old.ClusterID
 	}
 	return r != nil && (mine == "" || r.By.ClusterID == mine || status.IsReplaced(mine, r.By.ClusterID))
@@ -83,50 +83,50 @@ const refusalGap = 4 * (bus.DialTimeout + bus.MaxRedialWait)
 //   - the leader keeps saying that this node was removed;
 //   - the leader keeps saying that another process has this node's id. This process then hung or was cut off, and was
 //     replaced. Another follower could still take it for the member, and count its vote.
-func (g *Filter) HandleRefusal(err error) {
-	if g.Stopping() { // a stopping node may just have asked for its own removal
+func (f *Filter) HandleRefusal(err error) {
+	if f.Stopping() { // a stopping node may just have asked for its own removal
 		return
 	}
-	g.LimitedLog.Error("refused by another node", "error", err) // rate-limited: a refused node redials several times a second
+	f.LimitedLog.Error("refused by another node", "error", err) // rate-limited: a refused node redials several times a second
 	switch r := KindOf(err); {
 	case r.IsFatal():
-		g.Fail(err)
+		f.Fail(err)
 	case r.Removes():
 		// A deposed leader that has not yet noticed its replacement may not know a new member. That state is brief, so
 		// a removal counts only if the refusals persist for four election timeouts.
-		if g.removalStreak.Note(time.Now(), g.Scaled(refusalGap)) > 4*g.ElectionTimeout {
-			g.Fail(err)
+		if f.removalStreak.Note(time.Now(), f.Scaled(refusalGap)) > 4*f.ElectionTimeout {
+			f.Fail(err)
 		}
-	case !g.reachedMember.Load() && time.Since(g.Started) > time.Second:
-		g.Fail(err)
+	case !f.reachedMember.Load() && time.Since(f.Started) > time.Second:
+		f.Fail(err)
 	}
 }
 
 // HandleExclusion is called when another member has dialled this process only to say that it runs from an old copy of
 // its data directory (see exclude). It stops the node if the verdict is binding.
-func (g *Filter) HandleExclusion(by bus.Hello) {
-	if by.ToBoot != g.Boot || !g.sharesCluster(by) {
+func (f *Filter) HandleExclusion(by bus.Hello) {
+	if by.ToBoot != f.Boot || !f.sharesCluster(by) {
 		return
 	}
-	if err := g.bindingRefusal(by, g.CopyDetector.Accepted(g.claim(by))); refusedAs(err, member.OldCopy, member.Outdated) != nil {
-		g.HandleRefusal(err)
+	if err := f.bindingRefusal(by, f.CopyDetector.Accepted(f.claim(by))); refusedAs(err, member.OldCopy, member.Outdated) != nil {
+		f.HandleRefusal(err)
 	}
 }
 
 // Supersede takes the failure that has stopped this node. If it is a refusal because the data directory is superseded,
 // Supersede records that in the directory and returns base.ErrRejoin; it returns any other failure unchanged. Raft must
 // have stopped, so that the record has the last entry that the directory has committed.
-func (g *Filter) Supersede(failure error) error {
+func (f *Filter) Supersede(failure error) error {
 	r := refusedAs(failure, member.Superseded)
 	if r == nil {
 		return failure
 	}
-	record := storage.Superseded{ClusterID: g.Dir.ClusterID(), Reason: r.Text, Members: []string{r.By.Bus}, Witnessed: r.By.Committed}
-	for _, server := range g.Group.Members() {
+	record := storage.Superseded{ClusterID: f.Dir.ClusterID(), Reason: r.Text, Members: []string{r.By.Bus}, Witnessed: r.By.Committed}
+	for _, server := range f.Group.Members() {
 		record.Members = append(record.Members, consensus.BusOf(server))
 	}
-	_, record.Committed = g.Group.LogHistory()
-	if err := g.Dir.MarkSuperseded(record); err != nil {
+	_, record.Committed = f.Group.LogHistory()
+	if err := f.Dir.MarkSuperseded(record); err != nil {
 		return fmt.Errorf("%s; mark the directory: %w", r.Text, err)
 	}
 	return fmt.Errorf("%s: %w", r.Text, base.ErrRejoin)

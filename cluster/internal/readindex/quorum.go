@@ -15,9 +15,9 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// secondPeerAfter is how long a quorum round waits for the voters that it asked first, before it also asks the
+// askAllAfter is how long a quorum round waits for the voters that it asked first, before it also asks the
 // remaining ones.
-const secondPeerAfter = 2 * time.Millisecond
+const askAllAfter = 2 * time.Millisecond
 
 // startQuorumRound confirms this node's leadership with a quorum, and calls done with a read point or an error. The
 // result is valid only for reads that arrived before the call.
@@ -99,10 +99,10 @@ type quorumRound struct {
 }
 
 // start sends the Term RPC on links[:few] at once, and on the remaining links if there is no result after
-// secondPeerAfter.
+// askAllAfter.
 func (q *quorumRound) start(links []*bus.Link, few int) {
 	q.mu.Lock()
-	q.timer = time.AfterFunc(secondPeerAfter, func() {
+	q.timer = time.AfterFunc(askAllAfter, func() {
 		q.ask(links[few:])
 		q.mu.Lock()
 		defer q.mu.Unlock()

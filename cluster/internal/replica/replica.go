@@ -127,7 +127,7 @@ func (c *Replica) Formed() bool {
 // Forming reports whether this is a new node whose cluster has not finished bootstrapping. It is always false for a
 // restarted member, which cannot know about the bootstrap until it has applied its log. For that it needs a leader, so
 // the operator should see an error about the missing leader instead.
-func (c *Replica) Forming() bool { return !c.Dir.Returned() && !c.Formed() }
+func (c *Replica) Forming() bool { return !c.Dir.WasMember() && !c.Formed() }
 
 // LastCommand returns the index of the last committed command, which a linearizable read at the leader must include.
 // Raft's commit index may be that of a no-op, a barrier or a configuration entry. Those never reach the state machine,

@@ -94,8 +94,8 @@ func (d destination) remove(ctx context.Context, name string) error {
 	return nil
 }
 
-// touch stores a marker file, whose name carries all of its information and whose content is a placeholder.
-func (d destination) touch(ctx context.Context, name string) error {
+// putMarker stores a marker file, whose name carries all of its information and whose content is a placeholder.
+func (d destination) putMarker(ctx context.Context, name string) error {
 	return d.putBytes(ctx, name, []byte("holdfast\n"))
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 // With the tag long, this is a month of hourly backups. It keeps a quarter of the default, because listing them takes most of
-// the time. Without the tag, it has fewer and shorter intervals, in which a busy cluster writes more segments than maxRefusals.
+// the time. Without the tag, it has fewer and shorter intervals, in which a busy cluster writes more segments than maxRemoveFailures.
 func TestMonthOfBackups(t *testing.T) {
 	config, intervals := Config{Every: 2 * time.Minute, Keep: 5, LogEvery: time.Second}, 20
 	if need.IsLong {

@@ -161,13 +161,13 @@ func (c Config) isOverdue(f surplus) bool {
 	return time.Since(f.at).Abs()/c.Every >= time.Duration(c.Keep)
 }
 
-// maxRefusals limits the requests to a store that refuses every deletion. After this many consecutive failures,
+// maxRemoveFailures limits the requests to a store that refuses every deletion. After this many consecutive failures,
 // removeAll shuffles the remaining files, and after as many again it gives up.
-const maxRefusals = 100
+const maxRemoveFailures = 100
 
 // removeAll deletes files, continuing past failures, and returns the names that it removed. It returns an error only if
 // an overdue file remains (see Config.isOverdue). It starts with the oldest files, because a bucket's object lock
-// covers the younger ones. Many old files may be under a legal hold, though, so after maxRefusals consecutive failures
+// covers the younger ones. Many old files may be under a legal hold, though, so after maxRemoveFailures consecutive failures
 // it continues in random order.
 func (d destination) removeAll(ctx context.Context, files []surplus, config Config) (removed map[string]bool, err error) {
 	slices.SortStableFunc(files, func(a, b surplus) int { return a.at.Compare(b.at) })
@@ -175,7 +175,7 @@ func (d destination) removeAll(ctx context.Context, files []surplus, config Conf
 	var first error
 	refusals := 0
 	for i := range files {
-		if refusals == maxRefusals {
+		if refusals == maxRemoveFailures {
 			rest := files[i:]
 			rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
 		}
@@ -187,7 +187,7 @@ func (d destination) removeAll(ctx context.Context, files []surplus, config Conf
 		}
 		first = cmp.Or(first, err)
 		refusals++
-		if refusals == 2*maxRefusals || ctx.Err() != nil || errors.Is(err, errStalled) {
+		if refusals == 2*maxRemoveFailures || ctx.Err() != nil || errors.Is(err, errStalled) {
 			break
 		}
 	}

@@ -124,7 +124,7 @@ func TestLeftoversOfEveryKindAreRemoved(t *testing.T) {
 
 func TestManyHeldFilesDoNotHoldUpTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const held = 3 * maxRefusals
+		const held = 3 * maxRemoveFailures
 		var names []string
 		for i := range 3 * held {
 			names = append(names, segmentAt(time.Now().Add(time.Duration(i)*time.Second-24*time.Hour)).name())
@@ -133,7 +133,7 @@ func TestManyHeldFilesDoNotHoldUpTheOthers(t *testing.T) {
 		c := withKey(t, "c1")
 		c.refuse("remove")
 		wantError(t, prune(faultyStore{s, c}), "900 files could not be removed")
-		if got := c.requests["remove"]; got > 2*maxRefusals {
+		if got := c.requests["remove"]; got > 2*maxRemoveFailures {
 			t.Errorf("%d requests to a store that refuses all", got)
 		}
 		c.onAny = func(request string) error {

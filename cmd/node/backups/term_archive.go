@@ -258,7 +258,7 @@ func (a *archiver) store(ctx context.Context) error {
 	if _, err := a.destination.read(ctx, d.name(), d.compare); err != nil {
 		return cmp.Or(refusal, err)
 	}
-	if refusal := a.destination.touch(ctx, d.endName()); refusal != nil {
+	if refusal := a.destination.putMarker(ctx, d.endName()); refusal != nil {
 		if _, err := a.destination.read(ctx, d.endName(), func(io.Reader) error { return nil }); err != nil {
 			return refusal
 		}

@@ -133,7 +133,7 @@ func (t *term) write(ctx context.Context, number int) error {
 		l.logChain = cmp.Or(before.Log.ID, randomID())
 		content = snapshot.WriteBase
 	}
-	if err := t.destination.touch(ctx, l.name()); err != nil {
+	if err := t.destination.putMarker(ctx, l.name()); err != nil {
 		return err
 	}
 	t.update(func(r *Record) {

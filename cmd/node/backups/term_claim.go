@@ -88,7 +88,7 @@ func (t *term) claim(ctx context.Context, newest label) (refused bool, err error
 		t.destination.remove(ctx, name)
 		t.destination.remove(ctx, name+refusedSuffix)
 	}()
-	if err := t.destination.touch(ctx, name); err != nil {
+	if err := t.destination.putMarker(ctx, name); err != nil {
 		return false, err
 	}
 	for deadline := time.Now().Add(wait); time.Now().Before(deadline); {
@@ -118,7 +118,7 @@ func (t *term) refuseClaims(ctx context.Context, names []string) error {
 			return cmp.Or(err, errDeposed)
 		}
 		t.log.Warn("another cluster has the same backup-to; refusing to let it take over the destination", "file", t.destination.Address(name))
-		if err := t.destination.touch(ctx, name+refusedSuffix); err != nil {
+		if err := t.destination.putMarker(ctx, name+refusedSuffix); err != nil {
 			return err
 		}
 	}

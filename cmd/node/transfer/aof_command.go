@@ -124,7 +124,7 @@ func translate(args [][]byte) [][]byte {
 			}
 		}
 	case "XADD", "XTRIM":
-		args = exactTrimOptions(args)
+		args = withoutRedundantStreamOptions(args)
 	case "XDELEX":
 		if ids, ok := keptIDs(args, 2); ok {
 			args = as("XDEL", args[1:2], ids)
@@ -165,10 +165,10 @@ func keptIDs(args [][]byte, at int) (ids [][]byte, ok bool) {
 	return args[at+2:], true
 }
 
-// exactTrimOptions removes from an XADD or XTRIM the options that the replay does not need: KEEPREF, which is the
+// withoutRedundantStreamOptions removes from an XADD or XTRIM the options that the replay does not need: KEEPREF, which is the
 // default; IDMP and IDMPAUTO; and LIMIT, which Redis leaves in the logged command when it rewrites an approximate
 // threshold to an exact one.
-func exactTrimOptions(args [][]byte) [][]byte {
+func withoutRedundantStreamOptions(args [][]byte) [][]byte {
 	for i := 2; i < len(args); {
 		switch strings.ToUpper(string(args[i])) {
 		case "KEEPREF":

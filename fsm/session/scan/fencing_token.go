@@ -34,17 +34,17 @@ type root struct {
 // contains it. The root is the container in which the alternative takes its first step, after any stages that only
 // decode. For the Go framework scs it is one level deeper, because scs wraps its map in a struct.
 func withRootOf(stages []stage, roots []root) []root {
-	last := slices.IndexFunc(stages, func(s stage) bool { return len(s.steps) > 0 })
-	if last < 0 {
+	first := slices.IndexFunc(stages, func(s stage) bool { return len(s.steps) > 0 })
+	if first < 0 {
 		return roots
 	}
 	var wrapper []step
-	if s := stages[last]; s.format == formatGob && s.steps[0].name == gobValues && len(s.steps) > 1 {
+	if s := stages[first]; s.format == formatGob && s.steps[0].name == gobValues && len(s.steps) > 1 {
 		wrapper = s.steps[:1]
 	}
 	to := func(name string) []stage {
 		steps := slices.Concat(wrapper, []step{{name: name, index: -1}})
-		return slices.Concat(stages[:last], []stage{{stages[last].format, steps}})
+		return slices.Concat(stages[:first], []stage{{stages[first].format, steps}})
 	}
 	added := root{to(MarkName), to("_permanent")}
 	same := func(a, b stage) bool { return a.format == b.format && slices.Equal(a.steps, b.steps) }

@@ -48,7 +48,7 @@ func (rs *Readings) ApplyFormerRules() (u Upgrade) {
 		return u
 	}
 	for _, r := range rs.all {
-		differs := u.honour(r)
+		differs := u.applyFormerValue(r)
 		if r.flag.Name == "secret-file" && r.err == nil {
 			differs = differs || secretFileDiffers(r.value)
 		}
@@ -59,10 +59,10 @@ func (rs *Readings) ApplyFormerRules() (u Upgrade) {
 	return u
 }
 
-// honour puts into effect the value that an earlier release read for r's flag, if that value differs from the current
+// applyFormerValue puts into effect the value that an earlier release read for r's flag, if that value differs from the current
 // one and was usable. It reports whether there is such a difference. If a password or secret is non-empty either way,
 // the earlier value goes into u and both stay valid; in the other cases it replaces r.value.
-func (u *Upgrade) honour(r *reading) bool {
+func (u *Upgrade) applyFormerValue(r *reading) bool {
 	if r.flag.Name == "requirepass" && r.origin == "" && r.former != "" {
 		// The value is only a line end or a BOM, which earlier releases took for a password.
 		r.origin = r.flag.Name

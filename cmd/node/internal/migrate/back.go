@@ -177,8 +177,8 @@ func (m *Migrator) copyChanges(ctx context.Context, names []string, all bool) er
 	if err != nil {
 		return err
 	}
-	m.copying.pruned = sizes
-	defer func() { m.copying.pruned = nil }()
+	m.copying.sizesBeforeCopy = sizes
+	defer func() { m.copying.sizesBeforeCopy = nil }()
 	return m.copying.all(ctx)
 }
 

@@ -24,16 +24,16 @@ type copying struct {
 	*keycopy.Copier
 	migrator *Migrator
 	// during a rollback's full copy, the number of keys that each source database had before it; otherwise nil
-	pruned      map[int]int64
-	counting    bool               // a full copy is running; keys that are copied again after a change are not counted
-	copied      int64              // number of keys that full copies (copying.all) have copied
-	shown       time.Time          // when the count of copied keys was last written to the record
-	differing   []string           // keys that compare has found to differ, encoded by memberOf
-	scripts     bool               // the set of changed keys has shown that a script ran (scriptsMember)
-	seenScripts map[string]bool    // scripts already handled, keyed by hash (checkScripts) or by text (copyScriptsBack)
-	largest     largeKey           // largest key copied in pieces during the current catch-up round or hold
-	failure     error              // error for the first key that could not be copied
-	stop        context.CancelFunc // cancels the Copier method that copying.do is running
+	sizesBeforeCopy map[int]int64
+	counting        bool               // a full copy is running; keys that are copied again after a change are not counted
+	copied          int64              // number of keys that full copies (copying.all) have copied
+	shown           time.Time          // when the count of copied keys was last written to the record
+	differing       []string           // keys that compare has found to differ, encoded by memberOf
+	scripts         bool               // the set of changed keys has shown that a script ran (scriptsMember)
+	seenScripts     map[string]bool    // scripts already handled, keyed by hash (checkScripts) or by text (copyScriptsBack)
+	largest         largeKey           // largest key copied in pieces during the current catch-up round or hold
+	failure         error              // error for the first key that could not be copied
+	stop            context.CancelFunc // cancels the Copier method that copying.do is running
 }
 
 // largeKey names a key that was too large to copy at once, and so was copied in pieces.
@@ -78,7 +78,7 @@ func (m *Migrator) openBackCopier(ctx context.Context) error {
 	}
 	return m.open(ctx, keycopy.Options{
 		Source: m.Cluster, Target: m.sourceServer(), RetryTimeout: retryTimeout, Guard: guard,
-		MayRemove:     func(ctx context.Context) error { return m.checkFlush(ctx, m.copying.pruned) },
+		MayRemove:     func(ctx context.Context) error { return m.checkFlush(ctx, m.copying.sizesBeforeCopy) },
 		OnTarget:      onlyOnce(func(redis.Conn) error { return nil }),
 		KeepFunctions: m.Source.URL.DB >= 0,
 	})

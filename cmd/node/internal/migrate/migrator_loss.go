@@ -69,8 +69,8 @@ func (m *Migrator) checkLoss(ctx context.Context) error {
 		return refuse("without --from, nothing shows that the source still has its data, so the cluster's %s may be the only copy. "+
 			"Give --from, or delete the copy with --discard", plural.Of(keys, "key"))
 	}
-	doubt, err := m.suspectLoss(ctx)
-	if err != nil || doubt == "" {
+	lossReason, err := m.suspectLoss(ctx)
+	if err != nil || lossReason == "" {
 		return err
 	}
 	onlyInCluster, err := m.onlyInCluster(ctx)
@@ -83,7 +83,7 @@ func (m *Migrator) checkLoss(ctx context.Context) error {
 		fix = "To keep them, name that Redis"
 	}
 	return refuse("%s. Only the cluster has %s, which this would delete: %s. %s. To delete them, pass --discard",
-		doubt, plural.Of(len(onlyInCluster), "key"), someKeys(onlyInCluster), fix)
+		lossReason, plural.Of(len(onlyInCluster), "key"), someKeys(onlyInCluster), fix)
 }
 
 // onlyInCluster returns the keys that the cluster has and the source lacks, encoded by memberOf. It omits keys in the

@@ -48,9 +48,9 @@ type Relay struct {
 	cancel     context.CancelFunc
 	running    sync.WaitGroup
 
-	known   atomic.Pointer[status.Migration] // the cluster's record as last fetched; nil before the first fetch
-	forgot  atomic.Bool                      // the cluster has lost its record after this agent saw the switch
-	problem atomic.Pointer[error]            // result of the last probe of the source, which Ready returns
+	known      atomic.Pointer[status.Migration] // the cluster's record as last fetched; nil before the first fetch
+	recordLost atomic.Bool                      // the cluster has lost its record after this agent saw the switch
+	problem    atomic.Pointer[error]            // result of the last probe of the source, which Ready returns
 	// holds lets all commands that wait for the same hold share one polling loop.
 	holds   singleflight.Group
 	pubsub  pubsub
@@ -130,9 +130,9 @@ func (r *Relay) countLogin(user resp.Upstream, clients int) {
 	}
 }
 
-// ask fetches and caches the cluster's migration record. If endHoldOf is not empty, the cluster first abandons the hold
+// fetchRecord fetches and caches the cluster's migration record. If endHoldOf is not empty, the cluster first abandons the hold
 // of that owner, if it is still in progress.
-func (r *Relay) ask(ctx context.Context, endHoldOf string) (status.Migration, error) {
+func (r *Relay) fetchRecord(ctx context.Context, endHoldOf string) (status.Migration, error) {
 	user := r.config.Cluster
 	if users := r.users(); len(users) > 0 { // the agent may have no login of its own, and then borrows a client's
 		user = users[0]
@@ -151,7 +151,7 @@ func (r *Relay) ask(ctx context.Context, endHoldOf string) (status.Migration, er
 	if record.Phase != "" || r.isSwitched() {
 		// Note whether the cluster has lost its record before updating r.known, which may let commands go to the
 		// source.
-		r.forgot.Store(record.Phase == "")
+		r.recordLost.Store(record.Phase == "")
 	}
 	before := r.known.Swap(&record)
 	switch was := before != nil && before.Truth() == status.Cluster; {
@@ -200,14 +200,14 @@ func (r *Relay) tryAdmit(ctx context.Context, protocol int) (*conn, error) {
 		return nil, nil
 	}
 	if r.known.Load() == nil { // ask the cluster first: long after a switch, the source may have lost its gate
-		_, err := r.ask(ctx, "")
+		_, err := r.fetchRecord(ctx, "")
 		return nil, err
 	}
 	c, err := r.take(ctx, protocol)
 	switch {
 	case err != nil:
 		return nil, err
-	case r.forgot.Load() && c.gate.state != gateReturned:
+	case r.recordLost.Load() && c.gate.state != gateReturned:
 		// This agent has seen a switch that the cluster's record has since lost. The source is stale, even if it has
 		// also lost the closed gate that would show this.
 		r.put(c)
@@ -233,7 +233,7 @@ func (r *Relay) awaitGate(g gate) error {
 		return err
 	}
 	if stale := g.staleness(record); stale != nil {
-		return r.ifStill(g, stale)
+		return r.confirmGateError(g, stale)
 	}
 	return r.reopen(g, record)
 }
@@ -246,7 +246,7 @@ func (r *Relay) awaitHoldEnd(owner string, limit time.Duration) (status.Migratio
 		if time.Since(since) > limit+holdGrace {
 			overdue = owner
 		}
-		switch record, err := r.ask(r.ctx, overdue); {
+		switch record, err := r.fetchRecord(r.ctx, overdue); {
 		case err != nil:
 			ctxtime.Sleep(r.ctx, retryInterval)
 		case record.Owner != owner || record.Phase != status.Holding && record.Phase != status.HoldingBack:
@@ -256,9 +256,9 @@ func (r *Relay) awaitHoldEnd(owner string, limit time.Duration) (status.Migratio
 	return status.Migration{}, r.ctx.Err()
 }
 
-// ifStill confirms an error that was derived from the gate g: it reads the gate again, and returns problem only if the
-// gate still equals g. If the gate has changed, the error is obsolete, and ifStill returns nil.
-func (r *Relay) ifStill(g gate, problem error) error {
+// confirmGateError confirms an error that was derived from the gate g: it reads the gate again, and returns problem only if the
+// gate still equals g. If the gate has changed, the error is obsolete, and confirmGateError returns nil.
+func (r *Relay) confirmGateError(g gate, problem error) error {
 	ctx, cancel := context.WithTimeout(r.ctx, r.config.Timeout)
 	defer cancel()
 	c, err := r.take(ctx, 2)
@@ -277,7 +277,7 @@ func (r *Relay) ifStill(g gate, problem error) error {
 func (r *Relay) awaitClusterHold(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.config.Timeout)
 	defer cancel()
-	record, err := r.ask(ctx, "")
+	record, err := r.fetchRecord(ctx, "")
 	if err == nil && record.Phase == status.HoldingBack {
 		select {
 		case result := <-r.holds.DoChan(record.Owner, func() (any, error) { return r.awaitHoldEnd(record.Owner, record.Hold) }):

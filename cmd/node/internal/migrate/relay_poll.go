@@ -20,7 +20,7 @@ func (r *Relay) poll() {
 	var usedSource time.Time
 	var confirmed string // owner of the last rollback for which this agent has confirmed readiness
 	for r.ctx.Err() == nil {
-		r.ask(r.ctx, "") // on failure, the cached record stays in use
+		r.fetchRecord(r.ctx, "") // on failure, the cached record stays in use
 		record, pause := r.record(), pollInterval
 		switch record.Phase {
 		case status.Switched:

@@ -67,7 +67,7 @@ func (r *Relay) verifyServer(ctx context.Context, c *conn) error {
 	if known {
 		return nil
 	}
-	record, err := r.ask(ctx, "")
+	record, err := r.fetchRecord(ctx, "")
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (r *Relay) verifyServer(ctx context.Context, c *conn) error {
 		}
 	}
 	if record.Phase == status.Holding && c.gate.isOpen() {
-		r.ask(ctx, record.Owner) // abandon the hold; if this fails, the next attempt repeats it
+		r.fetchRecord(ctx, record.Owner) // abandon the hold; if this fails, the next attempt repeats it
 		return errors.New("the source does not show the hold that the cluster has recorded")
 	}
 	if seen := c.gate; seen.isBehind(record) {

@@ -48,7 +48,7 @@ func (u upstream) Subscribe(ctx context.Context, kind uint64, name string, clien
 	err := u.Upstream.Subscribe(ctx, kind, name, clients)
 	r.pubsub.count(s, u, clients)
 	if err == nil && clients > 0 && r.known.Load() == nil {
-		_, err = r.ask(ctx, "")
+		_, err = r.fetchRecord(ctx, "")
 	}
 	switch {
 	case err != nil || clients < 0 || r.record().Phase == status.Switched:
@@ -62,7 +62,7 @@ func (u upstream) Subscribe(ctx context.Context, kind uint64, name string, clien
 	defer cancel()
 	denial, err := r.subscribe(ctx, s)
 	if denial != nil || err != nil {
-		r.ask(ctx, "") // an idle agent may not know yet that the cluster has become authoritative
+		r.fetchRecord(ctx, "") // an idle agent may not know yet that the cluster has become authoritative
 	}
 	switch {
 	case r.isSwitched(): // the cluster serves the subscription; followSubscriptions retries it before a rollback

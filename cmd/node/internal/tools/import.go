@@ -66,7 +66,7 @@ func (f *importFlags) run(source transfer.Source) error {
 		return err
 	}
 	options := transfer.Options{
-		To: wholeURLs(to), TLS: to.TLS, Prefix: f.Prefix, DB: f.DB, Replace: f.Replace, DryRun: f.DryRun, AllowStale: f.AllowStale,
+		To: urlsWithCredentials(to), TLS: to.TLS, Prefix: f.Prefix, DB: f.DB, Replace: f.Replace, DryRun: f.DryRun, AllowStale: f.AllowStale,
 		BatchKeys: f.Batch, BatchBytes: 1 << 20, Patience: f.Timeout, Messages: os.Stderr,
 	}
 	finish := func() error { return nil }

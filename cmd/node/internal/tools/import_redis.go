@@ -76,7 +76,7 @@ func (i *importRedis) options() (o keycopy.Options, db keycopy.DB, err error) {
 	if err != nil {
 		return o, db, err
 	}
-	_, db.To, err = transfer.ParseTargets(wholeURLs(o.Target), i.DB)
+	_, db.To, err = transfer.ParseTargets(urlsWithCredentials(o.Target), i.DB)
 	if err != nil {
 		return o, db, err
 	}
@@ -296,7 +296,7 @@ func (r *liveImport) verify(ctx context.Context) error {
 	fmt.Fprintf(r.out, "%8d compared, in %v\n", all, time.Since(begun).Round(time.Millisecond))
 	for _, outcome := range []keycopy.Outcome{keycopy.Equal, keycopy.Differs, keycopy.Missing, keycopy.Extra, keycopy.Failed} {
 		if n := r.counts[outcome]; n > 0 || outcome == keycopy.Equal {
-			fmt.Fprintf(r.out, "%8d %s\n", n, cmp.Or(findings[outcome], string(outcome)))
+			fmt.Fprintf(r.out, "%8d %s\n", n, cmp.Or(outcomeLabels[outcome], string(outcome)))
 		}
 	}
 	if unequal := all - r.counts[keycopy.Equal]; err == nil && unequal > 0 {
@@ -305,8 +305,8 @@ func (r *liveImport) verify(ctx context.Context) error {
 	return err
 }
 
-// findings has a label for each outcome whose keys are printed one by one, rather than only counted.
-var findings = map[keycopy.Outcome]string{
+// outcomeLabels has a label for each outcome whose keys are printed one by one, rather than only counted.
+var outcomeLabels = map[keycopy.Outcome]string{
 	keycopy.Failed: "failed", keycopy.Differs: "different", keycopy.Missing: "only at the source", keycopy.Extra: "only at the target",
 }
 
@@ -320,7 +320,7 @@ func (r *liveImport) count(e keycopy.Event) {
 		}
 		r.bar.Set64(r.done)
 	}
-	finding := findings[e.Outcome]
+	finding := outcomeLabels[e.Outcome]
 	if e.Outcome == keycopy.Removed && r.DryRun {
 		finding = "would be removed"
 	}

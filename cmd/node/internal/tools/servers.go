@@ -145,9 +145,9 @@ func explainLogin(err error) error {
 	return fmt.Errorf("%w (for the cluster, %s; any other server gets only the password in its URL)", err, loginAdvice)
 }
 
-func wholeURLs(server keycopy.Server) (urls []string) {
+func urlsWithCredentials(server keycopy.Server) (urls []string) {
 	for _, u := range server.URLs {
-		urls = append(urls, u.Whole())
+		urls = append(urls, u.WithCredentials())
 	}
 	return urls
 }
