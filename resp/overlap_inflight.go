@@ -57,7 +57,7 @@ type inflightQueue struct {
 	commands int              // number of commands in list, including those with early replies
 	bytes    int              // total input size of the batches in list
 	chain    sendChained      // appends to the chain of the batches in list; nil if list is empty or has reads outside the log
-	// the log index that the last answered read has seen; the next read in list must have seen at least this index
+	// minIndex is the log index that the last answered read has seen. The next in-flight read must have seen as much.
 	minIndex uint64
 
 	// These fields are nil unless list has reads outside the log.

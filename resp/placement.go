@@ -90,8 +90,8 @@ type placement struct {
 	mu     sync.Mutex
 	places places
 	term   uint64 // term of the leader that has sent the list
-	// the leader's id as this node knew it when the list arrived, to notice a new primary; "" unless Redis Cluster is
-	// emulated
+	// leader is the leader's id as this node knew it when the list arrived, to notice a new primary. It is "" unless
+	// Redis Cluster is emulated.
 	leader               string
 	intervalsWithoutList int  // placementIntervals since the last list arrived
 	open                 bool // this node is ready to accept clients

@@ -55,7 +55,7 @@ type Server struct {
 	saving      atomic.Bool  // a client's SAVE or BGSAVE is running
 	dumps       atomic.Int32 // number of RDB files that are being sent
 	lastDump    atomic.Pointer[Dump]
-	// the last number under which a WATCH, a blocked client or a staged transaction was made known to the keyspace
+	// lastHandleID is the latest number that identifies a WATCH, blocked client or staged transaction in the keyspace.
 	lastHandleID atomic.Uint64
 
 	detacher         detacher

@@ -53,7 +53,7 @@ const (
 	decayInterval = 10 * time.Second // one wrong password is forgotten after this time
 	LongestDelay  = 5 * time.Second  // the longest delay of the answer to one wrong password
 	maxLead       = 2 * LongestDelay // the lead (see Throttle) that an address may have before its logins wait
-	// the most by which an address's lead can exceed its limit; this bounds how long the address is locked out
+	// maxExcessLead is the most by which an address's lead can exceed its limit, which bounds the address's lockout.
 	maxExcessLead = time.Minute
 
 	// knownGoodMaxLead replaces maxLead for an address from which somebody has logged in before.
