@@ -19,4 +19,4 @@ func (m mutation) edits() []edit { return append([]edit{{m.file, m.old, m.new}},
 
 var mutations = slices.Concat(durabilityMutations, consistencyMutations, offerMutations, chainMutations, overlapMutations,
 	onceMutations, accessMutations, logoutMutations, degradationMutations, overloadMutations, restartMutations, setupMutations, detectionMutations,
-	protocolMutations)
+	protocolMutations, membershipMutations)
