@@ -28,11 +28,13 @@ import (
 //     failover or a snapshot restore, without losing an element or taking a second one. Retention is limited: see
 //     pruneServed. A reply that AWAIT returned without blocking is retained only by dedupTable.
 //  4. A client that is gone must be removed, or it would take an element that nobody receives. Its connection sends
-//     UNAWAIT, which returns the answer if the client was served first. The leader sends UNAWAIT for all clients of an
-//     absent node or agent, and any that are still connected get Dropped and ask again. The end of an incarnation
-//     removes its clients too.
+//     UNAWAIT, which returns the answer if the client was served first; if the client has disconnected, that element is
+//     lost. The leader sends UNAWAIT for all clients of an absent node or agent, and any that are still connected get
+//     Dropped and ask again. The end of an incarnation (one registration of a node or agent: see dedupTable) removes
+//     its clients too.
 //  5. One entry does a bounded amount of serving (hasBudget). The keys that are left over stay in the queue changed,
-//     which is replicated state, and Machine.NextDeadline asks for another entry at once.
+//     which is replicated state, and Machine.NextDeadline asks for another entry at once. Until a leftover waiter is
+//     served, a new command can take its element, and its timeout can expire.
 //  6. Waiters do not count against maxmemory, so holderQuota bounds their memory.
 //
 // XREAD consumes nothing, so its clients wait at their own node and not here. TestBlockingThroughFailover (test/e2e)

@@ -37,8 +37,8 @@ func (m *Machine) fence(db int, rule *session.Rule, r session.Record, duration i
 	lacksToken := gone && !all && rule.Marks == session.MarkLogin && !r.Has(session.Marked) && !r.Named
 	blind := m.withholdsFencingTokens(rule) && (lacksToken || !gone)
 	if lacksToken && !blind {
-		// Keep the fence short. Without a fencing token it also drops real logins, and releaseIDForLogin finds no key
-		// to delete.
+		// Under MARK login, keep the fence of a deleted session that had no fencing token short: it also drops real
+		// logins, and releaseIDForLogin finds no key to delete.
 		duration = min(duration, fallbackFenceMillis)
 	}
 	f := m.newFence(db, r, duration)

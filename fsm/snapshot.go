@@ -21,9 +21,9 @@ import (
 //     replaces the bucket with a copy of the current epoch (keyspace.own). Otherwise the file would mix in later
 //     writes, which the log would then apply a second time.
 //  2. Copying a bucket flags its slots as shared, and a shared object is cloned before it is changed (database.own).
-//     Handlers must therefore get a value that they want to change through edit or Tx.own, never through get. A large
-//     collection's clone shares its tree nodes or chunks in turn: see container.Owner. Deadlines and access statistics
-//     live in the slot, so changing them clones no object.
+//     Handlers must therefore get a value that they want to change through edit or Tx.own, never through get (all in
+//     tx.go). A large collection's clone shares its tree nodes or chunks in turn: see container.Owner. Deadlines and
+//     access statistics live in the slot, so changing them clones no object.
 //  3. Every other field of the state has a row in parts, whose freeze function either copies the field or captures a
 //     value that is only ever replaced, never modified.
 //  4. Nodes take snapshots at different times, so no reply, charge of work or memory figure may depend on whether
@@ -57,7 +57,8 @@ func (s *Snapshot) Clock() Millis { return s.clock }
 func (s *Snapshot) Release() { s.dbs, s.parts = nil, nil }
 
 // Digest returns a SHA-1, as 40 hexadecimal digits, of every key, value and deadline. It is all zeros if there are no
-// keys.
+// keys, as after WriteTo. It is not the digest that nodes compare to detect divergence, which hashes the output of
+// WriteTo and so covers the whole state.
 func (s *Snapshot) Digest() string {
 	hash := sha1.New()
 	out := &rdbenc.Writer{To: hash}

@@ -26,7 +26,7 @@ import (
 //     because the application may be using those copies meanwhile.
 //  3. At a node, each copy has the index of a log entry that its read has certainly seen, and changes up to that index
 //     do not invalidate it. Otherwise a node that is catching up would invalidate new copies with old changes: see
-//     invalidate.
+//     invalidate. An agent gets no indexes, so there every reported change invalidates.
 //  4. If a client of this server may have a copy that a write changes, the write's reply waits for the invalidations
 //     (conn.awaitInvalidations). Otherwise an application could get that reply, and then read the old value from its
 //     own cache. The wait is bounded: if the changes do not arrive in time, all copies are invalidated, and a client
@@ -34,8 +34,8 @@ import (
 //  5. A change counts as a connection's own only by its request id, never by its key (ownRequests). Otherwise NOLOOP
 //     would hide another client's concurrent write.
 //  6. The server never forgets a copy silently. It invalidates copies when its table is full (makeRoom), and all of
-//     them when an agent may have missed changes. A lagging node disconnects its tracking clients. Otherwise a client
-//     would take silence to mean that its copy is current.
+//     them when an agent may have missed changes. A node that is left behind disconnects its tracking clients
+//     (Server.checkLeftBehind). Otherwise a client would take silence to mean that its copy is current.
 //
 // TestTracking, TestReadBehindChange and TestWriteAwaitsChanges guard this.
 type tracking struct {
@@ -219,7 +219,7 @@ func (t *tracking) invalidate(key string, index uint64, author fsm.RequestID) {
 		if x.reading[key] && x.own.has(author) {
 			switch use := x.using[key]; {
 			case hidden || use&readBeforeWrite == 0:
-				continue // the client's own write does not invalidate the copy that it is reading, so the key stays tracked
+				continue // NOLOOP hides the client's own write, or its copy is from after that write, so the key stays tracked
 			case use&readAfterWrite == 0:
 				delete(x.reading, key) // all reads preceded the client's own write, so tracking.end must not register the key again
 			}

@@ -32,7 +32,8 @@ type Limits struct {
 	Steps int
 
 	// Memory bounds the total bytes that the script allocates, whether or not it still uses them, minus those passed to
-	// VM.Free.
+	// VM.Free: outgrown buffers, and the arguments and encoded reply of each redis.call. Other garbage, such as
+	// temporary strings, stays charged.
 	Memory int
 
 	// StepsSetting and MemorySetting name the settings from which Steps and Memory come, for the text of a LimitError.

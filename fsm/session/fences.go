@@ -8,7 +8,7 @@ import (
 )
 
 // Fence is a tombstone for an ended session: until the time Until, it drops late writes that would make the key name
-// User again. If User is Nobody, it drops every write that would create the key.
+// User again. If User is Nobody (FENCE ...,all), it drops every write that would create the key.
 //
 // A web framework reads a session when an HTTP request starts, and saves all of it when the request ends. A request
 // that is in flight during a logout or a revoke would therefore log the user back in. Under the policy FENCE, package
@@ -18,9 +18,13 @@ import (
 // A real new login on the same session id names that user too. To tell the two apart, the store adds a fencing token to
 // session values: a number from one replicated counter, which the manual and this package's API call a "mark".
 // Frameworks save unknown entries back unchanged, so a write carries the token of the value that its request has read.
-// Under MarkLogout, values written to a fenced key get a token. Under MarkLogin, all values that name a user get one,
-// and a write without a token is taken for a login that has emptied the session first. The price is that a late request
-// also passes if it has emptied the session and then stored the user again. The invariants are:
+// Under MarkLogout, values written to a fenced key get a token. Under MarkLogin, values that name a user get one, and
+// if the ended session had a token (Marked), a write without one is taken for a login that has emptied the session
+// first. The price is that a late request also passes if it has emptied the session and then stored the user again.
+//
+// Hashes and some string formats cannot take a token (scan.Scanner.WithMark). For them, and under NoMarks, a fence also
+// drops a real login of its user on that key. A login that passes lifts its user's fence, so a late write can then
+// overwrite the new session. The invariants are:
 //
 //  1. A fence is set by the same log entry that ends the session, and is replicated state. No write can slip in
 //     between, and the fence survives a failover. The application's own TTL, eviction and flushes set no fence.
@@ -32,9 +36,11 @@ import (
 //  4. A dropped write gets its usual reply, but its value is not stored, and no keyspace event or WATCH reports it.
 //  5. An unreadable value never counts as a logout, and is dropped if it may name the fenced user (Readable).
 //  6. If a dropped write may have been a login that lost its token, fsm ends the session that the key holds, if that is
-//     anonymous or Unmarked. The next attempt then gets a new id, instead of failing until the fence expires.
-//  7. When one user replaces another on a key, the replaced user gets a Dormant fence, which takes effect when the new
-//     user's session ends. Switching back is allowed, but a write from before the switch cannot undo the logout.
+//     anonymous or its own login had no token (Unmarked). The next attempt then gets a new id, instead of failing until
+//     the fence expires.
+//  7. When one user replaces another on a key, the replaced user gets a Dormant fence, which takes effect if the new
+//     user's session ends before that fence expires, and then takes the Since and Until of the new user's fence.
+//     Switching back is allowed, but a write from before the switch cannot undo the logout.
 //
 // A trial (dry run, Rule.Observes) only records what its fences would drop, and writes no tokens: see Blind. The fsm
 // side is in session_writes.go, session_fences.go and session_fencing_tokens.go, and its tests TestFlowsWithRaces,

@@ -35,8 +35,9 @@ const (
 // are therefore grouped into log chains. A log chain is an unbroken run of segments with a random id. It begins at a
 // backup, and each backup's label file names the log chain that can be replayed on it. The invariants are:
 //
-//  1. Record.Log, the replicated position of the archive, advances only after a segment has been uploaded, read back
-//     and given its end marker. Otherwise a failed upload would leave a hole behind that position.
+//  1. Record.Log, the position of the archive, advances only after a segment has been uploaded, read back and given its
+//     end marker. Otherwise a failed upload would leave a hole behind that position. The leader advances it in memory
+//     and replicates it in the background (see term).
 //  2. Every node keeps its Raft log from that position on, as far as the log's size limit allows
 //     (cluster.Node.KeepLog). Otherwise a new leader could not resume without a gap. It may upload some entries again;
 //     the overlap is harmless, because committed entries are the same on all nodes.
@@ -47,9 +48,10 @@ const (
 //     content has that of the preceding entry. A leader compares the names with its own log (checkHistory), and a
 //     replay checks that each segment continues the last applied entry (State.isContinuedBy). Otherwise a restore could
 //     mix the clones' writes.
-//  5. After each segment the leader writes an end marker, a small file that names the segment, and then removes the
-//     previous marker. Otherwise a log chain that has lost its last segments would look complete, and a restore would
-//     silently return an older state.
+//  5. After each segment the leader writes an end marker, a small file that names the segment, advances the position,
+//     and then removes the previous marker. Otherwise a log chain that has lost its last segments would look complete,
+//     and a restore would silently return an older state. A restore cannot detect that the last segments and their
+//     marker have vanished together.
 //  6. A leader archives only while its cluster owns the destination (term.mayWrite; see term.takeOver). Otherwise a
 //     copy of a running cluster could displace the history of the original.
 //

@@ -3,17 +3,19 @@
 //
 // A web framework reads a session and then touches it, for every page view. Under a touch policy, deadlines have some
 // slack, so most touches change nothing, but each would still cost a round trip to find that out. For keys under a
-// local policy (TOUCH 5%,local), the server therefore appends the internal command GRANT to a read. GRANT returns a
-// fsm.Grant: the leader's time and the key's deadline. The server keeps it in a Cache, and answers a later touch by
-// itself if the deadline is late enough. Such a local touch writes nothing, and takes effect as of the read. The price
-// is that it can miss what another host has done since.
+// local policy (TOUCH 5%,local), the server therefore appends the internal command GRANT to a read (table.isCandidate
+// lists the commands). GRANT returns a fsm.Grant: the leader's time and the key's deadline. The server keeps it in a
+// Cache, and answers a later touch by itself if that deadline lies between the requested one and the end of its slack
+// (fsm.Grant.Covers). Such a local touch writes nothing, and takes effect as of the read. The price is that it can miss
+// what another host has done since.
 //
 //  1. A grant lasts for MaxAge, counted on the monotonic clock from before its read was sent. That bounds how late a
 //     touch notices another host's change. The touch's TTL counts from the grant's time plus that age, which is never
 //     behind the leader's clock. Otherwise a key could expire earlier than its client has asked.
-//  2. Every other command for a key invalidates its grant, and a read that overlaps such a command yields none (see
-//     Use). A command that may use keys that it does not name invalidates all grants. Otherwise a touch could report
-//     success for a session that a client of this very server has already deleted.
+//  2. Any command that may change or show a key, except a local touch or a read that requests a grant, invalidates the
+//     key's grant, and a read that overlaps such a command yields none (see Use). A command that may use keys that it
+//     does not name invalidates all grants. Otherwise a touch could report success for a session that a client of this
+//     very server has already deleted.
 //  3. If two reads of a key overlap, a grant survives only if they agree, because either may have seen the later state.
 //     Likewise, a touch is not local behind a read of its key in the same pipeline. Otherwise it could contradict what
 //     that read has shown.

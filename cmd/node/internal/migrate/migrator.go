@@ -19,17 +19,18 @@ import (
 )
 
 // Migrator is one run of holdfast migrate. It moves a live application from a Redis (the source) to a cluster, or back,
-// without losing an acknowledged write, even though it or any agent may crash or stall at any point. Safety needs no
-// registry of agents and no lease, because each side itself refuses the agents' commands while it is not authoritative.
-// Two values control that. The record (status.Migration) is replicated by the cluster, and has a phase and an owner,
-// which is the one attempt that may copy. The gate is a key at the source that admits or stops agents.
+// without losing an acknowledged write, even though it or any agent may crash or stall at any point. (The source itself
+// can still lose writes, as in a restart from a dump.) Safety needs no registry of agents and no lease, because each
+// side itself refuses the agents' commands while it is not authoritative. Two values control that. The record
+// (status.Migration) is replicated by the cluster, and has a phase and an owner, which is the one attempt that may
+// copy. The gate is a key at the source that admits or stops agents.
 //
-// Start copies all keys while agents serve from the source and add the keys that they write to a set of changed keys
-// there. Switch performs the cutover in a hold, a short pause for clients: it records Holding, sets the gate to held,
-// copies the keys left in the set, records Switched, and closes the gate. Back rolls back: it records Returning, waits
-// until each agent can serve from the source, and copies while the cluster serves and tracks its own changes. It then
-// records HoldingBack, copies the last changes, sets the gate to held, records Returned, and opens the gate. The
-// invariants are:
+// Start records Copying, copies all keys while agents serve from the source and add the keys that they write to a set
+// of changed keys there, and records Copied. Switch performs the cutover in a hold, a short pause for clients: it
+// records Holding, sets the gate to held, copies the keys left in the set, records Switched, and closes the gate. Back
+// rolls back: it records Returning, waits until each agent that is connected to the cluster can serve from the source,
+// and copies while the cluster serves and tracks its own changes. It then records HoldingBack, copies the last changes,
+// sets the gate to held, records Returned, and opens the gate. The invariants are:
 //
 //  1. An agent sends each group of client requests, reads too, as one transaction that watches the gate and, once Start
 //     has set the gate, adds the written keys to the set. Otherwise a write could be missing from the set, or run after
@@ -37,13 +38,15 @@ import (
 //  2. While the source is authoritative, and in HoldingBack, the cluster refuses client writes as it applies the log,
 //     and also the agents' reads (fsm.ErrStale, from cluster version 4 on). Otherwise an agent with an outdated record
 //     could use the stale side. The refusal proves that the request has not run, so the agent may send it to the
-//     source.
+//     source. Reads by clients without an agent are still answered.
 //  3. The record changes only by compare-and-set, and every attempt takes a new owner. The cluster checks the owner
 //     with each copied key, and the Migrator's writes to the source watch the gate, which names the owner. Otherwise a
 //     superseded run, or a delayed copy, could overwrite newer data.
 //  4. A hold ends with one compare-and-set of the record, which also changes the owner. An agent that has waited longer
 //     than Options.Hold tries the same compare-and-set to abandon the hold, and only the first succeeds. Otherwise a
 //     crashed Migrator would block clients forever. Without a majority nobody can end the hold, and held commands fail.
+//     A Migrator whose hold was abandoned gives up. If it dies in Holding before it has set the gate, agents keep
+//     serving, and the next run takes over.
 //  5. A held gate changes only after the record has left that hold, so whoever changes it reads the gate first and the
 //     record second. Otherwise agents could write to the source while the switch commits.
 //  6. An agent reads the record before it first uses a server process of the source (Relay.verifyServer), and after a
