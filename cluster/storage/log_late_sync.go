@@ -12,15 +12,15 @@ import (
 // lateSync lets a leader write an entry to its own disk while it sends the entry to the followers. hashicorp/raft
 // writes first and sends afterwards, so that a client waits for two disks, one after the other. With lateSync, the
 // leader's StoreLogs returns before the fsync of its batch of entries has finished (a late fsync). Raft then counts the
-// leader's copy too early: an entry may count as committed when only one follower has it on disk. That is safe because
-// of six rules:
+// leader's copy too early: an entry may count as committed although it is on one disk fewer than a majority. That is
+// safe because of six rules:
 //
 //  1. Only commands are synced late: see permit. Raft acts on the other kinds of entries as soon as they are committed,
 //     without asking the state machine. A new leader's first entry, a no-op, is therefore synced at once, and with it
 //     all earlier entries of its log.
 //  2. The leader applies an entry only after its own fsync of the entry. A majority then really has the entry, and no
 //     client gets a reply or sees the result before. A follower may apply it first, if the leader sends it a commit
-//     offer after that fsync.
+//     offer (see package offer) after that fsync.
 //  3. The leader announces no commit index beyond what is on its own disk. A follower would otherwise apply an entry
 //     that no majority has stored.
 //  4. During a late fsync, a node answers no Raft request of another node except heartbeats, which confirm no entry.
@@ -30,9 +30,9 @@ import (
 //     power cut, only the last batch can thus be incomplete.
 //  6. If a late fsync fails, the node stops, because Raft already considers the entry stored.
 //
-// Rules 2, 3 and 4 are enforced outside this package, by the parts of package cluster that call Storage.WaitDurable and
-// Storage.Durable. TestSyncedLate, TestOneWriteAtATime and, in package cluster, TestLeaderSyncsLate guard the rules.
-// See docs/internals/storage.md#parallel-fsync.
+// Rules 2, 3 and 4 are enforced by packages apply and offer (rule 2) and transport (3 and 4), which call
+// Storage.WaitDurable and Storage.Durable. TestSyncedLate, TestOneWriteAtATime and, in package cluster,
+// TestLeaderSyncsLate guard the rules. See docs/internals/storage.md#parallel-fsync.
 type lateSync struct {
 	leads     func() bool // reports whether Raft writes as the leader; if nil, nothing is synced late
 	health    *Health

@@ -11,21 +11,22 @@
 //
 //   - nearby: a round trip takes no longer than processing a message. Each sender has one batch in flight, and the
 //     leader one entry.
-//   - batched: the nodes are distant, but few entries fit into a round trip, and requests arrive faster than entries
-//     could be made. Batches and entries still go one at a time, but reads overlap, and commit offers and chains save
-//     round trips.
+//   - batched: the nodes are distant, but a round trip is at most the processor time of four entries, and an entry per
+//     request would take at least 75 % of a processor. Batches and entries still go one at a time, but reads overlap,
+//     and commit offers and chains save round trips.
 //   - pipelined: the nodes are distant otherwise. Batches and entries overlap too.
 //
 // The rule has these properties:
 //
 //  1. It affects only speed, never correctness, so processes need not agree on a mode, and may change it at any time.
-//  2. A decision stands until its comparison is clearly reversed, by a factor of 1.5 for distance and 2 for pipelining.
-//     Otherwise measurement noise would flip the mode.
+//  2. Distant and Pipelined begin at these thresholds, but end only when they are missed by a factor of 1.5 and 2
+//     respectively. Otherwise measurement noise would flip the mode.
 //  3. The mode ignores the time that threads wait for a processor. Overlapping itself lengthens that wait, so the mode
 //     would oscillate.
 //  4. At most MaxReads and MaxWrites messages are in flight, which bounds memory and an agent's connections.
-//  5. Overlapping entries are spaced by at least an fsync and their processor time (see Spacer). Otherwise they would
-//     only queue at a disk or a processor, and a burst would use up the window.
+//  5. Overlapping entries are spaced by an fsync, their processor time at the leader, or a twelfth of a commit,
+//     whichever is longest (see Spacer). Otherwise they would only queue at a disk or a processor, and a burst would
+//     use up the window.
 //
 // TestModes, TestRuleDoesNotOscillate and TestModeFollowsLoad guard the choice of mode. See
 // docs/internals/replication.md#the-overlap-rule.

@@ -7,16 +7,18 @@
 // apply:
 //
 //  1. The cluster's time is unknown until the clocks of a majority of the voters are known, and the leader proposes
-//     nothing until then. Otherwise the first entries of a leader with a wrong clock would go unchecked.
+//     nothing until then. Otherwise the first entries of a leader with a wrong clock would go unchecked. Once known,
+//     the time stays known.
 //  2. Each leader stays within half of MaxClockSkew of the median. While most clocks are right, no deadline is
 //     therefore off by more than MaxClockSkew plus the measurement error, even across a change of leader.
 //  3. Readings are stored relative to this process's monotonic time. Otherwise a step of its own wall clock would shift
 //     the remembered readings along with it, and go unnoticed.
 //  4. Of an even number of clocks the earlier middle one counts, because a late expiry does less harm than an early
-//     one, unless the slowest clock is far behind the log.
+//     one. But the slowest clock is left out if it is more than MaxClockSkew behind the log.
 //  5. If most clocks were ahead and are then corrected, the log's clock would stand still, and nothing would expire.
 //     After a second the leader therefore sets it back with a log entry (clockCorrector). That entry takes effect only
-//     once all expired keys are deleted, so none comes back.
+//     once all expired keys are deleted, so none comes back. Deadlines stay as they are, so keys written while the
+//     clocks were ahead expire that much later.
 //  6. The cluster's time (Now) is never raised to the log's clock. Otherwise a leader that has not yet applied a
 //     correction would undo it.
 //

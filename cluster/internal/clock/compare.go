@@ -17,8 +17,8 @@ import (
 // even its own.
 //
 // A leader uses its own clock as the cluster's time, but clamps it to the median plus or minus half of
-// Config.MaxClockSkew. No deadline is therefore early by more than MaxClockSkew, even if the leader changes: one
-// leader's time may have been half of that behind, and the next one's half of it ahead.
+// Config.MaxClockSkew. No deadline is therefore early by more than MaxClockSkew plus the measurement error, even if the
+// leader changes: one leader's time may have been half of that behind, and the next one's half of it ahead.
 type comparer struct {
 	own          func() int64
 	maxSkew      int64         // Config.MaxClockSkew, in milliseconds

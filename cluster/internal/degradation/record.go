@@ -7,14 +7,15 @@
 //
 //  1. Probes. The leader sends each voter a probe.Plan. The voter reports how long its log writes and its latest probes
 //     of the other voters took, and starts new probes if the plan says so. A ProbeTimer counts an unanswered probe with
-//     its age, so a dead path is simply a very slow one.
+//     its age, so a dead path is simply a very slow one. A voter that stops reporting is left out after a few seconds.
 //  2. Verdicts. The reports form a Table, from which the leader estimates the commit latency under each possible
 //     leader. A node is slow in this round if its estimate is Slow compared with the best majority without it. A
 //     Detector declares the node degraded after 11 slow rounds among the last 16, and clears it after 5 good rounds in
 //     a row. Links are treated alike. The next plan carries the verdicts to all voters.
-//  3. Handover. A leader that is degraded, or Stalled after an earlier slow round, transfers leadership or resigns (see
-//     monitor.handOverIfDegraded in package leadership). A degraded follower keeps its vote: it is reported as a health
-//     finding, and avoided as a successor.
+//  3. Handover. A leader that is degraded, or whose links are Stalled after an earlier slow round, transfers leadership
+//     or resigns (see monitor.handOverIfDegraded in package leadership). A stalled disk needs no slow rounds, but a log
+//     write that has been in progress for two election timeouts. A degraded follower keeps its vote: it is reported as
+//     a health finding, and avoided as a successor.
 //
 // Verdicts never affect Raft's safety. These rules keep leadership from moving in vain:
 //

@@ -34,7 +34,8 @@ func (t Table) bestLink() (best time.Duration) {
 }
 
 // commit estimates the latency of a commit under the given leader if the voter named by without ("" for none) takes no
-// part. It returns false if that voter is the leader, or if no majority is left.
+// part. The estimate is the leader's disk latency, or link plus disk of the slowest follower of the fastest majority,
+// whichever is longer. It returns false if that voter is the leader, or if no majority is left.
 func (t Table) commit(leader, without string) (time.Duration, bool) {
 	acknowledged := []time.Duration{0}
 	for id, row := range t.Rows {

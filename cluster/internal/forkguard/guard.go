@@ -17,7 +17,8 @@
 //  3. The log store deletes a committed entry only from the beginning of the log, and only if a snapshot covers it
 //     (committedLog in package storage). This holds whatever Raft asks for.
 //  4. A node obeys its removal or replacement only if the log of the announcing node contains its own committed entries
-//     (member.Refusal.Binds). Otherwise a lone old copy could evict the real cluster.
+//     (member.Refusal.Binds). Otherwise a lone old copy could evict the real cluster. The old-copy verdict of layer 1
+//     has no such condition: it also stops a node that has since committed writes of its own.
 //  5. A node that must rejoin sets its files aside only for a leader that has everything which it, and the peer that
 //     refused it, had committed (checkReplacement in package bootstrap). Otherwise rejoining would discard acknowledged
 //     writes.

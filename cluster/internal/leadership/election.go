@@ -27,10 +27,12 @@ import (
 //   - Silence. A follower that has not heard the leader for between three quarters of an election timeout and a whole
 //     one asks the other voters whether they hear it (silenceDetector).
 //
-// A degraded leader can also ask to be replaced (handleResign). In every case the follower collects the log states of
-// the other voters, picks the best log, and has that voter campaign immediately, by giving its Raft a TimeoutNow. The
-// election itself is ordinary Raft, so safety does not depend on the elector, and Raft's timers remain the fallback.
-// The rules below are about availability:
+// A degraded leader can also ask to be replaced (handleResign), and a cluster that starts without a leader elects one
+// early (electAtStart). In every case the follower collects the log states of the other voters, picks the best log
+// among those fit to lead, and has that voter campaign immediately, by giving its Raft a TimeoutNow. Such a candidate
+// skips the pre-vote, and gets votes even from followers that still wait for the leader. The election itself is
+// ordinary Raft, so safety does not depend on the elector, and Raft's timers remain the fallback. The rules below are
+// about availability:
 //
 //  1. The followers that confirm the loss must be a majority of all voters. After a crash or silence, a voter answers
 //     only on its own evidence. Otherwise one bad link or firewall rule would depose a healthy leader.
@@ -41,6 +43,8 @@ import (
 //     such an entry anyway, and passCandidacy then has the better log campaign.
 //  4. A voter campaigns only if it is fit to lead and still a follower in the lost leader's term (see campaign). Raft
 //     obeys TimeoutNow in any state, so a new leader would depose itself, and a non-voter would raise everybody's term.
+//     If only an unfit voter's log can win, Raft's timers have to elect that voter, which then hands over. A voter with
+//     an unfit disk requests no pre-votes, so there is then no leader until its disk recovers or another voter returns.
 //
 // TestSilenceNeedsMajority, TestWhoMayStand and, in package cluster, TestLastEntryOfCrashedLeader guard these rules.
 // See docs/internals/replication.md#elections.

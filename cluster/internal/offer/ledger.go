@@ -9,8 +9,8 @@
 // offer only under these conditions:
 //
 //  1. Entry i is on the leader's own disk. Otherwise only one disk would have an acknowledged write.
-//  2. Entry i is of the leader's term, and an entry of that term has been applied. A majority does not commit an entry
-//     of an earlier term (Raft paper, figure 8).
+//  2. Entry i is of the leader's term, and a command or barrier of that term has been applied; the term's no-op does
+//     not count. A majority does not commit an entry of an earlier term (Raft paper, figure 8).
 //  3. Leader and recipient are both voters and together a majority, and the latest configuration is committed.
 //     Otherwise a leader could be elected without either of them, and overwrite i.
 //  4. The recipient is the member's verified process, and has accepted this term's log history; package transport

@@ -10,7 +10,8 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// Unfit returns why this node should not lead, or nil if it may.
+// Unfit returns why this node should not lead, or nil if it may. The reasons are a quarantine, a disk that is full,
+// failing, stalled or gone, and a log that has forked from the leader's.
 func (t *Tracker) Unfit() error {
 	if t.Replica.Quarantined() {
 		return base.ErrDiverged

@@ -4,23 +4,25 @@
 // it. The package implements Raft's ReadIndex protocol (Ongaro, "Consensus: Bridging Theory and Practice", section
 // 6.4), without a lease. A follower asks the leader. The leader confirms that it still leads by asking other voters for
 // their term, and returns a Point: a log index and its time. Any state that has applied that index may answer the read;
-// package read does that. Concurrent reads share one RPC. These rules keep reads from being stale or stuck:
+// package read does that. Concurrent reads share one RPC, except that a distant follower sends each read's commands to
+// the leader, which returns either their replies or a Point. A read that meets an expired key also waits for a log
+// entry to remove the key. These rules keep reads from being stale or stuck:
 //
 //  1. The confirming RPC is sent after the read has arrived (see batcher). An earlier response says nothing about an
 //     election in between.
 //  2. A majority, including the leader, must be in exactly the leader's term. A lower term does not count, since that
 //     node may have lost its state. A follower sends its term with its request, so with at most three voters the leader
 //     need not ask anybody else.
-//  3. A new leader first waits for a barrier, because it does not know the commit index until an entry of its own term
-//     has committed.
+//  3. A new leader first waits for a barrier (an empty entry, raft.Raft.Barrier), because it does not know the commit
+//     index until an entry of its own term has committed.
 //  4. The index is that of the last committed command. No-ops, barriers and configuration entries never reach the state
 //     machine, so a wait for their index would not end.
 //  5. The index also covers offered entries, which a follower may have committed and acknowledged before the leader
 //     (see package offer). The offers are loaded before leadership is confirmed; otherwise the end of the term could
 //     hide them.
-//  6. An offered entry may never commit, so its index goes only to a follower that has applied it or is keeping up with
-//     the offers, and whose wait for it is bounded. Other reads wait at the leader until the entry commits, or until
-//     its recipients report that they have not stored it.
+//  6. An offered entry may never commit, so its index goes only to a distant follower that has applied it or is keeping
+//     up with the offers, and whose wait for it is bounded. Other reads wait at the leader until the entry commits, or
+//     until its recipients report that they have not stored it.
 //
 // TestBatcherAsksAfterwards, TestQuorumDecides and TestIndexIncludesOffers guard rules 1, 2, 5 and 6. See
 // docs/internals/replication.md#reads and #offered-entries.

@@ -34,11 +34,12 @@ import (
 //     get no keyspace events until the state is replaced. Otherwise clients would see wrong data.
 //  4. Package leadership never picks the node as a candidate or successor. Raft's own timers may still get it elected;
 //     it then answers no clients, and hands leadership over at once.
-//  5. The node takes no snapshots, and sends none since it does not lead. Otherwise the wrong state would reach the
-//     disk and other nodes.
+//  5. The node takes no snapshots, and sends its state to no other node for a repair. Otherwise the wrong state would
+//     reach the disk and other nodes. While it leads under rule 4, Raft can still send an earlier snapshot.
 //  6. Only a later check that matches the majority ends the quarantine, and a repair or a restart does not: the
 //     leader's state may be wrong too, and so may the snapshot that a restart loads. The quarantine is therefore
-//     recorded on disk, and the record is cleared only after a new snapshot.
+//     recorded on disk, and the record is cleared only after a new snapshot. A quarantined voter's digest counts
+//     towards the majority, so that check does not detect a wrong state if the leader and its copy are a majority.
 //
 // TestDivergedFollower, TestDivergedLeader and TestDivergedStateAnswersNothing in package cluster guard these rules.
 // See docs/internals/storage.md#divergence.
