@@ -45,9 +45,10 @@ type dedupTable struct {
 // sender's requests until the sender's low-water mark passes them, so that a resubmitted request is answered without
 // running again.
 type registration struct {
-	nodeID     string
-	id         uint64                          // the incarnation: the log index of the entry that registered it
-	nonce      uint64                          // chosen by a node at each start; all agents of one ACL user share one nonce
+	nodeID string
+	id     uint64 // the incarnation: the log index of the entry that registered it
+	// nonce is chosen by a node at each start. All agents of one ACL user share one nonce, and thereby their quotas.
+	nonce      uint64
 	lowWater   uint64                          // low-water mark: no request up to this number may run any more
 	replies    []retainedReply                 // sorted by seq, all above lowWater
 	outOfOrder container.Sorted[retainedReply] // replies that would sort far before the end of replies, or nil: see retain
@@ -98,7 +99,7 @@ func (c *dedupTable) nonceOf(id uint64) uint64 {
 }
 
 // maxRegistrations bounds the registrations of nodes and agents together. As with holderQuota, the registrations with
-// one nonce may take no more of the table than they leave free.
+// one nonce may take at most half of the room that all others leave.
 const maxRegistrations = 8192
 
 // hasRoom reports whether another registration with the given nonce fits under maxRegistrations. The first registration

@@ -21,13 +21,14 @@ import (
 // Before a connection sends a command batch or a transaction, it estimates the cost, and takes a permit for that cost
 // from a budget (conn.takePermit). Costs are in bytes, and stand for both memory and the nodes' time: the input, the
 // expected replies, commandCost for each command, and a surcharge for slow writes such as scripts. An exhausted budget
-// admits its waiters by fair queueing. Meanwhile the connection parses no further input, so TCP slows its client down.
+// admits its waiters by fair queueing. Meanwhile the connection parses no further input, and reads at most maxAhead
+// bytes ahead, so TCP slows its client down.
 //
 //  1. A batch ends at its connection's share, which shrinks as more connections are busy (throttle.share). Otherwise
 //     one round of the fair queue would last as long as a full pipeline of every flooder.
 //  2. Interactive connections, which mostly send a little at a time, and bulk connections have separate budgets
-//     (throttle.noteRead). Otherwise an application's shared connection would get a single share among any number of
-//     flooders.
+//     (throttle.noteRead). A connection counts as bulk until its first small read. Without the classes, an
+//     application's shared connection would get a single share among any number of flooders.
 //  3. Writes, reads and READONLY reads have separate budgets. Otherwise writes that are stuck in an outage would block
 //     reads that can still be answered.
 //  4. A permit is released when the Store has answered, before the replies are written. Otherwise clients that do not

@@ -22,8 +22,8 @@ import (
 // traffic decides when that pays.
 //
 // The batches travel in one of two ways. In a chain, every command enters the log, reads included, and each request
-// names its predecessor. The state machine defers a request unless its predecessor has run or never can
-// (fsm/machine_chain.go), and once a request is deferred or refused, the outbox withdraws its successors
+// names its predecessor. The state machine defers a request if its predecessor was deferred or could still run
+// (fsm/machine_chain.go), and once a request is deferred or its batch is refused, the outbox withdraws its successors
 // (outbox.Chain). A connection that only reads sends ordinary reads instead, which write no log but may overtake each
 // other.
 //
@@ -36,7 +36,7 @@ import (
 //     or the predecessor's is unknown, its replies are discarded (take). Otherwise the client would see time run
 //     backwards.
 //  4. Overlapping is only an attempt. If a batch completes with fewer replies than commands, the remaining commands and
-//     all later batches have had no effect, and never will. conn.fallBack runs them again, one part at a time. Without
+//     all later batches have had no effect, and never will. conn.fallBack runs them again, without overlapping. Without
 //     that guarantee from the chain, a write would be applied twice. An error, such as UNCERTAIN after a timeout, is
 //     different: it is the final answer to the whole batch, which is not repeated.
 //  5. The queue is bounded: by maxInflightBatches, by the size that one batch may have, and at an agent by admission.

@@ -32,7 +32,7 @@ type Config struct {
 	Timeout  time.Duration                    // how long a command waits for its outcome, including any failover
 	MaxBytes int64                            // approximate limit on the bytes of each user's unanswered writes
 	MaxConns int                              // limit on connections to nodes, not counting those for health checks; 0 means no limit
-	Stay     bool                             // keep a node until it fails, instead of moving to the nearest
+	Stay     bool                             // do not move to a nearer node; the agent still leaves a failed or degraded one
 	Haste    int                              // for simulations: divides the waits between moves to nearer nodes; 0 means 1
 	Listener Listener
 	Logger   *slog.Logger

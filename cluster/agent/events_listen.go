@@ -35,9 +35,11 @@ const retention = 10 * time.Second
 //  3. A message arrives once for each matching subscription, so a connection can break between its copies. The listener
 //     resumes before such a message, and drops the copies that it has had (see positions). Otherwise a pattern's
 //     subscribers would miss the message, or a channel's would get it twice.
-//  4. A gap is never silent. If a node lacks some of the messages, it answers MISSED, and the agent fails over to try
-//     another, up to maxMisses times. Then it disconnects all of the user's subscribers. If a node drops messages of
-//     one subscription at its output limit, only that subscription's clients are disconnected.
+//  4. A gap is never silent. If a node lacks some of the messages, or replaying them would take too long, it answers
+//     MISSED. The agent fails over to try another node, up to maxMisses times, and then disconnects all of the user's
+//     subscribers. If the gap is older than retention, no node can replay it, so the agent disconnects them at the
+//     first MISSED, without a failover. If a node drops messages of one subscription at its output limit, only that
+//     subscription's clients are disconnected.
 //  5. Changes of keys have no positions and are not replayed, so a new stream invalidates all keys. Otherwise CLIENT
 //     TRACKING would leave stale values in client-side caches.
 //

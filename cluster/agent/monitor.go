@@ -222,10 +222,10 @@ func (s *nodes) checkByDialing(n *node) error {
 	return nil
 }
 
-// awaitLate waits a little longer for the answer to a health check that has timed out. If the answer arrives, the node
-// was only busy, and the next node will soon be as busy, because it gets the same requests. The agent then uses longer
-// timeouts at all nodes for busyTime; otherwise it would take expensive requests from node to node, and none would
-// finish.
+// awaitLate waits a little longer for the answer to a health check that has timed out. It runs in the background, and
+// does not delay the failover. If the answer arrives, the node was only busy, and the next node will soon be as busy,
+// because it gets the same requests. The agent then uses longer timeouts at all nodes for busyTime; otherwise it would
+// take expensive requests from node to node, and none would finish.
 func (s *nodes) awaitLate(monitor *conn) {
 	defer monitor.Close()
 	monitor.socket.SetIdleTimeout(lateAnswerTimeout)

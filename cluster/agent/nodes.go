@@ -36,14 +36,15 @@ const (
 // nodes chooses the one node that the agent uses, and fails over to another when that node stops serving.
 //
 // A node can crash, freeze, restart or lose its leader while requests are in flight, and the agent's clients must see
-// only a pause. A failover closes the connections of all clients, though, so a single slow or bad request must not
-// cause one. Requests therefore only retry and report. One goroutine, the monitor, decides, in this loop (see run):
+// only a pause. A failover aborts the in-flight requests of all clients, though, which must then be resent, so a single
+// slow or bad request must not cause one. Requests therefore only retry and report. One goroutine, the monitor,
+// decides, in this loop (see run):
 //
 //   - Detect. monitorNode sends OPEN on a connection of its own: every second, every 100 ms while a request is slow or
 //     the node has no leader, and at once when a request reports a broken connection. If that connection breaks, or
-//     stays silent for half of answerTimeout, check also opens a new one. The node has failed if the new connection
-//     fails or reaches a restarted process, or if neither answers in time. monitorNode lists the further reasons to
-//     leave a node that is alive.
+//     stays silent for half of answerTimeout, check also opens a new one. An answer in time on the old connection
+//     settles the check. Without one, the node has failed if the new connection fails, reaches a restarted process, or
+//     does not answer in time either. monitorNode lists the further reasons to leave a node that is alive.
 //   - Leave. replace closes all connections to the node, so every in-flight request fails at once with a linkError.
 //     Retries and new requests block in wait, each until its own deadline.
 //   - Find. find logs in at all known addresses in parallel. It prefers the leader, then a node that knows a leader.

@@ -21,8 +21,8 @@ import (
 // perhaps to another node, and they must not be applied twice. The agent, not the node, therefore gives each write its
 // id:
 //
-//   - Register. REGISTER enters the hash of the user's secret in the log, and the index of that entry becomes the
-//     incarnation. A request's id is the incarnation and a sequence number from the outbox.
+//   - Register. REGISTER enters the hash of User.secret (random bytes, not the password) in the log, and the index of
+//     that entry becomes the incarnation. A request's id is the incarnation and a sequence number from the outbox.
 //   - Send. sendWrites takes the waiting groups from the outbox as a batch, and sends that in a WRITE. Batches overlap
 //     only if the overlap plan allows it.
 //   - Resend. Without a definite answer, send returns the batch to the outbox. The keyspace runs each id at most once,
@@ -34,12 +34,14 @@ import (
 //
 //  1. A request that may have run is resent only under the same id. Under a new id, the keyspace would apply it twice.
 //  2. When the incarnation changes, because the registration has expired or the cluster is another, the requests that
-//     may have run fail with UNCERTAIN. Only the others are sent under the new incarnation.
+//     may have run fail with UNCERTAIN. Only the others, which were never sent or were refused at every attempt (as
+//     with FORGOTTEN), are sent under the new incarnation.
 //  3. A batch is taken only once there is a connection, because its requests then count as sent. Otherwise a write that
 //     timed out without a node would be UNCERTAIN, though it cannot have run.
-//  4. A batch with resent requests is marked Again. A node that refuses such a request, as after a change of
-//     permissions, does so through the log, where the reply of an earlier attempt wins; below cluster version 6 it
-//     answers UNCERTAIN. Otherwise a write that has run could be reported as denied.
+//  4. A batch with resent requests is marked Again. A node may answer only a prefix of a new batch, but must answer a
+//     marked one up to its first deferral, because the agent gives unanswered requests new ids. A node that refuses a
+//     resent request, as after a change of permissions, does so through the log, where the reply of an earlier attempt
+//     wins; below cluster version 6 it answers UNCERTAIN. Otherwise a write that has run could be reported as denied.
 //  5. An idle user renews its registration with an empty write (see renewRegistration). Otherwise the cluster would
 //     drop it after a minute, and with it the keys that the user's clients WATCH.
 //

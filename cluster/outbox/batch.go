@@ -122,7 +122,7 @@ func (o *Outbox) Take(max int, memory *[]byte) (b Batch) {
 
 // sendable returns the leading waiting groups that may be sent now. After a request has timed out, newer requests are
 // held back until the low-water mark has passed it; otherwise the timed-out request could still run after its client's
-// next one. The delay is short, because the older requests that hold the low-water mark down are about to time out too.
+// next one. The delay lasts until the older requests are answered or given up, and so at most for the outbox's timeout.
 // The caller holds mu.
 func (o *Outbox) sendable() []*group {
 	if o.lowWater() >= o.timedOut {
@@ -159,7 +159,9 @@ func (o *Outbox) collectWaiting() {
 }
 
 // Answered distributes the replies in answer to the groups of batch b. If there are fewer replies than requests, the
-// remaining requests have not run, because a node may run only the beginning of an agent's batch.
+// remaining requests have not run, because a node may run only the beginning of an agent's batch. That holds for a
+// resent batch too, which an earlier attempt may have run in full: a node answers a batch marked Again at least up to
+// the first deferral (see agents.Service.WriteForAgent).
 func (o *Outbox) Answered(b Batch, answer Answer) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

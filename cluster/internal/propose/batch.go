@@ -86,8 +86,8 @@ const maxRequestsBytes = storage.MaxEntryBytes - 1<<20
 
 // takeRequests returns the batches for the next entry: at most one from the leader's own outbox, and those that other
 // nodes and agents have submitted. reap reports whether an entry is wanted even without requests. After a whole batch
-// was deferred, the two kinds get separate entries if possible, because requests of the other kind may be what used up
-// the entry's work limit.
+// was deferred, the two kinds get separate entries if possible, and the deferred kind goes first. The leader's own
+// batch is last in a shared entry, so the others can use up the entry's work limit before it, but not the reverse.
 func (p *Proposer) takeRequests() (own outbox.Batch, others []pendingBatch, reap bool) {
 	ownDeferred := p.deferred[p.Outbox.Incarnation()]
 	onlyOthersDeferred := len(p.deferred) > 0 && !ownDeferred

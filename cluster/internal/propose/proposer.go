@@ -46,10 +46,10 @@ import (
 // thus sets the size of an entry, and an idle cluster commits a single command at once.
 //
 // One goroutine, run, waits briefly for the senders that were just answered (outbox.Delay), takes one batch from the
-// leader's own outbox and the batches queued by Submit, and proposes them as one entry. When the entry has been
-// applied, it gives each batch its share of the results. Package overlap decides whether several smaller entries may be
-// in flight. Control entries, such as registrations, hold no client requests and never overlap with entries that do.
-// The proposer keeps these rules:
+// leader's own outbox and the batches queued by Submit, and proposes them as one entry, with its own batch last. When
+// the entry has been applied, it gives each batch its share of the results. Package overlap decides whether several
+// smaller entries may be in flight. Control entries, such as registrations, hold no client requests and never overlap
+// with entries that do. The proposer keeps these rules:
 //
 //  1. A batch gets its results only after this node has applied its entry. If the entry fails, the batch gets
 //     base.ErrNotLeader, although it may still be applied. Its sender resends it, and the request ids keep it from
@@ -61,8 +61,8 @@ import (
 //  4. Every node must be able to read and apply an entry. Batches from other nodes are therefore validated, and batches
 //     are never combined beyond maxRequestsBytes.
 //  5. A sender that was left out of a full entry, or whose whole batch the state machine has deferred (put off without
-//     running it), goes first in the next entry. Control entries alternate with requests. Otherwise a busy sender could
-//     starve the others.
+//     running it), goes first in the next entry; a deferred sender that resubmits too late for that entry loses the
+//     priority. Control entries alternate with requests. Otherwise a busy sender could starve the others.
 //
 // In package cluster, TestCountersThroughLeaderChanges, TestScriptsDoNotOverlap and TestLongCommandsTogetherNoRace
 // guard rules 1, 3 and 4. See docs/internals/replication.md#writes.
