@@ -18,9 +18,10 @@ const (
 	Version4                    // fencing tokens and diagnostics for sessions; local touches; more databases; migrating back
 	Version5                    // outcomes (Fate) beside replies; NO-TOUCH in the log; SESSION RESTORE
 	Version6                    // ids for administrative requests; exact Authors; a seeded math.random; no events for unchanged bits
+	Version7                    // open: takes every changed outcome until the next release
 
 	// LatestVersion is the highest cluster version that this release can run.
-	LatestVersion = Version6
+	LatestVersion = Version7
 )
 
 // ErrUnsupported is wrapped by errors about an entry or a snapshot that a later release has written. A node must stop
