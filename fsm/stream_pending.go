@@ -381,7 +381,11 @@ func xautoclaimCommand(tx *Tx, args [][]byte) (Reply, error) {
 			s.groups.acknowledge(p)
 			deleted = append(deleted, p.id)
 		}
-		after, _ := p.id.next()
+		after, ok := p.id.next()
+		if !ok && tx.since(finiteAutoclaims) {
+			p = pendingEntry{} // no entry can follow the greatest id, so the scan is complete
+			break
+		}
 		p, more = s.groups.nextPending(group, after)
 	}
 	var b Builder

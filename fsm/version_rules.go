@@ -84,4 +84,6 @@ const (
 	VersionExactAuthors  = Version6 // no node tells an agent that a request made the change that ends a session: see Machine.Authors
 	seededScripts        = Version6 // each run of a script seeds math.random from Tx.Rand instead of with 0
 	unchangedBits        = Version6 // a SETBIT or BITFIELD that changes nothing sends no event or invalidation, and aborts no transaction
+
+	finiteAutoclaims = Version7 // XAUTOCLAIM ends its scan at the greatest possible id, instead of claiming that entry repeatedly
 )

@@ -204,6 +204,14 @@ func casesOfVersion6() []ruleCase {
 	}
 }
 
+func casesOfVersion7() []ruleCase {
+	last := lastStreamID.String()
+	return []ruleCase{
+		{"finiteAutoclaims", replyTo("XADD|s|" + last + "|a|1;XGROUP|CREATE|s|g|0;XREADGROUP|GROUP|g|c|STREAMS|s|>;XAUTOCLAIM|s|g|d|0|0|COUNT|3|JUSTID"),
+			"*3 $41 " + last + " *3 $41", "*3 $3 0-0 *1 $41"},
+	}
+}
+
 // rulesOfNodes decide only what a node proposes or sends, so no Machine can show them. Their tests are in and below package cluster.
 var rulesOfNodes = []string{
 	"VersionMaxMemory",    // TestNoMemoryLimitAtVersion1
@@ -219,6 +227,7 @@ var rulesOfNodes = []string{
 func ruleCases() map[Version][]ruleCase {
 	return map[Version][]ruleCase{
 		Version2: casesOfVersion2(), Version3: casesOfVersion3(), Version4: casesOfVersion4(), Version5: casesOfVersion5(), Version6: casesOfVersion6(),
+		Version7: casesOfVersion7(),
 	}
 }
 
