@@ -84,7 +84,7 @@ func errLibraryExists(name string) error {
 // library. It panics with a lua.LimitError if the run exceeds a limit. The interpreter's fixed limits apply instead of
 // the configurable ones, because a snapshot must be able to load the library again.
 func (tx *Tx) loadLibrary(name, source string) (*library, error) {
-	run := &scriptRun{tx: tx, name: name, vm: functionEnvironment.NewVM(nil), db: tx.db}
+	run := &scriptRun{tx: tx, name: name, vm: tx.newVM(functionEnvironment, nil), db: tx.db}
 	run.vm.Host, tx.script = run, run
 	run.vm.Charge(tx.scriptWork)
 	l, err := run.loadLibrary(&tx.m.libraries, name, source)

@@ -73,7 +73,7 @@ func (tx *Tx) newRun(env *lua.Environment, name string, flags lua.Flags, readOnl
 	run := &scriptRun{tx: tx, name: name, chunk: env.Chunk, db: tx.db}
 	run.readOnly = readOnly || flags&lua.NoWrites != 0
 	run.wrote = flags&lua.AllowOOM != 0
-	run.vm = env.NewVM(run)
+	run.vm = tx.newVM(env, run)
 	if tx.since(VersionLimitSettings) && tx.m.requestLimits.forScripts {
 		run.vm.SetLimits(tx.scriptLimits())
 	}
@@ -85,6 +85,15 @@ func (tx *Tx) newRun(env *lua.Environment, name string, flags lua.Flags, readOnl
 	run.watch()
 	tx.script = run
 	return run, nil
+}
+
+// newVM returns a VM with the fixed limits, and with the arithmetic of the current cluster version.
+func (tx *Tx) newVM(env *lua.Environment, host any) *lua.VM {
+	vm := env.NewVM(host)
+	if tx.since(portableMath) {
+		vm.UsePortableMath()
+	}
+	return vm
 }
 
 // runScript runs a script in the database of tx. If the script exceeds a limit, it panics with a

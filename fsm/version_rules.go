@@ -86,4 +86,5 @@ const (
 	unchangedBits        = Version6 // a SETBIT or BITFIELD that changes nothing sends no event or invalidation, and aborts no transaction
 
 	finiteAutoclaims = Version7 // XAUTOCLAIM ends its scan at the greatest possible id, instead of claiming that entry repeatedly
+	portableMath     = Version7 // a script's elementary functions, operator ^ and NaNs have the same bits on every architecture
 )

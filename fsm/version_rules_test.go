@@ -209,6 +209,11 @@ func casesOfVersion7() []ruleCase {
 	return []ruleCase{
 		{"finiteAutoclaims", replyTo("XADD|s|" + last + "|a|1;XGROUP|CREATE|s|g|0;XREADGROUP|GROUP|g|c|STREAMS|s|>;XAUTOCLAIM|s|g|d|0|0|COUNT|3|JUSTID"),
 			"*3 $41 " + last + " *3 $41", "*3 $3 0-0 *1 $41"},
+		{"portableMath", replyTo("EVAL|return tostring(10^308 == 1e308)|0"), "$5 false", "$4 true"},
+		{"portableMath", replyTo("EVAL|return tostring(math.log10(1e15) == 15)|0"), "$5 false", "$4 true"},
+		{"portableMath", replyTo("EVAL|return bit.tobit(tonumber('nan'))|0"), ":1", ":0"},
+		{"portableMath", replyTo("FUNCTION|LOAD|#!lua name=l\nredis.register_function(10^308 == 1e308 and 'f' or 'g', function() return 1 end);FCALL|f|0"),
+			"-ERR Function not found", ":1"},
 	}
 }
 

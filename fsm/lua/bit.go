@@ -43,7 +43,7 @@ func shift(op func(v int32, n uint) int32) Native {
 // bitArg converts an argument to 32 bits as LuaBitOp does: it adds 2^52+2^51 and takes the low
 // word.
 func (vm *VM) bitArg(args []Value, n int) int32 {
-	sum := vm.numberArg(args, n) + (1<<52 + 1<<51)
+	sum := vm.canonical(vm.numberArg(args, n)) + (1<<52 + 1<<51)
 	return int32(uint32(math.Float64bits(sum)))
 }
 

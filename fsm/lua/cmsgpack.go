@@ -49,7 +49,7 @@ func (p *packer) value(v Value, depth int) {
 		p.length(len(v), 0xa0, 32, 0xd9, 0xda, 0xdb)
 		p.buf = pieces.AppendString(p.buf, v)
 	case float64:
-		p.buf = packNumber(p.buf, v)
+		p.buf = packNumber(p.buf, p.vm.canonical(v))
 	case bool:
 		p.buf = append(p.buf, 0xc2)
 		if v {

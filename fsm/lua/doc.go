@@ -13,8 +13,8 @@
 // counts steps and bytes instead of measuring time. These rules hold:
 //
 //  1. Nothing depends on time, addresses or map order. Tables iterate in a defined order, tostring shows no address,
-//     os.clock is derived from the step count, and the host seeds math.random. Go's math.Exp, which varies with the
-//     processor's features, is replaced. Otherwise the nodes would store different data.
+//     os.clock is derived from the step count, and the host seeds math.random. From cluster version 7 on, no result
+//     depends on the architecture either: see VM.UsePortableMath. Otherwise the nodes would store different data.
 //  2. No run affects another. Each gets a new VM, and the shared Environment is read-only. Otherwise a node that was
 //     restored from a snapshot would lack what earlier scripts had left behind.
 //  3. All work is charged in steps. Entering a block charges one step per syntax node in it, and an operation whose
@@ -27,7 +27,8 @@
 //  6. Exceeding a limit panics with a LimitError, which pcall cannot catch, or a script could keep running. The host
 //     must recover the panic and roll back the script's writes.
 //  7. Charges and fixed limits change only with the cluster version, or an old log would replay differently. VM.Charge
-//     counts from version 2 on, VM.Surcharge from version 3, and VM.Supplement from version 4.
+//     counts from version 2 on, VM.Surcharge from version 3, and VM.Supplement from version 4. Version 7 adds
+//     portableSteps.
 //
 // TestEnvironmentNeverChanges, TestLimitsBoundTime and TestLimitsBoundStack guard these rules. The comment on scriptRun
 // in package fsm explains the host's part: the cost of commands, and the rollback. See

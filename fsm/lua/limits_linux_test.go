@@ -40,6 +40,14 @@ local s=string.rep('1',1e4) while true do local x = s+1 end
 local t={} for i=1,90 do t=setmetatable({},{__index=t}) end while true do local x=t.y end
 local mt={__add=function(a,b) return a end} local t=setmetatable({},mt) while true do t=t+1 end
 while true do local x=2.1^0.3 end
+while true do local x=2.1^63 end
+while true do local x=0.5^1073.3 end
+local f=math.tan while true do f(1e40) end
+local f=math.cos while true do f(1e-155) end
+local f=math.acos while true do f(0.7) end
+local f=math.atan2 while true do f(-3,-2) end
+local f=math.tanh while true do f(0.7) end
+local f=math.log10 while true do f(0.7) end
 while true do local x = 1.1 .. '' end
 local s=('b'):rep(1e7)..'%a' while true do ('a'):find(s) end
 local s=('b'):rep(1e7)..'%a' while true do ('a'):gsub(s,'') end
@@ -115,6 +123,7 @@ func TestLimitsBoundTime(t *testing.T) {
 		}
 		vm := env.NewVM(nil)
 		vm.SetLimits(Limits{Steps: 12_500_000, Memory: 768 << 20, Supplements: true})
+		vm.UsePortableMath()
 		began := harness.ThreadCPU(t)
 		if limit := untilLimit(func() { _, err = vm.Run(program, nil, nil) }); limit == nil {
 			t.Errorf("%s: ends without reaching a limit: %v", script, err)
@@ -176,6 +185,7 @@ func TestFunctionsBoundTime(t *testing.T) {
 		}
 		vm := env.NewVM(nil)
 		vm.SetLimits(Limits{Steps: 1_000_000, Memory: maxMemory, Supplements: true})
+		vm.UsePortableMath()
 		began := harness.ThreadCPU(t)
 		untilLimit(func() { vm.Run(program, nil, nil) })
 		took := harness.ThreadCPU(t) - began

@@ -1,6 +1,10 @@
 package lua
 
-import "math"
+import (
+	"math"
+
+	"holdfast/fsm/internal/libm"
+)
 
 // random is the state of math.random: the 48-bit generator of C's drand48, as in Redis. Each VM has its own.
 type random uint64
@@ -17,15 +21,15 @@ func (r *random) next() int32 {
 
 var mathLibrary = map[string]Value{
 	"abs":   mathFunction(math.Abs),
-	"acos":  mathFunction(math.Acos),
-	"asin":  mathFunction(math.Asin),
-	"atan":  mathFunction(math.Atan),
-	"atan2": mathOperator(math.Atan2),
+	"acos":  elementary(libm.Acos, legacyFunctions["acos"]),
+	"asin":  elementary(libm.Asin, legacyFunctions["asin"]),
+	"atan":  elementary(libm.Atan, legacyFunctions["atan"]),
+	"atan2": elementaryOperator(libm.Atan2, atan2),
 	"ceil":  mathFunction(math.Ceil),
-	"cos":   mathFunction(math.Cos),
-	"cosh":  mathFunction(cosh),
+	"cos":   elementary(libm.Cos, legacyFunctions["cos"]),
+	"cosh":  elementary(libm.Cosh, legacyFunctions["cosh"]),
 	"deg":   mathFunction(func(x float64) float64 { return x / (math.Pi / 180) }),
-	"exp":   mathFunction(exp),
+	"exp":   elementary(libm.Exp, legacyFunctions["exp"]),
 	"floor": mathFunction(math.Floor),
 	"fmod":  fmod,
 	"frexp": func(vm *VM, args []Value) []Value {
@@ -34,8 +38,8 @@ var mathLibrary = map[string]Value{
 	},
 	"huge":  math.Inf(1),
 	"ldexp": mathOperator(func(f, exponent float64) float64 { return math.Ldexp(f, ToInt(exponent)) }),
-	"log":   mathFunction(math.Log),
-	"log10": mathFunction(math.Log10),
+	"log":   elementary(libm.Log, legacyFunctions["log"]),
+	"log10": elementary(libm.Log10, legacyFunctions["log10"]),
 	"max":   extreme(func(a, b float64) bool { return a > b }),
 	"min":   extreme(func(a, b float64) bool { return a < b }),
 	"mod":   fmod,
@@ -52,11 +56,47 @@ var mathLibrary = map[string]Value{
 	"rad":        mathFunction(func(x float64) float64 { return x * (math.Pi / 180) }),
 	"random":     mathRandom,
 	"randomseed": func(vm *VM, args []Value) []Value { vm.random.seed(uint32(vm.intArg(args, 1))); return nil },
-	"sin":        mathFunction(math.Sin),
-	"sinh":       mathFunction(sinh),
+	"sin":        elementary(libm.Sin, legacyFunctions["sin"]),
+	"sinh":       elementary(libm.Sinh, legacyFunctions["sinh"]),
 	"sqrt":       mathFunction(math.Sqrt),
-	"tan":        mathFunction(math.Tan),
-	"tanh":       mathFunction(tanh),
+	"tan":        elementary(libm.Tan, legacyFunctions["tan"]),
+	"tanh":       elementary(libm.Tanh, legacyFunctions["tanh"]),
+}
+
+// UsePortableMath makes every result of the run bit-identical on all architectures, as cluster version 7 requires. The
+// elementary functions and the operator ^ then come from package libm, and all NaNs have the same bits.
+func (vm *VM) UsePortableMath() { vm.portable = true }
+
+// portableSteps is the extra charge for a function of package libm, which calculates in extended precision.
+const portableSteps = 50
+
+// elementary returns a Lua function of one number that calls portable after VM.UsePortableMath, and otherwise legacy.
+func elementary(portable, legacy func(float64) float64) Native {
+	return byPortability(mathFunction(portable), mathFunction(legacy))
+}
+
+// elementaryOperator is like elementary, for a function of two numbers.
+func elementaryOperator(portable, legacy func(a, b float64) float64) Native {
+	return byPortability(mathOperator(portable), mathOperator(legacy))
+}
+
+func byPortability(portable, legacy Native) Native {
+	return func(vm *VM, args []Value) []Value {
+		if !vm.portable {
+			return legacy(vm, args)
+		}
+		vm.Supplement(portableSteps)
+		return portable(vm, args)
+	}
+}
+
+// canonical returns f, but after VM.UsePortableMath it replaces every NaN with the one that 0/0 gives on x86. Whatever
+// exposes the bits of a number must call it, because the sign and payload of a computed NaN depend on the processor.
+func (vm *VM) canonical(f float64) float64 {
+	if vm.portable && math.IsNaN(f) {
+		return math.Float64frombits(0xfff8 << 48)
+	}
+	return f
 }
 
 func mathFunction(f func(float64) float64) Native {
@@ -81,8 +121,10 @@ func mathOperator(f func(a, b float64) float64) Native {
 
 func pow(vm *VM, args []Value) []Value {
 	vm.Supplement(20) // extra charge for the slow exponentiation, as the operator ^ has one
-	return mathOperator(power)(vm, args)
+	return raise(vm, args)
 }
+
+var raise = elementaryOperator(libm.Pow, power)
 
 func fmod(vm *VM, args []Value) []Value {
 	vm.Charge(50) // fixed charge, because math.Mod is slow for a large quotient

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"holdfast/fsm/internal/libm"
 	"holdfast/fsm/internal/pieces"
 )
 
@@ -55,7 +56,7 @@ func (p *parser) binary(symbol string, left, right expression, line int) express
 		eval = func(f *frame) Value { return op.apply(f.vm, a(f), b(f)) }
 		if symbol == "^" {
 			p.nodes += 10
-			eval = func(f *frame) Value { f.vm.Surcharge(10); return op.apply(f.vm, a(f), b(f)) }
+			eval = func(f *frame) Value { f.vm.Surcharge(10); return op.applyPower(f.vm, a(f), b(f)) }
 		}
 	}
 	return p.node(evaluated(eval), left, right)
@@ -70,6 +71,18 @@ var arithmetic = map[string]operator{
 	"/": {event: "__div", compute: func(a, b float64) float64 { return a / b }},
 	"%": {event: "__mod", compute: func(a, b float64) float64 { return a - float64(math.Floor(a/b)*b) }},
 	"^": {event: "__pow", compute: power},
+}
+
+// applyPower is apply for the operator ^. It selects the function at run time, because a compiled script is cached
+// across cluster versions: see VM.UsePortableMath.
+func (op *operator) applyPower(vm *VM, a, b Value) Value {
+	if !vm.portable {
+		return op.apply(vm, a, b)
+	}
+	vm.Supplement(portableSteps)
+	portable := *op
+	portable.compute = libm.Pow
+	return portable.apply(vm, a, b)
 }
 
 // apply applies an arithmetic operator to a and b. It converts numeric strings to numbers, and falls back on a

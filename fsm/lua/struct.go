@@ -176,9 +176,9 @@ func (f *structFormat) pack(buf []byte, args []Value, n int) []byte {
 	case 'x':
 		return append(buf, 0)
 	case 'd':
-		return f.putInt(buf, math.Float64bits(f.vm.numberArg(args, n)), 0)
+		return f.putInt(buf, math.Float64bits(f.vm.canonical(f.vm.numberArg(args, n))), 0)
 	case 'f':
-		return f.putInt(buf, uint64(math.Float32bits(float32(f.vm.numberArg(args, n)))), 0)
+		return f.putInt(buf, uint64(math.Float32bits(float32(f.vm.canonical(f.vm.numberArg(args, n))))), 0)
 	case 's', 'c':
 		s := f.vm.stringArg(args, n)
 		f.vm.Allocate(2 * len(s))

@@ -20,6 +20,7 @@ type VM struct {
 	keys, args *Table // the global variables KEYS and ARGV of a script
 	globals    *Table // the table _G; nil until the script uses it
 	random     random
+	portable   bool          // UsePortableMath was called (cluster version 7)
 	json       *jsonSettings // this run's cjson settings; nil until the script uses cjson
 
 	limits        Limits

@@ -1,6 +1,10 @@
 package geo
 
-import "math"
+import (
+	"math"
+
+	"holdfast/fsm/internal/libm"
+)
 
 // Cell is a rectangle of the geohash grid. At level n the map has 2^n by 2^n cells, counted from the south-west. A
 // score interleaves the bits of x and y, so the points of a cell have consecutive scores, and a search has to scan only
@@ -139,6 +143,6 @@ func boundsAround(center Point, width, height float64) (low, high Point) {
 	if center.Latitude < 0 {
 		widest = center.Latitude - north
 	}
-	east := width / earthRadius / cosine(float64(widest*radian)) / radian
+	east := width / earthRadius / libm.Cos(float64(widest*radian)) / radian
 	return Point{center.Longitude - east, center.Latitude - north}, Point{center.Longitude + east, center.Latitude + north}
 }

@@ -5,6 +5,8 @@ package geo
 import (
 	"cmp"
 	"math"
+
+	"holdfast/fsm/internal/libm"
 )
 
 // Point is a position on the earth, in degrees. In a sorted set it is a score: see Score.
@@ -46,14 +48,14 @@ func cBits(f float64) uint64 {
 
 // Distance returns the length of the shortest way between two points, in meters (the haversine formula).
 func (p Point) Distance(q Point) float64 {
-	v := sine((float64(q.Longitude*radian) - float64(p.Longitude*radian)) / 2)
+	v := libm.Sin((float64(q.Longitude*radian) - float64(p.Longitude*radian)) / 2)
 	if v == 0 {
 		return p.LatitudeDistance(q)
 	}
 	from, to := float64(p.Latitude*radian), float64(q.Latitude*radian)
-	u := sine((to - from) / 2)
-	square := float64(u*u) + float64(cosine(from)*cosine(to)*v*v)
-	return 2 * earthRadius * arcsine(min(math.Sqrt(square), 1))
+	u := libm.Sin((to - from) / 2)
+	square := float64(u*u) + float64(libm.Cos(from)*libm.Cos(to)*v*v)
+	return 2 * earthRadius * libm.Asin(min(math.Sqrt(square), 1))
 }
 
 // ApproxDistance returns the distance between two points in meters, with a relative error below one millionth. It takes
@@ -62,7 +64,7 @@ func (p Point) Distance(q Point) float64 {
 func (p Point) ApproxDistance(q Point) float64 {
 	from, to := float64(p.Latitude*radian), float64(q.Latitude*radian)
 	v, u := math.Sin((float64(q.Longitude*radian)-float64(p.Longitude*radian))/2), math.Sin((to-from)/2)
-	square := u*u + math.Cos(from)*math.Cos(to)*v*v
+	square := float64(u*u) + float64(math.Cos(from)*math.Cos(to)*v*v)
 	return 2 * earthRadius * math.Asin(min(math.Sqrt(square), 1))
 }
 

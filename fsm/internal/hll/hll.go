@@ -149,7 +149,7 @@ func (r *Registers) Estimate() int64 {
 		counts[rank]++
 	}
 	const m = float64(registerCount)
-	z := float64(m * tau((m-float64(counts[rankBits+1]))/m))
+	z := float64(m * tau(float64((m-float64(counts[rankBits+1]))/m)))
 	for rank := rankBits; rank >= 1; rank-- {
 		z = (z + float64(counts[rank])) * 0.5
 	}

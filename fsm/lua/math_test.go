@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// The functions that use exp are as exact as those of Go.
+// The legacy functions that use exp are as exact as those of Go.
 func TestExp(t *testing.T) {
 	check := func(name string, got, want float64, args ...float64) {
 		if math.IsNaN(want) && math.IsNaN(got) || got == want {
@@ -34,31 +34,45 @@ func TestExp(t *testing.T) {
 	}
 }
 
-// Whatever a processor can do, the results are the same to the last bit.
-func TestSameOnEveryProcessor(t *testing.T) {
+// digestOfMath returns a digest of the bits of many results of the library "math", of the operator ^, and of NaNs.
+func digestOfMath(t *testing.T, portable bool) string {
 	env := NewEnvironment(nil)
 	program, err := env.compileScript(`
 		local all = {}
+		local function add(x) all[#all + 1] = struct.pack('df', x, x) .. cmsgpack.pack(x) .. bit.tohex(x) end
 		for name, f in pairs(math) do
 			if type(f) == 'function' and not name:find('random') then
 				for x = -3, 3, 0.0625 do
 					local ok, a, b = pcall(f, x, x / 3)
-					if ok then all[#all + 1] = struct.pack('dd', a, b or 0) end
+					if ok then add(a) add(b or 0) end
 				end
 			end
 		end
-		for x = 0, 5, 0.0625 do all[#all + 1] = struct.pack('d', x ^ (x / 3)) end
+		for x = -1, 5, 0.0625 do add(x ^ (x / 3)) add(x % 0) add(-(x % 0)) end
 		return table.concat(all)`)
 	if err != nil {
 		t.Fatal(err)
 	}
-	result, err := env.NewVM(nil).Run(program, nil, nil)
+	vm := env.NewVM(nil)
+	if portable {
+		vm.UsePortableMath()
+	}
+	result, err := vm.Run(program, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	sum := fnv.New64()
 	sum.Write([]byte(result.(string)))
-	line := fmt.Sprintf("results %x", sum.Sum(nil))
+	return fmt.Sprintf("%x", sum.Sum(nil))
+}
+
+// Portable results are the same to the last bit on every processor. Legacy results are the same on all processors of
+// one architecture, whatever their features.
+func TestSameOnEveryProcessor(t *testing.T) {
+	if got, want := digestOfMath(t, true), "56f0237087695eac"; got != want {
+		t.Errorf("got the digest %s, want %s", got, want)
+	}
+	line := "legacy results " + digestOfMath(t, false)
 	if os.Getenv("HOLDFAST_OLD_PROCESSOR") != "" {
 		fmt.Println(line)
 		return

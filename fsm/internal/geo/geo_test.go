@@ -6,6 +6,8 @@ import (
 	"math"
 	"math/rand/v2"
 	"testing"
+
+	"holdfast/fsm/internal/libm"
 )
 
 // The functions are as exact as those of package math, and have the same bits on every processor. To see on amd64
@@ -19,9 +21,9 @@ func TestTrigonometry(t *testing.T) {
 			name      string
 			got, want float64
 		}{
-			{"sine", sine(angle), math.Sin(angle)},
-			{"cosine", cosine(angle), math.Cos(angle)},
-			{"arcsine", arcsine(part), math.Asin(part)},
+			{"sine", libm.Sin(angle), math.Sin(angle)},
+			{"cosine", libm.Cos(angle), math.Cos(angle)},
+			{"arcsine", libm.Asin(part), math.Asin(part)},
 		} {
 			if math.Abs(f.got-f.want) > 2e-15 {
 				t.Fatalf("%s of %v or %v: %v, want %v", f.name, angle, part, f.got, f.want)
@@ -33,7 +35,7 @@ func TestTrigonometry(t *testing.T) {
 		t.Errorf("the checksum of all results is %#x", sum)
 	}
 	for _, sine := range []float64{0, 1e-300, 0.5, 1} {
-		if got := arcsine(sine); math.Abs(got-math.Asin(sine)) > 2e-15 {
+		if got := libm.Asin(sine); math.Abs(got-math.Asin(sine)) > 2e-15 {
 			t.Errorf("arcsine of %v: %v", sine, got)
 		}
 	}

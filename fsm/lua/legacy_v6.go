@@ -2,6 +2,17 @@ package lua
 
 import "math"
 
+// This file has the elementary functions of cluster versions 2 to 6, for replaying their entries. Like the functions of
+// package math that they call, they can differ between architectures: see VM.UsePortableMath.
+
+// legacyFunctions holds the elementary functions of one argument, by their names in the library "math".
+var legacyFunctions = map[string]func(float64) float64{
+	"acos": math.Acos, "asin": math.Asin, "atan": math.Atan, "cos": math.Cos, "cosh": cosh, "exp": exp,
+	"log": math.Log, "log10": math.Log10, "sin": math.Sin, "sinh": sinh, "tan": math.Tan, "tanh": tanh,
+}
+
+func atan2(y, x float64) float64 { return math.Atan2(y, x) }
+
 // exp returns e to the power of x. It replaces math.Exp, whose result depends on whether the processor has fused
 // multiply-add, so that nodes on different processors would store different numbers.
 //
