@@ -78,6 +78,12 @@ func (f fixture) write(t *testing.T) {
 			// The first request is refused, which enters the log because the second runs.
 			writeAsAgent(t, conn, strings.ToUpper(part), 0, "CONFIG SET maxmemory-policy unknown", "ACL SETUSER % +get")
 		}
+		if f.format >= 7 {
+			run("EVAL", portableMath, "1", part+":math")
+			for line := range strings.Lines(strings.ReplaceAll(claimOfGreatestID, "%", part)) {
+				run(strings.Fields(line)...)
+			}
+		}
 		if part == "snapshot" {
 			suite.Do(t, conn, "SAVE")
 		}
@@ -119,6 +125,15 @@ SETBIT %:bits 77 1
 MULTI
 SET %:undisturbed yes
 EXEC`
+
+// portableMath stores numbers whose bits format 7 has changed.
+const portableMath = `redis.call('RPUSH', KEYS[1], math.sin(math.pi), math.acos(0.99999999), math.log10(1e15), 10^308, bit.tobit(tonumber('nan')))`
+
+// claimOfGreatestID leaves a delivery count of 2 by the rules of format 7, and a higher one by earlier rules.
+const claimOfGreatestID = `XADD %:full 18446744073709551615-18446744073709551615 a 1
+XGROUP CREATE %:full group 0
+XREADGROUP GROUP group first STREAMS %:full >
+XAUTOCLAIM %:full group second 0 0`
 
 // loadedScript returns the name of the script that write loads in a part of the fixture.
 func loadedScript(part string) string {
