@@ -12,48 +12,48 @@ package libm
 
 import "math"
 
-// double is a double-double number: the unevaluated sum high + low, where low is much smaller than high.
-type double struct{ high, low float64 }
+// doubleDouble is a double-double number: the unevaluated sum high + low, where low is much smaller than high.
+type doubleDouble struct{ high, low float64 }
 
-var one = double{high: 1}
+var one = doubleDouble{high: 1}
 
 // plus returns the exact sum of a and b: the rounded sum and its rounding error (the TwoSum algorithm).
-func plus(a, b float64) double {
+func plus(a, b float64) doubleDouble {
 	sum := a + b
 	part := sum - a
-	return double{sum, (a - (sum - part)) + (b - part)}
+	return doubleDouble{sum, (a - (sum - part)) + (b - part)}
 }
 
-func (a double) plus(b double) double {
+func (a doubleDouble) plus(b doubleDouble) doubleDouble {
 	sum := plus(a.high, b.high)
 	return plus(sum.high, sum.low+(a.low+b.low))
 }
 
-func (a double) times(b double) double {
+func (a doubleDouble) times(b doubleDouble) doubleDouble {
 	product := float64(a.high * b.high)
 	low := math.FMA(a.high, b.high, -product) // the exact rounding error of the product
 	return plus(product, low+(float64(a.high*b.low)+float64(a.low*b.high)))
 }
 
 // over returns the quotient a/b.
-func (a double) over(b double) double {
+func (a doubleDouble) over(b doubleDouble) doubleDouble {
 	quotient := float64(a.high / b.high)
 	remainder := math.FMA(-quotient, b.high, a.high) + a.low - float64(quotient*b.low)
 	return plus(quotient, float64(remainder/b.high))
 }
 
 // scaled returns a times factor, which must be a power of two.
-func (a double) scaled(factor float64) double {
-	return double{float64(a.high * factor), float64(a.low * factor)}
+func (a doubleDouble) scaled(factor float64) doubleDouble {
+	return doubleDouble{float64(a.high * factor), float64(a.low * factor)}
 }
 
-func (a double) minus(b double) double { return a.plus(b.negative()) }
-func (a double) negative() double      { return double{-a.high, -a.low} }
-func (a double) value() float64        { return a.high + a.low }
+func (a doubleDouble) minus(b doubleDouble) doubleDouble { return a.plus(b.negative()) }
+func (a doubleDouble) negative() doubleDouble            { return doubleDouble{-a.high, -a.low} }
+func (a doubleDouble) value() float64                    { return a.high + a.low }
 
 // series evaluates the polynomial with the coefficients terms at x. Only the first four terms need extended precision;
 // the later ones are so small that float64 suffices.
-func (x double) series(terms []double) (sum double) {
+func (x doubleDouble) series(terms []doubleDouble) (sum doubleDouble) {
 	const exact = 4
 	for i := len(terms) - 1; i >= exact; i-- {
 		sum.high = float64(sum.high*x.high) + terms[i].high
@@ -68,10 +68,10 @@ func (x double) series(terms []double) (sum double) {
 const tiny = 0x1p-30
 
 // inverse returns 1/n in extended precision.
-func inverse(n float64) double { return double{1 / n, math.FMA(-1/n, n, 1) / n} }
+func inverse(n float64) doubleDouble { return doubleDouble{1 / n, math.FMA(-1/n, n, 1) / n} }
 
 // inverseFactorials returns 1/n! for every step-th n from first to last. first must be 0 or 1.
-func inverseFactorials(first, last, step int) (terms []double) {
+func inverseFactorials(first, last, step int) (terms []doubleDouble) {
 	factorial := 1.0
 	for n := first; n <= last; n++ {
 		if (n-first)%step == 0 {
@@ -83,7 +83,7 @@ func inverseFactorials(first, last, step int) (terms []double) {
 }
 
 // oddInverses holds 1, 1/3, 1/5, ...: the power series of atanh(x)/x in x^2, and of atan(x)/x in -x^2.
-var oddInverses = func() (terms []double) {
+var oddInverses = func() (terms []doubleDouble) {
 	for n := 1.0; n < 32; n += 2 {
 		terms = append(terms, inverse(n))
 	}

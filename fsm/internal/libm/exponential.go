@@ -3,8 +3,8 @@ package libm
 import "math"
 
 var (
-	ln2      = double{0x1.62e42fefa39efp-1, 0x1.abc9e3b39803fp-56}
-	log10OfE = double{0x1.bcb7b1526e50ep-2, 0x1.95355baaafad3p-57}
+	ln2      = doubleDouble{0x1.62e42fefa39efp-1, 0x1.abc9e3b39803fp-56}
+	log10OfE = doubleDouble{0x1.bcb7b1526e50ep-2, 0x1.95355baaafad3p-57}
 	expTerms = inverseFactorials(1, 17, 1) // 1/1!, 1/2!, ...: the series of (e^x - 1)/x
 )
 
@@ -13,18 +13,18 @@ func Exp(x float64) float64 {
 	if math.IsNaN(x) {
 		return x
 	}
-	mantissa, exponent := exp(double{high: x})
+	mantissa, exponent := exp(doubleDouble{high: x})
 	return math.Ldexp(mantissa.value(), exponent)
 }
 
 // exp returns e^x as mantissa * 2^exponent, with a mantissa near 1. It writes x as exponent*ln(2) + rest, and sums the
 // power series of e^rest. x must not be NaN. It is clamped to a range beyond which every float64 result is 0 or infinite.
-func exp(x double) (mantissa double, exponent int) {
+func exp(x doubleDouble) (mantissa doubleDouble, exponent int) {
 	if math.Abs(x.high) > 800 {
-		x = double{high: math.Copysign(800, x.high)}
+		x = doubleDouble{high: math.Copysign(800, x.high)}
 	}
 	k := math.RoundToEven(x.high / ln2.high)
-	rest := x.minus(ln2.times(double{high: k}))
+	rest := x.minus(ln2.times(doubleDouble{high: k}))
 	return one.plus(rest.series(expTerms).times(rest)), int(k)
 }
 
@@ -35,7 +35,7 @@ func Log(x float64) float64 { return logTimes(x, one) }
 func Log10(x float64) float64 { return logTimes(x, log10OfE) }
 
 // logTimes returns ln(x) times a positive factor, for any x.
-func logTimes(x float64, factor double) float64 {
+func logTimes(x float64, factor doubleDouble) float64 {
 	switch {
 	case x == 0:
 		return math.Inf(-1)
@@ -49,13 +49,13 @@ func logTimes(x float64, factor double) float64 {
 
 // log returns the natural logarithm of a positive, finite x in extended precision. It writes x as m * 2^exponent with m
 // near 1, and sums the power series of ln(m) = 2*atanh((m-1)/(m+1)).
-func log(x float64) double {
+func log(x float64) doubleDouble {
 	m, exponent := math.Frexp(x)
 	if m < math.Sqrt2/2 {
 		m, exponent = m+m, exponent-1
 	}
-	s := double{high: m - 1}.over(plus(m, 1))
-	return ln2.times(double{high: float64(exponent)}).plus(s.times(s).series(oddInverses).times(s).scaled(2))
+	s := doubleDouble{high: m - 1}.over(plus(m, 1))
+	return ln2.times(doubleDouble{high: float64(exponent)}).plus(s.times(s).series(oddInverses).times(s).scaled(2))
 }
 
 // Pow returns x to the power of y.
@@ -78,7 +78,7 @@ func Pow(x, y float64) float64 {
 	case isWhole && 0 < y && y <= 64:
 		return wholePower(x, int(y))
 	}
-	mantissa, exponent := exp(log(x).times(double{high: y}))
+	mantissa, exponent := exp(log(x).times(doubleDouble{high: y}))
 	return math.Ldexp(mantissa.value(), exponent)
 }
 
@@ -86,7 +86,7 @@ func Pow(x, y float64) float64 {
 // correctly rounds a result that lies halfway between two float64 values, such as 10^23.
 func wholePower(x float64, n int) float64 {
 	fraction, exponent := math.Frexp(x)
-	result, square := one, double{high: fraction}
+	result, square := one, doubleDouble{high: fraction}
 	for rest := n; rest > 0; rest >>= 1 {
 		if rest&1 != 0 {
 			result = result.times(square)
@@ -124,8 +124,8 @@ func Tanh(x float64) float64 {
 }
 
 // hyperbolic returns the hyperbolic sine and cosine of |x|, both divided by 2^exponent so that they cannot overflow.
-func hyperbolic(x float64) (sinh, cosh double, exponent int) {
-	rising, k := exp(double{high: math.Abs(x)})
+func hyperbolic(x float64) (sinh, cosh doubleDouble, exponent int) {
+	rising, k := exp(doubleDouble{high: math.Abs(x)})
 	falling := one.over(rising).scaled(math.Ldexp(1, -2*min(k, 64))) // negligible beyond that k, and must not become subnormal
 	return rising.minus(falling), rising.plus(falling), k - 1
 }

@@ -10,13 +10,13 @@ func Sin(angle float64) float64 {
 	if math.Abs(angle) < tiny {
 		return angle
 	}
-	return turnedSine(reduce(angle)).value()
+	return shiftedSine(reduce(angle)).value()
 }
 
 // Cos returns the cosine of an angle in radians.
 func Cos(angle float64) float64 {
 	rest, quarters := reduce(angle)
-	return turnedSine(rest, quarters+1).value()
+	return shiftedSine(rest, quarters+1).value()
 }
 
 // Tan returns the tangent of an angle in radians.
@@ -25,11 +25,11 @@ func Tan(angle float64) float64 {
 		return angle
 	}
 	rest, quarters := reduce(angle)
-	return turnedSine(rest, quarters).over(turnedSine(rest, quarters+1)).value()
+	return shiftedSine(rest, quarters).over(shiftedSine(rest, quarters+1)).value()
 }
 
-// turnedSine returns sin(rest + quarters*pi/2) in extended precision, for a rest of at most pi/4 in magnitude.
-func turnedSine(rest double, quarters int) (sine double) {
+// shiftedSine returns sin(rest + quarters*pi/2) in extended precision, for a rest of at most pi/4 in magnitude.
+func shiftedSine(rest doubleDouble, quarters int) (sine doubleDouble) {
 	square := rest.times(rest)
 	if quarters&1 == 0 {
 		sine = square.negative().series(oddTerms).times(rest)
@@ -44,10 +44,10 @@ func turnedSine(rest double, quarters int) (sine double) {
 
 // reduce splits an angle into rest + quarters*pi/2, modulo 2*pi, with a rest of at most pi/4 in magnitude. The rest is
 // NaN if the angle is not finite.
-func reduce(angle float64) (rest double, quarters int) {
+func reduce(angle float64) (rest doubleDouble, quarters int) {
 	switch {
 	case math.IsNaN(angle) || math.IsInf(angle, 0):
-		return double{high: math.NaN()}, 0
+		return doubleDouble{high: math.NaN()}, 0
 	case math.Abs(angle) > 3.5: // up to here, turns is at most 2, so the products below are exact
 		return reduceLarge(angle)
 	}
@@ -60,7 +60,7 @@ func reduce(angle float64) (rest double, quarters int) {
 // reduceLarge is reduce for a finite angle of at least 1 in magnitude, by the method of Payne and Hanek. It multiplies
 // the angle's mantissa by 192 bits of 2/pi, and skips the earlier bits, which contribute only whole turns. The product
 // counts quarter turns in fixed point, with 2 bits before the point.
-func reduceLarge(angle float64) (rest double, quarters int) {
+func reduceLarge(angle float64) (rest doubleDouble, quarters int) {
 	fraction, exponent := math.Frexp(math.Abs(angle))
 	mantissa, skipped := uint64(math.Ldexp(fraction, 53)), exponent-53+62
 	var product [3]uint64 // the most significant word comes first
@@ -96,10 +96,10 @@ func Acos(x float64) float64 {
 }
 
 // arcsine returns the arcsine of a non-negative value in extended precision, or NaN if the value exceeds 1.
-func arcsine(sine float64) double {
+func arcsine(sine float64) doubleDouble {
 	switch {
 	case sine <= 0.5:
-		return smallArcsine(double{high: sine})
+		return smallArcsine(doubleDouble{high: sine})
 	case sine == 1:
 		return quarterTurn
 	}
@@ -111,14 +111,14 @@ func arcsine(sine float64) double {
 
 // smallArcsine returns the arcsine of a value up to 0.5 in extended precision. It estimates the angle with the power
 // series, and then corrects it by the error of the estimate's sine.
-func smallArcsine(sine double) double {
+func smallArcsine(sine doubleDouble) doubleDouble {
 	square, angle := float64(sine.high*sine.high), 0.0
 	for i := len(arcsineTerms) - 1; i >= 0; i-- {
 		angle = float64(angle*square) + arcsineTerms[i]
 	}
 	angle = float64(angle * sine.high)
 	cosine := math.Sqrt(float64((1 - sine.high) * (1 + sine.high)))
-	more := sine.minus(turnedSine(double{high: angle}, 0)).value() / cosine
+	more := sine.minus(shiftedSine(doubleDouble{high: angle}, 0)).value() / cosine
 	return plus(angle, more-float64(more*more*sine.high/(2*cosine)))
 }
 
@@ -142,33 +142,33 @@ func Atan2(y, x float64) float64 {
 
 // arctangent returns atan(y/x) in extended precision, for 0 <= y <= x. It starts from the known arctangent of the
 // nearest multiple of 1/4, so that the power series for the remaining angle converges quickly.
-func arctangent(y, x float64) double {
+func arctangent(y, x float64) doubleDouble {
 	switch {
 	case y == 0:
-		return double{}
+		return doubleDouble{}
 	case y == x: // including two infinities
 		return arctangents[4]
 	case y/x < 0x1p-60:
-		return double{high: y / x}
+		return doubleDouble{high: y / x}
 	}
 	x, exponent := math.Frexp(x) // scaled, so that the remainder of the division cannot underflow
-	tangent := double{high: math.Ldexp(y, -exponent)}.over(double{high: x})
+	tangent := doubleDouble{high: math.Ldexp(y, -exponent)}.over(doubleDouble{high: x})
 	nearest := math.RoundToEven(4 * tangent.high)
-	known := double{high: nearest}.scaled(0.25)
+	known := doubleDouble{high: nearest}.scaled(0.25)
 	rest := tangent.minus(known).over(one.plus(tangent.times(known)))
 	return arctangents[int(nearest)].plus(rest.times(rest).negative().series(oddInverses).times(rest))
 }
 
 var (
-	quarterTurn     = double{0x1.921fb54442d18p+0, 0x1.1a62633145c07p-54} // pi/2
-	quarterTurnRest = -0x1.f1976b7ed8fbcp-110                             // the part of pi/2 that quarterTurn lacks
+	quarterTurn     = doubleDouble{0x1.921fb54442d18p+0, 0x1.1a62633145c07p-54} // pi/2
+	quarterTurnRest = -0x1.f1976b7ed8fbcp-110                                   // the part of pi/2 that quarterTurn lacks
 
 	oddTerms     = inverseFactorials(1, 21, 2) // 1/1!, 1/3!, ...: the series of the sine
 	evenTerms    = inverseFactorials(0, 22, 2) // 1/0!, 1/2!, ...: the series of the cosine
 	arcsineTerms = newArcsineTerms(10)
 
 	// arctangents holds atan(i/4) at index i.
-	arctangents = [...]double{
+	arctangents = [...]doubleDouble{
 		{},
 		{0x1.f5b75f92c80ddp-3, 0x1.8ab6e3cf7afbdp-57},
 		{0x1.dac670561bb4fp-2, 0x1.a2b7f222f65e2p-56},
