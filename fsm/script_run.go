@@ -18,7 +18,8 @@ import (
 //
 //  1. Every input is replicated. The time comes from the log entry, and so does the seed of math.random (before cluster
 //     version 6 the seed is 0). The script cache, the libraries, the ACL users and the limits are replicated state.
-//     With any local input, the nodes would diverge.
+//     With any local input, the nodes would diverge. Only a read-only script outside the log, which runs on one node,
+//     takes its time and seed from the caller.
 //  2. The commands that a script calls use the script's budgets: while Tx.script is set, Tx.charge and Tx.copies charge
 //     the VM. Otherwise a short loop of expensive commands would block the cluster. The scripts of a transaction share
 //     one instruction budget (Tx.scriptWork).
@@ -28,9 +29,9 @@ import (
 //  4. What a script stores counts against its memory until the request ends, even if it deletes it again, because the
 //     rollback log keeps it (Tx.keeps). Otherwise overwriting one key in a loop could exhaust every node's memory.
 //  5. At a limit, the VM panics with a lua.LimitError, which no pcall catches. Tx.handle recovers it and rolls back all
-//     of the script's writes and events, or those of its whole transaction from cluster version 3 on. Otherwise a
-//     script that Redis would have finished would be left half done. An ordinary Lua error rolls back nothing, as in
-//     Redis.
+//     of the script's writes and events, or those of its whole transaction from cluster version 3 on, whose EXEC
+//     then fails with EXECABORT. Otherwise a script that Redis would have finished would be left half done. An
+//     ordinary Lua error rolls back nothing, as in Redis.
 //  6. Changing a charge or a fixed limit takes a new cluster version, and old entries keep their charges (Tx.surcharge,
 //     Tx.supplement, and package luav1 for version 1). Otherwise an old log would replay to a different state.
 //
