@@ -28,12 +28,12 @@ var allUpRemarks = map[storeKind]string{
 var peerField = regexp.MustCompile(`^id=([^,]+),reachable=(\d)`)
 
 // checkAllUp returns an error unless every cluster member is up and every address answers a read. It learns the members
-// from INFO, which also works through an agent and with an application's login. witness is the address to which it
+// from INFO, which also works through an agent and with an application's login. observer is the address to which it
 // sends INFO.
-func (s *store) checkAllUp(witness string) (err error) {
+func (s *store) checkAllUp(observer string) (err error) {
 	var members []string
 	if s.kind == holdfastKind {
-		members, err = workingMembers(s.at(witness).info("raft"))
+		members, err = workingMembers(s.at(observer).info("raft"))
 		if err != nil {
 			return err
 		}

@@ -128,19 +128,19 @@ func (b *faultInjector) inject(ctx context.Context, run *drill.Run, victim tools
 // replaced, or the server has stopped answering. Without the wait, --mend could overtake an asynchronous request to
 // power off, and the node would stay down.
 func (b *faultInjector) breakNode(ctx context.Context, run *drill.Run, victim tools.Member) error {
-	witness, section := b.store.at(run.Serving()), "raft"
+	observer, section := b.store.at(run.Serving()), "raft"
 	if b.store.kind == redisKind {
-		witness, section = b.store.servers[0], "server"
+		observer, section = b.store.servers[0], "server"
 	}
 	leadership := func() [3]string { // identifies the current leader or Redis process; empty if the server does not answer
-		info := witness.info(section)
+		info := observer.info(section)
 		return [3]string{info["raft_leader_id"], info["raft_term"], info["run_id"]}
 	}
 	before := leadership()
 	if err := shell("--break", b.breaks, victim); err != nil {
 		return err
 	}
-	witness.dialer.Timeout = silentAfter
+	observer.dialer.Timeout = silentAfter
 	return await(ctx, run, effectTimeout, func() error {
 		if leadership() == before {
 			return fmt.Errorf("--break has had no effect on %s so far, and may still take it down", drill.Printable(victim.ID))
