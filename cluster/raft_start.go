@@ -40,8 +40,8 @@ func (n *Node) unlessClosing(start func() error) error {
 	}
 }
 
-// startRaft starts raft on the open storage, and then the node's other parts. bootstrapper is true for the first node
-// of a new cluster, whose initial state is first unless that is nil.
+// startRaft starts raft on the open storage, and then the node's other parts. bootstrapper is true for the node that
+// bootstraps a new cluster. The parameter first, unless nil, holds that cluster's initial state.
 func (n *Node) startRaft(bootstrapper bool, first *bootstrap.Seed) error {
 	disk := n.dir.Storage
 	disk.SyncLate(func() bool {
@@ -88,8 +88,8 @@ func (n *Node) raftConfig() *raft.Config {
 	c.LocalID = raft.ServerID(n.env.NodeID)
 	c.HeartbeatTimeout = n.config.ElectionTimeout
 	c.ElectionTimeout = n.config.ElectionTimeout
-	// The lease can be long, because no read relies on it. With a shorter one, healthy leaders on busy machines step
-	// down.
+	// Raft's leader lease can be long, because no read relies on it. With a shorter one, healthy leaders on busy
+	// machines step down.
 	c.LeaderLeaseTimeout = n.config.ElectionTimeout
 	c.MaxAppendEntries = transport.MaxAppendEntries
 	c.TrailingLogs = n.config.TrailingLogs

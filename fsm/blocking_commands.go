@@ -206,7 +206,7 @@ func awaitCommand(tx *Tx, args [][]byte) (Reply, error) {
 		return nil, ErrArity(cmd.FullName())
 	}
 	w := tx.m.waiters
-	if s, served := w.served[id]; served { // the client is asking again for an answer that it has missed
+	if s, served := w.served[id]; served { // the client was already served, but missed the answer and is asking again
 		return s.Reply, nil
 	}
 	if w.waiting[id] != nil {
@@ -221,7 +221,7 @@ func awaitCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if tx.full && cmd.Flags&DenyOOM != 0 {
 		return nil, errOOM
 	}
-	tx.command = cmd // work is charged by the flags of the wrapped command, not by those of AWAIT
+	tx.command = cmd // the wrapped command's flags, not AWAIT's, decide what counts towards the work limits
 	reply, err := cmd.Run(tx, call.Args)
 	if err != nil || !isNull(reply) {
 		return reply, err

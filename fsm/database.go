@@ -88,7 +88,8 @@ func (d *database) putBack(hash uint64, key []byte, was slot, epoch uint32) {
 	s := was
 	s.shared = true
 	if now := d.keys.get(hash, key); !now.missing() {
-		s.used, s.uses = now.used, now.uses // the rollback log expects only setUse to change the access statistics
+		// Keep the current access statistics for now, because the rollback log expects only setUse to change them.
+		s.used, s.uses = now.used, now.uses
 	}
 	d.put(s, epoch)
 	d.setUse(&was, epoch)

@@ -107,7 +107,7 @@ func (g *GroupReads) compare(incarnation, first uint64) int {
 }
 
 // before must be called before each write is applied. If the write is the first of a group, it runs the group's leading
-// reads. from is the incarnation's registration, or nil if it has none.
+// reads. The parameter from is the registration of the write's sender, or nil if that incarnation is not registered.
 func (b *betweenWrites) before(from *registration, incarnation, seq uint64) {
 	if b == nil || b.group != nil && incarnation == b.group.Incarnation && seq == b.next {
 		return

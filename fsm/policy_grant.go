@@ -16,7 +16,7 @@ var grantCommands = []Command{
 }
 
 // GrantName is the name of the internal command that returns a Grant for each of its keys. The keyspace ignores the
-// command's first argument, which tells a node which permissions an agent assumes.
+// command's first argument, a digest by which a node checks that an agent's copy of the ACL permissions is current.
 const GrantName = "GRANT"
 
 // Grant is what a node or agent needs in order to answer touches (commands that only extend a TTL) of one key locally.

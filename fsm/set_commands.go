@@ -58,7 +58,8 @@ func saddCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Int(int64(added)), nil
 }
 
-// addMember adds m like set.add, and charges the command for the search and for any conversion of the set's form.
+// addMember adds m like set.add, and counts the search and any conversion of the set's form towards the command's work
+// limit.
 func (s *set) addMember(tx *Tx, m []byte) bool {
 	before := s.shape()
 	added := s.add(m)
@@ -66,9 +67,9 @@ func (s *set) addMember(tx *Tx, m []byte) bool {
 	return added
 }
 
-// removeMember removes m like set.remove, and charges the command for the work. From cluster version 4 on, it also
-// narrows a set of integers to the width that the remaining members need. Otherwise a node that has restored the set
-// from a snapshot would count less memory than the other nodes, and evict different keys.
+// removeMember removes m like set.remove, and counts the effort towards the command's work limit. From cluster version
+// 4 on, it also narrows a set of integers to the width that the remaining members need. Otherwise a node that has
+// restored the set from a snapshot would count less memory than the other nodes, and evict different keys.
 func (s *set) removeMember(tx *Tx, m []byte) bool {
 	before := s.shape()
 	removed := s.remove(m)

@@ -168,7 +168,9 @@ func rankVersion(args [][]byte) Version {
 func rankCommand(reverse bool) Handler {
 	return func(tx *Tx, args [][]byte) (Reply, error) {
 		if !tx.since(rankVersion(args)) {
-			return nil, errScriptArity // the cluster version lacks WITHSCORE; only a script's call gets this far
+			// The cluster version lacks WITHSCORE. Only a script's call gets here, because a client's is refused before
+			// it runs.
+			return nil, errScriptArity
 		}
 		missing, withScore := Nil, len(args) == 4
 		switch {

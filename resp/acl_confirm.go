@@ -10,8 +10,9 @@ import (
 	"holdfast/fsm"
 )
 
-// checkLeader records whether the server has a leader, marks the users as possibly stale without one or while the node
-// lags, and starts to fetch them when needed. It must be called ten times a second.
+// checkLeader records whether the server has a leader. Without a leader, or while the node lags, it marks the known ACL
+// users as possibly stale, and it starts to fetch them from the leader when needed. It must be called ten times a
+// second.
 func (a *accounts) checkLeader(now time.Time, cluster *Status) {
 	hasLeader := cluster.LeaderID != ""
 	if hasLeader {
@@ -56,7 +57,9 @@ func (a *accounts) fetchUsers() <-chan singleflight.Result {
 
 // learnUsers waits until this server knows the current ACL users.
 func (a *accounts) learnUsers(ctx context.Context) error {
-	for range 2 { // a query that this call joins may have begun before the call, and so be outdated; a second query cannot be
+	// Try twice: the first attempt may join an earlier query for the ACL users, whose answer may be outdated. A second
+	// query is sure to have begun after this call did.
+	for range 2 {
 		if a.current.Load() {
 			return nil
 		}

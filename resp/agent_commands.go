@@ -67,7 +67,9 @@ func agentRow(name string, flags fsm.Flags, summary string, run agentHandler) lo
 		retry: atAgent,
 		run: func(c *conn, args [][]byte) (fsm.Reply, error) {
 			answer, err := run(c, args[2])
-			if err != nil || c.subs.sub != nil { // after AWAIT or LISTEN there is no reply, since the handler pushes any answer as an event
+			if err != nil || c.subs.sub != nil {
+				// After AGENT AWAIT or AGENT LISTEN, the connection gets no ordinary replies, since the handler pushes
+				// any answer as an event.
 				return nil, err
 			}
 			return fsm.Bulk(answer), nil

@@ -150,8 +150,9 @@ func resumptionOf(m agentproto.Listen) *resumption {
 	return from
 }
 
-// checkSubscription checks the user's permission for a subscription that gains clients. As in Redis, an existing
-// subscription needs only the permission for its channel: see enforceACL.
+// checkSubscription checks the ACL user's permission for an agent's subscription if the update adds clients to it.
+// Otherwise it returns nil because, as in Redis, an existing subscription needs only the permission for its channel:
+// see enforceACL.
 func (c *conn) checkSubscription(change agentSubscription) error {
 	if change.clients <= c.server.hub.clientsOf(c.subs.sub, change.subscription) {
 		return nil
@@ -278,7 +279,9 @@ func (r *replayBuffer) positionsSince(told *uint64) []byte {
 // from *steps: see maxMatching.
 func (h *hub) replay(s *subscriber, m *recentMessage, steps *int) {
 	send := func(kind subscriptionKind, name string) {
-		if h.byName(kind)[name][s] > 0 { // ask the hub, since s.names still has the subscriptions that refuseLocked has stopped
+		// Look the subscription up in the hub, because the subscriber's own list (s.names) still has those that
+		// refuseLocked has stopped.
+		if h.byName(kind)[name][s] > 0 {
 			m.sendTo(map[*subscriber]int{s: 1}, kind, name)
 		}
 	}

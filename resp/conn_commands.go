@@ -74,9 +74,10 @@ func quitCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
-// readOnlyCommand handles READONLY. While Redis Cluster is emulated, only READONLY STALE has an effect, because Cluster
-// clients send plain READONLY whether or not they want to read from replicas. Nor does this node's role reveal what
-// they want, since a former primary never redirects its clients.
+// readOnlyCommand handles READONLY, which allows stale reads from this node's copy. While Redis Cluster is emulated,
+// only READONLY STALE has that effect, because Cluster clients send plain READONLY whether or not they want to read
+// from replicas. Being connected to a replica does not show that wish either, since a former primary never redirects
+// its clients.
 func readOnlyCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	explicit := len(args) == 2 && strings.EqualFold(string(args[1]), "STALE")
 	if len(args) > 1 && !explicit {

@@ -137,7 +137,9 @@ func (o *output) startKeepalive() {
 // once.
 func (o *output) startQueue() *pushQueue {
 	o.keepalive.stop()
-	o.drainReplies() // drain the socket's sender first, because with a queue drainReplies waits only for the queue
+	// Wait for the replies already passed to the socket before creating the queue, because drainReplies then waits only
+	// for the queue.
+	o.drainReplies()
 	o.queue = &pushQueue{env: o.env, sock: o.sock, version: o.version}
 	o.queue.changed = sync.NewCond(&o.queue.mu)
 	o.env.wg.Go(o.queue.run)

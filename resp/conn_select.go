@@ -8,7 +8,9 @@ import (
 )
 
 func selectCommand(c *conn, args [][]byte) (fsm.Reply, error) {
-	if !c.executing { // during EXEC, c.databases must not change: the transaction's keyspace commands got their databases under that value
+	// During EXEC, the known number of databases must not change, because the transaction's keyspace commands were
+	// assigned their databases under that number.
+	if !c.executing {
 		if err := c.learnDatabases(askedDatabase(args[1])); err != nil {
 			return nil, err
 		}
@@ -42,9 +44,9 @@ func askedDatabase(arg []byte) uint8 {
 	return db
 }
 
-// learnDatabases updates c.databases so that it is accurate for the wanted databases, which must be in ascending order.
-// An agent or a lagging node learns of a raised setting only after a while, so the keyspace is asked about any database
-// that would be refused.
+// learnDatabases updates c.databases, the known number of databases, so that it is accurate for the wanted databases,
+// which must be in ascending order. An agent or a lagging node learns only after a while that the setting "databases"
+// was raised, so the keyspace is asked about any database that would be refused.
 func (c *conn) learnDatabases(wanted ...uint8) error {
 	c.databases = c.server.settings.Load().databases
 	for _, db := range wanted {

@@ -13,7 +13,8 @@ import (
 // connection if it has a field that they do not know. A field therefore keeps its name and meaning, and a new one needs
 // omitzero.
 type connState struct {
-	// The successor takes the connection only if these settings are the same there: see connState.check.
+	// The restarted agent takes over the connection only if its own configuration matches Listener, User and
+	// EmulateCluster: see connState.check.
 	Listener       string
 	Sentinel       bool `json:",omitzero"`
 	User           string
@@ -92,8 +93,8 @@ func (c *conn) restoreState(state *connState) {
 		info.noEvict, info.noTouch = state.NoEvict, state.NoTouch
 	})
 	if len(state.Input) > 0 {
-		// restore the input first, because requeuing the transaction may wait for a node, and would then read newer
-		// input ahead
+		// Restore the passed-on input first. Requeuing the transaction may wait for a node, and the connection would
+		// meanwhile read newer input from the socket.
 		c.ahead.hold(state.Input, time.Now(), 0)
 	}
 	if state.Multi {

@@ -57,7 +57,9 @@ func (r *nodeRole) shard(client *socket) shard {
 			sh.replicas = append(sh.replicas, node)
 		}
 	}
-	if !sh.cutOff { // the placement list is empty until a leader has sent one, so fall back to the reachable members
+	if !sh.cutOff {
+		// Choose the primary from the leader's list of nodes that accept clients or, until a leader has sent that list,
+		// from the reachable members.
 		sh.primary = cmp.Or(r.openPlaces(client).primary(now.LeaderID), sh.replicas.primary(now.LeaderID))
 	}
 	sh.replicas = sh.replicas.without(sh.primary.id)
@@ -87,7 +89,8 @@ func (r *agentRole) place(client *socket) place {
 	cfg := &r.server.cfg
 	address := client.nc.LocalAddr().String()
 	if host, port, _ := net.SplitHostPort(address); host == "::1" && cfg.Bind != "" && !net.ParseIP(cfg.Bind).IsUnspecified() {
-		address = net.JoinHostPort(cfg.Bind, port) // an agent at 127.0.0.1 also listens at ::1, which not every client can parse
+		// Report the bind address: an agent at 127.0.0.1 also listens at ::1, which not every client can parse.
+		address = net.JoinHostPort(cfg.Bind, port)
 	}
 	if isUnix(client.nc) || client.port == sentinelPort {
 		address = client.clientPath().Data(status.Ports{Data: status.Listeners{Plain: cfg.listener()}, Host: "127.0.0.1"})

@@ -20,12 +20,12 @@ func (s *Server) leave(ctx context.Context) {
 // Leaving reports whether this node is about to stop. New clients should go elsewhere.
 func (s *Server) Leaving() bool { return s.leaving.Load() }
 
-// delistingTimeout is how long a stopping node waits for the leader to take it off the placement list, so that clients
-// are sent to other nodes. Without a leader that never happens.
+// delistingTimeout is how long a stopping node waits for the leader to take it off the placement list, which names the
+// nodes to which clients are sent. Without a leader that never happens.
 const delistingTimeout = 500 * time.Millisecond
 
-// awaitDelisting announces that this node is stopping, and waits until the placement list has only other nodes. It
-// reports whether that happened in time.
+// awaitDelisting announces that this node is stopping, and waits until the leader's list of the nodes that accept
+// clients (the placement list) has only other nodes. It reports whether that happened within delistingTimeout.
 func (s *Server) awaitDelisting(ctx context.Context) bool {
 	if s.hasPeers() {
 		s.role.announceLeaving()

@@ -131,7 +131,8 @@ func (o *trackingOptions) joinPrefixes(old *trackingOptions) error {
 	}
 	all := slices.Concat(existing, o.prefixes)
 	if len(all) > maxPrefixes || len(strings.Join(all, "")) > maxPrefixBytes {
-		// The limits come first, because the check for overlapping prefixes below takes quadratic time.
+		// The number and length of the prefixes are checked first, because the check for overlapping prefixes takes
+		// quadratic time.
 		return errTrackingPrefixes
 	}
 	for i, prefix := range o.prefixes {

@@ -60,7 +60,9 @@ func (c *conn) writeStaged(t *transaction, request fsm.Request) (reply fsm.Reply
 			reply = errorReply(err)
 		}
 		if bytes.HasPrefix(reply, []byte("-UNCERTAIN")) {
-			reply = errorReply(errPartLost) // whatever the outcome of this part, no command of the transaction has run
+			// Even if this part was staged, no command of the transaction has run, so the client gets a definite error
+			// instead of UNCERTAIN.
+			reply = errorReply(errPartLost)
 		}
 		if reply.IsError() {
 			return fsm.Aborted(reply), nil
@@ -73,7 +75,8 @@ func (c *conn) writeStaged(t *transaction, request fsm.Request) (reply fsm.Reply
 	return c.writeRequest(step)
 }
 
-// partLength returns how many of the first calls fit into a part of most bytes, at least one.
+// partLength returns how many of a transaction's leading calls fit into one staged part, but at least one. The
+// parameter most is the part's size limit in bytes.
 func partLength(calls []fsm.Call, most int) int {
 	size := 0
 	for i, call := range calls {

@@ -90,7 +90,9 @@ func (b *batcher) do(ctx context.Context, count int, encoded []byte) (got batchR
 // times out meanwhile knows that its commands did not run.
 func (b *batcher) run() {
 	for {
-		b.user.agent.nodes.wait(b.user.ctx) // ignore the error: if the user has closed, send fails too
+		// Wait until the agent has a node. The error is ignored: if the ACL user's context has ended, batcher.send
+		// fails too.
+		b.user.agent.nodes.wait(b.user.ctx)
 		batch := b.next()
 		if len(batch) == 0 {
 			return

@@ -54,7 +54,9 @@ func (s *nodes) find(ctx context.Context, current *node) (found *node) {
 			f.answers[a.address] = a.node
 			f.settled = f.settled || len(f.answers) == len(f.addresses)
 			if a.node != nil && settled == nil {
-				settled = time.Tick(s.timeout(dialTimeout)) // a ticker, because a node that choose has rejected may become eligible later
+				// Use a ticker so that search.choose runs repeatedly, because a node that it has rejected may become
+				// eligible later.
+				settled = time.Tick(s.timeout(dialTimeout))
 			}
 			if a.node != nil && waited == nil && f.isOf(a.node, s.clusterID()) {
 				waited = time.After(leaderWait)
@@ -177,7 +179,8 @@ func (s *nodes) try(ctx context.Context, address string, authTimeout time.Durati
 		s.explain(address + " is " + err.Error())
 		s.agent.limitedLog.Error("an address in --nodes is "+err.Error(), "node", address)
 	default:
-		if errors.Is(err, io.EOF) { // a node's port for its peers also closes the connection, so hint at the client port
+		if errors.Is(err, io.EOF) {
+			// The address may be a node's bus port, which closes a client's connection, so suggest checking the port.
 			err = fmt.Errorf("it closed the connection: is this its client port, and does that require TLS? (%w)", err)
 		}
 		s.agent.limitedLog.Warn("cannot use a node", "node", address, "error", err)

@@ -8,7 +8,9 @@ import (
 )
 
 const (
-	backupGrace  = time.Minute      // grace period before a backup is overdue, after 1.5 backup intervals and after a node's start
+	// A backup is overdue after 1.5 backup intervals plus backupGrace, but never within backupGrace of the reporting
+	// node's start.
+	backupGrace  = time.Minute
 	archiveGrace = 10 * time.Second // lag of the log archive that is tolerated on top of two archiving intervals
 	incidentTime = time.Hour        // how long a lost backup or a gap in the log archive is reported
 )

@@ -16,8 +16,8 @@ func Lineage(clusterID string) (origin string, generation int) {
 	return origin, generation
 }
 
-// IsReplaced reports whether the cluster clusterID has been replaced by the cluster by: both have the same origin, and
-// by results from a later recovery.
+// IsReplaced reports whether the second cluster (by) has replaced the first (clusterID): both have the same origin, and
+// the second results from a later recovery.
 func IsReplaced(clusterID, by string) bool {
 	lost, generation := Lineage(clusterID)
 	origin, later := Lineage(by)

@@ -138,7 +138,8 @@ func (s *serveCommand) openNode(config cluster.Config, log *slog.Logger) (*clust
 	}
 	node, err := cluster.Open(context.Background(), config)
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
-		// a configuration error, such as a --dir outside the unit's ReadWritePaths
+		// An unwritable data directory is a configuration error, such as a --dir outside the systemd unit's
+		// ReadWritePaths.
 		return nil, configError{err}
 	}
 	if err != nil {

@@ -198,7 +198,7 @@ func (e *jsonEncoder) list(t *Table, n, depth int) {
 }
 
 func (e *jsonEncoder) object(t *Table, depth int) {
-	e.vm.Supplement(len(t.array) / 2) // charge for the whole array part, because Each also steps over its nil holes
+	e.vm.Supplement(len(t.array) / 2) // count steps for the table's whole array part, because Each also visits its nil holes
 	e.write("{")
 	first := true
 	t.Each(func(key, value Value) bool {

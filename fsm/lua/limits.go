@@ -5,11 +5,12 @@ import (
 	"math"
 )
 
-// The fixed limits of a script. Limits count operations and bytes instead of time, so that every node stops a script at
-// the same point.
+// The fixed limits of a script. Limits count operations (steps) and bytes instead of time, so that every node stops a
+// script at the same point.
 //
-// The limits and all charges determine the outcome of entries that are already in a log. Changing either takes a new
-// cluster version, with the old values kept for earlier entries: see docs/internals/formats.md#cluster-versions.
+// The limits, and the steps and bytes that each operation is charged against them, determine the outcome of entries
+// that are already in a log. Changing either takes a new cluster version, with the old values kept for earlier entries:
+// see docs/internals/formats.md#cluster-versions.
 const (
 	// maxSteps and maxMemory (in bytes) apply unless SetLimits is called. That is the case at cluster version 2, at
 	// later versions until the configurable limits are in force, and while a function library is loaded to register its
@@ -25,7 +26,8 @@ const (
 	parseBytes = 100
 )
 
-// Limits holds the budgets of one run of a script, and says whether the charges of cluster version 4 apply.
+// Limits holds the step and memory budgets of one run of a script, and says whether the additional step costs of
+// cluster version 4 apply.
 type Limits struct {
 	// Steps is the most steps that the script may take; errors call them instructions. A step is the evaluation of one
 	// node of the syntax tree, at most about 7 ns. Slower operations are charged as several steps.
@@ -39,7 +41,7 @@ type Limits struct {
 	// StepsSetting and MemorySetting name the settings from which Steps and Memory come, for the text of a LimitError.
 	StepsSetting, MemorySetting string
 
-	// Supplements enables the additional charges of cluster version 4: see VM.Supplement.
+	// Supplements enables the additional step costs that cluster version 4 introduced: see VM.Supplement.
 	Supplements bool
 }
 
@@ -68,36 +70,37 @@ func (vm *VM) Charge(steps int) {
 	}
 }
 
-// Surcharge is like Charge, for the charges that cluster version 3 added to those of version 2. It has no effect unless
-// SetLimits was called.
+// Surcharge subtracts steps from the script's budget like Charge, for the costs that cluster version 3 added to those
+// of version 2. It has no effect unless SetLimits was called.
 func (vm *VM) Surcharge(steps int) {
 	if vm.surcharges {
 		vm.Charge(steps)
 	}
 }
 
-// Supplement is like Charge, for the charges that cluster version 4 added to those of version 3. It has no effect
-// unless Limits.Supplements is set.
+// Supplement subtracts steps from the script's budget like Charge, for the costs that cluster version 4 added to those
+// of version 3. It has no effect unless Limits.Supplements is set.
 func (vm *VM) Supplement(steps int) {
 	if vm.limits.Supplements {
 		vm.Charge(steps)
 	}
 }
 
-// Supplements reports whether the charges of cluster version 4 apply, so that VM.Supplement has an effect.
+// Supplements reports whether the additional step costs of cluster version 4 apply, so that VM.Supplement has an
+// effect.
 func (vm *VM) Supplements() bool { return vm.limits.Supplements }
 
-// ChargeCopies charges steps for a string of the given length in bytes that is about to be copied without preemption,
-// which can stall the whole node: see package pieces. The first 16 MiB are free, and a string of about 80 MB uses up
-// the default step limit. The charge applies from cluster version 4 on.
+// ChargeCopies subtracts steps from the script's budget for a string of the given length in bytes that is about to be
+// copied without preemption, which can stall the whole node: see package pieces. The first 16 MiB cost no steps, and a
+// string of about 80 MB uses up the default step limit. It applies from cluster version 4 on.
 func (vm *VM) ChargeCopies(bytes int) {
 	const harmless = 16 << 20
 	vm.Supplement(4 * max(0, bytes-harmless))
 }
 
-// chargeMagnitude charges for computing with f if f is so small or so large that an intermediate result may be
-// subnormal. Intel's processors handle subnormal numbers in microcode, at more than a hundred cycles each. It applies
-// from cluster version 4 on.
+// chargeMagnitude subtracts extra steps from the script's budget if the operand f is so small or so large that an
+// intermediate result may be subnormal. Intel's processors handle subnormal numbers in microcode, at more than a
+// hundred cycles each. It applies from cluster version 4 on.
 func (vm *VM) chargeMagnitude(f float64) {
 	const least, most = 0x1p-160, 0x1p160 // within these bounds, even the cube of a quotient of two numbers is not subnormal
 	f = math.Abs(f)
@@ -130,8 +133,8 @@ func (vm *VM) enlarge(bytes int) {
 	vm.chargeCollection(bytes)
 }
 
-// Free credits the script for bytes that are known to be garbage; a negative number charges it instead. It has no
-// effect unless SetLimits was called.
+// Free returns bytes that are known to be garbage to the script's memory budget; a negative number takes from the
+// budget instead. It has no effect unless SetLimits was called.
 func (vm *VM) Free(bytes int) {
 	if vm.surcharges {
 		vm.memory += bytes

@@ -69,7 +69,8 @@ type variable struct {
 	used  bool
 }
 
-// block is a compiled sequence of statements, with the steps that are charged whenever it is entered.
+// block is a compiled sequence of statements, with the number of steps that each entry into it deducts from the
+// script's step budget.
 type block struct {
 	statements []statement
 	steps      int
@@ -192,7 +193,7 @@ func (p *parser) count(depth int) {
 	p.fn.depth = max(p.fn.depth, depth+4*(p.level-p.fn.level)) // each enclosing block counts as four Go stack frames
 }
 
-// site returns a new site for a line of the script that is being compiled.
+// site returns the source position, for run-time error messages, of a line of the script that is being compiled.
 func (p *parser) site(line int) *site { return &site{chunk: &p.chunk, line: line} }
 
 // declare brings a new local variable into scope. Callers parse its initializer first, because a variable is not in

@@ -20,7 +20,7 @@ type Function struct {
 	native func(vm *VM, args []Value) []Value // the Go implementation; nil for a function written in Lua
 	code   *function
 	cells  []*cell // upvalues: the variables captured from enclosing functions
-	id     uint32  // identifies the function in the cache model: see VM.newID
+	id     uint32  // identifies the function in the model of the processor's cache, by which cache misses cost a script steps: see VM.newID
 }
 
 // cell holds a local variable that a closure has captured, so that several functions can share it.
@@ -136,8 +136,8 @@ func FormatNumber(f float64, precision int) string {
 	return strconv.FormatFloat(f, 'g', precision, 64)
 }
 
-// toNumber returns v as a number if it is a number or a numeric string. It charges for parsing a slow string: see
-// NumberSteps.
+// toNumber returns v as a number if it is a number or a numeric string. A string that is slow to parse costs the script
+// steps: see NumberSteps.
 func (vm *VM) toNumber(v Value) (f float64, ok bool) {
 	switch v := v.(type) {
 	case float64:
@@ -165,7 +165,7 @@ scan:
 		case c|0x20 == 'e' && digits > 0 && !inExponent:
 			inExponent = true
 		case c > ' ' && c != '+' && c != '-' && c != '.':
-			break scan // ParseFloat converts the digits so far before it rejects this byte, so they are still charged
+			break scan // ParseFloat converts the preceding digits before it rejects this byte, so they still cost steps
 		}
 	}
 	if digits <= fewDigits && exponent < usualExponent {

@@ -4,7 +4,7 @@ import "holdfast/fsm/wire"
 
 // Past is the history that a session keeps when it is restored from a backup: its index record and its last use.
 type Past struct {
-	Record       // without ID and Group, which depend on where the session is restored
+	Record       // the index record, without ID and Group, which depend on where the session is restored
 	Seen   int64 // time of the session's last use, in Unix milliseconds
 }
 

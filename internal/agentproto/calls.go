@@ -5,18 +5,20 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// EncodeCalls encodes a list of calls, without their NoTouch flags. The message of TOUCH is a concatenation of such
-// lists, each with the pipeline of one client.
+// EncodeCalls encodes a list of calls, without their NoTouch flags. The message of AGENT TOUCH is a concatenation of
+// such lists, each with the pipeline of one client.
 func EncodeCalls(calls []fsm.Call) []byte {
 	e := wire.Encoder{Buf: make([]byte, 0, 64*len(calls))}
 	fsm.AppendCalls(&e, calls)
 	return e.Buf
 }
 
-// CallsMemory estimates how many bytes a node needs to decode and run the first list of calls in a message of TOUCH or CALL.
+// CallsMemory estimates how many bytes a node needs to decode and run the first list of calls in a message of AGENT
+// TOUCH or AGENT CALL.
 func CallsMemory(message []byte) int { return fsm.MemoryOfCalls(wire.Decoder{Buf: message}) }
 
-// DecodeCalls decodes the first list of calls in a message of TOUCH, and returns the rest of the message. An empty list is malformed.
+// DecodeCalls decodes the first list of calls in a message of AGENT TOUCH, and returns the rest of the message. An
+// empty list is malformed.
 func DecodeCalls(message []byte) (calls []fsm.Call, rest []byte, err error) {
 	d := wire.Decoder{Buf: message}
 	calls = fsm.ReadCalls(&d)
@@ -26,10 +28,10 @@ func DecodeCalls(message []byte) (calls []fsm.Call, rest []byte, err error) {
 	return calls, message[d.At:], d.Err
 }
 
-// EncodeCall returns the message of CALL, which has a node run one command about itself or the cluster.
+// EncodeCall returns the message of AGENT CALL, which has a node run one command about itself or the cluster.
 func EncodeCall(call fsm.Call) []byte { return EncodeCalls([]fsm.Call{call}) }
 
-// DecodeCall decodes the message of CALL, which is malformed unless it holds exactly one call.
+// DecodeCall decodes the message of AGENT CALL, which is malformed unless it holds exactly one call.
 func DecodeCall(message []byte) (fsm.Call, error) {
 	calls, _, err := DecodeCalls(message)
 	if err != nil || len(calls) != 1 {
@@ -38,18 +40,19 @@ func DecodeCall(message []byte) (fsm.Call, error) {
 	return calls[0], nil
 }
 
-// Replies is the answer to PUBLISH and to TOUCH. For PUBLISH it has one reply per publication. For TOUCH it has one
-// encoded TouchAnswer per client pipeline, for a non-empty prefix of the pipelines.
+// Replies is the answer to AGENT PUBLISH and to AGENT TOUCH. For the former it has one reply per publication. For the
+// latter it has one encoded TouchAnswer per client pipeline, for a non-empty prefix of the pipelines.
 type Replies []fsm.Reply
 
-// Encode returns the answer to PUBLISH or TOUCH.
+// Encode returns the answer to AGENT PUBLISH or AGENT TOUCH.
 func (m Replies) Encode() []byte {
 	var e wire.Encoder
 	fsm.AppendReplies(&e, m)
 	return e.Buf
 }
 
-// DecodeReplies decodes the answer to PUBLISH or TOUCH, which is malformed if it has fewer replies than least.
+// DecodeReplies decodes the answer to AGENT PUBLISH or AGENT TOUCH. The parameter least is the minimum number of
+// replies in a well-formed answer.
 func DecodeReplies(answer []byte, least int) (Replies, error) {
 	return decodeReplies(&wire.Decoder{Buf: answer}, least)
 }
@@ -62,17 +65,17 @@ func decodeReplies(d *wire.Decoder, least int) (Replies, error) {
 	return replies, nil
 }
 
-// TouchAnswer is a node's answer to one client's pipeline in TOUCH. It is encoded as Logged, followed by the count of
-// the replies and each reply as a string.
+// TouchAnswer is a node's answer to one client's pipeline in AGENT TOUCH. It is encoded as Logged, followed by the
+// count of the replies and each reply as a string.
 type TouchAnswer struct {
 	Logged  int         // if Replies is empty, how many of the first commands have to go through the log
 	Replies []fsm.Reply // replies to the first commands, which needed no log entry
 }
 
-// Encode returns one element of the Replies that answer TOUCH.
+// Encode returns one element of the Replies that answer AGENT TOUCH.
 func (m TouchAnswer) Encode() []byte { return fsm.TouchAnswer(m.Logged, m.Replies) }
 
-// DecodeTouchAnswer decodes one element of the Replies that answer TOUCH.
+// DecodeTouchAnswer decodes one element of the Replies that answer AGENT TOUCH.
 func DecodeTouchAnswer(element []byte) (m TouchAnswer, err error) {
 	m.Logged, m.Replies, err = fsm.ReadTouchAnswer(element)
 	return m, err

@@ -40,7 +40,7 @@ type Welcome struct {
 // Setting is one of a node's settings, with its value as text.
 type Setting struct{ Name, Value string }
 
-// Encode returns the answer to OPEN.
+// Encode returns the answer to AGENT OPEN.
 func (m Welcome) Encode() []byte {
 	var e wire.Encoder
 	e.Uint(m.Protocol)
@@ -68,7 +68,7 @@ func (m Welcome) Encode() []byte {
 	return e.Buf
 }
 
-// DecodeWelcome decodes the answer to OPEN from a node of any release.
+// DecodeWelcome decodes the answer to AGENT OPEN from a node of any release.
 func DecodeWelcome(answer []byte) (Welcome, error) {
 	d := wire.Decoder{Buf: answer}
 	m := Welcome{Protocol: d.Uint(), Build: d.String(), ACLLine: d.String(), NodeID: d.String(), HasLeader: d.Bool()}

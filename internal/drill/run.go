@@ -128,7 +128,9 @@ func (r *Run) Inject(s Step) error {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), HangTimeout)
 		defer cancel()
-		asked.awaitOutdated(ctx) // result ignored: if the other nodes never serve, the measurement fails
+		// Wait until the other nodes serve without the probed node. The result is ignored: if they never do, measuring
+		// the pause fails.
+		asked.awaitOutdated(ctx)
 		return asked.Send()
 	})
 	if err != nil {
@@ -183,7 +185,7 @@ func (r *Run) Finish(addr string) *Report {
 	report.lasted = r.elapsed()
 	r.Load.Stop()
 	moments := r.Load.timeline.Moments()
-	report.moments = moments[:min(len(moments), int(report.lasted/Tick))] // drop the last moment, which is incomplete
+	report.moments = moments[:min(len(moments), int(report.lasted/Tick))] // drop the timeline's last Tick, which is incomplete
 	if _, err := r.Load.Verify(addr); err != nil {
 		report.Unfinished = fmt.Errorf("look for lost writes at %s: %w", addr, err)
 	}

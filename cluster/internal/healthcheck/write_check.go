@@ -22,7 +22,7 @@ type testWrites struct {
 }
 
 const (
-	testWriteTTL = 250 * time.Millisecond // how long a committed test write also counts for later checks, so that they add few entries
+	testWriteTTL = 250 * time.Millisecond // how long later health checks reuse a committed test write instead of adding a log entry
 	refusalTTL   = time.Minute
 )
 
@@ -52,8 +52,8 @@ func (c *Checker) testWrite(ctx context.Context) error {
 	case err != nil:
 		return err
 	case *probe.Fate == fsm.FateReplaced:
-		// The write did not run. The reply alone cannot show that, because fsm.Probe also gets an error reply when it
-		// does run.
+		// The test write did not run, because this node's incarnation is not registered. The reply alone cannot show
+		// that, because fsm.Probe also gets an error reply when it does run.
 		return base.ReplyError(reply)
 	}
 	c.testWrites.record(began, bytes.HasPrefix(reply, []byte("-OOM ")), c.Machine.Memory())

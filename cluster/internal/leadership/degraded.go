@@ -52,7 +52,9 @@ func (m *monitor) handOverIfDegraded(r consensus.Raft, table degradation.Table, 
 	m.LimitedLog.Warn("this leader is degraded", "reason", why, "commit", slowdown.Latency, "possible", slowdown.Baseline)
 	const transferTrips = 4 // round trips of a leadership transfer, for all of which Raft allows one election timeout
 	isTooSlow := m.rounds.triedTransfer || transferTrips*max(slowdown.Latency, m.uncommittedFor(r)) > m.ElectionTimeout
-	if isTooSlow && m.rounds.allProbe { // voters of an earlier release do not understand rpc.Resign
+	if isTooSlow && m.rounds.allProbe {
+		// Resigning requires that all reporting voters support probes, because voters of an earlier release do not
+		// understand rpc.Resign either.
 		m.resign(links, why, m.uncommittedFor(r))
 		return nil
 	}

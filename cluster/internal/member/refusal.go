@@ -57,7 +57,9 @@ func (r Refusal) Binds() bool {
 	case r.is(Outdated):
 		return !r.Stale
 	case r.is(Forgotten) && r.NoPosition:
-		return false // ignore it: a removed node that keeps running does no harm, unlike a second process with a member's id
+		// Ignore a removal that no log position confirms: a removed node that keeps running does no harm, unlike a
+		// second process with a member's id.
+		return false
 	case r.is(Superseded), r.Removes():
 		return !r.Stale && r.Contains
 	}

@@ -84,7 +84,7 @@ func (f *Filter) Hello(to string) bus.Hello {
 	}
 	if r := f.Group.Raft(); r != nil {
 		h.Term = r.CurrentTerm()
-		h.LastIndex = r.LastIndex() // read after the term, so that the index is not from an earlier term
+		h.LastIndex = r.LastIndex() // read the last index after the term, so that the index is not from an earlier term
 	}
 	history, committed := f.Group.LogHistory()
 	var e wire.Encoder
@@ -108,7 +108,9 @@ func (f *Filter) CheckHello(h bus.Hello) error {
 		return fmt.Errorf("%snode %q belongs to cluster %s, which \"holdfast recover\" has replaced by cluster %s. "+
 			"Keep the node's directory, since it may have writes that the new cluster lacks, and let the node join with another --dir",
 			member.ReplacedCluster, h.NodeID, h.ClusterID, mine)
-	case status.IsReplaced(mine, h.ClusterID): // this node's cluster is the replaced one, so this refusal must not stop the dialling node
+	case status.IsReplaced(mine, h.ClusterID):
+		// A recovery has replaced this node's cluster by the dialling node's, so refuse without a prefix that would
+		// make the dialling node exit.
 		return fmt.Errorf("node %q belongs to cluster %s, which yours has replaced", f.NodeID, mine)
 	case h.ClusterID != "" && mine != "" && h.ClusterID != mine:
 		err := fmt.Errorf("%snode %q belongs to cluster %s, node %q to cluster %s: check --join and --dir of both",

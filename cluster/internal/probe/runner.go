@@ -40,7 +40,7 @@ type Runner struct {
 	mu        sync.Mutex
 	timers    map[string]*degradation.ProbeTimer // probe timer of the link to each other voter, by node id
 	suspects  []degradation.Suspect
-	plannedAt time.Time // when the last plan arrived, and with it the suspects
+	plannedAt time.Time // when the leader's last plan arrived, which set the field suspects
 }
 
 // Deps lists the dependencies of a Runner.
@@ -163,7 +163,9 @@ func handleProbe(fields *wire.Decoder) bus.RespondFunc {
 func (r *Runner) handleDisk(*wire.Decoder) bus.RespondFunc {
 	return func() ([]byte, error) {
 		if r.Group.Raft() != nil && !r.checking.Swap(true) {
-			r.Dir.Storage.CheckPresence() // refreshes the report: a leader must not hand over to nodes that cannot vote
+			// Check that the data directory still exists before reporting on the disk, because a leader must not hand
+			// over to nodes that cannot vote.
+			r.Dir.Storage.CheckPresence()
 			r.checking.Store(false)
 		}
 		var e wire.Encoder

@@ -20,7 +20,7 @@ func (r *Reader) commitSessionReads(ctx context.Context, calls []fsm.Call) error
 	for len(requests) > 0 {
 		replies, err := r.Outbox.Write(ctx, requests, 0)
 		if base.IsUnstorable(err) {
-			return nil // reads must keep working while no writes can be stored
+			return nil // skip extending the sessions, because reads must keep working while no writes can be stored
 		}
 		if err != nil {
 			return outbox.ErrNoLeader // never ErrUncertain, because the client's own command has not run

@@ -186,8 +186,8 @@ func (s *sampler) read(keys []string) error {
 	for i, key := range keys {
 		switch types[i] {
 		case "string":
-			// This range has one byte more than scan.MaxValueBytes, so that an overlong value is recognized as
-			// unreadable.
+			// GETRANGE includes its end, so this reads one byte more than scan.MaxValueBytes, by which an overlong
+			// value is recognized as unreadable.
 			s.conn.Send("GETRANGE", key, 0, scan.MaxValueBytes)
 		case "hash":
 			s.conn.Send("HMGET", redis.Args{key}.AddFlat(s.fields)...)

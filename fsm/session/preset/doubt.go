@@ -79,9 +79,9 @@ func (f Finding) doubtAboutValues() string {
 	return ""
 }
 
-// weighReadings returns a text for Finding.Doubt and sets Choices, unless best, the most likely reading, clearly holds
-// the user. That is clear if no other reading competes with it, and it is the framework's own entry or has an
-// unambiguous name.
+// weighReadings returns a text for Finding.Doubt and sets Choices, unless best, the most likely candidate for the path
+// to the user, is clearly right. That is so if no other candidate competes with it, and it is the framework's own entry
+// or has an unambiguous name.
 func (f *Finding) weighReadings(best *Reading) string {
 	if best.Sessions == 0 {
 		return ""

@@ -28,7 +28,9 @@ func (p *Preset) shapeOf(prefix string, sessions []Sample) (shape, doubt string)
 	byLength := func(a, b Sample) int { return len(a.Key) - len(b.Key) }
 	least := len(slices.MinFunc(sessions, byLength).Key) - len(prefix)
 	most := len(slices.MaxFunc(sessions, byLength).Key) - len(prefix)
-	if p.Shape != "" && p.Shape != phpID && fits(p.Shape) { // PHP's shape is too wide to keep, since any long name fits it
+	if p.Shape != "" && p.Shape != phpID && fits(p.Shape) {
+		// Keep the preset's own shape if all ids match it, except for PHP's, which is so wide that any long name
+		// matches.
 		return "", ""
 	}
 	if fits("uuid") {
@@ -41,7 +43,9 @@ func (p *Preset) shapeOf(prefix string, sessions []Sample) (shape, doubt string)
 	}
 	candidates := alphabets
 	if slices.Contains(p.idLengths, least) {
-		candidates = alphabets[1:] // skip hexadecimal: all ids that the framework can generate must fit
+		// The ids have a length that the framework generates, so skip the hexadecimal alphabet: the framework's later
+		// ids must match too.
+		candidates = alphabets[1:]
 	}
 	if p.Shape == phpID {
 		candidates = append([]string{phpAlphabet}, candidates...)

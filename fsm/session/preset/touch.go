@@ -29,7 +29,8 @@ func (f Finding) SuitsTouch(samples []Sample) bool {
 	if err != nil || !f.Preset.Touches || f.Prefix == "" {
 		return false
 	}
-	// The reader needs no path, because it only has to recognize bare numbers, such as counters.
+	// This reader needs no path to the user, because it only has to recognize values that are bare numbers, such as
+	// counters.
 	r := reader{Preset: f.Preset, scanner: new(scan.Scanner)}
 	return !slices.ContainsFunc(samples, func(s Sample) bool {
 		id, covered := strings.CutPrefix(s.Key, f.Prefix)
@@ -61,7 +62,9 @@ func (p *Preset) alwaysWrites(s Sample) bool {
 func (t Touch) Advise(samples []Sample, touches map[string]int, hints Hints) (advice []string, saved int) {
 	const words = "Most writes only extend sessions. POLICY SET %s TOUCH %s saves such writes. %s POLICY SET %[1]s TOUCH 0%% declines."
 	for _, f := range DetectWith(samples, hints) {
-		f.Preset.Touches = f.Preset.Touches || speaksOfSessions(f.Prefix) // other frameworks can be configured to send touches
+		// A prefix with a word such as "session" qualifies for TOUCH too, because frameworks that send no touches by
+		// default can be configured to.
+		f.Preset.Touches = f.Preset.Touches || speaksOfSessions(f.Prefix)
 		r, own := f.Preset.reader(new(scan.Scanner), ""), 0
 		for _, s := range f.samples {
 			if r.recognizes(s) {

@@ -43,8 +43,8 @@ func (rs *Readings) warnOfOtherVariables() {
 	}
 }
 
-// warnOfAgentLines warns of each line in an agent's settings file that a tool ignores although it has a flag of that
-// name. The line http gets no warning, because it is the agent's own address and not meant for the tool.
+// warnOfAgentLines warns of each line in an agent's settings file that a tool ignores although the tool has a flag of
+// that name. The setting "http" gets no warning, because it is the agent's own address and not meant for the tool.
 func (rs *Readings) warnOfAgentLines() {
 	for _, r := range rs.all {
 		name := r.flag.Name

@@ -82,8 +82,8 @@ func (r *request) applicationsOf(user string) []string {
 func (r *request) coverage() object {
 	scope, user := r.Form.Get("prefix"), r.Form.Get("user")
 	if r.may("session|stats") != nil {
-		// Searching for the user's missed sessions needs this permission, because the search samples the sessions of
-		// all applications.
+		// Without the permission for SESSION STATS, do not search for sessions of this user that the policies miss,
+		// because that search samples the sessions of all applications.
 		user = ""
 	}
 	audit := r.console.Node.AuditSessions(user)
@@ -106,7 +106,7 @@ func (r *request) coverage() object {
 		}
 	}
 	answer := object{"unreadable": max(0, unreadable)}
-	if r.may("info") == nil { // these details need the same permission as the health check
+	if r.may("info") == nil { // listing unprotected prefixes needs the permission for INFO, as the health check does
 		answer["gaps"], answer["exempt"] = gaps, exempt
 	}
 	switch {

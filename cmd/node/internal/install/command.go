@@ -52,13 +52,14 @@ func (c *Command) Run() error {
 	if err != nil {
 		return err
 	}
-	os.Mkdir(etc, 0o755) // if this fails, the Open below reports why
+	os.Mkdir(etc, 0o755) // the error is ignored, because opening the directory then fails too
 	lock, err := os.Open(etc)
 	if err != nil {
 		return err
 	}
 	defer lock.Close()
-	// Wait for any concurrent run. The error is ignored, because some file systems have no locks.
+	// Lock /etc/holdfast, which waits for any concurrent installation. The error is ignored, because some file systems
+	// have no locks.
 	syscall.Flock(int(lock.Fd()), syscall.LOCK_EX)
 
 	files, err := i.prepare()

@@ -20,9 +20,9 @@ import (
 // sha256sum.
 const recordDir = etc + "/.installed"
 
-// extensions lists the extensions of the files that get installed, in the order of installation. The manifest comes
-// first, so that an older folder is refused even after an interrupted installation. Settings come last, because they
-// name the other files.
+// extensions lists the extensions of the files that get installed, in the order of installation. The manifest, which
+// records the version of the folder from "holdfast init", comes first: even after an interruption, "holdfast install"
+// then refuses an earlier version of that folder. Settings come last, because they name the other files.
 var extensions = []string{manifestExtension, ".acl", ".secret", ".password", ".key", ".crt", ".env", ".conf"}
 
 const manifestExtension = ".manifest"

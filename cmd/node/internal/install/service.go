@@ -27,7 +27,7 @@ type service struct {
 	name, restart                   string
 	arguments                       []string
 	settingsFile, envFile, manifest string
-	nameSetting                     string // the setting whose value corresponds to Manifest.Name
+	nameSetting                     string // name of the setting that holds the node's id or the agent's ACL user, like Manifest.Name
 
 	unit     precheck.Unit // the unit's properties on this host, including drop-ins
 	uid, gid int
@@ -92,19 +92,21 @@ func (s service) allowBackups(to string) error {
 	dir := filepath.Clean(to)
 	allowed := strings.Fields(s.unit["ReadWritePaths"])
 	if !filepath.IsAbs(dir) || strings.ContainsAny(dir, " \t\"'\\%") || slices.Contains(allowed, "-"+dir) {
-		return nil // a path that needs quoting never comes from init, and the operator has to allow it by hand
+		// "holdfast init" never produces a backup path that needs quoting, so the operator has to allow such a path in
+		// the systemd unit by hand.
+		return nil
 	}
 	if !exists(filepath.Dir(dir)) {
 		return fmt.Errorf("the backups go to %s; mount its file system first", dir)
 	}
 	if os.Mkdir(dir, 0o700) == nil {
-		os.Chown(dir, s.uid, s.gid) // if this fails, the write test below reports it
+		os.Chown(dir, s.uid, s.gid) // the error is ignored, because the service user's write access is tested next
 	}
 	test := exec.Command("setpriv", "--reuid", strconv.Itoa(s.uid), "--regid", strconv.Itoa(s.gid), "--init-groups", "test", "-w", dir)
 	if err := test.Run(); err != nil {
 		return fmt.Errorf("the user holdfast cannot write to %s (%w); it needs that right, and the same uid on all nodes", dir, err)
 	}
-	os.MkdirAll(filepath.Dir(backupsDropIn), 0o755) // if this fails, the Replace below reports why
+	os.MkdirAll(filepath.Dir(backupsDropIn), 0o755) // the error is ignored, because writing the drop-in then fails too
 	err := atomicfile.Replace(backupsDropIn, func(f *os.File) error {
 		_, err := fmt.Fprintf(f, "# A destination of backups that is missing must not keep the node from serving.\n"+
 			"[Unit]\nAfter=remote-fs.target\n\n[Service]\nReadWritePaths=-%s\n", dir)
@@ -124,7 +126,7 @@ func hideFromAgent(changed []string) {
 		path := onHost(name)
 		isHidden := slices.Contains(hidden, path) || slices.Contains(hidden, "-"+path)
 		if isHidden && systemctl("bind", "--read-only", agentService.name, "/run/systemd/inaccessible/reg", path) != nil {
-			// systemctl bind needs systemd 248 or later.
+			// Hiding the file with "systemctl bind" has failed; that command needs systemd 248 or later.
 			fmt.Printf("Warning: the agent on this host can read %s until it restarts: %s\n", path, RestartAgent)
 		}
 	}

@@ -165,7 +165,8 @@ func (s *side) try(ctx context.Context, db int, items []*item, build func(*item)
 	if len(items) == 0 {
 		return nil
 	}
-	if err := s.syncClocks(ctx); err != nil { // measure first, so that both callbacks see the same clock offsets
+	// Measure the server's clock offsets first, so that the callbacks build and use see the same offsets.
+	if err := s.syncClocks(ctx); err != nil {
 		return err
 	}
 	calls := make([]*call, len(items))

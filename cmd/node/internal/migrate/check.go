@@ -114,7 +114,8 @@ func (m *Migrator) inspectConnection(ctx context.Context) (finding, error) {
 
 func (m *Migrator) inspectRole(ctx context.Context) (f finding, err error) {
 	f.fine = "a master"
-	// If the URL names a replica, using its master instead is safe only for a migration that has already begun.
+	// If the source's URL names a replica, using that replica's master instead is safe only for a migration that has
+	// already begun.
 	followed := m.record.UnderWay() || m.back && m.hasGate()
 	switch {
 	case m.Source.sentinels == nil && m.server.address != m.Source.URL.Address && !followed:
@@ -218,7 +219,8 @@ func (m *Migrator) probe(ctx context.Context) error {
 	defer c.Close()
 	err = c.watchGate(ctx)
 	if err == nil {
-		// Do not test a write after a switch, because Migrator.signsOfUse would count it as a client's.
+		// After the switch to the cluster, send no test write to the source: Migrator.signsOfUse would take it for a
+		// client that still writes there.
 		err = c.probe(ctx, c.gate.isOpen() && m.record.Truth() != status.Cluster)
 	}
 	if err == nil {
@@ -380,8 +382,8 @@ func (m *Migrator) inspectAgents(ctx context.Context) (f finding, err error) {
 		return f, err
 	}
 	if m.record.UnderWay() {
-		// Agents without --migrate-from get errors until they are replaced, but must not block a copy that is in
-		// progress.
+		// Skip checkAgents while a migration is in progress. An agent without --migrate-from then gets errors until it
+		// is replaced, but must not block the copy.
 		return f, nil
 	}
 	return f, m.checkAgents(ctx)

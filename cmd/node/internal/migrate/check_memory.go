@@ -52,7 +52,9 @@ func freeMemory(info string) float64 {
 // roomFor returns how many bytes this server has available for a copy of the authoritative side. That includes the
 // memory of the keys that the copy would replace.
 func (f footprint) roomFor(authoritative footprint) float64 {
-	if f.shared { // be conservative: the keys in the other databases may be the large ones
+	if f.shared {
+		// The server's other databases may hold its large keys, so assume that the keys to be replaced are on average
+		// no larger than the authoritative side's.
 		return f.free + min(f.bytes, authoritative.bytes*f.keys/max(authoritative.keys, 1))
 	}
 	return f.free + f.bytes

@@ -69,8 +69,8 @@ func (m *Migrator) takeRecord(reply any, err error) error {
 
 var errChanged = errors.New("somebody else has changed the migration")
 
-// setRecord replaces the cluster's record with next by compare-and-set, and returns errChanged if the owner or phase
-// had changed. In both cases m.record then holds the current record.
+// setRecord replaces the cluster's migration record with next by compare-and-set, and returns errChanged if somebody
+// else has changed its owner or phase. In both cases m.record then holds the current record.
 func (m *Migrator) setRecord(ctx context.Context, next status.Migration) error {
 	if err := m.takeRecord(m.atCluster(ctx, "MIGRATION", "SET", m.record.Condition(), next.String())); err != nil {
 		return err
@@ -207,8 +207,8 @@ func (m *Migrator) checkDirectClients(ctx context.Context) error {
 	return err
 }
 
-// checkSources refuses if an agent relays to an address other than the given source. That may be a different Redis,
-// whose data the cluster's copy would lack.
+// checkSources returns a refusal if an agent's --migrate-from differs from this migration's source. That agent may use
+// a different Redis, whose data the cluster's copy would lack.
 func (m *Migrator) checkSources(ctx context.Context) error {
 	agents, _, err := m.clients(ctx)
 	var names []string

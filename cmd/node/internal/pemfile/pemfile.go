@@ -114,8 +114,8 @@ func read(file string) ([]byte, error) {
 	case block != nil:
 		return data, nil
 	case bytes.Contains(data, []byte("4,ENCRYPTED")):
-		// This header marks a traditional encrypted key, which does not decode because boundaries has separated the
-		// header from its BEGIN line.
+		// The header "Proc-Type: 4,ENCRYPTED" marks a traditional encrypted key. pem.Decode fails on such a key here,
+		// because the replacer named boundaries has separated the header from its BEGIN line.
 		return nil, fmt.Errorf("%s: %w", file, errPassphrase)
 	case bytes.HasPrefix(data, []byte{0x30}): // DER and PKCS #12 files begin with an ASN.1 SEQUENCE
 		return nil, fmt.Errorf("%s is not PEM: convert DER with openssl x509 or pkey, and PKCS #12 with openssl pkcs12", file)

@@ -90,8 +90,8 @@ func (c *Command) run(out io.Writer, now time.Time) error {
 	if err := d.write(files); err != nil {
 		return err
 	}
-	// If this run gives --restore-from and changes no folder, it is a restore too: the setting was left over from an
-	// earlier restore.
+	// A run that gives --restore-from but changes no folder is a restore too: the folders still have the same
+	// restore-from setting from an earlier restore.
 	d.IsRestore = d.IsRestore || c.RestoreFrom != "" && len(d.Changed) == 0
 	d.review(now)
 	return templates.ExecuteTemplate(out, "report", d)

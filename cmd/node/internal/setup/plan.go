@@ -35,7 +35,7 @@ type plan struct {
 
 	Applications []string `json:"applications,omitempty"` // applications added with --application, beside the built-in one
 
-	Cluster  string              `json:"cluster,omitempty"`  // the cluster's random id in the manifests
+	Cluster  string              `json:"cluster,omitempty"`  // random id that init gives the cluster: see Manifest.Cluster
 	Versions map[string][]string `json:"versions,omitempty"` // each folder's Manifest.Changes, by folder name
 
 	Checksums map[string]string `json:"checksums,omitempty"` // SHA-256 of each file as the last run generated it, by path

@@ -58,7 +58,7 @@ func (s *Store) KeepOnly(addresses ...string) {
 			continue
 		}
 		s.log.Info("closing a listener of the previous agent", "address", l.Addr().String())
-		if strings.HasPrefix(name, listenerName) { // a listener that an agent has stored, not one of a systemd socket unit
+		if strings.HasPrefix(name, listenerName) { // an agent stored this listener; it does not belong to a systemd socket unit
 			// Shut the socket down, because systemd closes its copy only later, and a new listener may need the port at
 			// once.
 			syscall.Shutdown(descriptor(l), syscall.SHUT_RDWR)

@@ -218,7 +218,9 @@ func (r *liveImport) chooseDatabases(ctx context.Context, named keycopy.DB) erro
 	case len(numbers) > 1 && named.To >= 0:
 		return fmt.Errorf("--mirror and --verify cannot merge the source's databases %v into one: name one in its URL", numbers)
 	case named.From < 0 && named.To < 0:
-		others, _ := r.copier.TargetDatabases(ctx) // the error is ignored, because the result only serves a note
+		// The error is ignored, because the result is used only to print a note about databases that only the target
+		// has.
+		others, _ := r.copier.TargetDatabases(ctx)
 		for _, db := range slices.Sorted(maps.Keys(others)) {
 			if !slices.Contains(numbers, db) {
 				r.say("note: database %d is left out, since only the target has keys in it", db)
@@ -290,7 +292,7 @@ func (r *liveImport) verify(ctx context.Context) error {
 	if err != nil && all == 0 {
 		return err
 	}
-	if all == 0 && r.Match != "" && !r.copies() { // if keys were to be copied, the copy phase has printed this note
+	if all == 0 && r.Match != "" && !r.copies() { // warn that --match fits no key, unless a copy phase has already done so
 		r.say("note: no key matches %q", r.Match)
 	}
 	fmt.Fprintf(r.out, "%8d compared, in %v\n", all, time.Since(begun).Round(time.Millisecond))

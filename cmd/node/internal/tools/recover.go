@@ -126,7 +126,7 @@ func (r *recoverCommand) checkSecret() error {
 func (r *recoverCommand) checkUser() error {
 	info, err := os.Stat(filepath.Join(r.Dir, "node.json"))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // cluster.OpenRemains reports that the directory holds no node
+		return nil // without node.json there is no owner to check, and cluster.OpenRemains reports the missing node
 	}
 	if err != nil {
 		return err
