@@ -38,7 +38,7 @@ func IsStale(reply Reply) bool {
 
 // limitErrors holds the prefixes of the error texts about limits that Redis does not have.
 var limitErrors = []string{
-	errOOM.Error() + "\r\n", // must match whole: a longer text is a script's OOM error, which Redis has too
+	errOOM.Error() + "\r\n", // CRLF forces an exact match: a longer text is a script's OOM error, which Redis has too
 	errLongReply.Error(),
 	errLongRead.Error(),
 	errScriptsFull.Error(),
@@ -54,6 +54,6 @@ func ExceedsLimit(reply Reply) bool {
 	return reply.IsError() && slices.ContainsFunc(limitErrors, func(text string) bool { return bytes.HasPrefix(reply[1:], []byte(text)) })
 }
 
-// WorthCutting reports whether part is at least two thirds of all, which is the length of a pipeline. It exists only
-// for programs built against release 0.2.0.
+// WorthCutting reports whether its first argument is at least two thirds of its second, the length of a pipeline. It
+// exists only for programs built against release 0.2.0.
 func WorthCutting(part, all int) bool { return 3*part >= 2*all }

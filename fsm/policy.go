@@ -19,7 +19,7 @@ type policies []prefixPolicy
 type prefixPolicy struct {
 	kind, prefix, value string
 	number              int64 // value parsed as a number, for the kinds in policyKinds
-	local               bool  // for a touch policy, whether it has the option ",local": see Grant
+	local               bool  // whether a touch policy has the option ",local", which permits answering TTL extensions locally: see Grant
 	ofPreset            bool  // the policy comes from POLICY PRESET; always false if it was set before VersionLastingTrials
 }
 

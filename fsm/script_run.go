@@ -79,8 +79,8 @@ func (tx *Tx) newRun(env *lua.Environment, name string, flags lua.Flags, readOnl
 		run.vm.SetLimits(tx.scriptLimits())
 	}
 	if tx.since(seededScripts) && !tx.replaying {
-		// Scripts that are replayed from a Redis append-only file skip this and keep the seed 0, because only Redis
-		// before 7.0 writes scripts there, and it seeds them with 0.
+		// Scripts that are replayed from a Redis append-only file keep the random seed 0, because only Redis before 7.0
+		// writes scripts there, and it seeds them with 0.
 		run.vm.Seed(tx.Rand().Uint64())
 	}
 	run.watch()
@@ -131,7 +131,7 @@ func (tx *Tx) callFunction(f *function, keys, args [][]byte, readOnly bool) (Rep
 		if err := run.vm.Load(program); err != nil {
 			return nil, err
 		}
-		if run.callback == nil { // possible only if the interpreter's rules have changed since FUNCTION LOAD
+		if run.callback == nil { // the library did not register f: the interpreter's rules have changed since FUNCTION LOAD
 			return nil, NewError("ERR", fmt.Sprintf("Library %s does not register %s any more", f.library.name, f.name))
 		}
 		return run.vm.Call(run.callback, keys, args)
@@ -173,7 +173,7 @@ func (r *scriptRun) replyError(raised *lua.Error) error {
 	r.vm.Allocate(6 * len(text)) // building the reply copies the error text several times
 	r.vm.ChargeCopies(len(text))
 	if raised.Line == 0 && r.chunk == functionEnvironment.Chunk {
-		return NewError(code, text) // the registered callback is a built-in function, so there is no line to name
+		return NewError(code, text) // the function that FCALL has called is a Lua built-in, so the error has no line to name
 	}
 	if text != "" {
 		text += " "
@@ -224,7 +224,9 @@ func (r *scriptRun) call(args [][]byte) (Reply, error) {
 	r.chargeArguments(cmd, args)
 	reply, err := cmd.Run(tx, args)
 	r.db = tx.db
-	if cmd.Flags&(Write|MayReplicate) != 0 { // count the arguments as kept, because a handler may store them without calling Tx.keeps
+	if cmd.Flags&(Write|MayReplicate) != 0 {
+		// Count a write's arguments against the script's memory, because a handler may store them without calling
+		// Tx.keeps.
 		tx.kept = max(tx.kept, kept+lineBytes(args)) + keptPerCall + keptPerArgument*len(args)
 		if r.vm != nil && (d.keys.keys != keys || cmd.Group == "sorted-set") {
 			r.vm.Surcharge(scatteredWork)

@@ -7,7 +7,7 @@ import "slices"
 type operation func(tx *Tx, sets []*set, visit func(m []byte) bool)
 
 func union(tx *Tx, sets []*set, visit func(m []byte) bool) {
-	if tx.since(mergedUnions) { // merging changes the order of the result's members, so cluster version 1 does not merge
+	if tx.since(mergedUnions) { // merging the input sets first changes the order of the union's members, so cluster version 1 does not
 		sets = merged(tx, sets)
 	}
 	for i, s := range sets {
@@ -50,7 +50,8 @@ func inAny(sets []*set, m []byte) bool {
 	return slices.ContainsFunc(sets, func(s *set) bool { return s != nil && s.has(m) })
 }
 
-// chargeSearches charges a script for looking up the given number of members in each of the sets.
+// chargeSearches charges a running script's instruction budget for looking up the given number of members in each of
+// the sets.
 func chargeSearches(tx *Tx, members int, sets []*set) {
 	for _, s := range sets {
 		if s != nil {

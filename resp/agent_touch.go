@@ -11,7 +11,7 @@ import (
 type touchPipeline struct {
 	rows    []*row
 	calls   []fsm.Call // the first commands of the pipeline, which can be answered without a log entry
-	logged  int        // how many of the first commands must go through the log if there are no replies
+	logged  int        // if replies is empty, how many of the pipeline's first commands must go through the log
 	replies []fsm.Reply
 }
 
@@ -24,7 +24,7 @@ func agentTouch(c *conn, message []byte) ([]byte, error) {
 	room, memory := c.server.cfg.GroupCommands, 0
 	for len(message) > 0 && room > 0 && memory <= unreservedBytes {
 		needed := agentproto.CallsMemory(message)
-		memory += needed // the loop bounds this sum, since each pipeline alone may be too short to need a reservation
+		memory += needed // Limit the total memory for decoding, since each pipeline alone may be too short to need a memory reservation.
 		done, err := c.agent.reserveDecoded(needed)
 		if err != nil {
 			return nil, err

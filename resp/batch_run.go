@@ -55,7 +55,7 @@ func (c *conn) runInParts(b *batch) {
 	}
 }
 
-// callWithPermit is callStore within an admission permit and the commands' commit timeout.
+// callWithPermit obtains a permit from admission control, and then calls callStore within the commands' commit timeout.
 func (c *conn) callWithPermit(b *batch, part []fsm.Request) ([]fsm.Reply, error) {
 	permit, err := c.takePermit(len(part), min(b.slow, len(part)), b.bytes*len(part)/len(b.rows), hasWrite(part))
 	if err != nil {
@@ -139,11 +139,12 @@ func (c *conn) answerBatch(b *batch, n int, replies []fsm.Reply, err error, took
 	c.observe(rows, calls, took)
 }
 
-// holdReplies accounts for an agent's replies until release, which the caller calls once they are written. That takes
-// as long as the client does not read. Meanwhile the replies and their commands count as the client's backlog, and make
-// the next command batches of all clients smaller.
+// holdReplies accounts for the memory of a batch's replies at an agent. The caller calls release once they are written,
+// which takes as long as the client does not read. Meanwhile the replies and their commands count as the client's
+// backlog, and make the next command batches of all clients smaller.
 func (c *conn) holdReplies(b *batch, replies []fsm.Reply) (release func()) {
-	// Cap the charge, so that a single huge reply does not use up the backlog's room for the commands behind it.
+	// Cap the bytes that count against the client's backlog, so that a single huge reply leaves room for the commands
+	// behind it.
 	unread := min(replyBytes(replies), readBudget)
 	held := int(unread) + len(b.rows)*commandCost
 	c.env.admission.unread.Add(unread)
@@ -159,7 +160,7 @@ func (c *conn) holdReplies(b *batch, replies []fsm.Reply) (release func()) {
 func copyReplies(replies []fsm.Reply) []fsm.Reply {
 	own := slices.Clone(replies)
 	for i, reply := range own {
-		if len(reply) < readBudget/2 { // a longer reply makes up much of its message, so a copy would save little
+		if len(reply) < readBudget/2 { // copy only short replies: a long one is much of the node's message, so a copy would save little
 			own[i] = bytes.Clone(reply)
 		}
 	}
@@ -171,7 +172,8 @@ func (r *row) isRefused(reply fsm.Reply) bool {
 	return r.Flags&fsm.DenyOOM != 0 && bytes.HasPrefix(reply, []byte("-OOM "))
 }
 
-// answerEarly sends the early replies whose commands preceded the batch's next unanswered command in the pipeline.
+// answerEarly sends the replies of commands that ran ahead of the batch (see earlyReply), if those commands preceded
+// the batch's next unanswered command in the pipeline.
 func (c *conn) answerEarly(b *batch) {
 	for len(b.early) > 0 && b.early[0].after == b.replied {
 		c.out.send(b.early[0].reply)

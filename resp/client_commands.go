@@ -172,7 +172,9 @@ func clientInfoCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 func clientList(c *conn, args [][]byte) (fsm.Reply, error) {
 	c.updateInfo()
 	wanted := func(*conn) bool { return true }
-	var remote func(line string) bool // selects among the clients of other nodes and agents; nil for the filter ID, since ids are local
+	// remote filters the CLIENT LIST lines of other nodes and agents. It stays nil for CLIENT LIST ID, since client ids
+	// are local.
+	var remote func(line string) bool
 	switch {
 	case len(args) == 2:
 		remote = func(string) bool { return true }

@@ -45,7 +45,9 @@ type waits struct {
 // one connection. Further input stays in the kernel, and counts as arriving later.
 const (
 	maxAhead = 256 << 10
-	allAhead = 16 << 20 // once all backlogs together reach this size, a wait holds only backlog.Guaranteed bytes
+	// allAhead is the total size of all connections' backlogs, in bytes, from which a connection that waits for the
+	// nodes stops reading ahead once it holds backlog.Guaranteed bytes of input.
+	allAhead = 16 << 20
 )
 
 // brokenCheckInterval is how often a wait that has stopped reading ahead checks whether the connection has broken.

@@ -85,7 +85,7 @@ func subscribeCommand(kind subscriptionKind) handler {
 			return nil, errTooManySubscriptions
 		}
 		if err := c.out.flush(); err != nil {
-			return nil, nil // the flush has failed, so the connection is closing
+			return nil, nil // no reply: sending the buffered output has failed, so the connection is closing
 		}
 		c.subs.followLogin(c.login.store)
 		added, err := c.server.hub.reserveAll(s, kind, args[1:])

@@ -14,9 +14,13 @@ type subscriber struct {
 	*pushQueue
 	profile *profile
 	store   Store  // the connection's Store when its current subscriptions began; an agent subscribes at its node as that Store's user
-	user    string // the user whose quota the subscriptions are charged to
-	agent   bool   // the connection is an agent's, so it stands for many clients, and gets each message's position
-	told    uint64 // replayBuffer.changes as of the positions last sent to the agent: see positionsSince; guarded by hub.mu
+	user    string // the ACL user against whose memory quota the subscriptions count
+	// agent is true for an agent's connection, which stands for many clients, and gets each message's source and
+	// sequence number.
+	agent bool
+	// told is the value that the counter replayBuffer.changes had when the agent was last sent the publishers' latest
+	// message numbers: see positionsSince. It is guarded by hub.mu.
+	told uint64
 
 	// names has the subscriptions, indexed by subscriptionKind. Only the connection's own goroutine changes them, under
 	// hub.mu, so that goroutine may read them without the lock. Other goroutines need hub.mu.
@@ -40,8 +44,8 @@ func (c *conn) subscriber() *subscriber {
 	return s
 }
 
-// hearsPublishers reports whether the subscriber gets published messages. At the Sentinel port it gets only those of
-// notifySwitch.
+// hearsPublishers reports whether the subscriber gets published messages. At the Sentinel port it gets only Sentinel
+// events such as +switch-master: see notifySwitch.
 func (s *subscriber) hearsPublishers() bool { return s.sock.port == clientPort }
 
 // count returns the number of subscriptions that a confirmation of this kind shows: channels and patterns together, or

@@ -34,7 +34,9 @@ func (s *nodes) plan() overlap.Plan {
 	defer s.mu.Unlock()
 	plan := s.lastWelcome.Plan
 	path := plan.Path
-	path.Trip = toNode - 2*tolerance(0) // health checks are few and include the node's work, so they overstate the distance
+	// Reduce the measured round trip to the node: health checks are few and include the node's work, so they overstate
+	// it.
+	path.Trip = toNode - 2*tolerance(0)
 	s.toNode = s.toNode.Next(path)
 	plan.Trip = max(plan.Trip, toNode)
 	plan.Distant = plan.Distant || s.toNode.Distant
@@ -42,7 +44,8 @@ func (s *nodes) plan() overlap.Plan {
 	return plan
 }
 
-// notePlan records the overlap plan from an answer to WRITE, if that came from the node in use.
+// notePlan records the overlap plan (see package overlap) from an answer to AGENT WRITE, if that came from the node in
+// use.
 func (s *nodes) notePlan(from *node, plan overlap.Plan) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

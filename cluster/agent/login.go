@@ -53,7 +53,7 @@ func (a *Agent) connectWithPassword(ctx context.Context, who credentials) (*conn
 // shares only a check that is sent after the login has arrived.
 func (u *User) verifyShared(ctx context.Context) error {
 	if u.rotated.Load() || u.refused.Load() {
-		return u.verify(ctx) // not batched: a refusal takes seconds, which would add up in the queue
+		return u.verify(ctx) // share no check: a node takes seconds to refuse a password, which would add up in the queue
 	}
 	_, _, err := u.logins.do(ctx, 1, nil)
 	return err
@@ -75,7 +75,7 @@ func (u *User) verify(ctx context.Context) error {
 	default:
 		var sent bool
 		sent, err = u.refresh(ctx, auth...)
-		if sent && err == errNoAnswer { // assume a wrong password, since a healthy node delays no other answer
+		if sent && err == errNoAnswer { // treat an unanswered AUTH as a wrong password: a healthy node delays no other answer
 			u.rotated.Store(true)
 		}
 	}
@@ -109,8 +109,9 @@ func (u *User) verifyAlone(ctx context.Context) error {
 	return err
 }
 
-// refresh sends OPEN to learn the user's permissions and the node's settings. If a command is given, it precedes OPEN,
-// and its error is returned. sent reports whether a node may have received an attempt that it did not answer.
+// refresh sends AGENT OPEN to learn the user's permissions and the node's settings. If a command is given, it precedes
+// AGENT OPEN, and its error is returned. sent reports whether a node may have received an attempt that it did not
+// answer.
 func (u *User) refresh(ctx context.Context, command ...string) (sent bool, err error) {
 	return u.pooled(ctx, func(c *conn) error {
 		refused, err := u.agent.open(c, command...)
@@ -192,8 +193,8 @@ func (u *User) maintain() {
 func (u *User) checkLogin() {
 	switch {
 	case u.agent.nodes.timeoutError() == outbox.ErrNoLeader:
-		// Without a leader the node cannot check a password, and a node of protocol 1 would refuse READONLY reads after
-		// an AUTH.
+		// Send no AUTH: without a leader the node cannot check a password, and a node of agent protocol 1 would refuse
+		// READONLY reads after an AUTH.
 		u.refresh(u.ctx)
 	case u.own:
 		if err := u.verify(u.ctx); err != nil && !errcode.Has(err, "CLUSTERDOWN") && !u.agent.anonymous.Load() {

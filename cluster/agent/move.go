@@ -72,7 +72,7 @@ func (s *nodes) prepare(ctx context.Context, m *move) error {
 			continue
 		}
 		for range min(u.pool.open.Load(), maxDials) {
-			if len(a.slots)+maxDials > cap(a.slots) { // leave the last slots of Config.MaxConns to clients' requests
+			if len(a.slots)+maxDials > cap(a.slots) { // leave the last connections that Config.MaxConns allows to clients' requests
 				return errNoSlot
 			}
 			c, err := a.connectTo(ctx, m.to, u.login())

@@ -19,7 +19,7 @@ import (
 type path struct {
 	nodes    *nodes
 	node     *node // a private copy of the node, whose monitorConn carries the probes
-	inUse    *node // the node in use if the path leads through it, and otherwise nil
+	inUse    *node // the node that the agent currently uses, if this path leads through it; otherwise nil
 	timer    degradation.ProbeTimer
 	serves   atomic.Bool // the last probe succeeded, at a node that knows a leader
 	declined atomic.Bool // the node refused the last login or probe, which says nothing about its latency

@@ -110,7 +110,7 @@ func (a *Agent) monitorUser() *User {
 	return a.User
 }
 
-// learn records the limits, the settings and the user's permissions from a node's answer to OPEN.
+// learn records the limits, the settings and the user's permissions from a node's answer to AGENT OPEN.
 func (a *Agent) learn(said *welcome) {
 	settings := map[string]string{}
 	for _, setting := range said.Settings {

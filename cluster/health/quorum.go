@@ -91,7 +91,7 @@ func inContact(a, b Member) bool {
 	return !slices.Contains(a.Unheard, b.ID) && !slices.Contains(b.Unheard, a.ID)
 }
 
-// voters returns the voters that satisfy the predicate is.
+// voters returns the voters that satisfy the given predicate.
 func (f *Facts) voters(is func(Member) bool) []Member {
 	return slices.DeleteFunc(slices.Clone(f.Members), func(m Member) bool { return !m.Voter || !is(m) })
 }
@@ -162,7 +162,8 @@ func (f *Facts) suffice(working []Member) bool {
 	return haveClique(working, f.quorum())
 }
 
-// haveClique reports whether there are size members that are all in contact with each other.
+// haveClique reports whether the members include a subset of the given size in which all are in contact with each
+// other.
 func haveClique(members []Member, size int) bool {
 	for i, m := range members {
 		contacts := slices.DeleteFunc(slices.Clone(members[i+1:]), func(other Member) bool { return !inContact(m, other) })

@@ -71,7 +71,7 @@ func (l *watchedLog) DeleteRange(min, max uint64) error {
 	if err := errors.Join(firstErr, lastErr, l.health.Gone()); err != nil {
 		return err
 	}
-	if max >= last { // truncating the end starts a new segment, so check for room before changing anything
+	if max >= last { // truncating the log's end starts a new segment, so check for disk space before changing anything
 		if min > first && l.health.IsFull() {
 			return l.health.Unfit()
 		}

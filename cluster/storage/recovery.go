@@ -182,8 +182,8 @@ func (r *Recovery) OldDir(clusterID string) string {
 	return filepath.Join(r.config.Dir, "lost-"+clusterID)
 }
 
-// Finish replaces the old files by the prepared ones. It then calls last, and if that succeeds, allows the node to
-// start again. It can be repeated after a crash.
+// Finish replaces the old files by the prepared ones. It then runs the callback last, and if that succeeds, allows the
+// node to start again. It can be repeated after a crash.
 func (r *Recovery) Finish(last func() error) error {
 	if err := r.exchange(); err != nil {
 		return fmt.Errorf("replace the old files: %w", err)
@@ -195,7 +195,7 @@ func (r *Recovery) Finish(last func() error) error {
 		return err
 	}
 	id := r.Identity
-	id.Replaces, id.LogStore = "", logFormat // the new log is always a WAL; until the swap, LogStore had to describe the old log
+	id.Replaces, id.LogStore = "", logFormat // the new log is always a WAL; until the files were swapped, LogStore described the old log
 	if err := id.Save(r.config); err != nil {
 		return err
 	}

@@ -90,7 +90,9 @@ func (s stableStore) Set(key, value []byte) error {
 	}
 	switch {
 	case bytes.Equal(key, voteTermKey):
-		if _, err := s.Get(voteKey); err == nil { // hold the term back only if there is an earlier candidate to confuse it with
+		if _, err := s.Get(voteKey); err == nil {
+			// Delay writing a vote's term only if an earlier vote's candidate is stored, which a crash could pair with
+			// the new term.
 			*s.heldTerm = bytes.Clone(value)
 			return nil
 		}

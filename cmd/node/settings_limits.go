@@ -8,9 +8,9 @@ import (
 	"holdfast/resp"
 )
 
-// fitMemory lowers the client limits in c to suit a node that can use only memory bytes. It leaves alone the limits
-// whose flag names are in given, which the operator has set. With the defaults, a few large commands would exhaust a
-// small container.
+// fitMemory lowers the client limits in c to suit a node whose memory is limited to the given number of bytes. It
+// leaves alone the limits that the operator has set, whose flag names are in the last argument. With the defaults, a
+// few large commands would exhaust a small container.
 func fitMemory(c *resp.Config, memory int64, given []string) {
 	lower := func(flag string, limit *int64, least, part int64) {
 		if memory > 0 && !slices.Contains(given, flag) {
@@ -20,7 +20,7 @@ func fitMemory(c *resp.Config, memory int64, given []string) {
 	lower("max-bulk-bytes", &c.MaxBulkBytes, 1<<20, 64)
 	lower("query-buffer-bytes", &c.QueryBufferBytes, c.MaxBulkBytes, 32)
 	lower("inflight-bytes", &c.InflightBytes, c.QueryBufferBytes, 16)
-	lower("", &c.BacklogBytes, 1<<20, 8) // BacklogBytes has no flag, so it is always fitted
+	lower("", &c.BacklogBytes, 1<<20, 8) // BacklogBytes has no flag, so the operator cannot exempt it from being lowered
 	lower("pubsub-soft-bytes", &c.PubSubSoftBytes, 64<<10, 1024)
 	lower("pubsub-hard-bytes", &c.PubSubHardBytes, c.PubSubSoftBytes, 256)
 }

@@ -42,8 +42,8 @@ type lexer struct {
 	line   int
 }
 
-// literalSteps returns the charge for parsing the number literals in source: the sum of NumberSteps over every run of
-// digits.
+// literalSteps returns how many steps of a script's instruction budget it costs to parse the number literals in source:
+// the sum of NumberSteps over every run of digits.
 func literalSteps(source string) (steps int) {
 	for i := range len(source) {
 		if isDigit(source[i]) && (i == 0 || !isDigit(source[i-1])) {

@@ -68,8 +68,8 @@ func (p *parser) loop(parse func() *block) *block {
 	return body
 }
 
-// repeated parses the condition of a while or repeat loop, and adds its cost to *steps, so that it is charged with
-// every iteration.
+// repeated parses the condition of a while or repeat loop, and adds its cost to *steps, so that every iteration deducts
+// that cost from the script's instruction budget.
 func (p *parser) repeated(steps *int) func(f *frame) Value {
 	before := p.nodes
 	condition := p.expression()
@@ -232,7 +232,8 @@ func (p *parser) genericFor(name string, line int) statement {
 // previous key. For the built-in next it takes a fast path, in which p remembers the position in the table.
 func (vm *VM) iterate(control []Value, p *position, at *site) []Value {
 	if _, ok := control[0].(*Function); !ok {
-		at = &site{chunk: at.chunk, line: at.line} // omit the label, so that the error for a non-function does not name it
+		// omit the label, so that the error for an iterator that is no function names no variable
+		at = &site{chunk: at.chunk, line: at.line}
 	}
 	if t, ok := control[1].(*Table); ok && control[0] == Value(nextKey) {
 		p.key = control[2]

@@ -46,8 +46,8 @@ func (s *set[T]) find(key T) (c, i int, found bool) {
 		return next.lead > lead || next.lead == lead && next.items[0].compare(key) > 0
 	})-1)
 	items := s.chunks[c].items
-	// The values of lead are mostly hashes, so interpolating the position saves the cache misses of a binary search.
-	// The estimate affects only the speed, not the result.
+	// The leading 64 bits of the items' sort keys are mostly hashes, so interpolating the position within the chunk
+	// saves the processor cache misses of a binary search. The estimate affects only the speed, not the result.
 	low := s.chunks[c].lead
 	if c+1 == len(s.chunks) || s.chunks[c+1].lead == low {
 		i, found = slices.BinarySearchFunc(items, key, T.compare)

@@ -135,7 +135,8 @@ const (
 
 // do runs a command, records it in the findings, and returns its reply and outcome.
 func (c *client) do(args ...string) (any, outcome) {
-	if c.load.stopped() && !c.failingSince.IsZero() { // skip the rest of the round, as each command might wait for a timeout
+	if c.load.stopped() && !c.failingSince.IsZero() {
+		// The load has stopped during an outage: skip the round's remaining commands, as each might wait for a timeout.
 		return nil, notRun
 	}
 	start := time.Now()

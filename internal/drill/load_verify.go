@@ -65,8 +65,8 @@ func (c *client) verifyLeft(conn Conn, rounds []int64) error {
 		kept := integer(replies[i]) == round
 		if len(replies) > len(rounds) {
 			ttl, _ := replies[len(rounds)+i].(int64)
-			// A TOUCH policy of a deployed store may add slack to the TTL, so the upper bound applies only without
-			// Options.TTL.
+			// Check the TTL's upper bound only if Options.TTL is unset. That option is for deployed stores, whose touch
+			// policy may lengthen TTLs.
 			kept = kept && ttl > 0 && (ttl <= int64(leftFor.Seconds()) || c.load.options.TTL > 0)
 		}
 		if !kept {

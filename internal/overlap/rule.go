@@ -143,7 +143,8 @@ func (p Plan) Entries() Limit {
 	const share = MaxWrites * 3 / 4 // entries in flight under steady load; below MaxWrites, to leave headroom
 	inFlight := p.Trip + p.Fsync
 	gap := max(p.cost(leaderWakeups), p.Fsync, inFlight/share, 1)
-	window := int(inFlight*3/2/gap) + extraInFlight // allow 1.5 times Trip, since most round trips exceed the shortest
+	// The window has a margin of 50 %, because Trip is the shortest round trip, and most take longer.
+	window := int(inFlight*3/2/gap) + extraInFlight
 	return Limit{Window: min(window, MaxWrites), Gap: gap, Burst: extraInFlight * (gap - p.Fsync)}
 }
 

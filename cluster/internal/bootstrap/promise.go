@@ -12,9 +12,10 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// promise reports whether this node promises to follow the node to, which wants to bootstrap a cluster. It promises the
-// first node that asks, and no other for promiseFor, so that two nodes cannot bootstrap at once. It promises nothing
-// while its own discovery suggests that a cluster exists, or that the new nodes disagree.
+// promise reports whether this node promises to follow the node with the given id, which wants to bootstrap a cluster.
+// It promises the first node that asks, and no other for the duration promiseFor, so that two nodes cannot bootstrap at
+// once. It promises nothing while its own discovery suggests that a cluster exists, or that the new nodes differ in
+// their settings for restoring a backup.
 func (c *Coordinator) promise(to string) bool {
 	if c.Dir.ClusterID() != "" {
 		return false
@@ -73,7 +74,8 @@ func (c *Coordinator) collectPromises(found *discovery) bool {
 }
 
 // mayFollow reports whether this node and the bootstrapping node agree on whether to restore a backup; seeds is true if
-// the bootstrapping node does. A node of release 0.2.0 compares no restore settings, and reports only this one fact.
+// the bootstrapping node restores one. A node of release 0.2.0 compares no restore settings, and reports only whether
+// it restores.
 func (c *Coordinator) mayFollow(bootstrapper string, seeds bool) bool {
 	if seeds == (c.Seed != nil) {
 		c.unfollowed.Store(nil)

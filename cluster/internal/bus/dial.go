@@ -26,7 +26,7 @@ func (b *Bus) Dial(kind byte, address, to string, timeout time.Duration) (*Conn,
 			return err
 		}
 		if theirs.Refusal != "" {
-			conn.Close() // close first, because the filter's check may dial that node again
+			conn.Close() // close first, because the PeerFilter may dial the refusing node again to check its refusal
 		}
 		return check(theirs)
 	})
@@ -82,7 +82,7 @@ func (b *Bus) connect(address string, timeout time.Duration, greet func(net.Conn
 		return nil, err
 	}
 	idletimeout.SetDeliveryTimeout(raw, b.DeliveryTimeout())
-	b.Address.noteLocalAddress(raw) // must precede the hello, which may advertise this address
+	b.Address.noteLocalAddress(raw) // record the local IP address before sending the hello, which may advertise it
 	raw.SetDeadline(time.Now().Add(max(timeout, 100*time.Millisecond)))
 	conn, err := b.secure(raw, false)
 	if err == nil {

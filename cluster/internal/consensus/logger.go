@@ -59,7 +59,7 @@ func (w *raftLog) Write(line []byte) (int, error) {
 		return len(line), nil // drop the message, because this node is shutting down
 	}
 	if fields["error"] == ErrPipelineEnded.Error() {
-		return len(line), nil // drop the message: raft continues without a pipeline, and logs any real failure then
+		return len(line), nil // drop the message: raft falls back to unpipelined replication, which logs any real failure
 	}
 	message, _ := fields["@message"].(string)
 	level := levelOf(message, fields["@level"] == "error")

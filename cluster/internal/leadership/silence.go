@@ -74,8 +74,8 @@ func (s *silenceDetector) update(leader string, contact, now time.Time) bool {
 	return leader != "" && s.gap >= s.limit()
 }
 
-// wait returns the time until the next check. While no heartbeat is overdue it returns the long period (see
-// calmChecks), which is safe because the silence limit is then more than two such periods away.
+// wait returns the time until the next check of the leader's silence. While no heartbeat is overdue it returns a longer
+// period (see calmChecks), which is safe because the silence limit is then more than two such periods away.
 func (s *silenceDetector) wait() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -187,7 +187,7 @@ var errNotSilent = errors.New("the leader of the term is not silent")
 func (el *elector) silentLog(leader string, term uint64) (peerstatus.LogState, error) {
 	state, err := el.PeerStatus.Own()
 	if err != nil || state.Term > term || state.Campaigning {
-		return state, err // this state tells the asker's bestLog that no further election is needed
+		return state, err // a later term or a running campaign tells the asking node that no further election is needed
 	}
 	contact := el.Group.Raft().LastContact()
 	heardNone := leader == "" && contact.IsZero()

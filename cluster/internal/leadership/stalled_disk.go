@@ -28,9 +28,10 @@ func (m *monitor) handOverForStalledDisk(r consensus.Raft, voters []*bus.Link, n
 	return err
 }
 
-// bestCandidate asks the voters behind links for a test write, and returns the link to the one with the best log among
-// those that complete it and are fit. It returns nil unless they form a majority without this node, whose Raft may be
-// unable to vote. need is the number of other voters that form a majority with this node.
+// bestCandidate asks the voters behind links for a test write to their disks. Among those that complete it, are in this
+// leader's term and are fit to lead, it returns the link to the one with the most up-to-date log. It returns nil unless
+// those voters form a majority without this node, whose Raft may be unable to vote. need is the number of other voters
+// that form a majority with this node.
 func (m *monitor) bestCandidate(links []*bus.Link, need int) (best *bus.Link) {
 	ctx, cancel := context.WithTimeout(m.Ctx, m.ElectionTimeout)
 	defer cancel()

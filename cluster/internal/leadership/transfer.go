@@ -209,7 +209,9 @@ func (t *Transfer) watchTransfer(r consensus.Raft) {
 			refused = time.Time{}
 		case refused.IsZero():
 			refused = time.Now()
-		case time.Since(refused) > 2*t.DeliveryTimeout(): // a TimeoutNow to a silent node legitimately takes one delivery timeout
+		case time.Since(refused) > 2*t.DeliveryTimeout():
+			// Allow two delivery timeouts, because a transfer whose TimeoutNow goes to a silent node legitimately takes
+			// one.
 			t.Fail(ErrTransferStuck)
 			return
 		}

@@ -37,8 +37,8 @@ func (a Absences) note(m Presence, now time.Time) time.Duration {
 
 // MakeRoom decides whether a non-voter that has caught up may be promoted, and which voter to demote first ("" for
 // none). If all voters are present, the promotion may proceed at once. Otherwise it waits until a voter has been absent
-// for restart, the time that a restart takes. The demotion must come first: if the new voter died right after its
-// promotion, the two dead voters could leave no majority for the demotion.
+// for as long as a restart takes (the parameter restart). The demotion must come first: if the new voter died right
+// after its promotion, the two dead voters could leave no majority for the demotion.
 func (a Absences) MakeRoom(voters []Presence, restart time.Duration, now time.Time) (demote string, promote bool) {
 	promote = true
 	for _, m := range voters {
@@ -51,10 +51,10 @@ func (a Absences) MakeRoom(voters []Presence, restart time.Duration, now time.Ti
 	return demote, promote || demote != ""
 }
 
-// Expired returns the non-voters to remove: those absent for RemoveAfter, provided that the cluster has at least expect
-// voters. It also forgets the absences of former members, and any voter's absence that is older than decision. That
-// duration is the longest that MakeRoom takes to decide about a voter, so an older record is left over from an earlier
-// absence.
+// Expired returns the non-voters to remove: those absent for RemoveAfter, provided that the cluster has at least the
+// expected number of voters. It also forgets the absences of former members, and any voter's absence that is older than
+// the parameter decision. That duration is the longest that MakeRoom takes to decide about a voter, so an older record
+// is left over from an earlier absence.
 func (a Absences) Expired(members []Presence, expect int, decision time.Duration, now time.Time) (ids []string) {
 	voters, current := 0, map[string]bool{}
 	for _, m := range members {

@@ -88,8 +88,9 @@ type PeerFilter interface {
 	OtherProcessAnswers(h bus.Hello) bool
 }
 
-// Bootstrap knows with which nodes and ACL users this node has bootstrapped its cluster, and whether the nodes agree
-// enough to complete it. bootstrap.Coordinator implements it.
+// Bootstrap knows with which nodes and ACL users this node has bootstrapped its cluster. It also reports whether the
+// nodes differ in their settings for restoring a backup, which keeps a new cluster from forming. bootstrap.Coordinator
+// implements it.
 type Bootstrap interface {
 	Disagreement(joining ...bus.Hello) error
 	BootstrapUsers() *fsm.Users

@@ -60,7 +60,7 @@ type Report struct {
 	Late    []string // ids of the voters whose reply to the reporting voter's periodic clock request is overdue
 	Longest int      // size in bytes of the longest message that the voter has sent since the last round
 
-	Link *bus.Link // the side link on which the report arrived; nil in this node's own report
+	Link *bus.Link // the probes' own connection, on which the report arrived; nil in this node's own report
 }
 
 func (r Report) encode() []byte {

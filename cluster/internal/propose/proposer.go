@@ -95,7 +95,9 @@ type Proposer struct {
 	othersLeftOut  bool            // whether the leader's own batch left no room for any submitted batch
 	deferred       map[uint64]bool // senders, by incarnation, whose whole batch the state machine has deferred
 
-	reads atomic.Pointer[[]*fsm.GroupReads] // out-of-log reads (release 0.2.0) of the in-flight entries
+	// reads holds the reads that followers of release 0.2.0 have sent beside the in-flight entries' writes. They are
+	// not in the log.
+	reads atomic.Pointer[[]*fsm.GroupReads]
 }
 
 // Deps holds the dependencies and settings of a Proposer.
@@ -121,7 +123,9 @@ func New(deps Deps) *Proposer {
 	p := &Proposer{Deps: deps, wake: base.NewSignal(), ended: make(chan struct{}), onBatch: func(uint64) {}}
 	p.reaper = &reaper{Deps: &p.Deps, wake: base.NewSignal(), wantReap: p.WantReap}
 	p.Clocks.OnKnown(p.Notify)
-	p.Clocks.AfterRound(p.reaper.schedule) // comparing the nodes' clocks may have moved the cluster's time
+	// Reschedule the removal of expired keys after each comparison of the nodes' clocks, which may have moved the
+	// cluster's time.
+	p.Clocks.AfterRound(p.reaper.schedule)
 	p.Leader.OnChange(p.reaper.schedule)
 	p.Bus.RegisterAsync(rpc.Propose, p.handlePropose)
 	return p
@@ -186,7 +190,7 @@ func (p *Proposer) run() {
 	}
 }
 
-// refuse fails all queued batches and control entries with the error why. In-flight entries are not affected.
+// refuse fails all queued batches and control entries with the given error. In-flight entries are not affected.
 func (p *Proposer) refuse(why error) {
 	p.mu.Lock()
 	batches, controls := p.batches, p.control
@@ -251,8 +255,8 @@ func (p *Proposer) proposeNext() bool {
 	return true
 }
 
-// waiting returns how many local groups and submitted batches are queued, and has the outbox wake the proposer once
-// there are count in all. It is the callback for outbox.Delay.Wait.
+// waiting returns how many groups of this node's clients and submitted batches are queued, and has the outbox wake the
+// proposer once their total reaches the given count. It is the callback for outbox.Delay.Wait.
 func (p *Proposer) waiting(count int) int {
 	p.mu.Lock()
 	batches := len(p.batches)

@@ -27,7 +27,8 @@ import (
 type Reader struct {
 	Deps
 
-	leaderUsers atomic.Pointer[leaderUsers] // ACL users fetched ahead of this node's log; nil once it has caught up
+	// ACL users fetched from a node that is further along in the log; nil once this node has caught up
+	leaderUsers atomic.Pointer[leaderUsers]
 }
 
 // Deps holds the dependencies and settings of a Reader.
@@ -170,7 +171,8 @@ func (r *Reader) readAsLeader(ctx context.Context, from readindex.Requester, cal
 			return readResult{replies: replies}, err
 		}
 		r.Proposer.WantReap()
-		// Bound the wait, because the key is no longer expired if the clocks are set back.
+		// Bound the wait for the log entry that removes the expired key: if the clocks are set back, the key is no
+		// longer expired.
 		reaped, cancel := context.WithTimeout(ctx, clock.Interval)
 		err = r.waitApplied(reaped, 0, due)
 		cancel()
@@ -181,9 +183,9 @@ func (r *Reader) readAsLeader(ctx context.Context, from readindex.Requester, cal
 }
 
 // readWithFullDisks answers calls of which some access an expired key while no entry can be stored to remove it. Those
-// calls are refused with the error why: answering that the key is gone would be wrong, because the next leader's clock
-// may be behind. The remaining calls may come from other clients of an agent, so they get their replies, unless all
-// calls form one transaction.
+// calls are refused with the given error: answering that the key is gone would be wrong, because the next leader's
+// clock may be behind. The remaining calls may come from other clients of an agent, so they get their replies, unless
+// all calls form one transaction.
 func (r *Reader) readWithFullDisks(now fsm.Millis, calls []fsm.Call, scope fsm.ReadScope, why error) ([]fsm.Reply, error) {
 	if scope.Transaction {
 		return nil, why
@@ -192,8 +194,8 @@ func (r *Reader) readWithFullDisks(now fsm.Millis, calls []fsm.Call, scope fsm.R
 	return r.Machine.ReadOrRefuse(now, rand.Uint64(), calls, scope.Limit(), refusal), nil
 }
 
-// waitApplied waits at the leader until the state machine has applied index and its clock has reached clock. It gives
-// up after the commit timeout, or when the leader changes.
+// waitApplied waits at the leader until the state machine has applied the given log index, and its clock has reached
+// the given time. It gives up after the commit timeout, or when the leader changes.
 func (r *Reader) waitApplied(ctx context.Context, index uint64, clock fsm.Millis) error {
 	if r.Machine.Index() >= index && r.Machine.Clock() >= clock {
 		return nil

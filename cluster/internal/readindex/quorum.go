@@ -98,8 +98,8 @@ type quorumRound struct {
 	timer   *time.Timer
 }
 
-// start sends the Term RPC on links[:few] at once, and on the remaining links if there is no result after
-// askAllAfter.
+// start sends the Term RPC on links[:few] at once, and on the remaining links if the round has no result after the
+// delay askAllAfter.
 func (q *quorumRound) start(links []*bus.Link, few int) {
 	q.mu.Lock()
 	q.timer = time.AfterFunc(askAllAfter, func() {

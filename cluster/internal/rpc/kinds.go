@@ -30,7 +30,7 @@ const (
 	ForgetAgent                        // remove an agent's registration at the leader: agent name -> nothing
 	NumberedBroadcasts                 // broadcast messages: each with its source and number -> the cluster.Listener's answer to each
 	Served                             // deliver blocked clients' replies: incarnation, client number, reply for each -> nothing
-	Listening                          // ask whose blocked clients get their replies through a node: nothing -> incarnations
+	Listening                          // ask which nodes' and agents' blocked clients the receiver serves: nothing -> incarnations
 	Events                             // share events for the cluster's timeline: events -> nothing
 	HandingOver                        // announce a leadership transfer: leader, reason, nanoseconds since writes paused -> nothing
 	Leave                              // remove a node after scaling down: node id, replica count -> nothing, once it is no member

@@ -15,8 +15,8 @@ import (
 	"holdfast/cluster/internal/member"
 )
 
-// call runs request against the verified process of the member id, and returns that process. It fails if another
-// process has replaced it meanwhile, because the response then must not count.
+// call runs request against the verified process of the member with the given id, and returns that process. It fails if
+// another process of that member has replaced it meanwhile, because Raft must not count the response then.
 func (t *Transport) call(id raft.ServerID, request func(*bus.Process) error) (*bus.Process, error) {
 	process, err := t.streams.memberProcess(string(id))
 	if err != nil {
@@ -40,7 +40,7 @@ func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest,
 	resp *raft.RequestPreVoteResponse) error {
 	if err := t.Dir.Health.Unfit(); err != nil {
-		return err // a node with an unfit disk must not campaign, and raft does not campaign unless it wins the pre-vote
+		return err // a node with an unhealthy disk must not campaign, and raft does not campaign unless it wins the pre-vote
 	}
 	if t.holdsOffElection() {
 		return raft.ErrLeadershipLost
@@ -105,8 +105,8 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 func (t *Transport) prepare(args *raft.AppendEntriesRequest) (err error) {
 	args.LeaderCommitIndex = min(args.LeaderCommitIndex, t.Dir.Storage.Durable())
 	args.Entries, err = t.Dir.Storage.WithData(args.Entries, maxRequestBytes)
-	// Raft reads the entries one by one, and a new leader may have overwritten the log in between. This node's term
-	// rises before that can happen, so checking the term is enough.
+	// Raft has read the request's entries one by one, and a new leader may have overwritten the log in between. This
+	// node's term rises before that can happen, so checking the term is enough.
 	if r := t.Group.Raft(); r != nil && len(args.Entries) > 0 && r.CurrentTerm() > args.Term {
 		return raft.ErrLeadershipLost
 	}

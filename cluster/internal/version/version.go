@@ -71,9 +71,9 @@ func (t *Tracker) Current() fsm.Version {
 	return t.beforeFirstEntry()
 }
 
-// upgradeAdvice is the remedy for a node whose release is too old for its cluster. It warns of old copies because the
-// cluster version rises only once all members are upgraded: a member that turns up with an older binary has often been
-// rolled back together with its disk.
+// upgradeAdvice is the remedy for a node whose release is too old for its cluster. It warns of a data directory that
+// was reverted to an old copy, because the cluster version rises only once all members are upgraded: a member that
+// turns up with an older binary has often been rolled back together with its disk.
 const upgradeAdvice = "start a newer release on the same data directory, unless that was set back to an old copy, as by a VM's snapshot. " +
 	"Old copies can outvote newer data, so then keep the node off and see docs/operate/membership.md#data-directories"
 

@@ -106,7 +106,7 @@ func (w *Writer) Write(ctx context.Context, group []fsm.Request, limit int) ([]f
 	// holds the state machine's lock most of the time.
 	length, replyBytes := w.Machine.GroupLength(group[:count], limit, !w.Replica.Behind(w.Machine.Index()))
 	if length > 1 && replyBytes > 2*limit && group[length-1].Read {
-		length-- // keep the last read out of the log, or every node would hold its long reply
+		length-- // keep the group's final read out of the log, or every node would hold its long reply
 	}
 	reads, logged := fsm.SplitReads(group[:length], w.Versions.Current())
 	if len(reads) > 0 {

@@ -14,7 +14,7 @@ type Item struct {
 	Dump     bool   // Value is a payload for RESTORE; if false, Value is a plain string
 	Library  bool   // Value is the source code of a function library, and Key is its name
 	Deadline int64  // expiry time in Unix milliseconds; 0 means never
-	Record   []byte // the key's session index record, set only for an undo: see fsm.DumpedKey
+	Record   []byte // the key's session index record; set only when the import undoes a flush: see fsm.DumpedKey
 }
 
 // Source reads keys from another store.

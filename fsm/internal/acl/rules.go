@@ -201,7 +201,9 @@ func parseKeys(rule string, d Dialect) (KeyPattern, error) {
 	if !found || uses == "" || strings.Trim(uses, "rw") != "" {
 		return KeyPattern{}, ErrSyntax
 	}
-	if d.Version3 { // Cluster version 3 uses the length of the lower-cased pattern, which differs for some letters and invalid bytes.
+	if d.Version3 {
+		// Cluster versions 1 to 3 locate the pattern in the rule by its lower-cased length, which differs from the real
+		// length for some letters and invalid bytes.
 		start := len(rule) - len(strings.ToLower(pattern))
 		if start < 0 {
 			return KeyPattern{}, ErrSyntax

@@ -8,8 +8,8 @@ func GuestIDs() []string {
 	return []string{"0", "-1", "guest", "Guest", "anonymous", "Anonymous", "anonymousUser", "00000000-0000-0000-0000-000000000000"}
 }
 
-// AreGuests reports whether one of GuestIDs owns so many sessions that it can hardly be a person. own is its number of
-// sessions, and all is the number of sessions with any user.
+// AreGuests reports whether one of GuestIDs owns so many sessions that it can hardly be a person. The arguments are
+// that id's number of sessions, and the number of sessions with any user.
 func AreGuests(own, all int) bool { return own > 2 && own > all/2 }
 
 func (f *Finding) findGuest() {

@@ -63,7 +63,7 @@ func (r *reader) accept(text string) bool {
 
 func (r *reader) expect(text string) { r.require(r.accept(text)) }
 
-// until consumes the input through the next c, and returns what precedes c.
+// until consumes the input through the next occurrence of the byte c, and returns what precedes that byte.
 func (r *reader) until(c byte) span {
 	n := bytes.IndexByte(r.in[r.at:], c)
 	if !r.require(n >= 0) {

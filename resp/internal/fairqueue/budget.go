@@ -21,7 +21,7 @@ type Budget struct {
 	used    int
 	waiting []*waiter // sorted by waiter.due. Invariant: it is empty while used < Limit.
 	wanted  int       // sum of the waiters' costs
-	clock   float64   // virtual time: the service that a waiter would have had if all were served at once
+	clock   float64   // virtual time: the cost that each waiter would have been granted if all were served in parallel
 }
 
 type waiter struct {

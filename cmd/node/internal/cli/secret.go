@@ -70,10 +70,10 @@ func (u Upgrade) fromSecrets(data, former []byte) (*peertls.Credentials, error) 
 		secrets = append(secrets, "\ufeff"+secret)
 	}
 	if old := formerSecrets(former, data); len(u.differing) > 0 && len(old) > 0 {
-		// Put the secrets as earlier releases parsed them first: a node presents its first secret, and nodes that are
-		// not upgraded accept only those.
+		// The secrets that result from the parsing rules of earlier releases come first, because a node presents its
+		// first secret, and nodes that are not upgraded accept only those.
 		secrets = append(old, secrets...)
-		err = nil // ignore a parse error, since the secrets as earlier releases parsed them suffice
+		err = nil // ignore a parse error, since the parsing rules of earlier releases have yielded secrets
 	}
 	if err != nil {
 		return nil, err

@@ -111,7 +111,7 @@ func stage(files fileSet, redirect *strings.Replacer) (*os.File, error) {
 	}
 	others, _ := filepath.Glob(etc + "/*")
 	for _, path := range others {
-		os.Symlink(path, filepath.Join(dir, filepath.Base(path))) // fails harmlessly for the files that were staged above
+		os.Symlink(path, filepath.Join(dir, filepath.Base(path))) // fails harmlessly if a staged file of that name exists
 	}
 	return os.Open(dir)
 }

@@ -27,7 +27,7 @@ func (c *Copier) Store(ctx context.Context, db int, values []Value) error {
 			if err := c.restoreSessions(ctx, db.To, items, given); err != nil {
 				return err
 			}
-			items = undecided(items) // all items remain if the target refuses SESSION RESTORE
+			items = undecided(items) // keep the items that have no outcome yet: all of them if the target refuses SESSION RESTORE
 		}
 		if c.options.DryRun {
 			return c.dryRunStore(ctx, db, items)

@@ -241,8 +241,8 @@ func (m *Migrator) holdBack(ctx context.Context) error {
 	return nil
 }
 
-// copyRestBack copies the cluster's last changes, functions and scripts during a rollback's hold. It then sets the gate
-// to held, which shows that the source has every key.
+// copyRestBack copies the cluster's last changes, functions and scripts to the source while a rollback pauses clients.
+// It then sets the source's gate key to the state held, which shows that the source has every key.
 func (m *Migrator) copyRestBack(ctx context.Context) error {
 	if err := m.drainCluster(ctx); err != nil {
 		return err
@@ -273,8 +273,8 @@ func (m *Migrator) giveUpBack(ctx context.Context) {
 	})
 }
 
-// finishBack cleans up after a successful rollback. It opens the gate, unless an agent has already done so, and removes
-// the cluster's policies, which would block another migration.
+// finishBack cleans up after a successful rollback. It opens the gate (the source's key that admits or stops agents),
+// unless an agent has already done so, and removes the cluster's policies, which would block another migration.
 func (m *Migrator) finishBack(ctx context.Context) error {
 	if m.gate.state == gateHeld {
 		if err := m.setGate(ctx, reopened(m.gate, m.record)); err != nil && !errors.Is(err, errChanged) {

@@ -79,7 +79,7 @@ func (m *Migrator) checkLoss(ctx context.Context) error {
 	}
 	fix := "To put such keys back into the source, run holdfast import redis --allow-stale from the cluster to it; " +
 		"that also revives sessions which have ended since the last copy"
-	if !m.isRecordedSource() { // the given Redis may be unrelated, so do not advise importing into it
+	if !m.isRecordedSource() { // this Redis is not the migration's recorded source, so do not advise importing into it
 		fix = "To keep them, name that Redis"
 	}
 	return refuse("%s. Only the cluster has %s, which this would delete: %s. %s. To delete them, pass --discard",
@@ -123,7 +123,7 @@ func (m *Migrator) checkDatabasesBack(ctx context.Context) error {
 	switch {
 	case !m.hasGate():
 		m.notes = notes{}
-	case m.notes.Databases == nil: // the switch was interrupted, or was made by release 0.1.0
+	case m.notes.Databases == nil: // no moved databases are recorded: the switch was interrupted, or made by release 0.1.0
 		m.notes.Databases = slices.Sorted(maps.Keys(atSource))
 		m.notes.At = m.record.At / 1000
 	}
@@ -204,7 +204,7 @@ func (m *Migrator) backDatabases(ctx context.Context) ([]int, error) {
 			}
 		}
 		m.notes.Databases = append(m.notes.Databases, db)
-		if m.copying == nil { // the copy has not begun, and prepareBack will save the notes
+		if m.copying == nil { // the rollback has not begun to copy keys, so prepareBack will save m.notes later
 			continue
 		}
 		if _, err := m.guarded(ctx, m.setNotes()); err != nil {

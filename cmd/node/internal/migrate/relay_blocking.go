@@ -82,7 +82,8 @@ func (u upstream) awaitEntries(ctx context.Context, call fsm.Call) (fsm.Reply, e
 	if err != nil || reply[0] != '*' {
 		return reply, err
 	}
-	streams := respconn.Elements(reply) // Convert the RESP2 array to a map, because package resp takes an array to mean "no entries".
+	// Convert XREAD's RESP2 array to a map, because package resp takes an array reply to mean "no entries".
+	streams := respconn.Elements(reply)
 	reply = fmt.Appendf(nil, "&%d\r\n", len(streams))
 	for _, stream := range streams {
 		reply = append(reply, stream[bytes.IndexByte(stream, '\n')+1:]...)

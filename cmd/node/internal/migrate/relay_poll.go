@@ -18,13 +18,15 @@ import (
 // users' ACL rules, which the agent enforces itself because no node sees the commands.
 func (r *Relay) poll() {
 	var usedSource time.Time
-	var confirmed string // owner of the last rollback for which this agent has confirmed readiness
+	var confirmed string // id of the last rollback's owner (a run of holdfast migrate) to which this agent has confirmed readiness
 	for r.ctx.Err() == nil {
 		r.fetchRecord(r.ctx, "") // on failure, the cached record stays in use
 		record, pause := r.record(), pollInterval
 		switch record.Phase {
 		case status.Switched:
-			if time.Since(usedSource) > 2*pollInterval { // the delay lets the source's last Pub/Sub messages arrive
+			if time.Since(usedSource) > 2*pollInterval {
+				// Disconnect from the source only some time after the switch, so that its last Pub/Sub messages still
+				// arrive.
 				r.closeIdle(0)
 				r.pubsub.disconnect()
 			}
@@ -109,8 +111,8 @@ func (r *Relay) confirm(record status.Migration) error {
 	}
 	defer c.Close()
 	if c.gate.owner != record.Owner {
-		// The rollback has not set its gate yet, or this agent relays to a different Redis. In that case the rollback
-		// times out and names this agent.
+		// Either the rollback has not set its gate key at the source yet, or this agent relays to a different Redis. In
+		// the second case the rollback times out and names this agent.
 		return errHeld
 	}
 	if err := r.followSubscriptions(ctx); err != nil {

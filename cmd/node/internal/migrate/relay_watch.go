@@ -100,8 +100,8 @@ func (r *Relay) unwatch(ctx context.Context, number uint64) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
-// exec runs a transaction whose client has watched keys. If the gate has changed since the WATCH, the transaction
-// aborts as if a watched key had changed.
+// exec runs a transaction whose client has watched keys. If the gate (the source's key that admits or stops agents) has
+// changed since the WATCH, the transaction aborts as if a watched key had changed.
 func (r *Relay) exec(ctx context.Context, u upstream, request fsm.Request) (fsm.Reply, error) {
 	c, began := r.endWatch(request.Watch)
 	switch {

@@ -54,8 +54,8 @@ func (m *Migrator) cancelRollback(ctx context.Context) error {
 	return err
 }
 
-// staySwitched handles Switch when the cluster is already authoritative. It closes the gate, if an interrupted switch
-// has not done so.
+// staySwitched handles Switch when the cluster is already authoritative. It closes the gate (the source's key that
+// admits or stops agents), if an interrupted switch has not done so.
 func (m *Migrator) staySwitched(ctx context.Context) error {
 	if m.record.Phase != status.Switched {
 		return refuse("a rollback has just begun")
@@ -80,7 +80,9 @@ func (m *Migrator) prepare(ctx context.Context) error {
 	if err := m.drain(ctx); err != nil {
 		return err
 	}
-	m.copying.scripts = false // the comparison will find any undeclared keys that scripts have written so far
+	// Forget that scripts have run: the comparison of both sides will find any undeclared keys that they have written
+	// so far.
+	m.copying.scripts = false
 	if err := m.checkAll(ctx, m.checkUntracked, m.checkWriters, m.checkAgents, m.checkSources, m.copySettings); err != nil {
 		return err
 	}
@@ -111,8 +113,8 @@ func (m *Migrator) checkUntracked(ctx context.Context) error {
 
 const startAgain = "Once that is fixed, run holdfast migrate start again"
 
-// checkWriters refuses the switch if clients write to the source without an agent, or if an earlier switch has recorded
-// a refusal.
+// checkWriters refuses the switch if clients write to the source without an agent, or if the notes at the source say
+// that an earlier switch was refused.
 func (m *Migrator) checkWriters(ctx context.Context) error {
 	err := m.checkClients(ctx)
 	switch {
@@ -149,7 +151,7 @@ func (m *Migrator) hold(ctx context.Context) error {
 	took := time.Since(begun).Round(time.Millisecond)
 	m.gate = held
 	if m.record.Phase != status.Switched {
-		m.setGate(ctx, reopened(held, m.record)) // if this fails, an agent reopens the gate
+		m.setGate(ctx, reopened(held, m.record)) // let agents use the source again; if this fails, an agent reopens the gate itself
 		return refuse("gave up after %v, and the source is still authoritative: %w", took, cmp.Or(cause, errHoldEnded))
 	}
 	m.say("Switched: commands were held for %v. The cluster is authoritative.", took)
@@ -178,8 +180,9 @@ func (m *Migrator) withinHold(ctx context.Context, last func(context.Context) er
 	return fmt.Errorf("the last copy takes longer than --hold %v%s", m.Hold, m.copying.largest.explanation())
 }
 
-// copyRest sets the gate to held and copies the remaining changed keys. If a script has run since the comparison, it
-// may have written undeclared keys, so copyRest copies all keys unless Options.DeclaredKeys is set.
+// copyRest stops the agents' commands at the source by setting the gate key to the state held, and copies the remaining
+// changed keys. If a script has run since both sides were compared, it may have written undeclared keys, so copyRest
+// copies all keys unless Options.DeclaredKeys is set.
 func (m *Migrator) copyRest(ctx context.Context, held gate) error {
 	if err := m.setGate(ctx, held); err != nil {
 		return err

@@ -32,7 +32,8 @@ func memoryOf(root string, goLimit int64) cluster.Memory {
 		}
 	}
 	if 0 < goLimit && goLimit < memory.Bytes {
-		memory = cluster.Memory{Bytes: goLimit, Host: machine + "/" + rand.Text()} // a random Host, because no other node shares this limit
+		// Host is random, because no other node shares this process's GOMEMLIMIT.
+		memory = cluster.Memory{Bytes: goLimit, Host: machine + "/" + rand.Text()}
 	}
 	return memory
 }
@@ -72,7 +73,7 @@ func cgroupLimits(root string) (limits []cgroupLimit) {
 				}
 			}
 			if limit, ok := inheritedLimit(dir); ok {
-				// insert at the front, so that a visible cgroup with the same limit wins in memoryOf
+				// Put the inherited limit first, so that memoryOf prefers a visible cgroup that has the same limit.
 				limits = slices.Insert(limits, 0, limit)
 			}
 			if path == "/" {
@@ -91,7 +92,7 @@ func readLimit(dir, file string) (cgroupLimit, bool) {
 		return cgroupLimit{}, false
 	}
 	bytes, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
-	if err != nil { // the file says "max", which means no limit
+	if err != nil { // the cgroup's limit file says "max", which means no limit
 		return cgroupLimit{}, false
 	}
 	info, err := os.Stat(dir)

@@ -79,7 +79,7 @@ func (v *clusterView) print(out io.Writer) error {
 	if v.Health.Remedy != "" {
 		fmt.Fprintln(out, terminalSafe(v.Health.Remedy))
 	}
-	for _, f := range v.Health.Findings[min(1, len(v.Health.Findings)):] { // skip the first finding, which the summary above repeats
+	for _, f := range v.Health.Findings[min(1, len(v.Health.Findings)):] { // skip the first finding, which Health.Summary has shown
 		fmt.Fprintf(out, "Also (%s): %s %s\n", terminalSafe(f.Level), terminalSafe(f.Summary), terminalSafe(f.Remedy))
 	}
 	for _, hint := range v.Hints {

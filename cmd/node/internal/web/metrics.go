@@ -21,7 +21,7 @@ func Metrics(node *cluster.Node, server *resp.Server, secure certs.Source, sched
 		facts := node.Health(context.Background())
 		m.verdict(facts.Judge())
 		s := node.Status()
-		s.Spare = facts.FailuresTolerated() // prefer the health check's figure, which also considers the other members' reports
+		s.Spare = facts.FailuresTolerated() // prefer the health check's count of tolerated failures, which uses all members' reports
 		for _, n := range s.Numbers() {
 			m.gauge(n.Name, n.Help, n.Value)
 		}
