@@ -76,7 +76,7 @@ func (h *hash) updateDeadlines() bool {
 }
 
 // deleteExpired deletes the fields whose deadline is not after now, earliest first, and returns how many it deleted.
-// The parameter most limits that number.
+// The last argument is the maximum number to delete.
 func (h *hash) deleteExpired(now Millis, most int) (reaped int) {
 	var names [][]byte
 	if h.tree != nil {
@@ -143,7 +143,7 @@ func (h *hash) liveCount(tx *Tx) int {
 }
 
 // liveByRank returns the number n of fields that have not expired, and a function that returns those fields by
-// position, from 0 to n-1. Set often if the function will be called many times.
+// position, from 0 to n-1. Pass true if that function will be called many times.
 func (h *hash) liveByRank(tx *Tx, often bool) (byRank func(rank int) hashField, n int) {
 	n = h.liveCount(tx)
 	switch {

@@ -129,7 +129,7 @@ func (c *chunk) hasRoom(element []byte) bool {
 	return c.Len() == 0 || c.Len() < chunkElements && len(c.Bytes())+len(element) < chunkBytes
 }
 
-// divide splits the i-th chunk in two. The parameter within is the number of elements that stay in the first part.
+// divide splits the i-th chunk in two. The second argument is the number of elements that stay in the first part.
 func (l *list) divide(i, within int) {
 	first, rest := l.chunks[i].Split(within)
 	l.chunks[i] = &chunk{l.owner, first}

@@ -12,8 +12,10 @@ const (
 	sampleOneIn    = 32 // one request in this many is sampled
 	sampledWrites  = 128
 	sampleLifetime = Millis(10 * 60_000)
-	minTouches     = 32                // avoidable touches that the sample needs for a hint; they stand for about 1,000 in the log
-	proposedShare  = wholePercent / 20 // the slack of preset.SlackTouch: 5%
+	// minTouches is how many avoidable touches the sample must hold before AuditTouches suggests a touch policy. They
+	// stand for about 1,000 touches in the log.
+	minTouches    = 32
+	proposedShare = wholePercent / 20 // share of a TTL by which the suggested touch policy (preset.SlackTouch) lets a key live longer: 5%
 )
 
 // writeSample is a ring buffer with a random sample of recent writes, for AuditTouches. Every node samples the log,
@@ -94,7 +96,8 @@ func (m *Machine) AuditTouches() []string {
 	}
 	for _, w := range m.sample.writes {
 		if w.at <= m.clock-sampleLifetime || w.at > m.clock || !m.has(w.db) || tx.isStale() {
-			// No hints while a migration has made the keyspace a copy, because POLICY SET is refused then.
+			// Skip samples that are too old or whose database is gone. Skip all samples while a migration makes the
+			// keyspace a mere copy, because a suggested POLICY SET would be refused then.
 			continue
 		}
 		writes++
@@ -110,7 +113,7 @@ func (m *Machine) AuditTouches() []string {
 	}
 	m.mu.RUnlock()
 	needed := max(minTouches, writes/2+1)
-	if avoidable >= needed { // checked first, because recognizing sessions takes milliseconds
+	if avoidable >= needed { // check the count before calling Advise, which takes milliseconds to recognize sessions
 		hints, saved := proposal.Advise(slices.Collect(maps.Values(samples)), touches, preset.Hints{Rules: rules})
 		if saved >= needed {
 			return hints

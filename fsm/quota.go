@@ -2,9 +2,9 @@ package fsm
 
 import "holdfast/fsm/quota"
 
-// holderQuota divides the memory for blocked clients, or for watched keys, among holders. A holder is a registration's
-// nonce. Each node is thus one holder, and so are all agents of one ACL user together, because they register with the
-// same nonce.
+// holderQuota divides the memory for blocked clients, or for watched keys, among holders. A holder is identified by the
+// nonce with which a node or an agent has registered in the log. Each node is thus one holder, and so are all agents of
+// one ACL user together, because they register with the same nonce.
 type holderQuota struct{ quota.Table[uint64] }
 
 func (q *holderQuota) add(holder uint64, bytes int) { q.Add(holder, int64(bytes)) }

@@ -60,7 +60,8 @@ func scriptHash(source []byte) string {
 func (s *scripts) get(hash string) *script { return s.byHash[strings.ToLower(hash)] }
 
 // add caches a script, and evicts the oldest scripts from EVAL to make room. loaded means that it comes from SCRIPT
-// LOAD, which also protects an already cached script from eviction. overhead is passed to scripts.fits.
+// LOAD, which also protects an already cached script from eviction. overhead says whether scriptOverhead counts against
+// the cache's memory limit: see scripts.fits.
 func (s *scripts) add(hash, source string, loaded, overhead bool) error {
 	if known := s.byHash[hash]; known != nil {
 		if loaded && !known.loaded {

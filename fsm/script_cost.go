@@ -58,7 +58,9 @@ func (r *scriptRun) chargeArguments(cmd *Command, args [][]byte) {
 	}
 	r.vm.Charge(r.argumentLookupWork(cmd, args))
 	for i, arg := range args[1:] {
-		if i == 0 || cmd.Group != "string" { // String values are copied in preemptible pieces, but keys and elements are not.
+		if i == 0 || cmd.Group != "string" {
+			// Charge for copying keys and elements, which can stall the node. String values are exempt, because they
+			// are copied in preemptible pieces.
 			r.vm.ChargeCopies(len(arg))
 		}
 		if cmd.Group == "sorted-set" || cmd.Group == "geo" || cmd.Flags&Blocking != 0 {
@@ -71,7 +73,7 @@ func (r *scriptRun) chargeArguments(cmd *Command, args [][]byte) {
 // sorted set at its key. It excludes commands on hashes, and the per-member searches of write commands, because a write
 // changes the collection's size as it runs. In both cases the handler calls Tx.chargeSearch for each element instead.
 func (r *scriptRun) argumentLookupWork(cmd *Command, args [][]byte) int {
-	const included = 4 // arguments of a sorted-set command, with its name, that scriptCallWork already covers
+	const included = 4 // number of arguments of a sorted-set command, counting its name, that are not charged as member searches
 	searches, passes := len(args)-2, 0
 	switch {
 	case len(args) < 3:

@@ -259,13 +259,13 @@ func (b *Builder) sessionTimes(m *Machine, s liveSession, exists bool) {
 	b.namedInt("idle-end", exists && s.rule.Idle != 0, idleEnd)
 }
 
-// namedInt adds a map pair with the given name and the value n. If the flag there is false, the value is nil.
+// namedInt adds a map pair with the given name and the value n, or with a nil value if the boolean argument is false.
 func (b *Builder) namedInt(name string, there bool, n int64) {
 	b.BulkString(name)
 	b.known(n, there)
 }
 
-// namedText adds a map pair with the given name and the value text. If the flag there is false, the value is nil.
+// namedText adds a map pair with the given name and text, or with a nil value if the boolean argument is false.
 func (b *Builder) namedText(name string, there bool, text string) {
 	b.BulkString(name)
 	if there {

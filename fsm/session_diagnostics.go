@@ -83,8 +83,8 @@ func sessionStatsCommand(tx *Tx, _ [][]byte) (Reply, error) {
 	return b.Reply(), nil
 }
 
-// mapWithCaveat writes the header of a map with the given number of pairs. If applies is true, it counts one more pair,
-// which trialCaveat adds.
+// mapWithCaveat writes the header of a map with the given number of pairs. If the boolean argument is true, it counts
+// one more pair, for the note that trialCaveat adds.
 func (b *Builder) mapWithCaveat(pairs int, applies bool) {
 	if applies {
 		pairs++
@@ -92,8 +92,8 @@ func (b *Builder) mapWithCaveat(pairs int, applies bool) {
 	b.Map(pairs)
 }
 
-// trialCaveat, if applies is set, adds a map pair with a note that a trial (dry run) of a fence cannot tell a late
-// write from a new login.
+// trialCaveat adds a map pair with a note that a trial (dry run) of a fence cannot tell a late write from a new login.
+// It does nothing if its argument is false.
 func (b *Builder) trialCaveat(applies bool) {
 	if applies {
 		b.namedText("note", true, "a trial writes no marks, so it cannot tell a late write from a new login of the same user on the same id")

@@ -37,8 +37,8 @@ func (m *Machine) fence(db int, rule *session.Rule, r session.Record, duration i
 	lacksToken := gone && !all && rule.Marks == session.MarkLogin && !r.Has(session.Marked) && !r.Named
 	blind := m.withholdsFencingTokens(rule) && (lacksToken || !gone)
 	if lacksToken && !blind {
-		// Under MARK login, keep the fence of a deleted session that had no fencing token short: it also drops real
-		// logins, and releaseIDForLogin finds no key to delete.
+		// Shorten the fence of a deleted session that had no fencing token under the policy MARK login. Such a fence
+		// also drops real logins, and releaseIDForLogin cannot force a new session id, because the key is already gone.
 		duration = min(duration, fallbackFenceMillis)
 	}
 	f := m.newFence(db, r, duration)
@@ -192,7 +192,8 @@ func (tx *Tx) fenced(k *sessionKey, use keyUse) session.Cause {
 }
 
 // isInForce reports whether a fence applies to writes, by dropping them or, in a trial (dry run), by recording them. A
-// dormant fence does not, and a Blind one does only while the trial lasts.
+// dormant fence does not. A Blind fence, for which a trial withheld the fencing tokens, applies only while the trial
+// lasts.
 func isInForce(rule *session.Rule, f session.Fence) bool {
 	return !f.Dormant && (!f.Blind || rule.Observes)
 }

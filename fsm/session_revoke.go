@@ -85,15 +85,16 @@ func (tx *Tx) revoke(sessions []liveSession, args [][]byte) error {
 }
 
 // revokeStep is how many index records of each database one step of SESSION REVOKEALL visits. A Tx without a work limit
-// visits all records in one step. Undo relies on that: on a flushed database the command ended after one step, so that
-// step must cover all sessions when Undo repeats it on the unflushed keys.
+// visits all records in one step. The type Undo, which recovers flushed keys, relies on that: a REVOKEALL after the
+// flush found few sessions and ended after one step, so that step must cover all sessions when Undo repeats it on its
+// copy of the keys from before the flush.
 const revokeStep = 1024
 
-// sessionRevokeAllCommand handles SESSION REVOKEALL. It also ends unreadable sessions, because somebody may be logged
-// in.
+// sessionRevokeAllCommand handles SESSION REVOKEALL. It also ends sessions whose value cannot be parsed for a user,
+// because somebody may be logged in to them.
 //
 // Connections send the command in steps, with the option STEP and the handle to begin at. The reply to a step is three
-// words: the number of sessions ended, the value of BEFORE for the following steps, and the next handle, which is -
+// words: the number of sessions ended, the value of BEFORE for the following steps, and the next handle, which is "-"
 // after the last step.
 func sessionRevokeAllCommand(tx *Tx, args [][]byte) (Reply, error) {
 	f, err := tx.parseSessionFilter(args[2:], "STEP", "EXCEPT", "BEFORE", "PREFIX", "DB")
@@ -142,7 +143,8 @@ func sessionRevokeAllCommand(tx *Tx, args [][]byte) (Reply, error) {
 // REVOKEALL ends.
 func (tx *Tx) mayBeLoggedIn(db int, r session.Record) bool {
 	if r.Unreadable && tx.since(classifiedSessions) && tx.m.dbs[db].sessions.Pass.Pending(r.Hash) {
-		// The record may predate cluster version 4 and so lack the trait Foreign. Classify it first.
+		// The index record may predate cluster version 4, and so not say whether its key is a session at all
+		// (session.Foreign). Classify the key by its value first.
 		if s, ok := tx.live(db, r); ok {
 			found := findUser(&tx.m.sessions.scanner, s.rule, &s.slot)
 			tx.charge(found.Work / scanShare)

@@ -112,6 +112,8 @@ func (s *restorer) aux(name string, data []byte) (err error) {
 	if s.version > LatestVersion {
 		return fmt.Errorf("cluster version %d: %w", s.version, ErrUnsupported)
 	}
-	s.resize(max(len(s.dbs), s.wantedDatabases())) // the version and the settings precede all content of databases
+	// Create the databases that the cluster version and the settings call for. In the file, the AUX fields with the
+	// version and the settings precede all content of databases.
+	s.resize(max(len(s.dbs), s.wantedDatabases()))
 	return nil
 }

@@ -14,11 +14,15 @@ type Version uint64
 const (
 	Version1 Version = iota + 1 // the first release
 	Version2                    // streams, functions, blocking commands, policies, maxmemory, work limits
-	Version3                    // version recorded in the state; directory identities; clock corrections; sessions; Stage
-	Version4                    // fencing tokens and diagnostics for sessions; local touches; more databases; migrating back
-	Version5                    // outcomes (Fate) beside replies; NO-TOUCH in the log; SESSION RESTORE
-	Version6                    // ids for administrative requests; exact Authors; a seeded math.random; no events for unchanged bits
-	Version7                    // open: takes every changed outcome until the next release
+	// Version3 records the cluster version in the state, and adds the identities of data directories, clock
+	// corrections, sessions and staged transactions.
+	Version3
+	Version4 // fencing tokens and diagnostics for sessions; local touches; more databases; migration back to Redis
+	Version5 // request outcomes (Fate) beside replies; CLIENT NO-TOUCH recorded in the log; SESSION RESTORE
+	// Version6 adds ids for administrative requests, makes Machine.Authors exact, seeds math.random, and sends no
+	// events for unchanged bits.
+	Version6
+	Version7 // not final yet: every change to the results of log entries goes into this version until the next release
 
 	// LatestVersion is the highest cluster version that this release can run.
 	LatestVersion = Version7
@@ -105,7 +109,7 @@ func (m *Machine) since(v Version) bool { return m.version >= v }
 // in the entry takes effect.
 func (m *Machine) raiseVersion(v Version) {
 	if v >= classifiedSessions && !m.since(classifiedSessions) && !m.sessionRules().Empty() {
-		m.startPass(false) // reindex, to assign the records their groups and tell sessions from other keys
+		m.startPass(false) // reindex the sessions, so that each record gets its rule's session.Group and says whether its key is a session
 	}
 	if v > m.version {
 		m.version = v

@@ -57,7 +57,7 @@ options:
 	return o, items, nil
 }
 
-// newScore returns the score that a member has after ZADD with the given score argument. The parameter there says
+// newScore returns the score that a member has after ZADD with the given score argument. The boolean argument says
 // whether the member exists, and old is its current score if so. The second result is false if NX, XX, GT or LT
 // prevents the update.
 func (o zaddOptions) newScore(score, old float64, there bool) (float64, bool) {
@@ -107,8 +107,8 @@ func (o zaddOptions) add(tx *Tx, key []byte, items []scored) (Reply, error) {
 			tx.chargeChange(before, z.shape())
 			added++
 		case last != old:
-			tx.chargeSearch(before) // charge for removing the member at its old score
-			tx.chargeSearch(before) // charge for inserting the member at its new score
+			tx.chargeSearch(before) // charge a calling script for the work of removing the member at its old score
+			tx.chargeSearch(before) // charge a calling script for the work of inserting the member at its new score
 			z.move(e.member, old, last)
 			updated++
 		}

@@ -113,7 +113,9 @@ func parseACLLine(line plain.Line, commands fsm.CommandNames) (*fsm.User, error)
 			return nil, errors.New("a comment needs a line of its own")
 		case i > 1 && quotedRule.MatchString(word):
 			return nil, errors.New("an ACL file has no quotes around a rule: remove them")
-		case !is: // check only clear-text passwords: ACL SAVE writes none, but may write any bytes in names and patterns
+		case !is:
+			// Check only clear-text passwords for typing mistakes. ACL SAVE writes no such passwords, but may write any
+			// bytes in names and patterns.
 		case i == 1:
 			return nil, errors.New("the username is missing")
 		case strings.IndexAny(password, `"'“„‘`) == 0 && strings.ContainsAny(password[1:], `"'“”‘’`):

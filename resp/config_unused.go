@@ -166,7 +166,8 @@ var unusedParameters = unusedRows([]unusedGroup{
 	}},
 })
 
-// unusedGroup has unused parameters that share their kind and the note that explains it.
+// unusedGroup is a group of Redis's CONFIG parameters that have no effect in Holdfast. They share a parameterKind and
+// an explanatory note.
 type unusedGroup struct {
 	kind parameterKind
 	note string

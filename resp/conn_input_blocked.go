@@ -26,8 +26,8 @@ func (in *input) unblock() {
 // its sending side, errGone if it cannot read either, and errStopping if the server stops. Input that arrives meanwhile
 // is kept by readAhead. The caller must call stop before it uses the connection again.
 func (in *input) watchForEnd(end context.CancelCauseFunc) (stop func()) {
-	// Reset the deadlock detector, because having read earlier replies does not entitle a blocked client to send
-	// without end.
+	// Reset the deadlock detector, which exempts a client that it has seen reading replies. A blocked client must not
+	// keep that exemption, or it could send without end.
 	in.ahead.deadlock = deadlockDetector{}
 	stopReading := in.ahead.start(never, func(err error) {
 		if isEndOfInput(err) && !in.sock.isBroken() {

@@ -10,8 +10,8 @@ import (
 )
 
 // traffic has statistics of a connection's recent command batches, which decide whether its batches overlap: see
-// inflightQueue. A connection of a pool waits for each reply, so it never looks shared, and its touches and reads keep
-// avoiding the log.
+// inflightQueue. A connection from a client's pool waits for each reply, so it never looks shared by concurrent
+// callers. Its batches therefore do not overlap, and its touches and reads keep avoiding the log.
 type traffic struct {
 	plan overlap.Plan // the Store's overlap plan as of the latest batch; zero if the Store has none
 
@@ -28,8 +28,8 @@ type traffic struct {
 	lastBatch       time.Time
 	usesExpire      bool // the client touches with commands such as EXPIRE, so it presumably stores only changed values
 
-	// These fields implement an exponential backoff. Where in-flight batches keep falling back, as with long values,
-	// each attempt to overlap would only waste a round trip.
+	// These fields implement an exponential backoff of overlapping. If in-flight batches keep having to be rerun (a
+	// fallback), as with long values, each attempt to overlap only wastes a round trip.
 	completed   int // number of in-flight batches that have run fully since the last fallback
 	backoff     int // length of the suspension after the last fallback, in batches
 	backoffLeft int // number of batches for which overlapping is still suspended

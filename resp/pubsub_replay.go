@@ -26,9 +26,9 @@ type messageSource struct {
 	last    uint64 // the number of the last message
 	dropped uint64 // the messages up to this number have been dropped from replayBuffer.list
 	heard   time.Time
-	changed uint64 // the value of replayBuffer.changes when the field last was updated
+	changed uint64 // value of replayBuffer.changes when messageSource.last was most recently updated
 
-	droppedHeard time.Time // arrival time of the newest dropped message, the one with the number dropped
+	droppedHeard time.Time // arrival time of this source's newest message that has been dropped from replayBuffer.list
 }
 
 type recentMessage struct {

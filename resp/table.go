@@ -154,7 +154,7 @@ func (t *table) lookup(args [][]byte) (*row, error) {
 	case r == nil:
 		return nil, fsm.ErrUnknownCommand(args)
 	case r.subs == nil || len(args) == 1:
-		return r, nil // a missing subcommand fails the caller's arity check, except for COMMAND
+		return r, nil // the caller's arity check rejects a command that lacks its subcommand, except for a bare COMMAND
 	}
 	sub := find(r.subs, args[1])
 	if sub == nil && r.full == "cluster" && slotCommands[strings.ToLower(string(args[1]))] {

@@ -191,7 +191,8 @@ func commandGetKeysAndFlags(c *conn, args [][]byte) (fsm.Reply, error) {
 	})
 }
 
-// keysOf answers with the keys in a command line. write adds one of them to the reply.
+// keysOf returns the reply to COMMAND GETKEYS or GETKEYSANDFLAGS: an array of the keys in a command line. The callback
+// adds one key to that array.
 func (c *conn) keysOf(line [][]byte, write func(*fsm.Builder, []byte, fsm.KeyRange)) (fsm.Reply, error) {
 	row, err := c.commands().lookup(line)
 	switch {

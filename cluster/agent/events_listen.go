@@ -101,8 +101,8 @@ func (u *User) listen() {
 func (l *listener) giveUp(why error) {
 	l.received, l.misses = nil, 0
 	if !errcode.Has(why, "MISSED") && !isBroken(why) {
-		// A refusal fails the pending Subscribe calls. If only messages were lost, the next connection serves those
-		// calls.
+		// The node has refused to let the user listen, so fail the pending Subscribe calls. If only messages were lost,
+		// they stay pending for the next connection.
 		l.events.take(false)
 		l.events.settle(why)
 		for _, to := range l.events.toChanges() {
@@ -121,14 +121,15 @@ func (l *listener) listenAt(c *conn) error {
 		if l.events.isIdle() {
 			return errStreamOver
 		}
-		if last && l.isAnswered() { // the old node has just confirmed the positions, so the new node has little to replay
+		if last && l.isAnswered() {
+			// Move to the next node. The old one has just confirmed which messages were received, so few need a replay.
 			return errMoved
 		}
 		last = c.successor != nil
 		if ping {
 			for _, to := range l.events.refusals() {
-				// Report the refusal again, since a client may have subscribed just as the earlier ones were
-				// disconnected.
+				// Disconnect the clients of a refused subscription again, since one may have subscribed just as the
+				// earlier ones were disconnected.
 				l.agent.config.Listener.Ended(l.User, to)
 			}
 		}
@@ -166,8 +167,8 @@ func (l *listener) update(first, ping bool) (messages [][]byte) {
 	size := 0
 	for to, clients := range changes {
 		if size > 0 && !m.Resumes && size+len(to.Name) > l.agent.batchBytes() {
-			// Start another LISTEN. One that resumes is never split, because the node replays missed messages only
-			// once.
+			// Split the subscriptions over several LISTEN messages. A LISTEN that resumes after a reconnection is never
+			// split, because the node replays missed messages only once.
 			messages = append(messages, m.Encode())
 			m.Updates, size = nil, 0
 		}
@@ -208,7 +209,7 @@ func (l *listener) handleEvent(from *node, message []byte) error {
 			listener.Ended(l.User, to)
 		}
 	case agentproto.EventPositions:
-		if l.missedChanges(from) { // invalidate first, because confirm releases the clients that wait for this answer
+		if l.missedChanges(from) { // invalidate client-side caches before confirm releases the waiting callers of Subscribe
 			listener.Message(l.User, Subscription{Kind: agentproto.ToChanges}, nil)
 		}
 		l.confirm(from, event.Positions)

@@ -88,7 +88,7 @@ func (u *User) grow() {
 			ctxtime.Sleep(u.ctx, dialPause)
 		default:
 			select {
-			case <-changed: // the agent has left the node, whose address another process had taken; retry at the next node
+			case <-changed: // the agent has switched nodes, as when another process took the old node's address, so dial again
 			case <-time.After(slowAnswer):
 				u.refused.Store(isRefusal(err))
 				u.pool.fail(err)
@@ -185,8 +185,8 @@ func (u *User) put(c *conn) {
 	}
 }
 
-// closeIdle closes the connections that became idle at or before since, but spares the most recently used ones, keep in
-// number.
+// closeIdle closes the connections that became idle at or before the given time. keep is how many of the most recently
+// used idle connections stay open regardless.
 func (p *pool) closeIdle(since time.Time, keep int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -153,8 +153,8 @@ func (e *examination) checkWrites() {
 			"Only if the majority is permanently lost, run holdfast recover.",
 			"No quorum: this node reaches %d of %d voters, so commands fail.", len(reached), voters)
 	case storing < e.quorum() && len(reached) >= e.quorum() && len(e.criticals) == 0:
-		// The disks are blamed only if there is no earlier critical finding, because two log histories also make voters
-		// unfit.
+		// Blame the disks only if there is no earlier critical finding, because voters also cannot store entries if the
+		// log has forked into two histories.
 		unfit := slices.DeleteFunc(reached, canStore)[0]
 		e.critical(NoQuorum, "", diskRemedy(unfit),
 			"No quorum: %d of %d voters can store entries, so writes fail. %s", storing, voters, diskTrouble(unfit))

@@ -6,7 +6,7 @@ type Ports struct {
 	Data     Listeners
 	Sentinel Listeners
 
-	Announce string // the host:port that the operator has configured for Data; "" if there is none
+	Announce string // the host:port that the operator wants announced to clients for the data port; "" if there is none
 	Host     string // the host to tell clients for a listener that is bound to all addresses
 }
 

@@ -26,8 +26,8 @@ const (
 // NewDirectoryID returns a random identity for the data directory of a node that is about to be admitted.
 func NewDirectoryID() string { return fmt.Sprintf("%016x", rand.Uint64()) }
 
-// DirectoryID returns the identity of this directory's log and vote. If none is stored yet, it stores and returns
-// adopt.
+// DirectoryID returns the identity of this directory's log and vote. If none is stored yet, it stores and returns the
+// id passed in.
 func (s *Storage) DirectoryID(adopt string) (id string, err error) {
 	path := filepath.Join(s.dir, directoryFile)
 	err = readRecord(s.fs, path, &id)
@@ -38,7 +38,7 @@ func (s *Storage) DirectoryID(adopt string) (id string, err error) {
 }
 
 // AdmittedAt returns the index that the cluster's log had reached when this directory was admitted. If none is stored
-// yet, it returns adopt, and stores it unless it is 0.
+// yet, it returns the index passed in, and stores that index unless it is 0.
 func (s *Storage) AdmittedAt(adopt uint64) (index uint64, err error) {
 	path := filepath.Join(s.dir, admittedFile)
 	err = readRecord(s.fs, path, &index)

@@ -12,9 +12,10 @@ import (
 	"holdfast/cluster/internal/loghistory"
 )
 
-// SaveCommitted durably stores the log's history up to the last committed entry, if that entry has changed. The record
-// is needed because Raft forgets its commit index at a restart, and a snapshot does not keep the epochs. SaveCommitted
-// must not run concurrently with itself.
+// SaveCommitted durably stores the log's history up to the last committed entry, if that entry has changed. The history
+// lists the epochs, each of which is the run of entries that one leader wrote in one term. The record is needed because
+// Raft forgets its commit index at a restart, and a snapshot does not keep the epochs. SaveCommitted must not run
+// concurrently with itself.
 func (s *Storage) SaveCommitted() error {
 	h, committed := s.History()
 	if committed.Index == s.savedCommitted {
@@ -51,8 +52,8 @@ func (s *Storage) loadHistory(log *slog.Logger) error {
 	h = h.EndAt(min(h.Last, last))
 	l.floor = max(h.Last, snapshot.Index)
 	l.baseTerm = snapshot.Term
-	// Snapshots have replaced the entries between the stored history and the log, and an unknown epoch may have begun
-	// among them.
+	// Snapshots may have replaced entries between the stored history and the start of the log. If the term changed
+	// among them, an unknown epoch (one leader's run of entries) began there.
 	if h.Last+1 < first {
 		if h.Current().Term != snapshot.Term {
 			h.Epochs = nil

@@ -54,8 +54,8 @@ func (m *moment) summary() Moment {
 	return Moment{m.replies, m.errors, m.waits.percentile(50), m.waits.percentile(99)}
 }
 
-// reply records a successful reply. It records the reply's latency, wait, only if counts is true, which it is not for a
-// node that was down.
+// reply records a successful reply. wait is the reply's latency, which is recorded only if the boolean argument is
+// true; it is false for a node that was down.
 func (t *Timeline) reply(at time.Time, wait time.Duration, counts bool) {
 	t.at(at, func(m *moment) {
 		m.replies++

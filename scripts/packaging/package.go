@@ -56,7 +56,7 @@ func (r *release) generate() error {
 		}
 		files = append(files, file{name: name, data: data})
 	}
-	defer syscall.Umask(syscall.Umask(0o022)) // fix the umask, because nfpm copies a tree's file modes into the package
+	defer syscall.Umask(syscall.Umask(0o022)) // set a known umask, because nfpm copies the generated files' modes into the package
 	for _, f := range files {
 		path := filepath.Join(r.work, f.name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, f.data, 0o644)); err != nil {

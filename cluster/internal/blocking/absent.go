@@ -33,7 +33,8 @@ func (w *Waiters) checkWaiters() {
 		w.mu.Unlock()
 		return
 	}
-	if w.lastSeen == nil || now.Sub(w.lastPoll) > absenceTimeout { // discard stale times, as after a period in which another node led
+	if w.lastSeen == nil || now.Sub(w.lastPoll) > absenceTimeout {
+		// Forget when nodes and agents were last seen, because polling has paused, as it does while another node leads.
 		w.lastSeen = map[uint64]time.Time{}
 	}
 	var gone []uint64

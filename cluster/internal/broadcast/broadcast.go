@@ -54,8 +54,8 @@ func New(deps Deps) *Broadcaster {
 }
 
 const (
-	// broadcastTimeout bounds the wait for the answers to a broadcast. If a node misses it, later broadcasts do not
-	// wait for that node until it has answered one.
+	// broadcastTimeout bounds the wait for the answers to a broadcast. If a node does not answer in that time, later
+	// broadcasts do not wait for that node until it has answered one.
 	broadcastTimeout = 200 * time.Millisecond
 
 	// maxUnanswered limits the broadcast RPCs in flight to a slow node. Further broadcasts are not sent to that node.
@@ -214,8 +214,8 @@ func (b *Broadcaster) broadcastTogether(all []*broadcast) {
 	}
 }
 
-// sendMessages sends the messages in all to one node. together is their encoding for the NumberedBroadcasts RPC. The
-// callback then gets one answer per message, which is nil where there was none.
+// sendMessages sends messages to one node. together is their encoding for the NumberedBroadcasts RPC. The callback gets
+// one answer per message, which is nil where there was none.
 func sendMessages(l *bus.Link, all []*broadcast, together []byte, then func(answers [][]byte)) {
 	if l.Peer.Supports() < fsm.VersionFullBus {
 		sendSingly(l, all, then)

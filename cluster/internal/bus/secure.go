@@ -44,7 +44,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 }
 
 // SetIdleTimeout replaces the connection's deadlines with a limit on how long it may make no progress. It must not be
-// used on links.
+// used on the connection of a Link.
 func (c *Conn) SetIdleTimeout(within time.Duration) { c.queue.watched.SetIdleTimeout(within) }
 
 // verify closes the connection if this node's credentials have been reloaded and no longer accept the other node,

@@ -33,7 +33,7 @@ type datedReport struct {
 }
 
 const (
-	reportTTL         = 4 * time.Second // how long a voter's report stays in use; a lossy link delays many beyond their round
+	reportTTL         = 4 * time.Second // how long a voter's report stays in use; over a lossy link, many reports arrive after their round
 	busyProbeInterval = 2 * time.Second // time between probes while the log grows and nothing is suspicious
 	idleProbeInterval = 4 * time.Second
 )
@@ -43,8 +43,8 @@ func newRounds(term uint64, known []degradation.Suspect) *rounds {
 }
 
 // next returns the plan for the coming round, given the leader's last and committed log indexes. It requests probes in
-// every round while something is suspicious: an entry has stayed uncommitted for a round, a link is late, or a verdict
-// may be about to change.
+// every round while something is suspicious: an entry has stayed uncommitted for a round, a link is late, or the
+// detector may be about to change its verdict on which nodes or links are degraded.
 func (s *rounds) next(lastIndex, commitIndex uint64) probe.Plan {
 	suspicious := commitIndex < s.lastIndex || s.linkLate || !s.detector.IsSettled()
 	if lastIndex > s.lastIndex {
@@ -63,7 +63,8 @@ func (s *rounds) next(lastIndex, commitIndex uint64) probe.Plan {
 		return plan
 	}
 	if !suspicious && s.detector.IsCalm() {
-		// Drop the padding only if nothing is suspicious, because a link may be losing just the large packets.
+		// Shrink the probes' padding only if nothing is suspicious, because a link may be losing just the large
+		// packets.
 		s.padding = 0
 	}
 	s.padding = min(max(s.padding, s.longest), degradation.MaxPadding)
@@ -72,9 +73,9 @@ func (s *rounds) next(lastIndex, commitIndex uint64) probe.Plan {
 	return plan
 }
 
-// add passes the reports of a round to the detector, and returns the table that it has built from each voter's latest
-// report. While any voter runs an earlier release, only the disks are compared, and only by TypicalWrite, which that
-// release reports too.
+// add passes the voters' reports of a round to the degradation detector, and returns the table of latencies that add
+// has built from each voter's latest report. While any voter runs a release without probes, only the disks are
+// compared, and only by Report.TypicalWrite, which such a release reports too.
 func (s *rounds) add(reports map[string]probe.Report, need int, load degradation.Load) degradation.Table {
 	s.linkLate, s.allProbe = false, true
 	for id, report := range reports {
@@ -89,7 +90,7 @@ func (s *rounds) add(reports map[string]probe.Report, need int, load degradation
 	table := degradation.Table{Rows: map[string]degradation.Row{}, Need: need}
 	for id, report := range s.latest {
 		switch {
-		case report.Full: // a voter with a full disk acknowledges nothing, so it gets no row
+		case report.Full: // a voter with a full disk acknowledges nothing, so the detector does not compare it with the others
 		case s.allProbe:
 			table.Rows[id] = report.Row
 		case report.TypicalWrite > 0:

@@ -2,8 +2,8 @@ package maxmemory
 
 import "holdfast/cluster/internal/bus"
 
-// The keys may use keysPart of what is left of a node's memory after processBytes, but at least minKeysBytes. The rest
-// is for:
+// The keys may use the fraction keysPart of a node's memory after processBytes is subtracted, but at least
+// minKeysBytes. The rest is for:
 //
 //   - the process itself (processBytes);
 //   - garbage, which grows until the next collection;
@@ -49,7 +49,7 @@ func memoryOf(members []bus.Hello) (nodes []bus.Memory) {
 
 // nextMemoryLimit returns the memory limit for the keys in bytes: what the node with the least memory can hold. present
 // is the current limit, and 0 means no limit. The limit falls at once, but rises only when all members' memory is
-// known. because is the node that has caused a change, or "".
+// known. The second result names the node that has caused a change, or is "".
 func nextMemoryLimit(present int64, members []bus.Hello) (limit int64, because string) {
 	nodes := memoryOf(members)
 	exact := false // whether the smallest limit was configured by an operator rather than derived

@@ -38,7 +38,9 @@ func (m *Manager) admit(h bus.Hello) error {
 	if err := m.checkAgreement(h); err != nil {
 		return err
 	}
-	if !m.Replica.Formed() { // raise the version first, so that a new cluster records data directories from its first admission on
+	if !m.Replica.Formed() {
+		// Raise the cluster version first, so that a new cluster records the identities of data directories from its
+		// first admission on.
 		if err := m.raiseVersion(append(m.Bootstrap.Followers(), h)...); err != nil {
 			return err
 		}
@@ -71,7 +73,8 @@ func (m *Manager) admit(h bus.Hello) error {
 // allows, it includes the identity of the node's data directory.
 func (m *Manager) recordOf(h bus.Hello) raft.ServerAddress {
 	members := m.Group.Members()
-	// A new leader may not have applied the cluster version yet, so also look for directories in the configuration.
+	// A new leader may not have applied the entry that raises the cluster version yet. A data directory identity in the
+	// Raft configuration also proves that the version allows them.
 	if m.recordsDirectories() || slices.ContainsFunc(members, func(s raft.Server) bool { return consensus.DirectoryOf(s) != "" }) {
 		return consensus.MemberAddress(h.Bus, h.Directory)
 	}

@@ -49,8 +49,8 @@ func (m *Manager) reconcileMembers() {
 			}
 		}
 		m.Group.AllowElections(r)
-		// Read the registrations before the members. A node is a member before it registers, so a new node cannot be
-		// mistaken for a former one.
+		// Read the registered nodes before the members. A node is a member before it registers, so in this order a new
+		// node cannot look registered but not a member, as a former one does.
 		registered := m.Machine.RegisteredNodes()
 		servers := m.followConfiguration()
 		if !m.Leader.IsSelf() || m.Dir.Health.IsFull() {
@@ -84,8 +84,8 @@ func (m *Manager) followConfiguration() []raft.Server {
 	for _, server := range servers {
 		id := string(server.ID)
 		members[id] = true
-		// The recorded address is only a hint: a new node replays old configurations first, whose addresses may have
-		// changed since.
+		// The address in the Raft configuration is only a hint: a new node replays old configurations first, whose
+		// addresses may have changed since.
 		m.Peers.Reach(id, consensus.BusOf(server))
 		if l := m.Peers.Link(id); l != nil && !m.Group.IsRecorded(&l.Peer) {
 			l.Close()
@@ -122,8 +122,8 @@ func (m *Manager) reconcileMember(r consensus.Raft, server raft.Server, absent m
 	}
 	m.admitting.Lock()
 	defer m.admitting.Unlock()
-	// Check again under the lock: an admission since the configuration was read may have replaced the process that was
-	// examined.
+	// Check the member again under the admission lock: since the Raft configuration was read, another process may have
+	// been admitted under the same id.
 	if present, _ := m.Group.Member(id); present == server && m.Group.IsRecorded(&h) && m.Peers.Link(id) == l {
 		m.awaitOwnChange(r.AddVoter(server.ID, address, 0, configTimeout), what, id, why)
 	}

@@ -24,15 +24,15 @@ func refusedAs(err error, prefixes ...string) *bus.Refusal {
 	return nil
 }
 
-// ErrOtherHistory replaces a refusal that this node ignores because the refusing node may run from an old copy. The
-// original text is dropped, since its advice may be wrong.
+// ErrOtherHistory replaces a refusal that this node ignores because the refusing node may run from an old copy of its
+// data directory. The refusal's own text is dropped, since its advice to the operator may be wrong.
 var ErrOtherHistory = errors.New("it refuses this node, but does not show that it has what this node has committed, " +
 	"so it may run from an old copy of its data directory. " +
 	"Keep all directories, and stop this node only if you have removed or replaced it")
 
 // bindingRefusal returns the refusal in a member's hello as a *bus.Refusal if this node has to accept it (see
-// member.Refusal.Binds), and otherwise the reason for ignoring it. stale is the CopyDetector's verdict on the refusing
-// member, or nil.
+// member.Refusal.Binds), and otherwise the reason for ignoring it. stale is non-nil if the CopyDetector has found that
+// the refusing member runs from an old copy of its data directory.
 func (f *Filter) bindingRefusal(by bus.Hello, stale error) error {
 	_, committed := f.Group.LogHistory()
 	r := member.Refusal{Text: by.Refusal, Leads: by.Leads(), Contains: !by.Lacks(committed), NoPosition: by.Directory == "", Stale: stale != nil}
@@ -84,7 +84,7 @@ const refusalGap = 4 * (bus.DialTimeout + bus.MaxRedialWait)
 //   - the leader keeps saying that another process has this node's id. This process then hung or was cut off, and was
 //     replaced. Another follower could still take it for the member, and count its vote.
 func (f *Filter) HandleRefusal(err error) {
-	if f.Stopping() { // a stopping node may just have asked for its own removal
+	if f.Stopping() { // ignore refusals while this node stops, since it may just have asked for its own removal
 		return
 	}
 	f.LimitedLog.Error("refused by another node", "error", err) // rate-limited: a refused node redials several times a second
@@ -102,8 +102,8 @@ func (f *Filter) HandleRefusal(err error) {
 	}
 }
 
-// HandleExclusion is called when another member has dialled this process only to say that it runs from an old copy of
-// its data directory (see exclude). It stops the node if the verdict is binding.
+// HandleExclusion is called when another member has dialled only to say that this process runs from an old copy of its
+// data directory (see exclude). It stops the node if the node has to accept that verdict: see bindingRefusal.
 func (f *Filter) HandleExclusion(by bus.Hello) {
 	if by.ToBoot != f.Boot || !f.sharesCluster(by) {
 		return

@@ -49,6 +49,6 @@ func (r *reaper) run() {
 		}
 		last = time.Now()
 		r.wantReap()
-		timer.Reset(reapInterval) // check again soon, because the entry may fail to commit
+		timer.Reset(reapInterval) // check the deadlines again soon, because the entry that removes the expired keys may fail to commit
 	}
 }

@@ -116,7 +116,7 @@ func (t *Transport) dialEntries(l *bus.Link) *entryConn {
 		return nil
 	}
 	conn, theirs, err := t.Bus.Dial(rpc.EntriesConn, l.Address(), l.Peer.NodeID, t.Scaled(bus.DialTimeout))
-	if err == nil && theirs.Boot != l.Peer.Boot { // only the link's own process is verified to be the member
+	if err == nil && theirs.Boot != l.Peer.Boot { // refuse any process but the one that the bus link has verified to be the member
 		conn.Close()
 		return nil
 	}

@@ -89,8 +89,9 @@ func (i *idling) upToDate(id string, request *raft.AppendEntriesRequest) *bus.Li
 	return nil
 }
 
-// withhold blocks until raft may have the response to a request that upToDate has accepted: usually until the log
-// grows. stale reports that the follower has stopped acknowledging heartbeats, so the request must be sent again.
+// withhold delays the response to an empty AppendEntries request for a follower that is up to date (see upToDate),
+// usually until the log grows. stale reports that the follower has stopped acknowledging heartbeats, so the request
+// must be sent again.
 func (i *idling) withhold(l *bus.Link, request *raft.AppendEntriesRequest) (stale bool) {
 	for r := i.Group.Raft(); r.State() == raft.Leader && r.CurrentTerm() == request.Term; {
 		changed := i.next()

@@ -68,8 +68,9 @@ func (s *streams) Dial(id raft.ServerAddress, timeout time.Duration) (net.Conn, 
 	return s.dialRaft(string(id), min(timeout, s.Scaled(bus.DialTimeout)))
 }
 
-// memberProcess returns the verified process of the member id, the only one whose responses count for that member. It
-// fails if there is none, or if it runs on another data directory than the configuration records.
+// memberProcess returns the process that a bus link has verified to be the member id, the only one whose responses
+// count for that member. It fails if there is none, or if it runs on another data directory than the Raft configuration
+// records.
 func (s *streams) memberProcess(id string) (*bus.Process, error) {
 	if process := s.Peers.Verified(id); process != nil && s.Group.IsRecorded(&process.Hello) {
 		return process, nil
@@ -131,8 +132,8 @@ type raftConns struct {
 	ended chan struct{} // closed when the last connection of the set has been closed
 }
 
-// trackRaftConn adds an accepted connection to the raftConns of the process boot, and returns a wrapper whose Close
-// removes it. Raft closes a connection only when everything that arrived on it is in the log.
+// trackRaftConn adds an accepted connection to the raftConns of the process with the given boot id, and returns a
+// wrapper whose Close removes it. Raft closes a connection only when everything that arrived on it is in the log.
 func (s *streams) trackRaftConn(conn net.Conn, boot uint64) net.Conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()

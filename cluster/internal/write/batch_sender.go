@@ -84,8 +84,8 @@ func (r *batchSender) applied(index uint64, results []fsm.Result) {
 			return result.Incarnation == id.incarnation && result.Seq == seq
 		}
 		if slices.EqualFunc(own, sent.numbers, isResultOf) {
-			// Compare all ids, because an earlier copy of the batch may have had the same first request but different
-			// later ones.
+			// The ids of all the batch's requests have to match, because an earlier copy of the batch may have had the
+			// same first request but different later ones.
 			delete(r.waiting, id)
 			sent.once.Do(func() {
 				answer := propose.AnswerOf(index, own)

@@ -158,7 +158,7 @@ func decodeSegment(plain []byte, s segment) (c content, err error) {
 		}
 		err := fsm.CheckEntry(next.data)
 		if errors.Is(err, fsm.ErrUnsupported) {
-			return content{}, fsm.ErrUnsupported // not err itself, whose text may quote a key
+			return content{}, fsm.ErrUnsupported // return the bare error, because the text of CheckEntry's error may quote a key
 		}
 		if err != nil || next.index <= last.index {
 			d.Fail()

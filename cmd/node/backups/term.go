@@ -65,8 +65,8 @@ func (s *Schedule) lead(ctx context.Context, number uint64) {
 	running.Wait()
 	last, cancelLast := context.WithTimeout(context.WithoutCancel(ctx), lastSaveTimeout)
 	defer cancelLast()
-	// This last save succeeds only if the node is stopping while still the leader. Otherwise the next leader repeats
-	// some work.
+	// Save the backup record a last time. That succeeds only if the node is stopping while still the leader; otherwise
+	// the next leader repeats the work that went unrecorded.
 	t.save(last)
 }
 
@@ -174,8 +174,8 @@ func (t *term) survey(ctx context.Context) (names []string, err error) {
 		}
 	})
 	if owns {
-		// Refuse takeover claims even if this node cannot write backups, because a refusal only says that the owning
-		// cluster is alive.
+		// Refuse other clusters' claims to take over the destination even if this node cannot write backups, because a
+		// refusal only says that the owning cluster is alive.
 		err = t.refuseClaims(ctx, names)
 	}
 	return names, cmp.Or(refusal, err)

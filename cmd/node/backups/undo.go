@@ -13,8 +13,9 @@ type Undo struct {
 	Keys  *fsm.Undo
 	Notes []string // messages for the operator, which say up to when logouts and revokes were taken into account
 
-	// Clean reports that the archive shows a flush after the state being imported, and no client write between the two.
-	// If Clean is false, what looks like a session's logout may be part of the mistake that is being undone.
+	// Clean reports that the archive shows a flush after the state being imported, and no client write between that
+	// state and the flush. If Clean is false, what looks like a session's logout may be part of the mistake that is
+	// being undone.
 	Clean bool
 }
 

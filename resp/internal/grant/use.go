@@ -14,7 +14,7 @@ type Use struct {
 // useState is what a Use has recorded in its table, and has to undo or complete when it ends.
 type useState struct {
 	tick     uint64
-	running  []*changes // the changes, of a slot or of the whole table, whose count of in-flight commands this Use has raised
+	running  []*changes // the trackers, of one slot or of the whole table, in which this Use counts as an in-flight command
 	pipeline pipeline
 }
 
@@ -55,7 +55,7 @@ func (m *Cache) lock() Use {
 
 // invalidateGrants invalidates the grants of the keys that a request may change or show.
 func (u Use) invalidateGrants(r *fsm.Request) {
-	if r.Stage.Number != 0 { // a staged transaction's commands came with earlier requests, so its keys are unknown
+	if r.Stage.Number != 0 { // a transaction sent in several requests (fsm.Stage) may use any key, so invalidate all grants
 		u.beginChange(&u.table.all)
 	}
 	for _, call := range r.Calls {

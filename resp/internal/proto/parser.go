@@ -84,7 +84,7 @@ func (p *Parser) Next(buf []byte, args [][]byte) (int, [][]byte, error) {
 			return 0, args, nil
 		}
 		p.spans = append(p.spans, span{p.pos, p.pos + p.bulk})
-		p.pos += p.bulk + 2 // Redis does not check the two bytes "\r\n" either
+		p.pos += p.bulk + 2 // skip the argument and, without checking it, the "\r\n" after it, as Redis does
 		p.left, p.bulk = p.left-1, -1
 	}
 	args = slices.Grow(args, len(p.spans))

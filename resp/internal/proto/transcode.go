@@ -11,7 +11,7 @@ import (
 // AppendReply appends a reply in the client's version of the protocol, 2 or 3. All replies are made in RESP3 (see
 // fsm.Reply). RESP2 has fewer types:
 //
-//   - Maps, sets and pairs become flat arrays, or arrays of pairs in the answer of XREAD.
+//   - Maps, sets and lists of pairs become flat arrays, except that a map such as XREAD's becomes an array of pairs.
 //   - Doubles, big numbers and verbatim strings become bulk strings.
 //   - Booleans become the integers 0 and 1.
 //

@@ -25,7 +25,8 @@ func (d directory) Put(_ context.Context, name string, r io.Reader, _ int64) err
 	if err := d.make(folder); err != nil {
 		return err
 	}
-	file, err := os.CreateTemp(folder, base+".*"+PartialSuffix) // unique, as the old and the new leader may write the same name
+	// The temporary name is unique, because the old and the new leader may write the same file at once.
+	file, err := os.CreateTemp(folder, base+".*"+PartialSuffix)
 	if err != nil {
 		return err
 	}

@@ -64,7 +64,8 @@ func (rs *Readings) ApplyFormerRules() (u Upgrade) {
 // the earlier value goes into u and both stay valid; in the other cases it replaces r.value.
 func (u *Upgrade) applyFormerValue(r *reading) bool {
 	if r.flag.Name == "requirepass" && r.origin == "" && r.former != "" {
-		// The value is only a line end or a BOM, which earlier releases took for a password.
+		// requirepass counts as unset because its value is only a line end or a BOM, but earlier releases took that for
+		// a password.
 		r.origin = r.flag.Name
 	}
 	agree := r.err == nil && r.former == r.value

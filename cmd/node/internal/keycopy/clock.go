@@ -64,8 +64,8 @@ func (s *side) syncClocks(ctx context.Context) error {
 
 func (s *side) clockOf(key string) clock { return s.clocks[s.ownerOf(key)] }
 
-// either chooses between two variants of a command or option. It returns the variant deadline, which takes an absolute
-// time, if the server's clock is known, and otherwise the variant ttl, which takes a relative time.
+// either chooses between two variants of a command or option. It returns its first argument, the variant that takes an
+// absolute time, if the server's clock is known, and otherwise its second, the variant that takes a TTL.
 func (c clock) either(deadline, ttl string) string {
 	if c.known {
 		return deadline

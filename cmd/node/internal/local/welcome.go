@@ -87,8 +87,8 @@ var (
 	ownSetting = regexp.MustCompile(`^HOLDFAST_(BASE|DIR|FLAGS|BIN|PATIENCE|REQUIREPASS)`)
 )
 
-// explainSettings warns where the processes' settings differ from what the environment suggests: about ignored
-// HOLDFAST_ variables, and about flags that come from the saved record.
+// explainSettings warns where the nodes' settings differ from what the environment suggests: about ignored HOLDFAST_
+// variables, and about HOLDFAST_FLAGS that are remembered from an earlier run.
 func (c *cluster) explainSettings() {
 	for _, entry := range inherited(anySetting) {
 		if ownSetting.MatchString(entry) || tuning.MatchString(entry) {

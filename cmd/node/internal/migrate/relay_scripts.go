@@ -20,7 +20,7 @@ type scripts struct {
 	known  map[scriptID]*script
 	bytes  int
 	clock  uint64 // logical clock for LRU eviction, incremented at each use of a script
-	loaded int    // number of scripts that were also loaded into the cluster
+	loaded int    // number of scripts that learn has chosen to load into the cluster, successfully or not; at most maxScripts
 }
 
 // scriptID is the cache key of a script. It includes the user, because another user may lack the permission to run

@@ -48,8 +48,8 @@ func (d *deployment) rebuild(isOwnCA bool) error {
 			}
 			inVault, _ := d.copyOf(original) // if this fails, deployment.files reports the error
 			if sources[original] != "" || bytes.HasSuffix(inVault, data) {
-				// Contents are compared by suffix, because an interrupted rebuild may have prepended a new CA to the
-				// file in private/.
+				// The host folder's copy counts as unedited if the original in private/ ends with it. The two need not
+				// be equal, because an interrupted rebuild may have prepended a new CA to the original.
 				d.Checksums[filepath.Join(f.name, name)] = checksum(data)
 			} else if d.Checksums[filepath.Join(f.name, name)] == "" {
 				d.warn("%s differs from its original in private/, and is kept as your edit; to get the original, delete it and run init", path)
@@ -63,7 +63,7 @@ func (d *deployment) rebuild(isOwnCA bool) error {
 }
 
 // isOperatorsCertificate reports whether path is a certificate, or a node certificate's key, that the operator has put
-// in place of the generated one. A rebuild keeps such a file as an edit.
+// in place of the generated one. --rebuild leaves such a file in place, and does not copy it into private/.
 func isOperatorsCertificate(path string) bool {
 	if filepath.Base(path) == nodeKeyFile {
 		path = filepath.Join(filepath.Dir(path), nodeCertFile)
@@ -114,8 +114,9 @@ func (d *deployment) rebuildPlan() (err error) {
 	return nil
 }
 
-// assumeUnchanged fills in the checksums that a rebuilt plan lacks from files, this run's generated contents by path,
-// as if the last run had written the same. Any file on disk that differs then counts as the operator's edit.
+// assumeUnchanged fills in the file checksums that the plan (the state saved between runs) lacks after --rebuild, as if
+// the last run had generated the same contents as this one. files has those contents by path. Any file on disk that
+// differs then counts as edited by the operator.
 func (d *deployment) assumeUnchanged(files map[string][]byte) {
 	for name, data := range files {
 		d.Checksums[name] = cmp.Or(d.Checksums[name], checksum(data))

@@ -28,7 +28,8 @@ no policy has ever found a user, or a sample of the keys has sessions that the p
 
 func (r *revokeCommand) Run() error {
 	if strings.HasPrefix(r.ID, "redis://") || strings.HasPrefix(r.ID, "rediss://") {
-		// Refuse a server URL given by mistake, which the node would log with its password.
+		// Refuse a server URL given by mistake as the user id, because the node would log it, including any password in
+		// it.
 		return errors.New("<user-id>: want the id of a user; the address of the node goes into --nodes")
 	}
 	form := url.Values{"user": {r.ID}, "all": {"1"}}
