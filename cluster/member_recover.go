@@ -222,7 +222,8 @@ func (r *Remains) leaveCluster(clusterID string) {
 }
 
 func (r *Remains) writeSnapshot(disk *storage.Storage) error {
-	// The address may be outdated, and lacks the id of the new data directory. The node corrects it once it leads.
+	// This node's recorded bus address may be outdated, and lacks the id of the new data directory. The node corrects
+	// its address in the Raft configuration once it leads.
 	self := raft.Server{ID: raft.ServerID(r.NodeID), Address: consensus.MemberAddress(r.Bus(), "")}
 	alone := raft.Configuration{Servers: []raft.Server{self}}
 	_, transport := raft.NewInmemTransport(self.Address) // raft needs a transport here only to encode the address

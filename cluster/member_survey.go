@@ -28,8 +28,8 @@ type Survey struct {
 }
 
 // CheckLost asks the former members whether the cluster really is lost. It returns an error if a leader or a majority
-// is alive, if another survivor has already been recovered, or if a node refuses the TLS handshake and so might be
-// either. Addresses that do not respond are ignored.
+// is alive, if another survivor has already been recovered, or if a node refuses the TLS handshake, so that its state
+// cannot be checked. Addresses that do not respond are ignored.
 func (r *Remains) CheckLost(ctx context.Context, s Survey) error {
 	names := slices.Concat(s.Join, r.peers)
 	for _, server := range r.Members {
@@ -66,8 +66,8 @@ func (r *Remains) CheckLost(ctx context.Context, s Survey) error {
 	return errors.Join(refusals...)
 }
 
-// votesAs reports whether the node that sent hello h is the voter server, with the data directory that the
-// configuration records.
+// votesAs reports whether the given server of the Raft configuration is a voter, and is the node that sent hello h: it
+// has the same id, and the data directory that the configuration records.
 func votesAs(server raft.Server, h bus.Hello) bool {
 	return server.Suffrage == raft.Voter && string(server.ID) == h.NodeID && consensus.AllowsDirectory(server, h.Directory)
 }

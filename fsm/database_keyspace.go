@@ -320,7 +320,7 @@ func (k *keyspace) first() slot {
 	return slot{}
 }
 
-// buckets iterates over the buckets in hash order, starting with the bucket that covers the hash from.
+// buckets iterates over the buckets in hash order, starting with the bucket that covers the given hash.
 func (k *keyspace) buckets(from uint64) iter.Seq[*bucket] {
 	return func(yield func(*bucket) bool) {
 		for i := k.index(from); i < len(k.directory); {
@@ -390,7 +390,7 @@ func (k *keyspace) around(from uint64, timed bool, visit func(*slot) bool) {
 // random returns a random key among those that alive accepts, or an empty slot. The result depends on r and the
 // keys, not on how the table stores them.
 func (k *keyspace) random(r *Rand, alive func(*slot) bool) slot {
-	var found []slot // up to 16 candidates that follow a random hash
+	var found []slot // up to 16 candidate keys: the first accepted ones in hash order, starting at a random hash
 	k.around(r.Uint64(), false, func(s *slot) bool {
 		if alive(s) {
 			found = append(found, *s)

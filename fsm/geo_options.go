@@ -12,7 +12,7 @@ import (
 type geoSearch struct {
 	center        geo.Point
 	isBox         bool
-	radius        float64 // like width and height, in the command's distance unit (M, KM, FT or MI)
+	radius        float64 // radius of a circular search area, in the command's distance unit (M, KM, FT or MI), as are width and height
 	width, height float64
 	unit          float64 // meters per unit of the command, such as 1000 for KM
 

@@ -70,7 +70,7 @@ type Machine struct {
 	migration     migrationRules // derived from the settings by applySettings
 
 	expired, expiredFields uint64
-	reapsCut               uint64 // number of entries that left off deleting expired keys at reapBudget
+	reapsCut               uint64 // number of log entries whose deletion of expired keys and fields reached the limit reapBudget
 	work                   int    // work of the last entry, in instructions: see Tx.charge
 	hits, misses, touched  atomic.Uint64
 	panics                 atomic.Uint64

@@ -25,7 +25,7 @@ func (tx *Tx) exec(calls []Call, staged bool) Reply {
 	tx.atomic = true
 	wasFull := tx.full
 	others := tx.replied
-	tx.replied = 0 // the result must not depend on other clients' replies in the same entry
+	tx.replied = 0 // count reply bytes from 0, so that the transaction does not depend on other clients' replies in its entry
 	// shortLeft is the byte budget for short replies, which Tx.leavesOut ignores. A staged transaction can have
 	// millions of them.
 	shortLeft := tx.m.maxReplies() + 16*len(calls)
@@ -42,7 +42,8 @@ func (tx *Tx) exec(calls []Call, staged bool) Reply {
 				reply = tx.errorReply(errLongReply)
 			}
 		}
-		if !tx.m.rollback.recording || tx.metLimit(reply) { // Tx.handle may have rolled back already
+		if !tx.m.rollback.recording || tx.metLimit(reply) {
+			// if the rollback log has stopped recording, Tx.handle has already rolled the transaction back
 			tx.rollback(before)
 			tx.replied = others
 			return Aborted(reply)
@@ -80,8 +81,8 @@ func errAborted(cause string) error {
 	return NewError("EXECABORT", "Transaction discarded because of: "+cause)
 }
 
-// refuse returns the error reply with the given reason if refused is true for any of the request's commands, and nil
-// otherwise. For a transaction, the reply is an EXECABORT.
+// refuse returns the error reply with the given reason if the callback reports true for any of the request's commands,
+// and nil otherwise. For a transaction, the reply is an EXECABORT.
 func (r *Request) refuse(reason error, refused func(*Command) bool) Reply {
 	for _, call := range r.Calls {
 		cmd, err := Lookup(call.Args)

@@ -88,7 +88,7 @@ type memoryRules struct {
 
 	lfuFactor, lfuDecay int
 
-	since uint32 // when the eviction policy was set, in seconds of the steady clock
+	since uint32 // when the eviction policy was set, in seconds of the clock that is never set back (state.steady)
 }
 
 // memoryRules parses the memory settings. The limit is maxmemory if that is set, and otherwise the capacity of the

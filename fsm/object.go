@@ -9,7 +9,7 @@ import (
 
 // object is a key with its value. Most values are short strings, such as sessions. Their key and string follow the
 // object directly, in the same allocation, which has no pointers and so is not scanned by the garbage collector. For
-// any other value, the object is the first field of a boxed.
+// any other value, the object is the first field of the struct boxed.
 type object struct {
 	isBoxed      bool
 	keyLen, text uint16 // lengths in bytes of a short string's key and text; unused if isBoxed
@@ -100,7 +100,7 @@ func (o *object) clone() *object {
 	return &(&boxed{object: b.object, bytes: b.bytes, key: b.key, value: b.value.clone()}).object
 }
 
-// short adapts an object that holds a short string to the interface value.
+// short wraps an object that holds a short string, so that it implements the interface named value.
 type short struct{ *object }
 
 func (s short) kind() string              { return "string" }

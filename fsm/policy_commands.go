@@ -58,8 +58,8 @@ func policyDelVersion(args [][]byte) (v Version) {
 	return v
 }
 
-// knowsPolicy reports whether the current entry's cluster version has a kind of policy. The kinds of version 2 are
-// always known, because they are as old as POLICY itself.
+// knowsPolicy reports whether the given kind of policy exists in the current entry's cluster version. The kinds of
+// version 2 are always known, because they are as old as POLICY itself.
 func (tx *Tx) knowsPolicy(kind string) bool {
 	return KnowsPolicy(kind) && tx.since(policyVersion(kind)) || policyVersion(kind) == keyPolicies
 }
@@ -84,8 +84,8 @@ func (tx *Tx) checkPolicy(prefix, kind, value string) error {
 	return nil
 }
 
-// withPolicy returns a copy of all with one kind-value pair of POLICY SET applied. An empty value deletes a session
-// policy.
+// withPolicy returns a copy of the given policies with one kind-value pair of POLICY SET applied. An empty value
+// deletes a session policy.
 func (tx *Tx) withPolicy(all policies, prefix, kind, value string) (policies, error) {
 	kind = strings.ToLower(kind)
 	switch {
@@ -114,7 +114,9 @@ func policySetCommand(tx *Tx, args [][]byte) (Reply, error) {
 	byHand, preset := tx.cutPreset(args[3:])
 	var err error
 	for i := 0; i < len(byHand); i += 2 {
-		if i > 0 { // the first kind-value pair is free, because cluster version 2 allows only one and charges nothing
+		if i > 0 {
+			// Count against the request's work limit only from the second kind-value pair on. Cluster version 2 allows
+			// only one pair and counts no work for it, and its entries must replay unchanged.
 			tx.visits(len(changed))
 		}
 		changed, err = tx.withPolicy(changed, prefix, string(byHand[i]), string(byHand[i+1]))
@@ -184,7 +186,9 @@ func (m *Machine) policiesOf(key []byte) (hold policies) {
 			if found := all.find(p.kind, key); found != nil {
 				hold = append(hold, *found)
 			}
-		case rule != nil: // a session rule inherits no policy from a prefix shorter than Rule.App
+		case rule != nil:
+			// A session rule inherits policies from shorter prefixes, but only as far as its application's outermost
+			// prefix, Rule.App.
 			if found := all.find(p.kind, []byte(rule.Prefix)); found != nil && len(found.prefix) >= len(rule.App) {
 				hold = append(hold, *found)
 			}

@@ -17,8 +17,8 @@ func cutLocal(value string) (rest string, local bool) {
 	return strings.CutSuffix(strings.ToLower(value), ",local")
 }
 
-// maxDeadline returns the latest deadline that a key may have after a command has requested the deadline in asked. That
-// is the requested deadline plus the slack of the key's touch policy, if there is one.
+// maxDeadline returns the latest deadline that a key may have after a command has requested a deadline (the parameter
+// asked). That is the requested deadline plus the slack of the key's touch policy, if there is one.
 func (tx *Tx) maxDeadline(key []byte, asked Millis) Millis {
 	rule := tx.m.policies().find(touchPolicy, key)
 	if rule == nil || asked <= tx.now {
@@ -38,9 +38,9 @@ func withSlack(asked, now Millis, share int64) Millis {
 	return asked
 }
 
-// extend returns the deadline that a key gets when a command requests the deadline in asked. The result includes the
-// touch policy's slack only if the key already has a deadline, and the requested one is not much earlier. Keys whose
-// TTL is set only once, or is cut short, therefore expire exactly as requested.
+// extend returns the deadline that a key gets when a command requests a deadline (the parameter asked). The result
+// includes the touch policy's slack only if the key already has a deadline, and the requested one is not much earlier.
+// Keys whose TTL is set only once, or is cut short, therefore expire exactly as requested.
 func (tx *Tx) extend(key []byte, asked Millis) Millis {
 	latest := tx.maxDeadline(key, asked)
 	if latest == asked {

@@ -53,12 +53,13 @@ var errLongReply = limitError("ERR", "the reply would take too much memory: ask 
 // replyTooLong predicts whether the reply to a read would take too much memory. A short command can repeat a long
 // value a thousand times: MGET k k k, SRANDMEMBER s -1000000.
 func (tx *Tx) replyTooLong(cmd *Command, call Call) bool {
-	const few = 16 // a Fast read with fewer arguments than this is not checked
+	const few = 16 // a read with the flag Fast and fewer arguments than this is exempt from the prediction of its reply's length
 	if tx.repeatsTooOften(cmd, call) {
 		return true
 	}
 	if tx.m.memory.limit == 0 || cmd.Writes(call.Args) || len(call.Args) < few && !cmd.isSlowRead(call.Args) ||
-		cmd.Flags&ChecksReply != 0 || cmd.Group == "stream" { // these handlers call checkReply themselves, or have short replies
+		cmd.Flags&ChecksReply != 0 || cmd.Group == "stream" {
+		// stream commands and those flagged ChecksReply call checkReply themselves, or have short replies
 		return false
 	}
 	most := tx.maxReplyBytes()

@@ -13,8 +13,10 @@ import (
 
 // sessionState is the replicated state of session policies, apart from the session index, which each database holds.
 type sessionState struct {
-	fences session.Fences // the fences of all keys, with times on the steady clock
-	tick   Millis         // clock/passTick at the reindexing pass's last step; meaningless while no pass runs
+	fences session.Fences // the fences of all keys, with times on the clock that is never set back (state.steady)
+	// the log's clock, in units of passTick, at the last step of reindexing after a policy change; valid only while
+	// that runs
+	tick Millis
 
 	blocks session.Fences // blocked users: see Machine.block
 	// lastFencingToken is the highest fencing token issued so far: see session.Fence.
@@ -95,9 +97,10 @@ func (m *Machine) sessionBytes() (bytes int) {
 
 const sessionsAux = "holdfast-sessions:"
 
-// sessionsPart is the element of the table parts that snapshots and restores sessionState and the session indexes. Its
-// AUX fields have the suffixes "tick", "mark" (the last fencing token), "history", "fences", "blocks", and the number
-// of each database that has an index. Fences, blocks and indexes are written in pieces, so their fields can repeat.
+// sessionsPart is the element of the package-level table named parts that snapshots and restores sessionState and the
+// session indexes. Its AUX fields have the suffixes "tick", "mark" (the last fencing token), "history", "fences",
+// "blocks", and the number of each database that has an index. Fences, blocks and indexes are written in pieces, so
+// their fields can repeat.
 var sessionsPart = part{
 	aux: sessionsAux,
 	freeze: func(s *state) frozenPart {
@@ -164,7 +167,8 @@ var sessionsPart = part{
 		to.sessions.blocks = from.sessions.blocks
 		to.sessions.rules.set(nil, rules)
 		to.sessions.on = !rules.Empty() || to.sessions.fences.Len() > 0 || to.passRuns() ||
-			// Scheduled CAP checks can remain after their policy is deleted.
+			// An index can still hold scheduled checks of CAP (the limit on a user's sessions) after that policy is
+			// deleted.
 			slices.ContainsFunc(to.dbs, func(d *database) bool { return d.sessions.Bytes() > 0 })
 	},
 }
@@ -243,7 +247,7 @@ func (m *Machine) updateRecord(r *session.Record, rule *session.Rule, found scan
 	}
 }
 
-// Charges for session bookkeeping: see Tx.charge.
+// The cost of session bookkeeping, which counts against the work limit of a request or script: see Tx.charge.
 const (
 	sessionWork = 100 // instructions for finding or changing an index record
 	scanShare   = 3   // units of scan.Result.Work that count as one instruction
@@ -299,7 +303,7 @@ func (m *Machine) mismatch(rule *session.Rule, record session.Record, found scan
 	if deadline != 0 && deadline <= m.clock {
 		return "" // the key has expired, and is waiting to be reaped
 	}
-	idleEnd := rule.IdleEnd(int64(m.steady(m.clock))) // an upper bound, because no use can be later than now
+	idleEnd := rule.IdleEnd(int64(m.steady(m.clock))) // the latest possible end of the session's idle time, as if it had been used just now
 	if end := Millis(rule.Deadline(&scanned, record.Wanted(int64(deadline)), idleEnd)); end != 0 && (deadline == 0 || deadline > end) {
 		return "outlasts its lifetime, idle time or probation"
 	}

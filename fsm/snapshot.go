@@ -39,8 +39,8 @@ type Snapshot struct {
 	dbs       []*keyspace
 	index     uint64
 	clock     Millis
-	steady    Millis       // the field clock converted by state.steady; slot.used is on this scale
-	parts     []frozenPart // the state other than keys, in the order of the package's table parts
+	steady    Millis       // the snapshot's time on the clock that is never set back (state.steady), by which slot.used is measured
+	parts     []frozenPart // the state other than keys, in the order of the package-level table named parts
 	functions *functions
 
 	hasFieldDeadlines bool // some hash field has a deadline, which needs a newer RDB version

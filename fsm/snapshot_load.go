@@ -96,8 +96,8 @@ func keyspaceOf(batches [][]slot) *keyspace {
 		for ; len(pending) <= bucketSlots && len(batches) > 0; batches = batches[1:] {
 			pending = slices.Concat(pending, batches[0])
 		}
-		// Give the bucket the widest hash range that is aligned at from and excludes the first pending key that would
-		// overfill it.
+		// Give the next bucket the widest aligned hash range that begins at its lowest hash and holds at most
+		// bucketSlots of the pending keys.
 		depth := 64 - bits.TrailingZeros64(from)
 		if len(pending) > bucketSlots {
 			depth = max(depth, bits.LeadingZeros64(from^pending[bucketSlots].hash)+1)

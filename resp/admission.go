@@ -81,8 +81,9 @@ const (
 	// shares are computed. It keeps command batches small while a flood has taken most of the agent's memory.
 	backlogPerShare = 2 << 20
 
-	// smallRead is the length in bytes below which a socket read earns one credit. One credit pays for the same length
-	// of bulk input: see throttle.noteRead.
+	// smallRead is the length in bytes below which a socket read earns the connection one credit, which keeps it
+	// classified as interactive. A read that fills the input buffer spends one credit for each smallRead bytes: see
+	// throttle.noteRead.
 	smallRead      = firstBuffer / 2
 	maxCredit      = 2048
 	creditHalfLife = 4 * time.Second
@@ -185,7 +186,9 @@ func (t *throttle) share() int {
 	switch {
 	case t.admission == nil:
 		return math.MaxInt / 2
-	case t.pause.on.Load(): // connections that wait for CLIENT PAUSE to end have no permits, so they would not count as busy
+	case t.pause.on.Load():
+		// use the smallest share: connections that wait out CLIENT PAUSE hold no permits, so they would not count as
+		// busy
 		return least
 	}
 	busy := t.class().permits.Load() + t.admission.unread.Load()/unreadPerShare + int64(t.admission.backlogs.Used()/backlogPerShare)
@@ -259,8 +262,8 @@ func (c *conn) takePermit(commands, slow, bytes int, write bool) (permit, error)
 		return permit{}, errLate
 	}
 	if now := c.throttle.cost(commands, slow, bytes); now > 2*cost && t.cost == cost {
-		// The cost has more than doubled during the wait, as when slow writes were deferred, so queue again at the new
-		// cost.
+		// The commands' estimated cost has more than doubled during the wait for the permit, as when slow writes were
+		// deferred, so queue again at the new cost.
 		t.release()
 		return c.takePermit(commands, slow, bytes, write)
 	}

@@ -7,11 +7,13 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// agentRead answers AGENT READ with the replies to the first commands, at least one, or to all commands of a
-// transaction. A command that the user may not send does not run, and gets an error as its reply.
+// agentRead answers AGENT READ with the replies to a non-empty prefix of the message's commands, or to all commands of
+// a transaction. A command that the user may not send does not run, and gets an error as its reply.
 func agentRead(c *conn, message []byte) ([]byte, error) {
 	local, needed := agentproto.PeekRead(message)
-	if c.login.provisional { // confirm a provisional login only here, because the message says whether a stale read is allowed
+	if c.login.provisional {
+		// A provisional login was checked against possibly stale ACL users. It is rechecked here instead of in
+		// dispatch, because only the message says whether a stale read is allowed.
 		if err := c.confirmLogin(local); err != nil {
 			return nil, err
 		}

@@ -8,9 +8,9 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// agentWrite answers AGENT WRITE with the replies to the first requests, at least one. A request that the user may not
-// send does not run, and gets an error as its reply. The answer includes the current overlap plan, which changes with
-// the load.
+// agentWrite answers AGENT WRITE with the replies to a non-empty prefix of the message's requests. A request that the
+// user may not send does not run, and gets an error as its reply. The answer includes the current overlap.Plan (how
+// many messages may be in flight), which changes with the load.
 func agentWrite(c *conn, message []byte) ([]byte, error) {
 	done, err := c.agent.reserveDecoded(agentproto.WriteMemory(message))
 	if err != nil {
@@ -95,7 +95,8 @@ func (c *conn) translate(request *fsm.Request, rows []*row) ([]*row, error) {
 	}
 	*request, err = c.requestFor(r, args)
 	if len(request.Calls) == 0 {
-		*request = requestOf([][]byte{[]byte("UNWATCH"), []byte("0")}) // a no-op that answers OK: no client has the number 0
+		// a no-op that answers OK: the internal UNWATCH takes a client's number, and no client has the number 0
+		*request = requestOf([][]byte{[]byte("UNWATCH"), []byte("0")})
 	}
 	return append(rows, r), err
 }
@@ -156,8 +157,8 @@ func (a *agentLink) checkRequest(request *fsm.Request, rows []*row) ([]*row, err
 			err = a.login.store.CheckScript(call.Args)
 		}
 		if staged && fsm.Waits(call.Args) {
-			// agentLink.check passes UNAWAIT without any permission, so keep it out of a transaction that is staged
-			// over several log entries.
+			// UNAWAIT, the internal command that ends a blocked client's wait, passes agentLink.check without any
+			// permission. Keep it out of a transaction that is staged over several log entries.
 			err = errNotForAgents
 		}
 		if err != nil {
@@ -183,7 +184,8 @@ func (a *agentLink) write(w *agentWrites) ([]fsm.Reply, error) {
 	if !a.pause.waitForAll(a.sock.ctx, w.rows, w.calls) {
 		return nil, errNoReply
 	}
-	// A step of a transaction that is staged over several log entries may run the writes of its earlier parts.
+	// A request of a transaction that is staged over several log entries may run writes that arrived in earlier
+	// requests, so it waits for CLIENT PAUSE like a write.
 	staged := slices.ContainsFunc(group.Requests, func(r fsm.Request) bool { return r.Stage.Parts > 0 })
 	if staged && !a.pause.wait(a.sock.ctx, true) {
 		return nil, errNoReply
@@ -208,7 +210,7 @@ func (a *agentLink) countWrites(w *agentWrites, replies []fsm.Reply, took time.D
 	for i, reply := range replies {
 		rest := reply
 		if requests[i].Multi && len(reply) > 0 {
-			rest, _ = nextHeader(reply) // skip the array's header; rest is empty after an error or an aborted transaction
+			rest, _ = nextHeader(reply) // skip the array header of EXEC's reply; rest is empty after an error or an aborted transaction
 		}
 		for range w.commands[i] {
 			one := rest

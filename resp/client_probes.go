@@ -42,8 +42,8 @@ func (c *conn) seesRoles() bool {
 
 // warnOfReordering logs a warning if the client seems to be StackExchange.Redis in Sentinel mode, which reorders
 // commands after a node restarts. It is called for ROLE, with which that library checks the master that a sentinel has
-// named, because the library does not identify itself at the Sentinel port. An agent lists no members, and so never
-// warns.
+// named, because the library does not identify itself at the Sentinel port. It warns only if the given Status lists
+// another member with a Sentinel port, which an agent's Status never does.
 func (c *conn) warnOfReordering(now *Status) {
 	hasSentinelPort := func(m status.Member) bool { return !m.Self && m.Ports.Sentinel != status.Listeners{} }
 	isStackExchange := strings.HasPrefix(c.profile.currentInfo().libName, "SE.Redis")

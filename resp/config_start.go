@@ -29,8 +29,8 @@ type startParameters struct {
 // startRetry is the pause between two attempts to store Config.SentinelNames and Config.Databases in the cluster.
 const startRetry = 100 * time.Millisecond
 
-// startWarnAfter is how many attempts to store the start parameters may fail before the node warns. A new cluster needs
-// a moment to agree on its version.
+// startWarnAfter is how many attempts to store Config.SentinelNames and Config.Databases in the cluster may fail before
+// the node warns. A new cluster needs a moment to agree on its version.
 const startWarnAfter = 5
 
 // storeStartParameters runs until the cluster has the parameters that this node was started with, or the server stops.

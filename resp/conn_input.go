@@ -58,7 +58,9 @@ func (in *input) fill(authenticated bool, silence time.Duration) error {
 	}
 	room := in.buf[in.w:]
 	if in.env.admission != nil {
-		room = room[:min(len(room), freeBuffer)] // an agent reads little beyond a large command, so that shrink can free the buffer
+		// At an agent, limit each read, so that little input follows a large command in the buffer and input.shrink can
+		// free that buffer.
+		room = room[:min(len(room), freeBuffer)]
 	}
 	n, err := in.sock.readUntilWoken(in.waits.read, room)
 	if err == errWoken {
@@ -125,8 +127,8 @@ func (in *input) forgetArgs() {
 }
 
 // shrink calls forgetArgs and frees spare memory, for a connection that may now become idle. At an agent it also
-// replaces a buffer that has grown for a large command, so that the next large command has to be admitted by largeInput
-// too.
+// replaces a buffer that has grown for a large command, so that the next large command again has to wait for its turn
+// to be read: see largeInput.
 func (in *input) shrink() {
 	in.forgetArgs()
 	if cap(in.args) > 4096 {
@@ -240,8 +242,8 @@ func (in *input) linger(authenticated bool, limit time.Duration) {
 		return
 	}
 	if in.sock.sender.Drained() == nil && half.CloseWrite() != nil {
-		// The half-close has failed. It is not even tried while output is queued, because that output may be the
-		// closing alert of TLS.
+		// Closing the socket's sending side has failed. That is not tried while output is queued, because the output
+		// may be the closing alert of TLS.
 		return
 	}
 	end := time.Now().Add(limit)

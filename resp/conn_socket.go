@@ -130,7 +130,7 @@ func (s *socket) isClosing() bool { return s.closing.Load() }
 func (s *socket) kill() {
 	s.killed.Store(true)
 	s.cancel()
-	s.raw.Close() // close raw, because nc.Close could block while it sends the closing alert of TLS
+	s.raw.Close() // close the connection below TLS, because closing TLS could block while it sends its closing alert
 }
 
 // abort kills a connection whose replies cannot be delivered. Commands that have arrived but not begun are not run.
@@ -170,14 +170,14 @@ var errStopping = errors.New("resp: server is stopping")
 
 // setReadDeadline limits how long the next read waits for the client. The zero time sets no limit.
 func (s *socket) setReadDeadline(deadline time.Time) error {
-	if s.readBy != deadline { // skip the call if nothing changes; usually there is no deadline
+	if s.readBy != deadline { // set the socket's deadline only if it changes; usually there is none
 		if err := s.nc.SetReadDeadline(deadline); err != nil {
 			return err
 		}
 		s.readBy = deadline
 	}
-	// Shutdown sets stopping and then its own read deadline, which this function may have just replaced. Checking
-	// stopping only afterwards ensures that the shutdown is not missed.
+	// Server.Shutdown sets the flag stopping and then its own read deadline, which this function may have just
+	// replaced. Checking the flag only afterwards ensures that the shutdown is not missed.
 	if s.env.stopping.Load() {
 		return errStopping
 	}

@@ -98,8 +98,8 @@ func (c *conn) runScript(r *row, args [][]byte, size int) {
 // row is nil if the command is unknown.
 //
 // The batch may keep growing instead if the command is only answered with an error, or is independent of the batch (see
-// localCommand.early). Then only the command's reply has to wait: see conn.answer. That shortcut is not taken while
-// anybody monitors, or for a subscriber, whose reply must not overtake the messages that the batch causes: see
+// localCommand.early). Then only the command's reply has to wait: see conn.answer. That shortcut is not taken while any
+// client runs MONITOR, or for a subscriber, whose reply must not overtake the messages that the batch causes: see
 // holdMessages.
 func (c *conn) runBatchUnlessEarly(row *row, size int) {
 	early := row == nil || row.run == nil || row.publishes || row.early

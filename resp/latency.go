@@ -78,8 +78,8 @@ const (
 	graphRows    = 4
 )
 
-// graph draws a column for each sample, with its age below. The height of a column is the
-// logarithm of the time, between the shortest and the longest.
+// graph draws the reply to LATENCY GRAPH: a column for each sample, with its age below. A column's height shows the
+// sample's duration, on a logarithmic scale from the shortest to the longest.
 func (e *latencyEvent) graph(name string, now time.Time) string {
 	samples := e.samples[max(0, len(e.samples)-graphColumns):]
 	low, high := samples[0].took, samples[0].took

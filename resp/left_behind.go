@@ -29,7 +29,7 @@ func (s *Server) checkLeftBehind(is, was bool) {
 }
 
 // hasSubscriptions reports whether a connection waits for published messages. A Sentinel client does not count, because
-// it is about to be sent to another node on that connection.
+// it needs its connection to receive the +switch-master that sends it to another node.
 func (h *hub) hasSubscriptions(sock *socket) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()

@@ -78,8 +78,8 @@ func setMigration(c *conn, condition string, record status.Migration) (fsm.Reply
 }
 
 // agentMigration handles AGENT MIGRATION, and answers with the migration's record. If the migration is in a hold (a
-// phase in which agents hold back commands until traffic is switched) and message is the migration's owner, it first
-// abandons that hold. Any user may do so, because it is always safe.
+// phase in which agents hold back commands until traffic is switched) and the message names the attempt that owns the
+// migration, it first abandons that hold. Any user may do so, because it is always safe.
 func agentMigration(c *conn, message []byte) ([]byte, error) {
 	reply, err := migrationGet(c, nil)
 	now, _ := status.ParseMigration(replyText(reply))
@@ -136,8 +136,8 @@ func (a *agentLink) checkSide(row *row) error {
 	case a.migratesFrom.Load() == nil && known.Truth() == status.Source:
 		return errTakesNoPart
 	case a.migratesFrom.Load() == nil || known.Truth() != "" || row.run != nil || row.RunsOnCopy():
-		// Commands with a handler in this package are let through too. That includes WATCH, and UNAWAIT, which is
-		// checked as a PING.
+		// Commands with a handler in this package are allowed even if the agent takes part in a migration that is over.
+		// That includes WATCH, and the internal UNAWAIT, which is checked as if it were a PING.
 		return nil
 	case migrationOf(a.login.store).Truth() != "":
 		return nil

@@ -54,7 +54,7 @@ type inflightQueue struct {
 	sock *socket
 
 	list     []*inflightBatch // the in-flight batches, in the client's order
-	commands int              // number of commands in list, including those with early replies
+	commands int              // number of commands in list, including those such as PING whose replies only wait in batch.early
 	bytes    int              // total input size of the batches in list
 	chain    sendChained      // appends to the chain of the batches in list; nil if list is empty or has reads outside the log
 	// minIndex is the log index that the last answered read has seen. The next in-flight read must have seen as much.
@@ -111,13 +111,14 @@ func (q *inflightQueue) accepts(b *batch, logged bool) bool {
 	return q.empty() || hasRoom && logged == (q.chain != nil)
 }
 
-// send sends a copy of a command batch that the queue accepts: in the chain if logged is set, and otherwise as a read.
-// The permit is released when the batch completes, and use is ended when it leaves the queue. If the Store does not
-// take the batch, send returns false, and the caller still owns both.
+// send sends a copy of a command batch that the queue accepts: through the log, as part of the chain, if logged is set,
+// and otherwise as a read. The admission permit is released when the batch completes, and the grant.Use is ended when
+// the batch leaves the queue. If the Store does not take the batch, send returns false, and the caller still owns the
+// permit and the grant.Use.
 func (q *inflightQueue) send(store overlapper, b *batch, logged bool, use grant.Use, permit permit) bool {
 	f := &inflightBatch{batch: b.clone(), begun: time.Now(), use: use, done: make(chan struct{})}
 	complete := func(replies []fsm.Reply, err error) {
-		if q.env.admission != nil { // at an agent, copy the replies, which may have to wait for a client that does not read
+		if q.env.admission != nil { // at an agent, copy the replies, or a client that does not read would pin the node's whole message
 			replies = copyReplies(replies)
 		}
 		f.replies, f.err = replies, err
@@ -192,7 +193,8 @@ func (q *inflightQueue) take() *inflightBatch {
 		if f.index < q.minIndex {
 			f.replies = nil
 		}
-		q.minIndex = cmp.Or(f.index, math.MaxUint64) // if the index is unknown, no later read can be shown to be newer
+		// if this read's log index is unknown, no later read can be shown to have seen a newer state
+		q.minIndex = cmp.Or(f.index, math.MaxUint64)
 	}
 	if q.empty() {
 		q.drop()

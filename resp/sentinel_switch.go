@@ -9,8 +9,8 @@ import (
 	"holdfast/fsm"
 )
 
-// notifySwitches sends +switch-master to this server's subscribers whose assigned node changes under a new placement
-// list. The caller holds placement.mu.
+// notifySwitches sends +switch-master to each Sentinel client of this server whose master changes under the given new
+// list of nodes that accept clients. The caller holds placement.mu.
 func (s *Server) notifySwitches(nodes places) {
 	members := s.role.Membership().Members
 	s.hub.mu.RLock()

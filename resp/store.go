@@ -126,8 +126,9 @@ type Node interface {
 	// the call. Writes continue meanwhile. The caller has to release the copy.
 	Snapshot(ctx context.Context) (*fsm.Snapshot, error)
 
-	// BroadcastEach is Broadcast for several messages, and returns the answers to each. For an agent's messages, which
-	// the agent has numbered itself, first is the position of the first one. For all other messages, first is zero.
+	// BroadcastEach is Broadcast for several messages, and returns the answers to each. An agent numbers its own
+	// messages, and for those the parameter first has the source and number of messages[0]. For all other messages it
+	// is zero.
 	BroadcastEach(ctx context.Context, first status.Position, messages [][]byte) (answers [][][]byte)
 
 	// TrackChanges turns on or off the node's calls of Server.Changed with the keys that each log entry changes.
@@ -200,7 +201,7 @@ type Upstream interface {
 	LoggedIn() bool
 
 	// LearnRights fetches the user's current permissions from a node. Afterwards Users reflects them, and Status has
-	// the current MaxStaged.
+	// the current size limit for transactions that span several log entries (MaxStaged).
 	LearnRights(ctx context.Context) error
 
 	// Login has a node check a password, and returns the Upstream of that user. The caller must call Leave on the
@@ -209,9 +210,9 @@ type Upstream interface {
 	// Leave releases an Upstream that Login has returned. It must be called once for each successful Login.
 	Leave()
 
-	// Subscribe adds clients, which may be negative, to the number of the agent's clients that subscribe to a channel
-	// or a pattern. Unless clients is negative, it returns when a node has confirmed the subscription. Messages arrive
-	// through Server.Deliver.
+	// Subscribe changes the number of the agent's clients that subscribe to a channel or a pattern, by the signed
+	// amount in the parameter clients. Unless that is negative, it returns when a node has confirmed the subscription.
+	// Messages arrive through Server.Deliver.
 	Subscribe(ctx context.Context, kind uint64, name string, clients int) error
 
 	// Publish runs a prefix of some PUBLISH and SPUBLISH commands in their order, at least one, and returns a reply to

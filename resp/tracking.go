@@ -150,7 +150,7 @@ func (t *tracking) remember(x *tracker) {
 	most := x.sub.env.settings.Load().trackedKeys
 	for key := range x.reading {
 		if index, already := x.keys[key]; already {
-			x.keys[key] = min(index, x.readAt) // keep the lower index: after READONLY, the later copy may be the older one
+			x.keys[key] = min(index, x.readAt) // keep the lower log index: after READONLY, a later read may return an older value
 			continue
 		}
 		t.makeRoom(key, most)
@@ -167,8 +167,8 @@ func (t *tracking) remember(x *tracker) {
 	}
 }
 
-// makeRoom invalidates arbitrary keys until another copy of key fits into the table. most limits the number of tracked
-// keys, unless it is 0. The caller holds mu.
+// makeRoom invalidates arbitrary keys until another copy of key fits into the table. The parameter most is the maximum
+// number of tracked keys, or 0 for no limit. The caller holds mu.
 func (t *tracking) makeRoom(key string, most int64) {
 	for victim := range t.byKey {
 		bytesFit := t.size+copySize+len(key) <= t.maxSize
@@ -219,7 +219,7 @@ func (t *tracking) invalidate(key string, index uint64, author fsm.RequestID) {
 		if x.reading[key] && x.own.has(author) {
 			switch use := x.using[key]; {
 			case hidden || use&readBeforeWrite == 0:
-				continue // NOLOOP hides the client's own write, or its copy is from after that write, so the key stays tracked
+				continue // NOLOOP hides the client's own write, or the client read the key only after that write, so the key stays tracked
 			case use&readAfterWrite == 0:
 				delete(x.reading, key) // all reads preceded the client's own write, so tracking.end must not register the key again
 			}
@@ -261,8 +261,8 @@ func (t *tracking) invalidateAll() {
 // sendAll tells one client to drop all its copies.
 func (x *tracker) sendAll() {
 	if len(x.reading) > 0 {
-		// First name the keys being read, because node-redis 6.3 keeps a value that arrives together with the
-		// invalidation of all keys.
+		// First invalidate by name the keys that the running commands read, because node-redis 6.3 keeps a value that
+		// arrives together with the invalidation of all keys.
 		x.send(slices.Sorted(maps.Keys(x.reading))...)
 	}
 	x.send()

@@ -77,7 +77,7 @@ func (s *Server) writtenKeys(requests []fsm.Request) (keys []string, unknown boo
 func (r *row) hasOtherKeys() bool { return r.isScripting() || r.Keys.Derived }
 
 // findCopy reports whether any tracking client may have a copy of one of the keys, or of any key at all if anyKey is
-// set. At an agent, upstream is the one through which that client's changes are reported.
+// set. At an agent, it also returns the Upstream that reports changed keys for such a client.
 func (t *tracking) findCopy(keys []string, anyKey bool) (upstream Upstream, found bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

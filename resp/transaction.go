@@ -11,14 +11,14 @@ import (
 type transaction struct {
 	env      *environment
 	rows     []*row
-	calls    []fsm.Call // the arguments of each row; EXEC sets the database
+	calls    []fsm.Call // the arguments of each queued command; EXEC sets the database
 	bytes    int64      // size of the queued commands in memory
 	encoded  int64      // upper bound on the queued commands' size in a log entry, in bytes
 	slow     int        // how many of the commands are slow writes: see row.isSlowWrite
 	user     string
 	reserved int64  // bytes taken from env.commandMemory, and from the user's part of env.heldQuota
 	large    int64  // bytes taken from env.largeQueued; positive once the transaction has to be replicated in parts, and reserved is then 0
-	most     *int64 // the user's limit in env.largeQueued, in bytes; nil until reserveLarge first needs it
+	most     *int64 // the user's quota for transactions that exceed one log entry, in bytes; nil until reserveLarge first needs it
 	aborted  bool   // a command could not be queued, so EXEC will fail
 }
 

@@ -17,7 +17,7 @@ import (
 	"holdfast/internal/infotext"
 )
 
-// welcome is a node's answer to OPEN, with what the agent derives from it.
+// welcome is a node's answer to AGENT OPEN, with what the agent derives from it.
 type welcome struct {
 	agentproto.Welcome
 	user      *fsm.User     // the connection's ACL user, parsed from ACLLine
@@ -44,10 +44,10 @@ func (a *Agent) dial(ctx context.Context, n *node, who login, forMonitor bool, a
 	})
 }
 
-// openConn connects to a node, sends PULSE, and runs begin on the connection. It gives up when the agent leaves the
-// node. Only the first connection resolves the node's name, so later ones do not wait for a slow DNS server, and reach
-// the same node if the name has several addresses. With an error it also returns the closed connection, if there was
-// one, which holds what the node has reported so far.
+// openConn connects to a node, sends AGENT PULSE, and calls begin with the connection. It gives up when the agent
+// leaves the node. Only the first connection resolves the node's name, so later ones do not wait for a slow DNS server,
+// and reach the same node if the name has several addresses. With an error it also returns the closed connection, if
+// there was one, which holds what the node has reported so far.
 func (a *Agent) openConn(ctx context.Context, n *node, keepalives bool, begin func(*conn) error) (*conn, error) {
 	timeout := a.openTimeout(n)
 	nc, err := a.dialTCP(*cmp.Or(n.endpoint.Load(), &n.address), n.distance(), timeout)
@@ -81,8 +81,8 @@ func (a *Agent) openConn(ctx context.Context, n *node, keepalives bool, begin fu
 	return c, nil
 }
 
-// greet sends PULSE, the first request on a connection, which asks for keepalives and needs no login. A node of agent
-// protocol 1 answers with an error, which greet accepts as a sign that the node is alive.
+// greet sends AGENT PULSE, the first request on a connection, which asks for keepalives and needs no login. A node of
+// agent protocol 1 answers with an error, which greet accepts as a sign that the node is alive.
 func (c *conn) greet(keepalives bool) error {
 	var keepalive agentproto.Keepalive
 	if keepalives {
@@ -134,7 +134,8 @@ func (a *Agent) logIn(c *conn, who login, authTimeout time.Duration) error {
 	return err
 }
 
-// authCommand returns the AUTH command for a user, or nil if the agent's own user is "default" and has no password.
+// authCommand returns the AUTH command for the given credentials. It returns nil if they are the agent's own, for the
+// user "default" without a password.
 func (a *Agent) authCommand(who credentials) ([]string, error) {
 	if !who.own {
 		return []string{"AUTH", who.name, who.password}, nil
@@ -151,8 +152,8 @@ func (a *Agent) authCommand(who credentials) ([]string, error) {
 	return []string{"AUTH", who.name, password}, nil
 }
 
-// open sends OPEN and stores the answer in c.welcome. If a command is given, it precedes OPEN in the same round trip,
-// and refused is its error reply.
+// open sends AGENT OPEN and stores the answer in c.welcome. If a command is given, it precedes AGENT OPEN in the same
+// round trip, and the result refused is that command's error reply.
 func (a *Agent) open(c *conn, command ...string) (refused, err error) {
 	if len(command) > 0 {
 		c.resp.AddWords(command...)
@@ -194,7 +195,7 @@ func readWelcome(answer []byte) (w welcome, err error) {
 func (c *conn) identify() error {
 	id, named := c.welcome.ClusterID, c.welcome.HasClusterID
 	if !named {
-		c.idleTimeout = busyTimeout // CLUSTER INFO waits for a running script
+		c.idleTimeout = busyTimeout // allow more time, because a node answers CLUSTER INFO only after a running script has ended
 		info, err := c.do("CLUSTER", "INFO")
 		if isBroken(err) {
 			return err

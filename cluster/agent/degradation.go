@@ -13,13 +13,13 @@ import (
 const (
 	stuckRequest   = 400 * time.Millisecond // a request that waits this long triggers a probe even during slowPause
 	slowPause      = 3 * time.Second        // minimum interval between probes for requests that wait less than stuckRequest
-	declinedPause  = 2 * time.Second        // pause after a node refuses a probe or its login, since failed logins are throttled
+	declinedPause  = 2 * time.Second        // pause after a node refuses a probe or the login for it, since nodes throttle failed logins
 	sampleInterval = degradation.Round / 4  // interval at which comparePaths reads the latencies of the paths
 	stalledSamples = 3                      // consecutive stalled samples before a failover, since paths recover unevenly after an election
 )
 
-// slowMoves is a key in nodes.holdDowns that stands for no address. It holds the backoff for leaving a slow path to the
-// leader, so that each such move waits longer than the previous one.
+// slowMoves is a special key in nodes.holdDowns, whose other keys are node addresses. Its entry is the backoff for
+// moving away from a node whose path to the leader is slow, so that each such move waits longer than the previous one.
 const slowMoves = "slow"
 
 // reportSlow tells detectDegradation how long a request has waited. It drops the report instead of blocking.
@@ -153,8 +153,8 @@ func fastest(paths []*path) (best *path, latency time.Duration) {
 	return best, latency
 }
 
-// moveToFaster proposes a move to the fastest node that is ready, among those whose paths are much faster than the
-// given latency.
+// moveToFaster proposes that the agent move to another node: the one with the fastest path to the leader, among those
+// that accept the move (see isReady) and whose paths are much faster than the given latency.
 func (s *nodes) moveToFaster(current *node, paths []*path, latency time.Duration, moves chan<- *move) {
 	for p, bestLatency := fastest(paths); p != nil && degradation.Slow(latency, bestLatency); p, bestLatency = fastest(paths) {
 		next := newNode(p.node.address)

@@ -11,8 +11,8 @@ import (
 	"holdfast/cluster/status"
 )
 
-// foreignNode records that a login has found a node outside the agent's cluster. The search for a node relies on this
-// record where a node refuses the agent's own user, and so reveals its cluster only to clients' logins.
+// foreignNode records that a login has found a node outside the agent's cluster. A node that refuses the agent's own
+// user reveals its cluster only when a client logs in, so the agent's search for a usable node relies on this record.
 type foreignNode struct {
 	cluster string // id of the node's cluster; "" if it is not a member of any
 	at      time.Time
@@ -74,7 +74,7 @@ func (s *nodes) adopt(cluster string) {
 		s.agent.config.Logger.Warn("all nodes belong to a new cluster; switching to it", "old", old, "new", cluster)
 	}
 	for _, u := range s.agent.allUsers() {
-		u.blocking.unblock(outbox.ErrUncertain) // the old cluster may already have served these clients
+		u.blocking.unblock(outbox.ErrUncertain) // the previous cluster may already have run these clients' blocking commands
 	}
 }
 
@@ -98,7 +98,7 @@ func (f *search) isOf(n *node, cluster string) bool {
 
 // mayBeStaleSingleton reports whether a node claims to be its cluster's only member, while another node reports more
 // members or has yet to answer. Such a node may run from a VM snapshot taken before the cluster grew. It then leads a
-// cluster of one, and its peers cannot reach it to stop it if it listens for them on loopback again.
+// cluster of one, and if its bus is back on a loopback address, the real members cannot reach it to stop it.
 func (f *search) mayBeStaleSingleton(n *node, cluster string) bool {
 	if n.monitorConn.welcome.members != 1 {
 		return false

@@ -43,7 +43,9 @@ func (d *Delay) WaitAtMost(longest time.Duration, waiting func(count int) int, w
 		if now >= d.senders || now == before {
 			return
 		}
-		if now > 0 && !d.senderReturned { // restart the clock at the first sender, since writing many replies takes time too
+		if now > 0 && !d.senderReturned {
+			// Measure the wait from the first sender's arrival, because writing the previous entry's many replies takes
+			// time too.
 			d.at, d.senderReturned = time.Now(), true
 		}
 		before = now

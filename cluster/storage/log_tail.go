@@ -85,7 +85,7 @@ func (s *tailSegment) Sealed() (bool, uint64, error) {
 }
 
 // ForceSeal seals the segment before it is full, and returns the file offset of its index. It holds only the read lock
-// while it waits for the disk, so that readers wait for nothing but a direct write: see directFile.
+// while it waits for the disk, so that readers of the log are blocked only during an O_DIRECT write: see directFile.
 func (s *tailSegment) ForceSeal() (index uint64, err error) {
 	s.mu.RLock()
 	if s.writer == nil {

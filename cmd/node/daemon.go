@@ -43,7 +43,7 @@ func newDaemon(format, level string) *daemon {
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	go func() {
-		for range hangups { // only log here: each certs.Reloaded subscribes to SIGHUP itself
+		for range hangups { // only log the SIGHUP: each certs.Reloaded subscribes to the signal itself to reload its certificates
 			d.log.Info("SIGHUP: reloading certificates and secrets; other settings need a restart")
 		}
 	}()
@@ -53,8 +53,8 @@ func newDaemon(format, level string) *daemon {
 func (d *daemon) flush() { d.queue.Flush(exitFlushTimeout) }
 
 // wait tells systemd that the process has started, and blocks until the process has to stop: on SIGTERM or SIGINT, when
-// shutdown or ended is closed, or when failed delivers an error, which wait returns. After that, another signal
-// terminates the process at once.
+// the channel shutdown or ended is closed, or when the channel failed delivers an error, which wait returns. From one
+// second after that, another signal terminates the process at once: see awaitInterrupt.
 func (d *daemon) wait(shutdown, ended <-chan struct{}, failed <-chan error) (err error) {
 	d.shutdown = shutdown
 	if err := systemd.Ready(); err != nil {

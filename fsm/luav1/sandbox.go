@@ -68,7 +68,7 @@ func newVM() *vm {
 		tables.RawSetString(name, v.shifting(tables.RawGetString(name).(*lua.LFunction)))
 	}
 	library("math", mathNames, map[string]lua.LGFunction{"random": v.luaRandom, "randomseed": v.luaRandomSeed})
-	v.globals.RawSetString("os", lua.LTrue) // removed again by the next line, so scripts have no library "os"
+	v.globals.RawSetString("os", lua.LTrue) // the global "os" is set and at once removed again, so scripts have no such library
 	v.globals.RawSetString("os", lua.LNil)
 	library("redis", nil, v.redisFunctions())
 	v.redisConstants(v.protectedTable("redis"))

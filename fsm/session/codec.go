@@ -96,7 +96,7 @@ func (e *encoder) database(db uint16, flag byte) {
 	}
 }
 
-// flush writes the buffer as one piece if it holds more than the given number of bytes.
+// flush writes the buffer as one piece of the snapshot encoding if it holds more than the given number of bytes.
 func (e *encoder) flush(bytes int) {
 	if len(e.Buf) > bytes {
 		e.write(e.Buf)

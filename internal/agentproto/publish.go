@@ -2,10 +2,11 @@ package agentproto
 
 import "holdfast/fsm/wire"
 
-// MaxPublications is the most publications that one message of PUBLISH may hold.
+// MaxPublications is the most publications that one AGENT PUBLISH message may hold.
 const MaxPublications = 4096
 
-// Publish is the message of PUBLISH. Its publications have consecutive numbers, by which the nodes drop those that an agent resends.
+// Publish is the message of AGENT PUBLISH. Its publications have consecutive numbers, by which the nodes drop those
+// that an agent resends.
 type Publish struct {
 	Secret       []byte // random bytes whose hash identifies the publisher, as status.Position.Source
 	First        uint64 // number of the first publication
@@ -13,7 +14,7 @@ type Publish struct {
 	Publications []byte // the publications, each encoded by Publication.Append
 }
 
-// Encode returns the message of PUBLISH.
+// Encode returns the message of AGENT PUBLISH.
 func (m Publish) Encode() []byte {
 	var e wire.Encoder
 	e.Bytes(m.Secret)
@@ -22,7 +23,7 @@ func (m Publish) Encode() []byte {
 	return append(e.Buf, m.Publications...)
 }
 
-// DecodePublish decodes the message of PUBLISH, but leaves the publications to DecodePublication.
+// DecodePublish decodes the message of AGENT PUBLISH, but leaves the publications to DecodePublication.
 func DecodePublish(message []byte) (Publish, error) {
 	d := wire.Decoder{Buf: message}
 	m := Publish{Secret: d.Bytes(), First: d.Uint(), Count: d.Count()}

@@ -48,8 +48,9 @@ func (o *order) awaitPredecessors(group *fsm.AgentGroup) {
 	}
 }
 
-// missingPredecessor returns nil if every request that the group's requests must follow has been submitted or is
-// settled. Otherwise it returns a channel that is closed when the next batch is submitted.
+// missingPredecessor returns nil if every request that the group's requests must follow has been submitted to the
+// leader, or was already answered or abandoned. Otherwise it returns a channel that is closed when the next batch is
+// submitted.
 func (o *order) missingPredecessor(group *fsm.AgentGroup) <-chan struct{} {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -75,7 +75,8 @@ type Deps struct {
 	Versions   *version.Tracker
 	PeerFilter *peerfilter.Filter
 	Machine    *fsm.Machine
-	Scale      member.Scale // names the orchestrator's set of replicas; the zero value without an orchestrator
+	// names the set of replicas, such as a Kubernetes StatefulSet, that this node is in; zero without an orchestrator
+	Scale member.Scale
 
 	// Join and the following fields are the settings of the same names in cluster.Config.
 	Join            []string

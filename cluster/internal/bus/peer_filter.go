@@ -5,7 +5,8 @@ import "log/slog"
 // PeerFilter decides which nodes this node talks to, and how it reacts when another node refuses it. Package peerfilter
 // implements it.
 type PeerFilter interface {
-	// Hello returns this node's hello for the node with the id to, which is "" if it is not known yet.
+	// Hello returns the hello that this node sends to another node. The argument is that node's id, or "" if it is not
+	// known yet.
 	Hello(to string) Hello
 
 	// CheckHello returns the reason to refuse a node that has dialled this one, or nil.

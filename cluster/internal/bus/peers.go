@@ -216,7 +216,9 @@ func (ps *Peers) IsOutOfReach(id string) bool {
 		return false
 	}
 	if p := ps.get(id); p != nil && errors.Is(err, syscall.ECONNREFUSED) {
-		return p.wentSilent.Load() // a refused connection usually means an exit, but after silence it may be a firewall
+		// A refused connection usually means that the process has exited. But if the member went silent first, a
+		// firewall may be the cause.
+		return p.wentSilent.Load()
 	}
 	return err == nil || errors.As(err, new(net.Error))
 }

@@ -67,7 +67,7 @@ func (m *monitor) watch(r consensus.Raft) {
 			}
 		}
 		if known := m.otherLeader.Load(); known != nil && r.CurrentTerm() >= known.Term {
-			m.otherLeader.Store(nil) // Raft has learned of the new leader, which may take several disk writes
+			m.otherLeader.Store(nil) // this node's Raft has learned of the newer leader, which may take several disk writes
 		}
 		leads := r.State() == raft.Leader
 		if !leads {
@@ -78,7 +78,9 @@ func (m *monitor) watch(r consensus.Raft) {
 		wanted := leads || unfit != nil || m.Dir.Storage.HadNoRoom()
 		due := time.Since(asked) >= degradation.Round-period/2
 		if !wanted {
-			asked = time.Now() // delays a new leader's first round: it has more urgent work than opening side links
+			// If this node becomes the leader, its first round of reports waits a full interval: a new leader has more
+			// urgent work than opening connections for probes.
+			asked = time.Now()
 		} else if due && !m.asking.Load() {
 			m.asking.Store(true)
 			asked = time.Now()
@@ -131,13 +133,14 @@ func (m *monitor) round(r consensus.Raft) {
 		load.Processors = m.ProcessorUse()
 	}
 	table := m.rounds.add(reports, need, load)
-	if m.rounds.linkLate && m.rounds.allProbe && plan.Exchanges == 0 { // a link is late: probe at once, not in the next round
+	if m.rounds.linkLate && m.rounds.allProbe && plan.Exchanges == 0 {
+		// A reply between two voters is overdue, so probe the links at once instead of in the next round.
 		m.round(r)
 		return
 	}
 	refusal := lackOfRoom(need, reports)
 	if refusal != nil && !m.rounds.allProbe {
-		refusal = outbox.ErrDiskFull // the only refusal that an earlier release understands
+		refusal = outbox.ErrDiskFull // a voter runs an earlier release, which understands no other error for refused writes
 	}
 	m.Proposer.SetRefusal(refusal)
 	var err error

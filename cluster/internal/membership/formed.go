@@ -70,8 +70,8 @@ func (m *Manager) commitFirstUsers() error {
 	if err != nil {
 		return err
 	}
-	// The registration has just been applied, and with it everything that an earlier leader committed, so the state
-	// shows whether the users are already loaded.
+	// The entry that registers firstUsersOrigin has just been applied, and with it everything that an earlier leader
+	// committed, so the state shows whether the initial ACL users are already loaded.
 	if origin, _ := m.Machine.Registered(firstUsersOrigin); !m.Replica.Formed() && len(m.Machine.Users().All()) == 0 {
 		load := fsm.Request{Calls: []fsm.Call{{Args: users.LoadCommand()}}}
 		section := fsm.Section{Incarnation: origin.Incarnation, Count: 1, Requests: fsm.AppendRequest(nil, 1, load)}

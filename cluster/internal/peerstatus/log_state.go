@@ -31,7 +31,7 @@ func (s LogState) Before(t LogState) bool {
 
 // BetterThan reports whether the node with state s is a better candidate for an election than the node with state t. A
 // fit node beats an unfit one; next the more up-to-date log wins, and then the clearly smaller backlog of unapplied
-// entries. On a tie, the result is the argument first.
+// entries. On a tie, it returns the value of its parameter named first.
 func (s LogState) BetterThan(t LogState, first bool) bool {
 	if s.Unfit != t.Unfit {
 		return t.Unfit

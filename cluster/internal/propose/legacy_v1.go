@@ -6,10 +6,10 @@ import (
 	"holdfast/fsm"
 )
 
-// knowsVersion waits until this leader can tell whether the cluster runs version 1 or 2, which an unapplied entry of an
-// earlier term may decide. It returns false if the barrier that it waits for fails, or the node closes. From version 3
-// on no wait is needed, because the version recorded in the state overrides an outdated one that a leader stamps on an
-// entry.
+// knowsVersion waits until this leader can tell whether the cluster version is 1 or 2, which an unapplied entry of an
+// earlier term may decide. It waits with a Raft barrier, and returns false if that fails or the node closes. From
+// version 3 on no wait is needed, because the version recorded in the state overrides an outdated one that a leader
+// stamps on an entry.
 func (p *Proposer) knowsVersion() bool {
 	r := p.Group.Raft()
 	term := r.CurrentTerm()

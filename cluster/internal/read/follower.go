@@ -30,7 +30,8 @@ func (r *Reader) readAsFollower(ctx context.Context, leader string, changed <-ch
 		got, ran = r.readHere(answer.runAt, calls, scope)
 		r.Routes.Add(routes.ReadOrIndex, len(calls), len(got.replies))
 	case r.Machine.Index() >= r.Replica.Answered():
-		// Ask for an index only if this node has applied its own clients' writes; otherwise it is known to be behind.
+		// Ask the leader for a read index only if this node has applied the writes that it has answered to its own
+		// clients. Otherwise its copy is known to be too old for the read.
 		point, err := r.Index.FromLeader(ctx)
 		if err != nil {
 			r.Routes.Add(routes.ReadIndex, len(calls), 0)

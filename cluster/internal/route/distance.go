@@ -85,8 +85,8 @@ func (d *Distance) change(edit func(*overlap.Path)) {
 	}
 }
 
-// measureTrip returns the round-trip time to the leader, or at the leader that to the nearest quorum. It returns false
-// if too few links have been measured.
+// measureTrip returns a follower's round-trip time to the leader, or the leader's round-trip time to its nearest
+// quorum. It returns false if too few links have been measured.
 func (d *Distance) measureTrip() (time.Duration, bool) {
 	ids, need := d.Group.OtherVoters()
 	if leader, _ := d.Leader.Current(); leader != d.NodeID {
@@ -108,8 +108,8 @@ func (d *Distance) measureTrip() (time.Duration, bool) {
 // Plan returns the current decision on how many messages may be in flight.
 func (d *Distance) Plan() overlap.Plan { return *d.plan.Load() }
 
-// RoundTrip returns the round-trip time to the leader, or at the leader that to the nearest quorum. It is 0 while
-// unknown.
+// RoundTrip returns a follower's round-trip time to the leader, or the leader's round-trip time to its nearest quorum.
+// It is 0 while unknown.
 func (d *Distance) RoundTrip() time.Duration { return d.Plan().Trip }
 
 // SetQuorumWrite records, at the leader, how long a log write takes on the slowest disk of the fastest quorum.

@@ -9,8 +9,8 @@ import (
 	"slices"
 )
 
-// catalog is the inventory of a destination: its backups, labels and archive segments. It is parsed from file names
-// alone.
+// catalog is the inventory of a destination: its backups, their labels (marker files that record a backup's log
+// position), and the archive's segments. It is parsed from file names alone.
 type catalog struct {
 	backups  []backupFile // sorted newest first
 	labels   []label
@@ -153,10 +153,10 @@ func (c *catalog) hasHole(l label) bool {
 	return c.reach(l).Index < min(c.retainedUntil(l), c.end(l.logChain).Index)
 }
 
-// checkNewest detects a lost backup that is more recent than newest, the newest existing backup. It looks for labels of
-// later backups, and returns the name of one whose writes a restore up to the log index reached would lack. An
-// unfinished upload looks the same as a removed backup, so the missing backup is an error only if it began another log
-// chain that has archived entries.
+// checkNewest detects a lost backup that is more recent than the newest existing one. The parameter reached is the log
+// index up to which a restore would get. checkNewest looks for labels of later backups, and returns the name of a
+// backup whose writes that restore would lack. An unfinished upload looks the same as a removed backup, so the missing
+// backup is an error only if it began another log chain that has archived entries.
 func (c *catalog) checkNewest(newest label, reached uint64) (missing string, err error) {
 	for _, l := range c.labels {
 		if l.backup.number <= newest.backup.number || l.logChain == newest.logChain && l.Index <= reached {

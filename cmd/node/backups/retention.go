@@ -121,7 +121,7 @@ const leftoverAge = time.Hour
 func (c *catalog) leftovers() (files []surplus) {
 	for _, name := range c.names {
 		if claim, isAnswer := strings.CutSuffix(name, refusedSuffix); isAnswer && slices.Contains(c.names, claim) {
-			continue // keep a refusal while its claim exists, or else the claim might be refused again
+			continue // keep a refusal file while the takeover claim that it answers exists, or the claim might be refused again
 		}
 		at := claimTime(name)
 		if m := unfinished.FindStringSubmatch(name); m != nil {

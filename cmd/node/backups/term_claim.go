@@ -84,7 +84,7 @@ func (t *term) claim(ctx context.Context, newest label) (refused bool, err error
 	wait := 2*newest.watchInterval + claimSlack
 	t.log.Info("another cluster wrote the newest backup; waiting to see whether it still runs before taking over the destination",
 		"file", t.destination.Address(newest.backup.name), "wait", wait)
-	defer func() { // if a removal fails, retention removes the file later
+	defer func() { // remove the claim file and any refusal file; if that fails, retention removes them later
 		t.destination.remove(ctx, name)
 		t.destination.remove(ctx, name+refusedSuffix)
 	}()

@@ -55,7 +55,8 @@ func (r *run) check(ctx context.Context, server keycopy.Server, p plan) (err err
 	if r.DB >= 0 {
 		databases = []int{r.DB}
 	}
-	for _, db := range slices.Backward(databases) { // highest first, so that an error names how many databases are needed
+	for _, db := range slices.Backward(databases) {
+		// check the highest database first, so that an error names how many databases are needed
 		if err := r.target.CheckDatabase(ctx, db); err != nil {
 			return err
 		}

@@ -19,8 +19,8 @@ func cellOf(p Point, level int) Cell {
 	return Cell{level, gridIndex(p.Longitude, MaxLongitude, level), gridIndex(p.Latitude, MaxLatitude, level)}
 }
 
-// gridIndex divides the range from -most to most into 2^level equal parts, and returns the index of the part that
-// contains coordinate.
+// gridIndex divides the range [-most, most] into 2^level equal parts, and returns the index of the part that contains
+// the coordinate.
 func gridIndex(coordinate, most float64, level int) uint32 {
 	return uint32((coordinate + most) / (most + most) * float64(uint64(1)<<level))
 }

@@ -70,7 +70,8 @@ func Pow(x, y float64) float64 {
 		return -Pow(-x, y)
 	case math.Signbit(x):
 		return Pow(-x, y)
-	case x == 0 || math.IsInf(x, 1) || math.Abs(y) > 0x1p64: // such a y takes even the neighbors of 1 out of range
+	case x == 0 || math.IsInf(x, 1) || math.Abs(y) > 0x1p64:
+		// If |y| > 2^64, the power overflows or underflows even for the values of x closest to 1.
 		if (x > 1) == (y > 0) {
 			return math.Inf(1)
 		}
@@ -126,6 +127,7 @@ func Tanh(x float64) float64 {
 // hyperbolic returns the hyperbolic sine and cosine of |x|, both divided by 2^exponent so that they cannot overflow.
 func hyperbolic(x float64) (sinh, cosh doubleDouble, exponent int) {
 	rising, k := exp(doubleDouble{high: math.Abs(x)})
-	falling := one.over(rising).scaled(math.Ldexp(1, -2*min(k, 64))) // negligible beyond that k, and must not become subnormal
+	// Cap k at 64: beyond that, e^-|x| is negligible beside e^|x|, and it must not become subnormal.
+	falling := one.over(rising).scaled(math.Ldexp(1, -2*min(k, 64)))
 	return rising.minus(falling), rising.plus(falling), k - 1
 }

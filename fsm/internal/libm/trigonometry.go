@@ -48,7 +48,7 @@ func reduce(angle float64) (rest doubleDouble, quarters int) {
 	switch {
 	case math.IsNaN(angle) || math.IsInf(angle, 0):
 		return doubleDouble{high: math.NaN()}, 0
-	case math.Abs(angle) > 3.5: // up to here, turns is at most 2, so the products below are exact
+	case math.Abs(angle) > 3.5: // a smaller angle has at most 2 quarter turns, whose products with the parts of pi/2 are exact
 		return reduceLarge(angle)
 	}
 	turns := math.RoundToEven(angle / quarterTurn.high)
@@ -71,7 +71,7 @@ func reduceLarge(angle float64) (rest doubleDouble, quarters int) {
 		product[i], carry = bits.Add64(low, carry, 0)
 		carry += high
 	}
-	quarters = int((product[0] + 1<<61) >> 62) // rounded to the nearest, so the fraction is signed
+	quarters = int((product[0] + 1<<61) >> 62) // round to the nearest quarter turn, so the remaining fraction may be negative
 	signed := int64(product[0]<<2) >> 2
 	rest = plus(float64(signed>>32<<32), float64(uint32(signed)))
 	for _, word := range product[1:] {
@@ -146,12 +146,12 @@ func arctangent(y, x float64) doubleDouble {
 	switch {
 	case y == 0:
 		return doubleDouble{}
-	case y == x: // including two infinities
+	case y == x: // also if y and x are both infinite
 		return arctangents[4]
 	case y/x < 0x1p-60:
 		return doubleDouble{high: y / x}
 	}
-	x, exponent := math.Frexp(x) // scaled, so that the remainder of the division cannot underflow
+	x, exponent := math.Frexp(x) // scale x to [0.5, 1), so that the remainder of the division y/x cannot underflow
 	tangent := doubleDouble{high: math.Ldexp(y, -exponent)}.over(doubleDouble{high: x})
 	nearest := math.RoundToEven(4 * tangent.high)
 	known := doubleDouble{high: nearest}.scaled(0.25)

@@ -51,7 +51,7 @@ func (f Finding) coverage(rules *session.Rules) coverage {
 // also looks for that user id in the sessions that a revoke of the user would miss.
 func (f Finding) Gaps(rules *session.Rules, user string) (all []Gap) {
 	if f.Recognized == 0 && f.Prefix == "" && f.Doubt != "" {
-		return nil // nothing distinguishes these keys from other data
+		return nil // no session was recognized and the keys have no prefix, so nothing distinguishes them from other data
 	}
 	c := f.coverage(rules)
 	if c.outside {
@@ -80,10 +80,10 @@ func (f Finding) Gaps(rules *session.Rules, user string) (all []Gap) {
 	return all
 }
 
-// canContradict reports whether the session entry r can show that the policy confuses several people: sessions with one
-// user id at the entry that the policy reads (the parameter read) have different values at r. The less certain it is
-// that the policy's entry names the user, the more kinds of entry count as evidence. An account never counts, because
-// one person may have several.
+// canContradict reports whether r, an entry of the session values, can serve as evidence that the policy confuses
+// several people. The parameter read is the entry from which the policy takes the user id, and the evidence is that
+// sessions with the same id differ at r. The less certain it is that the policy's entry names the user, the more kinds
+// of entry count as evidence. An account never counts, because one person may have several.
 func canContradict(r, read *Reading) bool {
 	switch {
 	case r.meaning <= userName:
@@ -96,8 +96,9 @@ func canContradict(r, read *Reading) bool {
 	return r.isName() && !read.isPlain()
 }
 
-// problemAt returns the Gap.Problem that the session entry r reveals, with %s in place of r's path, or "" if it reveals
-// none. read is the entry that the policy reads. user is the user id that Gaps is looking for, or "".
+// problemAt returns the Gap.Problem that r, an entry of the session values, reveals, with %s in place of r's path, or
+// "" if it reveals none. The parameter read is the entry from which the policy takes the user id, and user is the user
+// id that Gaps is looking for, or "".
 func (c coverage) problemAt(r, read *Reading, user string) string {
 	isRuled := func(at int) bool { return c.ruled[at] }
 	isUnread := func(at int, id string) bool {

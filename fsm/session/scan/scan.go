@@ -46,11 +46,11 @@ type Scanner struct {
 	outline
 	made []byte // buffer for unescaped, inflated and formatted text; append-only within one alternative of a path
 
-	parent      ref // the container that the last step of the last walk has searched
-	jsonMembers int // number of members of the JSON container that the last step has searched
+	parent      ref // the container that was searched by the last step of the most recently followed path
+	jsonMembers int // number of members of the JSON container that a path's step has searched last
 
-	reached     ref // the item at which the last walk has ended
-	jsonReached int // offset of the JSON value at which the last walk has ended
+	reached     ref // the item at which the most recently followed path has ended
+	jsonReached int // offset of the JSON value at which the most recently followed path has ended
 }
 
 // leaf is the result of following the steps of a path: the kind of value found at their end, and its text if it has

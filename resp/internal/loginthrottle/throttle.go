@@ -37,9 +37,9 @@ type Throttle struct {
 // history records the recent wrong passwords from one address, or for one user.
 type history struct {
 	wrong float64   // number of recent wrong passwords; it decays by one in each decayInterval
-	at    time.Time // when the decay of wrong and guessed was last applied
-	// addresses only: when the last answer would be due if the delays ran one after the other; busy minus now is the
-	// lead
+	at    time.Time // when the counters wrong and guessed were last reduced for the time that has passed
+	// For an address, busy is when its last answer would be due if the delays of its wrong passwords ran one after the
+	// other. busy minus now is the address's lead: see Throttle.
 	busy      time.Time
 	guessed   float64  // users only: how many of the recent wrong passwords were new, and not repetitions
 	known     []uint64 // users only: hashes of the latest wrong passwords, to recognize repetitions
@@ -53,7 +53,8 @@ const (
 	decayInterval = 10 * time.Second // one wrong password is forgotten after this time
 	LongestDelay  = 5 * time.Second  // the longest delay of the answer to one wrong password
 	maxLead       = 2 * LongestDelay // the lead (see Throttle) that an address may have before its logins wait
-	// maxExcessLead is the most by which an address's lead can exceed its limit, which bounds the address's lockout.
+	// maxExcessLead is the most by which an address's lead (its accumulated delay: see Throttle) can exceed its limit.
+	// It bounds how long the address is locked out.
 	maxExcessLead = time.Minute
 
 	// knownGoodMaxLead replaces maxLead for an address from which somebody has logged in before.

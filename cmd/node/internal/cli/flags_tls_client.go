@@ -21,7 +21,7 @@ func (c ClientTLS) TLSFiles() []string {
 }
 
 // TLSConfig loads the files that the flags name into a client configuration. Call it only if the connection uses TLS,
-// because in a node's environment the same variables are set for the node's own server side.
+// because on a node's host the environment variables behind these flags may be set for the node's own TLS server.
 func (c ClientTLS) TLSConfig() (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if (c.TLSCert == "") != (c.TLSKey == "") {

@@ -72,7 +72,9 @@ func (r reader) stream(ctx context.Context, key string, count int64, add func([]
 	entries := 0
 	placehold := func(id streamID) {
 		piece = append(piece, element{verb: "XADD", args: []any{id.String(), "", ""}})
-		if entries > 0 { // placeholders before the first real entry are removed by XTRIM, which does not count as a deletion
+		if entries > 0 {
+			// XDEL only the placeholder entries after the first real entry. XTRIM removes the earlier ones, which does
+			// not count as a deletion.
 			cleanup = append(cleanup, element{verb: "XDEL", args: []any{id.String()}})
 		}
 	}

@@ -25,7 +25,7 @@ const (
 	intactMember      = "intact"  // added when the set is created; its presence proves that the set has not been evicted or flushed
 	scriptsMember     = "scripts" // a script has run, and may have written keys that it did not declare
 	hashMemberPrefix  = "script " // prefix of a member that has the hash of a script called with EVALSHA
-	readyMemberPrefix = "ready "  // an agent adds "ready OWNER PROCESS" to confirm that it is ready for that owner's rollback
+	readyMemberPrefix = "ready "  // an agent adds "ready OWNER PROCESS" to confirm that it is ready for the rollback attempt named OWNER
 )
 
 // IsOwnKey reports whether key is one of the keys that a migration keeps at the source. Those keys are never copied.
@@ -45,9 +45,11 @@ type notes struct {
 	RefusedSwitch string // why a switch was refused (see Migrator.recordRefusal), or ""; cleared by the next holdfast migrate start
 	RefusedBack   string // why a rollback was refused, or ""; cleared when the next rollback begins to copy
 
-	Databases []int            // numbers of the source's databases that were moved to the cluster; set at the switch
-	At        int64            // source's Unix time in seconds at the switch, after which nobody should use the source; 0 during a rollback
-	Writes    map[string]int64 // call count of each write command at the switch; nil if the source is shared or hides its statistics
+	Databases []int // numbers of the source's databases that were moved to the cluster; set at the switch
+	At        int64 // source's Unix time in seconds at the switch, after which nobody should use the source; 0 during a rollback
+	// call count of each write command at the switch; nil if only one database is migrated or the source hides the
+	// counts
+	Writes map[string]int64
 }
 
 // parseNotes decodes notes from JSON. It returns the zero value if there are none, as in a migration that release 0.1.0
@@ -90,7 +92,7 @@ func parseMember(member string) (db int, key string, ok bool) {
 type gate struct {
 	state string
 	id    string        // id of the migration, which ties the source to one cluster: see status.Migration.ID
-	owner string        // owner name of the attempt that set this gate; such names are never reused, so no gate value recurs
+	owner string        // unique name of the attempt of holdfast migrate that set this gate, so that no gate value recurs
 	limit time.Duration // time limit of the hold, after which agents end it themselves; set only with gateHeld
 }
 
@@ -128,8 +130,8 @@ func parseGate(text string) (g gate, err error) {
 	return g, nil
 }
 
-// Errors about a source whose gate does not match the cluster's record. None of them may advise removing a gate that a
-// switch has left behind, because that gate is all that keeps agents away from the stale source.
+// Errors about a source whose gate does not match the cluster's migration record. None of them may advise removing a
+// gate that a switch has left behind, because that gate is all that keeps agents away from the stale source.
 var (
 	errOtherCluster = refuse("the source is being copied into another cluster: name that one. If it is gone for good and had not "+
 		"switched, delete the source's key %s", gateKey)
@@ -154,9 +156,9 @@ func reopened(held gate, record status.Migration) gate {
 	return next
 }
 
-// staleness returns an error if the gate shows that the source is out of date although the cluster's record does not
-// say so. Such a source must neither serve clients nor be copied. The gate may have changed while the record was being
-// read, so the caller must read it again before trusting the error.
+// staleness returns an error if the gate shows that the source is out of date although the cluster's migration record
+// does not say so. Such a source must neither serve clients nor be copied. The gate may have changed while the record
+// was being read, so the caller must read the gate again before trusting the error.
 func (g gate) staleness(record status.Migration) error {
 	switch foreign := g.id != record.ID; {
 	case g.isBehind(record):

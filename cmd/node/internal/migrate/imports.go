@@ -139,7 +139,7 @@ func readMigrationState(ctx context.Context, server keycopy.Server, dbs []int) (
 		return s, err
 	}
 	defer c.Close()
-	var failure error // first error that is not a denial, and so leaves the state unknown
+	var failure error // first error other than a denied command; such an error leaves the server's migration state unknown
 	ask := func(name string, args ...any) (text string, ok bool) {
 		text, err := redis.String(c.Do(name, args...))
 		if err != nil && !errors.Is(err, redis.ErrNil) && !keycopy.IsDenied(err) {
@@ -147,7 +147,7 @@ func readMigrationState(ctx context.Context, server keycopy.Server, dbs []int) (
 		}
 		return text, err == nil
 	}
-	text, isCluster := ask(agentproto.Command, agentproto.NameMigration, "") // every user may run this, unlike MIGRATION GET
+	text, isCluster := ask(agentproto.Command, agentproto.NameMigration, "") // every user may run AGENT MIGRATION, unlike MIGRATION GET
 	if failure != nil {
 		return s, failure
 	}

@@ -49,7 +49,7 @@ type Relay struct {
 	running    sync.WaitGroup
 
 	known      atomic.Pointer[status.Migration] // the cluster's record as last fetched; nil before the first fetch
-	recordLost atomic.Bool                      // the cluster has lost its record after this agent saw the switch
+	recordLost atomic.Bool                      // the cluster has lost its migration record after this agent saw the switch
 	problem    atomic.Pointer[error]            // result of the last probe of the source, which Ready returns
 	// holds lets all commands that wait for the same hold share one polling loop.
 	holds   singleflight.Group
@@ -130,8 +130,8 @@ func (r *Relay) countLogin(user resp.Upstream, clients int) {
 	}
 }
 
-// fetchRecord fetches and caches the cluster's migration record. If endHoldOf is not empty, the cluster first abandons the hold
-// of that owner, if it is still in progress.
+// fetchRecord fetches and caches the cluster's migration record. If endHoldOf is not empty, it names an attempt of
+// holdfast migrate, and the cluster first abandons that attempt's hold if it is still in progress.
 func (r *Relay) fetchRecord(ctx context.Context, endHoldOf string) (status.Migration, error) {
 	user := r.config.Cluster
 	if users := r.users(); len(users) > 0 { // the agent may have no login of its own, and then borrows a client's
@@ -139,7 +139,7 @@ func (r *Relay) fetchRecord(ctx context.Context, endHoldOf string) (status.Migra
 	}
 	reply, err := user.Call(ctx, fsm.Call{Args: agentproto.Args(agentproto.NameMigration, []byte(endHoldOf))})
 	if err == nil && reply.IsError() {
-		err = fmt.Errorf("%s", reply[1:len(reply)-2]) // not errorOf, which could mark the error as final; the agent must retry
+		err = fmt.Errorf("%s", reply[1:len(reply)-2]) // errorOf could mark the error as final, but the agent must retry
 	}
 	if err != nil {
 		return status.Migration{}, fmt.Errorf("ask the cluster about the migration: %w", err)
@@ -149,7 +149,7 @@ func (r *Relay) fetchRecord(ctx context.Context, endHoldOf string) (status.Migra
 		return record, err
 	}
 	if record.Phase != "" || r.isSwitched() {
-		// Note whether the cluster has lost its record before updating r.known, which may let commands go to the
+		// Set r.recordLost before r.known: without that flag, an empty migration record would let commands go to the
 		// source.
 		r.recordLost.Store(record.Phase == "")
 	}
@@ -208,8 +208,8 @@ func (r *Relay) tryAdmit(ctx context.Context, protocol int) (*conn, error) {
 	case err != nil:
 		return nil, err
 	case r.recordLost.Load() && c.gate.state != gateReturned:
-		// This agent has seen a switch that the cluster's record has since lost. The source is stale, even if it has
-		// also lost the closed gate that would show this.
+		// This agent has seen a switch that the cluster's migration record has since lost. The source is stale, even if
+		// it has also lost the closed gate that would show this.
 		r.put(c)
 		return nil, errOutOfDate
 	case c.gate.isOpen():
@@ -272,8 +272,8 @@ func (r *Relay) confirmGateError(g gate, problem error) error {
 	return problem
 }
 
-// awaitClusterHold refreshes the record after the cluster has refused a request as stale. If a rollback's hold is in
-// progress, it waits until the hold has ended, with either outcome.
+// awaitClusterHold refreshes the migration record after the cluster has refused a request as stale. If a rollback's
+// hold is in progress, it waits until the hold has ended, whether the rollback was completed or abandoned.
 func (r *Relay) awaitClusterHold(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.config.Timeout)
 	defer cancel()

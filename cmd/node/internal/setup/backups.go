@@ -30,7 +30,7 @@ var backupSettings = []string{"backup-to", "backup-log-every", "backup-key-file"
 	"backup-s3-endpoint", "backup-s3-region", "backup-s3-addressing", "backup-s3-keys-file", "backup-s3-iam"}
 
 // setBackups updates the plan's backup settings from the flags that this run gives, and keeps the other settings. It
-// copies the key files that the flags name into v, the folder private/.
+// copies the key files that the flags name into the vault v, which is the folder of secrets (private/).
 func (p *plan) setBackups(c *Command, v *vault) error {
 	hadKey := p.Backups["backup-key-file"] != ""
 	namesS3 := false
