@@ -141,7 +141,7 @@ func (m *Machine) rank(s *slot, rng *Rand) uint64 {
 	case nextToExpire:
 		return math.MaxUint64 - uint64(s.deadline)
 	}
-	return rng.Uint64() // simply taking the first key after a random hash would favour keys that follow a wide gap
+	return rng.Uint64() // rank randomly: always evicting the first sampled key would favour keys whose hash follows a wide gap
 }
 
 // evictPolicy is the kind of key policy (POLICY SET ... EVICT) that makes keys be evicted before all others, or never.

@@ -214,7 +214,8 @@ func objectEncodingCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if s.missing() {
 		return Nil, nil
 	}
-	tx.supplement(2 * searchWork * min(elements(s.value()), maxPackedFields)) // finding the encoding scans for the longest element
+	// Charge a calling script for determining the encoding, which scans the value for its longest element.
+	tx.supplement(2 * searchWork * min(elements(s.value()), maxPackedFields))
 	name := s.value().encoding(&tx.m.limits)
 	if !tx.since(listpackNames) {
 		name = encodingV1(s.value(), name)

@@ -35,8 +35,9 @@ func (p Prefixes) Match(key []byte) bool {
 	return false
 }
 
-// touchPrefixes returns the prefixes of all touch policies except a plain 0% or, if local is set, of those with the
-// option ",local". If there are more than maxPrefixes, it truncates them until enough of them coincide.
+// touchPrefixes returns the key prefixes of all touch policies, except those set to 0% without the option ",local". If
+// local is set, it returns only the prefixes of policies with that option. If there are more than maxPrefixes, it
+// shortens the prefixes until enough of them coincide.
 func (p policies) touchPrefixes(local bool) Prefixes {
 	for length := maxPrefixBytes; ; length /= 2 {
 		var encoded []byte

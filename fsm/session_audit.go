@@ -28,7 +28,7 @@ type SessionAudit struct {
 	Gaps     []preset.Gap // the coverage gaps found in a sample of the keys
 }
 
-// AuditPolicies returns the Policies of AuditSessions.
+// AuditPolicies returns the result of checking each session policy, which is the field Policies of AuditSessions("").
 func (m *Machine) AuditPolicies() []PolicyAudit { return m.AuditSessions("").Policies }
 
 // AuditSessions checks how well the session policies cover the sessions in this copy of the state. If user is not "",

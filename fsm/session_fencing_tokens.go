@@ -91,7 +91,9 @@ func (tx *Tx) updateFencingToken(k *sessionKey) bool {
 	if !token.Readable {
 		return true
 	}
-	if anonymous && token.Alone { // on Redis the session would be empty, and most frameworks would have deleted it
+	if anonymous && token.Alone {
+		// The session holds only its fencing token. On Redis it would be empty, and most frameworks would have deleted
+		// it.
 		tx.m.deleteKey(k.db, k.id, k.now)
 		return false
 	}
@@ -115,7 +117,7 @@ func (m *Machine) withholdFencingToken(k *sessionKey) {
 	if k.rule.Marks != session.MarkLogout || !k.was.missing() || k.next.User != session.Nobody {
 		return
 	}
-	for _, f := range m.fencesOf(k.db, k.id) { // the session id is in use again, but lacks the token that the next login needs
+	for _, f := range m.fencesOf(k.db, k.id) { // the session id is in use again, but lacks the fencing token that the next login needs
 		f.Blind = f.User != session.Nobody && f.Since != 0
 		m.sessions.fences.Add(f, m.rollback.add)
 	}
@@ -153,7 +155,7 @@ func (tx *Tx) releaseIDForLogin(k *sessionKey) {
 		return
 	}
 	if k.token != 0 && k.token != tx.fencingTokenOf(k.rule, &k.was).Number {
-		return // the write carries a token other than the stored one, so it really was late
+		return // the dropped write carries a fencing token other than the stored one, so it was a late write and not a login
 	}
 	held := findUser(&tx.m.sessions.scanner, k.rule, &k.was)
 	tx.charge(held.Work / scanShare)

@@ -71,9 +71,9 @@ func (m *Machine) leaveSpringIndex(db int, rule *session.Rule, s slot) {
 }
 
 // endAsSpringDoes ends a Spring session by setting its inactivity timeout to 0 and keeping it for up to springGrace, so
-// that the application can still load it. The application then publishes its event, and cleans up an index that uses
-// another name than the policy's user. The result is false, and nothing changes, if the timeout is not a serialized
-// Java integer.
+// that the application can still load it. The application then publishes its event for the ended session, and removes
+// the session from Spring's index by principal, even if the principal's name differs from the user id that the policy
+// finds. The result is false, and nothing changes, if the timeout is not a serialized Java integer.
 func (m *Machine) endAsSpringDoes(db int, rule *session.Rule, s slot) bool {
 	h, isHash := s.value().(*hash)
 	if !isHash {

@@ -80,7 +80,7 @@ var aclCategories = []string{"keyspace", "read", "write", "set", "sortedset", "l
 // checkACL returns an error unless the connection's user may run a command line. It records a denial in the ACL log.
 func (c *conn) checkACL(row *row, args [][]byte) error {
 	if row.checkedByNode && c.multi == nil {
-		return nil // the agent's node checks the command, and the agent's copy of the permissions may be stale
+		return nil // an agent leaves the check of this command to its node, because its own copy of the permissions may be stale
 	}
 	if row.Flags&fsm.Admin == 0 && c.login.user.Check(&row.Command, args) == nil {
 		return nil
@@ -118,7 +118,8 @@ func (s *Server) enforceACL() {
 		return
 	}
 	s.accounts.noteUsers(users)
-	go s.revokeDeleted(s.background) // in case the node that deleted a user died before it revoked the user's tickets
+	// Revoke the login tickets of deleted users, in case the node that deleted a user died before doing so.
+	go s.revokeDeleted(s.background)
 	for _, c := range s.clients.all() {
 		user := s.accounts.user(c.profile.currentInfo().user)
 		mayStay := user != nil

@@ -61,8 +61,8 @@ func expectsDenial(r *row, args [][]byte) bool {
 		"cluster|slots", "command", "command|docs", "info", "policy|list", "policy|test", "sentinel|masters", "session|restore":
 		return true
 	case "config|get":
-		// A denial is harmless only for these parameters. Spring Session, for one, does not start if its CONFIG GET is
-		// denied.
+		// A denied CONFIG GET is harmless only for the parameters that StackExchange.Redis and holdfast import ask for.
+		// Spring Session, for one, does not start if its CONFIG GET is denied.
 		ofStackExchange := []string{"databases", "replica-read-only", "slave-read-only", "timeout"}
 		ofImport := []string{"maxmemory-policy", "proto-max-bulk-len"}
 		return slices.Contains(ofStackExchange, last) || slices.Contains(ofImport, last)

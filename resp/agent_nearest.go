@@ -43,7 +43,8 @@ type pathProber interface {
 	TryPath(ctx context.Context, padded, onlyNode bool) error
 }
 
-// agentProbe answers AGENT TRIAL: it probes the path to the leader and back, and then echoes the message's padding.
+// agentProbe answers AGENT TRIAL, an agent's latency probe. It probes the path from this node to the leader and back,
+// and then echoes the message's padding.
 func agentProbe(c *conn, message []byte) ([]byte, error) {
 	m, err := agentproto.DecodeProbe(message)
 	node, ok := c.server.node.(pathProber)

@@ -50,5 +50,5 @@ func (set *settings) forAgent() (maxMessage int, applied []agentproto.Setting) {
 	for _, setting := range all {
 		applied = append(applied, agentproto.Setting{Name: setting[0], Value: setting[1]})
 	}
-	return int(set.queryBuffer - 64), applied // 64 bytes are left for AGENT, its subcommand and their lengths
+	return int(set.queryBuffer - 64), applied // reserve 64 bytes for the word AGENT, its subcommand and their RESP length prefixes
 }

@@ -126,14 +126,16 @@ func (c *conn) awaitStreamEntries(ctx context.Context, r *row, args [][]byte) (r
 		} else {
 			reply, err = c.readOne(graceful, call)
 		}
-		if err != nil || reply[0] != '*' { // XAWAIT answers with an array only if there is nothing to return; stream entries come in a map
+		if err != nil || reply[0] != '*' {
+			// The internal command XAWAIT answers with an array only if the streams have no entries to return; entries
+			// come in a map.
 			return reply, held, err
 		}
-		c.subs.replied() // release the held invalidations, which must not wait for as long as the client is blocked
+		c.subs.replied() // send the invalidations that client tracking has held back for this read, since the client may block for long
 		c.server.commandMemory.Release(held)
 		held = 0
-		call.Args = bulks(reply) // the array is the command line that asks for the entries added from now on
-		if atAgent && !waited {  // subscribe only after the first read, which may already have found entries
+		call.Args = bulks(reply) // XAWAIT's array reply is the command line with which to ask for the entries added from now on
+		if atAgent && !waited {  // subscribe to changes of the keys only after the first read, which may already find entries
 			if err := subscribeAll(ctx, upstream, toChanges, keys); err != nil {
 				return nil, 0, err
 			}

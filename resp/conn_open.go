@@ -17,7 +17,8 @@ func (c *conn) open() error {
 	}
 	unknown := c.login.isProtected() && !c.server.accounts.current.Load()
 	if unknown {
-		c.server.accounts.learnUsers(c.ctx) // before refusing the client, check whether this node has missed a new password
+		// Before protected mode refuses the client, check whether this node has missed a newly set password.
+		c.server.accounts.learnUsers(c.ctx)
 	}
 	var err error
 	if ok || unknown {

@@ -195,7 +195,7 @@ func infoPersistence(s *Server, status *Status, add adder) {
 	add("rdb_last_bgsave_time_sec", last)
 	add("rdb_current_bgsave_time_sec", current)
 	add("rdb_saves", status.Saves)
-	add("aof_enabled", 1) // stands for the Raft log, which is always fsynced
+	add("aof_enabled", 1) // the Raft log, which is always fsynced, takes the place of Redis's AOF
 	add("aof_rewrite_in_progress", 0)
 	add("aof_rewrite_scheduled", 0)
 	add("aof_last_rewrite_time_sec", -1)
@@ -246,7 +246,7 @@ func infoStats(s *Server, status *Status, add adder) {
 		"active_defrag_hits", "active_defrag_misses", "active_defrag_key_hits", "active_defrag_key_misses",
 		"total_active_defrag_time", "current_active_defrag_time",
 	} {
-		add(name, 0) // Holdfast does not have these features of Redis
+		add(name, 0) // these INFO fields are always 0, because they describe Redis features that Holdfast lacks
 	}
 	_, keys, items, prefixes := s.tracking.counts()
 	add("tracking_total_keys", keys)
@@ -258,7 +258,7 @@ func infoStats(s *Server, status *Status, add adder) {
 	add("total_writes_processed", s.stats.writes.Load())
 	add("io_threaded_reads_processed", 0)
 	add("io_threaded_writes_processed", 0)
-	denied := s.accounts.aclLog.counts() // the following fields have the names of Redis 7.2
+	denied := s.accounts.aclLog.counts() // the INFO fields acl_access_denied_* are named as in Redis 7.2
 	add("acl_access_denied_auth", denied["auth"])
 	add("acl_access_denied_cmd", denied["command"])
 	add("acl_access_denied_key", denied["key"])
@@ -352,8 +352,8 @@ func infoRaft(s *Server, status *Status, add adder) {
 	infoPeers(status, add)
 }
 
-// infoPeers shows the difference of each clock from the median of the voters' clocks, and
-// whether this node can reach the other nodes.
+// infoPeers adds to INFO how far each member's clock is from the median of the voters' clocks, and whether this node
+// can reach the other nodes.
 func infoPeers(status *Status, add adder) {
 	peers := 0
 	for _, m := range status.Members {

@@ -98,7 +98,7 @@ func parseMaintNotifications(args [][]byte) (state int32, endpoint string, err e
 // awaitMoves has MOVING sent to the clients that want it, and waits until they have moved, for moveTime at most.
 func (s *Server) awaitMoves(ctx context.Context) {
 	begun := time.Now()
-	s.moving.Store(begun.Unix()) // the time serves as sequence number, because redis-py ignores a number that it has seen
+	s.moving.Store(begun.Unix()) // the time serves as MOVING's sequence number, because redis-py ignores a number that it has seen before
 	ctx, cancel := context.WithTimeout(ctx, moveTime)
 	defer cancel()
 	var lastMoving time.Time
@@ -108,7 +108,7 @@ func (s *Server) awaitMoves(ctx context.Context) {
 			state := c.maintenance.state.Load()
 			moving = moving || state == moveSentNoAddress || state != moveOff && c.profile.mayMove(begun)
 			if state == moveWanted {
-				c.wake() // only the connection's own goroutine may write the message: see notifyMove
+				c.wake() // only the connection's own goroutine may write MOVING to the client: see notifyMove
 			}
 		}
 		if moving {
@@ -168,12 +168,12 @@ func (c *conn) moveMessage() (message fsm.Reply, next int32) {
 		b.Nil()
 		return b.Reply(), moveSentNoAddress
 	case s.cfg.Announce == "" || to.id == "" || strings.Contains(host, ":"):
-		// Send nothing. Without Config.Announce the address may be one that the client cannot reach, and node-redis
-		// would retry forever. Nor can node-redis parse an IPv6 address.
+		// Send no MOVING without a usable address of another node. Without Config.Announce the address may be one that
+		// the client cannot reach, and node-redis would retry forever. Nor can node-redis parse an IPv6 address.
 		return nil, moveOff
 	case port != c.dialedPort() && strings.HasPrefix(c.profile.currentInfo().libName, "redis-py"):
-		// redis-py changes only the host and keeps the port, so it would come back to this node. It gets FAILING_OVER
-		// instead, which only asks it to tolerate delays.
+		// After MOVING, redis-py changes only the host and keeps the port, so it would come back to this node. It gets
+		// FAILING_OVER instead, which only asks it to tolerate delays.
 		b.Push(4)
 		b.BulkString("FAILING_OVER")
 		b.Int(s.moving.Load())

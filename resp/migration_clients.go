@@ -12,7 +12,8 @@ import (
 // migrates from, followed by "#" and a name for its own process.
 func noteSource(c *conn, message []byte) {
 	source := string(message)
-	breaksLine := func(r rune) bool { return r <= ' ' || r > '~' } // would break the lines of answerAgents
+	// A space or an unprintable character would corrupt the line-based reply of MIGRATION AGENTS.
+	breaksLine := func(r rune) bool { return r <= ' ' || r > '~' }
 	if source != "" && len(source) <= maxMigrationBytes && !strings.ContainsFunc(source, breaksLine) {
 		c.agent.migratesFrom.Store(&source)
 	}

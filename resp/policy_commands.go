@@ -27,7 +27,8 @@ var policyCommands = []localCommand{{
 	subs:    []localCommand{{Command: keyspaceCommand("SESSION", "REVOKEALL"), run: sessionRevokeAll, toRequest: asSent, retry: withID}},
 }}
 
-// keyspaceCommand returns the row that the keyspace has for a subcommand, or for a command without any.
+// keyspaceCommand returns the row of package fsm's command table for a subcommand, or for a command that has no
+// subcommands.
 func keyspaceCommand(container, name string) fsm.Command {
 	command, err := fsm.Lookup([][]byte{[]byte(container), []byte(name)})
 	if err != nil {
@@ -36,8 +37,9 @@ func keyspaceCommand(container, name string) fsm.Command {
 	return *command
 }
 
-// policySet is the translator of POLICY SET. It validates the units of durations at the node and not in the state
-// machine, so that the check applies at every cluster version, and older log entries keep their meaning.
+// policySet validates a POLICY SET command line, and returns the request that carries it out. The units of durations
+// are checked here and not in the state machine, so that the check applies at every cluster version, and older log
+// entries keep their meaning.
 func policySet(_ *Server, args [][]byte) (fsm.Request, error) {
 	for i := 3; i+1 < len(args); i += 2 {
 		kind := strings.ToUpper(string(args[i]))
@@ -49,8 +51,8 @@ func policySet(_ *Server, args [][]byte) (fsm.Request, error) {
 	return requestOf(args), nil
 }
 
-// policyPreset is the translator of POLICY PRESET. It expands the preset to one POLICY SET, so that the log does not
-// depend on the table of presets.
+// policyPreset turns a POLICY PRESET command line into a request with one POLICY SET, so that the log does not depend
+// on the table of presets.
 func policyPreset(s *Server, args [][]byte) (fsm.Request, error) {
 	p, ok := preset.Lookup(string(args[2]))
 	if !ok {

@@ -234,7 +234,7 @@ func (m *recentMessage) sendTo(members map[*subscriber]int, kind subscriptionKin
 			continue
 		}
 		if s.isClosed() {
-			continue // skip a closed queue: its client may have very many patterns, each of which costs a copy of the message
+			continue // skip a closed subscriber: it may have very many patterns, each of which would cost a copy of the message
 		}
 		if reply == nil && !m.shed {
 			reply = m.reply(kind, name)

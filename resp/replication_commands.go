@@ -166,7 +166,7 @@ func (c *conn) sendDump(snapshot *fsm.Snapshot, position bool) (int64, error) {
 		mark = []byte(randomHex(20))
 		header = fmt.Appendf(header, "$EOF:%s\r\n", mark)
 	} else {
-		length, err := snapshot.WriteKeys(io.Discard) // a first pass only measures the length; the second writes as many bytes
+		length, err := snapshot.WriteKeys(io.Discard) // encode the RDB file once only to measure its length, which must be sent first
 		if err != nil {
 			return 0, err
 		}

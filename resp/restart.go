@@ -78,7 +78,8 @@ func (s *Server) Detach(timeout time.Duration) ([]Detached, error) {
 	go func() { done <- s.Shutdown(ctx) }()
 	<-s.draining.Done()
 	for _, c := range findSlow(s.clients.all(), nil, time.Now().Add(timeout)) {
-		// All other clients are now waiting for the successor, so close the slow ones.
+		// Close each client that is slow to stop, because all other clients are already waiting for the agent's
+		// successor.
 		s.limitedLog.Warn("closing a client that delays the stop", "client", c.address(), "command", c.profile.lastName())
 		c.kill()
 	}
@@ -137,7 +138,7 @@ func findSlow(conns []*conn, b *barrier, deadline time.Time) []*conn {
 			return slow
 		}
 		time.Sleep(pollInterval)
-		runtime.Gosched() // yield, because this goroutine's timer can overtake connections that only wait for a processor
+		runtime.Gosched() // Yield before the next poll, so that connections which only wait for a processor are not counted as slow.
 	}
 }
 

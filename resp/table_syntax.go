@@ -30,7 +30,7 @@ var syntaxSpacer = strings.NewReplacer("[", " [ ", "]", " ] ", "<", " < ", ">", 
 
 type syntaxParser struct{ words []string }
 
-// sequence parses arguments up to the end of the surrounding part.
+// sequence parses the arguments of a command's syntax up to the next unmatched "|", "]" or ">", or to the end.
 func (p *syntaxParser) sequence() (args []argument) {
 	for len(p.words) > 0 {
 		switch word := p.words[0]; word {
@@ -79,8 +79,8 @@ func (p *syntaxParser) repetition() int {
 	return 0
 }
 
-// repeat marks the last arguments of args as repeatable. words are the contents of the "[... ...]" that repeats them:
-// their names, or their token.
+// repeat handles a repetition in a command's syntax, such as "[field value ...]", by marking the last arguments in args
+// as repeatable. words holds the names or the keyword before the "...".
 func repeat(args []argument, words []string) []argument {
 	if len(args) == 0 {
 		return args
@@ -132,8 +132,8 @@ func block(args []argument) argument {
 	return argument{name: args[0].name, kind: "block", args: args}
 }
 
-// tokenArgument parses what belongs to a token: nothing, one value, several values, or a
-// choice.
+// tokenArgument parses what follows a token, which is a keyword such as EX in a command's syntax: nothing, one value,
+// several values, or a choice.
 func (p *syntaxParser) tokenArgument(token string) argument {
 	var values []argument
 	for len(p.words) > 0 {

@@ -6,8 +6,9 @@ import (
 	"holdfast/fsm"
 )
 
-// keyUse is a set of flags that says what a connection's running commands do with a key. The flags relate a read of the
-// key to every write among the commands, whichever keys that write names, since it may change other keys too.
+// keyUse is a set of flags that says, for client-side caching, what a connection's running commands do with a key. The
+// flags record whether the key is read before or after any write among those commands, even a write that names other
+// keys, because a write may change keys that it does not name.
 type keyUse uint8
 
 const (
@@ -16,9 +17,9 @@ const (
 	readAfterWrite         // the client may get a copy from after one of the running writes
 )
 
-// track registers what some commands read and change, if the connection tracks keys. It must be called before the
-// commands run, and done after their replies have been passed to the output. Invalidations of their keys are held until
-// then, or the client would cache an outdated reply.
+// track registers which keys some commands read and change, if the connection has CLIENT TRACKING on. Call it before
+// the commands run, and call the returned function after their replies have been passed to the output. Invalidations of
+// the commands' keys are held back until then, or the client would cache an outdated reply.
 func (c *conn) track(rows []*row, calls []fsm.Call) (done func()) {
 	x := c.subs.tracker
 	if x == nil {
@@ -74,8 +75,9 @@ func (x *tracker) begin(rows []*row, calls []fsm.Call) (read map[string]bool) {
 	return read
 }
 
-// writeSpan returns the positions of the first and the last command that may write. If there is a command of this
-// package, last is len(rows), because a transaction runs such commands after all others.
+// writeSpan returns the positions of the first and the last command that may write. If one of the commands is handled
+// by package resp and not by the keyspace, last is len(rows), because a transaction runs such commands after all
+// others.
 func writeSpan(rows []*row, calls []fsm.Call) (first, last int) {
 	first, last = len(rows), -1
 	for i, row := range rows {
@@ -108,7 +110,7 @@ func (x *tracker) tracksReads() bool {
 
 // endCaching must be called after each command of a connection that tracks keys, and ends the effect of CLIENT CACHING
 // when it is due. As in Redis, CLIENT CACHING applies to the next command other than CLIENT, or to the next
-// transaction. Such a command therefore shares no batch with later ones.
+// transaction. endCaching runs that command at once, so that it shares no command batch with later ones.
 func (c *conn) endCaching(row *row) {
 	if !c.subs.tracker.caching || c.multi != nil || row != nil && row.Container == "CLIENT" {
 		return
@@ -117,9 +119,9 @@ func (c *conn) endCaching(row *row) {
 	c.subs.tracker.caching = false
 }
 
-// invalidateTransaction invalidates all of a client's copies behind the reply to a transaction that has turned tracking
-// on, or changed its options. The transaction's reads ran before the new options took effect, and a change in between
-// would have been missed.
+// invalidateTransaction invalidates a client's whole cache right after the reply to a transaction that has turned
+// tracking on, or changed its options. The transaction's reads ran before the new options took effect, so a key that
+// changed in between would otherwise not be invalidated.
 func (c *conn) invalidateTransaction(t *transaction) {
 	endEarlier := c.subs.afterReply
 	end := c.track(t.rows, t.calls)

@@ -7,7 +7,8 @@ import (
 	"holdfast/fsm"
 )
 
-// watch is a connection's side of WATCH. The keyspace watches the keys under a number, which the request of EXEC names.
+// watch is a connection's state of WATCH. The replicated keyspace records the watched keys under a number, and the
+// connection passes that number along with its EXEC.
 type watch struct {
 	env  *environment
 	id   uint64                  // the number under which the keyspace watches the keys; 0 if it watches none
@@ -57,7 +58,8 @@ func (w *watch) lose(store Store) {
 func (w *watch) forget(store Store, number uint64) {
 	env := w.env
 	upstream, atAgent := store.(Upstream)
-	if number == 0 || atAgent && env.stopping.Load() { // a stopping agent's watches end with its registration
+	if number == 0 || atAgent && env.stopping.Load() {
+		// A stopping agent need not send UNWATCH, because the cluster drops its watches together with its registration.
 		return
 	}
 	env.wg.Go(func() {
@@ -66,7 +68,7 @@ func (w *watch) forget(store Store, number uint64) {
 			_, err := store.Write(env.background, []fsm.Request{{Calls: []fsm.Call{{Args: call}}}}, env.cfg.GroupBytes)
 			isLockedOut := atAgent && !upstream.LoggedIn()
 			if err == nil || env.stopping.Load() || isLockedOut {
-				return // if the write has failed, the watch is dropped together with this process's incarnation
+				return // even if UNWATCH has failed, the cluster drops the watch when this process's registration ends
 			}
 			select {
 			case <-time.After(time.Second):

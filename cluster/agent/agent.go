@@ -28,12 +28,13 @@ type Config struct {
 	Password func() (string, error)           // returns the current password, or "" for none; called before each AUTH
 	TLS      func(address string) *tls.Config // returns the TLS settings for a node; nil disables TLS
 	Name     string                           // name of the agent's connections in a node's CLIENT LIST
-	Source   string                           // "source#process" if the agent takes part in a migration from Redis, else ""
-	Timeout  time.Duration                    // how long a command waits for its outcome, including any failover
-	MaxBytes int64                            // approximate limit on the bytes of each user's unanswered writes
-	MaxConns int                              // limit on connections to nodes, not counting those for health checks; 0 means no limit
-	Stay     bool                             // do not move to a nearer node; the agent still leaves a failed or degraded one
-	Haste    int                              // for simulations: divides the waits between moves to nearer nodes; 0 means 1
+	// Source is set only during a migration from Redis, to that Redis's URL, "#" and the id of the agent's process.
+	Source   string
+	Timeout  time.Duration // how long a command waits for its outcome, including any failover
+	MaxBytes int64         // approximate limit on the bytes of each user's unanswered writes
+	MaxConns int           // limit on connections to nodes, not counting those for health checks; 0 means no limit
+	Stay     bool          // do not move to a nearer node; the agent still leaves a failed or degraded one
+	Haste    int           // for simulations: divides the waits between moves to nearer nodes; 0 means 1
 	Listener Listener
 	Logger   *slog.Logger
 

@@ -21,7 +21,9 @@ func (u *User) tryTouches(ctx context.Context, group []fsm.Request, touched fsm.
 	expires := slices.ContainsFunc(group, func(r fsm.Request) bool { return isExpire(r) && r.MayBeTouch(touched) })
 	mayBeTouch := func(r fsm.Request) bool { return !r.Read && (!expires || isExpire(r)) && r.MayBeTouch(touched) }
 	needsOutbox := func(r fsm.Request) bool {
-		return !(mayBeTouch(r) || r.Read) || fsm.HasNoTouch(r.Calls) // TOUCH has no field for CLIENT NO-TOUCH
+		// The message AGENT TOUCH cannot convey that a client has set CLIENT NO-TOUCH, so that client's requests use
+		// the outbox.
+		return !(mayBeTouch(r) || r.Read) || fsm.HasNoTouch(r.Calls)
 	}
 	if slices.ContainsFunc(group, needsOutbox) || !slices.ContainsFunc(group, mayBeTouch) {
 		return nil, nil
@@ -40,15 +42,15 @@ func isExpire(r fsm.Request) bool {
 	return err == nil && strings.Contains(command.Name, "EXPIRE")
 }
 
-// askTouches sends a group in a TOUCH message. It returns the replies to the first requests, or none if the group needs
-// the log.
+// askTouches sends a group of requests in the message AGENT TOUCH, which asks a node to answer them without a log
+// entry. It returns the replies to the first requests, or none if the group needs the log.
 func (u *User) askTouches(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
 	calls := make([]fsm.Call, len(group))
 	for i, r := range group {
 		calls[i] = r.Calls[0]
 	}
 	answers, _, err := u.touches.do(ctx, 1, agentproto.EncodeCalls(calls))
-	if errcode.Has(err, "ERR") { // the agent has just switched to an older node that does not know TOUCH
+	if errcode.Has(err, "ERR") { // the agent has just switched to a node of an older release, which lacks AGENT TOUCH
 		return nil, nil
 	}
 	if err != nil {
@@ -61,8 +63,8 @@ func (u *User) askTouches(ctx context.Context, group []fsm.Request) ([]fsm.Reply
 	return answer.Replies, nil
 }
 
-// sendTouches sends a TOUCH message with the pipelines of several clients. It returns an encoded agentproto.TouchAnswer
-// for each pipeline in a non-empty prefix of them.
+// sendTouches sends one AGENT TOUCH message with the pipelines of several clients. It returns one encoded
+// agentproto.TouchAnswer per answered pipeline; the node answers at least the first, but may omit the last ones.
 func (u *User) sendTouches(ctx context.Context, _ int, encoded []byte) (batchResult, error) {
 	answer, err := u.askUntilServed(ctx, agentproto.NameTouch, encoded)
 	if err != nil {

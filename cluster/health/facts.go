@@ -76,9 +76,11 @@ type Report struct {
 	CertificateUnfit string
 	Strangers        []string // peer addresses at which a node of another cluster answers
 
-	Leader  string   // id of the leader according to the reporting node; "" if it knows none
-	Reaches []string // ids of the members that do not answer the asking node, but have just answered the reporting one
-	Limps   []Limp   // the degraded nodes and links, according to the reporting node's leader
+	Leader string // id of the leader according to the reporting node; "" if it knows none
+	// Reaches has the ids of the members that do not answer the node which asked for this report, but have just
+	// answered the report's author.
+	Reaches []string
+	Limps   []Limp // the degraded nodes and links, according to the reporting node's leader
 
 	// Settings has the flags that should be equal on all nodes, by name. Every user who may run INFO sees the values.
 	Settings map[string]string

@@ -158,10 +158,10 @@ func (o *Outbox) collectWaiting() {
 	}
 }
 
-// Answered distributes the replies in answer to the groups of batch b. If there are fewer replies than requests, the
-// remaining requests have not run, because a node may run only the beginning of an agent's batch. That holds for a
-// resent batch too, which an earlier attempt may have run in full: a node answers a batch marked Again at least up to
-// the first deferral (see agents.Service.WriteForAgent).
+// Answered distributes an Answer's replies to the groups of batch b. If there are fewer replies than requests, the
+// remaining requests have not run, because a node may run only the beginning of an agent's batch. That holds even for a
+// resent batch, which an earlier attempt may have run in full: a node answers a batch marked Again at least up to its
+// first deferred request (see agents.Service.WriteForAgent).
 func (o *Outbox) Answered(b Batch, answer Answer) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -28,7 +28,8 @@ func (o *Outbox) abandon(ctx context.Context) {
 		switch {
 		case g.clientDone != clientDone || g.ended:
 		case context.Cause(ctx) == io.EOF && g.sent > 0:
-			// The client has only closed its sending side, and is still owed the replies to what was sent.
+			// Keep a group that was already sent if its client has only closed its sending side, because that client
+			// still expects the replies.
 		case context.Cause(ctx) == context.DeadlineExceeded:
 			o.timeOut(g)
 		default:

@@ -135,7 +135,7 @@ func listSnapshots(disk FS, dir string) ([]snapshotFiles, error) {
 		for i, part := range parts {
 			numbers[i], err = strconv.ParseUint(part, 10, 64)
 			if err != nil {
-				break // not a number: the snapshot is unfinished, and is skipped
+				break // a part of the name is not a number, as with the suffix .tmp of an unfinished snapshot, so skip the directory
 			}
 		}
 		if err == nil {

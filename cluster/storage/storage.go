@@ -166,7 +166,7 @@ func (s *Storage) openLog(c Config, begun bool) (raft.LogStore, error) {
 	size := c.SegmentBytes - c.SegmentBytes/segmentMargin
 	log, err := wal.Open(dir, wal.WithSegmentSize(size), wal.WithLogger(c.RaftLogger), wal.WithMetaStore(rotated), wal.WithSegmentFiler(rotated))
 	if err != nil {
-		rotated.Close() // the WAL would close it, but the WAL could not be opened
+		rotated.Close() // a WAL closes its metadata store itself, but none was opened
 		return nil, fmt.Errorf("open the log in %s: %w", dir, err)
 	}
 	s.closers = append(s.closers, log, s.late)

@@ -57,7 +57,8 @@ func rank(cause string) int { return slices.Index(status.Causes(), cause) }
 func (t *Timeline) Suspect(loss Loss, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	// Keep a more informative cause that is still current: a leader that has crashed or handed over is silent too.
+	// Do not replace a more informative cause of the leader's loss that is still current. For example, a leader that
+	// has crashed or handed over is also reported as silent, which says less.
 	if loss.Leader != t.leader || rank(loss.Cause) < rank(t.loss.Cause) && (t.lost || now.Sub(t.noticed) <= t.lossTimeout) {
 		return
 	}
@@ -90,7 +91,7 @@ func (t *Timeline) Follow(leader string, term uint64, now time.Time) []status.Ev
 	if previous != "" {
 		e.Previous, e.Cause, e.Detail, e.Waited = previous, loss.Cause, loss.Detail, now.Sub(loss.Since)
 	} else if leader != t.self {
-		return nil // the first leader that this node learns of may have been elected long ago
+		return nil // record no election, because the first leader that this node learns of may have been elected long ago
 	}
 	if leader == t.self {
 		t.won[e.Cause]++
@@ -114,8 +115,9 @@ func (t *Timeline) Merge(events []status.Event) {
 		if e.At.Before(first) {
 			first = e.At
 		}
-		// Prefer the more informative cause, and then the shorter wait: a node that was paused or cut off learns the
-		// outcome late, and overstates the wait.
+		// Of two accounts of the same event, prefer the one with the more informative cause, and then the one with the
+		// shorter Event.Waited: a node that was paused or cut off learns an election's result late, and overstates the
+		// wait.
 		if cmp.Or(cmp.Compare(rank(e.Cause), rank(all[i].Cause)), cmp.Compare(all[i].Waited, e.Waited)) > 0 {
 			all[i] = e
 		}

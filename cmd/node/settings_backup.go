@@ -122,7 +122,9 @@ func (s *backupSettings) ignoredRestore(node *cluster.Node) []string {
 	began := backups.SettingsOf(node)
 	namesPoint := s.RestoreUntil != "" || backups.NamesOne(s.RestoreFrom)
 	switch {
-	case began == nil && s.RestoreUntil == "": // release 0.1.0, which records no restore, may have created the cluster
+	case began == nil && s.RestoreUntil == "":
+		// No warning: the cluster has no record of a restore, but release 0.1.0, which keeps none, may have restored
+		// it.
 	case began["restore-from"] != from || began["restore-until"] != s.RestoreUntil:
 		return []string{"restore-from is ignored, since the cluster did not begin with that restore: one needs empty directories on all nodes"}
 	case began["restore-sessions"] != s.RestoreSessions:

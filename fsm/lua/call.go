@@ -199,7 +199,9 @@ func (vm *VM) run(fn *Function, locals, varargs []Value, at *site) []Value {
 		levels := callLevels + code.depth
 		vm.enter(levels, at)
 		if vm.exceedsCache() {
-			vm.Charge(2 * vm.fetch(fn.id, 0)) // charge a modeled cache miss twice: for the function and for its upvalue cells
+			// A miss in the model of the processor's cache costs the script steps twice: for the function, and for its
+			// upvalue cells.
+			vm.Charge(2 * vm.fetch(fn.id, 0))
 		}
 		if code.arg > 0 {
 			locals[code.arg-1] = vm.argTable(varargs)

@@ -78,7 +78,7 @@ func (vm *VM) formatValue(flags string, verb byte, args []Value, n int) string {
 		flags, _, _ = strings.Cut(flags, ".")
 		c := vm.numberArg(args, n)
 		if c >= 1<<31 || c < -1<<31 {
-			c = 0 // C's conversion of a number outside the range of an int gives a zero byte
+			c = 0 // as in C, "%c" gives a zero byte for a number outside the range of an int
 		}
 		return cString(pad(flags, string([]byte{byte(ToInt(c))})))
 	case 'd', 'i', 'o', 'u', 'x', 'X':
@@ -103,7 +103,8 @@ func (vm *VM) formatValue(flags string, verb byte, args []Value, n int) string {
 		if verb|0x20 == 'g' && !strings.Contains(flags, ".") {
 			flags += ".6"
 		}
-		// Charge extra for an extreme exponent, because Go may format such a number by shifting it digit by digit.
+		// Charge the script extra steps for an extreme exponent, because Go may format such a number by shifting it
+		// digit by digit.
 		vm.Supplement(2 * max(0, exponent(f)-64, -exponent(f)-64))
 		text := fmt.Sprintf("%"+flags+string(verb), f)
 		vm.Charge(4 * len(text)) // formatting a float takes time for each digit

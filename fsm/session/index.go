@@ -82,7 +82,7 @@ func (x *Index) Counts() (keys, sessions, users, unreadable int) {
 	return x.all.Keys, x.all.Sessions, x.all.Users, x.all.Unreadable
 }
 
-// Census returns the counts of a group.
+// Census returns the counts of keys, sessions and users under the rule that g identifies.
 func (x *Index) Census(g Group) Census { return *cmp.Or(x.groups[g], new(Census)) }
 
 // Get returns a key's record.
@@ -123,7 +123,7 @@ func (x *Index) Count(user User, g Group) (n int) {
 	return n
 }
 
-// recordsOf iterates over the records that a member stands for: one, unless hashes collide.
+// recordsOf iterates over the records that an entry of the index by user refers to: one, unless hashes collide.
 func (x *Index) recordsOf(m member) iter.Seq[Record] {
 	return func(yield func(Record) bool) {
 		for r := range x.From(m.handle) {
@@ -203,7 +203,7 @@ func (x *Index) derive(old, now Record) {
 	}
 }
 
-// release removes a member unless it still stands for some record.
+// release removes an entry from the index by user, unless it still refers to some record.
 func (x *Index) release(m member) {
 	for range x.recordsOf(m) {
 		return
@@ -212,8 +212,9 @@ func (x *Index) release(m member) {
 	x.countUser(m, -1)
 }
 
-// countUser adds n to the number of distinct users in m's group if m's user has no other member in that group. It does
-// the same for the whole index if the user has no other member at all. Call it while m itself is not in Index.members.
+// countUser adds n to the number of distinct users in m's Group if m's user has no other entry in that Group in the
+// index by user. It does the same for the overall number of users if the user has no other entry at all. Call it while
+// m itself is not in Index.members.
 func (x *Index) countUser(m member, n int) {
 	if x.has(m.user, 0) {
 		return
@@ -224,7 +225,8 @@ func (x *Index) countUser(m member, n int) {
 	}
 }
 
-// has reports whether any member matches the given value of member.user, disregarding the bits set in ignored.
+// has reports whether the index by user has an entry whose field member.user equals the given value, disregarding the
+// bits set in ignored.
 func (x *Index) has(user, ignored uint64) bool {
 	for m := range asSet(&x.members).from(member{user: user &^ ignored}) {
 		return (m.user^user)&^ignored == 0

@@ -114,7 +114,9 @@ func (q *ReadProbes) awaitOutdated(ctx context.Context) bool {
 				here = max(here, c.answered.Load())
 			}
 		}
-		time.Sleep(retryDelay) // The sleep also gives other waiting clients time to receive their replies before the probes are sent.
+		// Besides pacing the loop, the sleep gives waiting clients time to receive their replies before the read probes
+		// are sent.
+		time.Sleep(retryDelay)
 		if time.Duration(anywhere-here) > outdatedAfter {
 			return true
 		}

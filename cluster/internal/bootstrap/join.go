@@ -10,8 +10,8 @@ import (
 	"holdfast/cluster/outbox"
 )
 
-// join asks the leader that the given members name to admit this node, and returns the cluster's id. It returns
-// outbox.ErrNoLeader if no member names a leader.
+// join asks the leader, as reported by the given members, to admit this node, and returns the cluster's id. It returns
+// outbox.ErrNoLeader if no member knows a leader.
 func (c *Coordinator) join(members []*bus.Link) (clusterID string, err error) {
 	for _, l := range members {
 		if l.Peer.ClusterID != members[0].Peer.ClusterID {
@@ -63,9 +63,10 @@ func (c *Coordinator) askAdmission(leader *bus.Link) (clusterID string, err erro
 	return string(answer), nil
 }
 
-// checkReplacement returns an error if this node must discard outdated (superseded) files to rejoin, and the leader
-// lacks committed entries that those files hold, or that the peer which refused them had. Joining that leader would
-// lose those entries. A cluster that was recovered is exempt, because the operator has accepted the loss.
+// checkReplacement returns an error if this node must discard its superseded data directory to rejoin, and the leader
+// lacks committed entries that are known to exist: those in that directory, or those of the peer that found the
+// directory outdated. Joining that leader would lose the entries. A cluster that was recovered is exempt, because the
+// operator has accepted the loss.
 func (c *Coordinator) checkReplacement(leader bus.Hello) error {
 	const see = "see docs/operate/recover.md#two-histories"
 	switch old := c.Dir.Superseded; {

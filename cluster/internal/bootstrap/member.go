@@ -13,9 +13,9 @@ import (
 )
 
 // Preflight asks the nodes in --join whether this node is still a member, before its Raft takes part in elections. It
-// returns a refusal that retrying cannot overcome, or nil. If another member accepts this node, the refusal is ignored,
-// unless it says that the cluster was replaced, the directory superseded or the node removed: the accepting member may
-// be as stale as this node.
+// returns a refusal that retrying cannot overcome, or nil. A refusal is ignored if another member accepts this node,
+// unless it says that the cluster was replaced, the data directory superseded or this node removed. Those three always
+// count, because the accepting member may be as outdated as this node.
 func (c *Coordinator) Preflight(ctx context.Context) error {
 	found := c.discover(ctx, c.Join)
 	defer found.close()
@@ -63,8 +63,8 @@ func (c *Coordinator) rediscover(ctx context.Context) {
 		}
 		alone := len(members) == 1 && c.BootstrapExpect > 1
 		if leader, _ := c.Leader.Current(); leader == "" || alone || len(members) != known {
-			// Reset the backoff. A change of members resets it too, because a new member may share this node's DNS
-			// name.
+			// Reset the backoff between discoveries while this node has no leader or no peer. A change of members
+			// resets it too, because a new member may share this node's DNS name.
 			wait = rediscoverInterval
 		}
 		waited += rediscoverInterval

@@ -46,9 +46,10 @@ func (t *SharedTimeline) Record(events ...status.Event) {
 	}
 }
 
-// HandingOver tells all nodes that this leader is about to give up leadership, and why, because it may have exited
-// before the election ends. since is how long it has been unable to commit writes. The announcement is also sent on the
-// side links in sides, so that it precedes the next message there.
+// HandingOver tells all nodes that this leader is about to give up leadership, and why. It does so in advance, because
+// this process may exit before the election ends. since is how long the leader has been unable to commit writes. The
+// announcement is also sent on the given side links (second connections to a node), so that it precedes the next
+// message there.
 func (t *SharedTimeline) HandingOver(why string, since time.Duration, sides ...*bus.Link) {
 	var e wire.Encoder
 	e.String(t.NodeID)

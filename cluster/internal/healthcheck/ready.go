@@ -71,8 +71,8 @@ func (c *Checker) checkReady() error {
 	if !c.Replica.Formed() {
 		return errForming
 	}
-	// Check the voter status last. If this node has lost its data, the snapshot that it receives may still list it as
-	// the voter that it was.
+	// Check the voter status only after catching up. If this node has lost its data and rejoined, the snapshot that it
+	// receives first may still list it as a voter.
 	if !c.Group.IsVoter() {
 		return errors.New("catching up: this node is not a voter yet")
 	}

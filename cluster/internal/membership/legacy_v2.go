@@ -9,8 +9,9 @@ import (
 	"holdfast/cluster/internal/consensus"
 )
 
-// addressWithoutDirectory returns the address that the Raft configuration should have for the sender of h before
-// fsm.VersionDirectories, when addresses carry no directory identity.
+// addressWithoutDirectory returns the address that the Raft configuration should have for the node that sent the hello
+// h. It is for cluster versions before fsm.VersionDirectories, in which an address does not identify the node's data
+// directory.
 func addressWithoutDirectory(members []raft.Server, h bus.Hello) raft.ServerAddress {
 	// Raft refuses an address that another member still has on record. Links use the addresses that the nodes announce
 	// themselves, so the node id can serve as a placeholder until the other member's record is updated.

@@ -71,7 +71,7 @@ func decodeStatusAnswer(b []byte) (statusAnswer, error) {
 }
 
 // Saw records the member's answer to rpc.LogState, and reports whether the answer shows that the member has reached the
-// milestone latest.
+// given milestone, which is the most recent one.
 func (s *Member) Saw(answer []byte, latest Milestone) bool {
 	a, err := decodeStatusAnswer(answer)
 	if err != nil {

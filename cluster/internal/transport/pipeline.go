@@ -93,8 +93,9 @@ func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest, response *r
 	}
 	p.deliver(call)
 	if last || p.ended.Load() {
-		// An error makes raft leave the pipeline at once. Otherwise it could consume the wakeup for the next entry on a
-		// pipeline that accepts no more, and would send that entry only when its timer fires.
+		// Return an error, which makes raft leave the pipeline at once. Without the error, raft could consume the
+		// wakeup for the next entry on a pipeline that accepts no more requests, and would send that entry only when
+		// its timer fires.
 		return nil, consensus.ErrPipelineEnded
 	}
 	return call, nil
@@ -140,7 +141,9 @@ func (p *pipeline) receive() {
 		p.taken.Send()
 		response, err := call.conn.response()
 		if err == nil {
-			err = checkTerm(call.to.Current.Err(), response.Term) // the response counts only if its process is still the member
+			// The response counts only if the process that sent it has not been replaced, and is still trusted as the
+			// member.
+			err = checkTerm(call.to.Current.Err(), response.Term)
 		}
 		if err == nil {
 			*call.response = response
@@ -156,8 +159,8 @@ func (p *pipeline) receive() {
 	}
 }
 
-// deliver hands a completed request to raft. After an unsuccessful one, raft closes the pipeline and sends one request
-// at a time, so later ones are dropped.
+// deliver hands a completed request to raft. After an unsuccessful request, raft closes the pipeline and stops
+// pipelining, so deliver drops all requests that complete later.
 func (p *pipeline) deliver(call *appendCall) {
 	if p.ended.Load() {
 		return

@@ -54,7 +54,8 @@ func (s *spares) take(id string) net.Conn {
 func (s *spares) put(id string, conn net.Conn) <-chan struct{} {
 	fresh := &spare{Conn: conn, gone: make(chan struct{})}
 	go func() {
-		_, fresh.why = conn.Read(make([]byte, 1)) // detects a close; no data arrives before raft sends a request
+		// An unused connection receives no data, so this read serves only to detect that the peer has closed it.
+		_, fresh.why = conn.Read(make([]byte, 1))
 		close(fresh.gone)
 	}()
 	s.mu.Lock()
@@ -94,7 +95,7 @@ func (s *spares) close() {
 // link. The first attempts may fail, because a link can be up before raft runs at both nodes.
 func (s *streams) keepSpare(l *bus.Link) {
 	if !s.Bus.Encrypted() {
-		return // without TLS there is no handshake to save
+		return // a spare connection serves only to avoid waiting for a TLS handshake
 	}
 	for wait := handshakeDelay; ; wait = min(2*wait, bus.MaxRedialWait) {
 		if !ctxtime.Sleep(s.Ctx, wait) {

@@ -37,7 +37,9 @@ type Record struct {
 	Retention string `json:"retention,omitempty"` // why retention could not remove old files; "" if it succeeded
 
 	Cloned bool `json:"cloned,omitempty"` // a clone of this cluster, with the same Record, has written to the archive
-	Claims bool `json:"claims,omitempty"` // the leader has asked to take over the destination and awaits an answer
+	// Claims means that the leader has asked to take over the backup destination from another cluster, and awaits an
+	// answer.
+	Claims bool `json:"claims,omitempty"`
 	Barred bool `json:"barred,omitempty"` // another cluster has refused to let this cluster take over the destination
 	// Follows names the backup that was newest when this cluster took over the destination. It is cleared once this
 	// cluster has verified a backup of its own.

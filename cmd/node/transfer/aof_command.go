@@ -111,7 +111,8 @@ func translate(args [][]byte) [][]byte {
 	case "PUBLISH", "SPUBLISH", "PING", "XCFGSET", "XIDMPRECORD":
 		return nil
 	case "RESTORE", "RESTORE-ASKING":
-		if len(args) > 2 && bytes.HasPrefix(args[2], []byte("-")) { // the TTL has overflowed; Redis cannot replay it either
+		if len(args) > 2 && bytes.HasPrefix(args[2], []byte("-")) {
+			// Skip a RESTORE whose TTL has overflowed to a negative number. Redis cannot replay it either.
 			return nil
 		}
 		args = as("RESTORE", args[1:])

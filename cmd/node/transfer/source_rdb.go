@@ -28,7 +28,9 @@ type redisKeys struct {
 	plan      plan
 	recounted []string // keys of the streams whose length in the file differed from their actual number of entries
 
-	superseded func(db int, key []byte) bool // selects keys to skip because they changed after a flush; nil except for a backup
+	// superseded is set only when an import from a backup undoes a FLUSHALL or FLUSHDB. It selects the keys to skip
+	// because they changed after the flush.
+	superseded func(db int, key []byte) bool
 }
 
 // OpenRDB returns a Source for an RDB file, an AOF, or an appendonlydir or its manifest; "-" is standard input. It
@@ -187,8 +189,8 @@ func replayed(name string, a *aof) (Source, error) {
 	return r, nil
 }
 
-// Superseded is the Skip.Reason for a key of a backup that was written or deleted after the flush that the import
-// undoes.
+// Superseded is the Skip.Reason that an import gives when it undoes a FLUSHALL or FLUSHDB from a backup, and skips a
+// key because that key was written or deleted after the flush.
 const Superseded = "written or deleted since the flush"
 
 // OpenSnapshot returns a Source with the keys of a state that was restored into memory, except the keys for which

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// users holds the user ids that a policy finds, or would find, in an application's sessions, for comparing them with
-// other entries.
+// users holds the user ids that a policy finds, or would find, in an application's sessions. They are compared with the
+// values of other session entries that might name the user (see Reading).
 type users struct {
 	ids      map[int]string // the user id, by the session's index; guest ids are included
 	readings []*Reading     // all readings of the same sessions
@@ -20,7 +20,9 @@ func (u users) missedBy(r *Reading) (missed []int) {
 	if r.meaning == possibleUser || r.meaning == otherID {
 		return nil
 	}
-	companies := map[string]bool{} // ids shared by several people, such as a company's, that occur beside a user; they may outlast a logout
+	// companies holds the ids that several people share, such as a company's, and that occur in a session with a user.
+	// Such an id may stay in a session after a logout, so it does not show that somebody is logged in.
+	companies := map[string]bool{}
 	for at, value := range r.values {
 		if r.meaning == sharedUser && u.ids[at] != "" {
 			companies[value] = true
@@ -37,7 +39,7 @@ func (u users) missedBy(r *Reading) (missed []int) {
 }
 
 func (u users) isFlaggedOut(at int) bool {
-	for _, r := range slices.Backward(u.readings) { // readings are sorted by meaning, so the flags come last
+	for _, r := range slices.Backward(u.readings) { // u.readings is sorted by Reading.meaning, so login flags such as loggedIn come last
 		if r.meaning != loginFlag {
 			break
 		}
@@ -68,20 +70,20 @@ func (r *Reading) holdsFor(condition func(at int, value string) bool) bool {
 	return false
 }
 
-// object returns the path of the object that holds the entry, or "" at the top level.
+// object returns the path of the object within the session that holds the entry r, or "" for a top-level entry.
 func (r *Reading) object() string { return r.Path[:max(0, strings.LastIndex(r.Path, "."))] }
 
 func (r *Reading) endsWith(ends ...string) bool {
 	return slices.ContainsFunc(ends, func(end string) bool { return strings.HasSuffix(strings.ToLower(r.Path), end) })
 }
 
-// isName reports whether the entry holds a name or an email address.
+// isName reports whether the session entry r holds a name or an email address.
 func (r *Reading) isName() bool {
 	return r.meaning == userName || r.meaning >= sharedUser && r.endsWith("name", "mail")
 }
 
-// isPlain reports whether the entry's name clearly says that it holds the user. The name "uid" does not, because it may
-// identify an anonymous visitor.
+// isPlain reports whether the name of the session entry r clearly says that the entry holds the user. The name "uid"
+// does not, because it may identify an anonymous visitor.
 func (r *Reading) isPlain() bool { return r.meaning <= userName && r.Path != "uid" }
 
 // areShared reports whether sessions with the same id have different names, as when the id is a company's and the names
@@ -105,9 +107,9 @@ func areShared(ids, names map[int]string) bool {
 	return len(mixed) > 0 && 10*len(mixed) >= len(several)
 }
 
-// rivals returns the readings that compete with the most likely one, readings[0]: they are plausible places for the
-// user, and would find different users. A user name beside a user id does not compete, nor does a second id in the same
-// object, as long as both entries distinguish the same people.
+// rivals takes the session entries that might name the user, most likely first, and returns those that compete with
+// readings[0]: they are plausible too, and would yield different users. A user name beside a user id does not compete,
+// nor does a second id in the same object, as long as both entries distinguish the same people.
 func rivals(readings []*Reading) (all []*Reading) {
 	best := readings[0]
 	u := users{best.values, readings}
@@ -116,13 +118,14 @@ func rivals(readings []*Reading) (all []*Reading) {
 		var contradicts bool
 		switch {
 		case r.Path == "id" && best.meaning == userName:
-			// if the session also has an entry "id", the best reading may be only a display name
+			// The most likely entry for the user is a name, but sessions also have an entry "id", so the name may be
+			// only a display name.
 			contradicts = true
 		case r.meaning > possibleUser, r.meaning == possibleUser && best.isPlain():
 			continue
 		case r.meaning == guardUser:
 			contradicts = true
-		case best.meaning <= guardUser: // no ordinary entry contradicts the framework's own
+		case best.meaning <= guardUser: // the framework's own entry for the user is trusted even if an application's entry differs
 		case isProperty:
 			contradicts = areShared(best.values, r.values) || (r.meaning <= userName || r.Path == "email") && areShared(r.values, best.values)
 		default:

@@ -27,7 +27,7 @@ func (s Sample) begins(text string) bool { return bytes.HasPrefix(s.Value, []byt
 func (r *reader) recognizes(s Sample) bool {
 	const encrypted = `:"eyJpdiI6` // a serialized PHP string that begins with the base64 of {"iv":
 	if r.Name == "laravel" && s.begins("s:") && s.has(encrypted) {
-		// Check the shape of the id, because Laravel's cache can hold encrypted values too.
+		// Check that the key ends with a Laravel session id, because Laravel's cache can hold encrypted values too.
 		return r.shape.Match(s.Key[max(0, len(s.Key)-r.idLengths[0]):])
 	}
 	if !r.hasSignature(s) {
@@ -98,7 +98,9 @@ func hasPHPID(key string) bool {
 }
 
 var (
-	recordPrefix  = regexp.MustCompile(`(?i)(cache|cart|basket)s?[:_./-][a-z0-9]+$`) // other records that applications key by session id
+	// recordPrefix matches the keys of data other than sessions, such as carts, that applications store under a session
+	// id.
+	recordPrefix  = regexp.MustCompile(`(?i)(cache|cart|basket)s?[:_./-][a-z0-9]+$`)
 	phpSessionKey = regexp.MustCompile(`(?i:sess(ions?)?(id)?)[:_./-]*[0-9a-v]{26,32}$`)
 )
 

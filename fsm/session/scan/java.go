@@ -136,7 +136,8 @@ func (s *Scanner) javaAnnotation(into ref, pairs bool) {
 func (s *Scanner) javaObject() ref {
 	t := s.javaClass(s.javaValue())
 	if t.flags&scExternalizable != 0 {
-		s.require(t.flags&scBlockData != 0) // without block data, only the class knows where its data ends
+		// Unless an Externalizable object is written in block-data mode, only its class knows where its data ends.
+		s.require(t.flags&scBlockData != 0)
 		s.remember(0)
 		s.javaAnnotation(0, false)
 		return 0

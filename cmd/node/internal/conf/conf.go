@@ -1,4 +1,5 @@
-// Package conf parses the syntax of redis.conf. It knows no setting's name, and no error quotes the file.
+// Package conf parses the syntax of redis.conf. It knows no setting's name, and its errors never quote the file's
+// contents.
 package conf
 
 import (

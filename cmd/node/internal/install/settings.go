@@ -24,8 +24,8 @@ type fileLocator func(name string) string
 
 func onHost(name string) string { return filepath.Join(etc, name) }
 
-// settings holds the values that the service would read from one version of its files, such as those on the host or
-// those in the folder.
+// settings holds the values that the systemd service would read from one version of its configuration files: those
+// installed on the host, or those in the folder that is about to be installed.
 type settings struct {
 	values    map[string]string
 	variables map[string]string // the service's HOLDFAST_ environment variables
@@ -38,9 +38,9 @@ var (
 	shownVariable  = regexp.MustCompile(`"(\w+)=([^"]*)"|(\w+)=(\S*)`)
 )
 
-// settings returns the values that the service would read from one version of its files, which the function files
-// locates. It includes the arguments and variables that an operator has added to the systemd unit; a nil unit stands
-// for the packaged one.
+// settings returns the values that the systemd service would read from the version of its configuration files that the
+// given fileLocator finds. It includes the arguments and variables that an operator has added to the systemd unit; a
+// nil unit stands for the packaged one.
 func (i installation) settings(unit precheck.Unit, files fileLocator) settings {
 	s := settings{variables: map[string]string{}}
 	s.locate = func(path string) string {
@@ -53,7 +53,7 @@ func (i installation) settings(unit precheck.Unit, files fileLocator) settings {
 		s.variables[m[1]+m[3]] = m[2] + m[4]
 	}
 	for path := range strings.FieldsSeq(onHost(i.envFile) + " " + unit["EnvironmentFiles"]) {
-		// Errors are ignored, because the property EnvironmentFiles also has words that are not paths.
+		// Read errors are ignored, because systemd's property EnvironmentFiles also has words that are not paths.
 		data, _ := text.ReadFile(s.locate(path))
 		inFile, _, _ := precheck.ParseEnvFile(data)
 		maps.Copy(s.variables, inFile)

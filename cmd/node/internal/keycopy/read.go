@@ -358,8 +358,9 @@ func (r reader) listPieces(ctx context.Context, it *item, count int64, add func(
 		if short || start > it.length { // start exceeds the surveyed length only if the list has grown
 			steady, err := r.finish(ctx, it)
 			if errors.As(err, new(keyError)) {
-				// The transaction was refused, as by a cluster that holds only a migration's copy. The caller then
-				// reads the list at once.
+				// The server has refused the transaction that checks the WATCH, as a cluster does while it is not the
+				// authoritative side of a migration. Report the list as changed, so that the caller reads all of it in
+				// one call.
 				return false, nil
 			}
 			return steady && short, err

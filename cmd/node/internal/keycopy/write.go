@@ -28,10 +28,11 @@ type writer struct {
 	replace bool
 
 	longest int // longest argument that the target accepts, in bytes; 0 until first needed
-	// The ACL denies keys that begin with temporaryTag, so temporary names begin with the real key's name instead.
+	// tagAsSuffix means that the target's ACL denies keys that begin with temporaryTag, so temporary names begin with
+	// the real key's name instead.
 	tagAsSuffix bool
-	// The ACL denies a command needed for temporary keys, so Store writes directly and cannot detect writes that a
-	// fence drops.
+	// unstaged means that the target's ACL denies a command needed for temporary keys, so Copier.Store writes directly
+	// to the real key, and cannot detect writes that a fence drops.
 	unstaged  bool
 	leftovers map[string]bool // temporary keys that may still exist at the target, for sweep to delete
 }
@@ -247,9 +248,10 @@ func (w *writer) commit(ctx context.Context, db int, items []*item) error {
 		renamed, leftBehind := c.replies[len(c.replies)-2], c.replies[len(c.replies)-1]
 		switch {
 		case refusedWith(c.refusal, "ERR no such key") && it.exact && !it.deadline.IsZero() && time.Until(it.deadline) < Tolerance:
-			it.outcome = Gone // the key has just expired, and a retry would get the same deadline from the file
+			it.outcome = Gone // the key has just expired, and a retry is useless, because the imported file would give the same deadline
 		case refusedWith(c.refusal, "ERR no such key"), w.retryUnstaged(it, c.refusal):
-			// Retry: the temporary key was evicted, its deadline has just passed, or the ACL denies staging.
+			// Copy the key again: its temporary key was evicted or has just expired, or the ACL denies a command needed
+			// for temporary keys.
 			vanished = true
 		case c.refusal != nil:
 			it.fail(w.asKeyError(c.refusal))

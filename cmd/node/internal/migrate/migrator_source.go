@@ -19,8 +19,8 @@ import (
 var errOtherServer = errors.New("the source has restarted or failed over")
 
 // sourceServer returns a keycopy.Server that connects to the source's master, in database 0. Its dialer fails if it
-// reaches a different server process than the attempt's first connection did, because what the attempt has learned is
-// valid only for that process.
+// reaches a different server process than the first connection of the current attempt at a migration subcommand did,
+// because what that attempt has learned about the source is valid only for that process.
 func (m *Migrator) sourceServer() keycopy.Server {
 	dial := func(ctx context.Context, _ string) (net.Conn, error) {
 		c, err := m.Source.dial(ctx, 2)
@@ -41,7 +41,7 @@ func (m *Migrator) sourceServer() keycopy.Server {
 		return c.nc, nil
 	}
 	named := m.Source.URL
-	named.User, named.Password = "", "" // the dialer has already logged in, so keycopy must not
+	named.User, named.Password = "", "" // clear the credentials, so that keycopy does not repeat the dialer's login
 	if m.Source.sentinels != nil {
 		named.Address = m.Source.master
 	}
@@ -143,7 +143,8 @@ func (m *Migrator) guarded(ctx context.Context, commands ...[]string) ([]any, er
 	}
 	var lines [][][]byte
 	watching.Send("MULTI") // errors of Send are ignored, because they also make the EXEC fail
-	// This DEL has no effect. fullScript sends it too, so recordBaseline can expect exactly one DEL on either path.
+	// Deleting the nonexistent probeKey has no effect. The fallback for a source that is out of memory (fullScript)
+	// does the same, so recordBaseline can count on exactly one DEL in the source's command statistics either way.
 	watching.Send("DEL", probeKey)
 	for _, words := range commands {
 		watching.Send(words[0], redis.Args{}.AddFlat(words[1:])...)
@@ -213,8 +214,9 @@ func (m *Migrator) drain(ctx context.Context) error {
 			return errChangedSetLost
 		}
 		if err := m.copyTaken(ctx); err != nil || renamed {
-			// Otherwise RENAMENX found a takenSetKey that an earlier attempt had left. That set has just been copied,
-			// and the next iteration copies the current set.
+			// Return after an error, or once the current set of changed keys has been renamed and copied. If RENAMENX
+			// did not rename it, the set just copied was a takenSetKey left by an earlier attempt, and the next
+			// iteration copies the current set.
 			return err
 		}
 	}

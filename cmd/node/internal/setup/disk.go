@@ -17,8 +17,9 @@ import (
 
 const folderMode = 0o700
 
-// write saves the folder private/ with its plan, and then updates the other folders from files, which maps paths below
-// --out to contents. Saving private/ first lets the next run complete an interrupted one.
+// write saves the output of holdfast init: first the folder private/, which holds the deployment's plan, and then the
+// other folders. files maps paths below --out to their contents. Saving private/ first lets the next run complete an
+// interrupted one.
 func (d *deployment) write(files map[string][]byte) error {
 	d.IsNew = len(d.Checksums) == 0
 	d.affected = map[string][]string{}
@@ -66,12 +67,16 @@ func (d *deployment) update(name string, data []byte) error {
 	if isEdited {
 		d.warnOfEdit(name)
 	} else if other, _ := os.ReadFile(path + ".new"); checksum(other) == d.Checksums[name] {
-		os.Remove(path + ".new") // the file is not edited any more, so a leftover .new file would only become outdated
+		// The file has no edits by the operator, so its generated copy NAME.new is not needed and would only become
+		// outdated.
+		os.Remove(path + ".new")
 	}
 	switch {
 	case isAsBefore && (isCurrent || isEdited && !exists(path+".new")):
 		return nil
-	case isForInstaller(file), folder == ".": // a change to these files alone does not need to reach any host
+	case isForInstaller(file), folder == ".":
+		// A change only to install.sh, a manifest or a file at the top of --out does not have to be deployed to any
+		// host.
 		if file == installFile && !isCurrent && !d.isCreated(folder) {
 			d.describe(folder, file, present, data)
 		}
@@ -97,8 +102,8 @@ func isForInstaller(file string) bool {
 	return file == installFile || file == install.NodeManifest || file == install.AgentManifest
 }
 
-// isEdited reports whether the operator has edited the file name. That is the case if present, its contents on disk, is
-// neither what this run generates (data) nor what an earlier run has written.
+// isEdited reports whether the operator has edited the named file. That is the case if its contents on disk (present)
+// are neither what this run generates (data) nor what an earlier run has written.
 func (p *plan) isEdited(name string, present, data []byte) bool {
 	isMade := bytes.Equal(present, data) || checksum(present) == p.Checksums[name] || slices.Contains(p.Pending, name+checksum(present))
 	return present != nil && !isMade && !isForInstaller(filepath.Base(name))

@@ -109,7 +109,8 @@ func findEndpoint(ctx context.Context, node keycopy.Server) (*endpoint, error) {
 		return nil, fmt.Errorf("%s %w", client.Address, err)
 	}
 	if at.tls != nil && address == info.fields["http_address"] {
-		// Verify the certificate against the host of the client address, because it need not name the HTTP interface.
+		// Verify the node's certificate against the host of its Redis address, because the certificate may not list the
+		// host of its HTTP address.
 		host, _, _ := net.SplitHostPort(client.Address)
 		at.tls.ServerName = cmp.Or(at.tls.ServerName, host)
 	}

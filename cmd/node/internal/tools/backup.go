@@ -101,7 +101,8 @@ func (b *backupCommand) toFile(ctx context.Context) (keys int, size int64, err e
 	if old, err := os.Stat(b.File); err == nil && !old.Mode().IsRegular() {
 		return 0, 0, fmt.Errorf("%s is not a regular file: name one, or - for standard output", b.File)
 	}
-	if _, err := os.Stat(filepath.Dir(b.File)); err != nil { // check first, because the error from Replace would name its temporary file
+	if _, err := os.Stat(filepath.Dir(b.File)); err != nil {
+		// Check the directory first, because the error from atomicfile.Replace would name a temporary file.
 		return 0, 0, fmt.Errorf("directory %s: %w", filepath.Dir(b.File), cli.WithoutPath(err))
 	}
 	err = atomicfile.Replace(b.File, func(temp *os.File) error {

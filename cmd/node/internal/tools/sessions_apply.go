@@ -42,8 +42,8 @@ func (d *detectCommand) apply(w io.Writer, conn redis.Conn, sampled transfer.Sam
 	if len(findings) == 0 {
 		return fmt.Errorf("nothing was changed: the sampled sessions lie outside database %d", db)
 	}
-	// Drop the findings that rest only on a preset's default prefix, unless there are no others. They are probably not
-	// sessions, and must not fail the setup of a real application.
+	// Drop the detected applications whose only evidence is a preset's default key prefix, unless there are no others.
+	// Their keys are probably not sessions, and must not fail the setup of a real application.
 	if plain := slices.DeleteFunc(slices.Clone(findings), preset.Finding.IsFaint); len(plain) > 0 {
 		findings = plain
 	}
@@ -70,9 +70,8 @@ func checkApplicable(sampled transfer.Sampled) error {
 	return nil
 }
 
-// protect sets the policies of one application. objection and doubt are the results of s.objection and s.doubt. A
-// non-empty objection prevents all changes, and a non-empty doubt allows only the TOUCH policy. Either makes protect
-// print advice and return an error.
+// protect sets the policies of one application. objection, unless it is "", is a reason to change nothing; doubt,
+// unless it is "", is a reason to set only the TOUCH policy. Either makes protect print advice and return an error.
 func (d *detectCommand) protect(w io.Writer, conn redis.Conn, s *assessment, objection, doubt string) error {
 	prefix := preset.Quote(s.found.Prefix)
 	undecided := fmt.Errorf("the sessions under the prefix %s need your decision", prefix)
