@@ -128,7 +128,7 @@ func LoadBackup(r io.Reader, sessions bool) (*Machine, error) {
 		return nil, err
 	}
 	if !sessions {
-		m.startPass(false) // the reindexing pass indexes the keys under session policies that were kept
+		m.startPass(false) // rebuild the session index for the keys under session policies that were not omitted
 	}
 	m.Detach("")
 	return m, nil

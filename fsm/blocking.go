@@ -48,15 +48,16 @@ type waiters struct {
 	arrivals      uint64
 	quota         holderQuota
 
-	// served retains the answers to clients that have stopped waiting, so that they can ask again: the client's node
-	// may have restored a snapshot, or its agent may have failed over. servedOrder has the same answers, oldest first,
-	// and servedBytes is their memory.
+	// The field served retains the answers to clients that have stopped waiting, so that they can ask again: the
+	// client's node may have restored a snapshot, or its agent may have failed over. servedOrder has the same answers,
+	// oldest first, and servedBytes is their memory.
 	served      map[clientID]ServedWaiter
 	servedOrder []ServedWaiter
 	servedBytes int
 
-	// changed, changedSet and changedDBs record the changed keys and databases whose waiters have yet to be examined.
-	// They are empty after each request, unless the entry has used up its budget: see hasBudget.
+	// The fields changed, changedSet and changedDBs record the changed keys and databases whose waiters have yet to be
+	// examined. They are empty after each request, unless the log entry has reached its limit on serving blocked
+	// clients: see hasBudget.
 	changed      []awaitedKey // queue of changed keys; only keys with a waiter are added
 	changedSet   map[awaitedKey]struct{}
 	changedDBs   []int // databases in which any key may have changed, as after a flush or swap
@@ -272,9 +273,9 @@ func (w *waiters) retain(s ServedWaiter) {
 	w.servedBytes += len(s.Reply) + servedOverhead
 }
 
-// extendRetention keeps retained answers longer after a long gap between two consecutive log entries; time is the
-// length of that gap. Such a gap probably means that there was no quorum, so no client could fetch its answer. Only the
-// first 10 s of a gap therefore count towards servedRetention.
+// extendRetention keeps the answers to blocked clients longer after a long gap between two consecutive log entries. The
+// parameter time is the length of that gap. Such a gap probably means that there was no quorum, so no client could
+// fetch its answer. Only the first 10 s of a gap therefore count towards servedRetention.
 func (w *waiters) extendRetention(time Millis) {
 	const counts = 10_000
 	if time <= counts {
@@ -472,7 +473,7 @@ func (m *Machine) serveWaiters(tx *Tx) {
 			if isNull(reply) {
 				break
 			}
-			// The reply may be an error, as for a BLMOVE whose destination is a string.
+			// An error reply also unblocks the client, as for a BLMOVE whose destination is a string.
 			m.servedNow = append(m.servedNow, w.answer(x, reply, m.steady(m.clock)))
 		}
 	}

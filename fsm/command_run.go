@@ -21,7 +21,8 @@ func (tx *Tx) run(call Call) Reply {
 	case !cmd.Accepts(len(call.Args)):
 		err = ErrArity(cmd.FullName())
 	case !tx.m.has(call.DB) && cmd.Name != "AWAIT":
-		// AWAIT is exempt: if resent, it must still get the element that it has popped from a dropped database.
+		// The database does not exist. The internal command AWAIT, which wraps a blocking command, is exempt from this
+		// check: if resent, it must still get the element that it popped before the database was dropped.
 		err = ErrDBIndex
 	case tx.readOnly && !(tx.touches && cmd.Touch != nil) && cmd.Writes(call.Args):
 		err = NewError("ERR", "write command in a read")
@@ -82,7 +83,8 @@ func (tx *Tx) handle(cmd *Command, args [][]byte) (reply Reply, err error) {
 	return reply, err
 }
 
-// before holds the values that Tx.rollback restores itself, because the rollback log does not record them.
+// before holds values from before a command, which Tx.rollback restores itself because the rollback log does not record
+// them.
 type before struct {
 	rand                   Rand
 	events, changes        int

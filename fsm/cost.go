@@ -87,16 +87,17 @@ func (tx *Tx) endScript() {
 	tx.scriptWork = work
 }
 
-// visits charges for visiting the given number of elements. A Partial command must call it before it visits many.
+// visits charges the request for the work of visiting the given number of elements. A command with the flag Partial
+// must call it before it visits many.
 func (tx *Tx) visits(elements int) {
 	tx.charge(elementWork * elements)
 	if tx.script != nil && tx.script.vm != nil {
-		tx.script.vm.Surcharge(elementWork / 3 * elements) // scripts pay more, because one of their instructions takes less time
+		tx.script.vm.Surcharge(elementWork / 3 * elements) // scripts are charged extra, because their instructions take less time
 	}
 }
 
-// copies charges for building a string of the given length. A command must call it before it builds a string that is
-// much longer than its arguments.
+// copies charges the request for the work of building a string of the given length. A command must call it before it
+// builds a string that is much longer than its arguments.
 func (tx *Tx) copies(bytes int) {
 	if tx.script != nil && tx.script.vm != nil {
 		tx.script.vm.Allocate(bytes)
@@ -108,9 +109,9 @@ func (tx *Tx) copies(bytes int) {
 	}
 }
 
-// stores charges for storing a key and a value of the given sizes in bytes, and must be called before they are stored.
-// The sizes must not depend on the value's internal representation, because a node that is writing a snapshot copies
-// more than other nodes.
+// stores charges the request for storing a key and a value of the given sizes in bytes, and must be called before they
+// are stored. The sizes must not depend on the value's internal representation, because a node that is writing a
+// snapshot copies more than other nodes.
 func (tx *Tx) stores(key, value int) {
 	if value > alwaysAllowedBytes && tx.since(freeMoves) && tx.command != nil && movesValue[tx.command.Name] {
 		value = 0
@@ -121,14 +122,15 @@ func (tx *Tx) stores(key, value int) {
 // movesValue is the set of commands that store a large value without copying it.
 var movesValue = map[string]bool{"MOVE": true, "RENAME": true, "RENAMENX": true}
 
-// match is Match with a charge for its worst case, which grows with the product of the two lengths.
+// match is like Match, and charges the request for the worst-case work, which grows with the product of the two
+// lengths.
 func (tx *Tx) match(pattern, s []byte) bool {
 	tx.charge(len(pattern) * len(s) / 4)
 	return Match(pattern, s)
 }
 
-// looksUp charges for a value that the command has looked up. Unless the command is Fast or Partial, the charge covers
-// a visit of the whole value.
+// looksUp charges the request for the work on a value that the command has looked up. Unless the command has the flag
+// Fast or Partial, the charge covers a visit of the whole value.
 func (tx *Tx) looksUp(v value) {
 	tx.charge(lookupWork)
 	if !tx.readOnly && tx.m.memory.tracksUse() {
@@ -160,8 +162,9 @@ type shape struct {
 }
 
 // chargeChange must be called after a change to a hash, set or sorted set, with its shapes before and after. It charges
-// for the search, and for any conversion between forms: a new form is built from all elements, and a collection at the
-// size limit of its form can be converted by every change.
+// the request for the work of finding the element, and of any conversion to another internal representation. A
+// conversion visits all elements, and a collection at the size limit of its representation can be converted by every
+// change.
 func (tx *Tx) chargeChange(before, after shape) {
 	tx.chargeSearch(before)
 	if before.form != after.form && tx.since(chargedConversions) {
@@ -175,8 +178,8 @@ const (
 	denseSourceWork = 30
 )
 
-// compiled lists the scripts whose compilation the current request has most recently paid for, so that it does not pay
-// again. The list is limited to what the cache of compiled scripts is sure to hold.
+// compiled lists the scripts whose compilation was most recently charged to the current request's work limit, so that
+// it is not charged again. The list is limited to what the cache of compiled scripts is sure to hold.
 type compiled struct {
 	hashes []string
 	bytes  int

@@ -34,7 +34,7 @@ func (m *Machine) prefetch(calls []Call, elements bool) (sum uint64) {
 		sum += uint64(len(l.bucket.slots))
 	}
 	for _, l := range lookups {
-		if slots := l.bucket.slots; len(slots) > 0 { // the key is often a few slots away from its expected index
+		if slots := l.bucket.slots; len(slots) > 0 { // also load the neighbouring slots: a key is often slightly off its expected index
 			at := l.bucket.expectedIndex(l.hash)
 			sum += slots[max(at-2, 0)].hash + slots[at].hash + slots[min(at+2, len(slots)-1)].hash
 		}
@@ -42,7 +42,7 @@ func (m *Machine) prefetch(calls []Call, elements bool) (sum uint64) {
 	found := 0
 	for _, l := range lookups {
 		if len(l.bucket.slots) > bucketSlots {
-			continue // an oversized bucket, which needs a binary search: see bucket.find
+			continue // do not prefetch from an oversized bucket, which needs a binary search: see bucket.find
 		}
 		if i := l.bucket.first(l.hash); i < len(l.bucket.slots) && l.bucket.slots[i].hash == l.hash {
 			lookups[found].call, lookups[found].object = l.call, l.bucket.slots[i].object

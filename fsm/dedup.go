@@ -47,7 +47,8 @@ type dedupTable struct {
 type registration struct {
 	nodeID string
 	id     uint64 // the incarnation: the log index of the entry that registered it
-	// nonce is chosen by a node at each start. All agents of one ACL user share one nonce, and thereby their quotas.
+	// nonce is a number that a node chooses at each start. All agents of one ACL user share one nonce, and so share the
+	// quotas that are counted per nonce.
 	nonce      uint64
 	lowWater   uint64                          // low-water mark: no request up to this number may run any more
 	replies    []retainedReply                 // sorted by seq, all above lowWater
@@ -98,8 +99,8 @@ func (c *dedupTable) nonceOf(id uint64) uint64 {
 	return 0
 }
 
-// maxRegistrations bounds the registrations of nodes and agents together. As with holderQuota, the registrations with
-// one nonce may take at most half of the room that all others leave.
+// maxRegistrations bounds the registrations of nodes and agents together. The registrations that share a nonce, such as
+// those of one ACL user's agents, may take at most half of the room that all others leave, as with holderQuota.
 const maxRegistrations = 8192
 
 // hasRoom reports whether another registration with the given nonce fits under maxRegistrations. The first registration

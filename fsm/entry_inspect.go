@@ -19,8 +19,9 @@ func TimeOf(entry []byte) Millis {
 // same in all releases.
 func Probe() Call { return Call{Args: bytes.Fields([]byte("SET holdfast:health 1 NX XX"))} }
 
-// IsHousekeeping reports whether an entry holds no write of a client. Even an idle cluster produces such entries: they
-// reap keys, keep nodes and agents registered, record reads for eviction and probe the cluster's health.
+// IsHousekeeping reports whether an entry holds only the cluster's own upkeep. Even an idle cluster produces such
+// entries: they reap keys, keep nodes and agents registered, record reads for eviction and probe the cluster's health.
+// It returns false for a client's write, and for the internal command SEEN, which extends sessions that were read.
 func IsHousekeeping(entry []byte) bool {
 	d := wire.Decoder{Buf: entry}
 	d.Byte()
@@ -49,6 +50,7 @@ func isHousekeeping(args [][]byte) bool {
 	case is(args[0], "SET"):
 		return len(args) == 5 && slices.EqualFunc(args, Probe().Args, bytes.Equal)
 	}
-	// SEEN is internal too, but is not housekeeping, because it extends sessions.
+	// The internal command SEEN, which records reads of sessions, is not housekeeping, because it extends those
+	// sessions.
 	return is(args[0], "USED") || is(args[0], "UNAWAIT") || is(args[0], "UNWATCH") || is(args[0], "REFUSE")
 }

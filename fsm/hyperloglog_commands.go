@@ -74,8 +74,8 @@ func pfaddCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Bool(changes), nil
 }
 
-// raiseInPlace increases a register of the dense HyperLogLog at a key to rank. It opens only the few bytes that change
-// with Tx.openString, so that the rollback log need not copy the whole string.
+// raiseInPlace increases a register of the dense HyperLogLog at a key to rank. It passes only the few bytes that change
+// to Tx.openString, so that the rollback log need not copy the whole string.
 func (tx *Tx) raiseInPlace(key []byte, register int, rank byte) error {
 	if _, err := tx.openString(key, hll.EstimateOffset, hll.HeaderBytes); err != nil {
 		return err

@@ -8,8 +8,9 @@ import (
 	"holdfast/fsm/session"
 )
 
-// aclVersion is the Command.OptionsVersion of ACL. A user name or a rule needs version 4 if a release of an earlier
-// version would misread it, in the entry or in its own snapshot.
+// aclVersion returns the cluster version that the arguments of the internal ACL command need: see
+// Command.OptionsVersion. A user name or a rule needs version 4 if a release of an earlier version would misread it, in
+// the log entry or in its own snapshot.
 func aclVersion(args [][]byte) Version {
 	misread := false
 	switch {

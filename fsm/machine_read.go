@@ -43,7 +43,8 @@ func (m *Machine) ReadOrRefuse(now Millis, seed uint64, calls []Call, limit int,
 func (m *Machine) read(now Millis, seed uint64, calls []Call, scope ReadScope, refusal Reply) (replies []Reply, index uint64, due Millis) {
 	replies = make([]Reply, 0, len(calls))
 	if slices.ContainsFunc(calls, isScript) {
-		// Reads run their scripts one at a time, because a node has memory for only one script at its limit.
+		// Run read-only scripts one at a time, because a node has room for only one script that uses its full memory
+		// limit.
 		m.readingScript.Lock()
 		defer m.readingScript.Unlock()
 	}

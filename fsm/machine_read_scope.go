@@ -8,7 +8,8 @@ type ReadScope struct {
 	// log does.
 	Transaction bool
 
-	// Bytes, unless Transaction is set, ends the read after the call with which the replies reach this total length.
+	// Bytes limits a read that is no transaction: the read stops after the call with which the replies reach this total
+	// length.
 	Bytes int
 }
 

@@ -23,8 +23,8 @@ func (m *Machine) Setting(name string) (string, bool) {
 	return m.settings.get(name)
 }
 
-// TrackChanges turns the recording for Changes on or off. Once a call that turns it on has returned, Changes reports
-// every change that a read starting at that moment does not see.
+// TrackChanges turns the recording of changed keys on or off. Once a call that turns it on has returned,
+// Machine.Changes reports every change that a read starting at that moment does not see.
 func (m *Machine) TrackChanges(on bool) {
 	was := m.tracksChanges.Swap(on)
 	if on && !was {

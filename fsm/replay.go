@@ -12,7 +12,7 @@ import (
 // no key or field expires: a later command may extend a deadline that has since passed, and the file has a command for
 // every expiry.
 type Replay struct {
-	Recounted []string // names of the keys that Load has read with DumpedKey.Recounted set
+	Recounted []string // keys of the streams whose stored length Load has found wrong and corrected: see DumpedKey.Recounted
 
 	tx Tx
 }

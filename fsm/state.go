@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 )
 
-// state is what the log replicates. Every field but dbs has an element in the table parts, and snapshots, restores,
-// repairs and digests see the field only through that element. The element for sessions also covers each database's
-// session index. A command that changes a field must record the inverse in the rollback log, as replaceable does.
-// TestParts checks all of this for every field.
+// state is what the log replicates. Every field but dbs has an element in the package variable parts, and snapshots,
+// restores, repairs and digests see the field only through that element. The element for sessions also covers each
+// database's session index. A command that changes a field must record the inverse in the rollback log, as
+// replaceable.set does. TestParts checks all of this for every field.
 type state struct {
 	dbs        []*database // the databases; their number is Machine.wantedDatabases
 	version    Version
@@ -73,8 +73,8 @@ func oneField(wanted bool, encode func() []byte) frozenPart {
 
 func encoded(value []byte) frozenPart { return oneField(true, func() []byte { return value }) }
 
-// numberPart returns a part that consists of one non-negative number. The function at returns a pointer to that number
-// in a state. Snapshots omit the number while it is below least.
+// numberPart returns a part of the state that consists of one non-negative number. The parameter at returns a pointer
+// to that number in a state. Snapshots omit the number while it is below the parameter least.
 func numberPart[T Version | Millis | uint64](aux string, least T, at func(*state) *T) part {
 	return part{
 		aux: aux,

@@ -18,7 +18,7 @@ import (
 // nothing after the flush must not remove an element from them.
 type Undo struct {
 	m        *Machine
-	empty    func() *Machine // set to New: a direct call would be an initialization cycle
+	empty    func() *Machine // the function New; calling it directly would be an initialization cycle
 	snapshot *Snapshot
 	indexes  []session.Index // each database's session index as of the snapshot
 	policies *policies       // the policies as of the snapshot
@@ -57,8 +57,8 @@ func (m *Machine) BeginUndo() *Undo {
 	return u
 }
 
-// reportToUndo wraps a row's handler so that it reports each run to the machine's Undo, if there is one. It wraps only
-// commands that can change a session.
+// reportToUndo wraps the command's handler so that it reports each run to the machine's Undo, if there is one. It wraps
+// only commands that can change a session.
 func (c *Command) reportToUndo() {
 	forKeys := c.Flags&Internal == 0 && slices.Contains([]string{"string", "hash", "generic"}, c.Group) && c.Keys != KeySpec{}
 	forSessions := c.Name == "SEEN" || c.Flags&Write != 0 && (c.Container == "SESSION" || c.Container == "POLICY")
@@ -92,7 +92,8 @@ func (u *Undo) noteCommand(tx *Tx, c *Command, args [][]byte) {
 	u.pending = append(u.pending, call)
 }
 
-// noteFlush creates the shadow machine at the first flush, and repeats in it the earlier commands of the same entry.
+// noteFlush creates Undo.shadow, the machine that is never flushed, at the first FLUSHALL or FLUSHDB. It repeats there
+// the earlier commands of the same log entry.
 func (u *Undo) noteFlush() {
 	if u.shadow != nil {
 		return
@@ -139,14 +140,15 @@ func isShadowed(s *slot) bool { return mayBeSession(s) || strings.Contains(s.key
 // sharedCopy returns a copy of a snapshot's slot that can be stored in another machine.
 func sharedCopy(s slot) slot {
 	s.shared = true
-	if s.object.isBoxed { // a boxed object records its counted size and heap position in one machine only
+	if s.object.isBoxed { // a boxed object holds its accounted memory and heap position, so two machines cannot share it
 		s.object = s.object.clone()
 	}
 	return s
 }
 
-// concerns reports whether a command must be repeated in the shadow machine, because it is about sessions or names a
-// key that the shadow holds. Skipping other commands keeps the shadow from growing with a cache.
+// concerns reports whether a command must be repeated in Undo.shadow, the machine that is never flushed, because it is
+// about sessions or names a key that the shadow holds. Skipping other commands keeps unrelated keys, such as an
+// application's cache, out of the shadow.
 func (u *Undo) concerns(call mirrored) bool {
 	s, db := u.shadow, call.tx.db
 	concerned := call.tx.command.Group == "server"
@@ -157,8 +159,8 @@ func (u *Undo) concerns(call mirrored) bool {
 	return concerned
 }
 
-// mirror repeats a command in the shadow machine. It applies no work limits: the original command found no keys and so
-// stayed far below them, and its repetition must not fail.
+// mirror repeats a command in Undo.shadow, the machine that is never flushed. It applies no work limits: the original
+// command found no keys and so stayed far below them, and its repetition must not fail.
 func (u *Undo) mirror(call mirrored) {
 	u.advance()
 	call.tx.m = u.shadow
@@ -225,7 +227,9 @@ func (u *Undo) All() iter.Seq[DumpedKey] {
 		if u.shadow == nil {
 			return
 		}
-		for db, d := range u.shadow.dbs { // keys written in the flush's entry before the flush, or by a RENAME that failed after it
+		for db, d := range u.shadow.dbs {
+			// Add the keys that the snapshot lacks: those written before the flush in the same log entry, or by a
+			// RENAME that failed because of the flush.
 			d.keys.walk(0, func(s *slot) bool {
 				if was, _ := u.slots(db, s.keyBytes()); was.missing() && !u.Superseded(db, s.keyBytes()) {
 					more = more && yield(dumpSession(db, s, &d.sessions, u.shadow.setBack))

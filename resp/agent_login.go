@@ -27,8 +27,8 @@ func agentTicket(c *conn, message []byte) ([]byte, error) {
 	if err != nil || len(m.Secret) < agentproto.MinSecretBytes {
 		return nil, errAgentMessage
 	}
-	// Update the ACL users first: after this process was frozen, it may get the message before it learns that the
-	// password was removed.
+	// Fetch the current ACL users first. A node that was frozen may receive AGENT TICKET before it learns that the
+	// agent's password was removed.
 	ctx, cancel := context.WithTimeout(c.ctx, learnTimeout)
 	defer cancel()
 	if _, err := c.login.store.LearnUsers(ctx); err != nil {

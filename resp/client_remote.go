@@ -144,8 +144,8 @@ func remoteLines(lines, owner string) string {
 	return b.String()
 }
 
-// answerClients answers the question askClients with the client reports of this node and its agents, each encoded as
-// source | number | lines.
+// answerClients answers the broadcast askClients, which CLIENT LIST sends, with the client reports of this node and its
+// agents. Each clientReport is encoded as source | number | lines.
 func (s *Server) answerClients() []byte {
 	own, _ := s.namedClients()
 	self := s.placement.self
@@ -158,8 +158,8 @@ func (s *Server) answerClients() []byte {
 	return e.Buf
 }
 
-// gatherClients asks all nodes for the named clients of themselves and their agents, and returns their CLIENT LIST
-// lines. It leaves out the report whose source is except.
+// gatherClients asks all nodes for their named clients and those of their agents, and returns the CLIENT LIST lines.
+// The parameter except is the clientReport.source of a node or agent to leave out.
 func (s *Server) gatherClients(ctx context.Context, except string) string {
 	newest := map[string]clientReport{}
 	for _, answer := range s.node.Broadcast(ctx, encodeQuestion(askClients)) {

@@ -156,7 +156,8 @@ func shardNodes(_ *conn, sh shard, _ [][]byte) (fsm.Reply, error) {
 	return verbatim(strings.Join(lines, "\n") + "\n"), nil
 }
 
-// lines describes nodes in the format of clusterNodes. It leaves the hostname out, because some clients would dial it.
+// lines returns one line of CLUSTER NODES for each of the nodes. It leaves the hostname out, because some clients would
+// dial it.
 func (sh shard) lines(nodes places) (lines []string) {
 	for _, node := range nodes {
 		flags, master, link := sh.role(node.id), "-", "connected"

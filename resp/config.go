@@ -84,9 +84,9 @@ type Config struct {
 	// and neither reads nor sends. Default 60 s; 100 ms to 1 h.
 	OutputTimeout time.Duration
 
-	// BacklogBytes is the memory that all connections together may use for the pipelines of clients
-	// that are blocked, or that write before they read. The last seventh is kept for backlogs below 1 MiB.
-	// Default, also for 0: 112 MiB.
+	// BacklogBytes is the memory that all connections together may use for the pipelines of clients that are blocked,
+	// or that write before they read. One seventh of it is reserved for connections that use less than 1 MiB. Default,
+	// also for 0: 112 MiB.
 	BacklogBytes int64
 
 	// PubSubHardBytes, PubSubSoftBytes and PubSubSoftTime limit the messages that are queued for a subscriber

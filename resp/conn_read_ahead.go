@@ -38,9 +38,9 @@ type readAhead struct {
 	arrivals []arrival // divides the field input into consecutive runs of bytes, each with its arrival time
 
 	running  bool             // true from a call of readAhead.start until the stop function that it returned is called
-	consumed int              // bytes that read has returned since the last call of sent
+	consumed int              // bytes that readAhead.read has returned since the last call of readAhead.sent
 	excess   int              // number of bytes by which the queued replies are longer than their commands
-	deadlock deadlockDetector // reset when a read finds neither held input nor queued replies
+	deadlock deadlockDetector // detects a deadlocked client; reset when a read finds neither held input nor queued replies
 }
 
 // arrival is a run of held input that arrived at about the same time.
@@ -59,8 +59,8 @@ const (
 	// writes behind them.
 	inputPerExcess = 32
 
-	// stalledBuffers is the size of a busy connection's input and output buffers, in bytes. An agent charges it to the
-	// backlog of a client for which it has to wait: see readAhead.sent.
+	// stalledBuffers is the size of a busy connection's input and output buffers, in bytes. An agent counts it towards
+	// a client's backlog memory while it waits for that client to read replies: see readAhead.sent.
 	stalledBuffers = freeBuffer + 2*outputChunk
 
 	maxRoomPoll = 50 * time.Millisecond // the longest pause between two checks for room in the backlog
@@ -104,7 +104,8 @@ func (a *readAhead) hold(input []byte, at time.Time, precision time.Duration) {
 }
 
 // drop frees the held input of a connection that ends. It does not leave that to the garbage collector, because stopped
-// timers keep a closed connection reachable for a while, whereas other connections take its room in the pool at once.
+// timers keep a closed connection reachable for a while, whereas its share of Config.BacklogBytes goes to other
+// connections at once.
 func (a *readAhead) drop() {
 	a.input.Clear()
 	a.arrivals = nil
@@ -136,7 +137,7 @@ func (a *readAhead) sent(bytes int) {
 	if a.mayQueueReplies() {
 		return
 	}
-	if a.env.admission != nil { // an agent has little memory, so it also charges the buffers that stay full during the wait
+	if a.env.admission != nil { // an agent has little memory, so it counts a stalled client's buffers as backlog too
 		a.sock.account.Charge(stalledBuffers)
 		defer a.sock.account.Charge(-stalledBuffers)
 	}
@@ -172,8 +173,9 @@ func (a *readAhead) during(wait func()) {
 
 func never() bool { return false }
 
-// start reads ahead in another goroutine until stop is called, which has to happen before the connection reads again. If enough returns
-// true or reading fails first, that goroutine calls ended, with nil or the error.
+// start reads ahead in another goroutine until stop is called, which has to happen before the connection reads again.
+// If the callback enough returns true or reading fails first, that goroutine calls the callback ended, with nil or the
+// error.
 func (a *readAhead) start(enough func() bool, ended func(error)) (stop func()) {
 	over := make(chan struct{})
 	done := make(chan struct{})
@@ -191,7 +193,7 @@ func (a *readAhead) start(enough func() bool, ended func(error)) (stop func()) {
 	}
 }
 
-// run reads ahead until enough returns true. It returns errWoken once over is closed.
+// run reads ahead until the callback enough returns true. It returns errWoken once the channel over is closed.
 func (a *readAhead) run(over <-chan struct{}, enough func() bool) error {
 	begun := time.Now()
 	buf := make([]byte, minReadSize)
@@ -232,8 +234,8 @@ func (a *readAhead) stalledSince(begun time.Time) time.Time {
 	return a.sock.sender.Progress()
 }
 
-// pause sleeps briefly while the backlog may not grow, or until over is closed. It returns an error if the connection
-// is broken, or if it has found the client deadlocked and closed the connection.
+// pause sleeps briefly while the backlog may not grow, and wakes early if the channel over is closed. It returns an
+// error if the connection is broken, or if it has found the client deadlocked and closed the connection.
 func (a *readAhead) pause(over <-chan struct{}, stalled time.Time) error {
 	if a.sock.isBroken() {
 		return errGone

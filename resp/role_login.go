@@ -32,16 +32,16 @@ type loginRole interface {
 	// checkPassword returns the user with this name and password, for a client of another protocol.
 	checkPassword(ctx context.Context, client net.Addr, name, password string) (*fsm.User, error)
 
-	// confirm rechecks a provisional login against the current users, unless the next command is harmless without that:
-	// see login.provisional.
+	// confirm rechecks a login that was checked against possibly stale ACL users (login.provisional). It skips that if
+	// the connection's next command is harmless.
 	confirm(c *conn, next *row) error
 
 	// learnRights fetches the current permissions of a connection's user from a node, and reports whether it succeeded.
 	// A node has no need to, and returns false.
 	learnRights(c *conn, kind waitKind) bool
 
-	// These are the methods of Node with the same names. At an agent they do nothing, because its clients have no
-	// tickets.
+	// RevokeTickets and RevokeAppliedTickets revoke the tickets with which agents reconnect as an ACL user: see the
+	// methods of Node. At an agent they do nothing, because its clients have no tickets.
 	RevokeTickets(ctx context.Context, name, user string) error
 	RevokeAppliedTickets(ctx context.Context, name, user string) error
 }
@@ -89,7 +89,7 @@ func (r *agentRole) authenticate(c *conn, name, password string, needsPassword b
 	if err != nil {
 		return err
 	}
-	if needsPassword && accounts.user(name).NoPass { // check only after the login, through which the agent may first learn of the user
+	if needsPassword && accounts.user(name).NoPass { // the agent may learn only from the login that the user has no password
 		store.Leave()
 		return errNoPassword
 	}
@@ -119,7 +119,7 @@ func (r *agentRole) checkPassword(ctx context.Context, client net.Addr, name, pa
 // confirm waits until a node has sent the permissions of the agent's own user, unless the next command is harmless
 // without them.
 func (r *agentRole) confirm(c *conn, next *row) error {
-	needsNames := next.full == "sentinel|masters" // the master names arrive from a node together with the users
+	needsNames := next.full == "sentinel|masters" // an agent gets the Sentinel master names from a node with the ACL users
 	if next.isHarmless() && !needsNames {
 		return nil
 	}

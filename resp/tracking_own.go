@@ -63,9 +63,9 @@ func mayRunScript(request fsm.Request) bool {
 	})
 }
 
-// hides reports whether NOLOOP suppresses the invalidation of key. author is the id of the request that changed the
-// key, and must be one of the connection's own. The key must be one that the running commands name, unless they include
-// a script, since only a script is expected to change other keys.
+// hides reports whether NOLOOP suppresses the invalidation of key. That requires that author, the id of the request
+// that changed the key, is one of the connection's own. It also requires that the running commands name the key or
+// include a script, since only a script is expected to change keys that it does not name.
 func (x *tracker) hides(key string, author fsm.RequestID) bool {
 	return x.noLoop && (x.using[key] != 0 || x.hidesAny) && x.own.has(author)
 }

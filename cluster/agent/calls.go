@@ -39,8 +39,8 @@ func (u *User) call(ctx context.Context, get func(context.Context) (*conn, error
 	return reply, err
 }
 
-// callOnce sends a command at most once, and returns outbox.ErrUncertain if the connection breaks afterwards. It tests
-// the connection with OPEN first, so that a node that failed before the command causes a pause and not an error.
+// callOnce sends a command at most once, and returns outbox.ErrUncertain if the connection breaks afterwards. It first
+// tests the connection with AGENT OPEN, so that a node that failed before the command causes a pause and not an error.
 func (u *User) callOnce(ctx context.Context, get func(context.Context) (*conn, error), call fsm.Call) (reply fsm.Reply, err error) {
 	_, err = u.retry(ctx, get, func(c *conn) (err error) {
 		if _, err := u.agent.open(c); err != nil {

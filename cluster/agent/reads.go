@@ -53,8 +53,8 @@ func isSlow(calls []fsm.Call) bool {
 	return false
 }
 
-// readAlone sends one client's reads in a message of their own. With local, the node reads its own copy, which may be
-// stale.
+// readAlone sends one client's reads in a message of their own. If local is set, the node reads its own copy of the
+// keyspace, which may be stale.
 func (u *User) readAlone(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope, local bool) (batchResult, error) {
 	if !scope.Transaction {
 		calls = u.agent.fittingCalls(calls)

@@ -78,7 +78,9 @@ func identityFor(c Config, nodeID string) (id Identity, isNew bool, err error) {
 		return id, false, fmt.Errorf("\"holdfast recover\" was interrupted in %s: run it again with --confirm %s", c.Dir, id.Replaces)
 	case nodeID == "" || nodeID == id.NodeID:
 		return id, false, nil
-	case id.ClusterID == "": // a non-member has never voted, so an id from a copied settings file can still be corrected
+	case id.ClusterID == "":
+		// A node that is not a member has never voted, so its id can still be changed, as after copying a settings
+		// file.
 		return Identity{NodeID: nodeID, LogStore: logFormat}, true, nil
 	}
 	return id, false, fmt.Errorf("the data directory %s belongs to node %q, not to %q: start it with --id %s, or give --dir a directory of its own",
@@ -117,10 +119,9 @@ func (id Identity) Save(c Config) error {
 	return writeIdentity(c, id)
 }
 
-// RecordVersion durably records that the directory holds data of a cluster version, so that every
-// release that does not support the version refuses the directory. It never lowers the version, and
-// writes nothing for a version that the earlier releases can read. It must not run concurrently with
-// itself or with Save.
+// RecordVersion durably records that the directory holds data of a cluster version, so that every release that does not
+// support the version refuses the directory. It never lowers the version, and writes nothing for a version below
+// firstRecordedVersion. It must not run concurrently with itself or with Save.
 func RecordVersion(c Config, version uint64) error {
 	if version > LatestVersion {
 		return fmt.Errorf("record cluster version %d: this release supports versions up to %d", version, LatestVersion)
@@ -132,7 +133,7 @@ func RecordVersion(c Config, version uint64) error {
 	switch {
 	case err != nil:
 	case id.ClusterVersion >= version:
-		err = c.FS.SyncDir(c.Dir) // already recorded, but an earlier call may have failed before syncing the directory
+		err = c.FS.SyncDir(c.Dir) // the version is recorded, but an earlier call may have failed before syncing the directory
 	default:
 		id.ClusterVersion = version
 		err = writeIdentity(c, id)

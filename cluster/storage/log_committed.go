@@ -28,7 +28,7 @@ type committedLog struct {
 	commit  func() uint64 // returns Raft's commit index; nil until TrackCommit is called
 
 	// baseTerm is the term of the snapshot from which the log continued at startup or after Installed. It stands in for
-	// the term of entries whose epoch is unknown.
+	// the term of entries that are older than all leader terms (epochs) in the log's history.
 	baseTerm uint64
 	// installed is the index of the last snapshot passed to Installed. If Raft could not clear the log, the log may
 	// hold obsolete entries up to that index.
@@ -52,7 +52,7 @@ func (l *committedLog) StoreLogs(entries []*raft.Log) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, entry := range entries {
-		if entry.Index > l.floor { // an entry up to floor is committed, so the history already includes it
+		if entry.Index > l.floor { // the log's history already includes the committed entries, up to floor
 			l.history = withEntry(l.history, entry)
 		}
 	}
@@ -75,8 +75,8 @@ func withEntry(h loghistory.History, entry *raft.Log) loghistory.History {
 }
 
 // DeleteRange deletes a range of entries, or returns an ErrCommitted if that would lose a committed one. It leaves the
-// history unchanged until the next entries or snapshot arrive, because a peer that saw the history shrink would take
-// this node for an old copy.
+// log's history (see Storage.History) unchanged until the next entries or snapshot arrive, because a peer that saw the
+// history shrink would conclude that this node runs on an old copy of its data directory.
 func (l *committedLog) DeleteRange(from, to uint64) error {
 	l.mu.Lock()
 	committed := l.committed()
@@ -135,15 +135,16 @@ func (s *Storage) History() (loghistory.History, loghistory.Position) {
 }
 
 // CheckHistory returns an ErrCommitted if a leader's log history conflicts with this node's: it contradicts this node's
-// last committed entry, or has a different epoch for one of this node's terms. If there is no conflict, the node adopts
-// those of the leader's epochs that are older than its own history.
+// last committed entry, or has a different epoch (one leader's run of entries) for one of this node's terms. If there
+// is no conflict, the node adopts those of the leader's epochs that are older than its own history.
 func (s *Storage) CheckHistory(leader loghistory.History) error {
 	own, committed := s.History()
 	if leader.Contradicts(committed) {
 		return fmt.Errorf("its log has another history at index %d: %w", committed.Index, ErrCommitted)
 	}
-	// Refuse a different epoch for the same term even beyond the committed position. Nobody can tell whether this
-	// node's entries of that term were committed, and Raft would keep them as if they were the leader's.
+	// Refuse a log in which one of this node's terms had a different leader, even beyond the committed position. Nobody
+	// can tell whether this node's entries of that term were committed, and Raft would keep them as if they were the
+	// current leader's.
 	if e, found := own.ConflictingEpoch(leader); found {
 		return fmt.Errorf("its log has another leader for term %d, from index %d on: %w", e.Term, e.First, ErrCommitted)
 	}

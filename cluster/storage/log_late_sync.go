@@ -99,7 +99,8 @@ func (l *lateSync) sync(file File) error {
 }
 
 // begin starts the late fsync of the batch that was just written, or returns false if there is none to do. If it
-// returns true, the fsync's goroutine releases the lock and calls Health.end, and the caller must do neither.
+// returns true, the fsync's goroutine releases lateSync.writeLock and reports the end of the write to Health.end, and
+// the caller must do neither.
 func (l *lateSync) begin() bool {
 	file := l.file
 	l.permitted, l.file = 0, nil

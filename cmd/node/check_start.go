@@ -65,8 +65,8 @@ func (r startCheck) warnOfCertificates(s *settings, setup *nodeSetup) {
 	}
 }
 
-// substituteSecret keeps the check from creating a missing --secret-file, as setUp would. It verifies that the service
-// could create the file, and puts a throwaway secret into s instead.
+// substituteSecret keeps "holdfast check" from creating a missing --secret-file, which settings.setUp would otherwise
+// do. It verifies that the service could create the file, and puts a throwaway secret into s instead.
 func (r startCheck) substituteSecret(s *settings) error {
 	if !s.generatesSecret() {
 		return nil

@@ -94,7 +94,7 @@ func listenAll(endpoints []endpoint, listen listenFunc, log *slog.Logger) error 
 		_, err := e.open(listen)
 		if errors.Is(err, syscall.EADDRINUSE) {
 			localhost.WarnInUse(log, e.address)
-		} else if err != nil { // expected on a host without IPv6, where localhost means 127.0.0.1
+		} else if err != nil { // failing to listen at ::1 is expected on a host without IPv6, where localhost means 127.0.0.1
 			log.Debug("not listening at ::1", "error", err)
 		}
 	}

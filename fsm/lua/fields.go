@@ -15,7 +15,7 @@ func (p *parser) field(object, key expression, line int) expression {
 			e = constant(v)
 		}
 	}
-	p.nodes += 2 // two extra steps, because a table lookup is slower than other nodes
+	p.nodes += 2 // charge the script two extra steps, because a table lookup is slower than other syntax nodes
 	e.label, e.object, e.key, e.at = label{"field", name}, get, getKey, at
 	return p.node(e, object, key)
 }
@@ -79,7 +79,7 @@ func (vm *VM) setIndex(object, key, value Value, at *site) {
 	vm.fail(at, "loop in settable")
 }
 
-// get returns t[key] without using metamethods, and charges for the lookup.
+// get returns t[key] without using metamethods, and charges the script steps for the lookup.
 func (vm *VM) get(t *Table, key Value) Value {
 	vm.chargeAccess(t, key)
 	if s, ok := key.(string); ok {
@@ -93,8 +93,8 @@ func (vm *VM) get(t *Table, key Value) Value {
 	return t.get(key)
 }
 
-// element returns t[i] for a native function, without using metamethods. It charges only for a lookup in the hash part;
-// the caller is expected to charge for accesses to the array part.
+// element returns t[i] for a native function, without using metamethods. It charges the script steps only for a lookup
+// in the hash part; the caller is expected to charge for accesses to the array part.
 func (vm *VM) element(t *Table, i int) Value {
 	if uint(i-1) < uint(len(t.array)) {
 		return t.array[i-1]
@@ -103,7 +103,7 @@ func (vm *VM) element(t *Table, i int) Value {
 	return t.get(float64(i))
 }
 
-// chargeSearch charges for looking up a key in the hash part of a table (Table.entries).
+// chargeSearch charges the script steps for looking up a key in the hash part of a table (Table.entries).
 func (vm *VM) chargeSearch(t *Table) { vm.Surcharge(searchSteps(t)) }
 
 func searchSteps(t *Table) int {
@@ -116,7 +116,7 @@ func searchSteps(t *Table) int {
 // cachedEntries is the number of entries up to which a table is assumed to fit in the processor's cache.
 const cachedEntries = 10_000
 
-// chargeKey charges for hashing and comparing a long key.
+// chargeKey charges the script steps for hashing and comparing a table key of more than 64 bytes.
 func (vm *VM) chargeKey(t *Table, key string) {
 	if len(key) > 64 {
 		vm.Charge(len(key) / 16)
@@ -124,7 +124,7 @@ func (vm *VM) chargeKey(t *Table, key string) {
 	}
 }
 
-// chargeIndex charges for hashing all string keys of a table whose Table.index has just been rebuilt.
+// chargeIndex charges the script steps for hashing all string keys of a table whose Table.index has just been rebuilt.
 func (vm *VM) chargeIndex(t *Table) {
 	for _, e := range t.entries {
 		vm.Supplement(textLength(e.key) / 32)
@@ -139,7 +139,8 @@ func (vm *VM) checkWritable(t *Table, at *site) {
 	}
 }
 
-// set performs t[key] = value without using metamethods, and charges for the work and for the table's growth.
+// set performs t[key] = value without using metamethods, and charges the script steps for the work and memory for the
+// table's growth.
 func (vm *VM) set(t *Table, key, value Value, at *site) {
 	vm.checkWritable(t, at)
 	switch k := key.(type) {
@@ -162,11 +163,13 @@ func (vm *VM) set(t *Table, key, value Value, at *site) {
 	case newElement:
 		vm.enlarge(elementBytes)
 		vm.Surcharge(8)
-		vm.Supplement(len(t.array) >> 20) // the charge grows with the array's length, because the garbage collector scans all its elements
+		// appending costs more steps in a long array, because the garbage collector scans all its elements
+		vm.Supplement(len(t.array) >> 20)
 	case newEntry:
 		vm.enlarge(entryBytes)
 		if !vm.surcharges || t.index != nil {
-			// This charge is for updating t.index, so from cluster version 3 on, a table without an index is exempt.
+			// Charge the script steps for updating the map t.index. From cluster version 3 on, a table without that map
+			// is exempt.
 			vm.Charge(100)
 		}
 		if t.index != nil && (!indexed || len(t.entries) <= entries) {
@@ -181,8 +184,8 @@ func (vm *VM) set(t *Table, key, value Value, at *site) {
 // outside this package, such as redis.call.
 func (vm *VM) Set(t *Table, key, value Value) { vm.set(t, key, value, nil) }
 
-// Bytes charged for a table, for an element of its array part, and for an entry of its hash part. The last two are
-// averages, because a table grows in large steps.
+// Bytes that count against a script's memory limit for a table, for an element of its array part, and for an entry of
+// its hash part. The last two are averages, because a table grows in large steps.
 const (
 	tableBytes   = 96
 	elementBytes = 32

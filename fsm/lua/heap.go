@@ -11,10 +11,10 @@ type heap struct {
 	held int // number of allocated objects that a table or a function may keep alive
 
 	// cacheThreshold is the remaining memory budget (VM.memory) below which the script's data may exceed the
-	// processor's cache. It is 0 before cluster version 4, which disables the cache model.
+	// processor's cache. It is 0 before cluster version 4, so that no cache misses are charged.
 	cacheThreshold int
 	lastID         uint32              // last id given to a table or a function; ids stand in for addresses
-	probes         uint32              // number of lookups in any Table.index so far; the cache model uses it instead of a key's hash
+	probes         uint32              // lookups in any Table.index so far; replaces a key's hash in the model of the CPU cache
 	cache          *[cacheLines]uint32 // direct-mapped model of the processor's cache: the line held in each position
 }
 
@@ -23,8 +23,8 @@ const (
 
 	cachedBytes = 1 << 18 // assumed size of the L2 cache; L3 is ignored, because virtual machines share it
 	cacheLines  = 1 << 9
-	lineSlots   = 16 // consecutive elements or entries of a table that share one modeled cache line
-	lineObjects = 4  // objects created in a row that share one modeled cache line
+	lineSlots   = 16 // consecutive elements or entries of a table that share one line in the model of the CPU cache
+	lineObjects = 4  // objects created in a row that share one line in the model of the CPU cache
 	missSteps   = 50
 )
 
@@ -40,11 +40,12 @@ func (vm *VM) holdValue(v Value) {
 	}
 }
 
-// chargeCollection charges for the garbage collection that allocating the given bytes causes. The charge is
-// proportional to the objects that the script keeps alive, because a collection marks them all.
+// chargeCollection charges the script steps for the garbage collection that allocating the given bytes causes. The
+// charge is proportional to the objects that the script keeps alive, because a collection marks them all.
 func (vm *VM) chargeCollection(bytes int) { vm.Supplement(bytes * vm.held >> collectionShift) }
 
-// newID returns the id for a new table or function, and puts that object into the modeled cache.
+// newID returns the id for a new table or function, which stands in for its address in the model of the processor's
+// cache. It also loads the object into that model.
 func (vm *VM) newID() uint32 {
 	vm.lastID++
 	if vm.exceedsCache() {
@@ -55,8 +56,8 @@ func (vm *VM) newID() uint32 {
 
 func (vm *VM) exceedsCache() bool { return vm.memory < vm.cacheThreshold }
 
-// chargeAccess charges a cache miss for accessing t[key], unless the modeled cache holds that slot or the script's data
-// is small.
+// chargeAccess charges the script steps for a cache miss on accessing t[key], unless the model of the processor's cache
+// holds that slot or the script's data is small.
 func (vm *VM) chargeAccess(t *Table, key Value) {
 	if vm.exceedsCache() {
 		vm.fetchKey(t, key) // a separate function, so that chargeAccess can be inlined
@@ -65,12 +66,12 @@ func (vm *VM) chargeAccess(t *Table, key Value) {
 
 func (vm *VM) fetchKey(t *Table, key Value) { vm.Charge(vm.fetch(t.id, vm.slot(t, key))) }
 
-// slot returns the approximate position of a key within a table's memory, for the cache model.
+// slot returns the approximate position of a key within a table's memory, for the model of the processor's cache.
 func (vm *VM) slot(t *Table, key Value) uint32 {
 	if k, ok := key.(float64); ok && k >= 1 && k <= float64(len(t.array)) {
 		return uint32(k)
 	}
-	if t.index == nil || len(t.entries) > cachedEntries { // searchSteps already charges the cache misses of a larger table
+	if t.index == nil || len(t.entries) > cachedEntries { // above cachedEntries, searchSteps already charges for CPU cache misses
 		return 0
 	}
 	vm.probes++ // a counter stands in for the key's hash, which differs from node to node

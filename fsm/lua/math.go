@@ -67,10 +67,12 @@ var mathLibrary = map[string]Value{
 // elementary functions and the operator ^ then come from package libm, and all NaNs have the same bits.
 func (vm *VM) UsePortableMath() { vm.portable = true }
 
-// portableSteps is the extra charge for a function of package libm, which calculates in extended precision.
+// portableSteps is how many extra steps a script is charged for a function of package libm, which calculates in
+// extended precision.
 const portableSteps = 50
 
-// elementary returns a Lua function of one number that calls portable after VM.UsePortableMath, and otherwise legacy.
+// elementary returns a Lua function of one number. It is computed by the argument portable once VM.UsePortableMath has
+// been called, and otherwise by the argument legacy.
 func elementary(portable, legacy func(float64) float64) Native {
 	return byPortability(mathFunction(portable), mathFunction(legacy))
 }
@@ -120,14 +122,14 @@ func mathOperator(f func(a, b float64) float64) Native {
 }
 
 func pow(vm *VM, args []Value) []Value {
-	vm.Supplement(20) // extra charge for the slow exponentiation, as the operator ^ has one
+	vm.Supplement(20) // exponentiation is slow, so charge the script extra steps, as the operator ^ does
 	return raise(vm, args)
 }
 
 var raise = elementaryOperator(libm.Pow, power)
 
 func fmod(vm *VM, args []Value) []Value {
-	vm.Charge(50) // fixed charge, because math.Mod is slow for a large quotient
+	vm.Charge(50) // charge the script a fixed number of steps, because math.Mod is slow for a large quotient
 	return mathOperator(func(a, b float64) float64 {
 		vm.Supplement(3 * max(0, exponent(a)-exponent(b)-32)) // math.Mod subtracts once for each bit of the quotient
 		return math.Mod(a, b)

@@ -14,7 +14,7 @@ type Table struct {
 	deleted  int             // number of entries with a nil value, which stay in place until Table.add compacts them
 	meta     *Table          // the metatable, or nil
 	readOnly bool            // set for the tables that all scripts share, such as libraries, and for _G: see VM.checkWritable
-	id       uint32          // identifies the table in the cache model: see VM.newID
+	id       uint32          // stands in for the table's address in the model of the processor's cache: see VM.fetch
 }
 
 type entry struct{ key, value Value }
@@ -38,7 +38,8 @@ func (t *Table) get(key Value) Value {
 	return nil
 }
 
-// Get returns the value of a string key, or nil. It uses no metamethods and charges nothing.
+// Get returns the value of a string key, or nil. It uses no metamethods, and does not count against the script's
+// limits.
 func (t *Table) Get(key string) Value {
 	if t.index != nil {
 		if i, ok := t.index[key]; ok {
@@ -70,7 +71,7 @@ func (t *Table) find(key Value) int {
 	return -1
 }
 
-// growth says which part of a table has grown in Table.put, so that the caller can charge for the memory.
+// growth says which part of a table has grown in Table.put, so that the caller can charge the script for the memory.
 type growth uint8
 
 const (
@@ -79,8 +80,8 @@ const (
 	newEntry
 )
 
-// put sets t[key] without using metamethods or charging, and reports which part of the table has grown. key must be
-// neither nil nor NaN.
+// put sets t[key] without using metamethods or counting against the script's limits, and reports which part of the
+// table has grown. key must be neither nil nor NaN.
 func (t *Table) put(key, value Value) growth {
 	if k, ok := key.(float64); ok {
 		if i := int(k); float64(i) == k {
@@ -153,8 +154,8 @@ func (t *Table) take(key Value) (value Value) {
 // movedKey replaces the key of an entry whose value has moved to the array part. It equals no Lua value.
 var movedKey Value = struct{}{}
 
-// add appends an entry with a new key to the hash part. If more than half of the existing entries are deleted, it
-// compacts them first.
+// add appends an entry with a new key to the hash part. If there are at least fewEntries entries and more than half of
+// them are deleted, it compacts them first.
 func (t *Table) add(key, value Value) {
 	if len(t.entries) >= fewEntries && t.deleted > len(t.entries)/2 {
 		t.entries = slices.DeleteFunc(t.entries, func(e entry) bool { return e.value == nil })
@@ -176,11 +177,12 @@ func (t *Table) add(key, value Value) {
 type position struct {
 	key, value Value
 	entry      int // index of the key in Table.entries, if it is in the hash part
-	skipped    int // number of empty slots that the last step has skipped, for charging
+	skipped    int // number of empty slots that the last Table.next has skipped, for which the script is charged steps
 }
 
 // next advances p to the table's next key and value, like Lua's next. A nil key starts the iteration, and the key is
-// nil again after the last one. It returns false if p's key is not a key of the table.
+// nil again after the last one. It returns false if p's key is not in the table, unless that key is an integer from 1
+// to 2^31, which may have been removed from the end of the array part.
 func (t *Table) next(p *position) bool {
 	i := 0 // next position: an index in the array part, or len(t.array) plus an index in t.entries
 	switch f, isNumber := p.key.(float64); {
@@ -214,7 +216,7 @@ func (t *Table) next(p *position) bool {
 	return true
 }
 
-// At returns t[i], or nil. It uses no metamethods and charges nothing.
+// At returns t[i], or nil. It uses no metamethods, and does not count against the script's limits.
 func (t *Table) At(i int) Value { return t.get(float64(i)) }
 
 // Each calls visit for every key and value in the table's iteration order, until visit returns false.
@@ -231,7 +233,7 @@ func (t *Table) Each(visit func(key, value Value) bool) {
 	}
 }
 
-// Count returns the number of keys in t, and charges for counting them.
+// Count returns the number of keys in t, and charges the script steps for counting them.
 func (vm *VM) Count(t *Table) (n int) {
 	vm.Charge((len(t.array) + len(t.entries)) / 2)
 	t.Each(func(Value, Value) bool { n++; return true })

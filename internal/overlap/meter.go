@@ -21,7 +21,7 @@ const (
 
 // Meter keeps moving averages of a node's wakeup cost and request rate. It is not safe for concurrent use.
 type Meter struct {
-	wakeups time.Duration // number of wakeups, a Duration so that it can divide sum; both are halved at each sample
+	wakeups time.Duration // number of wakeups in Meter.sum; a Duration, so that it can divide sum. Each new sample halves both.
 	sum     Wakeup
 
 	requests int // requests counted since the last sample of the rate

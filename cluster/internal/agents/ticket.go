@@ -28,7 +28,7 @@ func ticketsOf(user string) string {
 }
 
 // RenewTicket extends the ticket with which the named agent may reconnect as the given ACL user. It returns the
-// ticket's number, or 0 if the agent has none. With issue, it creates a missing ticket if there is room.
+// ticket's number, or 0 if the agent has none. If issue is set, it creates a missing ticket if there is room.
 func (a *Service) RenewTicket(ctx context.Context, name, user string, issue bool) (ticket uint64, err error) {
 	name = ticketsOf(user) + name
 	if err := a.Index.CatchUp(ctx); err != nil {

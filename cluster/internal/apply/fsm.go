@@ -48,7 +48,7 @@ type Deps struct {
 	Quarantine Checker
 	Machine    *fsm.Machine
 
-	// Restoring is the callback of the same name in cluster.Config.
+	// Restoring is called before a snapshot is restored, and the function that it returns is called afterwards.
 	Restoring func() (ended func())
 }
 
@@ -68,8 +68,8 @@ type Snapshots interface {
 	NoteApplied(effort int)
 }
 
-// Proposer is the part of propose.Proposer that is notified of applied entries, and supplies the out-of-log reads of
-// the leader's in-flight entries.
+// Proposer is the part of propose.Proposer that is notified of applied entries. It also supplies the reads that clients
+// have pipelined between the writes of the leader's in-flight entries, which the log does not hold.
 type Proposer interface {
 	NoteApplied()
 	ReadsInFlight() []*fsm.GroupReads
@@ -205,7 +205,7 @@ func (a *FSM) apply(l *raft.Log) any {
 	}
 	effort := entryEffort + max(len(l.Data), a.Machine.Effort())
 	if a.Replica.Quarantined() {
-		results = nil // this node's state is not trusted, so its clients get their replies from the leader
+		results = nil // a quarantined node does not trust its own state, so its clients get their replies from the leader
 	}
 	a.Writer.Applied(l.Index, results)
 	served := slices.Clone(a.Machine.Served())

@@ -17,7 +17,7 @@ type Address struct {
 	onlyLocal sync.Once // makes checkClientAddress warn only once
 
 	mu       sync.Mutex
-	self     string   // this node's own entry in --join; "" while unknown, and never one of the names in the field shared
+	self     string   // this node's own entry in --join; "" while unknown, and never a name in Address.shared
 	shared   []string // names that have also resolved to another node, and so must not be advertised
 	outbound string   // this node's local IP address in connections with other nodes; "" while unknown
 }
@@ -27,7 +27,7 @@ type AddressDeps struct {
 	*base.Env
 	Listening net.Addr // local address of the bus's listener
 
-	// The fields below are settings that cluster.Config documents. Listen and ListenTLS are Client and ClientTLS there.
+	// The fields below are settings that cluster.Config documents. It calls Listen "Client", and ListenTLS "ClientTLS".
 	Bus             string
 	Announce        string
 	Listen          string
@@ -137,10 +137,10 @@ func (a *Address) addresses() (self, outbound string) {
 	return a.self, a.outbound
 }
 
-// NoteName records what discovery has found behind name, an entry of --join. self says that the name leads to this
-// node, and alone that it resolves to a single address. This node advertises a name that leads only to itself and has
-// never led to another node. The exception is a --join with fewer entries than expected nodes: the name may then belong
-// to a service whose other nodes are not in DNS yet.
+// NoteName records the result of resolving name, an entry of --join. The parameter self says that the name leads to
+// this node, and alone that it resolves to a single address. This node advertises a name that leads only to itself and
+// has never led to another node. It does not if --join has fewer entries than expected nodes, because the name may then
+// belong to a service whose other nodes are not in DNS yet.
 func (a *Address) NoteName(name string, self, alone bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

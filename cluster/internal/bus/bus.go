@@ -204,8 +204,8 @@ func (b *Bus) acceptLink(conn *Conn, theirs Hello, refused error) error {
 	return b.serve(in)
 }
 
-// EndLinks closes the accepted links from the processes whose hello satisfies from. A process that is still running has
-// to dial again, and then learns that it was replaced.
+// EndLinks closes the accepted links of the processes for whose hello the predicate from returns true. A process that
+// is still running has to dial again, and then learns that it was replaced.
 func (b *Bus) EndLinks(from func(Hello) bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -216,8 +216,8 @@ func (b *Bus) EndLinks(from func(Hello) bool) {
 	}
 }
 
-// AnswerHello sends this node's hello in reply to theirs, with the reason refused unless that is nil. It returns an
-// error if the other node was refused, or if the write failed.
+// AnswerHello sends this node's hello in reply to the other node's. If refused is not nil, the hello carries it as the
+// reason for a refusal. AnswerHello returns an error if the other node was refused, or if the write failed.
 func (b *Bus) AnswerHello(conn net.Conn, theirs Hello, refused error) error {
 	mine := b.filter.Hello(theirs.NodeID)
 	if refused != nil {

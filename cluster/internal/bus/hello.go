@@ -38,7 +38,7 @@ type Hello struct {
 	Leader    string // bus address of the leader that the sender knows; "" if it knows none
 	To        string // id of the node that is being dialled; "" if unknown
 	Refusal   string // why the sender refuses the other node, after which the connection ends; "" if it does not
-	Version   uint64 // protocol level, for releases without MaxSupported: see the constant Version
+	Version   uint64 // protocol level, from which Supports derives the cluster version if MaxSupported is 0
 	Memory    Memory
 
 	// The next three fields are cluster versions. All are 0 in the hello of a release that does not have them.
@@ -51,7 +51,7 @@ type Hello struct {
 	Directory       string // id of the sender's data directory
 	Term, LastIndex uint64 // the sender's term and last log index, which expose old copies: see member.CopyDetector
 	Expect          uint64 // the sender's cluster.Config.BootstrapExpect
-	Rejoins         bool   // the sender has outdated data of a cluster and waits to be readmitted, so it bootstraps no other
+	Rejoins         bool   // the sender has outdated data and waits to be readmitted, so it bootstraps no new cluster
 
 	ClientTLS string // address of the sender's TLS port for clients: see status.Member
 
@@ -82,8 +82,8 @@ func (h Hello) LogHistory() *loghistory.History {
 	return &history
 }
 
-// EncodeSeed encodes cluster.Config.SeedSettings for Hello.Seed. The result is never empty, even without settings,
-// unlike the field of a release that does not send them.
+// EncodeSeed encodes cluster.Config.SeedSettings for Hello.Seed. The result is never empty, even without settings, so
+// an empty Hello.Seed identifies a release that does not send them.
 func EncodeSeed(settings map[string]string) string {
 	var e wire.Encoder
 	e.Uint(uint64(len(settings)))

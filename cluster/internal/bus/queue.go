@@ -39,8 +39,8 @@ func newQueuedConn(conn net.Conn) *queuedConn {
 
 func (c *queuedConn) Read(b []byte) (int, error) { return c.watched.Read(b) }
 
-// start switches Write from blocking to queueing. It is used only for links, because raft's connections have their own
-// timeouts.
+// start switches Write from blocking to queueing. It is called only for the connections of RPC links, because raft's
+// connections have their own timeouts.
 func (c *queuedConn) start() {
 	c.mu.Lock()
 	c.direct = false

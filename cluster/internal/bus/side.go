@@ -69,7 +69,8 @@ func (s *SideLinks) Open(id string) (*Link, error) {
 		return side.link, nil
 	}
 	if s.peers.Link(id) == nil || time.Since(side.failed) < MaxRedialWait/2 {
-		// Do not dial a member that is down or has just failed; Peers already redials it often enough.
+		// Do not dial a member whose ordinary link is down, or whose side link has just failed to connect; Peers
+		// already redials a member that is down.
 		return nil, ErrLinkDown
 	}
 	var err error

@@ -10,8 +10,8 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// FromLeader obtains a read point from the leader, with one RPC that concurrent reads at this follower share. It does
-// not retry.
+// FromLeader obtains a read point (the read index and the leader's time) from the leader, with one RPC that concurrent
+// reads at this follower share. It does not retry.
 func (x *Index) FromLeader(ctx context.Context) (Point, error) { return x.readIndexes.confirm(ctx) }
 
 // Nudge makes the leader send entries to this follower at once for a short time, instead of batching them with a delay.

@@ -58,8 +58,8 @@ func (s Sampled) ProposeTouch(f preset.Finding) (_ preset.Touch, ok bool) {
 	case hidden || chosen || shared || !f.SuitsTouch(s.Samples):
 		return preset.Touch{}, false
 	case s.Policies == nil || s.Version >= fsm.VersionLocalTouches:
-		// A Redis server (nil Policies) also gets local touches proposed, because its sessions will move to a new
-		// cluster.
+		// Propose the TOUCH policy with the option "local" for a Redis server (nil Policies) too, because its sessions
+		// will move to a new cluster, which supports that option.
 		return preset.LocalTouch, true
 	}
 	return preset.SlackTouch, true

@@ -34,12 +34,12 @@ type Finding struct {
 	Guess  string // the most likely path to the user; "" if that is the preset's own path, or none was found
 	Shape  string // a SHAPE that excludes other keys under the prefix; "" if the preset's suffices
 
-	Users, None, Unreadable int // number of samples with each scan.Outcome
-	Unfit                   int // how many of Unreadable have the right format, but no valid id at the path
+	Users, None, Unreadable int // number of samples that name a user, that name none, and that cannot be read
+	Unfit                   int // how many unreadable samples have the right format, but no valid id at the path
 	Recognized              int // number of samples that have the framework's signature
 
 	Guest  string // the most frequent of GuestIDs among the samples; "" if no sample has one
-	Guests int    // how many of Users have the id Guest
+	Guests int    // how many of the samples that name a user have the id in Finding.Guest
 
 	// Doubt says why a person should review the finding before its policies are set, as a lower-case clause that ends a
 	// sentence. It is "" if the samples leave no doubt.
@@ -58,10 +58,10 @@ type Finding struct {
 	samples     []Sample   // the samples that belong to the prefix
 	ids         []string   // the user id in each element of samples, or ""
 	sessions    []Sample   // the samples that some preset recognizes or, if there are none, all whose ids fit the preset's Shape
-	readings    []*Reading // the entries of sessions that may name the user, the most likely first
+	readings    []*Reading // the entries in the session values that may name the user, the most likely first
 }
 
-// Detect is DetectWith without hints.
+// Detect returns a finding for each key prefix that holds sessions: it is DetectWith without hints.
 func Detect(samples []Sample) []Finding { return DetectWith(samples, Hints{}) }
 
 // DetectWith returns a finding for each prefix that holds sessions, sorted by descending number of users. It recognizes

@@ -18,7 +18,7 @@ type Reading struct {
 	User     string // the first value found at Path, as an example; "" if it may be a secret
 
 	meaning meaning
-	guard   string         // the name of the framework's additional login (see guards), if the meaning is guardUser
+	guard   string         // if Reading.meaning is guardUser, the name of the separate login, such as a Laravel guard for admins
 	values  map[int]string // the value at Path, by the session's index; "on" or "off" for a flag
 }
 
@@ -52,7 +52,7 @@ func (r *reader) read(sessions []Sample) []*Reading {
 	}
 	all := slices.DeleteFunc(slices.Collect(maps.Values(s.readings)), func(r *Reading) bool { return r.Sessions == 0 })
 	mentions := func(r *Reading) int { return strings.Count(strings.ToLower(r.Path), "user") }
-	if r.User != "" { // drop duplicates of the preset's own entry, which the survey has also found by name
+	if r.User != "" { // drop the readings that only repeat the user ids found at the preset's own path
 		own := s.readings[""]
 		all = slices.DeleteFunc(all, func(other *Reading) bool {
 			return other.guard == "" && other != own && maps.Equal(other.values, own.values)
@@ -159,7 +159,7 @@ func (s *survey) addEntry(entry string, m scan.Member) {
 		s.add(r, m.ID)
 	case m.Empty || slices.Contains([]string{"0", "false", "no", "n"}, strings.ToLower(m.ID)):
 		s.add(r, "off")
-	case len(m.ID) <= len("true"): // a short value such as "1" or "yes", or the boolean true, whose ID is empty
+	case len(m.ID) <= len("true"): // a login flag is on if it is short, like "1" or "yes", or the boolean true, whose ID is empty
 		s.add(r, "on")
 	}
 }

@@ -158,8 +158,8 @@ func (c *Console) collectReports(members []status.Member) (map[string]report, *t
 		return s.reports, s.traffic
 	}
 	if time.Since(s.at) > 2*time.Second {
-		// Nodes answer with a report that they built after the previous broadcast. After a pause that report is stale,
-		// so send an extra broadcast to refresh it.
+		// Nodes answer a broadcast with the report that they built after the previous one. If that was long ago, their
+		// reports are stale, so send an extra broadcast to refresh them.
 		c.gather()
 		time.Sleep(50 * time.Millisecond)
 	}

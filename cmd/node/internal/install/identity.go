@@ -17,9 +17,9 @@ import (
 	"holdfast/cmd/node/internal/precheck"
 )
 
-// checkIdentity refuses a folder that would take the host's service out of its cluster, or back to outdated secrets.
-// present and offered are the settings on the host and in the folder. isUpdate reports whether the host has an earlier
-// version of the same folder.
+// checkIdentity refuses to install a folder from "holdfast init" that would take the host's service out of its cluster,
+// or back to outdated secrets. present and offered are the settings on the host and in the folder. isUpdate reports
+// whether the host has an earlier version of the same folder.
 func (i installation) checkIdentity(present, offered settings) (isUpdate bool, err error) {
 	ours, ourErr := ReadManifest(onHost(i.manifest))
 	theirs, theirErr := ReadManifest(offered.locate(onHost(i.manifest)))
@@ -29,8 +29,8 @@ func (i installation) checkIdentity(present, offered settings) (isUpdate bool, e
 	isSameCluster := ours.Cluster != "" && ours.Cluster == theirs.Cluster || overlap(i.credentials(present), i.credentials(offered))
 	if ours.Cluster == "" || theirs.Cluster == "" {
 		theirs.Name = offered.values[i.nameSetting]
-		// If the host's settings have no name, assume the folder's. "holdfast check" later compares a node's id with
-		// its data directory.
+		// If the host's settings do not name the node or agent, assume the name in the folder being installed.
+		// "holdfast check" later compares a node's id with its data directory.
 		ours.Name = cmp.Or(present.values[i.nameSetting], theirs.Name)
 	}
 	isUpdate = isSameCluster && ours.Name == theirs.Name
@@ -61,7 +61,8 @@ func reuseAdvice(present settings) string {
 }
 
 // credentials returns values from s, such as secrets and passwords, that two different clusters are not expected to
-// share. A common value shows that a folder belongs to the host's cluster, even if a manifest is missing.
+// share. If the host and the folder being installed have one in common, they belong to the same cluster, even if a
+// manifest is missing.
 func (i installation) credentials(s settings) []string {
 	if i.isNode() {
 		if randomPassword.MatchString(s.values["requirepass"]) {
@@ -74,7 +75,8 @@ func (i installation) credentials(s settings) []string {
 	authorities, _ := pemfile.Bundle(s.locate(s.values["tls-ca"]))
 	for _, ca := range authorities {
 		for node := range strings.SplitSeq(s.values["nodes"], ",") {
-			// pair the CA with each node address, because a company's CA may sign for several clusters
+			// identify the cluster by CA and node address together, because a company's CA may sign for several
+			// clusters
 			all = append(all, node+string(ca.Raw))
 		}
 	}
@@ -104,7 +106,7 @@ func refuseOtherDir(present, result settings) error {
 }
 
 // refuseEmptyStart returns an error if a node without data is meant to restore a backup, but would start an empty
-// cluster or another restore, because its settings file was edited in the folder or on the host.
+// cluster or restore something else, because its settings file was edited on the host or in the folder being installed.
 func (i installation) refuseEmptyStart(offered, result settings) error {
 	if cli.HoldsNode(result.dir()) {
 		return nil
@@ -119,9 +121,9 @@ func (i installation) refuseEmptyStart(offered, result settings) error {
 	return nil
 }
 
-// refuseOtherHost returns an error if the folder evidently belongs to another host, so that the node would advertise a
-// wrong address: this host is in the join list, but is not the one that the folder names. Behind NAT a host may not
-// recognize its own address, and then any folder passes.
+// refuseOtherHost returns an error if the folder being installed evidently belongs to another host, so that the node
+// would advertise a wrong address: this host is in the join list, but is not the one that the folder names. Behind NAT
+// a host may not recognize its own address, and then any folder passes.
 func refuseOtherHost(offered settings) error {
 	if isThisHost(offered.values["advertise"]) || isThisHost(offered.values["id"]+":") {
 		return nil

@@ -34,7 +34,7 @@ func (c *Copier) CopyKeys(ctx context.Context, db DB, keys []string) error {
 		}
 		return c.remove(ctx, db, where(items, absent))
 	})
-	if c.source.lacks(err) { // the keys come from a command that failed, such as a MOVE to a nonexistent database
+	if c.source.lacks(err) { // the source has no such database; a failed command, such as a MOVE, can still have named keys in it
 		return nil
 	}
 	return err
@@ -51,7 +51,7 @@ func (c *Copier) Prune(ctx context.Context, db DB) error {
 		if len(items) > 0 && c.options.DistrustEmpty {
 			sizes, err := c.Databases(ctx)
 			if err != nil {
-				return Stop(err) // Databases has already retried for Options.RetryTimeout
+				return Stop(err) // do not retry, because Copier.Databases has already done so for Options.RetryTimeout
 			}
 			if sizes[db.From] == 0 {
 				return retry.Final(fmt.Errorf("database %d of the source is empty: refusing to remove the target's keys", db.From))
@@ -113,8 +113,8 @@ func (c *Copier) ignoreExisting(ctx context.Context, db DB, items []*item) error
 		})
 }
 
-// onTarget runs EXISTS or DEL, as given by name, on each item's key at the target. It sets the item's outcome to the
-// argument one if the reply is 1, and to the argument zero if the reply is 0.
+// onTarget runs the named command, EXISTS or DEL, on each item's key at the target. The parameters one and zero are the
+// outcomes that an item gets for the replies 1 and 0.
 func (c *Copier) onTarget(ctx context.Context, db DB, items []*item, name string, one, zero Outcome) error {
 	return c.target.ask(ctx, db.To, items,
 		func(it *item) *call {

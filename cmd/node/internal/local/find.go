@@ -30,7 +30,7 @@ func Find() Found {
 		}
 	}
 	f.Nodes = slices.Concat(f.Nodes, frozen)
-	if s.last.dir != "" || len(f.Nodes) > 0 { // release 0.3.0 saves no settings, so running nodes count as well
+	if s.last.dir != "" || len(f.Nodes) > 0 { // release 0.3.0 saves no settings, so running nodes also prove that a cluster exists
 		f.Dir, f.Password = s.dir, s.last.password
 	}
 	return f

@@ -88,8 +88,8 @@ func (c *conn) identify(ctx context.Context, u flagvalue.URL) error {
 	case err == nil:
 		c.info = respconn.Text(info)
 	case errcode.InReply(info, "NOAUTH"), errcode.InReply(info, "DENIED"), !keycopy.IsDenied(err):
-		// The login is missing, or the server is unavailable. An error that only denies INFO is ignored instead,
-		// because the connection works without INFO.
+		// INFO failed because the connection is not logged in or the server is unavailable. If only the permission for
+		// INFO is missing, the error is ignored, because the connection works without INFO.
 		return err
 	}
 	return nil
@@ -162,7 +162,8 @@ func (c *conn) result() (fsm.Reply, error) {
 	return reply, errorOf(reply)
 }
 
-// errorOf converts an error reply into an error that explain has annotated. It returns nil for any other reply.
+// errorOf converts an error reply into an error, with advice for the operator if any is known: see explain. It returns
+// nil for any other reply.
 func errorOf(reply fsm.Reply) error {
 	if !reply.IsError() {
 		return nil
@@ -249,8 +250,9 @@ func (c *conn) transact(ctx context.Context, commands [][][]byte) (fsm.Reply, er
 	return outcome, c.readWatchGate()
 }
 
-// write runs one of the migration's own commands, such as setting the gate. It does nothing if the gate has changed
-// since this connection read it. If the source is at maxmemory, it runs the command through fullScript.
+// write runs one of the migration's own commands, such as setting the gate key. It does nothing if the gate has changed
+// since this connection read it. If the source refuses the command at maxmemory, write runs it inside the Lua script
+// fullScript.
 func (c *conn) write(ctx context.Context, args [][]byte) error {
 	expected := c.gate
 	reply, err := c.transact(ctx, [][][]byte{args})
@@ -269,7 +271,7 @@ func (c *conn) probe(ctx context.Context, writes bool) error {
 	}
 	reply, err := c.transact(ctx, commands)
 	if err == nil && errcode.InReply(reply, "OOM") {
-		if !writes { // do not fall back to fullScript, which always issues a write
+		if !writes { // a read-only probe cannot use the maxmemory workaround, fullScript, which always issues a write
 			return nil
 		}
 		reply, err = c.evaluate(ctx, 0, commands)

@@ -27,7 +27,7 @@ type copying struct {
 	sizesBeforeCopy map[int]int64
 	counting        bool               // a full copy is running; keys that are copied again after a change are not counted
 	copied          int64              // number of keys that full copies (copying.all) have copied
-	shown           time.Time          // when the count of copied keys was last written to the record
+	shown           time.Time          // when the count of copied keys was last written to the cluster's migration record
 	differing       []string           // keys that compare has found to differ, encoded by memberOf
 	scripts         bool               // the set of changed keys has shown that a script ran (scriptsMember)
 	seenScripts     map[string]bool    // scripts already handled, keyed by hash (checkScripts) or by text (copyScriptsBack)
@@ -67,7 +67,8 @@ func (m *Migrator) openCopier(ctx context.Context, retryTimeout time.Duration) e
 }
 
 // openBackCopier opens the copier from the cluster to the source, for a rollback. Its writes are conditional on the
-// gate. If the source is shared, it does not overwrite function libraries, which may belong to another application.
+// migration's gate key at the source. If the migration covers only one database of the source, the copier does not
+// overwrite function libraries, which may belong to another application.
 func (m *Migrator) openBackCopier(ctx context.Context) error {
 	checkMemory := m.watchMemory()
 	guard := func(c redis.Conn, db int) error {
@@ -137,8 +138,8 @@ func (c *copying) report(ctx context.Context, e keycopy.Event) {
 	}
 }
 
-// showProgress prints the number of keys copied so far and writes it to the cluster's record, at most once per second
-// and only during the first copy.
+// showProgress prints the number of keys copied so far and writes it to the cluster's migration record, at most once
+// per second and only during the first copy.
 func (c *copying) showProgress(ctx context.Context) {
 	m := c.migrator
 	if m.record.Phase != status.Copying || c.failure != nil || time.Since(c.shown) <= time.Second {
@@ -235,9 +236,9 @@ func (c *copying) compare(ctx context.Context) ([]string, error) {
 	return c.differing, err
 }
 
-// catchUp repeatedly calls drain, which copies the changed keys, until one round takes less than the duration short. It
-// also stops, without an error, after three rounds that were not at least 10% faster than the best round, because the
-// application may write faster than keys can be copied.
+// catchUp repeatedly calls drain, which copies the changed keys, until one round takes less time than the parameter
+// short. It also stops, without an error, after three rounds that were not at least 10% faster than the best round,
+// because the application may write faster than keys can be copied.
 func (m *Migrator) catchUp(ctx context.Context, short time.Duration, drain func(context.Context) error) error {
 	const maxSetbacks = 3
 	for best, setbacks := time.Duration(math.MaxInt64), 0; setbacks < maxSetbacks; {

@@ -40,7 +40,7 @@ func (m *Migrator) writingClients(ctx context.Context) (writers []string, err er
 	for _, match := range clientLine.FindAllStringSubmatch(list, -1) {
 		address, flags, command := match[1], match[2], match[4]
 		db, _ := strconv.Atoi(match[3])
-		inTransaction := strings.Contains(flags, "x") // this may be an agent that has sent only part of its transaction
+		inTransaction := strings.Contains(flags, "x") // a client inside MULTI may be an agent that has sent only part of its transaction
 		if isWrite(command) && m.Source.covers(db) && !inTransaction {
 			writers = append(writers, fmt.Sprintf("%s (%s)", address, command))
 		}
@@ -91,14 +91,14 @@ func (m *Migrator) writeCalls(ctx context.Context) (map[string]int64, error) {
 	return calls, nil
 }
 
-// recordBaseline saves the source's time, run_id and write counters in the notes after a switch. Nobody should use the
-// source from then on, and recentUse compares against this baseline.
+// recordBaseline saves the source's time, run_id and write counters in the migration's notes, after the switch to the
+// cluster. Nobody should use the source from then on, and recentUse compares against this baseline.
 func (m *Migrator) recordBaseline(ctx context.Context) (err error) {
 	m.notes.Writes, err = m.writeCalls(ctx)
 	if err != nil {
 		return err
 	}
-	if m.notes.Writes != nil { // include the DEL and the SET of the transaction that saves the notes
+	if m.notes.Writes != nil { // count in advance the DEL and the SET with which the migration saves its notes at the source
 		m.notes.Writes["del"]++
 		m.notes.Writes["set"]++
 	}
@@ -155,9 +155,9 @@ func (m *Migrator) recentUse(ctx context.Context) ([]string, error) {
 		return m.usedKeys(ctx, quiet)
 	case m.notes.Process == m.server.process():
 	case infoNumber(m.server.info, "uptime_in_seconds")+idleSlack < quiet:
-		// The server started after the switch, so all its counted writes are new.
+		// The source restarted after the switch to the cluster, so all writes in its command statistics are new.
 		before = nil
-	default: // a promoted replica's counters also include writes from before the switch
+	default: // the source may be a promoted replica, whose counters include writes from before the switch to the cluster
 		return m.usedKeys(ctx, quiet)
 	}
 	var writes []string

@@ -53,7 +53,8 @@ func (u upstream) Write(ctx context.Context, group []fsm.Request, limit int) ([]
 	})
 }
 
-// runner runs a prefix of a group's requests on one side, and returns their replies.
+// runner runs the first requests of a group, at least one, at either the source or the cluster, and returns their
+// replies.
 type runner func(context.Context, []fsm.Request) ([]fsm.Reply, error)
 
 // route runs a prefix of the group's requests on the authoritative side, at least one request. It tries atSource, which
@@ -100,9 +101,9 @@ func (u upstream) runAtCluster(ctx context.Context, group []fsm.Request, run run
 	return replies, outcomes[:len(replies)], err
 }
 
-// mayRepeat reports whether the requests may be sent again: the cluster has refused each with fsm.ErrStale, or it is a
-// SCRIPT command, which is harmless to repeat. Some requests of a group can have run while others were refused, because
-// a hold can end between two parts of a resent group.
+// mayRepeat reports whether the requests may be sent again: each was either refused by the cluster with fsm.ErrStale,
+// or is a SCRIPT command, which is harmless to repeat. Some requests of a group can have run while others were refused,
+// because the migration's hold (its pause of commands) can end between two parts of a resent group.
 func mayRepeat(group []fsm.Request, outcomes fsm.Fates) bool {
 	for i, outcome := range outcomes {
 		if outcome != fsm.FateStale && !isCommand(group[i], "SCRIPT") {

@@ -76,7 +76,7 @@ func tryPort(address *net.TCPAddr, isOld func(Process) bool, log *slog.Logger) e
 	case slices.ContainsFunc(holders, isOld):
 		return nil
 	case len(holders) > 0:
-		// Name the last holder of the socket, because the first may be systemd.
+		// Of the processes that have the listening socket open, name the last, because the first may be systemd.
 		return fmt.Errorf("%w, by process %s", err, filepath.Base(string(holders[len(holders)-1])))
 	case len(users) > 0 && os.Geteuid() != 0 && !slices.Contains(users, strconv.Itoa(os.Geteuid())):
 		return fmt.Errorf("%w, by a process of the user %s", err, users[0])

@@ -15,7 +15,8 @@ import (
 )
 
 // addManifests adds the manifest of each installable folder to files, with a new version if the folder has changed. It
-// fails if a folder on disk is newer than the plan in private/, or belongs to another cluster.
+// fails if a folder on disk belongs to another cluster, or has a version that the deployment's saved state in private/
+// lacks.
 func (d *deployment) addManifests(files map[string][]byte, now time.Time) error {
 	d.Cluster = cmp.Or(d.Cluster, rand.Text())
 	hasChanged := d.changedFolders(files)

@@ -11,9 +11,9 @@ import (
 	"holdfast/resp/text"
 )
 
-// review warns if the nodes would refuse each other's secrets, if clients would refuse a node's certificate, or if
-// restore-from is stale. It reads the hosts' folders, which may have been edited, rather than the originals in
-// private/.
+// review warns if the nodes would refuse each other's secrets, if clients would refuse a node's certificate, or if the
+// setting restore-from names a location that gets no new backups. It reads the folders generated for the hosts, which
+// the operator may have edited, rather than the originals in private/.
 func (d *deployment) review(now time.Time) {
 	first, _ := text.ReadFile(filepath.Join(d.Out, d.Contact().ID(), secretFile))
 	for _, h := range d.Hosts {
@@ -29,8 +29,8 @@ func (d *deployment) review(now time.Time) {
 	}
 }
 
-// warnOfEdit warns if the edited file name is in a node's folder and this run adds a node, which probably needs the
-// same edit.
+// warnOfEdit is called with the path of a generated file that the operator has edited. It warns if the file is in a
+// node's folder and this run adds a node, whose folder probably needs the same edit.
 func (d *deployment) warnOfEdit(name string) {
 	folder := filepath.Dir(name)
 	isOfNode := folder != "." && !slices.Contains(fixedFolders, folder) && !slices.Contains(d.Applications, folder)

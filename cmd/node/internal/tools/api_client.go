@@ -76,7 +76,7 @@ func (a *nodeAPI) usesNodes() (bool, error) {
 // namesSeveral reports whether --nodes is used and lists several nodes, so that it is unpredictable which of them
 // answers.
 func (a *nodeAPI) namesSeveral() bool {
-	uses, _ := a.usesNodes() // this error and the next are ignored, because find reports them
+	uses, _ := a.usesNodes() // errors of usesNodes and Addresses are ignored, because nodeAPI.find reports them
 	addresses, _ := a.Addresses()
 	return uses && len(addresses) > 1
 }

@@ -95,8 +95,8 @@ func (s *assessment) doubt(stats prefixStats) string {
 // change returns the Redis command that sets the session policies, or nil if none is needed. shown has the equivalent
 // commands to print for the operator.
 func (s *assessment) change() (command []string, shown [][]string) {
-	// If the operator has already set one of these policies, a whole preset must not be applied, since it would
-	// overwrite that choice.
+	// If the operator has already set a USER, SHAPE, GUEST, FENCE or MARK policy, a whole preset must not be applied,
+	// since it would overwrite that choice.
 	chosen := slices.ContainsFunc([]string{"user", "shape", "guest", "fence", "mark"}, s.isSet)
 	switch f := s.found; {
 	case f.Doubt != "": // the sample is ambiguous, but the operator has settled it with a policy that works
