@@ -13,12 +13,13 @@ func (n *Node) RegisterAgent(ctx context.Context, name, user string) (incarnatio
 	return n.agents.RegisterAgent(ctx, name, user)
 }
 
-// CheckAgent returns nil if incarnation is the present registration of the agent name. See [agents.Service.CheckAgent].
+// CheckAgent returns nil if incarnation is the present registration of the named agent. See
+// [agents.Service.CheckAgent].
 func (n *Node) CheckAgent(ctx context.Context, name string, incarnation uint64) error {
 	return n.agents.CheckAgent(ctx, name, incarnation)
 }
 
-// ForgetAgent removes the registration of the agent name, and with it the agent's saved replies.
+// ForgetAgent removes the registration of the named agent, and with it the agent's saved replies.
 func (n *Node) ForgetAgent(ctx context.Context, name string) error {
 	return n.agents.ForgetAgent(ctx, name)
 }
@@ -29,21 +30,21 @@ func (n *Node) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit in
 	return n.agents.WriteForAgent(ctx, group, limit)
 }
 
-// RenewTicket extends the ticket with which the agent name may reconnect as an ACL user after a change of password.
-// With issue, it creates a missing ticket. It returns the ticket's number, or 0 if the agent has none. See
+// RenewTicket extends the ticket with which the named agent may reconnect as an ACL user after a change of password. If
+// issue is set, it creates a missing ticket. It returns the ticket's number, or 0 if the agent has none. See
 // [agents.Service.RenewTicket].
 func (n *Node) RenewTicket(ctx context.Context, name, user string, issue bool) (ticket uint64, err error) {
 	return n.agents.RenewTicket(ctx, name, user, issue)
 }
 
-// HasTicket reports whether, in this node's copy of the state, ticket is the valid reconnection ticket of the agent
-// name for the ACL user user.
+// HasTicket reports whether, in this node's copy of the state, ticket is the named agent's valid reconnection ticket
+// for the given ACL user.
 func (n *Node) HasTicket(name, user string, ticket uint64) bool {
 	return n.agents.HasTicket(name, user, ticket)
 }
 
-// RevokeTickets revokes the reconnection ticket of the agent name for an ACL user, or that user's tickets of all agents
-// if name is "". See [agents.Service.RevokeTickets].
+// RevokeTickets revokes the named agent's reconnection ticket for an ACL user, or that user's tickets of all agents if
+// name is "". See [agents.Service.RevokeTickets].
 func (n *Node) RevokeTickets(ctx context.Context, name, user string) error {
 	return n.agents.RevokeTickets(ctx, name, user)
 }

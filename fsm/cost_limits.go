@@ -49,7 +49,7 @@ type requestLimits struct {
 	// Setting maxmemory above the smallest node's capacity does not raise this bound.
 	memory int
 
-	staged int // value of Machine.MaxStaged, in bytes; the node that received a staged transaction holds a second copy
+	staged int // limit in bytes on one ACL user's staged transactions (Machine.MaxStaged), of which the receiving node holds a second copy
 }
 
 // minRequestMemory is the lower bound of requestLimits.memory, in bytes. It fits into the memory that each node
@@ -92,7 +92,7 @@ func (tx *Tx) scriptLimits() lua.Limits {
 func (tx *Tx) checkWork() {
 	done := tx.work - tx.workBefore
 	if done <= minWorkLimit {
-		return // the common case: below every possible limit
+		return // the common case: the request's work is below the lowest limit that can be configured
 	}
 	r := &tx.m.requestLimits
 	switch {

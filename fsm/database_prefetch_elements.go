@@ -21,11 +21,12 @@ func prefetchHintOf(name []byte) prefetchHint {
 	return 0
 }
 
-// prefetchListEnds continues Machine.prefetch for commands with a prefetchHint.
+// prefetchListEnds is the step of Machine.prefetch that loads a list's first or last chunk into the CPU cache, for
+// commands with a prefetchHint.
 func prefetchListEnds(keys []prefetched) (sum uint64) {
 	var memory [prefetchCalls]*chunk
 	ends := memory[:0]
-	var name []byte // pipelines repeat a command, so one lookup serves a run of calls
+	var name []byte // the command whose prefetchHint was last looked up, cached because pipelines often repeat a command
 	var hint prefetchHint
 	for _, key := range keys {
 		l, ok := key.object.value().(*list)
@@ -54,8 +55,8 @@ func prefetchListEnds(keys []prefetched) (sum uint64) {
 	return sum
 }
 
-// prefetchMembers continues Machine.prefetch for large sets. It assumes that the argument after the key is a member,
-// and descends the trees of all searches together, level by level.
+// prefetchMembers is the step of Machine.prefetch that loads members of large sets into the CPU cache. It assumes that
+// the argument after the key is a member, and descends the trees of all searches together, level by level.
 func prefetchMembers(keys []prefetched) (sum uint64) {
 	var memory [prefetchCalls]memberSearch
 	searches := memory[:0]
@@ -70,7 +71,9 @@ func prefetchMembers(keys []prefetched) (sum uint64) {
 		for _, s := range searches {
 			sum += uint64(len(s.node.Items()))
 		}
-		for _, s := range searches { // the member is often a few items away from its interpolated position
+		for _, s := range searches {
+			// also load items on both sides of the member's estimated position in the tree node, which is often a
+			// little off
 			items, at := s.node.Items(), s.guess()
 			sum += items[max(at-3, 0)].hash + items[min(at, len(items)-1)].hash + items[min(at+3, len(items)-1)].hash
 			if children := s.node.Children(); children != nil && children[at] != nil {

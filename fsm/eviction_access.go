@@ -18,8 +18,8 @@ func (r *memoryRules) tracksUse() bool {
 	return r.eviction.first == leastRecent || r.eviction.first == leastFrequent
 }
 
-// usedAt returns when a key was last accessed, in seconds of the steady clock. For a key without a recorded access, it
-// returns when the eviction policy was set.
+// usedAt returns when a key was last accessed, in seconds of the clock that corrections do not set back (see
+// state.steady). For a key without a recorded access, it returns when the eviction policy was set.
 func (r *memoryRules) usedAt(s *slot) uint32 {
 	if s.used == 0 {
 		return r.since
@@ -47,7 +47,7 @@ func (r *memoryRules) frequency(s *slot, now uint32) int {
 	return max(uses, 0)
 }
 
-// raises decides at random whether an access increments an LFU counter that has the value frequency.
+// raises decides at random whether an access increments an LFU counter that has the given value.
 func (r *memoryRules) raises(frequency int, rng *Rand) bool {
 	return frequency < maxUses && rng.IntN(max(frequency-initialUses, 0)*r.lfuFactor+1) == 0
 }
@@ -90,7 +90,7 @@ func (tx *Tx) restoreUse(key []byte, o restoreOptions) {
 	s := tx.m.dbs[tx.db].keys.get(hashOf(key), key)
 	switch {
 	case r.eviction.first == leastRecent && o.idle >= 0:
-		s.used = max(1, now-uint32(min(o.idle, int64(now)))) // 0 would mean that the access time is unknown
+		s.used = max(1, now-uint32(min(o.idle, int64(now)))) // at least 1, because 0 would mean that the access time is unknown
 	case r.eviction.first == leastFrequent && o.freq >= 0:
 		s.used, s.uses = now, uint8(o.freq)
 	default:

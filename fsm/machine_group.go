@@ -26,7 +26,7 @@ func (m *Machine) GroupLength(requests []Request, limit int, look bool) (n, repl
 	)
 	for i, r := range requests {
 		if r.Behind != 0 {
-			continue // a chained request is deferred unless its reply is short
+			continue // a request in a chain needs no estimate of its reply, because the keyspace defers it unless the reply is short
 		}
 		for _, call := range r.Calls {
 			cmd, err := Lookup(call.Args)

@@ -19,7 +19,7 @@ type Stage struct {
 // stagedPart is one stored part of a staged transaction. It is immutable, and state.staged has all parts in log order.
 type stagedPart struct {
 	incarnation, number uint64
-	at                  Millis // when the part was staged, on the steady clock
+	at                  Millis // when the part was staged, on the clock that corrections do not set back: see state.steady
 	bytes               uint64 // the part's size as counted against Machine.MaxStaged
 	request             []byte // the part's commands, encoded by AppendRequest
 	user                string // Request.User of the part
@@ -29,8 +29,8 @@ const (
 	maxStagedBytes = 512 << 20
 	minPartBytes   = 64 << 10 // each part counts as at least this size, which bounds the number of parts
 
-	// stagedCallWork is the extra charge for each command of a staged transaction. It covers decoding the command, and
-	// its share of a rollback log that has outgrown the CPU caches.
+	// stagedCallWork is the extra work, in instructions, that each command of a staged transaction counts against the
+	// work limit. It covers decoding the command, and its share of a rollback log that has outgrown the CPU caches.
 	stagedCallWork = 400
 
 	// stagedLifetime is how long a staged part is kept. It frees the parts of an abandoned transaction if the request
@@ -97,7 +97,7 @@ func (tx *Tx) stage(r *Request) Reply {
 			r.Calls = append(r.Calls, part.Calls...)
 			r.User = cmp.Or(r.User, part.User)
 		}
-		tx.work += stagedCallWork * len(r.Calls) // checked against the work limit when the first command is charged
+		tx.work += stagedCallWork * len(r.Calls) // the work limit is checked later, when the transaction's first command adds its own work
 	case !tx.mayStage(r.User, bytes):
 		err = errStagedFull
 	default:

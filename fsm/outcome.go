@@ -8,13 +8,15 @@ import "holdfast/fsm/wire"
 type Fate uint8
 
 const (
-	FateUnstated  Fate = iota // no outcome was reported, as by an earlier release or a resp.Store without outcomes: see Or
-	FateAnswered              // the reply is final and goes to the client, even if it is an error
-	FateDeferred              // the request did not run and never will under this id, so it is resubmitted: see maxEntryWork
-	FateReplaced              // this copy of the request did not run, because its incarnation is not registered
-	FateStale                 // the request did not run, because a migration has made the keyspace a copy: see ErrStale
-	FateOverLimit             // a command has hit a limit that Redis does not have, which fails its transaction
-	FateRefused               // the request did not run and never will, because a node has logged Request.Refusal under its id
+	FateUnstated Fate = iota // no outcome was reported, as by an earlier release or a resp.Store without outcomes: see Or
+	FateAnswered             // the reply is final and goes to the client, even if it is an error
+	FateDeferred             // the request did not run and never will under this id, so it is resubmitted: see maxEntryWork
+	FateReplaced             // this copy of the request did not run, because its incarnation is not registered
+	// FateStale means that the request did not run, because a migration has left the keyspace a non-authoritative copy:
+	// see ErrStale.
+	FateStale
+	FateOverLimit // a command has hit a limit that Redis does not have, which fails its transaction
+	FateRefused   // the request did not run and never will, because a node has logged Request.Refusal under its id
 )
 
 // Or returns f unless it is FateUnstated. In that case it infers the outcome from the reply's text, as releases that

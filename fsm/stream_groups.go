@@ -26,7 +26,7 @@ type streamGroup struct {
 	name   string
 	number uint64
 	last   streamID // id of the last entry delivered to the group
-	read   int64    // entries-read: entries ever added with ids up to the field last; unknownRead if not known
+	read   int64    // Redis's entries-read: how many entries were ever added up to the last delivered id; unknownRead if not known
 }
 
 const unknownRead = -1
@@ -272,8 +272,8 @@ func (s *stream) lag(g streamGroup, first streamID) (lag int64, ok bool) {
 	return int64(s.added) - read, read != unknownRead
 }
 
-// advanceGroup updates a group's last delivered id and its entries-read counter when the entry id is delivered to one
-// of its consumers. first is the stream's firstID.
+// advanceGroup updates a group's last delivered id and its entries-read counter when the entry with the given id is
+// delivered to one of its consumers. first is the stream's firstID.
 func (s *stream) advanceGroup(g *streamGroup, id, first streamID) {
 	if g.read != unknownRead && !s.hasGapAfter(id, first) {
 		g.read++
@@ -283,7 +283,7 @@ func (s *stream) advanceGroup(g *streamGroup, id, first streamID) {
 	g.last = id
 }
 
-// while returns the longest prefix of the sequence whose items all satisfy the predicate holds.
+// while returns the longest prefix of the sequence whose items all satisfy the given predicate.
 func while[T any](items iter.Seq[T], holds func(T) bool) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		for item := range items {

@@ -21,14 +21,16 @@ const (
 	VersionMaxMemory   = Version2 // nodes may store the settings about memory and encodings
 	VersionFullBus     = Version2 // nodes run GroupReads, report ACL users, and accept numbered broadcasts and a connection for entries
 
-	knownCommands           = Version3 // an unknown command in the log stops a node, instead of getting an error
-	atomicTransactions      = Version3 // an exceeded limit rolls back the whole transaction
-	roomForTransactions     = Version3 // a transaction is deferred if its entry's replies are already at their limit
-	stagedTransactions      = Version3 // a transaction can be replicated in parts: see Stage
-	boundedCallReplies      = Version3 // the replies to a script's commands have their own size limit
-	freeMoves               = Version3 // moving a large value is not charged as a copy
-	compiledOnce            = Version3 // a transaction that repeats a script is charged only once for compiling it
-	currentPayloads         = Version3 // RESTORE and FUNCTION RESTORE accept isCurrentDump payloads; one that unpacks too far gets OOM
+	knownCommands       = Version3 // an unknown command in the log stops a node, instead of getting an error
+	atomicTransactions  = Version3 // an exceeded limit rolls back the whole transaction
+	roomForTransactions = Version3 // a transaction is deferred if its entry's replies are already at their limit
+	stagedTransactions  = Version3 // a transaction can be replicated in parts: see Stage
+	boundedCallReplies  = Version3 // the replies to a script's commands have their own size limit
+	freeMoves           = Version3 // MOVE, RENAME and RENAMENX of a large value do not count against the limits as a copy of it
+	compiledOnce        = Version3 // a transaction that repeats a script counts the work of compiling it only once
+	// RESTORE and FUNCTION RESTORE accept newer RDB versions (isCurrentDump); a payload too large to decompress gets
+	// OOM
+	currentPayloads         = Version3
 	policyLists             = Version3 // POLICY SET accepts several kind-value pairs
 	sessionPolicies         = Version3 // the kinds of policy in package session exist
 	VersionLimitSettings    = Version3 // a request's limits are settings, which errors name: see requestLimits and Tx.surcharge
@@ -37,30 +39,36 @@ const (
 	VersionDirectories      = Version3 // the state records the identities of data directories
 	VersionHistory          = Version3 // a node accepts events of the cluster's history from its peers
 
-	exactACL             = Version4 // ACL rules are stored and loaded exactly as given: see acl.Dialect
-	stagingShares        = Version4 // each ACL user has a share of the memory for staged transactions
-	scriptSupplements    = Version4 // scripts are charged for large data, rare numbers and searches: see Tx.supplement
-	chargedConversions   = Version4 // a command is charged for converting a collection to another form
-	narrowedIntsets      = Version4 // the accounted memory of a set of integers is the same after a snapshot restore
-	watchesByQuota       = Version4 // the work that a flush is charged for watched keys is the same after a snapshot restore
-	lcsBulkLimit         = Version4 // LCS answers as Redis does if its table would exceed proto-max-bulk-len
-	checkedPolicies      = Version4 // POLICY SET refuses patterns, and prefixes that miss the sessions; errors name a wrong option
-	classifiedSessions   = Version4 // the session index tells sessions from other keys under the same prefix
-	sessionDiagnostics   = Version4 // the state counts sessions by prefix, and keeps a history of dropped writes
-	dormantFences        = Version4 // a user who is replaced on a key is fenced only from the next logout; a login lifts its user's fence
-	fenceTrials          = Version4 // FENCE has the option ,observe, which starts a trial (dry run)
-	userBlocks           = Version4 // SESSION REVOKE has the option BLOCK
-	springIndexes        = Version4 // a session that the store ends is removed from Spring Session's index
-	readingWrites        = Version4 // a write that always returns the value, such as GETSET, ends a session's probation
-	VersionSessionMarks  = Version4 // the policy MARK (fencing tokens) exists, and a fence inspects the written value
-	VersionLocalTouches  = Version4 // a touch policy can have the option ,local: see Grant
-	VersionStaleCopies   = Version4 // a keyspace that a migration has made a copy refuses clients, which allows migrating back
+	exactACL      = Version4 // ACL rules are stored and loaded exactly as given: see acl.Dialect
+	stagingShares = Version4 // each ACL user has a share of the memory for staged transactions
+	// scripts count extra work for large data, numbers that are slow to process, and searches: see Tx.supplement
+	scriptSupplements  = Version4
+	chargedConversions = Version4 // converting a collection to another encoding counts against a command's work limit
+	narrowedIntsets    = Version4 // the accounted memory of a set of integers is the same after a snapshot restore
+	watchesByQuota     = Version4 // the work that a flush counts for watched keys is the same after a snapshot restore
+	lcsBulkLimit       = Version4 // LCS answers as Redis does if its table would exceed proto-max-bulk-len
+	checkedPolicies    = Version4 // POLICY SET refuses patterns, and prefixes that miss the sessions; errors name a wrong option
+	classifiedSessions = Version4 // the session index tells sessions from other keys under the same prefix
+	sessionDiagnostics = Version4 // the state counts sessions by prefix, and keeps a history of dropped writes
+	// With dormantFences, a user whom a second user replaces on a key is fenced only from the key's next logout. A
+	// login lifts the fence against its own user.
+	dormantFences       = Version4
+	fenceTrials         = Version4 // FENCE has the option ,observe, which starts a trial (dry run)
+	userBlocks          = Version4 // SESSION REVOKE has the option BLOCK
+	springIndexes       = Version4 // a session that the store ends is removed from Spring Session's index
+	readingWrites       = Version4 // a write that always returns the value, such as GETSET, ends a session's probation
+	VersionSessionMarks = Version4 // the policy MARK (fencing tokens) exists, and a fence inspects the written value
+	VersionLocalTouches = Version4 // a touch policy can have the option ,local: see Grant
+	// From VersionStaleCopies on, a keyspace that a migration has left a non-authoritative copy refuses clients, which
+	// allows migrating back.
+	VersionStaleCopies   = Version4
 	VersionDatabases     = Version4 // DatabasesSetting sets the number of databases
 	VersionConfigReplace = Version4 // CONFIG REPLACE stores a setting only if it has not changed since it was read
 	VersionReadOrIndex   = Version4 // the leader answers a follower's forwarded reads with a read index if that suffices
 
 	retainedOutcomes = Version5 // a retained reply has its Fate, so no reply text of a script can defer a request
-	typedLimits      = Version5 // a Fate decides whether a limit fails a transaction, so no reply text of a script can
+	// a command's Fate, not reply text that a script could forge, says whether an exceeded limit fails the transaction
+	typedLimits      = Version5
 	readsByOptions   = Version5 // a write whose options make it read the value, such as SET with GET, ends a session's probation
 	oneLineCodes     = Version5 // line breaks in the first word of an error that a script raises become spaces
 	restoredSessions = Version5 // SESSION RESTORE exists, also as a read with DRYRUN
@@ -81,9 +89,10 @@ const (
 	VersionTrials = Version5
 
 	VersionAgentRequests = Version6 // an agent's administrative commands have request ids, and the log holds Request.Refusal
-	VersionExactAuthors  = Version6 // no node tells an agent that a request made the change that ends a session: see Machine.Authors
-	seededScripts        = Version6 // each run of a script seeds math.random from Tx.Rand instead of with 0
-	unchangedBits        = Version6 // a SETBIT or BITFIELD that changes nothing sends no event or invalidation, and aborts no transaction
+	// a node never reports a session's ending to an agent as a change made by a request: see Machine.Authors
+	VersionExactAuthors = Version6
+	seededScripts       = Version6 // each run of a script seeds math.random from Tx.Rand instead of with 0
+	unchangedBits       = Version6 // a SETBIT or BITFIELD that changes nothing sends no event or invalidation, and aborts no transaction
 
 	finiteAutoclaims = Version7 // XAUTOCLAIM ends its scan at the greatest possible id, instead of claiming that entry repeatedly
 	portableMath     = Version7 // a script's elementary functions, operator ^ and NaNs have the same bits on every architecture

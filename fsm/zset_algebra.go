@@ -115,8 +115,8 @@ const (
 	takesLimit
 )
 
-// parseCombination parses numkeys at args[at], looks up the operands, and then parses the options that takes allows. As
-// in Redis, a key of the wrong type is reported before invalid options.
+// parseCombination parses numkeys at args[at], looks up the operands, and then parses the options, of which it accepts
+// only the given set. As in Redis, a key of the wrong type is reported before invalid options.
 func parseCombination(tx *Tx, args [][]byte, at int, takes algebraOptions) (c combination, err error) {
 	n, err := intArg(args[at])
 	if err != nil {
@@ -203,7 +203,9 @@ func (c combination) union() []scored {
 		if in.scores == nil {
 			continue
 		}
-		c.tx.visits(in.size()) // charged in addition to the key lookup's visit of each member, for collecting and sorting the result
+		// Collecting and sorting the result counts against the work limit as a second visit of each member, after the
+		// key lookup's.
+		c.tx.visits(in.size())
 		for e := range in.all() {
 			score := in.weighted(e.score)
 			if i, there := at[e.member]; there {
@@ -283,7 +285,8 @@ func (c combination) diff() []scored {
 	return items
 }
 
-// chargeSearches charges a script for looking up the given number of members in each of the operands.
+// chargeSearches counts against a script's work limit the cost of looking up the given number of members in each of the
+// operands.
 func (c combination) chargeSearches(members int, operands []input) {
 	for _, in := range operands {
 		c.tx.chargeScans(members, in.size())

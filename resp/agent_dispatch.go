@@ -34,8 +34,8 @@ func (a *agentLink) check(call fsm.Call) (*row, error) {
 	args := call.Args
 	unknownDB := call.DB >= fsm.Databases && int64(call.DB) >= a.env.settings.Load().databases
 	if unknownDB && a.login.store.Status().Version < fsm.VersionDatabases {
-		// An older leader may be unable to decode this database number. From cluster version 4 on, the keyspace checks
-		// it.
+		// Refuse a database number that is out of range here, because an older leader may be unable to decode it. From
+		// cluster version 4 on, the keyspace checks the number.
 		return nil, fsm.ErrDBIndex
 	}
 	if row := a.env.table.watchRow(args); row != nil { // args[1] is a client's number, which the ACL check must skip
@@ -84,8 +84,8 @@ func (t *table) watchRow(args [][]byte) *row {
 	return nil
 }
 
-// count adds an agent's commands to the node's statistics, and divides took evenly among them. rows, calls and replies
-// are parallel.
+// count adds an agent's commands to the node's statistics, and divides their total duration evenly among them. rows,
+// calls and replies are parallel.
 func (a *agentLink) count(rows []*row, calls []fsm.Call, replies []fsm.Reply, took time.Duration) {
 	took /= time.Duration(max(1, len(rows)))
 	commands := 0

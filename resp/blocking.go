@@ -40,7 +40,7 @@ func (c *conn) wait(r *row, args [][]byte) {
 	}
 	defer c.in.unblock()
 	c.updateInfo()
-	if c.waits.isLate() { // at an agent, the command has used up its commit timeout behind one that timed out
+	if c.waits.isLate() { // at an agent, the command may have used up its whole commit timeout while it was queued behind others
 		c.reject(r, errLate)
 		return
 	}
@@ -83,7 +83,8 @@ func (c *conn) wait(r *row, args [][]byte) {
 func (c *conn) await(ctx context.Context, r *row, call fsm.Call) (reply fsm.Reply, held int64, err error) {
 	if !r.Writes(call.Args) {
 		reply, held, err = c.awaitStreamEntries(ctx, r, call.Args)
-		if err != nil && ctx.Err() != nil { // a step that was cancelled may have failed with another error, so report the cause
+		if err != nil && ctx.Err() != nil {
+			// a cancelled read may fail with an unrelated error, so report the cause of the cancellation instead
 			err = context.Cause(ctx)
 		}
 		return reply, held, err

@@ -171,7 +171,7 @@ const maxClientName = 1024
 
 var errLongName = fsm.NewError("ERR", fmt.Sprintf("client and library names are limited to %d bytes", maxClientName))
 
-// checkClientName returns errLongName if a name is too long, and the error invalid if it has characters that would
+// checkClientName returns errLongName if a name is too long, and the given error if the name has characters that would
 // break CLIENT LIST.
 func checkClientName(name []byte, invalid error) error {
 	if len(name) > maxClientName {
@@ -188,7 +188,8 @@ func checkClientName(name []byte, invalid error) error {
 func (c *conn) setName(name []byte) {
 	c.profile.update(func(info *clientInfo) {
 		info.name = string(name)
-		// an agent reports the name to its node through this Store, and so as the client's user: see namedClients
+		// Remember the client's Store, through which an agent reports its named clients to its node under this client's
+		// ACL user: see namedClients.
 		info.store = c.login.store
 	})
 	c.server.nameChanged()

@@ -165,7 +165,7 @@ func sortedParameters(lists ...[]parameter) []parameter {
 }
 
 // agreedParameter returns a parameter that only the keyspace uses, and that every node must therefore support (the
-// parameterKind agreed). The argument otherwise is its default value.
+// parameterKind agreed). The second argument is its default value.
 func agreedParameter(name, otherwise string, parse func(string) (string, error)) parameter {
 	return parameter{name, agreed, stored(name, otherwise), parse, ""}
 }
@@ -194,8 +194,8 @@ func isLimit(name string) bool {
 	return slices.ContainsFunc(fsm.LimitSettings(), func(l fsm.LimitSetting) bool { return l.Name == name })
 }
 
-// stored returns a function that reads the value that CONFIG SET has stored for a parameter. If there is none, the
-// function returns the argument otherwise.
+// stored returns a function that reads the value that CONFIG SET has stored for the named parameter. The second
+// argument is the default, for when no value is stored.
 func stored(name, otherwise string) func(*Server) string {
 	return func(s *Server) string {
 		if v, ok := s.store.Setting(name); ok {

@@ -12,9 +12,10 @@ import (
 // client reads is that its socket accepts more replies.
 type deadlockDetector struct {
 	since time.Time // when the client first had to wait for room in its backlog
-	// sum of the pauses passed to waitsFor; unlike the elapsed time, this sum does not grow faster on a busy processor
+	// waited is the total time for which the connection has chosen to sleep while its backlog was full (see waitsFor).
+	// Unlike the elapsed time, it excludes delays from a busy processor.
 	waited  time.Duration
-	settled time.Time // when waited reached kernelSettleTime
+	settled time.Time // when the total of the sleeps reached kernelSettleTime; zero before that
 }
 
 const (
@@ -29,7 +30,7 @@ const (
 
 var errDeadlocked = errors.New("resp: the client's backlog is full")
 
-// waitsFor records that the connection is about to sleep for the duration pause, because the client's backlog has no
+// waitsFor records that the connection is about to sleep for the given duration, because the client's backlog has no
 // room.
 func (d *deadlockDetector) waitsFor(pause time.Duration) {
 	if d.since.IsZero() {

@@ -54,7 +54,7 @@ type places []place
 // the list, only its own clients are reassigned. The result is empty if there are no nodes.
 func (p places) find(client string) (found place) {
 	if client == "::1" {
-		client = "127.0.0.1" // a client that has dialed localhost dials the other nodes at this address, so both must hash alike
+		client = "127.0.0.1" // a client that reached localhost at ::1 dials the other nodes at 127.0.0.1, so both must hash alike
 	}
 	var most [sha256.Size]byte
 	for _, candidate := range p {
@@ -133,7 +133,7 @@ type liveness struct {
 // runPlacement maintains the list of the nodes that accept clients, until the server stops. At the leader it broadcasts
 // the list, and at other nodes it notices when no list arrives.
 func (s *Server) runPlacement() {
-	var leading uint64 // the term in which this node, as leader, has filled the map seen
+	var leading uint64 // the term in which this node, as leader, has collected its current liveness records
 	var seen map[string]*liveness
 	for interval := 0; ; interval++ {
 		select {
@@ -218,7 +218,8 @@ func (s *Server) askPlaces(now Status, places places, seen map[string]*liveness)
 	for _, m := range now.Members {
 		a := seen[m.ID]
 		if a == nil {
-			a = &liveness{answered: at, since: at.Add(-rejoinDelay)} // a new leader assumes that the node has been answering
+			// without a liveness record, as at a new leader, assume that the node has been answering the broadcasts
+			a = &liveness{answered: at, since: at.Add(-rejoinDelay)}
 			seen[m.ID] = a
 		}
 		takes, answered := open[m.ID]
@@ -291,9 +292,9 @@ func (s *Server) usePlaces(term uint64, list places) {
 	}
 }
 
-// openPlaces returns the nodes that accept clients, without those to which the connection has just broken. The leader
-// will soon take those off the list, but clients ask at once. A node that is cut off also leaves itself out, since it
-// does not call itself a master.
+// openPlaces returns the nodes that accept clients, without those to which this node's connection has just broken. The
+// leader will soon take those off the placement list, but their clients ask for another node at once. A node that is
+// cut off from the cluster also leaves itself out, since it does not report itself as a Redis master then.
 func (s *Server) openPlaces() places {
 	now := s.role.Membership()
 	return s.withoutLost(s.placement.current(), &now)

@@ -17,8 +17,9 @@ type userQuota struct {
 
 const awaitedKeySize = 400 // bytes that each key of a blocking command takes in addition to its name
 
-// take charges bytes to a user, and reports whether they fit. most is the size of the pool that all users share, and a
-// user may hold no more than then remains free in it. After success, the caller must call give later.
+// take adds bytes to the memory that a user holds, and reports whether they fit. The last argument is the size of the
+// pool that all users share. A user may hold at most as much as remains free in the pool afterwards. After success, the
+// caller must call give later.
 func (k *userQuota) take(user string, bytes, most int64) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -29,7 +30,8 @@ func (k *userQuota) take(user string, bytes, most int64) bool {
 	return true
 }
 
-// takeUpTo is like take, but with fixed limits: most bytes for one user, and pool bytes for all users together.
+// takeUpTo is like take, but its last two arguments are fixed limits in bytes: the first for one user, the second for
+// all users together.
 func (k *userQuota) takeUpTo(user string, bytes, most, pool int64) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()

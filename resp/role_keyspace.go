@@ -22,9 +22,9 @@ type keyspaceRole interface {
 	trySelect(c *conn, args [][]byte) (fsm.Reply, error)
 
 	// publish broadcasts the messages of a prefix of calls, which are PUBLISH and SPUBLISH commands, to all nodes. It
-	// returns the replies to that prefix, at least one. The parameter as is the client's Store, through which an agent
-	// sends the messages. Messages are not written to the log. As in Redis, a message reaches only clients that are
-	// subscribed when it is sent.
+	// returns the replies to that prefix, at least one. The Store is the client's own, through which an agent sends the
+	// messages. Messages are not written to the log. As in Redis, a message reaches only clients that are subscribed
+	// when it is sent.
 	publish(ctx context.Context, as Store, calls []fsm.Call) ([]fsm.Reply, error)
 
 	// awaitChanges returns nil once the server has been notified of the changed keys of every write that it has a reply
@@ -34,7 +34,8 @@ type keyspaceRole interface {
 	// dump answers SYNC, or PSYNC if position is set: see replication_commands.go.
 	dump(c *conn, position bool) error
 
-	// These are the methods of Node with the same names. An agent has substitutes for them.
+	// CheckBlocking and the methods below it are documented at the interface Node, which provides them at a node. An
+	// agent has substitutes for them.
 	CheckBlocking() error
 	ScriptWrites(args [][]byte) bool
 	TrackChanges(on bool)
@@ -97,7 +98,8 @@ func (*agentRole) awaitChanges(ctx context.Context, upstream Upstream) error {
 	return upstream.Subscribe(ctx, uint64(toChanges), "", 0)
 }
 
-// CheckBlocking returns nil, because an agent leaves the check to its node.
+// CheckBlocking returns nil, because an agent leaves it to its node to check that the cluster supports blocking
+// commands.
 func (*agentRole) CheckBlocking() error { return nil }
 
 // ScriptWrites assumes that every script writes, because an agent does not know the flags of scripts.

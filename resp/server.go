@@ -26,7 +26,7 @@ type Server struct {
 	environment
 	store Store
 	role  role
-	node  Node // the node that the server runs in; nil at an agent, whose table has no handler that uses it
+	node  Node // the node that the server runs in; nil at an agent, whose command handlers never use it
 
 	sentinelTable *table // the command table of the Sentinel port: see ServeSentinel
 
@@ -172,7 +172,7 @@ func (s *Server) tick() {
 			set := s.loadSettings()
 			if set.idleTimeout != idleTimeout {
 				idleTimeout = set.idleTimeout
-				s.clients.wakeAll() // wake the idle connections, so that they adopt the new timeout
+				s.clients.wakeAll() // wake the idle connections, so that they adopt the changed idle timeout
 			}
 			cluster := s.role.Membership()
 			s.accounts.checkLeader(now, &cluster)
@@ -181,7 +181,9 @@ func (s *Server) tick() {
 			s.enforceACL()
 			s.reports.expire(now)
 			s.stats.sample(now)
-			if ticks%10 == 0 { // only once a second, because reading the runtime's metrics is much of an idle node's work
+			if ticks%10 == 0 {
+				// sample the peak heap size only once a second, because reading the runtime's metrics is much of an
+				// idle node's work
 				used, _, _ := heap()
 				s.stats.peak(used)
 			}
@@ -281,7 +283,9 @@ func (s *Server) removeConn(c *conn) {
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.leave(ctx)
 	s.stopAccepting()
-	s.clients.closeUnauthenticated() // a client that guesses passwords may be waiting for a delayed answer
+	// Close unauthenticated connections at once: a client that guesses passwords may be waiting for a deliberately
+	// delayed reply.
+	s.clients.closeUnauthenticated()
 	for _, c := range s.clients.all() {
 		c.nc.SetReadDeadline(time.Now().Add(lastCommandWait)) // ends the connection's wait for input
 	}

@@ -32,7 +32,7 @@ type stats struct {
 // rates has the rates of the last 1.6 seconds, as Redis measures them.
 type rates struct {
 	at                      time.Time
-	commands, input, output int64 // the values of the server's counters at the last sample, whose time is in the field at
+	commands, input, output int64 // the server's totals of commands, input bytes and output bytes at the last sample
 	samples                 [16]rate
 	next                    int
 }
@@ -66,7 +66,7 @@ func (s *stats) countLocalTouches(count int) {
 	s.routes.Add(routes.LocalTouch, count, count)
 }
 
-// Build returns Config.Build.
+// Build returns the version of the binary, which INFO shows as holdfast_version.
 func (s *Server) Build() string { return s.cfg.Build }
 
 // sample records the rates since its last call. It must be called ten times a second.

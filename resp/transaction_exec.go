@@ -71,8 +71,8 @@ func (c *conn) callTransaction(t *transaction, request fsm.Request, write bool) 
 	write = write || request.Watch != 0
 	switch {
 	case t.large > 0:
-		// endTransaction has released the quota, but the commands stay in memory until all parts are replicated, so
-		// charge them again.
+		// endTransaction has already released the transaction's memory from the user's quota. Count it against the
+		// quota again, because the commands stay in memory until all parts of the transaction are replicated.
 		c.server.largeQueued.takeUpTo(t.user, t.large, math.MaxInt64, math.MaxInt64)
 		defer c.server.largeQueued.give(t.user, t.large)
 		return c.writeStaged(t, request)
@@ -155,8 +155,8 @@ func (c *conn) runLocalQueued(t *transaction, replies fsm.Reply) fsm.Reply {
 			continue
 		}
 		if room < 0 && row.full != "select" {
-			// SELECT runs despite the limit on replies, because the keyspace commands behind it have already run in its
-			// database
+			// Once the replies have reached their size limit, connection-level commands fail. SELECT is exempt, because
+			// the keyspace commands that follow it have already run in the database that it selects.
 			b.Append(errorReply(errLongReplies))
 			continue
 		}

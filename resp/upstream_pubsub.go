@@ -43,8 +43,7 @@ func subscribeAll(ctx context.Context, upstream Upstream, kind subscriptionKind,
 }
 
 // Deliver passes a message from a node to the agent's clients that have subscribed to a channel or pattern. Only the
-// clients of one user get it: those whose Upstream is the parameter to. Deliver also takes the notifications of changed
-// keys.
+// clients of one user get it: those that use the given Upstream. Deliver also takes the notifications of changed keys.
 func (s *Server) Deliver(to Upstream, kind uint64, name string, message fsm.Reply) {
 	if subscriptionKind(kind) == toChanges {
 		if name != "" {
@@ -83,12 +82,13 @@ func (s *Server) CutOffFrom(user Upstream, kind uint64, name string) {
 		defer s.hub.mu.RUnlock()
 		for sub := range s.hub.byName(subscriptionKind(kind))[name] {
 			if sub.store == Store(user) {
-				sub.close() // close the queue at once, so that no later message hides the gap
+				sub.close() // close the client's message queue at once, so that it receives no further message after the lost ones
 				go sub.sock.kill()
 			}
 		}
 	case name != "":
-		s.streamWaiters.changed([]string{name}, false) // wake the XREAD clients, whose next read reports what is wrong
+		// wake the clients that are blocked in XREAD on this key, so that their next read reports any error
+		s.streamWaiters.changed([]string{name}, false)
 	default:
 		s.tracking.mu.Lock()
 		defer s.tracking.mu.Unlock()

@@ -90,7 +90,9 @@ func (u *User) streamAnswers() {
 			ctxtime.Sleep(u.ctx, checkInterval)
 			continue
 		}
-		u.agent.nodes.wait(u.ctx) // wait for a node first: making the blocked clients poll without one would only fail them sooner
+		// Wait for a node before connecting. A failed connection makes the blocked clients poll, which without a node
+		// would only make their commands fail sooner.
+		u.agent.nodes.wait(u.ctx)
 		c, err := u.connectWithin(u.ctx, silenceTimeout)
 		if err == nil {
 			err = u.streamAnswersAt(c)
@@ -121,7 +123,7 @@ func (u *User) streamAnswersAt(c *conn) error {
 			return errMoved
 		}
 		if begun {
-			c.resp.AddWords("HELLO") // as a ping: HELLO needs no permission, and its reply cannot be taken for an event
+			c.resp.AddWords("HELLO") // HELLO serves as a ping: it needs no permission, and its reply cannot be mistaken for a pushed event
 			return c.flush()
 		}
 		begun = true

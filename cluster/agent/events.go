@@ -52,9 +52,9 @@ type confirmation struct {
 	err  error
 }
 
-// Subscribe adds clients to a subscription, or removes some if clients is negative. A removal returns at once; any
-// other call returns when a node has confirmed the subscription. Added clients count as subscribed even after an error,
-// until the caller removes them.
+// Subscribe adds the given number of clients to a subscription, or removes clients if the number is negative. A removal
+// returns at once; any other call returns when a node has confirmed the subscription. Added clients count as subscribed
+// even after an error, until the caller removes them.
 func (u *User) Subscribe(ctx context.Context, to Subscription, clients int) error {
 	e := &u.events
 	r := u.change(to, clients)
@@ -103,8 +103,8 @@ func (u *User) change(to Subscription, clients int) *confirmation {
 	return e.next
 }
 
-// take returns the changed subscriptions, or with all every subscription, each with its number of clients. The changes
-// then count as sent but unconfirmed, until settle is called.
+// take returns the changed subscriptions, or every subscription if its argument is true, each with its number of
+// clients. The changes then count as sent but unconfirmed, until settle is called.
 func (e *events) take(all bool) map[Subscription]int {
 	e.mu.Lock()
 	defer e.mu.Unlock()

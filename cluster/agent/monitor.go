@@ -34,7 +34,9 @@ func (s *nodes) monitorNode(n *node) (next *node, m *move, why error) {
 	defer ticker.Stop()
 	for {
 		interval, proposals := idleInterval, moves
-		if !n.hasLeader() { // accept no move now: draining needs a logged-in monitor and a node that can finish requests
+		if !n.hasLeader() {
+			// Accept no move to another node for now. A move lets the requests in flight finish at the node that it
+			// leaves, which needs a logged-in monitor and a node that can finish them.
 			proposals = nil
 		}
 		select {
@@ -61,7 +63,8 @@ func (s *nodes) monitorNode(n *node) (next *node, m *move, why error) {
 			s.recordLogin(n, a)
 		case other := <-better.found:
 			if !other.leads() && !n.deniesConns() && s.check(n) == nil && n.hasLeader() {
-				// Both nodes are followers that have just learned of a new leader, so keep the node in use.
+				// The node in use has found a leader again, and the node that the search has found is only a follower
+				// too, so do not fail over.
 				other.close()
 				better.stop()
 				continue
@@ -100,7 +103,8 @@ func (s *nodes) monitorNode(n *node) (next *node, m *move, why error) {
 			}
 			led, wasLeader = now, n.leads()
 			better.stop()
-		// If the node was the leader, search at once, since a deposed leader may be partitioned.
+		// The node in use knows no leader. If it was the leader itself, search for a better node at once, since a
+		// deposed leader may be partitioned.
 		case n.monitorConn != nil && (wasLeader || now.Sub(led) > s.timeout(leaderlessTimeout)),
 			now.Sub(led) > loginInterval && !s.accepted.Load():
 			better.start(s, n)

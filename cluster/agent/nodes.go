@@ -28,9 +28,11 @@ const (
 	quickLoginTimeout = 200 * time.Millisecond // timeout of AUTH when seeking or redialing a node; missing it is no failure
 	loginInterval     = 5 * time.Second        // interval between logins at a node that refuses the agent's user
 	leaderlessTimeout = 300 * time.Millisecond // how long a node may lack a leader before the agent looks for another
-	avoidedDelay      = 50 * time.Millisecond  // extra delay in a failover before contacting a node that lacked missed messages
-	avoidedTime       = time.Second            // how long a failover avoids a node that lacked messages or is in another cluster
-	maxPollPause      = 500 * time.Millisecond // longest pause between attempts at an unreachable address while seeking a node
+	// extra delay in a failover before contacting a node that could not replay missed pub/sub messages
+	avoidedDelay = 50 * time.Millisecond
+	// how long a failover avoids a node that could not replay missed messages, or is in another cluster
+	avoidedTime  = time.Second
+	maxPollPause = 500 * time.Millisecond // longest pause between attempts at an unreachable address while seeking a node
 )
 
 // nodes chooses the one node that the agent uses, and fails over to another when that node stops serving.
@@ -236,7 +238,7 @@ func (s *nodes) use(n *node) {
 	s.replace(nil, n)
 }
 
-// compareVersions warns if the agent should be upgraded.
+// compareVersions logs a warning if the node n has a newer agent protocol or more commands than this agent.
 func (s *nodes) compareVersions(n *node) {
 	if n.monitorConn == nil {
 		return
@@ -284,7 +286,8 @@ func isLocal(address string) bool {
 	return host == "" || host == "localhost" || err == nil && (ip.IsLoopback() || ip.IsUnspecified())
 }
 
-// timeout returns usual, but at least busyTimeout if a node has recently answered a health check late: see awaitLate.
+// timeout returns the given timeout, raised to at least busyTimeout if a node has recently answered a health check
+// late: see awaitLate.
 func (s *nodes) timeout(usual time.Duration) time.Duration {
 	if time.Now().UnixNano() < s.busyUntil.Load() {
 		return max(usual, busyTimeout)

@@ -80,7 +80,9 @@ func (u *User) sendWrites() {
 		}
 		for u.ctx.Err() == nil && u.outbox.WakeAt(1) > 0 {
 			if w.forgotten.Load() {
-				w.awaitInflight(0) // finish in-flight batches first, or Register would fail them as UNCERTAIN although they cannot run
+				// Let the in-flight batches finish before the incarnation is reset. Outbox.Register would fail them as
+				// UNCERTAIN, although they cannot run under a registration that the cluster has dropped.
+				w.awaitInflight(0)
 				w.forgotten.Store(false)
 				u.outbox.Register(0)
 			}
@@ -107,7 +109,9 @@ func (u *User) sendWrites() {
 				u.agent.wg.Go(func() {
 					u.send(c, b, message)
 					w.completed <- struct{}{}
-					notify(w.wake) // requests that the node has left unanswered are back in the outbox's send queue
+					// wake sendWrites, because requests that the node has left unanswered are back in the outbox's send
+					// queue
+					notify(w.wake)
 				})
 				w.awaitInflight(room)
 				continue
@@ -139,7 +143,7 @@ func (u *User) registerEarly() {
 	}
 }
 
-// awaitInflight waits until at most left batches are in flight in the background.
+// awaitInflight waits until no more than the given number of batches are in flight in the background.
 func (w *writes) awaitInflight(left int) {
 	for ; w.inflight > left; w.inflight-- {
 		<-w.completed
@@ -237,7 +241,7 @@ func (u *User) register() {
 		return
 	}
 	if err != outbox.ErrNoLeader && !u.outbox.Registered() {
-		u.outbox.Refuse(begun, err) // the login is refused, the user has too many agents, or there is no node
+		u.outbox.Refuse(begun, err) // fail the waiting writes: the login is refused, the user has too many agents, or there is no node
 	}
 	u.agent.limitedLog.Warn("registration failed; retrying", "user", u.name, "error", err)
 	ctxtime.Sleep(u.ctx, slowAnswer)
@@ -261,7 +265,8 @@ func (u *User) renewRegistration() {
 	w.recheck.Store(failed)
 	nothing := fsm.Call{Args: respconn.Args("UNAWAIT", "0")} // a no-op, because no client has the number 0
 	_, err := u.Write(u.ctx, []fsm.Request{{Calls: []fsm.Call{nothing}}}, 0)
-	if err == nil || base.IsUnstorable(err) { // stay ready with full disks: reads still work, and no other agent could do better
+	if err == nil || base.IsUnstorable(err) {
+		// the agent stays ready if the nodes' disks are full: reads still work, and no other agent could do better
 		w.stuck.Store(nil)
 	} else {
 		w.stuck.Store(&err)

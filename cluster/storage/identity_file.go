@@ -28,7 +28,7 @@ const (
 )
 
 // identityJSON is the content of node.json. It has a checksum because damage could otherwise make a member look like a
-// node that has never been in a cluster, whose log is removed at admission.
+// node that has never been in a cluster. Such a node deletes any existing Raft log when a cluster admits it.
 type identityJSON struct {
 	NodeID    string `json:"node_id"`
 	ClusterID string `json:"cluster_id,omitempty"`

@@ -30,7 +30,8 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 			r.Certificates = append(r.Certificates, secure().Certificates...)
 			r.CertificateUnfit = certificateUnfit(node, secure())
 		}
-		r.RefusedFiles = s.ReloadErrors.All() // must follow secure(), which reloads changed certificate files
+		// read the reload errors only after the call of secure, which reloads changed certificate files
+		r.RefusedFiles = s.ReloadErrors.All()
 		r.Ignored = slices.Concat(s.ignoredSettings(), s.ignoredRestore(node), server.IgnoredSettings())
 		for _, refusal := range server.Refusals() {
 			r.Refusals = append(r.Refusals, health.Refusal(refusal))

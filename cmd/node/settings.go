@@ -204,8 +204,8 @@ func (s *settings) clusterConfig() (c cluster.Config, err error) {
 	return c, err
 }
 
-// respConfig returns the validated configuration of the Redis server. Limits that the operator has not set are scaled
-// down to memory, the bytes that the node can use.
+// respConfig returns the validated configuration of the Redis server. Its argument is the number of bytes of memory
+// that the node can use, and limits that the operator has not set are scaled down to fit.
 func (s *settings) respConfig(memory int64) (r resp.Config, err error) {
 	r = resp.DefaultConfig()
 	r.Bind, r.Port, err = cli.SplitPort("listen", s.Listen)

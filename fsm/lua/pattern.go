@@ -2,9 +2,9 @@ package lua
 
 import "strings"
 
-// matcher matches a string against a Lua pattern, as lstrlib.c of Lua 5.1 does. It charges for every step, because
-// backtracking can be very slow: with a pattern like "a*a*a*a*b", the time grows with the fifth power of the string's
-// length.
+// matcher matches a string against a Lua pattern, as lstrlib.c of Lua 5.1 does. Every step counts against the script's
+// step limit, because backtracking can be very slow: with a pattern like "a*a*a*a*b", the time grows with the fifth
+// power of the string's length.
 type matcher struct {
 	vm       *VM
 	subject  string
@@ -12,7 +12,7 @@ type matcher struct {
 	captures [32]captured
 	level    int // number of captures that have been opened
 	depth    int // recursion depth of matcher.match
-	steps    int // steps that are counted but not yet charged to the VM
+	steps    int // matching steps that have not yet been counted against the script's step limit
 }
 
 // captured is a capture of a pattern, as a range of the subject string. length may also be one of the negative
@@ -27,8 +27,8 @@ const (
 // maxMatchDepth limits the recursion depth of matcher.match. Lua 5.2 has the same limit.
 const maxMatchDepth = 200
 
-// newMatcher returns a matcher, and charges for setting it up. A zero byte ends the pattern, as it does in Lua's C
-// code.
+// newMatcher returns a matcher, and counts its setup against the script's step limit. A zero byte ends the pattern, as
+// it does in Lua's C code.
 func newMatcher(vm *VM, subject, pattern string) *matcher {
 	vm.Charge(50 + len(pattern)/16)
 	vm.Surcharge(150)

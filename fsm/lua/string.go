@@ -125,7 +125,7 @@ func (vm *VM) search(args []Value, find bool) []Value {
 		vm.Charge((len(s) - from + len(pattern)) / 8)
 		vm.Surcharge(len(pattern) / 8)
 		i := strings.Index(s[from:], pattern)
-		if len(pattern) > 32 { // for a long pattern, strings.Index may fall back on a slower rolling hash
+		if len(pattern) > 32 { // a long pattern counts as extra script steps, because strings.Index may fall back on a slower rolling hash
 			vm.Supplement((len(s) - from) / 8)
 		}
 		if i < 0 {

@@ -144,16 +144,16 @@ func (r *Record) Classify(rule *Rule, found scan.Result, now int64) {
 	}
 	r.See(found, now)
 	if guest := []byte(rule.Guest); (r.Named || r.Unreadable) && rule.IsGuest(guest) && r.User == UserOf(guest) {
-		r.Name(Nobody, now) // the record predates the policy GUEST, which makes its user anonymous
+		r.Name(Nobody, now) // the record's user id has since been declared anonymous by the policy GUEST
 	}
 	if rule.User == "" {
-		r.Unread = false // lift the PROBATION limit: without USER, nobody can tell whether somebody is logged in
+		r.Unread = false // lift the PROBATION limit: without the policy USER, nobody can tell whether somebody is logged in
 	} else if rule.Prefix == "" && found.Reason != scan.Unfit {
 		foreign = true // under the empty prefix, only a value that names a user shows that a key is a session
 	}
 	foreign = foreign && r.User == Nobody
 	if r.Has(Foreign) && !foreign {
-		r.Began = now // the key's limits count from when it became a session
+		r.Began = now // the session policies' time limits count from when the key became a session
 	}
 	r.Set(Foreign, foreign)
 	r.Group, r.Unreadable = rule.Group, r.Unreadable && !foreign

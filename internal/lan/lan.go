@@ -58,7 +58,8 @@ func Isolate() error {
 	}
 	var out []byte
 	for _, flags := range []string{"-n", "-rn"} {
-		// Try without a user namespace (-r) first, because inside one, root loses access to other users' files.
+		// Try unshare first without a user namespace and only then with one (-r), because inside a user namespace root
+		// loses access to other users' files.
 		probe := exec.Command(unshare, flags, ipProgram(), "-batch", "-")
 		probe.Env = []string{} // pass no environment, because the user's variables may hold secrets
 		probe.Stdin = strings.NewReader("link add type bridge\nlink add type veth\n")
@@ -121,8 +122,8 @@ func (p *Place) start() error {
 	})
 }
 
-// Enter runs do inside the place's network namespace, so that the sockets and processes that do creates belong to that
-// namespace.
+// Enter runs a function inside the place's network namespace, so that the sockets and processes that the function
+// creates belong to that namespace.
 func (p *Place) Enter(do func() error) error {
 	j := job{do, make(chan error, 1)}
 	p.jobs <- j

@@ -34,8 +34,8 @@ func (c *Coordinator) Enter(ctx context.Context) (clusterID string, bootstrapper
 		return "", false, nil, fmt.Errorf("the backup is of cluster version %d, above max-cluster-version %d", machine.Version(), c.Versions.Allowed())
 	}
 	snapshot := machine.Snapshot()
-	// Repeat the discovery: while the seed was loading, the other nodes' promises may have expired, and a cluster may
-	// have appeared.
+	// Repeat the discovery of the other nodes: while the backup was loading, their promises to follow this node may
+	// have expired, and a cluster may have appeared.
 	clusterID, bootstrapper, err = c.run(ctx)
 	if err != nil || !bootstrapper {
 		return clusterID, false, nil, err

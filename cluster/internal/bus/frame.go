@@ -56,8 +56,8 @@ func AppendFrame(buf []byte, kind byte, id uint64, payload []byte) []byte {
 	return append(buf, payload...)
 }
 
-// readPayload reads size bytes, reusing the buffer memory if it is large enough. It allocates for a large payload only
-// as the bytes arrive, because size comes from the network and is not trusted.
+// readPayload reads size bytes, into the given buffer if that is large enough. It allocates for a large payload only as
+// the bytes arrive, because size comes from the network and is not trusted.
 func readPayload(r io.Reader, memory []byte, size int) (payload []byte, err error) {
 	const part = 1 << 20
 	payload = memory[:0]
@@ -71,8 +71,8 @@ func readPayload(r io.Reader, memory []byte, size int) (payload []byte, err erro
 
 func maxResponseBytes(byte) uint32 { return MaxFrameBytes }
 
-// ReadFrame reads one frame, and stores the payload in the buffer memory if it fits. The function most returns the
-// maximum payload size for a kind of frame; a longer payload is an error.
+// ReadFrame reads one frame, and stores the payload in the given buffer if it fits. The callback returns the maximum
+// payload size for a kind of frame; a longer payload is an error.
 func ReadFrame(r *bufio.Reader, memory []byte, most func(kind byte) uint32) (kind byte, id uint64, payload []byte, err error) {
 	var header [FrameHeader]byte
 	if _, err := io.ReadFull(r, header[:]); err != nil {

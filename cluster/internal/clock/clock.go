@@ -109,7 +109,8 @@ func (c *Clock) watchClocks() {
 		}
 		select {
 		case <-tick.Next(Interval / 5):
-			// Update route.Distance only once the answers are in, because that work would lengthen their round trips.
+			// Update route.Distance only after a pause in which the clock requests can be answered, because the update
+			// would lengthen their measured round trips.
 			c.Distance.Update()
 		case <-c.Ctx.Done():
 		}

@@ -35,7 +35,8 @@ func (c *Checker) KnownFacts(s *status.Status) *health.Facts {
 	return f
 }
 
-// describeRefused adds to m what err, the error of the last dial, shows about a member that has no link.
+// describeRefused records in m why the last dial of that member failed with err: the member is still joining, is
+// waiting to rejoin, or has stale data.
 func describeRefused(m *health.Member, err error) {
 	m.Joining = errors.Is(err, peerfilter.ErrNoMember)
 	m.Rejoins = errors.Is(err, peerfilter.ErrRejoins)

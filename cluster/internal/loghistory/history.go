@@ -96,12 +96,12 @@ func (h History) Begin(e Epoch) History {
 	return History{newest(slices.Concat(h.Epochs, []Epoch{e})), e.First}
 }
 
-// EndAt returns the history of the same log if it ended at the index last. Epochs that begin later are dropped; if last
-// is beyond the end, the last epoch is extended.
+// EndAt returns the history that the same log would have if it ended at the given index. Epochs that begin later are
+// dropped; if the index is beyond the log's end, the last epoch is extended.
 func (h History) EndAt(last uint64) History { return History{h.upTo(last), last} }
 
-// Inherit returns h with the epochs prepended that are older than its own. They are taken from the history from, whose
-// log must have the same entries up to the index shared.
+// Inherit returns h preceded by the epochs of another history that are older than h's own. The logs of the two
+// histories must have the same entries up to the given index.
 func (h History) Inherit(from History, shared uint64) History {
 	if len(h.Epochs) > 0 {
 		shared = min(shared, h.Epochs[0].First-1)

@@ -58,8 +58,8 @@ type HighWaterMark struct {
 func (m HighWaterMark) check(c Claim) error {
 	lacks := c.History != nil && c.History.Lacks(m.Committed)
 	if c.Directory != m.Directory {
-		// A directory that has legitimately replaced the known one was admitted after everything that the known one had
-		// committed.
+		// A data directory that has legitimately replaced the member's known one was admitted to the cluster after the
+		// last entry that the known one had committed.
 		if c.Directory != c.OnRecord && lacks && c.AdmittedAt < m.Committed.Index {
 			return fmt.Errorf("%s%q has committed entry %d, which this one lacks: it is an old copy, or was replaced",
 				Outdated, c.ID, m.Committed.Index)

@@ -29,8 +29,8 @@ func (m *Manager) askVoters() (voters []member.Presence) {
 	return append(voters, member.Presence{ID: m.NodeID, Voter: true, Present: true})
 }
 
-// makeRoom reports whether the non-voter replacement may be promoted. If a voter has been absent for long enough,
-// makeRoom demotes it first: see member.Absences.MakeRoom.
+// makeRoom reports whether the non-voter with the given id may be promoted to voter. If a voter has been absent for
+// long enough, makeRoom demotes that voter first: see member.Absences.MakeRoom.
 func (m *Manager) makeRoom(r consensus.Raft, absent member.Absences, replacement string) bool {
 	id, promote := absent.MakeRoom(m.askVoters(), 2*m.ElectionTimeout, time.Now())
 	if id == "" {

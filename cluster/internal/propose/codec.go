@@ -25,7 +25,7 @@ func readSection(d *wire.Decoder) fsm.Section {
 func AppendBatch(e *wire.Encoder, b outbox.Batch) {
 	fsm.AppendSection(e, b.Section)
 	e.Uint(uint64(b.ReplyBytes))
-	e.Uint(0) // number of groups with out-of-log reads, which only release 0.2.0 sends
+	e.Uint(0) // the length of outbox.Batch.Reads, which only release 0.2.0 fills
 }
 
 func readBatch(d *wire.Decoder) outbox.Batch {

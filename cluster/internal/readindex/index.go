@@ -70,7 +70,8 @@ type Deps struct {
 	Transport Pacer
 	Machine   *fsm.Machine
 
-	// UnsafeLocalReads is the test-only setting of the same name in cluster.Config.
+	// UnsafeLocalReads makes the leader skip the confirmation of its leadership. It exists only for a test: see
+	// cluster.Config.
 	UnsafeLocalReads bool
 }
 

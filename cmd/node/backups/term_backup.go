@@ -53,8 +53,8 @@ func (t *term) backUp(ctx context.Context) {
 				t.log.Error("backup failed", "error", err)
 				notBefore = time.Now().Add(min(retryAfter, t.Every))
 			} else {
-				// Pause after a success too. A store that is too slow for the log archive would otherwise get one
-				// backup after another.
+				// Pause after a successful backup too. If the destination is too slow for the log archive, a new backup
+				// is due again and again, and they would otherwise run back to back.
 				notBefore = time.Now().Add(min(retryAfter, time.Since(began)))
 				t.prune(ctx)
 			}
@@ -103,7 +103,7 @@ func (t *term) prepare(ctx context.Context, insist bool) (last int, err error) {
 	}
 	for _, name := range names {
 		if m := unfinished.FindStringSubmatch(name); m != nil && backupFileName.MatchString(m[1]) {
-			t.destination.remove(ctx, name) // only frees space, so a failure is harmless
+			t.destination.remove(ctx, name) // removing an unfinished backup file only frees space, so a failure is harmless
 		}
 	}
 	r := t.get()
@@ -149,11 +149,11 @@ func (t *term) write(ctx context.Context, number int) error {
 	})
 	err = t.save(ctx)
 	if errors.Is(err, errDeposed) || errors.Is(err, outbox.ErrClosed) || ctx.Err() != nil {
-		// Do not upload: the next leader would mistake an unrecorded backup for another cluster's. That leader makes
-		// the backup instead.
+		// This node is deposed or stopping, so do not upload: the next leader would mistake an unrecorded backup for
+		// another cluster's. That leader makes the backup instead.
 		return err
 	}
-	if err != nil { // upload anyway: if the cluster cannot commit, this node's memory may be the last copy of the data
+	if err != nil { // upload the backup even if its record cannot be committed: this node's memory may be the last copy of the data
 		t.log.Warn("the cluster cannot commit the record of this backup; making it anyway", "error", err)
 	}
 	return t.destination.write(ctx, l.backup.name, content, recipient)
@@ -179,12 +179,13 @@ func (t *term) confirm(ctx context.Context) error {
 		t.log.Info("backup verified", "file", t.destination.Address(e.name), "keys", e.keys, "bytes", size)
 		return nil
 	case errors.Is(err, fs.ErrNotExist), !isRefused(err) && t.destination.lacks(ctx, e.name):
-	case errors.Is(err, errEncrypted), errors.Is(err, errWrongKey): // keep the file: another leader wrote it with a different key
+	case errors.Is(err, errEncrypted), errors.Is(err, errWrongKey):
+		// keep the backup that this node cannot decrypt: another leader wrote it with a different key
 	case !isRefused(err):
 		return err
 	default:
 		if failed := t.destination.remove(ctx, e.name); failed != nil {
-			err = fmt.Errorf("%w; %w", err, failed) // the bad file remains, but the next backup gets a higher number
+			err = fmt.Errorf("%w; %w", err, failed) // the unusable backup file remains, but the next backup gets a higher number
 		}
 	}
 	t.update(func(r *Record) {

@@ -116,8 +116,8 @@ func (r *run) copy(ctx context.Context, source Source) error {
 }
 
 // addNotes adds notes for the user to the summary. It includes the source's notes only if whole is true, which means
-// that the source was read completely. An undo's notes are always included, because they are known from the start and
-// also apply to a partial import.
+// that the source was read completely. The notes of a source from OpenUndo are always included, because they are known
+// from the start and also apply to a partial import.
 func (r *run) addNotes(source Source, whole bool) {
 	if n, ok := source.(noter); ok && (whole || r.plan.undo != nil) {
 		r.summary.Notes = n.notes()

@@ -10,10 +10,10 @@ import (
 	"holdfast/cmd/node/internal/plural"
 )
 
-// OpenUndo returns a Source with the keys of an earlier state, except those written, deleted or revoked after the flush
-// that is being undone. Sessions are imported with their entries in the session index. Importing from this Source makes
-// Run fail if the target drops a session because of a user's block, or because of a logout fence that the mistake being
-// undone may have set.
+// OpenUndo returns a Source that undoes an operator's mistake, usually a flush. It has the keys of an earlier state,
+// except those written, deleted or revoked after the flush. Sessions are imported with their entries in the session
+// index. Importing from this Source makes Run fail if the target drops a session because its user is blocked, or
+// because of a logout fence that the mistake may have set.
 func OpenUndo(u *backups.Undo) Source {
 	r := openState(u.Keys.All(), u.Keys.Superseded, u.Notes)
 	r.plan.undo = u

@@ -31,7 +31,7 @@ func (g Gap) String() string {
 func Gaps(samples []Sample, rules *session.Rules, user string) (all []Gap) {
 	for _, f := range DetectWith(samples, Hints{Rules: rules}) {
 		excess := f.excess(rules)
-		if f.prefixDoubt != "" { // shorten a doubtful prefix, because it may contain part of a session id
+		if f.prefixDoubt != "" { // shorten a key prefix that was not detected with certainty, because it may contain part of a session id
 			f.Prefix = f.Prefix[:strings.Index(f.Prefix[:min(len(f.Prefix), minIDLength)], ":")+1]
 		}
 		for _, g := range append(f.Gaps(rules, user), excess...) {
@@ -118,7 +118,9 @@ func (f Finding) outside(rules *session.Rules) []Gap {
 			return nil
 		}
 		remedy = "Their ids lack the SHAPE of that prefix: widen it, or give them another prefix. " + how
-	case f.prefixDoubt != "" || f.Prefix+shape == "": // FENCE off on this prefix would exempt other applications too
+	case f.prefixDoubt != "" || f.Prefix+shape == "":
+		// Do not name the detected prefix in the advice if it is uncertain or empty: FENCE off on it would exempt other
+		// applications too.
 		remedy += "set FENCE off on the whole prefix of their keys."
 	default:
 		remedy += fmt.Sprintf("run POLICY SET %s FENCE off SHAPE %s.", Quote(f.Prefix), Quote(shape))

@@ -81,7 +81,8 @@ func (o *outline) reset(in []byte) {
 	o.types, o.fields, o.phpSure = o.types[:0], o.fields[:0], MaxItems
 }
 
-// room charges for adding an entry to a table that has n entries, and reports whether MaxItems allows it.
+// room reports whether MaxItems allows another entry in one of the outline's slices that already has n entries. It adds
+// the cost of that entry to the scan's Result.Work.
 func (o *outline) room(n int) bool {
 	o.work += itemWork
 	return o.require(n < MaxItems)
@@ -190,8 +191,8 @@ func (s *Scanner) walk(at ref, steps []step) leaf {
 	return s.leaf(at)
 }
 
-// within returns the result of a path step into the leaf l, which is not a container: absent if l is absent, and
-// otherwise unfit (not a user id).
+// within returns the result of a path step into the leaf l, which is not a container: l's own kind if that is malformed
+// or absent, and otherwise unfit (not a user id).
 func within(l leaf) leaf { return leaf{kind: min(l.kind, unfit)} }
 
 func (s *Scanner) leaf(at ref) leaf {

@@ -51,7 +51,8 @@ func (m *Cache) BeginPipeline(c Client, group []fsm.Request) (Use, []fsm.Request
 		var reply fsm.Reply
 		reply, r.NeedsLog = t.answer(c.User(), &r, now)
 		if reply != nil && i > 0 && t.slotOf(r.Calls[0].Args[1]).requestedAt != u.tick {
-			// The touch is local, unless this pipeline has a read of its key ahead of it, which may show a newer state.
+			// Answer the touch from its grant, unless an earlier read of its key in this pipeline may show a newer
+			// state.
 			p.steps[i].local = reply
 		} else {
 			p.steps[i].sent = u.send(c, r, now)

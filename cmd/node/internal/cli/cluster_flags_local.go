@@ -31,7 +31,8 @@ func (rs *Readings) localProcess() (p localProcess, err error) {
 		}
 		r := read(rs.ctx, flag, rs.file)
 		if r.err != nil && name != "http" {
-			// Ignore an invalid http: for a tool, HOLDFAST_HTTP may be a URL, which the node's flag does not accept.
+			// An invalid value is an error for every setting except "http", because HOLDFAST_HTTP may hold a URL that
+			// is meant for the tool, and that the node's flag --http does not accept.
 			err = fmt.Errorf("%s: %w", r.origin, r.err)
 		}
 		return cmp.Or(r.value, flag.Default)

@@ -134,8 +134,8 @@ func Read(ctx *kong.Context, warn func(string)) (*Readings, error) {
 // it runs in a node's environment and must not fail while somebody edits the node's settings file.
 const containerProbe = "health <address>"
 
-// readFile loads the settings file that the flag config names. If the flag has the struct tag unread, the subcommand
-// reads the file itself, so readFile only records the path.
+// readFile loads the settings file that --config names. If that flag has the struct tag "unread", the subcommand reads
+// the file itself, so readFile only records the path.
 func (rs *Readings) readFile(config *kong.Flag) (err error) {
 	r := read(rs.ctx, config, settingsFile{})
 	rs.all = append(rs.all, r)

@@ -78,8 +78,8 @@ func (s *store) awaitAllUp(interrupt context.Context, run *drill.Run, limit time
 	return await(interrupt, run, limit, func() error { return s.checkAllUp(run.Serving()) })
 }
 
-// await repeats check until it succeeds, and returns its last result. It gives up after limit, or gracePeriod after the
-// context interrupt was canceled.
+// await repeats check until it succeeds, and returns its last result. It gives up once limit has elapsed, or once its
+// context has been canceled for gracePeriod.
 func await(interrupt context.Context, run *drill.Run, limit time.Duration, check func() error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()

@@ -28,7 +28,8 @@ func shell(flag, command string, node tools.Member) error {
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	var outputFile string
 	if output, err := os.CreateTemp("", "holdfast-drill-"); err == nil {
-		// The output file is optional, because a full disk must not prevent a repair.
+		// If the file for the command's output cannot be created, the command runs anyway, because a full disk must not
+		// prevent the repair of a node.
 		outputFile = output.Name()
 		defer output.Close()
 		cmd.Stdout, cmd.Stderr = output, output

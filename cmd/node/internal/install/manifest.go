@@ -10,15 +10,16 @@ import (
 	"holdfast/resp/text"
 )
 
-// The file names of a node's and an agent's Manifest. They are installed like the other files, and one host may have
-// both.
+// The file names of a node's and an agent's Manifest. A manifest is installed on a host together with the folder that
+// it describes, and one host may have both kinds.
 const (
 	NodeManifest  = "node.manifest"
 	AgentManifest = "agent.manifest"
 )
 
-// Manifest identifies a folder from "holdfast init": its cluster, its node or application, and its version. No other
-// file can do that, because any secret may have been rotated since a host's last installation.
+// Manifest identifies a folder of configuration files that "holdfast init" has generated for a host: its cluster, its
+// node or application, and its version. The folder's secrets cannot identify it, because any of them may have been
+// rotated since the host's last installation.
 type Manifest struct {
 	Cluster string `json:"cluster"` // a random id from init; unlike the cluster id that the nodes choose, it survives a restore
 	Name    string `json:"name"`    // the node's id, or the application's ACL user

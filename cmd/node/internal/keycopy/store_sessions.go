@@ -56,7 +56,8 @@ func (c *Copier) restoreCall(v Value) *call {
 	return newWrite(key, restore)
 }
 
-// noteRestore sets the item's outcome, and the end of any fence or block, from a reply to SESSION RESTORE.
+// noteRestore sets the item's outcome from a reply to SESSION RESTORE. If a logout fence or a block of the user has
+// kept the session out, it also records when that fence or block ends.
 func (it *item) noteRestore(reply string) {
 	verdict, until, _ := strings.Cut(reply, " ")
 	switch verdict {

@@ -87,8 +87,8 @@ func (Command) Run(ctx *kong.Context) error {
 	}
 	starts := slices.Contains([]string{"up", "start", "agent"}, verb.Name)
 	if starts {
-		// Lock the directory, or the slower of two concurrent commands would overwrite the pid files. Errors are
-		// ignored, because not every file system has locks.
+		// Lock the cluster's directory, or the slower of two concurrent commands would overwrite the pid files. Errors
+		// are ignored, because not every file system has locks.
 		lock, _ := os.Open(s.dir)
 		defer lock.Close()
 		syscall.Flock(int(lock.Fd()), syscall.LOCK_EX)

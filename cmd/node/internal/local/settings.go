@@ -109,7 +109,8 @@ func readSettings() (s settings, err error) {
 	}
 	s.dir = cmp.Or(os.Getenv("HOLDFAST_DIR"), "data")
 	if !filepath.IsAbs(s.dir) {
-		here, err := syscall.Getwd() // resolves symbolic links, so that ".." means what it does to the kernel
+		// unlike os.Getwd, this resolves symbolic links, so that ".." in HOLDFAST_DIR means what it does to the kernel
+		here, err := syscall.Getwd()
 		if err != nil {
 			return s, fmt.Errorf("find the working directory: %w", err)
 		}
@@ -127,7 +128,7 @@ func readSettings() (s settings, err error) {
 var (
 	harmless = regexp.MustCompile(`^(PATH|HOME|TMPDIR|TZ|SSL_CERT_(FILE|DIR)|GO(GC|MEMLIMIT|MAXPROCS|DEBUG|TRACEBACK|RACE|COVERDIR))=`)
 	tuning   = regexp.MustCompile(`^HOLDFAST_((MAX|LOG_|SNAPSHOT_|PUBSUB_|GROUP_)\w+|\w+_(TIMEOUT|BYTES)|CLUSTER_MODE|DATABASES|` +
-		// tuning matches no setting that names a file, an address or a secret
+		// The pattern of inherited tuning variables must match no setting that names a file, an address or a secret.
 		`SENTINEL_NAMES|TRAILING_LOGS|DIGEST_INTERVAL|KEEP_ALIVE|NEAREST|PPROF)=`)
 	forS3 = regexp.MustCompile(`^(AWS_\w+|(?i:https?|no)_(?i:proxy))=`)
 )

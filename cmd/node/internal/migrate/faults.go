@@ -83,7 +83,7 @@ func describeFault(err error) string {
 		command = strings.ToUpper(match[1])
 	}
 	switch {
-	case command != "" && !isNeeded(command): // the command is optional, so the caller can do without it
+	case command != "" && !isNeeded(command): // the migration works without the command that the source has refused, so no advice is needed
 		return ""
 	case code == "NOPERM" && !strings.Contains(text, "channel"):
 		return fmt.Sprintf("%s; its user needs the keys %s*, and holdfast migrate check names the commands", text, gateKey)
@@ -108,7 +108,7 @@ func describeUnknown(command string) string {
 	}
 	text := fmt.Sprintf("it does not know %s: remove any rename-command for that, and name the server itself rather than a proxy", command)
 	if slices.Contains([]string{"GET", "WATCH", "SELECT"}, command) {
-		// a Sentinel lacks these commands, which are the first that a connection sends
+		// A Sentinel lacks GET, WATCH and SELECT, which are the first commands that a connection to the source sends.
 		text += ". If it is a Sentinel, write " + sentinelsForm + anyMaster
 	}
 	return text

@@ -191,7 +191,9 @@ func (m *Migrator) refresh(ctx context.Context) error {
 		return errOtherCluster
 	case stale != nil && !m.hasGate():
 		return stale
-	case stale != nil: // Only confirm that the gate is unchanged. Some subcommands repair a stale source, and checkLoss stops the others.
+	case stale != nil:
+		// The gate shows that the source is stale, but fail only if the gate has changed meanwhile: some subcommands
+		// repair a stale source, and checkLoss stops the other subcommands.
 		return m.checkGate(ctx)
 	}
 	return nil
@@ -259,7 +261,7 @@ func (m *Migrator) endHold(ctx context.Context, outcome status.Phase) error {
 	case err != nil && !errors.Is(err, errChanged):
 		return refuse("the outcome is unknown, see holdfast migrate status: %w", err)
 	case !strings.HasPrefix(m.record.Owner, m.name):
-		return errSuperseded // the new owner also takes care of the gate
+		return errSuperseded // another run has taken over the migration, and will also update the gate
 	}
 	return nil
 }

@@ -72,13 +72,14 @@ func (r *Relay) verifyServer(ctx context.Context, c *conn) error {
 		return err
 	}
 	if c.isHoldfast() {
-		info, _ := r.config.Cluster.Call(ctx, fsm.Call{Args: respconn.Args("INFO", "replication")}) // the agent's user may be denied INFO
+		// the error is ignored, because the agent's ACL user may be denied INFO
+		info, _ := r.config.Cluster.Call(ctx, fsm.Call{Args: respconn.Args("INFO", "replication")})
 		if err := c.checkOutside(string(info)); err != nil {
 			return err
 		}
 	}
 	if record.Phase == status.Holding && c.gate.isOpen() {
-		r.fetchRecord(ctx, record.Owner) // abandon the hold; if this fails, the next attempt repeats it
+		r.fetchRecord(ctx, record.Owner) // abandon the migration's hold; if this fails, the next connection attempt tries again
 		return errors.New("the source does not show the hold that the cluster has recorded")
 	}
 	if seen := c.gate; seen.isBehind(record) {

@@ -88,7 +88,9 @@ func (m *Migrator) describeWriters(ctx context.Context) error {
 		m.say("The source has lost its key %s, which recorded the switch. If the cluster is restored from a backup, agents that "+
 			"start with --migrate-from will serve the source's stale keys.", gateKey)
 	}
-	if m.notes.At == 0 { // No baseline was recorded at the switch, so assume the database Source.home and the time in the cluster's record.
+	if m.notes.At == 0 {
+		// The source's notes do not record the switch. Assume that it moved only the database Source.home, at the time
+		// in the cluster's migration record.
 		m.notes.Databases = []int{m.Source.home()}
 		m.notes.At = m.record.At / 1000
 	}

@@ -100,8 +100,8 @@ func (t *GCTuner) adjust() {
 	}
 }
 
-// LimitHeap sets Go's soft memory limit to 90 % of memory, the bytes that this process can use. The rest is for what Go
-// does not manage, such as mapped files. It does nothing if GOMEMLIMIT is set or memory is 0.
+// LimitHeap sets Go's soft memory limit to 90 % of its argument, the number of bytes that this process can use. The
+// rest is for what Go does not manage, such as mapped files. It does nothing if GOMEMLIMIT is set or the argument is 0.
 func LimitHeap(memory int64) {
 	if memory > 0 && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(memory / 10 * 9)

@@ -74,7 +74,8 @@ func (i *issuer) findCA() (err error) {
 	}
 	switch {
 	case i.replacesLostKey && i.keyFile == "" && (!i.vault.has(caKeyFile) || !i.vault.has(caCertFile)) && !isOperatorsCertificate(i.vault.path(caCertFile)):
-		// The error is ignored: a rebuild does not recover the CA's certificate if the CA was the operator's own.
+		// Keep trusting the old CA if its certificate can be read. The file may be missing, because init --rebuild does
+		// not recover the certificate of an operator's own CA.
 		i.trusted, _ = pemfile.Bundle(i.vault.path(caCertFile))
 		return i.makeCA()
 	case !i.vault.isNew():
