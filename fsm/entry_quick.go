@@ -13,7 +13,7 @@ func (s Section) IsQuick() bool {
 			return false
 		}
 		if request.Behind != 0 {
-			continue // a chained request is deferred unless it is quick: see breaksChain
+			continue // a request in a chain needs no check, because the state machine defers it unless it is quick: see breaksChain
 		}
 		for _, call := range request.Calls {
 			cmd, err := Lookup(call.Args)

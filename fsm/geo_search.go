@@ -31,7 +31,7 @@ func searchCommand(form geoForm, stores geoStore) Handler {
 		if ok {
 			found = p.run(tx, z)
 		}
-		tx.supplement(2 * elementWork * len(found)) // charge a script for computing each result's distance and position
+		tx.supplement(2 * elementWork * len(found)) // charge a script's step budget for computing each result's distance and position
 		if p.store == nil {
 			return p.reply(found), nil
 		}
@@ -129,8 +129,9 @@ func (s *geoSearch) covers(p geo.Point) (approx float64, ok bool) {
 	return s.center.ApproxDistance(p), true
 }
 
-// isWithin reports whether the distance between p and q is at most the limit most, in meters. approx is their
-// approximate distance; the slow exact distance is computed only if approx is too close to the limit to decide.
+// isWithin reports whether the distance between p and q is within the limit in meters that the first parameter gives.
+// approx is their approximate distance; the slow exact distance is computed only if approx is too close to the limit to
+// decide.
 func isWithin(most, approx float64, p, q geo.Point) bool {
 	order := geo.CompareApprox(approx, most)
 	return order < 0 || order == 0 && p.Distance(q) <= most

@@ -48,8 +48,8 @@ func dumpOf(v value) []byte {
 }
 
 // dumpBody checks the footer of a DUMP payload, and returns the bytes before the footer and the RDB version. It accepts
-// the RDB versions up to that of Redis 7.4. If current is set, as it is from cluster version 3 on, it also accepts
-// those of isCurrentDump.
+// the RDB versions up to that of Redis 7.4. The last parameter, which is true from cluster version 3 on, also admits
+// the newer versions that isCurrentDump lists.
 func dumpBody(dump []byte, current bool) (body []byte, version int, err error) {
 	at := len(dump) - dumpFooter
 	if at < 0 {
@@ -70,9 +70,9 @@ func isCurrentDump(version int) bool {
 	return 13 <= version && version <= 15 || version == 80 || version == 81
 }
 
-// readDump decodes the value in a DUMP payload. The parameter most limits the total size in bytes to which its
-// compressed strings may expand. current is set from cluster version 3 on: it admits newer RDB versions (see dumpBody),
-// and reports an expansion beyond the limit as errOOM instead of errData.
+// readDump decodes the value in a DUMP payload. The second parameter limits the total size in bytes to which the
+// payload's compressed strings may expand. The third is true from cluster version 3 on: it admits newer RDB versions
+// (see dumpBody), and reports an expansion beyond the limit as errOOM instead of errData.
 func readDump(dump []byte, most int, current bool) (value, error) {
 	body, version, err := dumpBody(dump, current)
 	if err != nil {
@@ -177,11 +177,11 @@ func restoreCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return OK, nil
 }
 
-// loadPayload decodes the payload of a RESTORE with readDump, and charges a calling script for the work. The payload's
-// compressed strings may expand to the size of the free memory or to 1 MiB, whichever is more.
+// loadPayload decodes the payload of a RESTORE with readDump, and charges the work to a calling script's step budget.
+// The payload's compressed strings may expand to the size of the free memory or to 1 MiB, whichever is more.
 func (tx *Tx) loadPayload(payload []byte) (value, error) {
-	tx.supplement(4 * len(payload)) // charged first, because a payload may turn out to be corrupt only at its end
-	most := 1 << 20                 // bytes; a read-only Tx never gets more, because many run concurrently
+	tx.supplement(4 * len(payload)) // charge a script's steps before decoding, because a payload may turn out to be corrupt only at its end
+	most := 1 << 20                 // limit on decompressed bytes; a read-only Tx never gets more, because many run concurrently
 	if !tx.readOnly {
 		most = max(tx.m.room(), most)
 	}

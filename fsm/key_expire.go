@@ -29,8 +29,8 @@ func parseExpire(args [][]byte) (o expireOptions, err error) {
 	return o, err
 }
 
-// allow reports whether the conditions allow a change of the deadline from old to deadline. A
-// key without a deadline (0) counts as one that expires after all others.
+// allow reports whether NX, XX, GT and LT allow replacing a key's old deadline with the given new one. A key without a
+// deadline (0) counts as one that expires after all others.
 func (o expireOptions) allow(old, deadline Millis) bool {
 	switch {
 	case o.nx && old != 0, o.xx && old == 0:

@@ -18,8 +18,8 @@ type scanOptions struct {
 // parseScan parses the cursor in args[1], and the options MATCH, COUNT and TYPE after it.
 func parseScan(args [][]byte) (o scanOptions, err error) { return parseScanWith(args, "TYPE") }
 
-// parseScanWith is like parseScan, but own names the option that the command accepts besides MATCH and COUNT: "TYPE",
-// "NOVALUES", or "" for none.
+// parseScanWith is like parseScan, but its last parameter names the one option that the command accepts besides MATCH
+// and COUNT: "TYPE", "NOVALUES", or "" for none.
 func parseScanWith(args [][]byte, own string) (o scanOptions, err error) {
 	o.count = 10
 	o.cursor, err = cursorArg(args[1])
@@ -165,8 +165,8 @@ func scanTree[T hashed[T]](t *container.Tree[T], cursor uint64, count int, visit
 	return 0
 }
 
-// scanReply builds the reply to SCAN or a similar command from the next cursor and found, which holds count encoded
-// elements without an array header.
+// scanReply builds the reply to SCAN or a similar command from the next cursor, the number of elements found, and those
+// elements, which are already encoded but have no array header.
 func scanReply(next uint64, count int, found Reply) Reply {
 	var b Builder
 	b.Array(2)

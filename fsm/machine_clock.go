@@ -1,7 +1,7 @@
 package fsm
 
-// AppendClockCorrection encodes an entry that sets the log's clock (see Machine.Clock) back to at. It needs cluster
-// version 3.
+// AppendClockCorrection encodes an entry that sets the log's clock (see Machine.Clock) back to the given time. It needs
+// cluster version 3.
 //
 // The clock does not move while a key or field has expired but is not deleted yet, because that key or field would come
 // back to life. Every entry deletes some expired keys, so the leader repeats the correction until the clock has moved.

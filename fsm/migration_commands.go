@@ -64,8 +64,8 @@ func (c *Command) RunsOnCopy() bool {
 	return c.Flags&Internal != 0 || c.Container == "SCRIPT" || c.Container == "POLICY" && c.Name != "SET"
 }
 
-// dropWaiters removes all blocked clients and answers them Dropped, so that they ask again and none is served from a
-// keyspace that is only a copy.
+// dropWaiters removes all blocked clients with the reply DROPPED, so that they repeat their commands and none is served
+// from a keyspace that a migration has made a mere copy.
 func (tx *Tx) dropWaiters() {
 	for _, x := range tx.m.waiters.sorted() {
 		tx.m.waiters.remove(x)
@@ -125,6 +125,6 @@ func fencedCommand(tx *Tx, args [][]byte) (Reply, error) {
 	case cmd.Flags&DenyOOM != 0 && (tx.full || tx.m.room() < 0):
 		return nil, errOOM
 	}
-	tx.command = cmd // work is charged by the flags of the wrapped command, not by those of FENCED
+	tx.command = cmd // the work accounting must see the flags of the command that FENCED wraps, not those of FENCED
 	return cmd.Run(tx, line)
 }

@@ -105,8 +105,8 @@ func (r *scriptRun) appendTable(b *Builder, t *lua.Table, depth int) {
 func (r *scriptRun) grow(b *Builder, length int) {
 	b.buf = r.vm.Grow(b.buf, length+64)
 	if len(b.buf)+length > r.tx.m.requestLimits.scriptReply() {
-		// This check needs no cluster version: a script cannot build such a long reply within the fixed memory limit of
-		// version 2.
+		// Refusing a reply that is too long needs no check of the cluster version: within the fixed memory limit of
+		// version 2, no script can build such a reply.
 		panic(refusal{errLongReply})
 	}
 }

@@ -25,7 +25,8 @@ func (m *Machine) recordLastUse(d *database, s slot) {
 		return
 	}
 	if s.used == 0 || m.memory.eviction.first == leastFrequent {
-		s.uses = uint8(max(m.memory.frequency(&s, now), 1)) // apply the LFU decay so far, which counts from the old s.used
+		// decay the LFU counter first, because the decay is measured from the old time of last use, s.used
+		s.uses = uint8(max(m.memory.frequency(&s, now), 1))
 	}
 	s.used = now
 	d.setUse(&s, m.epoch)
@@ -117,7 +118,7 @@ func (m *Machine) Unseen(now Millis, calls []Call, stale bool) (requests []Reque
 			continue
 		}
 		if cmd.bypassesSessions() || cmd.ignoresUse(call.Args, call.NoTouch) {
-			continue // the call does not count as a use
+			continue // the command does not count as a use of its keys, so it needs no SEEN
 		}
 		if !stale && m.touchNeedsLog(cmd, int(call.DB), call.Args) {
 			continue

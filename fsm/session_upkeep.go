@@ -32,8 +32,8 @@ func (p policies) ofSessions() (all []session.Policy) {
 }
 
 // setPolicies replaces all policies. If the session policies change, it starts the reindexing pass and takes its first
-// step, which is the only one for a small keyspace. Deleting the last session policy also deletes all fences and user
-// blocks.
+// step, which is the only one for a small keyspace. Deleting the last session policy also deletes all fences, and all
+// blocks of users (SESSION REVOKE ... BLOCK).
 func (tx *Tx) setPolicies(changed policies) {
 	m := tx.m
 	same := slices.Equal(m.policies().ofSessions(), changed.ofSessions())
@@ -54,8 +54,8 @@ func (tx *Tx) setPolicies(changed policies) {
 	tx.charge(m.stepPass())
 }
 
-// startPass restarts the reindexing pass in every database. incomplete means that the index may have wrong users until
-// the pass ends: see session.Pass.
+// startPass restarts the reindexing pass in every database. incomplete means that the policy change may affect which
+// user owns a session, so lookups by user can miss sessions until the pass ends: see session.Pass.
 func (m *Machine) startPass(incomplete bool) {
 	for _, d := range m.dbs {
 		m.setPass(d, session.Pass{Running: true, Incomplete: incomplete || d.sessions.Pass.Incomplete})
@@ -80,7 +80,7 @@ func (m *Machine) stepPass() (work int) {
 	m.rollback.add(func() { m.sessions.tick = old })
 	for db, d := range m.dbs {
 		for pass := d.sessions.Pass; pass.Running && (work < stepWork || d.keys.keys == 0); pass = d.sessions.Pass {
-			var slots []slot // copies of the slots with the next hash, because reindexKey may move the originals
+			var slots []slot // the slots of the next keys that share one hash; copied, because reindexKey may move the originals
 			next := session.Pass{}
 			d.keys.walk(pass.Cursor, func(s *slot) bool {
 				if len(slots) > 0 && s.hash != slots[0].hash {

@@ -127,7 +127,7 @@ func xawaitCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return b.Reply(), nil
 }
 
-// readStreams returns the XREAD reply for the keys and ids in o. after holds those ids with "$" and "+" resolved. If
+// readStreams returns the XREAD reply for the keys and ids in o, and also those ids with "$" and "+" resolved. If
 // anyType is set, a key of another type is skipped instead of causing WRONGTYPE.
 func (tx *Tx) readStreams(o xreadOptions, anyType bool) (reply Reply, after []streamID, err error) {
 	after = make([]streamID, len(o.keys))
@@ -191,7 +191,8 @@ func (r *streamsReply) reply() Reply {
 	return b.Reply()
 }
 
-// chargedHasAfter reports whether the stream has entries after id, and charges a script for the search.
+// chargedHasAfter reports whether the stream has entries after id. In a script, the search counts against the step
+// budget.
 func (s *stream) chargedHasAfter(tx *Tx, id streamID) bool {
 	s.chargeSeek(tx, id)
 	return s.hasAfter(id)

@@ -34,12 +34,14 @@ type Tx struct {
 	workBefore  int        // the value of work when the current request began
 	scriptWork  int        // instructions that the current request's scripts have used
 	kept        int        // bytes that the current request holds for a rollback: see keeps
-	compiled    compiled   // scripts that the current request has paid to compile: see compileWork
+	compiled    compiled   // scripts whose compilation already counts in the current request's work: see compileWork
 	replied     int        // bytes of the replies so far, as counted against Machine.maxReplies
 	hits        uint64     // lookups that have found their key
 	misses      uint64
 	touched     uint64 // touches answered without the log
-	due         Millis // latest deadline that this read found passed at tx.now, but not by the log's clock; 0 if none: see Machine.Read
+	// due is the latest deadline that this read has found passed at tx.now, but not yet by the log's clock; 0 if there
+	// is none: see Machine.Read.
+	due Millis
 
 	replyMemory *ReplyMemory // Call.Memory of the current command
 }
@@ -125,8 +127,8 @@ func (tx *Tx) copyValue(key []byte) value {
 	return original.clone()
 }
 
-// lookup returns the slot of a key, or an empty slot if the key does not exist or has expired. It charges for the
-// lookup, and counts as an access to the key. The object must not be changed.
+// lookup returns the slot of a key, or an empty slot if the key does not exist or has expired. The lookup counts
+// towards the work limits, and as an access to the key. The slot's object must not be changed.
 func (tx *Tx) lookup(key []byte) slot { return tx.lookupIn(tx.db, key) }
 
 func (tx *Tx) exists(key []byte) bool { s := tx.lookup(key); return !s.missing() }
@@ -150,7 +152,7 @@ func (tx *Tx) lookupIn(db int, key []byte) slot {
 	return s
 }
 
-// peek is like lookupIn, but is not charged and does not count as an access to the key.
+// peek is like lookupIn, but counts neither towards the work limits nor as an access to the key.
 func (tx *Tx) peek(db int, key []byte) slot {
 	if s := tx.m.dbs[db].keys.get(hashOf(key), key); !s.missing() && tx.alive(&s) {
 		return s

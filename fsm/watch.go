@@ -80,7 +80,7 @@ func (w *watches) setDirty(k watchedKey) {
 	}
 }
 
-// keysModified is keyModified for every watched key of a database for which fits returns true.
+// keysModified is keyModified for every watched key of a database that satisfies the predicate.
 func (w *watches) keysModified(db int, fits func(key string) bool) {
 	for k := range w.byKey {
 		if k.db == db && fits(k.key) {
@@ -220,9 +220,9 @@ func decodeWatches(data []byte) (*watches, error) {
 	return w, d.Err
 }
 
-// watchedKeys estimates the number of watched keys, in order to charge for visiting them. From version 4 on it derives
-// the number from the quota. Earlier entries use the size of byKey, which is greater on a node that has restored a
-// snapshot.
+// watchedKeys estimates the number of watched keys, so that visiting them can count towards the work limits. From
+// cluster version 4 on it derives the number from the memory that watches have taken from their quota. Entries of
+// earlier versions use the size of watches.byKey, which is greater on a node that has restored a snapshot.
 func (tx *Tx) watchedKeys() int {
 	if !tx.since(watchesByQuota) {
 		return len(tx.m.watches.byKey)

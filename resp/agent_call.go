@@ -25,7 +25,8 @@ func agentCall(c *conn, message []byte) ([]byte, error) {
 	if !c.waitForPauseOf(found, args) {
 		return nil, errNoReply
 	}
-	if found.changesState() && c.hasEnded() { // this node was frozen or paused, and the agent has already given up on the command
+	if found.changesState() && c.hasEnded() {
+		// make no change for an agent that has given up and disconnected, as while this node was frozen or paused
 		return nil, errGone
 	}
 	db := c.db

@@ -8,9 +8,9 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// Changed notifies the server of the keys that the log entry at index has changed; all means every key. The server
-// passes them on to its agents, to a migration back to Redis, to clients that are blocked in XREAD, and to clients that
-// track keys.
+// Changed notifies the server of the keys that the log entry at index has changed. If the last parameter is true, every
+// key counts as changed. The server passes the keys on to its agents, to a migration back to Redis, to clients that are
+// blocked in XREAD, and to clients that track keys.
 func (s *Server) Changed(index uint64, keys []string, all bool) { s.ChangedBy(index, keys, nil, all) }
 
 // ChangedBy is Changed with the id of the request that changed each key, which CLIENT TRACKING NOLOOP needs.
@@ -32,7 +32,9 @@ func (s *Server) notifyClients(index uint64, keys []string, authors fsm.Authors,
 	case tracks:
 		s.tracking.changed(index, keys, authors)
 	}
-	s.streamWaiters.changed(keys, all) // wake the XREAD clients last, so that this change does not invalidate what they then read
+	// Wake XREAD clients after notifying CLIENT TRACKING, so that this change does not invalidate what those clients
+	// then read.
+	s.streamWaiters.changed(keys, all)
 	return tracks
 }
 

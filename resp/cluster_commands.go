@@ -162,7 +162,7 @@ func clusterNodes(c *conn, args [][]byte) (fsm.Reply, error) {
 	for _, m := range status.Members {
 		address := c.dataAddress(m)
 		if c.agent.opened {
-			// The answer is for a client of this agent, whose network path is unknown here, so use the member's default
+			// An agent is asking on behalf of a client whose network path is unknown here, so use the member's default
 			// address.
 			address = m.Client
 		}

@@ -78,7 +78,7 @@ func configSet(s *Server, args [][]byte) (request fsm.Request, err error) {
 		}
 		request = requestOf(setUser)
 	}
-	if len(call) > 2 { // the call has no pairs if only requirepass and fixed parameters were given
+	if len(call) > 2 { // the internal CONFIG SET is left out if it has no pairs, as when only requirepass and fixed parameters were given
 		request.Calls = append(request.Calls, fsm.Call{Args: call})
 	}
 	request.Multi = len(request.Calls) > 1
@@ -112,7 +112,9 @@ func (s *Server) parseConfigSet(pairs [][]byte) (call [][]byte, rules []string, 
 			call = append(call, []byte(p.name), []byte(value))
 		}
 	}
-	if rules != nil && seen[fsm.DatabasesSetting] { // the keyspace could refuse "databases" after it has changed the password
+	if rules != nil && seen[fsm.DatabasesSetting] {
+		// One CONFIG SET must not have both requirepass and databases, because the keyspace could change the password
+		// and then reject the number of databases.
 		return nil, nil, errConfigSet(fsm.DatabasesSetting, "set it and requirepass in separate commands")
 	}
 	return call, rules, nil

@@ -19,7 +19,7 @@ type login struct {
 
 	user          *fsm.User  // the connection's ACL user, never nil; the profile has a copy of its name
 	users         *fsm.Users // the set of all users at the last refresh; user is at least as new
-	rights        rights     // cached digest of the user's permissions, which is sent with each GRANT: see package grant
+	rights        rights     // cached digest of the user's permissions, an argument of the internal command GRANT: see package grant
 	authenticated bool       // commands that need AUTH may run, and the connection counts against maxclients
 	provisional   bool       // the login was checked against possibly stale users, so role.confirm has to recheck it
 
@@ -93,7 +93,8 @@ func (l *login) byPassword(name, pass string) error {
 // byTicket authenticates an agent's connection at a node with a ticket, the token that lets the agent reconnect after
 // its user's password has changed.
 func (l *login) byTicket(tickets AgentStore, name string, t ticket) error {
-	current := l.accounts.current.Load() // load the flag before the user, so that the user is at least as new as the flag says
+	// load this "users are up to date" flag before the user, so that the user cannot be older than the flag claims
+	current := l.accounts.current.Load()
 	user := l.accounts.user(name)
 	switch {
 	case t.admits(user, tickets):
@@ -127,8 +128,9 @@ func (l *login) byUpstream(upstream Upstream, name string) error {
 	return nil
 }
 
-// recheck validates a provisional login at a node against the current users. stale means that the next command may see
-// stale data anyway, so without a leader stale users may suffice: see accounts.mayReadStale.
+// recheck validates, at a node, a login that was accepted against possibly outdated ACL users (see login.provisional).
+// It first brings the users up to date, unless stale is set, which means that the next command is a read under
+// READONLY, and accounts.mayReadStale allows the outdated users.
 func (l *login) recheck(tickets AgentStore, stale bool) (valid bool, err error) {
 	if !stale || !l.accounts.mayReadStale() {
 		if err := l.accounts.learnUsers(l.sock.ctx); err != nil {
@@ -187,7 +189,8 @@ func (l *login) check(row *row, args [][]byte, context string) error {
 	}
 	l.profile.lastRow.Store(row)
 	l.logDenial(denial, context)
-	// The web console tries every key and shows those that its user may read, so its denials are expected.
+	// Denials to the web console are expected, because it tries every key and shows those that its user may read. Only
+	// the console connects through a pipe.
 	isConsole := l.sock.nc.LocalAddr().Network() == "pipe"
 	if !isConsole {
 		l.accounts.aclLog.addRefused(l.user.Name, row, args)
@@ -206,9 +209,9 @@ func (l *login) needsACLInKeyspace(row *row) bool {
 	return row.hasOtherKeys() && !l.user.Unrestricted()
 }
 
-// stagingUser returns the user name to which the keyspace charges the parts of the connection's large transaction (see
-// fsm.Stage). It is "" for a default user that only the nodes' Config defines, because the keyspace allows nothing to a
-// user that it does not know.
+// stagingUser returns the name of the ACL user against whose memory limit the stored parts of the connection's large
+// transaction count (see fsm.Stage). It is "" for a default user that only the nodes' Config defines, because the
+// keyspace allows nothing to a user that it does not know.
 func (l *login) stagingUser() string {
 	if l.user == l.accounts.defaultUser {
 		return ""

@@ -50,7 +50,7 @@ func (m *monitors) add(s *subscriber) {
 	}
 	m.members[s] = struct{}{}
 	m.any.Store(true)
-	s.push(fsm.OK) // reply last, so that every command which follows the reply finds m.any set
+	s.push(fsm.OK) // queue +OK last, so that every command that is sent after this reply is shown to the monitor
 }
 
 func (m *monitors) remove(s *subscriber) {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Dump is an RDB file that a client has received in full.
+// Dump describes an RDB file that a client has downloaded in full from this node, as with SYNC.
 type Dump struct {
 	At    time.Time
 	Bytes int64
@@ -20,7 +20,8 @@ type AgentHost struct {
 	Distance    time.Duration // the longest round trip to this node that an agent of the host has reported; 0 if none has
 }
 
-// Report returns the hosts of a node's agents, and the last dump since the node started or nil.
+// Report returns the hosts of a node's agents, and the last complete download of an RDB file since the node started, or
+// nil if there was none.
 func Report(s *Server) (agents []AgentHost, last *Dump) {
 	distances := map[string]time.Duration{} // keyed by host alone, because an agent reports its distance on only one user's connection
 	for _, c := range s.clients.all() {

@@ -28,9 +28,9 @@ func (s *Server) ServeSentinel(l net.Listener) error { return s.serve(l, sentine
 // learn which nodes accept clients.
 const masterTimeout = time.Second
 
-// awaitMaster waits briefly until there is a master to name to a new connection at the Sentinel port. Otherwise it
-// fails, which closes the connection without a reply. Only a sentinel that seems to be down sends every library to the
-// next one: Predis takes the reply nil as final, and redis-rb an error.
+// awaitMaster waits briefly until there is a master to name to a new connection at the Sentinel port. If none appears,
+// it returns an error, which closes the connection without a reply. Any reply would keep some client library from
+// trying the next sentinel: Predis takes nil as final, and redis-rb takes an error as final.
 func (c *conn) awaitMaster() error {
 	for begun := time.Now(); !c.sentinelView().hasMaster(); time.Sleep(10 * time.Millisecond) {
 		now := c.server.role.Membership()

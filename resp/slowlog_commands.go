@@ -58,8 +58,8 @@ func shortened(args [][]byte) []string {
 	return kept
 }
 
-// truncated returns text if it has at most `most` bytes, and otherwise its first bytes and how many more there are. It
-// keeps long texts out of the slow log and the ACL log.
+// truncated returns text if it is within the given limit in bytes. Otherwise it cuts the text at the limit, and appends
+// the number of omitted bytes. It keeps long texts out of the slow log and the ACL log.
 func truncated[T string | []byte](text T, most int) string {
 	if len(text) <= most {
 		return string(text)

@@ -7,12 +7,13 @@ import (
 	"time"
 )
 
-// dumpIdleTimeout is how long a dump may stall. Without an EOF marker, a node first computes the file's length, and
-// sends nothing meanwhile.
+// dumpIdleTimeout is how long a node may be silent while it answers SYNC with an RDB file. Unless the file is to end
+// with an EOF marker, the node first computes the file's length, and sends nothing meanwhile.
 const dumpIdleTimeout = 10 * time.Minute
 
-// Dump streams a node's raw answer to SYNC, or to PSYNC if position is set. With eofMark, the file ends with a marker
-// instead of beginning with its length.
+// Dump sends SYNC to a node, and streams the raw answer, which holds an RDB file. If the parameter position is true, it
+// sends PSYNC instead, whose answer also names the file's log index. With eofMark, the file ends with a marker instead
+// of beginning with its length.
 func (u *User) Dump(ctx context.Context, position, eofMark bool) (io.ReadCloser, error) {
 	c, err := u.connectWithin(ctx, u.agent.config.Timeout)
 	if err != nil {

@@ -26,8 +26,8 @@ func (all positions) complete() (list []status.Position) {
 	return list
 }
 
-// merge advances each source's position to the one in sent, up to which a node has confirmed that it has sent every
-// message.
+// merge advances the position of each source (publisher) to the given one, up to which a node has confirmed that it has
+// sent every pub/sub message.
 func (all positions) merge(sent []status.Position) {
 	for _, at := range sent {
 		if p := all[at.Source]; p == nil || p.last <= at.Number {

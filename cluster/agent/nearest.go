@@ -18,9 +18,9 @@ const (
 	minSurveyInterval = time.Second
 	maxSurveyInterval = time.Minute
 
-	// confirmDelay is the time between the two measurements of all nodes that must agree on a move. By then even a node
-	// that has just started has retained messages for long enough to replay what subscribers may miss: see replayBuffer
-	// in package resp.
+	// confirmDelay is the time between two measurements of the round trips to all nodes, which must both choose the
+	// same node before the agent moves there. By then even a node that has just started has retained pub/sub messages
+	// for long enough to replay what subscribers may miss: see replayBuffer in package resp.
 	confirmDelay = 2 * time.Second
 
 	// A hold-down keeps the agent from moving to a node that it has left or that has refused it. Each repetition
@@ -29,8 +29,8 @@ const (
 	maxHoldDown = 5 * time.Minute
 )
 
-// seekNearerNode periodically measures the round trip to all nodes (a survey), until the agent leaves current. When two
-// consecutive surveys choose the same process, it proposes a move there.
+// seekNearerNode periodically measures the round trip to all nodes (a survey), for as long as the agent uses the given
+// node. When two consecutive surveys choose the same run of the same other node, it proposes a move there.
 func (s *nodes) seekNearerNode(current *node, moves chan<- *move) {
 	var proposed *measurement // the previous survey's choice, which the next has to confirm
 	for pause := minSurveyInterval; ; {
@@ -72,13 +72,14 @@ func (s *nodes) survey(current *node) (best *measurement) {
 	hasLeader, leads := s.lastWelcome.HasLeader, s.lastWelcome.Leads
 	s.mu.Unlock()
 	if !hasLeader || !s.accepted.Load() || leads && !current.isWorthLeaving(current.distance(), 0) {
-		return nil // monitorNode handles a missing leader or login, and no node is better than a leader this near
+		return nil // stay: monitorNode handles a missing leader or a refused login, and a nearby leader is already the best node
 	}
 	here, others := s.measureAll(current)
 	if here == nil {
 		return nil
 	}
-	atLeast := min(here.distance-here.spread, current.distance()) // a lower bound, so that a busy node does not look distant
+	// lower bound of the round trip to the node in use, so that a busy node does not look distant
+	atLeast := min(here.distance-here.spread, current.distance())
 	here.distance = min(here.distance, current.distance())
 	for _, r := range others {
 		nearer := best == nil && current.isWorthLeaving(atLeast, r.distance)

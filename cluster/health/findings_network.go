@@ -79,7 +79,8 @@ func (e *examination) checkDegraded() {
 			figures = "has been stalled for " + timetext.Duration(slowdown.Takes)
 		}
 		switch m, _ := e.Member(slowdown.Node); {
-		case m.Unfit, e.State(m) == Down && !m.OutOfReach: // skip it: the finding about the unfit or stopped member says more
+		case m.Unfit, e.State(m) == Down && !m.OutOfReach:
+			// do not report an unfit or stopped member as degraded, because its own finding says more
 		case slowdown.Peer != "":
 			e.warn(LinkSlow, slowdown.Node, "Check the network between the two "+network+".",
 				"The link between %s and %s is degraded: a probe %s.", slowdown.Node, slowdown.Peer, figures)

@@ -64,7 +64,9 @@ func (f *directFile) WriteAt(b []byte, offset int64) (int, error) {
 		return 0, err
 	}
 	start, end := blockStart(offset), offset+int64(len(b))
-	if end-start > maxDirectBytes || end > f.size { // use the page cache, which reports a full disk at once and not in the sync
+	if end-start > maxDirectBytes || end > f.size {
+		// A long write, or one that may grow the file, goes through the page cache, which reports a full disk at once
+		// and not in the sync.
 		f.dropTail()
 		return f.systemFile.WriteAt(b, offset)
 	}
@@ -114,7 +116,7 @@ func (f *directFile) Close() error {
 	if f.tail != nil {
 		directBuffers.put(f.tail)
 	}
-	f.tail, f.dirty, f.size = nil, false, 0 // makes a later write go to the closed file, and fail
+	f.tail, f.dirty, f.size = nil, false, 0 // with size 0, a later WriteAt is not buffered but goes to the closed file, and fails
 	return err
 }
 

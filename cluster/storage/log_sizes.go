@@ -48,8 +48,8 @@ func (s *entrySizes) forget(index uint64) {
 	}
 }
 
-// LastWithin returns the highest log index, at most last, such that the entries after applied up to that index have at
-// most the given number of bytes of data. It always includes the first entry after applied, however large.
+// LastWithin returns the highest log index i <= last for which the entries applied+1 to i together have at most the
+// given number of bytes of data. The entry applied+1 is always included, however large.
 func (s *Storage) LastWithin(applied, last uint64, bytes int) uint64 {
 	s.sizes.forget(applied)
 	for index := applied + 1; index <= last; index++ {
@@ -57,7 +57,7 @@ func (s *Storage) LastWithin(applied, last uint64, bytes int) uint64 {
 		if !known {
 			var entry raft.Log
 			if s.Log.GetLog(index, &entry) != nil {
-				return last // the entry is beyond the end of the log, or Raft will report the read error itself
+				return last // an unreadable entry sets no limit: it is beyond the end of the log, or Raft will report the error itself
 			}
 			size = len(entry.Data)
 			s.sizes.set(&entry)

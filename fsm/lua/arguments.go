@@ -50,8 +50,8 @@ func (vm *VM) anyArg(args []Value, n int) Value {
 	return args[n-1]
 }
 
-// text converts a string or a number to a string like the package-level Text, and charges the script for formatting a
-// number.
+// text converts a string or a number to a string like the package-level Text, and charges the script's step budget for
+// formatting a number.
 func (vm *VM) text(v Value) (string, bool) {
 	if _, ok := v.(float64); ok {
 		vm.Charge(20)
@@ -61,8 +61,8 @@ func (vm *VM) text(v Value) (string, bool) {
 }
 
 // Text converts a string or a number to a string like the package-level Text, and from cluster version 4 on charges the
-// script for formatting a number. It is for conversions that were free in earlier versions; VM.text charges in all
-// versions.
+// script's step budget for formatting a number. It is for conversions that cost no steps in earlier versions; VM.text
+// charges steps in all versions.
 func (vm *VM) Text(v Value) (string, bool) {
 	if _, ok := v.(float64); ok {
 		vm.Supplement(20)

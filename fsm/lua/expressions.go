@@ -25,7 +25,7 @@ type operand struct {
 // multiple reports whether the expression can yield any number of values, as a call or "..." does.
 func (o *operand) multiple() bool { return o.call != nil || o.dots }
 
-// all evaluates a call or "...", and returns all its values. They are valid until the next call.
+// all evaluates a call or "...", and returns all its values. The next function call in the script may overwrite them.
 func (o *operand) all(f *frame) []Value {
 	if o.dots {
 		return f.varargs
@@ -101,11 +101,11 @@ func (p *parser) operation(limit int) expression {
 }
 
 // predictedDepth is roughly the depth of nested calls beyond which a processor mispredicts their returns. Deeper
-// expressions are charged extra.
+// expressions cost the script extra steps.
 const predictedDepth = 32
 
-// node finishes compiling the expression e, whose subexpressions are parts. It computes e's depth, and adds one step
-// for e to the cost of the current block.
+// node finishes compiling the expression e, given its subexpressions. It computes e's depth, and adds one step for e to
+// what a run of the current block costs the script.
 func (p *parser) node(e expression, parts ...expression) expression {
 	for _, part := range parts {
 		e.depth = max(e.depth, part.depth+1)

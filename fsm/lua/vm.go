@@ -20,11 +20,11 @@ type VM struct {
 	keys, args *Table // the global variables KEYS and ARGV of a script
 	globals    *Table // the table _G; nil until the script uses it
 	random     random
-	portable   bool          // UsePortableMath was called (cluster version 7)
+	portable   bool          // results must be bit-identical on all architectures, from cluster version 7 on: see UsePortableMath
 	json       *jsonSettings // this run's cjson settings; nil until the script uses cjson
 
 	limits        Limits
-	surcharges    bool // SetLimits was called, which enables Surcharge and Free (cluster version 3)
+	surcharges    bool // the step and memory accounting of cluster version 3 (Surcharge and Free) is enabled: see SetLimits
 	steps, memory int  // remaining budgets of steps and of bytes
 	levels        int  // remaining budget of Go stack frames: see enter
 	heap
@@ -136,8 +136,8 @@ func first(values []Value) Value {
 	return values[0]
 }
 
-// Results returns up to three values as the results of a native function, without allocating. The slice is valid until
-// the next call.
+// Results returns up to three values as the results of a native function, without allocating. The slice is a buffer of
+// the VM, which the next function call in the script may overwrite.
 func (vm *VM) Results(values ...Value) []Value { return vm.few[:copy(vm.few[:], values)] }
 
 // one is like Results, for a single value.
@@ -178,7 +178,8 @@ func (vm *VM) throw(value Value, line int) {
 	panic(vm.thrown)
 }
 
-// fail raises a Lua error with a formatted message. The message begins with the position of at, unless at is nil.
+// fail raises a Lua error with a formatted message. If a site is given, the message begins with its script name and
+// line.
 func (vm *VM) fail(at *site, format string, args ...any) {
 	line := vm.Line()
 	if at != nil {
@@ -190,7 +191,7 @@ func (vm *VM) fail(at *site, format string, args ...any) {
 	vm.throw(text, line)
 }
 
-// chargeDetails charges for copying the string arguments of an error message's format.
+// chargeDetails charges the script's step budget for copying the strings among an error message's format arguments.
 func (vm *VM) chargeDetails(details []any) {
 	for _, detail := range details {
 		vm.ChargeCopies(textLength(detail))
@@ -228,7 +229,7 @@ func (vm *VM) try(f Value, args []Value) (results []Value, thrown *Error) {
 	levels := vm.levels
 	results, thrown = vm.catch(f, args)
 	if thrown != nil {
-		vm.Charge((levels - vm.levels) / 2) // charge for unwinding the calls that the error has aborted
+		vm.Charge((levels - vm.levels) / 2) // charge steps for unwinding the calls that the error has aborted
 		vm.Surcharge(levels - vm.levels)
 		vm.Supplement((levels - vm.levels) / 2)
 		vm.levels = levels
@@ -248,9 +249,9 @@ func (vm *VM) catch(f Value, args []Value) (results []Value, thrown *Error) {
 	return vm.call(f, args, nil), nil
 }
 
-// enter charges the script for a function call, and subtracts the call's estimated Go stack frames (levels) from
-// vm.levels; the caller adds them back after the call. Beyond maxLevels it raises the Lua error "stack overflow",
-// because a process does not survive exceeding Go's stack limit of 1 GB.
+// enter charges the script's step budget for a function call, and subtracts the call's estimated Go stack frames
+// (levels) from vm.levels; the caller adds them back after the call. Beyond maxLevels it raises the Lua error "stack
+// overflow", because a process does not survive exceeding Go's stack limit of 1 GB.
 func (vm *VM) enter(levels int, at *site) {
 	vm.Charge(10)
 	if vm.levels < maxLevels-shallowLevels {

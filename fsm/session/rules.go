@@ -139,7 +139,8 @@ func setFence(r *Rule, value string) (err error) {
 		return ErrFenceMode
 	}
 	r.Fence, err = ParseDuration(duration)
-	r.Exempt = r.Fence == 0 && r.User == "" && r.Field == "" // Compile applies USER and FIELD before FENCE
+	// r.User and r.Field are already set, because Compile applies USER and FIELD before FENCE
+	r.Exempt = r.Fence == 0 && r.User == "" && r.Field == ""
 	return err
 }
 
@@ -205,7 +206,7 @@ func Compile(policies []Policy) *Rules {
 	for _, p := range policies {
 		if rule == nil || rule.Prefix != p.Prefix {
 			rule = &Rule{App: p.Prefix}
-			hasUser := p.Kind == "user" // if the prefix has a USER policy, that sorts first
+			hasUser := p.Kind == "user" // checking the prefix's first policy suffices, because USER sorts before the other kinds
 			if outer := rules.outer(p.Prefix); outer != nil && outer.Shape == (scan.Shape{}) && !hasUser {
 				*rule = *outer
 			}
@@ -290,8 +291,8 @@ func (r *Rule) Limits() bool { return r.Lifetime != 0 || r.CountsReads() }
 func (r *Rule) IdleEnd(used int64) int64 { return used + r.Idle + max(r.Idle/16, 250) }
 
 // Deadline returns a key's effective deadline: the earliest of the rule's limits and the deadline that the application
-// has requested, which is asked (0 for none). idleEnd is the deadline under IDLE. If a limit is the earliest, Deadline
-// stores it in record.Limit, and the requested deadline in record.Asked.
+// has asked for (0 for none). idleEnd is the deadline under the policy IDLE. If a limit is the earliest, Deadline
+// stores it in record.Limit, and the application's deadline in record.Asked.
 func (r *Rule) Deadline(record *Record, asked, idleEnd int64) int64 {
 	deadline := asked
 	record.Limit, record.Asked = NoLimit, 0

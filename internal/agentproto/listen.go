@@ -47,15 +47,15 @@ func (u Update) encode(e *wire.Encoder) {
 	e.Uint(uint64(u.Clients))
 }
 
-// Size returns how many bytes the update adds to a message of LISTEN.
+// Size returns how many bytes the update adds to a message of AGENT LISTEN.
 func (u Update) Size() int {
 	e := wire.Encoder{Buf: make([]byte, 0, 64)}
 	u.encode(&e)
 	return len(e.Buf)
 }
 
-// Listen is the message of LISTEN, which changes an agent's subscriptions and turns the connection into a stream of Event. The node
-// confirms each message with an EventPositions, so a message without updates serves as a ping.
+// Listen is the message of AGENT LISTEN, which changes an agent's subscriptions and turns the connection into a stream
+// of Event. The node confirms each message with an EventPositions, so a message without updates serves as a ping.
 type Listen struct {
 	Resumes  bool              // the node must first replay what the agent has missed; Away and Received are sent only then
 	Away     time.Duration     // time since the agent last knew that it had missed no message
@@ -63,7 +63,7 @@ type Listen struct {
 	Updates  []Update
 }
 
-// Encode returns the message of LISTEN.
+// Encode returns the message of AGENT LISTEN.
 func (m Listen) Encode() []byte {
 	var e wire.Encoder
 	e.Bool(m.Resumes)
@@ -78,7 +78,7 @@ func (m Listen) Encode() []byte {
 	return e.Buf
 }
 
-// ListenMemory estimates how many bytes a node needs to decode the message of LISTEN.
+// ListenMemory estimates how many bytes a node needs to decode the message of AGENT LISTEN.
 func ListenMemory(message []byte) int {
 	const elementBytes = 128 // estimated memory of one decoded position or update
 	d := wire.Decoder{Buf: message}
@@ -94,12 +94,13 @@ func ListenMemory(message []byte) int {
 	return elementBytes * (sources + d.Count())
 }
 
-// DecodeListen decodes the message of LISTEN, which is malformed if it has more than maxUpdates updates.
+// DecodeListen decodes the message of AGENT LISTEN, which is malformed if it has more than maxUpdates updates.
 func DecodeListen(message []byte, maxUpdates int) (Listen, error) {
 	d := wire.Decoder{Buf: message}
 	m := Listen{Resumes: d.Bool()}
 	if m.Resumes {
-		// The cap prevents an overflow. No node retains messages that long.
+		// Cap the milliseconds, so that the Duration cannot overflow. No node retains pub/sub messages for as long as
+		// the cap.
 		m.Away = time.Duration(min(d.Uint(), math.MaxInt32)) * time.Millisecond
 		m.Received = decodePositions(&d)
 	}

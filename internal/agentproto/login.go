@@ -5,7 +5,8 @@ import "holdfast/fsm/wire"
 // MinSecretBytes is the length of the shortest secret for which a node issues a registration or a ticket.
 const MinSecretBytes = 16
 
-// Identity is the message of TICKET, REGISTER, END and CLIENTS.
+// Identity is the message of AGENT TICKET, AGENT REGISTER, AGENT END and AGENT CLIENTS. It identifies the sending
+// agent.
 type Identity struct {
 	Secret []byte // random bytes chosen by the agent; their hash is the agent's name in the cluster
 }
@@ -24,7 +25,7 @@ func DecodeIdentity(message []byte) (Identity, error) {
 	return m, d.Err
 }
 
-// Number is the answer to TICKET, where it is the ticket, and to REGISTER, where it is the incarnation.
+// Number is the answer to AGENT TICKET, where it is the ticket, and to AGENT REGISTER, where it is the incarnation.
 type Number uint64
 
 // Encode returns the answer, which is a single uvarint.
@@ -34,21 +35,21 @@ func (n Number) Encode() []byte {
 	return e.Buf
 }
 
-// DecodeNumber decodes the answer to TICKET or REGISTER. After an error the number is 0.
+// DecodeNumber decodes the answer to AGENT TICKET or AGENT REGISTER. After an error the number is 0.
 func DecodeNumber(answer []byte) (Number, error) {
 	d := wire.Decoder{Buf: answer}
 	n := Number(d.Uint())
 	return n, d.Err
 }
 
-// Resume is the message of RESUME, which logs a connection in with a ticket instead of a password.
+// Resume is the message of AGENT RESUME, which logs a connection in with a ticket instead of a password.
 type Resume struct {
 	User   string // name of the ACL user
 	Secret []byte // the secret for which the ticket was issued
 	Ticket uint64
 }
 
-// Encode returns the message of RESUME.
+// Encode returns the message of AGENT RESUME.
 func (m Resume) Encode() []byte {
 	var e wire.Encoder
 	e.String(m.User)
@@ -57,7 +58,7 @@ func (m Resume) Encode() []byte {
 	return e.Buf
 }
 
-// DecodeResume decodes the message of RESUME.
+// DecodeResume decodes the message of AGENT RESUME.
 func DecodeResume(message []byte) (Resume, error) {
 	d := wire.Decoder{Buf: message}
 	m := Resume{User: d.String(), Secret: d.Bytes(), Ticket: d.Uint()}

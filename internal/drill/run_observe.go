@@ -131,8 +131,9 @@ func (o *observer) collectWaits() {
 	}
 }
 
-// assignWaits attributes the waits in o.recent to the open incident. If there is none, it retains the newest waits, at
-// most keep of them, because their fault may still be detected. Older waits count towards the baseline without faults.
+// assignWaits attributes the clients' waits for replies in o.recent to the open incident. If no incident is open, it
+// retains the given number of the newest waits, because a fault that caused them may still be detected. Older waits
+// count towards o.baseline, the longest wait without a fault.
 func (o *observer) assignWaits(keep int) {
 	if o.incident != nil {
 		all := append(o.recent, o.incident.longest)

@@ -15,8 +15,8 @@ type (
 	}
 )
 
-// Encode appends the plan to e, in the form in which a node sends it to its agents: distant | pipelined | rate | trip |
-// fsync | wakeup run | wakeup wait, with durations in nanoseconds.
+// Encode appends the plan to e, in the form in which a node sends it to its agents: the fields Distant, Pipelined,
+// Rate, Trip, Fsync, Wakeup.Run and Wakeup.Wait, with durations in nanoseconds.
 func (p Plan) Encode(e Encoder) {
 	e.Bool(p.Distant)
 	e.Bool(p.Pipelined)

@@ -43,8 +43,8 @@ type Counter struct {
 	answered, turnedBack [count]atomic.Int64
 }
 
-// Add records that a number of requests (tried) have taken route r, and how many of them the route has answered. The
-// rest count as having fallen back to another route.
+// Add records how many requests have tried route r, and how many of them the route has answered. The rest count as
+// having fallen back to another route.
 func (c *Counter) Add(r Route, tried, answered int) {
 	c.answered[r].Add(int64(answered))
 	if tried > answered {

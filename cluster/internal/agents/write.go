@@ -49,7 +49,9 @@ func (a *Service) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit
 		if err != nil {
 			return nil, err
 		}
-		if count == 0 && group.Again { // answer UNCERTAIN, since an earlier copy may still run once the cluster version has risen
+		if count == 0 && group.Again {
+			// A resent request that is too new for the cluster version gets UNCERTAIN, since its earlier copy may still
+			// run once the version has risen.
 			refusal = fsm.ErrorReply(outbox.NewError("UNCERTAIN", "the resent command was refused: "+base.ReplyError(refusal).Error()))
 		}
 		if count == 0 {

@@ -132,8 +132,8 @@ func (w *Waiters) TellServed(served []fsm.ServedWaiter, leads bool) {
 		var e wire.Encoder
 		for _, s := range served {
 			if name := names[s.Origin]; l.Peer.NodeID != name && !strings.HasPrefix(name, base.AgentPrefix) {
-				// Skip the clients of other nodes. Replies for agents go to every node, because an agent can be
-				// connected to any.
+				// Send a node only the replies for its own clients and for agents. Replies for agents go to every node,
+				// because an agent can be connected to any.
 				continue
 			}
 			if len(s.Reply) > maxMessageBytes { // too long to send; the node gets the reply when it applies the entry

@@ -32,7 +32,8 @@ type Dir struct {
 	version  atomic.Uint64          // the highest cluster version that the directory records
 }
 
-// Position says how far a node's log has come: its term, last index, history and last committed entry.
+// Position says how far a node's log has come: its term, its last index, its history of leaders' terms (see package
+// loghistory), and its last committed entry.
 type Position struct {
 	Term, LastIndex uint64
 	History         loghistory.History

@@ -49,8 +49,8 @@ func New(deps Deps) *Tracker {
 	return t
 }
 
-// Load restores the peers' high-water marks from disk into the CopyDetector. It must be called before any connection to
-// another node is opened.
+// Load restores the peers' high-water marks (the furthest log progress seen of each) from disk into the CopyDetector.
+// It must be called before any connection to another node is opened.
 func (t *Tracker) Load() {
 	var highWaterMarks map[string]member.HighWaterMark
 	if err := t.Dir.Storage.LoadPeers(&highWaterMarks); err != nil {
@@ -77,7 +77,7 @@ func (t *Tracker) Close() {
 
 const (
 	Interval         = time.Second // time between two status polls of each member
-	intervalsPerSave = 5           // the peers' high-water marks are written to disk once in this many Intervals
+	intervalsPerSave = 5           // the furthest log progress seen of each peer is written to disk once in this many Intervals
 )
 
 func (t *Tracker) repeat(period time.Duration, do func()) {
@@ -91,8 +91,8 @@ func (t *Tracker) repeat(period time.Duration, do func()) {
 	}
 }
 
-// savePositions writes this node's committed log position and the peers' high-water marks to disk, unless the disk is
-// unfit.
+// savePositions writes this node's committed log position and the furthest log progress seen of each peer to disk,
+// unless the disk is unfit.
 func (t *Tracker) savePositions() {
 	if t.Dir.Health.Unfit() != nil {
 		return
@@ -109,12 +109,13 @@ func (t *Tracker) savePositions() {
 	}
 }
 
-// askPositions polls all connected members for their log state, and updates their peer status and high-water marks. The
-// leader also raises the high-water marks with each acknowledged entry: see transport.Transport.AppendEntries.
+// askPositions polls all connected members for their log state, and updates their peer status and high-water marks (the
+// furthest log progress seen of each). The leader also raises the high-water marks with each acknowledged entry: see
+// transport.Transport.AppendEntries.
 func (t *Tracker) askPositions() {
 	ctx, cancel := context.WithTimeout(t.Ctx, t.Scaled(bus.QueryTimeout))
 	defer cancel()
-	t.lagTracker.saw(t.furthest(), t.Machine.Index()) // updates the lag even if no member answers this poll
+	t.lagTracker.saw(t.furthest(), t.Machine.Index()) // update how far this node lags behind, even if no member answers this poll
 	for l, answer := range bus.CallAll(ctx, t.Peers.AllLinks(), rpc.LogState, nil) {
 		state, err := Decode(answer)
 		if err != nil {
@@ -122,8 +123,8 @@ func (t *Tracker) askPositions() {
 		}
 		Of(l).Saw(answer, t.Milestone())
 		t.lagTracker.saw(t.furthest(), t.Machine.Index())
-		// A member with a conflicting log history runs from an old copy. What it commits there must not raise its
-		// high-water mark, or its right directory would be refused if the operator brought that back.
+		// A member whose log history contradicts this node's runs from an old copy of its data directory. Do not record
+		// its progress, or the up-to-date directory would be refused as outdated if the operator brought it back.
 		if own, _ := t.Dir.Storage.History(); !own.Contradicts(state.committed) {
 			t.CopyDetector.Saw(l.Peer.NodeID, l.Peer.Directory, member.Progress{Term: state.Term, Applied: state.Applied, Committed: state.committed})
 		}

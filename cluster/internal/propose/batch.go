@@ -71,7 +71,8 @@ func (p *Proposer) rankOf(b pendingBatch) int {
 // request on.
 func (p *Proposer) noteDeferred(b pendingBatch, outcomes fsm.Fates) {
 	if outcomes.At(0) != fsm.FateDeferred || b.BeginsInChain() {
-		// A chained request may be deferred because of its predecessor, which is no sign of a full entry.
+		// Give no priority. A request in a chain may be deferred because of its predecessor, which does not show that
+		// the log entry was full.
 		return
 	}
 	if p.deferred == nil {
@@ -105,10 +106,10 @@ func (p *Proposer) takeRequests() (own outbox.Batch, others []pendingBatch, reap
 	return own, others, reap
 }
 
-// takeSubmitted dequeues batches of other nodes and agents for the next entry. present is the number of bytes of
-// requests that the entry already holds, and room the outbox.EntryWeight that is left. It takes at least one batch,
-// unless that would exceed maxRequestsBytes, in which case noRoom is true. It also returns and clears the WantReap
-// flag.
+// takeSubmitted dequeues batches of other nodes and agents for the next entry. Its parameters are the
+// outbox.EntryWeight that the entry can still take, and the bytes of requests that it already holds. It takes at least
+// one batch, unless that would exceed maxRequestsBytes, in which case noRoom is true. It also reports in reap whether
+// WantReap has asked for an entry, and clears that flag.
 func (p *Proposer) takeSubmitted(room, present int) (taken []pendingBatch, noRoom, reap bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -119,8 +119,8 @@ func (q *Quarantine) sendState(conn net.Conn) error {
 	return nil
 }
 
-// refuseState returns why the node with the hello theirs may not download this node's state, or nil if it may. Only the
-// leader sends its state, and only within its cluster.
+// refuseState returns why the node that has sent the given hello may not download this node's state, or nil if it may.
+// Only the leader sends its state, and only within its cluster.
 func (q *Quarantine) refuseState(theirs bus.Hello) error {
 	switch {
 	case theirs.ClusterID == "" || theirs.ClusterID != q.Dir.ClusterID():

@@ -23,8 +23,8 @@ type waiter struct {
 	done  chan struct{}
 }
 
-// wait returns nil when m has applied index and its clock has reached clock. If ctx ends first, it returns the error of
-// ctx.
+// wait returns nil once m has applied the given log index and its clock has reached the given time. If ctx ends first,
+// it returns the error of ctx.
 func (p *progress) wait(ctx context.Context, m *fsm.Machine, index uint64, clock fsm.Millis) error {
 	if m.Index() >= index && m.Clock() >= clock {
 		return nil

@@ -65,11 +65,12 @@ func (f *filter) run(from <-chan raft.RPC) {
 			f.skipSnapshotted(request)
 		case *raft.RequestVoteRequest:
 			if f.missedPromotion(request.ID, request.LastLogTerm, request.LastLogIndex) {
-				request.ID = nil // without an id, raft skips its membership check and records the vote by address
+				request.ID = nil // without the candidate's id, raft skips its membership check and records the vote by address
 			}
 		case *raft.RequestPreVoteRequest:
 			if voters, _ := f.Group.OtherVoters(); len(voters) > 0 && f.missedPromotion(request.ID, request.LastLogTerm, request.LastLogIndex) {
-				request.ID = []byte(voters[0]) // substitute a known voter; raft uses the id only to check membership
+				// pass the candidate off as a known voter; in a pre-vote, raft uses the id only to check membership
+				request.ID = []byte(voters[0])
 			}
 		case *raft.InstallSnapshotRequest:
 			if !f.awaitEarlier() {
@@ -118,8 +119,9 @@ func respondWithError(rpc raft.RPC, err error) {
 	rpc.Respond(nil, err)
 }
 
-// install passes the leader's snapshot to raft, calls stored if it was installed, and returns when raft has finished.
-// This node must take no snapshot meanwhile: raft would do both at once, and continue from whichever it finished last.
+// install passes the leader's snapshot to raft, and returns when raft has finished. It runs the callback if the
+// snapshot was installed. This node must take no snapshot meanwhile: raft would do both at once, and continue from
+// whichever it finished last.
 func (f *filter) install(rpc raft.RPC, stored func()) {
 	rpc.Reader = &checkedSnapshot{Reader: rpc.Reader}
 	installed := make(chan raft.RPCResponse, 1)
@@ -180,7 +182,8 @@ func (f *filter) commitInSteps(request *raft.AppendEntriesRequest) {
 		return
 	}
 	if r := f.Group.Raft(); r != nil && f.Replica.LastCommand(r) == applied {
-		// The committed entries beyond applied are not commands, so the state machine has no backlog.
+		// The state machine has applied every committed command. Any later committed entries are raft's own, and are no
+		// backlog for it.
 		applied = max(applied, r.CommitIndex())
 	}
 	last := min(request.LeaderCommitIndex, applied+maxUnapplied)

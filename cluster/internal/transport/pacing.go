@@ -30,8 +30,8 @@ const (
 	pacingDelay   = 5 * time.Millisecond
 	hurryDuration = 100 * time.Millisecond
 
-	// Requests above these limits are not delayed: they gain little from more entries, and their follower may be
-	// catching up.
+	// The response to an AppendEntries request with more entries or bytes than these limits is never delayed: requests
+	// that large gain little from more entries, and their follower may be catching up.
 	maxPacedEntries = 48
 	maxPacedBytes   = 1 << 20
 )

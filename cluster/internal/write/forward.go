@@ -8,8 +8,9 @@ import (
 	"holdfast/cluster/outbox"
 )
 
-// forwarder sends the requests in a follower's outbox to the leader. One batch is in flight at a time, and the next
-// takes everything that has arrived meanwhile, unless package overlap allows several.
+// forwarder sends the requests in a follower's outbox to the leader, in batches. Normally one batch is in flight at a
+// time, and the next takes all requests that have arrived meanwhile. Package overlap decides when several batches may
+// be in flight.
 type forwarder struct {
 	*Deps
 
@@ -95,8 +96,8 @@ func (f *forwarder) noteEnded(generation uint64) {
 	}
 }
 
-// answered handles the result of a batch that was sent at start: it delivers the replies to the outbox, or schedules a
-// resend after an error.
+// answered handles the leader's answer to batch b: it delivers the replies to the outbox, or schedules a resend after
+// an error. start is when the batch was sent.
 func (f *forwarder) answered(b outbox.Batch, generation uint64, start time.Time, answer outbox.Answer, err error) {
 	if err == nil {
 		f.Replica.NoteAnswered(answer.Index)

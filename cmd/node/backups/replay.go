@@ -54,7 +54,7 @@ func (s *State) replay(ctx context.Context, until Point) (passed bool, err error
 		if isRefused(f.err) || errors.Is(f.err, fs.ErrNotExist) {
 			s.damage = f.err
 			s.segments = slices.DeleteFunc(s.segments, func(other segment) bool { return other == f.segment })
-			return s.replay(ctx, until) // an overlapping segment may have the same entries
+			return s.replay(ctx, until) // retry without the unreadable segment, because an overlapping one may have the same entries
 		}
 		if f.err != nil {
 			return false, f.err

@@ -35,7 +35,8 @@ type Restore struct {
 // location is a directory or an S3 prefix with scheduled backups. log may be nil.
 func NewRestore(from string, until Point, access Access, log *slog.Logger) (*Restore, error) {
 	r := &Restore{from: from, until: until, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
-	if _, err := openDestination(from, access); err != nil { // check the whole location, because later errors quote its file name
+	if _, err := openDestination(from, access); err != nil {
+		// The location is validated with its file name, because later errors quote that name.
 		return nil, err
 	}
 	folder := from

@@ -32,8 +32,8 @@ func newAOF(skipForeign bool) *aof {
 	return &aof{keys: fsm.NewReplay(now), skipForeign: skipForeign, foreign: map[string]string{}, lacking: map[string]int{}}
 }
 
-// load replays one file, which holds an RDB dump, commands, or a dump followed by commands. last says that no further
-// file follows.
+// load replays one file, which holds an RDB dump, commands, or a dump followed by commands. The last parameter is true
+// if no further file follows.
 func (a *aof) load(in *input, last bool) error {
 	if isRDB(in) {
 		var unsupported foreignKeys
@@ -130,7 +130,7 @@ func (a *aof) run(command located, file string) (err error) {
 		a.first = cmp.Or(a.first, fmt.Sprintf("byte %d of %s", command.at, file))
 		a.lacking[fmt.Sprintf("%.40q", strings.ToUpper(string(args[0])))]++
 	}
-	if a.first != "" { // ignore errors after an unsupported command, which may have caused them; aof.complete reports it
+	if a.first != "" { // ignore errors after an unsupported command, which may have caused them; aof.complete reports that command
 		return nil
 	}
 	return err

@@ -72,8 +72,8 @@ func (s *Selector) CommandList() string { return strings.Join(s.Commands, " ") }
 // Read parses a line that User.String has written. It returns nil if String cannot have written the line.
 //
 // Such a line cannot simply be split into words and applied as rules: a name or a pattern may contain Unicode white
-// space, a pattern may end in a parenthesis that closes no selector, and cluster version 3 may have left everyKey
-// before other patterns.
+// space, a pattern may end in a parenthesis that closes no selector, and cluster version 3 may have left the pattern
+// "~*" (everyKey) before other key patterns.
 func Read(line string) *User {
 	name, rest, _ := strings.Cut(strings.TrimPrefix(line, "user "), " ")
 	texts := strings.Split(rest, " (") // this splits only at selectors, because no other rule begins with "("

@@ -61,8 +61,8 @@ func NewTree[T Ordered[T]]() *Tree[T] { return &Tree[T]{owner: new(Owner)} }
 // Clone returns an equal tree in constant time. The two share their nodes, so the original must never be changed again.
 func (t *Tree[T]) Clone() *Tree[T] { return &Tree[T]{root: t.root, owner: new(Owner)} }
 
-// Owner returns the tree's current owner. While changes are being recorded, a change may give the tree a new owner: see
-// Owner.Plan.
+// Owner returns the token that marks the nodes which this tree may change in place. While changes are being recorded
+// for a rollback, a change may give the tree a new owner: see Owner.Plan.
 func (t *Tree[T]) Owner() *Owner { return t.owner }
 
 // Root returns the top node, or nil if the tree is empty. It is valid until the tree changes.
@@ -106,8 +106,9 @@ func (t *Tree[T]) own(n *Node[T]) *Node[T] {
 	return &Node[T]{owner: t.owner, items: slices.Clone(n.items), children: slices.Clone(n.children), count: n.count}
 }
 
-// recordsInverse announces one change, and reports whether the caller must record its inverse for a rollback. After
-// many changes it saves the whole tree and continues under a new owner instead: see Owner.Plan.
+// recordsInverse must be called before each change of the tree, and reports whether the caller must record how to undo
+// that change. After many changes it instead saves the whole tree for the rollback, and continues copy-on-write under a
+// new owner: see Owner.Plan.
 func (t *Tree[T]) recordsInverse() bool {
 	inverse, fork := t.owner.Plan(1)
 	if fork {
@@ -181,8 +182,8 @@ func (t *Tree[T]) split(n *Node[T], i int) {
 	t.cut(n, i, middle)
 }
 
-// cut splits the i-th child of n in two. The child's item at the index at becomes the separator, and moves up into n.
-// The tree must own the child.
+// cut splits the i-th child of n in two. The child's item with the index given by the last parameter becomes the
+// separator, and moves up into n. The tree must own the child.
 func (t *Tree[T]) cut(n *Node[T], i, at int) {
 	child := n.children[i]
 	item := child.items[at]
@@ -316,8 +317,8 @@ func (t *Tree[T]) Rank(key T) int {
 	return t.Search(func(item T) bool { return item.Compare(key) < 0 })
 }
 
-// Search returns the number of items for which before is true, by binary search. Those items must form a prefix of the
-// tree's order.
+// Search returns the number of items that satisfy the predicate, by binary search. Those items must form a prefix of
+// the tree's order.
 func (t *Tree[T]) Search(before func(T) bool) (rank int) {
 	for n := t.root; n != nil; {
 		low, high := 0, len(n.items)
@@ -349,8 +350,8 @@ func (t *Tree[T]) From(rank int) iter.Seq[T] {
 	}
 }
 
-// visit calls yield for the subtree's items in order, except for the first skip items. It returns false if yield has
-// stopped the iteration.
+// visit calls yield for the subtree's items in order, after skipping the given number of items. It returns false if
+// yield has stopped the iteration.
 func (n *Node[T]) visit(skip int, yield func(T) bool) bool {
 	if n.children == nil {
 		for _, item := range n.items[min(skip, len(n.items)):] {

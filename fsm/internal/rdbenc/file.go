@@ -76,7 +76,8 @@ func (r *Reader) Header() (version int, err error) {
 	return version, nil
 }
 
-// VerifyChecksum reads the checksum that follows OpEOF from version 5 on, and compares it with that of the bytes consumed.
+// VerifyChecksum reads the checksum that follows OpEOF from RDB version 5 on, and compares it with the checksum of the
+// bytes read so far.
 func (r *Reader) VerifyChecksum(version int) error {
 	r.Release()
 	want := r.crc

@@ -25,7 +25,7 @@ type Preset struct {
 	Name        string
 	Prefix      string
 	OtherPrefix string // the prefix of a second common session store, which Detect also tries
-	Shape       string // the shape of session ids, for scan.ParseShape; "" if the prefix suffices
+	Shape       string // the pattern that session ids match, for scan.ParseShape; "" if the prefix alone identifies sessions
 	idLengths   []int  // the lengths of the framework's session ids, unless they are UUIDs
 
 	Root    string   // the path to the application's data, beginning with the format
@@ -90,7 +90,7 @@ func All() []Preset {
 		{Name: "symfony", idLengths: []int{26, 32}, Prefix: "sf_s",
 			Root: symfonyData + "._security_main" + symfonyUser, data: symfonyData, guards: symfonyFirewalls,
 			Guesses: []string{"id", "email", "username"}, logsIn: true},
-		// The shape excludes the keys of Django's cached_db engine, which have the same prefix.
+		// The id pattern in Shape excludes the keys of Django's cached_db engine, which have the same prefix.
 		{Name: "django", idLengths: []int{32}, Prefix: ":1:" + djangoCache, Shape: "[a-z0-9]{32}",
 			Root: "(@pickle|@json)", User: "_auth_user_id", logsIn: true},
 		{Name: "flask", idLengths: []int{43}, Prefix: "session:", Root: "(@msgpack|@json|@pickle)", User: "_user_id",
@@ -100,7 +100,8 @@ func All() []Preset {
 		{Name: "scs", idLengths: []int{43}, Prefix: "scs:session:", Root: "@gob.Values", Guesses: common},
 		{Name: "gorilla", idLengths: []int{52}, Prefix: "session_", Root: "@gob", Guesses: common,
 			MarksLogins: true, ShortFence: true},
-		// An application's own UserDetails class has the user's name in a field, or in an entity that it wraps.
+		// The User path has many alternatives, because an application's own UserDetails class in Spring Security keeps
+		// the user's name in one of its fields, or in an entity that it wraps.
 		{Name: "spring", Prefix: "spring:session:sessions:", Shape: "uuid", Root: "@java.authentication",
 			User:    "principal.(username|userName|email|login|(user|account|member).(username|userName|email))|principal",
 			Objects: []string{"principal", "principal.user", "principal.account", "principal.member"},

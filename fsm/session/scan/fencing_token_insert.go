@@ -8,9 +8,9 @@ import (
 	"slices"
 )
 
-// insertFencingToken returns a copy of a well-formed value with an added entry MarkName that holds text, or nil if the
-// format cannot take one. In formats with back-references, the entry goes after the application's entries, so that
-// their numbering is unchanged.
+// insertFencingToken returns a copy of a well-formed session value with an added entry, whose key is MarkName and whose
+// value is the token's text. It returns nil if the format cannot take such an entry. In formats with back-references,
+// the entry goes after the application's entries, so that their numbering is unchanged.
 func (s *Scanner) insertFencingToken(stages []stage, value, text []byte) []byte {
 	if len(stages) > 1 {
 		if stages[0].format != formatPHP || !has(value, 0, 's') {
@@ -85,14 +85,17 @@ func (s *Scanner) phpWithToken(f format, text []byte) []byte {
 	return phpString(slices.Concat(s.in, []byte(MarkName+"|")), text)
 }
 
-// pickleWithToken inserts the opcodes MARK, BINUNICODE twice and SETITEMS before the STOP. The opcode MARK takes the
-// STOP's place as the last byte of the last frame, and the rest needs no frame.
+// pickleWithToken adds the fencing token to a pickled Python dict, by inserting the opcodes MARK, BINUNICODE (twice)
+// and SETITEMS before the final STOP. No frame length changes: MARK takes STOP's place as the last byte of the last
+// frame, and the other opcodes need no frame.
 func (s *Scanner) pickleWithToken(value, text []byte) []byte {
 	start := 2 // skip the opcode PROTO and its argument
 	if has(value, start, 0x95) {
 		start += 9 // skip the opcode FRAME and its length
 	}
-	if !has(value, start, '}') || s.pickle() != 1 { // the root must be a plain dict, and the first item built
+	if !has(value, start, '}') || s.pickle() != 1 {
+		// A token can be added only if the pickle begins by building a plain dict (item 1), and that dict is its
+		// result.
 		return nil
 	}
 	marked := slices.Concat(value[:len(value)-1], []byte("("))
@@ -123,8 +126,9 @@ func (s *Scanner) marshalWithToken(hash ref, value, text []byte) []byte {
 // gobValues is the struct field in which the Go framework scs keeps the application's entries.
 const gobValues = "Values"
 
-// gobWithToken inserts the token as the first entry of a gob map. A later position would not do, because a type
-// definition inside an entry ends the message whose length has to be increased.
+// gobWithToken inserts the fencing token as the first entry of a gob-encoded map, and increases the map's entry count
+// and the length prefix of the gob message that holds that count. A later position could lie in another gob message,
+// because a type definition inside an entry ends the current message.
 func (s *Scanner) gobWithToken(text []byte) []byte {
 	var message, body, length int
 	id := int64(-1)

@@ -8,9 +8,9 @@ import (
 	"unicode/utf8"
 )
 
-// The JSON scanner accepts RFC 8259, and does not validate UTF-8. JSON is the hot path, so the scanner builds no
-// outline and passes offsets instead: each function takes the offset of a token and returns the offset after it, or -1
-// if the input is malformed.
+// The JSON scanner accepts RFC 8259, and does not validate UTF-8. JSON is the hot path, so the scanner builds no index
+// of the value's items (see outline) and passes offsets instead: each function takes the offset of a token and returns
+// the offset after it, or -1 if the input is malformed.
 
 func (s *Scanner) json(steps []step) leaf {
 	end, l := s.jsonValue(jsonSpace(s.in, 0), steps, 0)
@@ -252,7 +252,7 @@ func jsonUnit(b []byte) (unit rune) {
 }
 
 // jsonUnescape decodes the content of a valid JSON string. A lone surrogate is encoded in its own three bytes (WTF-8),
-// because replacing it with U+FFFD would merge distinct users.
+// because replacing it with U+FFFD would make distinct user ids equal.
 func (s *Scanner) jsonUnescape(text []byte) []byte {
 	from := len(s.made)
 	s.work += len(text)

@@ -17,7 +17,7 @@ var ErrNoCredentials = errors.New("no credentials for S3: set AWS_ACCESS_KEY_ID 
 func variable(name string) string { return flagvalue.Clean(os.Getenv(name)) }
 
 // keysOf returns static credentials from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, which it looks
-// up with variable. ok is false if the id or the secret is missing.
+// up with the given function. ok is false if the id or the secret is missing.
 func keysOf(variable func(string) string) (_ *credentials.Credentials, ok bool) {
 	id, secret := variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY")
 	return credentials.NewStaticV4(id, secret, variable("AWS_SESSION_TOKEN")), id != "" && secret != ""

@@ -8,7 +8,7 @@ import (
 )
 
 // differByFencingTokens returns the items whose value at the target differs from the source only by a fencing token,
-// the number that the target's MARK policy adds to a session value. differs reports whether the string values of
+// the number that the target's MARK policy adds to a session value. The callback reports whether the string values of
 // items[i] differ at all.
 func (c *Copier) differByFencingTokens(ctx context.Context, db DB, items []*item, differs func(i int) bool) (map[*item]bool, error) {
 	var suspects []*item

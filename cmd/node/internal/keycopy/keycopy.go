@@ -220,8 +220,8 @@ func (c *Copier) notice(format string, args ...any) {
 	}
 }
 
-// retry repeats attempt with backoff until it succeeds, fails with a final or Stop error, or has made no progress for
-// Options.RetryTimeout.
+// retry repeats attempt with backoff until it succeeds, returns an error wrapped by retry.Final or Stop, or has made no
+// progress for Options.RetryTimeout.
 func (c *Copier) retry(ctx context.Context, attempt func() (progress bool, err error)) error {
 	var since time.Time
 	for failures := 0; ; failures++ {

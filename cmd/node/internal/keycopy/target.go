@@ -38,7 +38,7 @@ func (w *writer) learnLongest(ctx context.Context) error {
 		return err
 	}
 	w.longest, _ = strconv.Atoi(setting)
-	switch { // if the setting cannot be read, assume the default of Holdfast or Redis
+	switch { // if proto-max-bulk-len cannot be read, assume the default of Holdfast or Redis
 	case w.longest != 0:
 	case w.holdfast:
 		w.longest = 32 << 20

@@ -27,8 +27,9 @@ type transaction struct {
 	untrackable error // why the set of changed keys cannot record the effect, as with FLUSHDB; nil if it can
 }
 
-// newTransaction translates a group of requests for a connection on which the database number home is selected. It
-// inserts SELECT commands where the database changes, and selects home again at the end.
+// newTransaction translates a group of requests into commands for the source. home is the database number that the
+// connection has selected. It inserts SELECT commands where the database changes, and selects that database again at
+// the end.
 func newTransaction(group []fsm.Request, home uint8) *transaction {
 	t := &transaction{db: home}
 	for _, request := range group {
@@ -117,8 +118,8 @@ func (r *Relay) run(ctx context.Context, u upstream, group []fsm.Request) ([]fsm
 	}
 }
 
-// errAgain means that an attempt had no effect and may be repeated, because the gate had changed or the connection
-// broke.
+// errAgain means that an attempt to run commands at the source had no effect and may be repeated, because the gate (the
+// key at the source that admits or stops agents) had changed, or the connection broke.
 var errAgain = errors.New("try again")
 
 // runAs calls runOn, first replacing EVALSHA with EVAL for the user's scripts that the source may lack: see
@@ -144,7 +145,9 @@ func (r *Relay) runOn(ctx context.Context, c *conn, group []fsm.Request) ([]fsm.
 	if rejection != nil {
 		defer c.Close() // do not pool the connection, which may carry a client's WATCH
 		seen := c.gate
-		if err := c.watchGate(ctx); err != nil || c.gate != seen { // a switch may have made the rejection obsolete
+		if err := c.watchGate(ctx); err != nil || c.gate != seen {
+			// The migration's gate key has changed or could not be read, so retry instead of rejecting the commands:
+			// after a switch to the cluster, the source's limitations do not apply to them.
 			return nil, errAgain
 		}
 		return rejected(group, rejection), nil
@@ -210,8 +213,8 @@ func rejected(group []fsm.Request, why fsm.Reply) []fsm.Reply {
 	return []fsm.Reply{why}
 }
 
-// replies builds one reply per request from all, the elements of the reply to EXEC. It skips the replies to SELECT and
-// to the migration's own commands.
+// replies builds one reply per request from the elements of the reply to EXEC. It skips the replies to SELECT and to
+// the migration's own commands.
 func (t *transaction) replies(group []fsm.Request, all []fsm.Reply) (replies []fsm.Reply, err error) {
 	if len(all) != t.first+len(t.commands) {
 		return nil, fsm.NewError("UNCERTAIN", "malformed reply from the source")

@@ -22,8 +22,9 @@ type subscription struct {
 	name string
 }
 
-// verbPrefixes holds the prefix of SUBSCRIBE, UNSUBSCRIBE and "message" for channels, patterns and shard channels,
-// indexed by subscription.kind. Subscriptions to changes of keys have a higher kind, and no such commands.
+// verbPrefixes holds the letter that precedes "subscribe", "unsubscribe" and "message" in the Redis protocol for
+// channels (none), patterns and shard channels, indexed by subscription.kind. Subscriptions to changes of keys have a
+// higher kind, and no such commands.
 var verbPrefixes = []string{"", "p", "s"}
 
 func (s subscription) isChanges() bool { return s.kind >= uint64(len(verbPrefixes)) }
@@ -44,7 +45,8 @@ var errNoTracking = fsm.NewError("ERR", "CLIENT TRACKING is refused while the ol
 
 func (u upstream) Subscribe(ctx context.Context, kind uint64, name string, clients int) error {
 	r, s := u.relay, subscription{kind, name}
-	// Count the subscription below even if this call fails, because package resp unsubscribes after a failure too.
+	// Count the subscription even if subscribing at the cluster fails, because package resp unsubscribes after a
+	// failure too.
 	err := u.Upstream.Subscribe(ctx, kind, name, clients)
 	r.pubsub.count(s, u, clients)
 	if err == nil && clients > 0 && r.known.Load() == nil {
@@ -62,7 +64,7 @@ func (u upstream) Subscribe(ctx context.Context, kind uint64, name string, clien
 	defer cancel()
 	denial, err := r.subscribe(ctx, s)
 	if denial != nil || err != nil {
-		r.fetchRecord(ctx, "") // an idle agent may not know yet that the cluster has become authoritative
+		r.fetchRecord(ctx, "") // refresh the migration's phase: an idle agent may not know yet that the cluster is authoritative
 	}
 	switch {
 	case r.isSwitched(): // the cluster serves the subscription; followSubscriptions retries it before a rollback
@@ -75,7 +77,7 @@ func (u upstream) Subscribe(ctx context.Context, kind uint64, name string, clien
 	return nil
 }
 
-// count changes the number of user u's clients that have the subscription s by clients, which may be negative. It
+// count adds the given number, which may be negative, to the count of user u's clients that have the subscription s. It
 // unsubscribes at the source when no client of any user is left.
 func (p *pubsub) count(s subscription, u upstream, clients int) {
 	p.mu.Lock()

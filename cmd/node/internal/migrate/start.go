@@ -18,7 +18,7 @@ func (m *Migrator) Start(ctx context.Context) error {
 		if err := m.checkAll(ctx, m.inspectOnce, m.checkLoss); err != nil {
 			return err
 		}
-		if copied && m.hasGate() { // the first copy is complete, and the previous attempt failed during --follow
+		if copied && m.hasGate() { // an earlier attempt has copied all keys, and then failed during --follow, so resume following
 			if err := m.begin(ctx, status.Copied, retryTimeout); err != nil {
 				return err
 			}

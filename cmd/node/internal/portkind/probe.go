@@ -28,8 +28,8 @@ const (
 	busWithoutTLS = "HOLDF"
 )
 
-// identify probes a port with and without TLS, and returns what it serves. If the port accepts both, the result's TLS
-// is prefersTLS. answers is false if the probes have revealed nothing.
+// identify probes a port with and without TLS, and returns what it serves. If the port accepts both, prefersTLS decides
+// whether the result has TLS set. The second result is false if the probes have revealed nothing.
 func identify(ctx context.Context, address string, prefersTLS bool) (p Port, answers bool) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

@@ -13,7 +13,7 @@ func keepAddressSpace() error {
 	if err := unix.CloseRange(math.MaxUint32, math.MaxUint32, 0); err != nil { // test for close_range, which needs Linux 5.9
 		return fmt.Errorf("close_range: %w", err)
 	}
-	var pipe [2]int // the write end stays open until this process exits or re-executes, which the child sees as EOF
+	var pipe [2]int // the pipe's write end stays open until this process exits or re-executes; the child process then reads EOF
 	if err := unix.Pipe2(pipe[:], unix.O_CLOEXEC); err != nil {
 		return fmt.Errorf("pipe: %w", err)
 	}
