@@ -214,7 +214,8 @@ func objectEncodingCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if s.missing() {
 		return Nil, nil
 	}
-	// Charge a calling script for determining the encoding, which scans the value for its longest element.
+	// Determining the encoding scans the value for its longest element, so count that work against a calling script's
+	// limit.
 	tx.supplement(2 * searchWork * min(elements(s.value()), maxPackedFields))
 	name := s.value().encoding(&tx.m.limits)
 	if !tx.since(listpackNames) {

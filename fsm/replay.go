@@ -23,7 +23,7 @@ var ErrNotReplayed = errors.New("unsupported command")
 // MaxFieldDeadline is the latest deadline that a replayed command may give a hash field.
 const MaxFieldDeadline = maxFieldDeadline
 
-// NewReplay returns a Replay with MaxDatabases empty databases. Relative TTLs count from now.
+// NewReplay returns a Replay with MaxDatabases empty databases. Relative TTLs count from the given time.
 func NewReplay(now Millis) *Replay {
 	m := New()
 	m.resize(MaxDatabases)

@@ -149,7 +149,9 @@ func sha1hex(vm *lua.VM, args []lua.Value) []lua.Value {
 		return raise(vm, "wrong number of arguments")
 	}
 	s, _ := lua.Text(args[0])
-	vm.Allocate(4 * len(s)) // charge the script as for four copies of the string, because hashing takes longer than copying
+	// Count four copies of the string against the script's step and memory limits, because hashing takes longer than
+	// copying.
+	vm.Allocate(4 * len(s))
 	vm.Supplement(30)
 	return vm.Results(scriptHash(pieces.Bytes(s)))
 }

@@ -39,7 +39,7 @@ func (m *Machine) AuditSessions(user string) SessionAudit {
 	if len(audits) == 0 {
 		return SessionAudit{}
 	}
-	gaps := preset.Gaps(samples, rules, user) // runs without the machine's lock
+	gaps := preset.Gaps(samples, rules, user) // the samples are copies, so they are analyzed without the machine's lock
 	matched := map[string]int{}               // number of sessions of each application, by Rule.App
 	for _, audit := range audits {
 		matched[rules.Of(audit.Prefix).App] += audit.Keys - audit.Foreign

@@ -13,7 +13,7 @@ type restorer struct {
 	reader     functionReader // collects the file's function libraries
 	checksOnly bool           // the file is only being checked, and the machine will be discarded
 	loader     *loader        // holds the current database's keys as long as they arrive in hash order; else nil
-	workers    *loadWorkers   // if nil, no loader is used; otherwise call finishLoading after the last key
+	workers    *loadWorkers   // goroutines for bulk loading, or nil to add keys one by one; if set, call finishLoading after the last key
 }
 
 // Restore replaces the state with that of an RDB file that WriteTo or Redis has written. Expired keys are kept until an

@@ -125,7 +125,7 @@ func xpendingCommand(tx *Tx, args [][]byte) (Reply, error) {
 		list.BulkString(p.consumer.name)
 		list.Int(int64(max(0, idle)))
 		list.Int(p.deliveries)
-		tx.checkReply(&list) // checked after each entry, because a consumer's name can be long
+		tx.checkReply(&list) // check the reply's length after each entry, because a consumer's name can be long
 	}
 	var b Builder
 	b.Array(int(n))
@@ -266,7 +266,7 @@ func parseXclaim(args [][]byte, now Millis) (o xclaimOptions, err error) {
 			err = NewError("ERR", "Unrecognized XCLAIM option '"+string(args[i])+"'")
 		}
 	}
-	if o.time < 0 || o.time > now { // an implausible time is no error, because the client's clock may be wrong
+	if o.time < 0 || o.time > now { // an implausible delivery time is no error, because the client's clock may be wrong
 		o.time = now
 	}
 	return o, err

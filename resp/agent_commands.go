@@ -88,7 +88,7 @@ var (
 // agent's liveness check.
 func agentOpen(c *conn, message []byte) ([]byte, error) {
 	noteSource(c, message)
-	now := c.server.node.Membership() // must not block: the agent fails over if the answer is late
+	now := c.server.node.Membership() // Membership must not block: the agent fails over if AGENT OPEN is answered late
 	c.agent.opened = true
 	user := *c.login.user
 	user.Passwords = nil

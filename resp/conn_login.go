@@ -17,7 +17,7 @@ type login struct {
 	sock     *socket
 	profile  *profile
 
-	user          *fsm.User  // the connection's ACL user, never nil; the profile has a copy of its name
+	user          *fsm.User  // the connection's ACL user, never nil; login.profile has a copy of its name
 	users         *fsm.Users // the set of all users at the last refresh; user is at least as new
 	rights        rights     // cached digest of the user's permissions, an argument of the internal command GRANT: see package grant
 	authenticated bool       // commands that need AUTH may run, and the connection counts against maxclients
@@ -129,8 +129,8 @@ func (l *login) byUpstream(upstream Upstream, name string) error {
 }
 
 // recheck validates, at a node, a login that was accepted against possibly outdated ACL users (see login.provisional).
-// It first brings the users up to date, unless stale is set, which means that the next command is a read under
-// READONLY, and accounts.mayReadStale allows the outdated users.
+// It first brings the users up to date. It skips that update only if the next command is a read under READONLY (the
+// parameter stale) and accounts.mayReadStale allows the outdated users.
 func (l *login) recheck(tickets AgentStore, stale bool) (valid bool, err error) {
 	if !stale || !l.accounts.mayReadStale() {
 		if err := l.accounts.learnUsers(l.sock.ctx); err != nil {
@@ -209,8 +209,8 @@ func (l *login) needsACLInKeyspace(row *row) bool {
 	return row.hasOtherKeys() && !l.user.Unrestricted()
 }
 
-// stagingUser returns the name of the ACL user against whose memory limit the stored parts of the connection's large
-// transaction count (see fsm.Stage). It is "" for a default user that only the nodes' Config defines, because the
+// stagingUser returns the name of the ACL user whose memory limit applies when the connection stores a large
+// transaction in parts (see fsm.Stage). It is "" for a default user that only the nodes' Config defines, because the
 // keyspace allows nothing to a user that it does not know.
 func (l *login) stagingUser() string {
 	if l.user == l.accounts.defaultUser {

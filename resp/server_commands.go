@@ -86,9 +86,10 @@ func waitAOFCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	return b.Reply(), err
 }
 
-// waitForDisks waits until the acknowledged writes are on enough disks: on this node's if here is 1, and on those of at
-// least others other nodes. milliseconds is the client's timeout argument, where 0 means no limit. It returns how many
-// disks of each kind have the writes.
+// waitForDisks waits until the acknowledged writes are on enough disks. The parameter here is 1 if this node's disk
+// must have them, and the parameter others is the least number of other nodes that must. milliseconds is the client's
+// timeout argument, where 0 means no limit. It returns how many disks have the writes, at this node and at the other
+// nodes.
 func (c *conn) waitForDisks(here, others int64, milliseconds []byte) (onOwn, onOthers int, err error) {
 	timeout, err := parseTimeout(milliseconds)
 	if err != nil {

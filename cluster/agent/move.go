@@ -10,28 +10,28 @@ import (
 
 // move is a prepared, voluntary change to a better node.
 //
-// A search takes a node in a hurry, and leadership and latencies change, so the node in use may cost every request
-// needless round trips. A failover would fix that, but it aborts in-flight requests. A move instead opens the new
-// connections first, and lets the old ones finish:
+// The agent chooses its node in a hurry at startup and in a failover, and leadership and latencies change, so the node
+// in use may cost every request needless round trips. Another failover would fix that, but it aborts in-flight
+// requests. A move instead opens the new connections first, and lets the old ones finish:
 //
-//   - Choose. seekNearerNode measures the round trip to every node, and picks a clearly nearer one, or the leader if
-//     that is about as near. detectDegradation picks a node whose path to the leader is much faster.
-//   - Prepare. proposeMove logs the users in at the new node, and hands the move to the monitor.
+//   - Choose. seekNearerNode measures the round trip to every node (a survey), and picks a clearly nearer one, or the
+//     leader if that is about as near. detectDegradation picks a node whose path to the leader is much faster.
+//   - Prepare. proposeMove logs the users in at the new node, and hands the move to monitorNode.
 //   - Switch. nodes.move makes the new node the one in use, and puts the new connections into the pools.
 //   - Drain. Each old connection closes when its request is answered, and each stream once its successor is open.
 //
 // These invariants keep a move harmless:
 //
-//  1. The new node is a member of the agent's cluster, knows a leader and does not refuse READY. Otherwise the agent
-//     could leave a working node for one that is about to stop or nearly full.
+//  1. The new node is a member of the agent's cluster, knows a leader and does not refuse AGENT READY. Otherwise the
+//     agent could leave a working node for one that is about to stop or nearly full.
 //  2. Every user that has connections can log in at the new node, or the agent stays. Otherwise a move would cut off
 //     clients whose password was rotated.
-//  3. A move for distance needs two surveys that agree, and a node that the agent has left is held down with
-//     exponential backoff. Otherwise jitter or a node that keeps failing would make the agent flap.
+//  3. A move for distance needs two surveys that choose the same node, and moves back to a node that the agent has left
+//     are barred with exponential backoff. Otherwise jitter or a node that keeps failing would make the agent flap.
 //  4. The old node is checked until it has drained, and its connections are closed if it stops serving. Their requests
 //     are then resent as in a failover, instead of waiting for their timeouts.
-//  5. Each answer from the old node invalidates all client-side caches (see invalidateClientCaches). Otherwise a client could
-//     get the reply to a write before the write's invalidation.
+//  5. Each answer from the old node invalidates all client-side caches (see invalidateClientCaches). Otherwise a client
+//     could get the reply to a write before the write's invalidation.
 //
 // TestMovesUnderLoad in test/sim, TestNoFlapping and TestUserThatCannotFollow guard this. See
 // docs/internals/replication.md#moving.
@@ -72,7 +72,7 @@ func (s *nodes) prepare(ctx context.Context, m *move) error {
 			continue
 		}
 		for range min(u.pool.open.Load(), maxDials) {
-			if len(a.slots)+maxDials > cap(a.slots) { // leave the last connections that Config.MaxConns allows to clients' requests
+			if len(a.slots)+maxDials > cap(a.slots) { // keep the last maxDials of Config.MaxConns free for clients' requests
 				return errNoSlot
 			}
 			c, err := a.connectTo(ctx, m.to, u.login())

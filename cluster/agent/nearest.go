@@ -30,7 +30,8 @@ const (
 )
 
 // seekNearerNode periodically measures the round trip to all nodes (a survey), for as long as the agent uses the given
-// node. When two consecutive surveys choose the same run of the same other node, it proposes a move there.
+// node. When two consecutive surveys choose the same other node, and that node has not restarted in between, it
+// proposes a move there.
 func (s *nodes) seekNearerNode(current *node, moves chan<- *move) {
 	var proposed *measurement // the previous survey's choice, which the next has to confirm
 	for pause := minSurveyInterval; ; {
@@ -78,7 +79,8 @@ func (s *nodes) survey(current *node) (best *measurement) {
 	if here == nil {
 		return nil
 	}
-	// lower bound of the round trip to the node in use, so that a busy node does not look distant
+	// Use a lower bound of the round trip to the current node, so that the node does not look distant merely because it
+	// is busy.
 	atLeast := min(here.distance-here.spread, current.distance())
 	here.distance = min(here.distance, current.distance())
 	for _, r := range others {

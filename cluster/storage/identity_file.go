@@ -83,7 +83,7 @@ func readIdentity(c Config) (Identity, error) {
 	}
 	var f identityJSON
 	err = json.Unmarshal(data, &f)
-	if f.ClusterVersion > LatestVersion { // checked first, because a newer release may define the other fields differently
+	if f.ClusterVersion > LatestVersion { // check the version first, because a newer release may define the other fields differently
 		return Identity{}, fmt.Errorf("the data directory %s is at cluster version %d, and this release supports versions up to %d: "+
 			"start the node with a newer release. Nothing was changed", c.Dir, f.ClusterVersion, LatestVersion)
 	}

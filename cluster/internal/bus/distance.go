@@ -38,9 +38,10 @@ func (l *Link) NoteRoundTrip(took time.Duration) {
 	l.distance.noted.Store(int64(time.Since(l.Opened)))
 }
 
-// Remeasure takes up to times extra round-trip samples in a row, as long as the link's window of samples is not full.
-// kind must be an RPC that needs no payload. The extra samples are needed because the periodic ones may all have found
-// the other node busy: its periodic work falls due at the same moments. Only a response callback may call Remeasure.
+// Remeasure takes extra round-trip samples in a row, until it has taken the given number or the link's window of
+// samples is full. kind must be an RPC that needs no payload. The extra samples are needed because the periodic ones
+// may all have found the other node busy: its periodic work falls due at the same moments. Only a response callback may
+// call Remeasure.
 func (l *Link) Remeasure(kind byte, times int) {
 	if times == 0 || l.distance.count >= len(l.distance.samples) {
 		return

@@ -44,8 +44,9 @@ func (s *SideLinks) Call(id string, kind byte, payload []byte, timeout time.Dura
 	return answer, err
 }
 
-// Open returns the side link to the verified process of the member id, and dials it if necessary. It waits for at most
-// two dials: another caller's and its own. For a release without side links it returns the ordinary link.
+// Open returns the side link to the process that was last verified to be the member id (see Peers.Verified), and dials
+// the link if necessary. It waits for at most two dials: another caller's and its own. For a release without side links
+// it returns the ordinary link.
 func (s *SideLinks) Open(id string) (*Link, error) {
 	process := s.peers.Verified(id)
 	if process == nil {

@@ -29,11 +29,12 @@ import (
 type silenceDetector struct {
 	timeout time.Duration // the election timeout
 
-	mu         sync.Mutex
-	leader     string
-	contact    time.Time     // when this node last heard the leader
-	checked    time.Time     // when update was last called
-	skipped    time.Duration // extra sleep beyond the short check period since the last update: see the method wait
+	mu      sync.Mutex
+	leader  string
+	contact time.Time // when this node last heard the leader
+	checked time.Time // when update was last called
+	// skipped is how much the sleep since the last update has exceeded the shortest check period: see the method wait.
+	skipped    time.Duration
 	gap        time.Duration // time since the last contact with the leader, counting only time in which this process ran
 	longestGap time.Duration // longest recent gap between two contacts with the leader; it decays over time
 	roundTrip  time.Duration // round-trip time of an RPC to the leader

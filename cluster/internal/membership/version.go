@@ -12,7 +12,7 @@ import (
 const versionInterval = 250 * time.Millisecond // time between the leader's attempts to raise the cluster version
 
 // raiseVersion commits and applies the highest cluster version that all members and the joining nodes allow. It
-// succeeds only at the leader. The caller holds admitting, so that no other node is admitted meanwhile.
+// succeeds only at the leader. The caller holds the lock m.admitting, so that no other node is admitted meanwhile.
 func (m *Manager) raiseVersion(joining ...bus.Hello) error {
 	to := m.Versions.Agreed(joining...)
 	if to <= m.Machine.Version() {
@@ -28,8 +28,8 @@ func (m *Manager) raiseVersion(joining ...bus.Hello) error {
 	return nil
 }
 
-// watchVersion raises the cluster version whenever this node leads a formed cluster and all members allow a higher one.
-// It returns when the version has reached the highest that this node allows, or the node closes.
+// watchVersion raises the cluster version whenever this node leads a bootstrapped cluster and all members allow a
+// higher one. It returns when the version has reached the highest that this node allows, or the node closes.
 func (m *Manager) watchVersion() {
 	for m.Machine.Version() < m.Versions.Allowed() {
 		if m.Leader.IsSelf() && m.Replica.Formed() && m.Versions.Agreed() > m.Machine.Version() {

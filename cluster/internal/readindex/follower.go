@@ -79,8 +79,8 @@ func (x *Index) AtLeader(ctx context.Context, from Requester) (Point, error) {
 
 // ForRequester confirms this node's leadership and returns a read point that covers all commit offers made before the
 // call (see package offer). readsLocally reports that the requester has applied the point's index or is about to, and
-// should run the reads itself. Only then may the index be one that was merely offered and never commits; otherwise
-// ForRequester waits until the offers are resolved.
+// should run the reads itself. Only in that case may the point's index be an offered one that might never commit;
+// otherwise ForRequester waits until the offers are resolved.
 func (x *Index) ForRequester(ctx context.Context, from Requester) (point Point, readsLocally bool, err error) {
 	offers := x.Offers.Made()
 	point, err = x.confirmed(ctx, from)

@@ -231,8 +231,8 @@ func takeSnapshot(r consensus.Raft) error {
 		if errors.Is(err, raft.ErrNothingNewToSnapshot) {
 			return nil
 		}
-		// Match the error's text, because raft does not export it. The condition lasts only until the state machine has
-		// seen a membership change that was just committed.
+		// Retry while raft refuses the snapshot because the state machine has yet to see a membership change that was
+		// just committed. Raft does not export that error, so match its text.
 		if err == nil || !strings.HasPrefix(err.Error(), "cannot take snapshot now") || tries > 100 {
 			return err
 		}

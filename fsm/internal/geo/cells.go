@@ -126,7 +126,7 @@ func levelFor(radius, latitude float64) int {
 		level++
 	}
 	latitude = math.Abs(latitude)
-	switch { // cells are narrower near the poles
+	switch { // use a coarser level near the poles, where cells are narrower
 	case latitude > 80:
 		level -= 2
 	case latitude > 66:

@@ -14,8 +14,8 @@ func (r *Reader) Packed(unpack Unpacker, visit func(element []byte) error) error
 	return unpack(blob, visit)
 }
 
-// PackedGroups is like Packed, but calls visit with groups of size consecutive elements, such as a field and its value.
-// It fails if the last group is incomplete.
+// PackedGroups is like Packed, but calls visit with groups of consecutive elements, such as a field and its value. size
+// is the number of elements in a group. It fails if the last group is incomplete.
 func (r *Reader) PackedGroups(size int, unpack Unpacker, visit func(group [][]byte) error) error {
 	group, n := make([][]byte, size), 0
 	err := r.Packed(unpack, func(element []byte) error {

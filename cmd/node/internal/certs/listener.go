@@ -12,8 +12,8 @@ import (
 // Source returns the current TLS configurations. A nil Source means that the node has no TLS.
 type Source func() Configs
 
-// Wrap returns a listener that accepts TLS with the configuration that choose selects. With plain it also accepts
-// plaintext connections. A nil Source returns l unchanged.
+// Wrap returns a listener that accepts TLS with the configuration that the callback choose selects. If plain is true,
+// it also accepts plaintext connections. A nil Source returns l unchanged.
 func (c Source) Wrap(l net.Listener, choose func(Configs) *tls.Config, plain bool) net.Listener {
 	if c == nil {
 		return l

@@ -25,7 +25,7 @@ func Reloaded[T any](log *slog.Logger, files []string, load func() (T, error)) (
 	}
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
-	go func() { // never stopped, because the loaded value is used for the life of the process
+	go func() { // this goroutine never stops, because the loaded value is used for the life of the process
 		for range hangups {
 			reload()
 		}

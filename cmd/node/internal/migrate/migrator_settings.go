@@ -14,7 +14,7 @@ import (
 	"holdfast/internal/infotext"
 )
 
-// setting is a server setting that an application may rely on, with its values on both sides.
+// setting is a server setting that an application may rely on, with its values at the source and at the cluster.
 type setting struct {
 	name, standard string // the setting's name, and its default value, which is the same on both sides
 
@@ -29,7 +29,7 @@ func (m *Migrator) settings(ctx context.Context) ([]setting, error) {
 		var sourceErr, clusterErr error
 		s.atSource, sourceErr = settingOf(m.atSource(ctx, "CONFIG", "GET", s.name))
 		if policy := infotext.Field(m.server.info, "maxmemory_policy"); s.name == fsm.MaxMemoryPolicySetting && policy != "" {
-			s.atSource, sourceErr = policy, nil // use INFO, because hosted services often deny CONFIG
+			s.atSource, sourceErr = policy, nil // take maxmemory-policy from INFO, because hosted services often deny CONFIG
 		}
 		s.atCluster, clusterErr = settingOf(m.atCluster(ctx, "CONFIG", "GET", s.name))
 		for _, err := range []error{clusterErr, sourceErr} {

@@ -139,7 +139,8 @@ func (r *Relay) fetchRecord(ctx context.Context, endHoldOf string) (status.Migra
 	}
 	reply, err := user.Call(ctx, fsm.Call{Args: agentproto.Args(agentproto.NameMigration, []byte(endHoldOf))})
 	if err == nil && reply.IsError() {
-		err = fmt.Errorf("%s", reply[1:len(reply)-2]) // errorOf could mark the error as final, but the agent must retry
+		// Do not convert the reply with errorOf, which could mark the error as final: the agent must retry.
+		err = fmt.Errorf("%s", reply[1:len(reply)-2])
 	}
 	if err != nil {
 		return status.Migration{}, fmt.Errorf("ask the cluster about the migration: %w", err)
@@ -199,7 +200,7 @@ func (r *Relay) tryAdmit(ctx context.Context, protocol int) (*conn, error) {
 	if r.isSwitched() {
 		return nil, nil
 	}
-	if r.known.Load() == nil { // ask the cluster first: long after a switch, the source may have lost its gate
+	if r.known.Load() == nil { // fetch the migration record before using the source, which may have lost its gate long after a switch
 		_, err := r.fetchRecord(ctx, "")
 		return nil, err
 	}

@@ -77,7 +77,7 @@ func isOperatorsCertificate(path string) bool {
 func (d *deployment) settingsIn(folder, file string) map[string]string {
 	data, err := text.ReadFile(filepath.Join(d.Out, folder, file+".new"))
 	if err != nil {
-		data, _ = text.ReadFile(filepath.Join(d.Out, folder, file)) // on an error, the caller finds its values missing
+		data, _ = text.ReadFile(filepath.Join(d.Out, folder, file)) // an unreadable settings file counts as empty
 	}
 	return valuesOf(file, data)
 }

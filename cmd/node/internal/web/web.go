@@ -61,8 +61,8 @@ func AgentHandler(health func() agent.Health, server *resp.Server) http.Handler 
 	return mux
 }
 
-// newProbeMux returns a mux that serves /healthz and /readyz. /readyz fails with the error that ready returns, or with
-// the error stopping while the server is shutting down.
+// newProbeMux returns a mux that serves /healthz and /readyz. /readyz fails if the callback ready returns an error. The
+// last parameter is the error with which /readyz fails while the server is shutting down.
 func newProbeMux(ready func() error, server *resp.Server, stopping error) *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { answerProbe(w, nil) })
