@@ -78,8 +78,8 @@ func (d *database) share(s slot, epoch uint32) {
 	}
 }
 
-// putBack restores a key to the earlier slot given in was, or deletes the key if that slot is empty. The earlier slot's
-// object must not have been changed in the meantime: see share.
+// putBack restores a key to the given earlier slot, or deletes the key if that slot is empty. The earlier slot's object
+// must not have been changed in the meantime: see database.share.
 func (d *database) putBack(hash uint64, key []byte, was slot, epoch uint32) {
 	if was.missing() {
 		d.delete(hash, key, epoch)
@@ -88,7 +88,8 @@ func (d *database) putBack(hash uint64, key []byte, was slot, epoch uint32) {
 	s := was
 	s.shared = true
 	if now := d.keys.get(hash, key); !now.missing() {
-		// Keep the current access statistics for now, because the rollback log expects only setUse to change them.
+		// Keep the key's current access statistics until setUse restores the earlier ones, because the rollback log
+		// expects only setUse to change them.
 		s.used, s.uses = now.used, now.uses
 	}
 	d.put(s, epoch)
@@ -119,7 +120,8 @@ func (d *database) moveDeadline(b *bucket, s *slot, deadline Millis) {
 	d.keys.reschedule(b, old.deadline, deadline)
 }
 
-// restoreValue puts an earlier value v back into the boxed object in s, and updates timedHashes accordingly.
+// restoreValue puts an earlier value v back into the object in s, which must hold a collection or a long string (see
+// the type boxed). It updates timedHashes accordingly.
 func (d *database) restoreValue(s slot, v value) {
 	d.removeTimed(s)
 	s.object.box().value = v

@@ -42,9 +42,9 @@ func hgetdelCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return reply, nil
 }
 
-// fieldValues returns an array reply with the values of the named fields of h, and nil for missing ones. The parameter
-// there says whether h's key exists. For each existing field, fieldValues calls visit after copying the value to the
-// reply, so visit may change the hash.
+// fieldValues returns an array reply with the values of the named fields of h, and nil for missing ones. The boolean
+// parameter says whether h's key exists. For each existing field, fieldValues calls visit after copying the value to
+// the reply, so visit may change the hash.
 func fieldValues(tx *Tx, h *hash, there bool, names [][]byte, visit func(f hashField)) Reply {
 	var b Builder
 	b.Array(len(names))

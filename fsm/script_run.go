@@ -138,8 +138,8 @@ func (tx *Tx) callFunction(f *function, keys, args [][]byte, readOnly bool) (Rep
 	})
 }
 
-// execute runs the Lua code by calling run, converts the result or the error to a reply, and releases the VM. The
-// parameter before is the cost of compiling in instructions, which is charged first.
+// execute runs the Lua code by calling run, converts the result or the error to a reply, and releases the VM. The first
+// parameter is the cost of compiling in instructions, which is deducted from the script's budget before the code runs.
 func (r *scriptRun) execute(before int, run func() (lua.Value, error)) (Reply, error) {
 	r.vm.Charge(r.tx.scriptWork + before) // the scripts of a transaction share one instruction limit
 	result, err := run()

@@ -88,8 +88,8 @@ func (s *set) bestForm() setForm {
 	return treeForm
 }
 
-// count updates the set's counters, which determine its form, for a member m that is added (by is 1) or removed (by is
-// -1).
+// count updates the set's counters, which determine its form. The last parameter is 1 if the member m is added, and -1
+// if it is removed.
 func (s *set) count(m []byte, by int) {
 	s.n += by
 	s.bytes += by * sizeClass(len(m))
@@ -159,7 +159,7 @@ func (s *set) findHash(hash uint64) (found *member) {
 type memberSearch struct {
 	hash      uint64
 	node      *container.Node[member] // tree node to search next; nil when the search has finished
-	low, high uint64                  // bounds of the hashes that node can hold
+	low, high uint64                  // bounds of the hashes that the next tree node to search can hold
 }
 
 func (s *set) search(hash uint64) memberSearch {

@@ -85,7 +85,7 @@ func inRange(n, from, to int64) (string, error) {
 	return fmt.Sprint(n), nil
 }
 
-// memory returns a parser for a size in bytes between from and to, with the units of memorySize.
+// memory returns a parser for a size in bytes within the given inclusive range, with the units of memorySize.
 func memory(from, to int64) func(string) (string, error) {
 	return func(v string) (string, error) {
 		n, ok := memorySize(v)
@@ -144,8 +144,8 @@ func percentiles(v string) (string, error) {
 	return strings.Join(list, " "), nil
 }
 
-// numbers returns a parser for count space-separated integers between from and to. outside is the error text for any
-// other element.
+// numbers returns a parser for the given number of space-separated integers, each within the given inclusive range. The
+// last parameter is the error text for an element that is not such an integer.
 func numbers(count int, from, to int64, outside string) func(string) (string, error) {
 	return func(v string) (string, error) {
 		list := strings.Fields(v)

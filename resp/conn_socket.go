@@ -33,7 +33,7 @@ type socket struct {
 	readBy time.Time // the read deadline that setReadDeadline has last set on nc
 	waker  waker
 
-	account backlog.Account // is charged for the replies queued in sender, and for the input held by readAhead
+	account backlog.Account // counts the bytes of queued replies and of read-ahead input against the server's limit
 	sender  backlog.Sender
 	writer  io.Writer // where replies are written: sender, or nc if sender sits below TLS
 

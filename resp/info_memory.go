@@ -6,15 +6,15 @@ import (
 	"runtime/metrics"
 )
 
-// memoryUse is the memory of this process in bytes. Unlike in Redis, used includes garbage
-// that the collector has not found yet.
+// memoryUse is the memory of this process in bytes. Unlike Redis's used_memory, memoryUse.used includes garbage that
+// the collector has not found yet.
 type memoryUse struct {
 	used      uint64 // bytes of the objects on the heap
-	active    uint64 // used, plus the free space between the objects
+	active    uint64 // bytes of the objects on the heap, plus the free space between them
 	resident  uint64 // memory that the Go runtime has obtained from the system and not returned
 	rss       uint64 // resident set size, as the system reports it
-	peak      uint64 // highest value of used
-	startup   uint64 // value of used before there were keys and clients, capped at the current value
+	peak      uint64 // highest value of memoryUse.used
+	startup   uint64 // memoryUse.used before there were keys and clients, capped at its current value
 	dataset   uint64 // size of the keys and their values: see fsm.Memory
 	clients   uint64 // memory of the connections' buffers and backlogs
 	scripts   uint64 // size of the cached scripts' source code

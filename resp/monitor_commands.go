@@ -20,7 +20,7 @@ var monitorCommands = []localCommand{
 // monitors has the connections that have sent MONITOR. Each has a queue like a subscriber,
 // with the same limits.
 type monitors struct {
-	any     atomic.Bool // members is not empty; every command checks this before it takes mu
+	any     atomic.Bool // at least one monitor is connected; every command checks this before it takes mu
 	mu      sync.Mutex
 	members map[*subscriber]struct{}
 }
@@ -35,7 +35,7 @@ func monitorCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	}
 	c.subscriber()
 	if err := c.out.flush(); err != nil {
-		return nil, nil // the flush has failed, so the connection is closing
+		return nil, nil // earlier replies could not be written, so the connection is closing and needs no reply
 	}
 	c.subs.startMonitoring()
 	return nil, nil
@@ -50,7 +50,7 @@ func (m *monitors) add(s *subscriber) {
 	}
 	m.members[s] = struct{}{}
 	m.any.Store(true)
-	s.push(fsm.OK) // queue +OK last, so that every command that is sent after this reply is shown to the monitor
+	s.push(fsm.OK) // queue +OK only after registering the monitor, so that it sees every command sent after this reply
 }
 
 func (m *monitors) remove(s *subscriber) {

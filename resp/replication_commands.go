@@ -103,7 +103,7 @@ func (r *nodeRole) dump(c *conn, position bool) error {
 	}
 	defer snapshot.Release()
 	if err := c.out.flush(); err != nil {
-		return nil // the flush has failed, so the connection is closing
+		return nil // earlier replies could not be written, so the connection is closing and needs no error reply
 	}
 	c.closeAfterReply()
 	begun := time.Now()
@@ -144,7 +144,7 @@ func (*agentRole) dump(c *conn, position bool) error {
 	}
 	defer dump.Close()
 	if err := c.out.flush(); err != nil {
-		return nil // the flush has failed, so the connection is closing
+		return nil // earlier replies could not be written, so the connection is closing and needs no error reply
 	}
 	c.closeAfterReply()
 	if _, err := io.Copy(dumpWriter{c.socket}, dump); err != nil {
@@ -170,7 +170,7 @@ func (c *conn) sendDump(snapshot *fsm.Snapshot, position bool) (int64, error) {
 		if err != nil {
 			return 0, err
 		}
-		header = fmt.Appendf(header, "$%d\r\n", length) // not quite a bulk string, since no line end follows the file
+		header = fmt.Appendf(header, "$%d\r\n", length) // the RDB file is sent like a bulk string, except that no line end follows it
 	}
 	if err := c.write(header); err != nil {
 		return 0, err

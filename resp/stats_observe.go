@@ -8,14 +8,15 @@ import (
 	"holdfast/fsm"
 )
 
-// caller identifies who has sent a command. SLOWLOG prints the fields address and name, and MONITOR the field shown.
+// caller identifies who has sent a command. SLOWLOG prints caller.address and caller.name, and MONITOR prints
+// caller.shown.
 type caller struct{ address, name, shown string }
 
 // fromScript is the caller of a command that a script calls.
 var fromScript = caller{address: "?:0", shown: "lua"}
 
-// observe reports commands that have run, each of which lasted took, to the latency events, the slow log and the
-// monitors. The counters of INFO are updated elsewhere: see rowStats.
+// observe reports commands that have run to the latency events, the slow log and the monitors. The duration is that of
+// each command. The counters of INFO are updated elsewhere: see rowStats.
 func (c *conn) observe(rows []*row, calls []fsm.Call, took time.Duration) {
 	if c.subs.monitoring {
 		c.out.flush() // a monitor gets the reply to its own command before that command's line in the feed
@@ -43,7 +44,7 @@ func (p *profile) caller() caller {
 	return caller{address, p.currentInfo().name, address}
 }
 
-// watches reports whether the slow log, the latency events or a monitor would record a command that lasted took.
+// watches reports whether the slow log, the latency events or a monitor would record a command of the given duration.
 func (a *activity) watches(took time.Duration) bool {
 	set := a.env.settings.Load()
 	return set.latencyThreshold > 0 && took.Milliseconds() >= set.latencyThreshold ||

@@ -53,7 +53,9 @@ func (a *Agent) connectWithPassword(ctx context.Context, who credentials) (*conn
 // shares only a check that is sent after the login has arrived.
 func (u *User) verifyShared(ctx context.Context) error {
 	if u.rotated.Load() || u.refused.Load() {
-		return u.verify(ctx) // share no check: a node takes seconds to refuse a password, which would add up in the queue
+		// This password is likely to be refused, which takes a node seconds. Check it separately, because logins that
+		// queue for a shared check would add up those delays.
+		return u.verify(ctx)
 	}
 	_, _, err := u.logins.do(ctx, 1, nil)
 	return err

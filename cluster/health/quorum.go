@@ -77,7 +77,8 @@ func (f *Facts) leader() (Member, bool) {
 	return m, m.Answers
 }
 
-// reachedBy returns the id of a member that reaches the member id although this node does not, or "" if there is none.
+// reachedBy returns the id of a member that reaches the given member although this node does not, or "" if there is
+// none.
 func (f *Facts) reachedBy(id string) string {
 	for _, m := range f.Members {
 		if slices.Contains(m.Reaches, id) {

@@ -19,9 +19,9 @@ type directFile struct {
 	size       int64    // the file's size in bytes when it was opened, rounded down to whole blocks
 
 	mu    sync.Mutex
-	tail  []byte // buffer with the file's bytes from the offset start to the end of the last write
-	start int64  // file offset of the buffer tail; always at a block boundary
-	dirty bool   // the buffer tail has bytes that are not yet written to the file
+	tail  []byte // write buffer: the file's bytes from directFile.start to the end of the last write
+	start int64  // file offset at which the write buffer (tail) begins; always at a block boundary
+	dirty bool   // the write buffer (tail) has bytes that are not yet written to the file
 }
 
 const (

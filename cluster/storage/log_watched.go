@@ -20,7 +20,7 @@ type watchedLog struct {
 
 	// cutAt and broken are guarded by late.lock.
 	cutAt  uint64 // index of the first entry that was truncated from the log's end; 0 after the next append
-	broken error  // the fatal error after which the log accepts no further change; nil before
+	broken error  // the fatal error after which the log accepts no further change; nil while the log works
 }
 
 func (l *watchedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
@@ -58,9 +58,9 @@ func (l *watchedLog) StoreLogs(entries []*raft.Log) error {
 	return err
 }
 
-// DeleteRange removes entries from the beginning or the end of the log. A failure of raft-wal is fatal, because it does
-// not roll back: a retry would succeed with a segment whose index was never written, or append to a segment that is
-// missing from the list.
+// DeleteRange removes entries from the beginning or the end of the log. A failure of raft-wal is fatal, because
+// raft-wal does not roll back: a retry would succeed with a segment whose index was never written, or append to a
+// segment that is missing from the stored list of segments.
 func (l *watchedLog) DeleteRange(min, max uint64) error {
 	if err := l.lock(); err != nil {
 		return err

@@ -33,7 +33,8 @@ const recoveryDir = "recovery"
 // OpenRecovery locks the data directory of a stopped node for a recovery. It leaves the node's files unchanged, and
 // only removes the working files of an earlier attempt that was not committed.
 func OpenRecovery(c Config) (*Recovery, error) {
-	if _, err := readIdentity(c); errors.Is(err, fs.ErrNotExist) { // checked before Lock, which would create the directory
+	if _, err := readIdentity(c); errors.Is(err, fs.ErrNotExist) {
+		// A missing node.json must be detected before the call of Lock, which would create a missing data directory.
 		return nil, fmt.Errorf("there is no node in %s: give the data directory of a surviving node (--dir)", c.Dir)
 	} else if err != nil {
 		return nil, explainPermission(c.Dir, err)
@@ -172,7 +173,7 @@ func (r *Recovery) Commit(clusterID string) error {
 	if err := r.config.FS.SyncDir(r.config.Dir); err != nil { // make the prepared files durable before node.json commits to them
 		return err
 	}
-	r.Identity = id // set even if Save fails: node.json may have been written, and Close must then keep the new files
+	r.Identity = id // Adopt the new identity even if Save fails: node.json may have been written, and Close must then keep the new files.
 	return id.Save(r.config)
 }
 
@@ -182,7 +183,7 @@ func (r *Recovery) OldDir(clusterID string) string {
 	return filepath.Join(r.config.Dir, "lost-"+clusterID)
 }
 
-// Finish replaces the old files by the prepared ones. It then runs the callback last, and if that succeeds, allows the
+// Finish replaces the old files by the prepared ones. It then runs the given callback, and if that succeeds, allows the
 // node to start again. It can be repeated after a crash.
 func (r *Recovery) Finish(last func() error) error {
 	if err := r.exchange(); err != nil {

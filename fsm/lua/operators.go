@@ -121,8 +121,8 @@ func (op *operator) fail(vm *VM, action string, v Value, operand int) {
 	vm.failOperand(&at, action, v)
 }
 
-// failOperand raises the error that action, such as "index" or "call", is impossible for the value v. The message names
-// v by the label of at, if there is one.
+// failOperand raises the error that an action, such as "index" or "call", is impossible for the value v. If the given
+// site has a label, such as a variable's name, the message names v by it.
 func (vm *VM) failOperand(at *site, action string, v Value) {
 	if at == nil || at.label.kind == "" {
 		vm.fail(at, "attempt to %s a %s value", action, typeName(v))
@@ -322,7 +322,7 @@ func (vm *VM) concat(values []Value, op *operator) Value {
 
 func (vm *VM) concatPairs(values []Value, op *operator) Value {
 	vm.Supplement(15 * len(values))
-	values = append([]Value(nil), values...) // copied, because a metamethod may reuse the slice's memory
+	values = append([]Value(nil), values...) // copy the operands, because a metamethod may reuse the slice's memory
 	b := values[len(values)-1]
 	for i := len(values) - 2; i >= 0; i-- {
 		a := values[i]

@@ -107,7 +107,7 @@ func (e *Environment) compile(source, name string) (main *function, err error) {
 		case syntaxError:
 			err = errors.New(string(p))
 		default:
-			panic(p) // any other panic is a bug in the parser
+			panic(p) // a panic that is not a syntaxError is a bug in the parser
 		}
 	}()
 	p := &parser{lexer: lexer{chunk: chunkName(name, 80), source: source, line: 1}, env: e, visible: map[string]int{}, chunk: chunkName(name, 60)}

@@ -87,7 +87,7 @@ func stringChar(vm *VM, args []Value) []Value {
 func stringRepeat(vm *VM, args []Value) []Value {
 	s, n := vm.stringArg(args, 1), max(vm.intArg(args, 2), 0)
 	if len(s) > 0 && n > vm.limits.Memory/len(s) {
-		n = vm.limits.Memory/len(s) + 1 // just enough to exceed the memory limit, without overflowing the product
+		n = vm.limits.Memory/len(s) + 1 // cap the repeat count at just enough to exceed the memory limit, so that len(s)*n cannot overflow
 	}
 	vm.Allocate(16 + len(s)*n)
 	return vm.one(pieces.Repeat(s, n))
@@ -103,7 +103,8 @@ func stringReverse(vm *VM, args []Value) []Value {
 	return vm.one((&buffer{buf: text}).String())
 }
 
-// mapBytes implements string.lower and string.upper: it flips the case of the bytes from first to last in argument 1.
+// mapBytes implements string.lower and string.upper: it flips the case of each byte of argument 1 whose value is in the
+// given inclusive range, such as 'A' to 'Z'.
 func (vm *VM) mapBytes(args []Value, first, last byte) []Value {
 	s := vm.stringArg(args, 1)
 	vm.Allocate(2 * len(s))

@@ -140,7 +140,8 @@ const (
 )
 
 // bounded wraps a pattern-matching function so that it refuses patterns that might take too long, and replacements that
-// might become too large. The meter cannot stop either, because they happen within one instruction.
+// might become too large. The script's instruction and memory limits cannot stop either, because they happen within one
+// instruction.
 func (v *vm) bounded(f *lua.LFunction) lua.LValue {
 	return v.state.NewFunction(func(l *lua.LState) int {
 		subject, pattern := l.CheckString(1), l.CheckString(2)
@@ -168,7 +169,8 @@ func (v *vm) bounded(f *lua.LFunction) lua.LValue {
 	})
 }
 
-// shifting wraps table.insert or table.remove so that the script is charged for the elements that it may shift.
+// shifting wraps table.insert or table.remove so that the elements that it may shift count against the script's
+// instruction limit.
 func (v *vm) shifting(f *lua.LFunction) lua.LValue {
 	return v.state.NewFunction(func(l *lua.LState) int {
 		v.run.charge(l.CheckTable(1).Len() / 64)

@@ -151,8 +151,8 @@ func (s *discovery) rejoining() string {
 	return ""
 }
 
-// expectations returns a clause for an error message. It names the new nodes whose --bootstrap-expect differs from
-// mine, the value at this node, and is "" if none differs.
+// expectations returns a clause for an error message. It names the new nodes whose --bootstrap-expect differs from the
+// given value, which is this node's own, and is "" if none differs.
 func (s *discovery) expectations(mine int) string {
 	var others []string
 	for _, l := range s.newNodes {
@@ -174,7 +174,7 @@ func (s *discovery) waiting(format string, args ...any) error {
 	for _, address := range slices.Sorted(maps.Keys(s.silent)) {
 		err := s.silent[address]
 		if op, ok := err.(*net.OpError); ok {
-			err = op.Err // unwrap it, so that the message does not repeat the address
+			err = op.Err // unwrap the dial error, so that the message does not repeat the address
 		}
 		texts = append(texts, fmt.Sprintf("%s: %v", address, err))
 	}

@@ -66,7 +66,7 @@ func (ps *Peers) LastHello(id string) Hello {
 	return p.lastHello
 }
 
-// Verified returns the process that a link has most recently verified to be the member id, or nil.
+// Verified returns the process that a link has most recently verified to be the given member, or nil.
 func (ps *Peers) Verified(id string) *Process {
 	if p := ps.get(id); p != nil {
 		return p.verified.Load()

@@ -28,7 +28,8 @@ func HistoryField(r *raft.AppendEntriesRequest) *[]byte {
 }
 
 // EncodeHistory returns the log history that this node sends as the leader of a term. complete is false until the
-// leader has written the first entry of the term, whose timestamp identifies its epoch.
+// leader has written the first entry of the term, because the history includes that entry's timestamp: see
+// loghistory.Epoch.
 func EncodeHistory(disk *storage.Storage, term uint64) (encoded []byte, complete bool) {
 	h, _ := disk.History()
 	if h.Current().Term < term {

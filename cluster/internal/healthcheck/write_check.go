@@ -22,7 +22,7 @@ type testWrites struct {
 }
 
 const (
-	testWriteTTL = 250 * time.Millisecond // how long later health checks reuse a committed test write instead of adding a log entry
+	testWriteTTL = 250 * time.Millisecond // how long health checks rely on a committed test write instead of making a new one
 	refusalTTL   = time.Minute
 )
 

@@ -101,7 +101,7 @@ func (el *elector) provenDead(process bus.Hello, address string) bool {
 			return false
 		case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
 			// A connection that is accepted and then dropped suggests that the process is exiting, and its listener
-			// will close. Usually it has just done so, so the first retry is immediate.
+			// will close. Usually the listener has just closed, so the first retry of the dial is immediate.
 			if attempt > 0 {
 				time.Sleep(time.Millisecond)
 			}

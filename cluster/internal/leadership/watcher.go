@@ -181,7 +181,7 @@ func (w *Watcher) knownLeader(r consensus.Raft) consensus.Leadership {
 	}
 	_, leader := r.LeaderWithID()
 	if w.Forks.Refuses(string(leader)) {
-		leader = "" // Raft remembers a refused leader until its heartbeats are overdue
+		leader = "" // Raft keeps naming a leader that the fork guard refuses, until that leader's heartbeats are overdue.
 	}
 	return consensus.Leadership{Leader: string(leader), Term: r.CurrentTerm()}
 }

@@ -143,7 +143,7 @@ func (r *Runner) execute(plan Plan) Report {
 	return report
 }
 
-// exchange performs one round trip to a member. there and back are the bytes of padding in the request and in the
+// exchange performs one round trip to a member. The two integers are the bytes of padding in the request and in the
 // reply. It fails if the main link to the member is down, because real work needs that link.
 func (r *Runner) exchange(links *bus.SideLinks, id string, there, back int) error {
 	if r.Peers.Link(id) == nil {
@@ -163,8 +163,8 @@ func handleProbe(fields *wire.Decoder) bus.RespondFunc {
 func (r *Runner) handleDisk(*wire.Decoder) bus.RespondFunc {
 	return func() ([]byte, error) {
 		if r.Group.Raft() != nil && !r.checking.Swap(true) {
-			// Check that the data directory still exists before reporting on the disk, because a leader must not hand
-			// over to nodes that cannot vote.
+			// Check that the data directory still exists before reporting on the disk. A node whose directory is gone
+			// does not vote, and a leader must not hand over to such nodes.
 			r.Dir.Storage.CheckPresence()
 			r.checking.Store(false)
 		}

@@ -107,8 +107,8 @@ func (s *Intset) setWidth(width int) {
 	*s = to
 }
 
-// own makes the set's bytes safe to modify, with spare capacity for room more bytes. It copies them if they are shared
-// or lack that capacity.
+// own makes the set's bytes safe to modify, with the given number of bytes of spare capacity. It copies them if they
+// are shared or lack that capacity.
 func (s *Intset) own(room int) {
 	if s.shared || cap(s.b)-len(s.b) < room {
 		s.b, s.shared = append(make([]byte, 0, len(s.b)+room+len(s.b)/8), s.b...), false

@@ -152,9 +152,9 @@ const uuidLength = 36
 // prefixes suggest that a part of the prefix varies.
 const maxApplications = 8
 
-// prefixLength returns the offset at which the session ids begin in the members' keys, and whether that offset is
-// certain. With too long a prefix, part of an id would be printed, and the policy would protect only the sampled
-// sessions. Unless the ids have a length that the framework uses, the prefix is therefore just family.head.
+// prefixLength returns the offset at which the session ids begin in the keys of a family's samples, and whether that
+// offset is certain. With too long a prefix, part of an id would be printed, and the policy would protect only the
+// sampled sessions. Unless the ids have a length that the framework uses, the prefix is therefore just family.head.
 func (f family) prefixLength(members []Sample) (length int, clear bool) {
 	all := func(holds func(key string) bool) bool {
 		return !slices.ContainsFunc(members, func(s Sample) bool { return !holds(s.Key) })

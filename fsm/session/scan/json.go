@@ -20,8 +20,8 @@ func (s *Scanner) json(steps []step) leaf {
 	return l
 }
 
-// jsonValue reads the value at offset i, which lies on the path. It returns the offset after the value, and the leaf
-// that the remaining steps lead to.
+// jsonValue reads the value at offset i, which the Path being looked up passes through. steps is the rest of that Path.
+// It returns the offset after the value, and the leaf that those steps lead to.
 func (s *Scanner) jsonValue(i int, steps []step, depth int) (int, leaf) {
 	b := s.in
 	if len(steps) == 0 || i >= len(b) || b[i] != '{' && b[i] != '[' {

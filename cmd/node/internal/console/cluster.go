@@ -64,7 +64,7 @@ func describeCluster(r *request) (any, error) {
 	go func() { checked <- r.console.Node.Health(r.Context()) }()
 	reports, traffic := r.console.collectReports(r.console.Node.Membership().Members)
 	facts := <-checked
-	s := r.console.Node.Membership() // read the membership again, because a node may have died meanwhile
+	s := r.console.Node.Membership() // read the membership again, because a node may have died during the health check
 	members, events := []member{}, []event{}
 	for _, m := range s.Members {
 		shown := member{ID: m.ID, Address: m.Client, Self: m.Self, Leader: m.Leader, Voter: m.Voter, Diverged: m.Diverged}

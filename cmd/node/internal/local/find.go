@@ -10,8 +10,8 @@ type Found struct {
 	Up       string   // the command line that starts the cluster
 }
 
-// Find looks for the cluster of "holdfast local", and changes nothing. If the saved settings or the variables are
-// invalid, it finds no cluster; running the command in Found.Up then reports the error.
+// Find looks for the cluster of "holdfast local", and changes nothing. If the saved settings or the HOLDFAST_*
+// environment variables are invalid, it finds no cluster; running the command in Found.Up then reports the error.
 func Find() Found {
 	f := Found{Up: invocation() + " up"}
 	s, err := readSettings()

@@ -192,8 +192,8 @@ func (m *Migrator) refresh(ctx context.Context) error {
 	case stale != nil && !m.hasGate():
 		return stale
 	case stale != nil:
-		// The gate shows that the source is stale, but fail only if the gate has changed meanwhile: some subcommands
-		// repair a stale source, and checkLoss stops the other subcommands.
+		// The gate shows that the source is stale, but fail only if the gate has changed since it was read: some
+		// subcommands repair a stale source, and checkLoss stops the other subcommands.
 		return m.checkGate(ctx)
 	}
 	return nil
