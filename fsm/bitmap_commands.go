@@ -76,8 +76,8 @@ func setbitCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Int(old), nil
 }
 
-// stringLength returns the length of the string at a key, or 0 if the key is missing or has another type. The lookup is
-// not charged as work, and does not count as an access for eviction.
+// stringLength returns the length of the string at a key, or 0 if the key is missing or has another type. The lookup
+// counts neither against the request's work limit nor as an access for eviction.
 func (tx *Tx) stringLength(key []byte) int {
 	s := tx.peek(tx.db, key)
 	if s.missing() {

@@ -156,8 +156,8 @@ func (h *hash) liveByRank(tx *Tx, often bool) (byRank func(rank int) hashField, 
 	return h.at, n
 }
 
-// setField sets the field f in h, the editable hash at key, and charges the command for the work. added is true if the
-// field did not exist or had expired.
+// setField sets the field f in h, the editable hash at key, and counts that against the request's work limit. added is
+// true if the field did not exist or had expired.
 func (h *hash) setField(tx *Tx, key []byte, f hashField) (added bool) {
 	before := h.shape()
 	old, replaced := h.set(f)
@@ -165,15 +165,15 @@ func (h *hash) setField(tx *Tx, key []byte, f hashField) (added bool) {
 	return !replaced || tx.wasExpired(key, old)
 }
 
-// deleteField deletes the named field from h, the editable hash at key, and charges the command for the work. It
-// returns false if the field did not exist or had expired.
+// deleteField deletes the named field from h, the editable hash at key, and counts that against the request's work
+// limit. It returns false if the field did not exist or had expired.
 func (h *hash) deleteField(tx *Tx, key, name []byte) bool {
 	old, ok := h.removeField(tx, name)
 	return ok && !tx.wasExpired(key, old)
 }
 
-// removeField deletes a field like hash.delete, and charges the command for the work. Unlike deleteField, it does not
-// check whether the field had expired.
+// removeField deletes a field like hash.delete, and counts that against the request's work limit. Unlike deleteField,
+// it does not check whether the field had expired.
 func (h *hash) removeField(tx *Tx, name []byte) (old Millis, ok bool) {
 	before := h.shape()
 	old, ok = h.delete(name)

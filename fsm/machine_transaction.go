@@ -26,8 +26,8 @@ func (tx *Tx) exec(calls []Call, staged bool) Reply {
 	wasFull := tx.full
 	others := tx.replied
 	tx.replied = 0 // count reply bytes from 0, so that the transaction does not depend on other clients' replies in its entry
-	// shortLeft is the byte budget for short replies, which Tx.leavesOut ignores. A staged transaction can have
-	// millions of them.
+	// shortLeft is the byte budget for short replies, which are exempt from the usual limit on reply bytes (see
+	// Tx.leavesOut). A transaction that was sent in several requests (staged) can have millions of short replies.
 	shortLeft := tx.m.maxReplies() + 16*len(calls)
 	for _, call := range calls {
 		var reply Reply

@@ -58,7 +58,7 @@ func (tx *Tx) withPreset(all policies, prefix string, options [][]byte) (policie
 		if kept.kind == fencePolicy {
 			kept.value = session.WithObserve(kept.value, observes)
 			if _, err := newPolicy(prefix, kept.kind, kept.value); err != nil {
-				// validate again: with ",observe" the value may exceed the length that a snapshot can load
+				// With ",observe" added, the FENCE policy's value may exceed the length that a snapshot can load.
 				return nil, err
 			}
 		}

@@ -16,8 +16,8 @@ func (m *Machine) fencesOf(db int, id session.ID) []session.Fence {
 	return m.sessions.fences.Of(db, id, m.fenceClock())
 }
 
-// newFence returns a fence of duration milliseconds against the user of record r. From cluster version 4 on, it takes
-// the next fencing token as the fence's Since.
+// newFence returns a fence against the user of record r, which lasts for the given number of milliseconds. From cluster
+// version 4 on, it takes the next fencing token and stores it in Fence.Since.
 func (m *Machine) newFence(db int, r session.Record, duration int64) session.Fence {
 	f := session.Fence{ID: r.ID, User: r.User, DB: uint16(db), Until: m.fenceClock() + duration}
 	if m.since(VersionSessionMarks) {

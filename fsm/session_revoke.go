@@ -50,7 +50,8 @@ func sessionRevokeCommand(tx *Tx, args [][]byte) (Reply, error) {
 // blocks, because SESSION REVOKE runs even at maxmemory.
 const maxBlocks = 100_000
 
-// checkBlock returns an error if the filter has the option BLOCK and the client may not set that block.
+// checkBlock validates the option BLOCK of SESSION REVOKE, which keeps a user from logging in again for a time. It
+// returns an error if the filter names no user, the client lacks permission, or maxBlocks is reached.
 func (tx *Tx) checkBlock(f *sessionFilter, args [][]byte) error {
 	if f.block == 0 {
 		return nil

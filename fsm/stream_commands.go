@@ -193,8 +193,8 @@ func xtrimCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Int(deleted), nil
 }
 
-// chargedTrim trims like stream.trim, and charges a script for scanning the first block. An exact trim by id scans that
-// block twice.
+// chargedTrim trims like stream.trim. If a script has called the command, it also counts the scan of the stream's first
+// block against the script's step limit. An exact trim by id scans that block twice.
 func (s *stream) chargedTrim(tx *Tx, t trimming) (deleted int64) {
 	if t.byID {
 		s.chargeSeek(tx, streamID{})

@@ -187,8 +187,8 @@ func (t *throttle) share() int {
 	case t.admission == nil:
 		return math.MaxInt / 2
 	case t.pause.on.Load():
-		// use the smallest share: connections that wait out CLIENT PAUSE hold no permits, so they would not count as
-		// busy
+		// During CLIENT PAUSE, allow only the smallest command batches: paused connections hold no admission permits,
+		// so they would not count as busy.
 		return least
 	}
 	busy := t.class().permits.Load() + t.admission.unread.Load()/unreadPerShare + int64(t.admission.backlogs.Used()/backlogPerShare)

@@ -242,8 +242,8 @@ func (in *input) linger(authenticated bool, limit time.Duration) {
 		return
 	}
 	if in.sock.sender.Drained() == nil && half.CloseWrite() != nil {
-		// Closing the socket's sending side has failed. That is not tried while output is queued, because the output
-		// may be the closing alert of TLS.
+		// Give up, because closing the socket's sending side has failed. The sending side is left open while output is
+		// queued, because that output may be the closing alert of TLS.
 		return
 	}
 	end := time.Now().Add(limit)

@@ -33,8 +33,8 @@ type latencySample struct {
 	took   time.Duration
 }
 
-// commandEvent returns the name of the event for a slow command. Like Redis it has another
-// name for commands that should always be fast.
+// commandEvent returns the name of the latency event for a slow command. As in Redis, that is "fast-command" for a
+// command with the flag Fast, and "command" for any other.
 func commandEvent(r *row) string {
 	if r.Flags&fsm.Fast != 0 {
 		return "fast-command"

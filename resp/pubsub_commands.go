@@ -138,15 +138,17 @@ func publishCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 }
 
 const (
-	maxPublishWindow = 64                    // the most messages of a pipeline that share one broadcast
-	quickBroadcast   = 20 * time.Millisecond // a faster broadcast lets conn.publishWindow grow; far below the timeout of a broadcast
+	maxPublishWindow = 64 // the most messages of a pipeline that share one broadcast
+	// quickBroadcast is the duration up to which a broadcast counts as quick, so that the connection's next broadcast
+	// may carry more published messages. It is far below the timeout of a broadcast.
+	quickBroadcast = 20 * time.Millisecond
 )
 
 // publish runs a prefix of a pipeline's PUBLISH and SPUBLISH commands, at least one, and returns their replies.
 //
 // Delivering a message can take long at a node with many subscribers or patterns. If that node does not answer in time,
-// its receivers are not counted, and the client runs ahead of it. A connection therefore begins with one message in
-// each broadcast, and doubles that number while broadcasts are quick.
+// its receivers are not counted, and the client publishes further messages before the node has caught up. A connection
+// therefore begins with one message in each broadcast, and doubles that number while broadcasts are quick.
 func (c *conn) publish(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, error) {
 	calls = calls[:min(len(calls), c.publishWindow)]
 	start := time.Now()

@@ -49,8 +49,10 @@ func (s *subscriptions) recordOwnRequests(group []fsm.Request) {
 		return
 	}
 	own := make([]bool, len(group))
-	for i, request := range group { // set OnSend on each request, because the Store may begin a group at any of them
-		// with BCAST, Redis 7.0 treats a script's writes as another client's, so NOLOOP does not hide them
+	// Set OnSend on each request, because the Store may split the group, and calls OnSend only for the first request of
+	// each part.
+	for i, request := range group {
+		// With BCAST, Redis 7.0 treats a script's writes as another client's, so NOLOOP does not hide them.
 		own[i] = !x.bcast || !x.scripted || !mayRunScript(request)
 		group[i].OnSend = func(first fsm.RequestID, count int) { x.own.add(first, own[i:i+count]) }
 	}

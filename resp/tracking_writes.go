@@ -37,8 +37,8 @@ func (c *conn) awaitInvalidations(requests ...fsm.Request) {
 	}
 	upstream, found := s.tracking.findCopy(keys, unknown)
 	if x := c.subs.tracker; x != nil && x.recordsOwn {
-		// forget the request ids: a write that is applied late, after UNCERTAIN, must invalidate what the client has
-		// read since
+		// Forget the ids of the connection's own requests: a write that is applied late, after the error UNCERTAIN,
+		// must invalidate what the client has read in the meantime.
 		defer x.own.reset()
 		if x.noLoop {
 			upstream, found = x.upstream, true

@@ -9,8 +9,8 @@ import (
 	"holdfast/fsm"
 )
 
-// execCommand handles EXEC. It sends all queued keyspace commands as one request, and runs the queued commands of this
-// package afterwards. The replies are in the order of the commands.
+// execCommand handles EXEC. It sends all queued keyspace commands as one request, and afterwards runs the queued
+// commands that the connection answers itself. The replies are in the order of the commands.
 func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	defer c.largeInput.end()
 	t := c.endTransaction()
@@ -137,9 +137,9 @@ func (c *conn) countTransaction(t *transaction, calls []fsm.Call, replies fsm.Re
 	c.observe(rows, calls, took)
 }
 
-// runLocalQueued runs the queued commands of this package, and merges their replies with the keyspace's replies, in the
-// order of the commands. It limits the total size of its own replies, because all are in memory at once, and the reply
-// to COMMAND DOCS is thousands of times as long as the command.
+// runLocalQueued runs a transaction's queued commands that the connection answers itself, and merges their replies with
+// the keyspace's replies, in the order of the commands. It limits the total size of its own replies, because all are in
+// memory at once, and the reply to COMMAND DOCS is thousands of times as long as the command.
 func (c *conn) runLocalQueued(t *transaction, replies fsm.Reply) fsm.Reply {
 	c.executing = true
 	defer func() { c.executing = false }()

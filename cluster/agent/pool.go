@@ -206,7 +206,9 @@ func (u *User) use(ctx context.Context, c *conn, exchange func(*conn) error) err
 	if c.node.hasMoved() {
 		u.agent.invalidateClientCaches()
 	}
-	if errcode.Has(err, "NOAUTH") { // the node had accepted an outdated password, so log in again on a new connection
+	if errcode.Has(err, "NOAUTH") {
+		// The node has withdrawn a login that it had checked against outdated ACL users, so log in again on a new
+		// connection.
 		err = linkError{err}
 	}
 	switch {

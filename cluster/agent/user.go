@@ -64,8 +64,8 @@ func (u *User) UserName() string { return u.name }
 // Users returns the ACL rules, without passwords, of all users that have logged in through this agent.
 func (u *User) Users() *fsm.Users { return u.agent.rights.Load() }
 
-// LearnUsers waits until the agent has a node, and has thereby learned the permissions of the agent's own user. Only
-// ctx bounds the wait.
+// LearnUsers waits until the agent is connected to a node, and has thereby learned the permissions of the agent's own
+// user. Only ctx bounds the wait.
 func (u *User) LearnUsers(ctx context.Context) (bool, error) {
 	_, err := u.agent.nodes.wait(ctx)
 	return err == nil, err

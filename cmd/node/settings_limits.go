@@ -26,7 +26,8 @@ func fitMemory(c *resp.Config, memory int64, given []string) {
 }
 
 // ampleClients is a client limit that is high enough for an operator who has not set --max-clients. If the limit of
-// open files allows at least this many, the reduction is logged as information rather than as a warning.
+// open files allows fewer clients than that flag's default, but at least this many, fitDescriptors logs that as
+// information rather than as a warning.
 const ampleClients = 1000
 
 // fitDescriptors caps client connections at their share of the limit of open files, and logs a message if that cap is

@@ -7,10 +7,10 @@ import (
 )
 
 // Grow returns buf with capacity for n more bytes. If it has to reallocate, it at least doubles the capacity, and
-// charges the script for all of it, because even unused new memory takes time.
+// counts the whole new capacity against the script's memory and step limits, because even unused new memory takes time.
 //
 // Every append to buf must be preceded by Grow. If append reallocated instead, the capacity would depend on the Go
-// version, and so would the script's later charges.
+// version, and so would the memory and steps that are counted for the script later.
 func (vm *VM) Grow(buf []byte, n int) []byte {
 	if len(buf)+n <= cap(buf) {
 		return buf
@@ -21,7 +21,7 @@ func (vm *VM) Grow(buf []byte, n int) []byte {
 	return pieces.Grow(buf, size-len(buf))
 }
 
-// buffer builds a string from many parts, and charges the script for the memory.
+// buffer builds a string from many parts, and counts the string's memory against the script's limits.
 type buffer struct {
 	vm  *VM
 	buf []byte

@@ -230,7 +230,8 @@ func (r reference) set(f *frame, v Value) {
 }
 
 // global returns the expression for a global variable. Scripts cannot change globals, so most compile to constants. In
-// a function library they are checked at run time, because its top-level code sees fewer of them.
+// a library for FUNCTION LOAD, globals are checked at run time instead, because the library's top-level code sees fewer
+// globals than its functions do.
 func (p *parser) global(name string) (e expression) {
 	at := p.site(p.token.line)
 	switch v := p.env.globals.Get(name); {

@@ -71,7 +71,9 @@ func (vm *VM) slot(t *Table, key Value) uint32 {
 	if k, ok := key.(float64); ok && k >= 1 && k <= float64(len(t.array)) {
 		return uint32(k)
 	}
-	if t.index == nil || len(t.entries) > cachedEntries { // above cachedEntries, searchSteps already charges for CPU cache misses
+	if t.index == nil || len(t.entries) > cachedEntries {
+		// For a table with more than cachedEntries entries, searchSteps already includes the steps for CPU cache
+		// misses.
 		return 0
 	}
 	vm.probes++ // a counter stands in for the key's hash, which differs from node to node

@@ -66,9 +66,9 @@ func pack(l *lua.LState, h allocator, buf []byte, v lua.LValue, depth int) []byt
 	return append(buf, 0xc0)
 }
 
-// packLength appends the MessagePack header of a string, an array or a map of length n. If n is less than the limit
-// small, the header is the single byte first|n. Otherwise it is a type byte followed by n in 1, 2 or 4 bytes. The last
-// three arguments are the type bytes of those forms; the first of them is 0 for a type without the 1-byte form.
+// packLength appends the MessagePack header of a string, an array or a map of length n. If n < small, the header is the
+// single byte first|n. Otherwise it is a type byte followed by n in 1, 2 or 4 bytes. The last three arguments are the
+// type bytes of those forms; pass 0 for the 1-byte form if the type has none.
 func packLength(buf []byte, n int, first byte, small int, one, two, four byte) []byte {
 	switch {
 	case n < small:

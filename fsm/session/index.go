@@ -9,8 +9,8 @@ import (
 // Undo is a callback that receives the inverse of each change, so that the caller can roll the change back.
 type Undo func(inverse func())
 
-// Index is the session index of one database. It has a Record for each key under a rule, and finds records by key and
-// by user. The zero value is empty.
+// Index is the session index of one database. It has a Record for each key that a session policy covers, and finds
+// records by key and by user. The zero value is empty.
 type Index struct {
 	Pass Pass
 
@@ -67,7 +67,7 @@ const (
 	checkBytes  = 28
 	fenceBytes  = 110
 
-	extensionBytes = 18 // added to fenceBytes for a fence with a Since
+	extensionBytes = 18 // added to fenceBytes for a fence that has its own fencing token (Fence.Since)
 )
 
 // Bytes returns the memory that the index counts for against maxmemory. It depends only on the content, so it is the
@@ -77,7 +77,7 @@ func (x *Index) Bytes() int {
 }
 
 // Counts returns the number of records, of records with a user, of distinct users (told apart by 54 bits of their
-// hash), and of unreadable values whose user the application has not named.
+// hash), and of unreadable values whose user was not set with SESSION SETUSER.
 func (x *Index) Counts() (keys, sessions, users, unreadable int) {
 	return x.all.Keys, x.all.Sessions, x.all.Users, x.all.Unreadable
 }

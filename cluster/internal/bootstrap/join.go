@@ -50,7 +50,7 @@ func (c *Coordinator) askAdmission(leader *bus.Link) (clusterID string, err erro
 	if err := c.checkReplacement(leader.Peer); err != nil {
 		return "", err
 	}
-	// Ask for the leader's last index separately, because the hello of cluster version 2 has none.
+	// Ask for the leader's last log index with an RPC, because a hello of cluster version 2 does not carry that index.
 	before, err := peerstatus.Ask(leader, c.Scaled(bus.QueryTimeout))
 	if err != nil {
 		return "", err

@@ -23,8 +23,8 @@ const (
 
 var recordBuffers = sync.Pool{New: func() any { return new(make([]byte, 0, maxJoinedBytes)) }}
 
-// writeMessage writes a message to the TLS connection secure, whose records come back through j.Write, and then flushes
-// the buffered records.
+// writeMessage writes a message to the given TLS connection, which passes its encrypted records to j.Write, and then
+// flushes the buffered records.
 func (j *recordJoiner) writeMessage(secure io.Writer, message []byte) (int, error) {
 	if len(message) <= recordBytes {
 		return secure.Write(message)

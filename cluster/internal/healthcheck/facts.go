@@ -97,8 +97,8 @@ func describePolicy(s *health.Sessions, audit fsm.PolicyAudit) {
 // The function is called for each report, from any goroutine.
 func (c *Checker) Describe(add func(*health.Report)) { c.describe.Store(&add) }
 
-// healthReport returns the health facts that only this node knows about itself. It does not wait for the keyspace,
-// which a script can hold.
+// healthReport returns the health facts that only this node knows about itself. It does not wait for the keyspace's
+// lock, which a running script can hold.
 func (c *Checker) healthReport() health.Report {
 	free, size := c.Dir.Space()
 	diskErr := c.Dir.Health.Unfit()

@@ -52,7 +52,7 @@ func memoryOf(members []bus.Hello) (nodes []bus.Memory) {
 // known. The second result names the node that has caused a change, or is "".
 func nextMemoryLimit(present int64, members []bus.Hello) (limit int64, because string) {
 	nodes := memoryOf(members)
-	exact := false // whether the smallest limit was configured by an operator rather than derived
+	exact := false // whether an operator has configured the smallest of the nodes' limits, which otherwise derives from a host's memory
 	for _, m := range members {
 		if bytes := forKeys(m.Memory, nodes); bytes > 0 && (limit == 0 || bytes < limit) {
 			limit, because, exact = bytes, m.NodeID, m.Memory.Keys > 0
@@ -64,7 +64,9 @@ func nextMemoryLimit(present int64, members []bus.Hello) (limit int64, because s
 	case limit == 0 || more == 0:
 	case more < 0:
 		return limit, because
-	case allKnown && (exact || more > present/20): // ignore a derived increase of up to 5 %: a host's memory varies a little between starts
+	case allKnown && (exact || more > present/20):
+		// Ignore an increase of up to 5 % if the limit derives from a host's memory, which varies a little between
+		// starts.
 		return limit, because
 	}
 	return present, ""

@@ -29,8 +29,8 @@ func (f Finding) SuitsTouch(samples []Sample) bool {
 	if err != nil || !f.Preset.Touches || f.Prefix == "" {
 		return false
 	}
-	// This reader needs no path to the user, because it only has to recognize values that are bare numbers, such as
-	// counters.
+	// Read the sampled values without a path to the user id, because it is enough to recognize those that are bare
+	// numbers, such as counters.
 	r := reader{Preset: f.Preset, scanner: new(scan.Scanner)}
 	return !slices.ContainsFunc(samples, func(s Sample) bool {
 		id, covered := strings.CutPrefix(s.Key, f.Prefix)
@@ -50,7 +50,8 @@ func (f Finding) IsNamedForSessions() bool {
 }
 
 // alwaysWrites reports whether a session shows that its application never merely extends the TTL, so that TOUCH would
-// save nothing. Fastify saves through a script from 11.2 on, and with a maxAge it changes the value each time.
+// save nothing. @fastify/session saves through a script from version 11.2 on, and changes the session's value each time
+// if the cookie has a maxAge.
 func (p *Preset) alwaysWrites(s Sample) bool {
 	hasMaxAge := s.has(`"originalMaxAge":`) && !s.has(`"originalMaxAge":null`)
 	return p.Name == "fastify" && (hasMaxAge || s.has(fastifyMetadata))

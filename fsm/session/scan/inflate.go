@@ -7,7 +7,7 @@ import "hash/adler32"
 
 const (
 	maxBlocks = 1024
-	blockWork = 1024 // work charged for building the Huffman codes of one block
+	blockWork = 1024 // units of Result.Work for building the Huffman codes of one DEFLATE block
 )
 
 // inflate decompresses a zlib stream, and makes the result the scanner's input.

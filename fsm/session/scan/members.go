@@ -8,8 +8,8 @@ type Member struct {
 	Nested bool   // the member's value may have members of its own
 }
 
-// Members returns the members of the map or object at a path, in no particular order. No log entry depends on the
-// result.
+// Members returns the members of the map or object at a path, in no particular order. It serves only framework
+// detection, so the outcome of a log entry never depends on the result.
 func (s *Scanner) Members(path Path, value []byte) []Member {
 	if len(value) > MaxValueBytes {
 		return nil
@@ -34,8 +34,8 @@ func newMember(name string, l leaf, nested bool) Member {
 	return m
 }
 
-// maxNameBytes is the longest member name that Members returns. The limit keeps it from copying one long key for each
-// of many back-references.
+// maxNameBytes is the length of the longest member name that Members returns. Without the limit, a value in which many
+// members refer back to one long name would make Members copy that name for each.
 const maxNameBytes = 128
 
 func (s *Scanner) list(of ref) (all []Member) {

@@ -44,7 +44,9 @@ type Result struct {
 // value is ready to use. It is not safe for concurrent use, and no result depends on earlier scans.
 type Scanner struct {
 	outline
-	made []byte // buffer for unescaped, inflated and formatted text; append-only within one alternative of a path
+	// made is a buffer for unescaped, inflated and formatted text. It is only appended to while the scanner follows one
+	// of a path's alternatives.
+	made []byte
 
 	parent      ref // the container that was searched by the last step of the most recently followed path
 	jsonMembers int // number of members of the JSON container that a path's step has searched last

@@ -53,7 +53,7 @@ func (m *Cache) lock() Use {
 	return Use{m, t, &useState{tick: t.tick}}
 }
 
-// invalidateGrants invalidates the grants of the keys that a request may change or show.
+// invalidateGrants invalidates the grants of the keys that a request may change or read.
 func (u Use) invalidateGrants(r *fsm.Request) {
 	if r.Stage.Number != 0 { // a transaction sent in several requests (fsm.Stage) may use any key, so invalidate all grants
 		u.beginChange(&u.table.all)
@@ -68,7 +68,7 @@ func (u Use) invalidateGrants(r *fsm.Request) {
 		}
 		cmd, err := fsm.Lookup(args)
 		if err != nil || !cmd.Accepts(len(args)) || cmd.Group == "transactions" {
-			// An invalid command, WATCH or UNWATCH neither changes nor shows a key.
+			// An invalid command, WATCH or UNWATCH neither changes nor reads a key.
 			continue
 		}
 		named := false
@@ -98,7 +98,8 @@ func (u Use) beginChange(c *changes) {
 // End ends a Use from Begin or BeginAny.
 func (u Use) End() { u.end(nil) }
 
-// end ends the Use. For a pipeline, it caches the grants in replies, the replies to the requests that were sent.
+// end ends the Use. If the Use belongs to a pipeline, end caches the grants that have arrived with the given replies
+// from the keyspace.
 func (u Use) end(replies []fsm.Reply) {
 	if u.cache.table.Load() != u.table {
 		// The touch policies have changed, and the Cache's new table does not know this Use, so invalidate all grants

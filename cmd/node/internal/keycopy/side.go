@@ -39,7 +39,7 @@ type side struct {
 
 	major       int  // major version that HELLO reports; 0 before Redis 6
 	modules     bool // HELLO lists at least one module
-	full        bool // the server has refused a read with OOM, so new links set plainReads
+	full        bool // the server has refused a read with OOM, so new connections send reads without MULTI
 	holdfast    bool // the server is Holdfast, recognized by its POLICY command
 	policies    bool // the server has key policies, or the user may not list them
 	noFieldTTLs bool // the server lacks the commands for deadlines of hash fields

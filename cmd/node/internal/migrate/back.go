@@ -121,8 +121,8 @@ func (m *Migrator) prepareBack(ctx context.Context) error {
 
 const agentTimeout = 15 * time.Second
 
-// awaitAgents waits until every agent has confirmed that it can serve from this source (see Relay.confirm). It refuses
-// after agentTimeout.
+// awaitAgents waits until every agent has confirmed that it can serve from the source (see Relay.confirm). After
+// agentTimeout, it refuses the rollback.
 func (m *Migrator) awaitAgents(ctx context.Context) error {
 	for since := time.Now(); ctx.Err() == nil; ctxtime.Sleep(ctx, returnInterval) {
 		agents, _, err := m.clients(ctx)

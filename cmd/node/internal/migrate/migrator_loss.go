@@ -51,8 +51,9 @@ func describeHalved(authoritative status.Side, db int) string {
 	return fmt.Sprintf("the %s has lost more than half of the keys in database %d, as in a flush", authoritative, db)
 }
 
-// checkLoss refuses if the source is stale, or may have lost keys that the cluster's copy still has. Options.Discard
-// disables the check. It must run before anything deletes keys from the copy or opens the gate.
+// checkLoss returns an error if the source is stale, or may have lost keys that the cluster still has. Options.Discard
+// disables the check. It must run before anything deletes keys from the cluster, or opens the gate (the source's key
+// that admits or stops agents).
 func (m *Migrator) checkLoss(ctx context.Context) error {
 	switch stale := m.gate.staleness(m.record); {
 	case m.Discard:

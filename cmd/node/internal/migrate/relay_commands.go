@@ -27,9 +27,9 @@ type transaction struct {
 	untrackable error // why the set of changed keys cannot record the effect, as with FLUSHDB; nil if it can
 }
 
-// newTransaction translates a group of requests into commands for the source. home is the database number that the
-// connection has selected. It inserts SELECT commands where the database changes, and selects that database again at
-// the end.
+// newTransaction translates a group of requests into commands for the source. It inserts SELECT commands where the
+// database changes. home is the database that the connection has selected before the transaction, and is selected again
+// at the end.
 func newTransaction(group []fsm.Request, home uint8) *transaction {
 	t := &transaction{db: home}
 	for _, request := range group {
@@ -170,11 +170,12 @@ func (r *Relay) runOn(ctx context.Context, c *conn, group []fsm.Request) ([]fsm.
 	return t.replies(group, respconn.Elements(reply))
 }
 
-// run sends the transaction on c, and returns the same results as conn.transact. While the gate is in the state
-// gateMarking, the transaction begins with an SADD of the written keys to the set of changed keys.
+// run sends the transaction on c, and returns the same results as conn.transact. While the migration's gate key at the
+// source is in the state gateMarking, the transaction begins with an SADD of the written keys to the set of changed
+// keys.
 //
 // A source at maxmemory refuses the transaction. If the source would serve the commands to a direct client, and the
-// client watches no keys, run then resends them as plain reads or through fullScript.
+// client watches no keys, run then resends them as plain reads, or inside the Lua script fullScript.
 func (t *transaction) run(ctx context.Context, c *conn, group []fsm.Request) (fsm.Reply, error) {
 	commands, expected := t.commands, c.gate
 	if c.gate.state == gateMarking && len(t.members) > 0 {

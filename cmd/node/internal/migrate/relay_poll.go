@@ -58,8 +58,8 @@ func (r *Relay) poll() {
 	r.pubsub.close()
 }
 
-// report stores the result of a probe of the source for Ready, and logs a failure. It ignores errHeld, which says
-// nothing about the source's health.
+// report stores the result of a probe of the source for Ready, and logs a failure. It ignores errHeld, which means that
+// the outcome of a switch is not known yet, and says nothing about the source's health.
 func (r *Relay) report(err error) {
 	if errors.Is(err, errHeld) {
 		return

@@ -67,7 +67,7 @@ func (u upstream) Subscribe(ctx context.Context, kind uint64, name string, clien
 		r.fetchRecord(ctx, "") // refresh the migration's phase: an idle agent may not know yet that the cluster is authoritative
 	}
 	switch {
-	case r.isSwitched(): // the cluster serves the subscription; followSubscriptions retries it before a rollback
+	case r.isSwitched(): // The cluster serves the subscription. Before a rollback, followSubscriptions subscribes at the source again.
 		return nil
 	case err != nil:
 		return fsm.NewError("CLUSTERDOWN", fmt.Sprintf("subscribe at %v: %v", r.config.Source, err))
@@ -306,7 +306,7 @@ func (p *pubsub) close() {
 }
 
 // Hides reports whether a Pub/Sub message from the cluster must be withheld from clients. That applies to keyspace
-// events while the source is authoritative, because they are caused by the copy.
+// events while the source is authoritative, because they come from the migration's copying of keys into the cluster.
 func (r *Relay) Hides(kind uint64, message fsm.Reply) bool {
 	return !r.isSwitched() && kind < uint64(len(verbPrefixes)) && isKeyEvent(message)
 }

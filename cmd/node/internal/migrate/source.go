@@ -46,7 +46,7 @@ var (
 // redis[s]+sentinel://[[USER:]PASSWORD@]HOST[:PORT],.../NAME[/DB][?sentinel_password=PASSWORD].
 func ParseSource(text string) (s Source, err error) {
 	if _, password, ok := strings.Cut(text, sentinelPassword); ok && strings.Contains(password, "@") {
-		// The part of the password after an @ would be parsed as a host name, and could then be printed.
+		// The part of the Sentinels' password after an @ would be parsed as a host name, and could then be printed.
 		return s, errors.New("in the parameter sentinel_password, write %40 for @")
 	}
 	parts := sentinelURL.FindStringSubmatch(flagvalue.Clean(text))

@@ -132,8 +132,8 @@ func presetLines(f preset.Finding, sampled transfer.Sampled) string {
 func commandLines(f preset.Finding, sampled transfer.Sampled) (lines string) {
 	commands := f.Commands()
 	if f.Preset.MarksLogins && f.HasNeighbours(sampled.Samples) {
-		// Set the policies together with the SHAPE. The preset alone would match other keys under the prefix too, and
-		// its policy MARK login would write a fencing token into them.
+		// Set the policies together with a SHAPE, the pattern that session ids must match. The preset alone would match
+		// other keys under the prefix too, and its policy MARK login would write a fencing token into them.
 		commands = [][]string{newAssessment(f, transfer.Sampled{}).amendment()}
 	}
 	for _, command := range commands {
