@@ -24,6 +24,6 @@ func successorID(clusterID string) string {
 // other id.
 func SplitOrdinal(id string) (set string, ordinal int, ok bool) { return member.SplitOrdinal(id) }
 
-// IsReplaced reports whether the cluster clusterID was lost and replaced by the cluster by, which comes from a later
-// recovery of the same original cluster.
+// IsReplaced reports whether the first cluster was lost and replaced by the second, which comes from a later recovery
+// of the same original cluster. Both arguments are cluster ids.
 func IsReplaced(clusterID, by string) bool { return status.IsReplaced(clusterID, by) }

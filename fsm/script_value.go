@@ -16,7 +16,7 @@ func (r *scriptRun) reply(value lua.Value) Reply {
 	return b.Reply()
 }
 
-const maxReplyDepth = 24 // deepest nesting of tables in a script's reply; below the nesting limit of connections
+const maxReplyDepth = 24 // deepest nesting of tables in a script's reply; less than the depth that package resp can transcode
 
 func (r *scriptRun) appendReply(b *Builder, value lua.Value, depth int) {
 	r.vm.Charge(5)
@@ -99,9 +99,9 @@ func (r *scriptRun) appendTable(b *Builder, t *lua.Table, depth int) {
 	}
 }
 
-// grow reserves room in b for a text of length bytes, its RESP header, and the header of the next element, and charges
-// the script for the memory. It must be called before anything is written to b: see lua.VM.Grow. It aborts the script
-// if the reply becomes too long.
+// grow reserves room in b for a text of the given length, its RESP header, and the header of the next element, and
+// charges the script for the memory. It must be called before anything is written to b: see lua.VM.Grow. It aborts the
+// script if the reply becomes too long.
 func (r *scriptRun) grow(b *Builder, length int) {
 	b.buf = r.vm.Grow(b.buf, length+64)
 	if len(b.buf)+length > r.tx.m.requestLimits.scriptReply() {

@@ -103,7 +103,7 @@ func (m *Machine) stepPass() (work int) {
 }
 
 // reindexKey brings a key's index record and deadline in line with the current session rules, and returns the work in
-// instructions. Nobody has logged out, so it sets no fence. It is idempotent.
+// instructions. It sets no fence, because a change of rules is not a logout. It is idempotent.
 func (m *Machine) reindexKey(db int, s slot) (work int) {
 	d, rule, now := m.dbs[db], m.ruleOf(s.key()), int64(m.clock)
 	if keys, _, _, _ := d.sessions.Counts(); rule == nil && keys == 0 {
@@ -184,8 +184,9 @@ func (tx *Tx) live(db int, r session.Record) (liveSession, bool) {
 	return liveSession{r, db, s, rule}, rule != nil
 }
 
-// enforceCap ends a user's least recently used sessions until each application has at most CAP of them. Sessions
-// younger than capDelay are neither counted nor ended.
+// enforceCap ends a user's least recently used sessions until their number is within the limit of the policy CAP. The
+// limit applies separately to each application (session.Rule.App). Sessions younger than capDelay are neither counted
+// nor ended.
 func (tx *Tx) enforceCap(db int, user session.User) {
 	var counted []liveSession
 	for r := range tx.m.dbs[db].sessions.Of(user) {

@@ -24,7 +24,7 @@ type Tx struct {
 	usedKey     uint64     // hash of the last key for which the current command has recorded an access
 	noVictims   bool       // eviction has found no evictable key, and is not tried again in this entry
 	evictions   int        // keys evicted so far in this entry
-	readOnly    bool       // the Tx serves a read outside the log, so now may be later than the log's clock
+	readOnly    bool       // the Tx serves a read outside the log, so Tx.now may be later than the log's clock
 	replaying   bool       // the Tx belongs to a Replay, in which nothing expires
 	touches     bool       // the read may answer touches (TTL extensions) without the log: see Command.Touch
 	version     Version    // cluster version of the entry whose requests are running; 0 outside an entry's requests: see Tx.since
@@ -293,7 +293,7 @@ func (tx *Tx) deleteIfEmpty(key []byte, left int) {
 	}
 }
 
-// delAndNotify is like del, but if the key existed it also calls changed with the event "del".
+// delAndNotify is like del, but if the key existed it also emits the keyspace event "del": see Tx.changed.
 func (tx *Tx) delAndNotify(key []byte) (existed bool) {
 	existed = tx.del(key)
 	if existed {

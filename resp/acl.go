@@ -54,8 +54,8 @@ func (a *accounts) user(name string) *fsm.User {
 	case name == "default":
 		return a.defaultUser
 	case name == a.role.initialUserName():
-		// An agent's own user is unknown until a node has accepted the agent's login, so return one without
-		// permissions.
+		// The permissions of an agent's own user are unknown until a node has accepted the agent's login, so return a
+		// user without any.
 		return fsm.NewUser(name)
 	}
 	return nil

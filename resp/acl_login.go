@@ -41,8 +41,8 @@ func (a *accounts) login(ctx context.Context, client net.Addr, name, pass string
 	return user, nil
 }
 
-// loginThrough has a node check a password for a client of an agent. Nodes do not throttle a password that they already
-// know from this agent, so the agent throttles too, or it would confirm guesses at full speed.
+// loginThrough asks a node to check the password of an agent's client. Nodes do not throttle a password that they
+// already know from this agent, so the agent throttles too, or it would confirm guesses at full speed.
 func (a *accounts) loginThrough(ctx context.Context, upstream Upstream, client net.Addr, name, pass string) (store Upstream, err error) {
 	err = a.throttled(ctx, client, name, pass, func() (err error) {
 		store, err = upstream.Login(ctx, name, pass)

@@ -168,7 +168,7 @@ func (c *conn) readOne(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
 }
 
 // readWithSlot repeats the read of a client that was woken in XREAD, with at most maxConcurrentReaders such reads at a
-// time. A long reply takes held bytes from Server.commandMemory, which the caller must release.
+// time. held is how many bytes of Server.commandMemory a long reply holds, which the caller must release.
 func (c *conn) readWithSlot(ctx context.Context, call fsm.Call) (reply fsm.Reply, held int64, err error) {
 	readSlots := c.server.streamWaiters.readSlots
 	select {

@@ -33,7 +33,7 @@ type pushQueue struct {
 	shared *sharedQueue
 
 	holds    int    // number of calls of hold that endHold has not ended yet
-	holdsAll bool   // a hold delays all messages, and not only invalidations; false without holds
+	holdsAll bool   // an active call of hold delays all messages, and not only invalidations; false if none is active
 	held     []byte // encoded messages that wait for the last endHold; empty without holds
 }
 
@@ -164,7 +164,8 @@ func (q *pushQueue) endHold(replies []byte) (last bool) {
 	return true
 }
 
-// hasRoom reports whether the queue stays within three quarters of its hard limit if bytes more are added.
+// hasRoom reports whether the queue can take the given number of bytes and stay within three quarters of its hard
+// limit.
 func (q *pushQueue) hasRoom(bytes int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

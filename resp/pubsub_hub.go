@@ -53,7 +53,8 @@ func (h *hub) byName(kind subscriptionKind) subscribers {
 	return [...]subscribers{h.channels, h.patterns, h.shards, h.changes}[kind]
 }
 
-// verb returns the first element of a confirmation: "subscribe", "punsubscribe" and so on.
+// verb returns the first element of the push that confirms a subscription or its end: "subscribe", "punsubscribe" and
+// so on.
 func (k subscriptionKind) verb(unsubscribe bool) string {
 	prefix := [...]string{"", "p", "s", ""}[k]
 	if unsubscribe {

@@ -21,10 +21,10 @@ type keyspaceRole interface {
 	// trySelect returns the reply of the up-to-date keyspace to a SELECT, which shows whether the database exists.
 	trySelect(c *conn, args [][]byte) (fsm.Reply, error)
 
-	// publish broadcasts the messages of a prefix of calls, which are PUBLISH and SPUBLISH commands, to all nodes. It
-	// returns the replies to that prefix, at least one. The Store is the client's own, through which an agent sends the
-	// messages. Messages are not written to the log. As in Redis, a message reaches only clients that are subscribed
-	// when it is sent.
+	// publish broadcasts the messages of the first calls, which are PUBLISH and SPUBLISH commands, to all nodes. It
+	// returns the replies to the calls that it has run, at least one. An agent sends the messages through the given
+	// Store, which is that of the publishing client. Messages are not written to the log. As in Redis, a message
+	// reaches only clients that are subscribed when it is sent.
 	publish(ctx context.Context, as Store, calls []fsm.Call) ([]fsm.Reply, error)
 
 	// awaitChanges returns nil once the server has been notified of the changed keys of every write that it has a reply

@@ -10,7 +10,8 @@ import (
 func describeKeys(command *row, r fsm.KeyRange) fsm.Reply {
 	notes := ""
 	switch {
-	case command.Flags&fsm.NoMandatoryKeys != 0 && !strings.HasPrefix(command.full, "evalsha"): // Redis has no notes for EVALSHA
+	case command.Flags&fsm.NoMandatoryKeys != 0 && !strings.HasPrefix(command.full, "evalsha"):
+		// EVALSHA is excluded from this case, because its key specification in Redis has no "notes".
 		notes = "The script may use its keys in every way that the flags allow."
 	case r.Derived:
 		notes = "What BY and GET read has names that are made of the elements."

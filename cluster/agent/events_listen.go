@@ -122,14 +122,15 @@ func (l *listener) listenAt(c *conn) error {
 			return errStreamOver
 		}
 		if last && l.isAnswered() {
-			// Move to the next node. The old one has just confirmed which messages were received, so few need a replay.
+			// Continue at the node to which the agent has moved. The old node has just confirmed which messages were
+			// received, so few need a replay.
 			return errMoved
 		}
 		last = c.successor != nil
 		if ping {
 			for _, to := range l.events.refusals() {
-				// Disconnect the clients of a refused subscription again, since one may have subscribed just as the
-				// earlier ones were disconnected.
+				// Disconnect the clients of a subscription that the node has refused once more, because a new client
+				// may have subscribed just as the earlier clients were disconnected.
 				l.agent.config.Listener.Ended(l.User, to)
 			}
 		}

@@ -58,7 +58,7 @@ type Report struct {
 	Quarantined        bool   // the node's keyspace has diverged; after a restart only the node itself knows that
 	Forked             string // why the node refuses the last leader that it has heard, whose log has another history; or ""
 	DiskError          string
-	DiskFault          DiskFault // the kind of DiskError
+	DiskFault          DiskFault // classifies the problem that Report.DiskError describes
 	DiskFree, DiskSize uint64    // free and total bytes of the data directory's file system; 0 if unknown
 	// NoRoom means that there is no space for another log segment, so the node can store entries only until its
 	// existing segments are full.

@@ -12,7 +12,7 @@ import (
 type Batch struct {
 	fsm.Section
 	ID         uint64            // identifies the batch within its outbox; 0 if Take had nothing to send
-	Reads      []*fsm.GroupReads // reads that run between the batch's writes without entering the log; only from release 0.2.0
+	Reads      []*fsm.GroupReads // Reads run between the batch's writes without entering the log. Only nodes of release 0.2.0 send them.
 	ReplyBytes int               // estimated total size of the replies
 	Again      bool              // whether an earlier batch, which may have been applied, carried some of the requests
 	numbers    []span            // sequence numbers of the requests: one span per group, in batch order
@@ -133,8 +133,8 @@ func (o *Outbox) sendable() []*group {
 	return o.waiting[:older]
 }
 
-// Resend queues the unanswered groups of batch id for sending again, or those of all batches if id is 0. The requests
-// keep their ids. Call it when the leader that received them may never answer.
+// Resend queues the unanswered groups of the batch with the given id for sending again, or those of all batches if id
+// is 0. The requests keep their ids. Call it when the leader that received them may never answer.
 func (o *Outbox) Resend(id uint64) {
 	o.mu.Lock()
 	for _, g := range o.groups {

@@ -32,7 +32,7 @@ func (d *Delay) Wait(waiting func(count int) int, wake <-chan struct{}) {
 	d.WaitAtMost(math.MaxInt64, waiting, wake)
 }
 
-// WaitAtMost is like Wait, but waits no longer than longest after the first sender has arrived.
+// WaitAtMost is like Wait, but waits at most for the given duration after the first sender has arrived.
 func (d *Delay) WaitAtMost(longest time.Duration, waiting func(count int) int, wake <-chan struct{}) {
 	longest = min(longest, 2*d.took)
 	if d.senders <= 1 {

@@ -66,9 +66,9 @@ func (p *packer) value(v Value, depth int) {
 	}
 }
 
-// length appends the MessagePack header of a string, an array or a map of length n. If n is less than small, the header
-// is the single byte first|n. Otherwise it is a type byte followed by n in 1, 2 or 4 bytes; the parameters one, two and
-// four are the type bytes of those forms. Pass 0 as one for a type without the 1-byte form.
+// length appends the MessagePack header of a string, an array or a map of length n. If n < small, the header is the
+// single byte first|n. Otherwise it is a type byte followed by n in 1, 2 or 4 bytes. The last three parameters are the
+// type bytes of those forms, with 0 for a type that lacks the 1-byte form.
 func (p *packer) length(n int, first byte, small int, one, two, four byte) {
 	switch {
 	case n < small:

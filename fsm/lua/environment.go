@@ -44,8 +44,9 @@ func NewEnvironment(redis map[string]Value) *Environment {
 }
 
 // NewLibraryEnvironment returns an Environment for function libraries (FUNCTION LOAD). While a library's top-level code
-// runs, its only global variable is "redis", with the members in loading. Its functions later see the same globals as
-// scripts, with the members in redis, but without KEYS and ARGV: they get their keys and arguments as parameters.
+// runs, its only global variable is "redis", whose members are the first argument. Its functions later see the same
+// globals as scripts, with the second argument as the members of "redis", but without KEYS and ARGV: they get their
+// keys and arguments as parameters.
 func NewLibraryEnvironment(loading, redis map[string]Value) *Environment {
 	e := NewEnvironment(redis)
 	e.Chunk, e.compiling = "user_function", "function"

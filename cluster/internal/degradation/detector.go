@@ -11,7 +11,7 @@ import (
 // Record for each node or link that was recently slow. The package comment has the rules. It is not safe for concurrent
 // use.
 type Detector struct {
-	suspects    map[Subject]Suspect // recently slow nodes and links; an entry is deleted when its Record is clean
+	suspects    map[Subject]Suspect // recently slow nodes and links; an entry is deleted after five rounds that were not slow
 	exemptUntil time.Time           // until this time, the leader's load exempts the leader and its links from counting as slow
 }
 

@@ -55,7 +55,8 @@ func (r *Raft) request(what string) future {
 	return future{r.now()}
 }
 
-// replace removes the member id from the configuration, adds the servers in with, and records the request as what.
+// replace removes the member with the given id from the configuration, and adds the given servers. what names the
+// operation in Requests, such as "add".
 func (r *Raft) replace(what string, id raft.ServerID, with ...raft.Server) future {
 	r.Change(func(s *RaftState) {
 		s.Servers = slices.DeleteFunc(s.Servers, func(server raft.Server) bool { return server.ID == id })

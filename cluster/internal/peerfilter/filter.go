@@ -109,8 +109,8 @@ func (f *Filter) CheckHello(h bus.Hello) error {
 			"Keep the node's directory, since it may have writes that the new cluster lacks, and let the node join with another --dir",
 			member.ReplacedCluster, h.NodeID, h.ClusterID, mine)
 	case status.IsReplaced(mine, h.ClusterID):
-		// A recovery has replaced this node's cluster by the dialling node's, so refuse without a prefix that would
-		// make the dialling node exit.
+		// A recovery has replaced this node's cluster by the dialling node's, so the refusal must not begin with an
+		// error prefix, such as member.OtherCluster, that makes the dialling node exit.
 		return fmt.Errorf("node %q belongs to cluster %s, which yours has replaced", f.NodeID, mine)
 	case h.ClusterID != "" && mine != "" && h.ClusterID != mine:
 		err := fmt.Errorf("%snode %q belongs to cluster %s, node %q to cluster %s: check --join and --dir of both",

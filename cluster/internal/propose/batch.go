@@ -71,8 +71,8 @@ func (p *Proposer) rankOf(b pendingBatch) int {
 // request on.
 func (p *Proposer) noteDeferred(b pendingBatch, outcomes fsm.Fates) {
 	if outcomes.At(0) != fsm.FateDeferred || b.BeginsInChain() {
-		// Give no priority. A request in a chain may be deferred because of its predecessor, which does not show that
-		// the log entry was full.
+		// The sender gets no priority in the next entry. A request in a chain may be deferred because of its
+		// predecessor, which does not show that the log entry was full.
 		return
 	}
 	if p.deferred == nil {

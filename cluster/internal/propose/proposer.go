@@ -85,7 +85,7 @@ type Proposer struct {
 	// Only the run goroutine uses the fields below.
 	inFlight    []*inflightEntry // entries handed to raft and not answered yet, in log order
 	spacer      overlap.Spacer
-	spacerTimer *time.Timer // fires when spacer allows the next entry
+	spacerTimer *time.Timer // fires when the minimum gap between overlapping entries has passed: see overlap.Spacer
 	delay       outbox.Delay
 	memory      []byte // buffer that is reused for the leader's own requests in each entry
 

@@ -37,7 +37,7 @@ type DistanceDeps struct {
 	Wakeups  func() (count int, run, wait time.Duration) // returns thread scheduling statistics: see cluster.Config.Wakeups
 }
 
-// NewDistance returns a Distance whose plan overlaps nothing until the path has been measured.
+// NewDistance returns a Distance whose plan allows no overlapping messages until the path has been measured.
 func NewDistance(deps DistanceDeps) *Distance {
 	if deps.Wakeups == nil {
 		deps.Wakeups = func() (int, time.Duration, time.Duration) { return 0, 0, 0 }

@@ -23,7 +23,8 @@ func (d destination) identities() (all []age.Identity, first age.Recipient, err 
 	}
 	data, err := os.ReadFile(d.keyFile)
 	if err != nil {
-		// Do not wrap the error, because callers would take fs.ErrNotExist for a missing backup.
+		// Do not wrap the error from reading the key file, because callers would take fs.ErrNotExist for a missing
+		// backup.
 		return nil, nil, fmt.Errorf("backup-key-file: %v", errors.Unwrap(err))
 	}
 	lines, err := text.Lines(data)

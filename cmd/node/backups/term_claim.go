@@ -114,7 +114,8 @@ func (t *term) refuseClaims(ctx context.Context, names []string) error {
 			continue
 		}
 		if err := t.catchUp(ctx); err != nil || !t.leads() {
-			// A deposed leader must not refuse, because the claim may come from its own cluster's new leader.
+			// A deposed leader must not refuse a takeover claim, because the claim may come from its own cluster's new
+			// leader.
 			return cmp.Or(err, errDeposed)
 		}
 		t.log.Warn("another cluster has the same backup-to; refusing to let it take over the destination", "file", t.destination.Address(name))

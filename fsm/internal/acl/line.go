@@ -93,8 +93,8 @@ func Read(line string) *User {
 	return u
 }
 
-// readWords returns the key patterns in text, and passes its other words to apply. It ignores invalid words; Read
-// notices those because the resulting user prints differently.
+// readWords returns the key patterns in text, and passes its other words to the callback apply. It ignores invalid
+// words; Read notices those because the resulting user prints differently.
 func readWords(text string, apply func(rule string, d Dialect) error) (keys []KeyPattern) {
 	for word := range strings.SplitSeq(text, " ") {
 		if !isKeyRule(word) {

@@ -9,8 +9,8 @@ import (
 
 // The doubtAbout and weigh methods in this file return a text for Finding.Doubt, or "" if they have no objection.
 
-// doubtAboutPrefix returns a doubt if the detected prefix may be wrong or is shared by two frameworks. prefixes is the
-// number of prefixes that were detected for the same framework.
+// doubtAboutPrefix returns a text for Finding.Doubt if the detected key prefix may be wrong or is shared by two
+// frameworks. prefixes is the number of prefixes that were detected for the same framework.
 func (f Finding) doubtAboutPrefix(place *place, prefixes int) string {
 	parts := strings.FieldsFunc(f.Prefix, func(r rune) bool { return strings.ContainsRune(":{}_/", r) })
 	users := slices.Compact(slices.DeleteFunc(slices.Clone(f.ids), func(id string) bool { return id == "" }))
@@ -32,9 +32,9 @@ func (f Finding) doubtAboutPrefix(place *place, prefixes int) string {
 	return ""
 }
 
-// doubtAboutIDs returns a doubt if another prefix has keys with the same session ids. prefixes maps the end of each id
-// (Sample.endOfID) to the prefixes that have it. An application may store other records under its session ids, and
-// those are mistaken for sessions if the framework's values have no signature.
+// doubtAboutIDs returns a text for Finding.Doubt if another prefix has keys with the same session ids. prefixes maps
+// the end of each id (Sample.endOfID) to the prefixes that have it. An application may store other records under its
+// session ids, and those are mistaken for sessions if the framework's values have no signature.
 func (f Finding) doubtAboutIDs(prefixes map[string][]string) string {
 	for _, s := range f.sessions {
 		lacksSignature := f.Preset.isKnownByKey() || s.begins("a:")
@@ -48,7 +48,8 @@ func (f Finding) doubtAboutIDs(prefixes map[string][]string) string {
 
 func (s Sample) endOfID() string { return s.Key[max(0, len(s.Key)-minIDLength):] }
 
-// doubtAboutRecords returns a doubt if the guessed path finds a user in values that are not sessions of the framework.
+// doubtAboutRecords returns a text for Finding.Doubt if the guessed path to the user id (Finding.Guess) finds a user in
+// values that are not sessions of the framework.
 func (f Finding) doubtAboutRecords(r *reader) string {
 	for i, s := range f.samples {
 		if f.Guess != "" && f.ids[i] != "" && !r.recognizes(s) {

@@ -105,7 +105,7 @@ func objectsOf(list any) []object {
 }
 
 // listMaps returns a handler that runs a subcommand of SESSION whose reply is a list of maps. The response is a JSON
-// object that has this list under the key name.
+// object that has this list under the given name.
 func listMaps(name, subcommand string) handler {
 	return func(r *request) (any, error) {
 		all, err := r.do("SESSION", subcommand)
@@ -113,8 +113,8 @@ func listMaps(name, subcommand string) handler {
 	}
 }
 
-// explainSession returns the result of SESSION EXPLAIN for the parameter key. Its route is a POST, because a key may
-// contain a session cookie, which does not belong in a URL.
+// explainSession returns the result of SESSION EXPLAIN for the request's parameter "key". Its route is a POST, because
+// a key may contain a session cookie, which does not belong in a URL.
 func explainSession(r *request) (any, error) {
 	if err := r.need("key"); err != nil {
 		return nil, err

@@ -50,8 +50,8 @@ func pages(count int64, read func(start string) (any, error), visit func([]any) 
 	}
 }
 
-// stream reads a stream and passes the commands that rebuild it to add. It reads the consumer groups first, so that
-// they never refer to an entry that is newer than the copy.
+// stream reads a stream, and calls the callback add with the commands that rebuild it. It reads the consumer groups
+// first, so that they never refer to an entry that is newer than the copy.
 //
 // XCLAIM can make only existing entries pending. An entry that is pending but deleted therefore gets a placeholder,
 // which the last commands remove again.

@@ -48,8 +48,8 @@ func (p *plan) manifestOf(f folder) install.Manifest {
 	return install.Manifest{Cluster: p.Cluster, Name: f.name, Changes: p.Versions[f.name]}
 }
 
-// changedFolders reports, by name, whether each folder has changed since the last run, either in its generated files or
-// through the operator's edits.
+// changedFolders reports, by name, whether each folder of the deployment has changed since the last run of "holdfast
+// init", either in its generated files or through the operator's edits.
 func (d *deployment) changedFolders(files map[string][]byte) map[string]bool {
 	hasChanged, edits := map[string]bool{}, map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(files)) {

@@ -41,7 +41,7 @@ func (a *nodeAPI) replaceDefault() error {
 	return err
 }
 
-// useLocal returns found, the cluster of "holdfast local up", as the cluster to connect to, and says so on standard
+// useLocal chooses the given cluster of "holdfast local up" as the cluster to connect to, and says so on standard
 // error. refused is the default address at which nothing listens. If none of the local nodes is running, the error
 // tells the user what to type.
 func useLocal(clusterFlags *cli.ClusterFlags, refused string, found local.Found) (cli.Cluster, error) {

@@ -231,7 +231,7 @@ func (r *liveImport) chooseDatabases(ctx context.Context, named keycopy.DB) erro
 }
 
 // phase runs one phase of the import, such as the copy or the comparison, by calling method for each database. It shows
-// a progress bar for total keys, or -1 if unknown.
+// a progress bar; total is the expected number of keys, or -1 if that is unknown.
 func (r *liveImport) phase(ctx context.Context, total int64, method func(context.Context, keycopy.DB) error) error {
 	r.done, r.end = 0, total
 	if r.terminal {
