@@ -105,8 +105,8 @@ func (tx *Tx) checkWork() {
 	}
 }
 
-// withSetting returns a copy of a limit's error that names the setting behind the limit. Errors under version 2 must
-// stay without that name, because replies are part of the replicated state.
+// withSetting returns a copy of a limit's error that names the setting behind the limit. Errors under cluster version 2
+// must stay without that name, because replies are part of the replicated state.
 func withSetting(err *Error, setting string) *Error {
 	return &Error{err.code, err.text + " (" + setting + ")", err.outcome}
 }

@@ -41,7 +41,8 @@ const (
 	firstFencingToken   = 2 // the lowest token that counts as issued by this cluster
 )
 
-// fencingTokenOf is like readFencingToken, and charges the current command for the scan.
+// fencingTokenOf is like readFencingToken, and counts the scan of the value towards the work limit of the current
+// script or request.
 func (tx *Tx) fencingTokenOf(rule *session.Rule, s *slot) scan.Mark {
 	token := tx.m.readFencingToken(tx.scanner(), rule, s)
 	tx.charge(token.Work / scanShare)
@@ -54,7 +55,9 @@ func (m *Machine) writeFencingToken(db int, rule *session.Rule, s slot) (written
 	value, _ := bytesOf(s.value())
 	withToken, work := m.sessions.scanner.WithMark(rule.Path, value, m.nextFencingToken())
 	if withToken != nil {
-		m.noteChange(s.keyBytes()) // invalidate client-side caches, because a command such as a failed SETNX signals no change
+		// Invalidate client-side caches here, because the command that led to the new token, such as a failed SETNX,
+		// may signal no change itself.
+		m.noteChange(s.keyBytes())
 		m.dbs[db].put(slot{hash: s.hash, object: newObject(s.keyBytes(), &str{b: withToken}), deadline: s.deadline}, m.epoch)
 	}
 	return withToken != nil, work / scanShare
@@ -113,7 +116,8 @@ func (tx *Tx) updateFencingToken(k *sessionKey) bool {
 // withholdFencingToken replaces updateFencingToken during a trial (dry run). It writes no fencing token. If the next
 // login would have needed one, it sets Blind on the key's fences, so that they never drop that login.
 func (m *Machine) withholdFencingToken(k *sessionKey) {
-	k.next.Set(session.Marked, false) // the reindexing pass at the end of the trial checks the value again
+	// record that the value has no fencing token; the reindexing pass after the trial (dry run) checks it again
+	k.next.Set(session.Marked, false)
 	if k.rule.Marks != session.MarkLogout || !k.was.missing() || k.next.User != session.Nobody {
 		return
 	}

@@ -9,7 +9,7 @@ import (
 
 // SnapshotCheck is an io.Writer that verifies a snapshot file against the checksum at the file's end.
 type SnapshotCheck struct {
-	crc  uint64 // CRC-64 of all bytes before tail
+	crc  uint64 // CRC-64 of all bytes written, except those still held in the field tail
 	tail []byte // the last bytes written, up to 8, which may turn out to be the checksum
 }
 

@@ -34,8 +34,8 @@ func aclSave(c *conn, _ [][]byte) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
-// aclLoad is the translator of ACL LOAD. Its request replaces the users of the whole cluster by those in this node's
-// ACL file.
+// aclLoad translates ACL LOAD into a request for the log, which replaces the users of the whole cluster by those in
+// this node's ACL file.
 func aclLoad(s *Server, _ [][]byte) (fsm.Request, error) {
 	path := s.cfg.ACLFile
 	if path == "" {

@@ -89,8 +89,9 @@ func (h *hub) refuseLocked(s *subscriber, to subscription, why error) {
 var errMissed = fsm.NewError("MISSED", "this node has not retained all messages since that position")
 
 // agentListen answers AGENT LISTEN, which changes an agent's subscriptions: see agentproto.Listen. An agent that
-// resumes after a reconnection gets the messages that it has missed before the confirmation. An agent that repeats its
-// subscription to all key changes gets, before the confirmation, the changes of all writes that this node has answered.
+// resumes after a reconnection first gets the messages that it has missed, and then the confirmation. An agent that
+// repeats its subscription to all key changes gets, before the confirmation, the changes of all writes that this node
+// has answered.
 func agentListen(c *conn, message []byte) ([]byte, error) {
 	done, err := c.agent.reserveDecoded(agentproto.ListenMemory(message))
 	if err != nil {
@@ -184,8 +185,9 @@ func (h *hub) repeatsChanges(s *subscriber, changes []agentSubscription) bool {
 // subscriptions, because all publishing waits during a replay.
 const maxReplay = 5_000_000
 
-// listen applies an agent's updates, replays the messages that it has missed if from is not nil, and confirms with the
-// current positions. It holds the hub's lock throughout, so no new message overtakes the replay.
+// listen applies the updates of an agent's subscriptions, replays the messages that the agent has missed if a
+// resumption is given, and confirms with the current positions. It holds the hub's lock throughout, so no new message
+// overtakes the replay.
 func (h *hub) listen(s *subscriber, changes []agentSubscription, from *resumption, protocol2 bool) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 // AgentStore.RenewTicket.
 type ticket struct {
 	name   string // the agent's name: see agentName
-	number uint64 // 0 if the connection has not logged in with a ticket
+	number uint64 // the ticket's number; 0 if the connection has not logged in with a ticket
 }
 
 var (
@@ -73,6 +73,6 @@ func (s *Server) revokeDeleted(ctx context.Context) error {
 		}
 		s.accounts.ticketHolders.Delete(name)
 	}
-	s.accounts.noteUsers(s.store.Users()) // a deleted user may have been created again meanwhile
+	s.accounts.noteUsers(s.store.Users()) // remember the current user names, since a deleted user may have been created again meanwhile
 	return nil
 }

@@ -97,7 +97,7 @@ type clientLine struct {
 	id, age, idle        int64 // age and idle are in seconds
 	addr, laddr, command string
 	fd                   int
-	backlog              int // bytes of queued replies and held input: see readAhead
+	backlog              int // bytes of replies that the client has not read, and of input that is read but has not run: see readAhead
 	blocked, unix        bool
 }
 

@@ -8,8 +8,9 @@ import (
 	"holdfast/fsm"
 )
 
-// outputLimit says when a client that reads too slowly is disconnected: at once when more than hard bytes are queued
-// for it, or when more than soft bytes have been queued for longer than seconds. A limit of 0 bytes is off.
+// outputLimit says when a client that reads too slowly is disconnected: at once when its queued output exceeds the hard
+// limit, or when it has exceeded the soft limit for longer than the given number of seconds. Both limits are in bytes,
+// and 0 turns a limit off.
 type outputLimit struct{ hard, soft, seconds int64 }
 
 // clientOutput has the output limits of each class of clients, in the order of clientClasses.

@@ -18,7 +18,8 @@ type settings struct {
 	keepAlive   time.Duration
 	maxBulk     int64
 
-	// These limits come from Config at a node. An agent adopts those of its node.
+	// At a node, the limits queryBuffer, maxArguments, maxInline and pubsubBytes come from Config. An agent adopts
+	// those of its node.
 	queryBuffer  int64
 	maxArguments int
 	maxInline    int

@@ -131,8 +131,9 @@ func (w *waits) end(kind waitKind) {
 	}
 }
 
-// take waits until it has taken cost from an admission budget. It returns false, and has taken nothing, if the commit
-// timeout expires or the client has disconnected.
+// take waits until it has acquired the given cost from a budget, a weighted semaphore that limits the work which an
+// agent admits. It returns false, and has acquired nothing, if the commit timeout expires or the client has
+// disconnected.
 func (w *waits) take(budget *fairqueue.Budget, cost int, kind waitKind) bool {
 	w.env.limitedLog.Info("throttling clients: they send more than the cluster takes", "client", w.sock.nc.RemoteAddr())
 	taken := budget.Take(w.begin(kind), cost)

@@ -21,7 +21,7 @@ type nodeRole struct {
 
 // agentRole serves clients through the nodes.
 type agentRole struct {
-	upstream     Upstream // the Upstream of the agent's own user; a connection has its user's in login.store
+	upstream     Upstream // access to the nodes as the agent's own ACL user; a client's connection uses login.store instead
 	server       *Server
 	reportSecret string // random secret that identifies this agent in its client reports: see agentReport
 }

@@ -84,14 +84,15 @@ type environment struct {
 	heldQuota     userQuota           // memory of blocked commands and queued transactions, by user
 	largeQueued   userQuota           // memory of queued transactions that exceed one log entry, by user
 	admission     *admission          // an agent's backpressure; nil at a node
-	backlogs      backlog.Pool        // memory for queued replies and held input: Config.BacklogBytes
+	// memory for replies that clients have not read, and for input that has not run yet: Config.BacklogBytes
+	backlogs backlog.Pool
 
 	stats      stats
 	log        *slog.Logger
 	limitedLog *slog.Logger // rate-limited, for events that clients can cause without a password: see package lograte
 
 	stopping   atomic.Bool
-	draining   context.Context // cancelled when stopping is set
+	draining   context.Context // cancelled when the server stops accepting connections, in Shutdown or Close
 	wg         sync.WaitGroup  // the goroutines that Close waits for
 	background context.Context // context for work that outlives its connection; Close cancels it
 }
@@ -287,7 +288,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	// delayed reply.
 	s.clients.closeUnauthenticated()
 	for _, c := range s.clients.all() {
-		c.nc.SetReadDeadline(time.Now().Add(lastCommandWait)) // ends the connection's wait for input
+		c.nc.SetReadDeadline(time.Now().Add(lastCommandWait)) // close the connection unless its next command arrives soon
 	}
 	done := make(chan struct{})
 	go func() {

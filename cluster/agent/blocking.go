@@ -119,7 +119,9 @@ func (u *User) streamAnswersAt(c *conn) error {
 		if u.outbox.Incarnation() != incarnation || b.isIdle() {
 			return errStreamOver
 		}
-		if c.successor != nil { // the agent has moved; no reply is lost, since the new node repeats recent replies
+		if c.successor != nil {
+			// The agent has moved to another node. No blocked client's reply is lost, since the new node repeats recent
+			// replies.
 			return errMoved
 		}
 		if begun {
@@ -127,7 +129,7 @@ func (u *User) streamAnswersAt(c *conn) error {
 			return c.flush()
 		}
 		begun = true
-		defer b.awaiting.Again() // a reply may have been lost with the previous connection, so all clients ask again
+		defer b.awaiting.Again() // a reply may have been lost with the previous connection, so all blocked clients poll for theirs
 		return c.send(agentproto.NameAwait, agentproto.Await{Secret: u.secret, Incarnation: incarnation}.Encode())
 	}
 	return u.stream(c, b.wake, send, func(message []byte) error {

@@ -56,8 +56,8 @@ func wrap(c net.Conn) net.Conn {
 	return w
 }
 
-// try makes the system call with the given number, recvfrom or sendto, which skip the work that read and write do for
-// files. It returns false if the socket is not ready.
+// try makes the system call with the given number, and returns false if the socket is not ready. The call is recvfrom
+// or sendto, because these skip the work that read(2) and write(2) do for files.
 func (t *transfer) try(number, fd uintptr) bool {
 	for {
 		n, _, err := syscall.RawSyscall6(number, fd, uintptr(unsafe.Pointer(&t.data[0])), uintptr(min(len(t.data), maxTransfer)), 0, 0, 0)

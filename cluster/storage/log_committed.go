@@ -52,7 +52,7 @@ func (l *committedLog) StoreLogs(entries []*raft.Log) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, entry := range entries {
-		if entry.Index > l.floor { // the log's history already includes the committed entries, up to floor
+		if entry.Index > l.floor { // the log's history already includes the committed entries, up to the index l.floor
 			l.history = withEntry(l.history, entry)
 		}
 	}

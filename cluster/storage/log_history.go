@@ -64,8 +64,8 @@ func (s *Storage) loadHistory(log *slog.Logger) error {
 	return err
 }
 
-// scanEpochs extends a history up to the log's entry last. It finds the end of each term by binary search, since terms
-// never decrease, and so reads few entries.
+// scanEpochs extends a history with the log's epochs (each one leader's run of entries) up to the given index. It finds
+// the end of each term by binary search, since terms never decrease, and so reads few entries.
 func scanEpochs(log raft.LogStore, h loghistory.History, last uint64) (_ loghistory.History, err error) {
 	read := func(index uint64) (entry raft.Log) {
 		err = errors.Join(err, log.GetLog(index, &entry))

@@ -166,7 +166,7 @@ func (s *Storage) openLog(c Config, begun bool) (raft.LogStore, error) {
 	size := c.SegmentBytes - c.SegmentBytes/segmentMargin
 	log, err := wal.Open(dir, wal.WithSegmentSize(size), wal.WithLogger(c.RaftLogger), wal.WithMetaStore(rotated), wal.WithSegmentFiler(rotated))
 	if err != nil {
-		rotated.Close() // a WAL closes its metadata store itself, but none was opened
+		rotated.Close() // close the metadata store here, because wal.Open has returned no log whose Close would do so
 		return nil, fmt.Errorf("open the log in %s: %w", dir, err)
 	}
 	s.closers = append(s.closers, log, s.late)

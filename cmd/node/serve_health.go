@@ -30,7 +30,8 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 			r.Certificates = append(r.Certificates, secure().Certificates...)
 			r.CertificateUnfit = certificateUnfit(node, secure())
 		}
-		// read the reload errors only after the call of secure, which reloads changed certificate files
+		// Read the reload errors only after calling the function secure, because that call reloads changed certificate
+		// files.
 		r.RefusedFiles = s.ReloadErrors.All()
 		r.Ignored = slices.Concat(s.ignoredSettings(), s.ignoredRestore(node), server.IgnoredSettings())
 		for _, refusal := range server.Refusals() {
@@ -40,7 +41,9 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 			return
 		}
 		r.Backups = schedule.Health()
-		if key := schedule.Key(); key != "" { // omit an empty key, since r.Settings already shows whether the node has a backup key
+		if key := schedule.Key(); key != "" {
+			// Report only the fingerprint of an existing backup key, since the report's Settings already show whether
+			// the node has one.
 			r.Secrets["backup-key-file"] = key
 		}
 	})

@@ -137,7 +137,7 @@ func (p *parser) forStatement(line int) statement {
 	return s
 }
 
-// forBody parses "do ... end" of a for loop, with the loop variables names in scope.
+// forBody parses "do ... end" of a for loop, with loop variables of the given names in scope.
 func (p *parser) forBody(names []string, line int) (variables []*variable, body *block) {
 	p.expect("do")
 	for _, name := range names {
@@ -232,7 +232,7 @@ func (p *parser) genericFor(name string, line int) statement {
 // previous key. For the built-in next it takes a fast path, in which p remembers the position in the table.
 func (vm *VM) iterate(control []Value, p *position, at *site) []Value {
 	if _, ok := control[0].(*Function); !ok {
-		// omit the label, so that the error for an iterator that is no function names no variable
+		// Keep only the source position, so that the error for an iterator that is not a function names no variable.
 		at = &site{chunk: at.chunk, line: at.line}
 	}
 	if t, ok := control[1].(*Table); ok && control[0] == Value(nextKey) {

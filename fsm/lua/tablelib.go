@@ -152,7 +152,8 @@ func (s *sorter) swap(i, j int) { s.list[i-1], s.list[j-1] = s.list[j-1], s.list
 
 func (s *sorter) isLess(a, b Value) bool {
 	s.vm.Charge(5)
-	if len(s.list) > cachedEntries && isString(a) { // charge the script more in a long list, whose strings miss the processor's cache
+	if len(s.list) > cachedEntries && isString(a) {
+		// Deduct more from the script's instruction budget in a long list, whose strings miss the processor's cache.
 		s.vm.Supplement(8)
 	}
 	if s.less == nil {

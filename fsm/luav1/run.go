@@ -75,7 +75,8 @@ func (m *meter) Done() <-chan struct{} {
 
 func (m *meter) Err() error { return m.exceeded }
 
-// charge adds steps for work that a library function does within a single instruction.
+// charge adds steps to the script's instruction count, for work that a library function does within a single
+// instruction.
 func (m *meter) charge(steps int) { m.steps += int64(steps) }
 
 // allocate counts the bytes of a new string, and aborts the script if they exceed its memory limit.
@@ -104,7 +105,7 @@ func (e *Engine) Run(p *Program, host Host, keys, args [][]byte) (reply []byte, 
 	v.run = run
 	v.state.SetContext(&run.meter)
 	reply, err = v.call(p, keys, args)
-	if run.exceeded != nil { // after a limit, the interpreter may be in any state, so it is discarded
+	if run.exceeded != nil { // a script that exceeded a limit may leave the interpreter in any state, so it is not reused
 		return nil, int(run.steps), fmt.Errorf("%w script: %s", run.exceeded, p.hash)
 	}
 	v.run, e.idle = nil, v

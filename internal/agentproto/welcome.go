@@ -23,7 +23,7 @@ type Welcome struct {
 	HasLeader bool     // the node leads, or follows a leader that it can reach and keep up with
 	Addresses []string // client address of each member; "" for a member whose address the node does not know
 
-	Commands   uint64        // the node's fsm.CountCommands, by which an agent can tell that it lacks newer commands
+	Commands   uint64        // the node's fsm.CountCommands; an agent with a lower count lacks newer commands
 	ClusterID  string        // id of the node's cluster; "" if it is not a member yet, or if HasClusterID is false
 	Leads      bool          // the node is the leader
 	MaxStaged  int64         // byte limit of transactions that need several log entries: see status.Status

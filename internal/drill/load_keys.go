@@ -11,7 +11,8 @@ func (c *client) key(kind string) string { return c.load.options.Prefix + kind +
 
 func (c *client) counter() string { return c.key("count") }
 
-// left returns the name of the key that the client writes in the given round and checks only at the end.
+// left returns the name of the key that the client writes in the given round, and does not check until the load has
+// ended.
 func (c *client) left(round int64) string { return fmt.Sprintf("%s:%d", c.key("left"), round) }
 
 func (c *client) mayLeave(round int64) bool {

@@ -13,7 +13,8 @@ import (
 // with positions in per cent.
 const drawingHeight = 100
 
-// maxColumns limits the number of columns in a chart. In a long run, each column combines several Moments.
+// maxColumns limits the number of columns in a chart. In a long run, each column combines several Moments, each of
+// which covers a tenth of a second.
 const maxColumns = 900
 
 // chart is a drawing of throughput, latency and faults during a part of the run.

@@ -45,7 +45,7 @@ type fault struct {
 	kind     string
 	victim   string
 	at, back time.Duration // when the node was broken, and when its recovery began
-	pause    time.Duration // longest wait of a client of the other nodes
+	pause    time.Duration // longest wait for a reply among the clients of the nodes that were not broken
 }
 
 // Begin starts a load at addrs, and returns the Run that records its faults and prints them to out.
@@ -128,8 +128,8 @@ func (r *Run) Inject(s Step) error {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), HangTimeout)
 		defer cancel()
-		// Wait until the other nodes serve without the probed node. The result is ignored: if they never do, measuring
-		// the pause fails.
+		// Before sending the probes for stale reads, wait until the other nodes serve clients without the broken node.
+		// A timeout is ignored here, because measuring the clients' pause then fails anyway.
 		asked.awaitOutdated(ctx)
 		return asked.Send()
 	})

@@ -24,7 +24,8 @@ import (
 type Bus struct {
 	Deps
 
-	// The three fields below are set before the bus accepts connections, and are read-only afterwards.
+	// The fields filter, handlers and acceptors are set before the bus accepts connections, and are read-only
+	// afterwards.
 	filter    PeerFilter
 	handlers  [256]handler        // RPC handlers, indexed by the kind of RPC
 	acceptors map[byte]AcceptFunc // connection handlers, keyed by the kind of connection
@@ -45,7 +46,8 @@ type Deps struct {
 	Address *Address
 	Socket  net.Listener
 
-	// The fields below are the settings Credentials, MaxHandshakes and Dial of cluster.Config.
+	// LoadCredentials, MaxHandshakes and Connect are the settings Credentials, MaxHandshakes and Dial of
+	// cluster.Config.
 	LoadCredentials func() *peertls.Credentials
 	MaxHandshakes   int
 	Connect         func(address string, timeout time.Duration) (net.Conn, error)
@@ -91,8 +93,8 @@ func (b *Bus) run() {
 		if !b.track(conn) {
 			return
 		}
-		// Count the connection before the next Accept, or a burst would exhaust the file descriptors before any
-		// goroutine runs.
+		// Apply the limit on unauthenticated connections before the next Accept, or a burst of connections would
+		// exhaust the file descriptors before any of their goroutines runs.
 		greeted := b.unauthenticated.add(conn, cmp.Or(b.MaxHandshakes, MaxUnauthenticated))
 		go func() {
 			defer b.untrack(conn)

@@ -92,7 +92,8 @@ func (l *Ledger) OfferAfter(sent *raft.AppendEntriesRequest, to *bus.Hello) *raf
 		return nil
 	}
 	last := sent.Entries[len(sent.Entries)-1]
-	if last.Type != raft.LogCommand { // a read would wait for an entry that never reaches the state machine
+	if last.Type != raft.LogCommand {
+		// Offer only commands. Other entries never reach the state machine, so reads would wait for them in vain.
 		return nil
 	}
 	if last.Term != sent.Term { // a majority does not commit an entry of an earlier term (Raft paper, figure 8)

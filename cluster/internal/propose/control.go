@@ -36,9 +36,9 @@ func (p *Proposer) proposeControl(encode func(at fsm.Millis) []byte, concurrent 
 	}
 }
 
-// Register commits a new incarnation (run of a process) for the node or agent name. It is a compare-and-set, which
-// takes effect only if replaces is the incarnation registered at present. nonce lets the process recognize its own
-// registration.
+// Register commits a new incarnation (run of a process) for the node or agent with the given name. It is a
+// compare-and-set, which takes effect only if the incarnation registered at present equals the argument replaces. nonce
+// lets the process recognize its own registration.
 func (p *Proposer) Register(name string, nonce, replaces uint64) error {
 	return p.proposeControl(func(at fsm.Millis) []byte { return fsm.AppendRegistration(nil, at, name, nonce, replaces) }, true)
 }

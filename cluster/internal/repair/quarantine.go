@@ -140,8 +140,8 @@ func (q *Quarantine) run() {
 			q.repairState()
 			continue
 		}
-		// The quarantine has ended. Write a new snapshot before clearing the record, because the one on disk may hold
-		// the diverged state.
+		// The quarantine has ended. Write a new snapshot before clearing the disk's record of the quarantine, because
+		// the existing snapshot may hold the diverged state.
 		err := q.Snapshots.Save()
 		if err == nil {
 			err = q.Dir.Storage.MarkDiverged(false)

@@ -10,7 +10,7 @@ const (
 	ReadIndex                          // get a read index from the leader: requester -> log index, leader's time
 	Term                               // ask for a node's Raft term: nothing -> term, last log index
 	LogState                           // poll a node's status: nothing -> peerstatus.LogState, members it has not heard from
-	FinalLog                           // poll after a leader's crash: its boot id -> LogState, once all entries it sent are stored
+	FinalLog                           // poll after a leader's crash: its boot id -> LogState, once no entry from it can still arrive
 	Silent                             // confirm a leader's silence: leader, term -> LogState, if the receiver has not heard it either
 	Registered                         // look up a registration: node id or agent name -> incarnation, nonce
 	Register                           // register a process: node id or agent name, nonce, incarnation to replace -> nothing

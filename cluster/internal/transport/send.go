@@ -159,7 +159,9 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	_, err := t.call(id, func(*bus.Process) error { return t.NetworkTransport.InstallSnapshot(id, target, args, resp, data) })
 	if err != nil {
 		if file, ok := data.(io.Closer); ok {
-			file.Close() // release the snapshot's disk space, since the wait below may outlast the snapshot
+			// Close the snapshot before waiting for the member to be ready for a retry. If the snapshot is deleted
+			// during that wait, an open file would keep its disk space in use.
+			file.Close()
 		}
 		t.retries(string(id), args.Term).await(canInstall, min(int(args.Size), degradation.JumboBytes))
 	}

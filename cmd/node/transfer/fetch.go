@@ -19,12 +19,12 @@ import (
 	"holdfast/cmd/node/internal/keycopy"
 )
 
-// Fetch downloads all keys of the Holdfast node or Redis server whose URL is from, and writes them out as an RDB file.
+// Fetch downloads all keys of the Holdfast node or Redis server at the given URL, and writes them out as an RDB file.
 // The file is a consistent snapshot with every write that was acknowledged before the call. Fetch does not validate it:
 // see fsm.ReadDump.
 //
-// secure is the TLS configuration for a rediss:// URL, and timeout limits each wait for data. options are extra
-// arguments for REPLCONF, which the server must accept.
+// The argument secure is the TLS configuration for a rediss:// URL, and timeout limits each wait for data. options are
+// extra arguments for REPLCONF, which the server must accept.
 func Fetch(ctx context.Context, from string, secure *tls.Config, timeout time.Duration, to io.Writer, options ...string) error {
 	u, err := flagvalue.ParseURL(from)
 	if err != nil {

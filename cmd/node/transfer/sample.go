@@ -112,7 +112,7 @@ var (
 	globEscapes  = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`)
 )
 
-// databases returns the databases to sample. If named is not negative, it is the only one. Otherwise they are all
+// databases returns the databases to sample: only the given one, unless that number is negative. Otherwise they are all
 // databases that have keys, or database 0 if INFO is denied.
 func (s *sampler) databases(named int) (all []int, err error) {
 	if named >= 0 {
@@ -146,8 +146,8 @@ func (s *sampler) sample(db int, prefix string, limit int) error {
 	return err
 }
 
-// scan returns the first limit keys that SCAN finds under a prefix. SCAN orders keys by their hashes, so these keys are
-// an arbitrary sample.
+// scan returns the first keys that SCAN finds under a prefix, up to the given limit. SCAN orders keys by their hashes,
+// so these keys are an arbitrary sample.
 func (s *sampler) scan(prefix string, limit int) (keys []string, err error) {
 	cursor, seen := "0", map[string]bool{}
 	for range maxScans {

@@ -32,10 +32,10 @@ type Finding struct {
 	Preset Preset
 	Prefix string // the detected prefix, which may differ from the preset's
 	Guess  string // the most likely path to the user; "" if that is the preset's own path, or none was found
-	Shape  string // a SHAPE that excludes other keys under the prefix; "" if the preset's suffices
+	Shape  string // pattern for session ids (SHAPE) that excludes other keys under the prefix; "" if Preset.Shape suffices
 
 	Users, None, Unreadable int // number of samples that name a user, that name none, and that cannot be read
-	Unfit                   int // how many unreadable samples have the right format, but no valid id at the path
+	Unfit                   int // how many unreadable samples have the right format, but no valid user id at the path to the user
 	Recognized              int // number of samples that have the framework's signature
 
 	Guest  string // the most frequent of GuestIDs among the samples; "" if no sample has one
@@ -123,7 +123,7 @@ func (r *reader) examine(prefix string, place *place) (_ Finding, ok bool) {
 	if len(readings) > 0 && readings[0].meaning <= possibleUser {
 		best = readings[0]
 	}
-	certain := slices.Clone(recognized) // the sure sessions: those recognized, plus those that name a user
+	certain := slices.Clone(recognized) // samples that are surely sessions: those with the framework's signature or with a user
 	for at := range best.values {
 		certain = append(certain, sessions[at])
 	}

@@ -10,7 +10,7 @@ import (
 type meaning uint8
 
 const (
-	frameworkUser meaning = iota // the entry at the preset's own path
+	frameworkUser meaning = iota // the entry in which the framework itself stores the user: see Preset.User
 	guardUser                    // the user of one of the framework's additional logins, such as for admins: see guards
 	userID                       // a user's id: userId, user.id
 	userName                     // a name that no two users share: username, user.email

@@ -1,7 +1,7 @@
 package scan
 
-// rails indexes a Rails session in Ruby's Marshal format that is bare, or in the envelope of one of these
-// ActiveSupport::Cache versions:
+// rails parses a Rails session into the scanner's outline (its flat index of the value's items). The session is in
+// Ruby's Marshal format, either bare or in the envelope of one of these ActiveSupport::Cache versions:
 //
 //	6.1  Marshal of an Entry; if it has @compressed, its @value is deflated Marshal
 //	7.0  00 | Marshal of [value, ...], or 01 | the same, deflated

@@ -115,7 +115,7 @@ type cachedGrant struct {
 	// may not read the key whether a guess equals the value.
 	user  *fsm.User
 	grant fsm.Grant
-	value [sha256.Size]byte // digest of the value; zero unless the read was a GET of a value that is not too long
+	value [sha256.Size]byte // digest of the value; zero unless the read was a GET of a value of at most maxValueBytes
 	sent  time.Time
 	tick  uint64 // the table's tick at which the read began
 }

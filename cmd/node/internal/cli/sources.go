@@ -193,7 +193,8 @@ func (rs *Readings) Apply() error {
 	var faults []error
 	for _, r := range rs.all {
 		if IsText(r.flag) && isOnCommandLine(rs.ctx, r.flag) {
-			r.flag.Target.SetZero() // kong has stored the raw text, which may be invalid or overridden
+			// discard the raw command-line text that kong has stored in the field, which may be invalid or overridden
+			r.flag.Target.SetZero()
 		}
 		if r.err == nil && r.origin != "" {
 			r.flag.Target.SetZero() // clear the field first, or a list would be appended to its default

@@ -36,8 +36,8 @@ func (c *Console) scheduled() *scheduled {
 	return s
 }
 
-// withSchedule wraps a handler so that it runs only if the user may run the Redis command, and this node has scheduled
-// backups.
+// withSchedule wraps a handler so that it runs only if the request's ACL user may run the given Redis command, and this
+// node has scheduled backups.
 func withSchedule(command string, h handler) handler {
 	return func(r *request) (any, error) {
 		if err := r.may(command); err != nil {

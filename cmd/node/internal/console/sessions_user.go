@@ -68,7 +68,8 @@ func (r *request) applicationsOf(user string) []string {
 	if r.may("session|list") != nil {
 		return all
 	}
-	listed, _ := r.do("SESSION", r.inScope("LIST", user)...) // the error is ignored, because the revoke that follows fails likewise
+	// an error is ignored, because it would also fail the caller's revoke of the sessions
+	listed, _ := r.do("SESSION", r.inScope("LIST", user)...)
 	for _, s := range objectsOf(listed) {
 		all = append(all, fmt.Sprintf("prefix %q in database %d", s["prefix"], s["db"]))
 	}

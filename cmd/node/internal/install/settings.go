@@ -76,7 +76,8 @@ func (i installation) settings(unit precheck.Unit, files fileLocator) settings {
 
 const agentConfig = "HOLDFAST_AGENT_CONFIG"
 
-// setVariables removes all settings and credentials from this process's environment, and then sets variables.
+// setVariables removes all Holdfast settings and credentials from this process's environment, and then adds the given
+// variables to it.
 func setVariables(variables map[string]string) {
 	for _, entry := range os.Environ() {
 		name, _, _ := strings.Cut(entry, "=")
@@ -89,7 +90,8 @@ func setVariables(variables map[string]string) {
 	}
 }
 
-// content returns this version's contents of the file at path, or nil if it cannot be read.
+// content returns the contents of the file at path in the version of the configuration files (installed, or about to
+// be) that s describes. It returns nil if the file cannot be read.
 func (s settings) content(path string) []byte {
 	data, _ := text.ReadFile(s.locate(path))
 	return data

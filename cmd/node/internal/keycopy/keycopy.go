@@ -81,7 +81,7 @@ const (
 	Gone    Outcome = "gone"    // the key has expired or is absent from the source, and nothing was removed
 	Removed Outcome = "removed" // the key was deleted from the target
 	Fenced  Outcome = "fenced"  // the session has ended at the target, whose logout fence dropped the write
-	Blocked Outcome = "blocked" // the target blocks the session's user; reported as Fenced without Options.Records
+	Blocked Outcome = "blocked" // the target blocks the session's user; reported as Fenced unless Options.Records is set
 	Failed  Outcome = "failed"  // a server refused this key; other keys may still succeed
 	Equal   Outcome = "equal"
 	Missing Outcome = "missing" // only the source has the key

@@ -27,7 +27,9 @@ func (c *Copier) Store(ctx context.Context, db int, values []Value) error {
 			if err := c.restoreSessions(ctx, db.To, items, given); err != nil {
 				return err
 			}
-			items = undecided(items) // keep the items that have no outcome yet: all of them if the target refuses SESSION RESTORE
+			// Continue with the items that have no outcome yet, which are all items if the target has refused SESSION
+			// RESTORE.
+			items = undecided(items)
 		}
 		if c.options.DryRun {
 			return c.dryRunStore(ctx, db, items)

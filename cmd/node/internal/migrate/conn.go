@@ -46,8 +46,8 @@ func (c *conn) process() string { return infotext.Field(c.info, "run_id") }
 // role it shows to cluster clients.
 func (c *conn) isHoldfast() bool { return infotext.Field(c.info, "holdfast_version") != "" }
 
-// checkOutside returns an error if the connected server belongs to the target cluster itself. cluster is that cluster's
-// reply to INFO replication.
+// checkOutside returns an error if the connected server belongs to the target cluster itself. The argument is the
+// target cluster's reply to INFO replication.
 func (c *conn) checkOutside(cluster string) error {
 	if c.isHoldfast() && infotext.Field(c.info, "master_replid") == infotext.Field(cluster, "master_replid") {
 		return refuse("%s is a node or an agent of the cluster itself: name the old Redis", c.address)
@@ -73,7 +73,8 @@ func (c *conn) login(ctx context.Context, u flagvalue.URL) error {
 	case bytes.Contains(reply, []byte("without any password configured")):
 		return refuse("it has no password: remove that from the URL")
 	case keycopy.IsDenied(err):
-		return refuse("it refuses the user or password: correct them in the URL") // the server's own error may quote the user name
+		// Do not pass on the server's own error, because it may quote the user name.
+		return refuse("it refuses the user or password: correct them in the URL")
 	}
 	return explain(keycopy.LoginError(u, string(bytes.TrimSpace(reply[1:]))))
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // blockInterval is how often the Relay polls the source for a blocked client. The client must not block at the source
-// itself, where a switch could not stop its command.
+// itself, because its command could not be stopped there when the migration switches to the cluster.
 const blockInterval = 50 * time.Millisecond
 
 // poll emulates a blocking command at the source. It repeats the command in a transaction, where it does not block,
@@ -52,7 +52,7 @@ func (u upstream) Await(ctx context.Context, number uint64, call fsm.Call) (fsm.
 
 // awaitEntries runs an XREAD with BLOCK by polling the source. It first replaces each special id "$" in call.Args, in
 // place, with the stream's last id, so that no entry is missed between two polls, or between the last poll and the
-// switch.
+// migration's switch to the cluster.
 func (u upstream) awaitEntries(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
 	xread := func() [][]byte { return append(respconn.Args("XREAD"), call.Args[1:]...) }
 	cmd, _ := fsm.Lookup(xread())

@@ -58,8 +58,10 @@ type clusterView struct {
 }
 
 type memberView struct {
-	ID, Address, State                string
-	MayStop                           *stopVerdict // nil if the answering node is of release 0.1.0, which sends no State either
+	ID, Address, State string
+	// whether the member may be stopped; nil if the answering node is of release 0.1.0, which sends neither MayStop nor
+	// State
+	MayStop                           *stopVerdict
 	Self, Up, Leader, Voter, Diverged bool
 	Lag                               uint64
 	Report                            *struct {
