@@ -93,8 +93,8 @@ func (n *Node) raftConfig() *raft.Config {
 	c.LeaderLeaseTimeout = n.config.ElectionTimeout
 	c.MaxAppendEntries = transport.MaxAppendEntries
 	c.TrailingLogs = n.config.TrailingLogs
-	// Raft must not take snapshots on its own, because package snapshot schedules them. The threshold alone does not
-	// prevent that, since raft's count of new entries underflows when the log is empty.
+	// Raft must not take snapshots on its own, because package snapshot schedules them. A huge SnapshotThreshold alone
+	// does not prevent that, since raft's count of new entries underflows when the log is empty.
 	c.SnapshotThreshold = 1 << 62
 	c.SnapshotInterval = math.MaxInt64 / 2
 	c.ShutdownOnRemove = false

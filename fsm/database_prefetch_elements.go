@@ -72,8 +72,8 @@ func prefetchMembers(keys []prefetched) (sum uint64) {
 			sum += uint64(len(s.node.Items()))
 		}
 		for _, s := range searches {
-			// also load items on both sides of the member's estimated position in the tree node, which is often a
-			// little off
+			// The member's estimated position in the tree node is often a little off, so also load the items on both
+			// sides of that position into the CPU cache.
 			items, at := s.node.Items(), s.guess()
 			sum += items[max(at-3, 0)].hash + items[min(at, len(items)-1)].hash + items[min(at+3, len(items)-1)].hash
 			if children := s.node.Children(); children != nil && children[at] != nil {

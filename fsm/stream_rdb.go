@@ -90,7 +90,8 @@ func (r *rdbReader) streamID() (id streamID, err error) {
 	return id, err
 }
 
-// loadStream returns the loader for one of the five RDB types of streams: version 1 is rdbStream, and 5 is rdbStream5.
+// loadStream returns the loader for one of the five RDB types of streams. version numbers these types from 1
+// (rdbStream) to 5 (rdbStream5).
 func loadStream(version int) func(r *rdbReader) (value, error) {
 	return func(r *rdbReader) (value, error) {
 		s := newStream()

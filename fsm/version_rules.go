@@ -14,12 +14,14 @@ const (
 	streamPayloads     = Version2 // RESTORE accepts streams
 	fieldsExpireAtZero = Version2 // a hash field's deadline of 0 counts as passed, and does not mean never
 	listpackNames      = Version2 // OBJECT ENCODING calls small lists and sets listpacks
-	mergedUnions       = Version2 // a union merges many sets first, which changes the order of its members
+	mergedUnions       = Version2 // a union of more than four sets merges them first, which changes its members' order
 	keyPolicies        = Version2 // the kinds of policy in policyKinds exist
 	VersionBlocking    = Version2 // clients can block, as in BLPOP
-	VersionEntryMarks  = Version2 // an entry has a marker section that tells it from one of version 1: see Marks
+	VersionEntryMarks  = Version2 // only in version 2, entries begin with a marker that version 1 lacks: see Marks
 	VersionMaxMemory   = Version2 // nodes may store the settings about memory and encodings
-	VersionFullBus     = Version2 // nodes run GroupReads, report ACL users, and accept numbered broadcasts and a connection for entries
+	// Nodes run GroupReads, report ACL users, and accept numbered broadcasts and a dedicated connection for
+	// AppendEntries.
+	VersionFullBus = Version2
 
 	knownCommands       = Version3 // an unknown command in the log stops a node, instead of getting an error
 	atomicTransactions  = Version3 // an exceeded limit rolls back the whole transaction
@@ -47,11 +49,13 @@ const (
 	narrowedIntsets    = Version4 // the accounted memory of a set of integers is the same after a snapshot restore
 	watchesByQuota     = Version4 // the work that a flush counts for watched keys is the same after a snapshot restore
 	lcsBulkLimit       = Version4 // LCS answers as Redis does if its table would exceed proto-max-bulk-len
-	checkedPolicies    = Version4 // POLICY SET refuses patterns, and prefixes that miss the sessions; errors name a wrong option
+	// POLICY SET refuses a prefix that contains "*", and a session policy whose prefix does not fit that of the
+	// sessions (session.CheckChange). Its errors name a wrong option.
+	checkedPolicies    = Version4
 	classifiedSessions = Version4 // the session index tells sessions from other keys under the same prefix
 	sessionDiagnostics = Version4 // the state counts sessions by prefix, and keeps a history of dropped writes
-	// With dormantFences, a user whom a second user replaces on a key is fenced only from the key's next logout. A
-	// login lifts the fence against its own user.
+	// With dormantFences, when a second user logs in on a session key, the fence against the first user takes effect
+	// only at the key's next logout. A user's accepted login lifts the key's fence against that same user.
 	dormantFences       = Version4
 	fenceTrials         = Version4 // FENCE has the option ,observe, which starts a trial (dry run)
 	userBlocks          = Version4 // SESSION REVOKE has the option BLOCK
@@ -76,8 +80,8 @@ const (
 	plainUnits       = Version5 // SESSION REVOKE ... BLOCK refuses the ambiguous unit M
 	tokenlessTrials  = Version5 // a trial (dry run) of a fence writes no fencing tokens, and its reports say so
 	// VersionLastingTrials concerns dry runs of a session fence (OBSERVE), and not the probes of VersionTrials. From
-	// this version on, a dry run ends only on purpose, and a preset keeps the policies that were set by hand for the
-	// dry run: see PresetOption.
+	// this version on, a change of FENCE that would end a dry run by accident is refused (Tx.checkTrial), and a preset
+	// keeps the policies that were set by hand for the dry run: see PresetOption.
 	VersionLastingTrials = Version5
 	VersionNoTouch       = Version5 // the log encodes Request.NoTouch
 	roomForReads         = Version5 // a read in the log is deferred, instead of losing its reply, if its entry has many long replies

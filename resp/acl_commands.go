@@ -60,7 +60,7 @@ func aclList(c *conn, _ [][]byte) (fsm.Reply, error) {
 	return c.server.listUsers((*fsm.User).String), nil
 }
 
-// listUsers returns an array reply with the result of line for each ACL user.
+// listUsers returns an array reply with one string for each ACL user, which the given function formats.
 func (s *Server) listUsers(line func(*fsm.User) string) fsm.Reply {
 	var lines []string
 	for _, user := range s.accounts.users() {

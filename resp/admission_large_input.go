@@ -25,8 +25,8 @@ type largeInput struct {
 	held  int         // bytes taken from admission.large; 0 once expire has released them
 }
 
-// grow accounts for a large command or transaction whose expected size is bytes. The first call, and the first after
-// each call of end, waits until the budget has room or the client has disconnected.
+// grow accounts for a large command or transaction with the given expected size in bytes. The first call, and the first
+// after each call of largeInput.end, waits until the budget admission.large has room or the client has disconnected.
 func (in *largeInput) grow(bytes int) {
 	first := in.timer == nil
 	if in.admission == nil || first && !in.enter(bytes) {

@@ -23,9 +23,9 @@ func agentWrite(c *conn, message []byte) ([]byte, error) {
 	}
 	sent.Agent = agentName(secret)
 	w := c.checkWrites(sent)
-	// A refusal can skip the log only if the batch was never sent before and none of its requests runs. Otherwise the
-	// refusal must take the request's id in the log, where the cluster version allows that, so that no other copy of
-	// the request runs later.
+	// Refused requests may be answered without a log entry only if the batch was never sent before and none of its
+	// requests runs. Otherwise each refusal must be logged under the request's id, where the cluster version allows
+	// that, so that no other copy of the request runs later.
 	isFinal := !sent.Again && len(w.refusals) == len(sent.Requests)
 	if isFinal || len(w.refusals) > 0 && c.server.node.Membership().Version < fsm.VersionAgentRequests {
 		w.answerRefusals()
@@ -153,7 +153,9 @@ func (a *agentLink) checkRequest(request *fsm.Request, rows []*row) ([]*row, err
 		if err == nil {
 			err = a.checkSide(row)
 		}
-		if err == nil && row.Group == "scripting" && !request.Multi { // in a transaction, a bad script fails alone, when it runs
+		if err == nil && row.Group == "scripting" && !request.Multi {
+			// Check a script in advance only outside a transaction. Inside one, a bad script fails when it runs, and
+			// the other commands still run.
 			err = a.login.store.CheckScript(call.Args)
 		}
 		if staged && fsm.Waits(call.Args) {

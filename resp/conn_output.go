@@ -152,8 +152,9 @@ func (o *output) close() {
 	}
 }
 
-// endHold ends one pushQueue.hold. Ending the last hold queues the collected replies and the held messages behind them
-// in one piece, so that a client that has read the reply to its write has the invalidation too.
+// endHold ends one pushQueue.hold, which delays push messages until the replies to the running commands. Ending the
+// last hold queues the collected replies and then the delayed messages in one piece, so that a caching client that has
+// read the reply to its write has also received the invalidation of that key.
 func (o *output) endHold() {
 	if last := o.queueHeld(); last {
 		o.flush()

@@ -33,7 +33,7 @@ type connState struct {
 	ReplyMode  replyMode `json:",omitzero"`
 	Scripts    bool      `json:",omitzero"` // the client has sent a scripting command: see conn.usesScripts
 
-	Watching bool       `json:",omitzero"` // the client has sent WATCH, which ends with the agent, so its next EXEC aborts
+	Watching bool       `json:",omitzero"` // the client has sent WATCH; a restart loses watches, so its next EXEC aborts
 	Multi    bool       `json:",omitzero"`
 	Aborted  bool       `json:",omitzero"`
 	Queued   [][][]byte `json:",omitzero"`

@@ -32,8 +32,8 @@ type loginRole interface {
 	// checkPassword returns the user with this name and password, for a client of another protocol.
 	checkPassword(ctx context.Context, client net.Addr, name, password string) (*fsm.User, error)
 
-	// confirm rechecks a login that was checked against possibly stale ACL users (login.provisional). It skips that if
-	// the connection's next command is harmless.
+	// confirm rechecks a login that was checked against possibly stale ACL users (login.provisional). It skips the
+	// recheck if the connection's next command, such as PING, is safe under such a login: see row.isHarmless.
 	confirm(c *conn, next *row) error
 
 	// learnRights fetches the current permissions of a connection's user from a node, and reports whether it succeeded.
@@ -89,7 +89,8 @@ func (r *agentRole) authenticate(c *conn, name, password string, needsPassword b
 	if err != nil {
 		return err
 	}
-	if needsPassword && accounts.user(name).NoPass { // the agent may learn only from the login that the user has no password
+	if needsPassword && accounts.user(name).NoPass {
+		// Check for NoPass after the login, before which the agent may not know this ACL user's rules.
 		store.Leave()
 		return errNoPassword
 	}
@@ -116,8 +117,8 @@ func (r *agentRole) checkPassword(ctx context.Context, client net.Addr, name, pa
 	return nil, errWrongPass
 }
 
-// confirm waits until a node has sent the permissions of the agent's own user, unless the next command is harmless
-// without them.
+// confirm waits until a node has sent the permissions of the agent's own ACL user, unless the connection's next
+// command, such as PING, may run without them: see row.isHarmless.
 func (r *agentRole) confirm(c *conn, next *row) error {
 	needsNames := next.full == "sentinel|masters" // an agent gets the Sentinel master names from a node with the ACL users
 	if next.isHarmless() && !needsNames {

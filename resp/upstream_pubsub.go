@@ -82,7 +82,7 @@ func (s *Server) CutOffFrom(user Upstream, kind uint64, name string) {
 		defer s.hub.mu.RUnlock()
 		for sub := range s.hub.byName(subscriptionKind(kind))[name] {
 			if sub.store == Store(user) {
-				sub.close() // close the client's message queue at once, so that it receives no further message after the lost ones
+				sub.close() // Close the client's message queue at once, so that a client that has missed messages receives no later ones.
 				go sub.sock.kill()
 			}
 		}

@@ -60,8 +60,8 @@ func (r *rotatedLog) Load(dir string) (types.PersistentState, error) {
 	return state, r.CommitState(state)
 }
 
-// CommitState replaces the list of segments. It first waits for any late fsync, because the new list may record the
-// last segment as full, and all of that segment must then be on disk.
+// CommitState replaces the list of segments. It first waits for any fsync that is still running in the background (see
+// lateSync), because the new list may record the last segment as full, and all of that segment must then be on disk.
 func (r *rotatedLog) CommitState(state types.PersistentState) error {
 	if err := r.late.wait(math.MaxUint64); err != nil {
 		return err

@@ -19,7 +19,7 @@ func atan2(y, x float64) float64 { return math.Atan2(y, x) }
 // It writes x as k*ln(2) + r with a small r, and returns 2^k times the power series of e^r.
 func exp(x float64) float64 {
 	const (
-		high = 6.93147180369123816490e-01 // ln(2) is split into high + low, so that k*high is exact
+		high = 6.93147180369123816490e-01 // ln(2) is split into high + low, so that the multiples of high that exp needs are exact
 		low  = 1.90821492927058770002e-10
 	)
 	switch {
@@ -55,7 +55,7 @@ func power(x, y float64) float64 {
 
 func sinh(x float64) float64 {
 	if math.Abs(x) <= 0.5 {
-		return math.Sinh(x) // in this range, math.Sinh does not call the processor-dependent math.Exp
+		return math.Sinh(x) // for |x| <= 0.5, math.Sinh does not call the processor-dependent math.Exp
 	}
 	e := exp(math.Abs(x))
 	return math.Copysign((e-1/e)/2, x)
@@ -68,7 +68,7 @@ func cosh(x float64) float64 {
 
 func tanh(x float64) float64 {
 	if math.Abs(x) < 0.625 {
-		return math.Tanh(x) // in this range, math.Tanh does not call the processor-dependent math.Exp
+		return math.Tanh(x) // for |x| < 0.625, math.Tanh does not call the processor-dependent math.Exp
 	}
 	return math.Copysign(1-2/(exp(2*math.Abs(x))+1), x)
 }

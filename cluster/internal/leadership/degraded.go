@@ -63,8 +63,8 @@ func (m *monitor) handOverIfDegraded(r consensus.Raft, table degradation.Table, 
 }
 
 // resign asks the other voters to replace this leader as if it had died. They compare their logs among themselves, so
-// it is enough that one message gets through on any link, including the side links in sides. why and waited, the time
-// for which writes have already been stuck, go into the timeline of events.
+// it is enough that one message gets through on any link, including the given side links (second connections, for
+// probes). The timeline of events records the given reason, and the time for which writes have already been stuck.
 func (m *monitor) resign(sides []*bus.Link, why string, waited time.Duration) {
 	m.Timeline.HandingOver(why, waited, sides...)
 	for _, l := range append(m.Peers.AllLinks(), sides...) {
@@ -141,7 +141,8 @@ func (m *monitor) handleYield(fields *wire.Decoder) bus.RespondFunc {
 		backoff = stalledBackoff
 	}
 	return func() ([]byte, error) {
-		// Right after an election, the node that has appealed may simply not have heard of the new leader yet.
+		// Refuse right after an election, because the node that reports being unable to use this leader may simply not
+		// have heard of the new leader yet.
 		isFresh := func(e status.Event) bool {
 			return e.Kind == status.Election && time.Since(e.At).Abs() < m.DeliveryTimeout()
 		}

@@ -210,8 +210,8 @@ func (t *Transfer) watchTransfer(r consensus.Raft) {
 		case refused.IsZero():
 			refused = time.Now()
 		case time.Since(refused) > 2*t.DeliveryTimeout():
-			// Allow two delivery timeouts, because a transfer whose TimeoutNow goes to a silent node legitimately takes
-			// one.
+			// Raft has refused entries for two delivery timeouts, so the transfer is stuck. One timeout would prove
+			// nothing, because a transfer whose TimeoutNow goes to a silent node legitimately takes that long.
 			t.Fail(ErrTransferStuck)
 			return
 		}

@@ -73,8 +73,8 @@ func (m *Manager) admit(h bus.Hello) error {
 // allows, it includes the identity of the node's data directory.
 func (m *Manager) recordOf(h bus.Hello) raft.ServerAddress {
 	members := m.Group.Members()
-	// A new leader may not have applied the entry that raises the cluster version yet. A data directory identity in the
-	// Raft configuration also proves that the version allows them.
+	// A new leader may not yet have applied the entry that raises the cluster version. If the Raft configuration
+	// already holds any data directory identity, that too proves that the version allows such identities.
 	if m.recordsDirectories() || slices.ContainsFunc(members, func(s raft.Server) bool { return consensus.DirectoryOf(s) != "" }) {
 		return consensus.MemberAddress(h.Bus, h.Directory)
 	}

@@ -62,7 +62,7 @@ func (l *Ledger) Made() Offers {
 // recipients whether they have stored it.
 const commitGrace = 5 * time.Millisecond
 
-// Resolve waits until raft's commit index covers every entry from which a recipient of the open offers may have
+// Resolve waits until raft's commit index covers every entry from which a recipient of the given commit offers may have
 // answered clients before the call. Usually the offered entries commit within a moment. If they do not, as with full or
 // stalled disks, it asks the recipients where their logs end, and ignores what they have not stored. It returns an
 // error if this node's leadership in the offers' term ends, or ctx does.

@@ -62,8 +62,8 @@ func (f *Filter) Rejected(address string, theirs bus.Hello, why error) {
 	}
 }
 
-// DialFailed is called when a member could not be dialled. It passes a final refusal to HandleRefusal, and logs a
-// misconfiguration, which waiting will not fix. It ignores other errors.
+// DialFailed is called when a member could not be dialled. It passes a refusal that retrying cannot overcome (IsFinal)
+// to HandleRefusal, and logs a misconfiguration, which waiting will not fix. It ignores other errors.
 func (f *Filter) DialFailed(id string, err error, log *slog.Logger) {
 	misconfigured := errors.As(err, new(*peertls.Error)) || refusedAs(err, member.OtherCluster, member.DuplicateID) != nil
 	if f.IsFinal(err) {
@@ -107,5 +107,5 @@ func IsVerdict(err error) bool {
 // node.
 func (f *Filter) exclude(address string, stale bus.Hello, verdict error) {
 	f.LimitedLog.Error("member excluded from the quorum", "peer", stale.NodeID, "error", verdict)
-	f.Bus.Refuse(address, stale, verdict) // errors are ignored: the next dial of that member repeats the verdict
+	f.Bus.Refuse(address, stale, verdict) // errors are ignored: the next dial of the excluded member repeats the refusal
 }

@@ -89,11 +89,12 @@ func (r *Reader) Read(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope
 	return replies, err
 }
 
-// readResult holds either the replies of a read, or the read point at which a follower should run the read itself.
+// readResult holds either the replies of a read, or the read point (log index and leader's time) at which a follower
+// should run the read itself.
 type readResult struct {
 	replies []fsm.Reply
 	index   uint64          // log index of the state that the replies come from; 0 if unknown
-	runAt   readindex.Point // read point at which the follower should run the read; zero if the read has run
+	runAt   readindex.Point // log index and time at which the follower should run the read; zero if the read has run
 }
 
 // ReadIndexed is like Read, and also returns the log index of the state that the commands have seen, or 0 if that is
@@ -136,7 +137,9 @@ func (r *Reader) ReadIndexed(ctx context.Context, calls []fsm.Call, scope fsm.Re
 // ReadLocal runs read-only commands on this node's copy, which may be stale, without asking another node. A node that
 // is quarantined because its state has diverged does a linearizable Read instead.
 func (r *Reader) ReadLocal(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope) ([]fsm.Reply, error) {
-	if r.awaitsSeed() { // fail instead of waiting, because the caller may have checked permissions without the backup's ACL users
+	if r.awaitsSeed() {
+		// This node may still lack the backup from which the cluster starts. Fail instead of waiting for it, because
+		// the caller may have checked permissions without that backup's ACL users.
 		return nil, base.ErrNotFormed
 	}
 	if r.Replica.Quarantined() {
@@ -147,8 +150,8 @@ func (r *Reader) ReadLocal(ctx context.Context, calls []fsm.Call, scope fsm.Read
 	return replies, nil
 }
 
-// readAsLeader runs read-only commands at the leader, for itself or for the follower that from identifies. If that
-// follower can run the commands itself, readAsLeader returns the read point instead of running them.
+// readAsLeader runs read-only commands at the leader, for the leader itself or for a requesting follower. If that
+// follower can run the commands itself, readAsLeader only returns the log index and time at which to run them.
 func (r *Reader) readAsLeader(ctx context.Context, from readindex.Requester, calls []fsm.Call, scope fsm.ReadScope) (readResult, error) {
 	for {
 		point, readsLocally, err := r.Index.ForRequester(ctx, from)

@@ -68,9 +68,9 @@ func (t *Transport) appendEntries(to *bus.Process, request *raft.AppendEntriesRe
 	return true, err
 }
 
-// offerCommit sends a commit offer (see package offer), if one may be made, directly after the AppendEntries request in
-// sent. An offer goes only to the member's verified process, and only once that process has accepted this term's log
-// history.
+// offerCommit sends a commit offer (see package offer), if one may be made, directly after an AppendEntries request
+// that was sent on conn. An offer goes only to the process that is verified to be the member, and only once that
+// process has accepted the history of this leader's log in the request's term: see acceptedHistory.
 func (t *Transport) offerCommit(conn *entryConn, to *bus.Process, sent *raft.AppendEntriesRequest) {
 	if conn.boot != to.Boot || acceptedHistoryOf(to).Load() != sent.Term {
 		return

@@ -45,8 +45,8 @@ const (
 	maxWatchInterval = 20 * time.Second
 )
 
-// watchInterval returns how often the leader lists the destination, to detect lost backups and other clusters' takeover
-// claims.
+// watchInterval returns how often the leader lists the backup destination, to detect lost backups and other clusters'
+// requests to take the destination over.
 func (c Config) watchInterval() time.Duration {
 	return min(c.Every.Round(time.Second), maxWatchInterval)
 }

@@ -66,7 +66,7 @@ func noManifest(dir string) error {
 // which hold the rest of the data.
 func checkNotPartial(path string) error {
 	for _, manifest := range manifestsIn(filepath.Dir(path)) {
-		files, _ := readManifest(manifest) // error ignored: a broken manifest says nothing about this file
+		files, _ := readManifest(manifest) // error ignored: a broken manifest cannot show that the file to import is partial
 		if !slices.Contains(files, filepath.Clean(path)) {
 			continue
 		}

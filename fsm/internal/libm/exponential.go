@@ -127,7 +127,8 @@ func Tanh(x float64) float64 {
 // hyperbolic returns the hyperbolic sine and cosine of |x|, both divided by 2^exponent so that they cannot overflow.
 func hyperbolic(x float64) (sinh, cosh doubleDouble, exponent int) {
 	rising, k := exp(doubleDouble{high: math.Abs(x)})
-	// Cap k at 64: beyond that, e^-|x| is negligible beside e^|x|, and it must not become subnormal.
+	// Cap the binary exponent k of e^|x| at 64: beyond that, e^-|x| is negligible beside e^|x|, and must not become
+	// subnormal.
 	falling := one.over(rising).scaled(math.Ldexp(1, -2*min(k, 64)))
 	return rising.minus(falling), rising.plus(falling), k - 1
 }

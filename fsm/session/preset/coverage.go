@@ -83,7 +83,8 @@ func (f Finding) Gaps(rules *session.Rules, user string) (all []Gap) {
 // canContradict reports whether r, an entry of the session values, can serve as evidence that the policy confuses
 // several people. The parameter read is the entry from which the policy takes the user id, and the evidence is that
 // sessions with the same id differ at r. The less certain it is that the policy's entry names the user, the more kinds
-// of entry count as evidence. An account never counts, because one person may have several.
+// of entry count as evidence. An entry that identifies an account, such as account.id, does not count, because one
+// person may have several accounts.
 func canContradict(r, read *Reading) bool {
 	switch {
 	case r.meaning <= userName:

@@ -94,8 +94,8 @@ func (s *Scanner) pickleWithToken(value, text []byte) []byte {
 		start += 9 // skip the opcode FRAME and its length
 	}
 	if !has(value, start, '}') || s.pickle() != 1 {
-		// A token can be added only if the pickle begins by building a plain dict (item 1), and that dict is its
-		// result.
+		// A fencing token can be added only if the pickle begins by building a plain dict, and returns that dict. As
+		// the first value that is built, the dict has the ref 1.
 		return nil
 	}
 	marked := slices.Concat(value[:len(value)-1], []byte("("))

@@ -24,8 +24,9 @@ const (
 
 const maxGobTypes = 128
 
-// gob indexes a gob stream that holds one value. A type definition inside an interface value interrupts the enclosing
-// message, so the byte counts of messages are unreliable, and the stream is read without regard to them.
+// gob parses a gob stream that holds one value into the scanner's outline (an index of the value's parts). A type
+// definition inside an interface value interrupts the enclosing message, so the byte counts of messages are unreliable,
+// and the stream is read without regard to them.
 func (s *Scanner) gob() ref {
 	s.gobCount()
 	return s.gobTop(s.gobTypeID())

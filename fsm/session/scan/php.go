@@ -2,8 +2,9 @@ package scan
 
 import "bytes"
 
-// phpSession indexes a session as PHP's session.serialize_handler writes it: one array for the handler php_serialize,
-// or name|value pairs for the handler php, whose back-references are numbered across all variables.
+// phpSession parses a PHP session into the scanner's outline (an index of the value's parts). The format depends on
+// session.serialize_handler: one array for the handler php_serialize, or name|value pairs for the handler php, whose
+// back-references are numbered across all variables.
 func (s *Scanner) phpSession() ref {
 	if bytes.HasPrefix(s.in, []byte("a:")) && has(s.in, digits(s.in, 2), ':') {
 		return s.php()
@@ -16,8 +17,8 @@ func (s *Scanner) phpSession() ref {
 	return session
 }
 
-// php indexes a value written by PHP's serialize(). Every value takes a slot (a back-reference number), except array
-// keys and R: references.
+// php parses a value written by PHP's serialize() into the scanner's outline (an index of the value's parts). Every
+// value takes a slot (a back-reference number), except array keys and R: references.
 func (s *Scanner) php() ref {
 	defer s.leave()
 	if !s.enter() {

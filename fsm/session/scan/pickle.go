@@ -1,7 +1,8 @@
 package scan
 
-// pickle indexes a Python pickle of protocol 2 to 5. It runs pickle's stack machine without calling anything, so the
-// result of a call is opaque until it is given items or state. Comments name the opcodes as pickletools does.
+// pickle parses a Python pickle of protocol 2 to 5 into the scanner's outline (an index of the value's parts). It runs
+// pickle's stack machine without calling anything, so the result of a call is opaque until it is given items or state.
+// Comments name the opcodes as pickletools does.
 func (s *Scanner) pickle() ref {
 	s.expect("\x80")
 	protocol := s.next()

@@ -31,8 +31,8 @@ type tree struct {
 	Children []tree `json:"children,omitempty"`
 }
 
-// readValue reads and decodes the beginning of the value of the key name, whose Redis type is kind. partial reports
-// whether more was left out.
+// readValue reads and decodes the beginning of the named key's value, given the key's Redis type. partial reports
+// whether the rest of the value was left out.
 func (r *request) readValue(name, kind string) (value tree, partial bool, err error) {
 	var reply any
 	switch kind {
@@ -88,7 +88,8 @@ func elements(kind string, reply any, left *int) (all []tree) {
 	return all
 }
 
-// decode renders a string value as a JSON tree, as text or as a hex dump. most limits how many bytes of text it uses.
+// decode renders a string value as a JSON tree, as text or as a hex dump. The last parameter limits how many bytes of
+// the value are shown.
 func decode(name, text string, most int) tree {
 	name = printable(clip(name, 1024))
 	if start := strings.TrimSpace(text); len(text) <= most && strings.IndexAny(start, "{[") == 0 && json.Valid([]byte(text)) {

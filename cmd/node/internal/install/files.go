@@ -112,7 +112,7 @@ func (files fileSet) commit(gid int) error {
 
 func (f file) keepOtherVersion() error {
 	path := onHost(f.name)
-	os.Chmod(path+".old", 0o600) // release 0.3.0 left this copy readable by the group
+	os.Chmod(path+".old", 0o600) // release 0.3.0 left the saved copy NAME.old readable by the group
 	if f.isEdited && (exists(path+".new") || !bytes.Equal(f.record, checksum(f.offered))) {
 		fmt.Printf("Warning: %s was edited on this host, so it lacks the folder's changes. Merge them from %[1]s.new, and delete that.\n", path)
 		return atomicfile.Write(path+".new", f.offered)

@@ -113,8 +113,8 @@ func (m *Migrator) checkUntracked(ctx context.Context) error {
 
 const startAgain = "Once that is fixed, run holdfast migrate start again"
 
-// checkWriters refuses the switch if clients write to the source without an agent, or if the notes at the source say
-// that an earlier switch was refused.
+// checkWriters refuses the switch if clients write to the source without an agent, or if an earlier switch was refused
+// for that reason, as recorded in notes.RefusedSwitch.
 func (m *Migrator) checkWriters(ctx context.Context) error {
 	err := m.checkClients(ctx)
 	switch {
@@ -180,9 +180,9 @@ func (m *Migrator) withinHold(ctx context.Context, last func(context.Context) er
 	return fmt.Errorf("the last copy takes longer than --hold %v%s", m.Hold, m.copying.largest.explanation())
 }
 
-// copyRest stops the agents' commands at the source by setting the gate key to the state held, and copies the remaining
-// changed keys. If a script has run since both sides were compared, it may have written undeclared keys, so copyRest
-// copies all keys unless Options.DeclaredKeys is set.
+// copyRest stops the agents' commands at the source by writing the given value to the gate key, and copies the
+// remaining changed keys. If a script has run since both sides were compared, it may have written undeclared keys, so
+// copyRest copies all keys unless Options.DeclaredKeys is set.
 func (m *Migrator) copyRest(ctx context.Context, held gate) error {
 	if err := m.setGate(ctx, held); err != nil {
 		return err
@@ -200,8 +200,9 @@ func (m *Migrator) copyRest(ctx context.Context, held gate) error {
 	return err
 }
 
-// closeGate sets the gate to closed after a switch, so that no agent serves from the source even if the cluster loses
-// its record. It also records a baseline of the source, so that later writers can be detected.
+// closeGate sets the source's gate key to closed after a switch, so that no agent serves from the source even if the
+// cluster loses its record of the migration. It also saves the source's write counters (recordBaseline), so that later
+// writers can be detected.
 func (m *Migrator) closeGate(ctx context.Context) error {
 	if err := m.setGate(ctx, m.ownGate(gateClosed), []string{"UNLINK", changedSetKey, takenSetKey}); err != nil {
 		return err

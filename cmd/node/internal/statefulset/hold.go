@@ -73,15 +73,15 @@ func find(pods []Pod, name string) Pod {
 	return Pod{}
 }
 
-// isRestart reports whether the pod own was deleted in order to be recreated, in a cluster that keeps running. That is
-// not the case if a failed Kubernetes probe stops it, if a scale-down removes it, or if all pods are stopping.
+// isRestart reports whether this node's own pod was deleted in order to be recreated, in a cluster that keeps running.
+// That is not the case if a failed Kubernetes probe stops it, if a scale-down removes it, or if all pods are stopping.
 func isRestart(own Pod, pods []Pod) bool {
 	return own.isDeleted() && slices.ContainsFunc(pods, func(p Pod) bool { return !p.isDeleted() })
 }
 
-// waitsInLine reports whether the pod own has to wait for another deleted pod to stop first. Two nodes that ask at the
-// same time are both told that they may stop, so deleted pods stop in the order of their deadlines, then names. Only
-// the nodes in working (see Answer.Working) take part. A broken node does not wait, because the pods ahead of it may be
+// waitsInLine reports whether this node's own pod has to wait for another deleted pod to stop first. Two nodes that ask
+// at the same time are both told that they may stop, so deleted pods stop in the order of their deadlines, then names.
+// Only the nodes listed in Answer.Working take part. A broken node does not wait, because the pods ahead of it may be
 // waiting for its replacement.
 func waitsInLine(own Pod, pods []Pod, working []string) bool {
 	isAhead := func(p Pod) bool {

@@ -40,8 +40,8 @@ func servers(clusterFlags *cli.ClusterFlags, flag string, urls []string) (keycop
 // defaultAddress returns the HOST:PORT in the default value of --to or --from.
 func defaultAddress(urls []string) string { return strings.TrimPrefix(urls[0], "redis://") }
 
-// oneServer is like servers, for a tool that reads from a single server. A positional argument overrides from, the
-// value of --from. Among several nodes it picks the first that can serve a read.
+// oneServer is like servers, for a tool that reads from a single server. The tool's positional argument, if given,
+// overrides the value of --from. Among several nodes it picks the first that can serve a read.
 func oneServer(ctx context.Context, clusterFlags *cli.ClusterFlags, argument, from string, timeout time.Duration) (keycopy.Server, error) {
 	if argument != "" {
 		if err := clusterFlags.CheckArgument(); err != nil {
@@ -152,7 +152,7 @@ func urlsWithCredentials(server keycopy.Server) (urls []string) {
 	return urls
 }
 
-// splitServers returns one keycopy.Server for each URL of all.
+// splitServers splits a keycopy.Server with several URLs into one Server for each URL.
 func splitServers(all keycopy.Server) (single []keycopy.Server) {
 	for _, u := range all.URLs {
 		one := all

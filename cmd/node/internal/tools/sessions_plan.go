@@ -142,8 +142,8 @@ func (s *assessment) amendment() []string {
 func (s *assessment) needs(kind, value string) bool {
 	switch p := s.found.Preset; {
 	case kind == "fence":
-		// Set FENCE if it is unset, or if the policies in force find no users or miss sessions, and their fence mode
-		// differs from the preset's.
+		// Set FENCE if it is unset. Replace it only if its mode differs from the preset's and the policies in force do
+		// not work, meaning that they find no users or miss sessions.
 		return !s.isSet(kind) || !s.works() && s.rule.FenceAll != (p.Fence == preset.FenceAll)
 	case kind == "mark":
 		return !s.isSet(kind) || p.MarksLogins && s.rule.Marks == session.MarkLogout
