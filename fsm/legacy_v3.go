@@ -28,8 +28,8 @@ func aclVersion(args [][]byte) Version {
 	return 0
 }
 
-// misreadsRule reports whether version 3 would apply a valid ACL rule to the user incorrectly, or would misread the
-// resulting user in a snapshot.
+// misreadsRule reports whether a release of cluster version 3 would apply a valid ACL rule to the user incorrectly, or
+// would misread the resulting user in a snapshot.
 func misreadsRule(user *User, rule string) bool {
 	meant, _, err := user.With([]string{rule}, nil)
 	if err != nil {
@@ -39,7 +39,7 @@ func misreadsRule(user *User, rule string) bool {
 	return err != nil || got.String() != meant.String() || misreadsLine(meant.String())
 }
 
-// misreadsLine reports whether version 3 would reject or misread a valid line of ACL LIST.
+// misreadsLine reports whether a release of cluster version 3 would reject or misread a valid line of ACL LIST.
 func misreadsLine(line string) bool {
 	meant, err := ParseUser(line)
 	if err != nil {

@@ -42,7 +42,7 @@ type Machine struct {
 	lookupCommand func(args [][]byte) (*Command, error) // set to Lookup: a direct call would be an initialization cycle
 
 	rollback     rollbackLog
-	wantedEvents EventClass // derived from the setting notify-keyspace-events
+	wantedEvents EventClass // the keyspace events that notify-keyspace-events selects
 	events       []Event
 	servedNow    []ServedWaiter
 
@@ -57,17 +57,17 @@ type Machine struct {
 	results       []Result
 	scratch       scratch
 
-	limits    encodingLimits // derived from the settings by applySettings
-	memory    memoryRules    // derived from the settings by applySettings
+	limits    encodingLimits // parsed settings such as hash-max-listpack-entries; set by applySettings
+	memory    memoryRules    // parsed settings about maxmemory and eviction; set by applySettings
 	evictable bool           // used memory exceeds the limit, and more keys may be evicted
 	evicted   uint64
 	reads     readNotes
 	sample    writeSample
 
-	sessionEvicted Millis // value of Memory.SessionEvicted
+	sessionEvicted Millis // when a key under a session policy was last evicted, by the log's clock; 0 if never
 
-	requestLimits requestLimits  // derived from the settings by applySettings
-	migration     migrationRules // derived from the settings by applySettings
+	requestLimits requestLimits  // parsed settings that limit one request; set by applySettings
+	migration     migrationRules // what the phase of a migration from Redis allows; set by applySettings
 
 	expired, expiredFields uint64
 	reapsCut               uint64 // number of log entries whose deletion of expired keys and fields reached the limit reapBudget

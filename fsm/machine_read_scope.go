@@ -26,8 +26,8 @@ func ScopeOf(limit int) ReadScope {
 	return ReadScope{Bytes: limit}
 }
 
-// Limit encodes the scope as one number, and is the inverse of ScopeOf. No value of Bytes is ever encoded as a
-// transaction.
+// Limit encodes the scope as one number, and is the inverse of ScopeOf. It caps Bytes, so that no byte limit is
+// mistaken for the number that stands for a transaction.
 func (s ReadScope) Limit() int {
 	if s.Transaction {
 		return transactionLimit

@@ -7,7 +7,7 @@ import (
 )
 
 // MigrationSetting holds the record of a migration from Redis. The keyspace knows only that the record is a list of
-// words, of which the first names the migration's owner and the second its phase.
+// words, of which the first names the migration's owner (the one process that may copy keys) and the second its phase.
 const MigrationSetting = "move-state"
 
 // migrationCommands are the internal commands behind the command MIGRATION of package resp.
@@ -30,7 +30,8 @@ var ErrStale = &Error{outcome: FateStale, code: "ERR", text: "a migration has ma
 	"use an agent with --migrate-from, and see holdfast migrate status"}
 
 // StalePhases are the migration phases in which the old Redis is authoritative and this keyspace is only a copy. From
-// cluster version 4 on, the keyspace then accepts only the writes of the migration's owner.
+// cluster version 4 on, the keyspace then accepts only the writes of the migration's owner, the process that copies the
+// keys.
 var StalePhases = []string{"copying", "copied", "holding", "holding-back", "returned"}
 
 // migrationRules holds the behaviour that follows from the current migration phase.

@@ -24,7 +24,7 @@ const GrantName = "GRANT"
 type Grant struct {
 	At       Millis // the leader's clock when the grant was issued
 	Deadline Millis // the key's deadline, including the touch policy's slack, but ignoring session limits
-	Until    Millis // when the grant ends: the key expires then, or a session limit needs the touch logged
+	Until    Millis // when the grant ends: the key expires then, or a session limit needs further touches to go through the log
 	Share    int64  // the touch policy's slack, in hundredths of a percent of the requested TTL
 }
 
@@ -45,7 +45,9 @@ func grantCommand(tx *Tx, args [][]byte) (Reply, error) {
 
 func (tx *Tx) grant(key []byte) Grant {
 	policy := tx.m.policies().find(touchPolicy, key)
-	if policy == nil || !policy.local || tx.isStale() { // no touches while a migration has made the keyspace a copy
+	if policy == nil || !policy.local || tx.isStale() {
+		// A key gets a grant only under a local touch policy, and not while a migration has made the old Redis the
+		// authoritative side.
 		return Grant{}
 	}
 	s := tx.peek(tx.db, key)
@@ -54,7 +56,8 @@ func (tx *Tx) grant(key []byte) Grant {
 	}
 	g := Grant{Deadline: tx.requestedDeadline(&s), Until: s.expiry(), Share: policy.number}
 	if rule := tx.m.ruleOf(s.key()); rule != nil && rule.CountsReads() {
-		// A touch counts as a use of the session, so it may have to extend the IDLE or PROBATION limit.
+		// A touch counts as a use of the session, so end the grant when the next use has to be recorded in the log to
+		// extend the session's IDLE or PROBATION limit.
 		record, _ := tx.m.dbs[tx.db].sessions.Get(idOf(&s))
 		g.Until = min(g.Until, Millis(rule.NeedsReadFrom(record, int64(s.deadline))))
 	}

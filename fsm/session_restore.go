@@ -115,8 +115,9 @@ func (tx *Tx) restoredKey(r *restoreArgs, v value) *sessionKey {
 	return k
 }
 
-// refuseRestore returns the reply for a session that a limit, a fence or a user block keeps from being restored, or nil
-// if it may be restored.
+// refuseRestore returns the reply for a session that must not be restored, or nil if it may be. The reply is EXPIRED if
+// the session's deadline under the current session limits has passed, FENCED if a fence drops the write, and BLOCKED if
+// the session's user is blocked.
 func (tx *Tx) refuseRestore(k *sessionKey, dryRun bool) Reply {
 	if k.rule == nil {
 		return nil

@@ -272,8 +272,8 @@ func xreadgroupCommand(tx *Tx, args [][]byte) (Reply, error) {
 }
 
 // ensureConsumer returns the group's consumer with the given name, creates it if necessary, and updates its seen-time.
-// As in Redis, a request for new entries or a claim creates its consumer only if it gets an entry, so callers check
-// that first.
+// As in Redis, XREADGROUP with ">" and the claiming commands create a consumer only if they have an entry for it, so
+// their handlers check for an entry before calling ensureConsumer.
 func (s *stream) ensureConsumer(tx *Tx, key []byte, group streamGroup, name []byte) streamConsumer {
 	c, ok := s.groups.consumer(group, name)
 	if !ok {

@@ -160,15 +160,16 @@ func (u *Undo) concerns(call mirrored) bool {
 }
 
 // mirror repeats a command in Undo.shadow, the machine that is never flushed. It applies no work limits: the original
-// command found no keys and so stayed far below them, and its repetition must not fail.
+// command found no keys after the flush and so stayed far below the limits, and its repetition must not fail.
 func (u *Undo) mirror(call mirrored) {
 	u.advance()
 	call.tx.m = u.shadow
 	call.tx.handle(call.tx.command, call.args)
 }
 
-// advance moves the shadow machine's clock to that of the replaying machine, and does the expiries and session
-// maintenance that fall due in between. The log has no entries that would trigger them.
+// advance moves the clock of Undo.shadow, the machine that is never flushed, to that of the replaying machine, and does
+// the expiries and session maintenance that fall due in between. The log has no entries that would trigger them,
+// because the flush had deleted those keys.
 func (u *Undo) advance() {
 	m, s := u.m, u.shadow
 	s.version = m.version
@@ -228,8 +229,9 @@ func (u *Undo) All() iter.Seq[DumpedKey] {
 			return
 		}
 		for db, d := range u.shadow.dbs {
-			// Add the keys that the snapshot lacks: those written before the flush in the same log entry, or by a
-			// RENAME that failed because of the flush.
+			// Add the keys that the shadow machine has but the Undo's snapshot lacks: those written before the flush in
+			// the same log entry, or by a RENAME that succeeded only in the shadow, where its source key was not
+			// flushed.
 			d.keys.walk(0, func(s *slot) bool {
 				if was, _ := u.slots(db, s.keyBytes()); was.missing() && !u.Superseded(db, s.keyBytes()) {
 					more = more && yield(dumpSession(db, s, &d.sessions, u.shadow.setBack))

@@ -203,8 +203,8 @@ func (c combination) union() []scored {
 		if in.scores == nil {
 			continue
 		}
-		// Collecting and sorting the result counts against the work limit as a second visit of each member, after the
-		// key lookup's.
+		// Count each member of the operand against the work limit a second time, for collecting and sorting the union.
+		// The lookup of the operand's key has counted it once.
 		c.tx.visits(in.size())
 		for e := range in.all() {
 			score := in.weighted(e.score)

@@ -24,7 +24,9 @@ func agentTouch(c *conn, message []byte) ([]byte, error) {
 	room, memory := c.server.cfg.GroupCommands, 0
 	for len(message) > 0 && room > 0 && memory <= unreservedBytes {
 		needed := agentproto.CallsMemory(message)
-		memory += needed // Limit the total memory for decoding, since each pipeline alone may be too short to need a memory reservation.
+		// Add up the memory for decoding all pipelines, so that the total stays limited even if each one is too small
+		// to need a reservation (see unreservedBytes).
+		memory += needed
 		done, err := c.agent.reserveDecoded(needed)
 		if err != nil {
 			return nil, err

@@ -139,9 +139,9 @@ func (c *conn) answerBatch(b *batch, n int, replies []fsm.Reply, err error, took
 	c.observe(rows, calls, took)
 }
 
-// holdReplies accounts for the memory of a batch's replies at an agent. The caller calls release once they are written,
-// which takes as long as the client does not read. Meanwhile the replies and their commands count as the client's
-// backlog, and make the next command batches of all clients smaller.
+// holdReplies accounts for the memory of a batch's replies at an agent. The caller calls release once the replies are
+// written to the client, which can take long if the client does not read. Meanwhile the replies and their commands
+// count as the client's backlog, and make the next command batches of all clients smaller.
 func (c *conn) holdReplies(b *batch, replies []fsm.Reply) (release func()) {
 	// Cap the bytes that count against the client's backlog, so that a single huge reply leaves room for the commands
 	// behind it.
@@ -177,7 +177,7 @@ func (r *row) isRefused(reply fsm.Reply) bool {
 func (c *conn) answerEarly(b *batch) {
 	for len(b.early) > 0 && b.early[0].after == b.replied {
 		c.out.send(b.early[0].reply)
-		b.early[0] = earlyReply{} // free the reply here, because batch.reset cannot reach it after the reslicing
+		b.early[0] = earlyReply{} // drop the reference to the sent reply, because batch.reset cannot clear an element that is sliced off
 		b.early = b.early[1:]
 	}
 }

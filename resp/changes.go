@@ -54,8 +54,9 @@ func (s *Server) stopChanges() {
 	}
 }
 
-// notifyAgents sends changed keys to this node's agents. An agent gets all of them if it has subscribed to all changes,
-// and single keys that it has subscribed to for clients that are blocked in XREAD.
+// notifyAgents sends changed keys to this node's agents. An agent that has subscribed to all changes gets every changed
+// key. An agent also gets each changed key that it has subscribed to individually, for a client that is blocked in
+// XREAD.
 func (s *Server) notifyAgents(keys []string, authors fsm.Authors, all bool) {
 	s.hub.mu.RLock()
 	defer s.hub.mu.RUnlock()
@@ -86,7 +87,8 @@ func (s *Server) notifyAgents(keys []string, authors fsm.Authors, all bool) {
 }
 
 // changedUpstream handles, at an agent, a message that its node has sent with notifyAgents. An empty message means that
-// any key may have changed, because the agent has come from another node. For the format, see agentproto.KeyChanges.
+// any key may have changed, because the agent may have missed changes, as when it switches to another node. For the
+// format, see agentproto.KeyChanges.
 func (s *Server) changedUpstream(message []byte) {
 	changes := agentproto.DecodeKeyChanges(message)
 	s.notifyClients(math.MaxUint64, changes.Keys, changes.Authors, changes.All)

@@ -3,8 +3,9 @@ package resp
 import "math"
 
 // unusedParameters are parameters of Redis that have no meaning in Holdfast. Tools and configurations set them, so
-// CONFIG SET accepts what Redis accepts, and CONFIG GET shows it. A parameter is fixed where another value would
-// suggest a guarantee that this server does not give, and immutable where Redis refuses to change it.
+// CONFIG SET accepts what Redis accepts, and CONFIG GET shows it. There are two exceptions: a parameter of the kind
+// fixed keeps its value, because another would suggest a guarantee that Holdfast does not give, and one of the kind
+// immutable cannot be changed in Redis either.
 var unusedParameters = unusedRows([]unusedGroup{
 	{unused, "Go's garbage collector manages the memory", []unusedRow{
 		{"active-defrag-cycle-max", "25", integer(1, 99)},

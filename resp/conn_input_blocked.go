@@ -23,11 +23,11 @@ func (in *input) unblock() {
 }
 
 // watchForEnd calls end when a blocked client has to stop waiting. The cause is io.EOF if the client has closed only
-// its sending side, errGone if it cannot read either, and errStopping if the server stops. Input that arrives meanwhile
-// is kept by readAhead. The caller must call stop before it uses the connection again.
+// its sending side, errGone if it can no longer receive replies either, and errStopping if the server stops. Input that
+// arrives meanwhile is kept by readAhead. The caller must call stop before it uses the connection again.
 func (in *input) watchForEnd(end context.CancelCauseFunc) (stop func()) {
-	// Reset the deadlock detector, which exempts a client that it has seen reading replies. A blocked client must not
-	// keep that exemption, or it could send without end.
+	// Reset the deadlock detector, which does not treat a client as deadlocked once it has seen that client read
+	// replies. A blocked client must not keep that exemption, or it could send without end.
 	in.ahead.deadlock = deadlockDetector{}
 	stopReading := in.ahead.start(never, func(err error) {
 		if isEndOfInput(err) && !in.sock.isBroken() {

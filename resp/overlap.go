@@ -97,7 +97,9 @@ func (c *conn) awaitOldestInflight() {
 		case <-ctx.Done():
 		}
 		if context.Cause(ctx) == context.DeadlineExceeded {
-			<-f.done // the batch is older than the waiting commands, so its own timeout has expired too
+			// The oldest in-flight batch completes soon: it is older than the unsent commands that have just timed out,
+			// so its own timeout has expired too.
+			<-f.done
 		}
 		c.waits.end(forStep)
 	}

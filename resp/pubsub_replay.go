@@ -165,7 +165,9 @@ func (s *Server) Skipped(index uint64) {
 // the agent has from each source, and away is how long it was disconnected. complete is false if this node may not have
 // all missed messages.
 func (r *replayBuffer) missed(known map[string]uint64, away time.Duration) (missed []recentMessage, complete bool) {
-	if time.Since(r.started) < away+time.Second { // this node may have started after a missed message was sent
+	if time.Since(r.started) < away+time.Second {
+		// This node may have started after a message that the agent has missed was sent, and then never saw that
+		// message.
 		return nil, false
 	}
 	for name, s := range r.sources {

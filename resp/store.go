@@ -62,8 +62,8 @@ type Store interface {
 
 // overlapper is a Store at which a connection can have several command batches in flight: see inflightQueue.
 type overlapper interface {
-	// OverlapPlan returns the current plan of the overlap rule, which says whether the nodes are distant, and reports
-	// whether the Store can run chains.
+	// OverlapPlan returns the current decision of package overlap, which says among other things whether the nodes are
+	// distant. chains reports whether the Store supports Chain.
 	OverlapPlan() (plan overlap.Plan, chains bool)
 
 	// ReadIndexed is Store.Read, and also returns the log index of the state that the commands have seen, or 0 if that
@@ -219,7 +219,8 @@ type Upstream interface {
 	// each command that it has run.
 	Publish(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, error)
 
-	// Dump returns what a node answers to SYNC, or to PSYNC if position is set.
+	// Dump streams a node's raw answer to SYNC, which holds an RDB file, or its answer to PSYNC if the parameter
+	// position is true. With eofMark, the file ends with a marker instead of beginning with its length.
 	Dump(ctx context.Context, position, eofMark bool) (io.ReadCloser, error)
 
 	// Call has a node run a command that is about the node or the cluster.

@@ -13,8 +13,8 @@ type keyUse uint8
 
 const (
 	namedKey        keyUse = 1 << iota
-	readBeforeWrite        // the client may have a copy from before one of the running writes
-	readAfterWrite         // the client may get a copy from after one of the running writes
+	readBeforeWrite        // the client may have cached the key's value from before one of the connection's running writes
+	readAfterWrite         // the client may cache the key's value from after one of the connection's running writes
 )
 
 // track registers which keys some commands read and change, if the connection has CLIENT TRACKING on. Call it before

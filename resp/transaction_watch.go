@@ -68,7 +68,7 @@ func (w *watch) forget(store Store, number uint64) {
 			_, err := store.Write(env.background, []fsm.Request{{Calls: []fsm.Call{{Args: call}}}}, env.cfg.GroupBytes)
 			isLockedOut := atAgent && !upstream.LoggedIn()
 			if err == nil || env.stopping.Load() || isLockedOut {
-				return // even if UNWATCH has failed, the cluster drops the watch when this process's registration ends
+				return // giving up on UNWATCH is safe, because the cluster drops the watch when this process's registration ends
 			}
 			select {
 			case <-time.After(time.Second):

@@ -34,8 +34,8 @@ func (s *nodes) plan() overlap.Plan {
 	defer s.mu.Unlock()
 	plan := s.lastWelcome.Plan
 	path := plan.Path
-	// Reduce the measured round trip to the node: health checks are few and include the node's work, so they overstate
-	// it.
+	// Subtract an allowance from the measured round trip to the node, which overstates the distance because it comes
+	// from only a few health checks and includes the node's processing time.
 	path.Trip = toNode - 2*tolerance(0)
 	s.toNode = s.toNode.Next(path)
 	plan.Trip = max(plan.Trip, toNode)
@@ -68,7 +68,8 @@ func (n *node) distance() time.Duration {
 }
 
 // timeoutMargin returns what the agent adds to its timeouts at a node, so that neither distance nor jitter makes the
-// node look dead. It is twice the slowest recent round trip, which counts as at most answerTimeout above the shortest.
+// node look dead. The margin is twice the slowest recent round trip, after capping that round trip at the shortest one
+// plus answerTimeout.
 func (n *node) timeoutMargin() time.Duration {
 	slowest := time.Duration(n.trips.most.Load())
 	return 2 * min(slowest, n.distance()+answerTimeout)

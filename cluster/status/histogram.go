@@ -60,7 +60,7 @@ func (h Histogram) Since(earlier Histogram) Histogram {
 }
 
 // Quantile estimates a quantile, 0 < q <= 1, by linear interpolation within its bucket, as Prometheus does. It returns
-// the highest bound for a quantile beyond it, and 0 for an empty histogram.
+// the highest of Bounds for a quantile in the last, unbounded bucket, and 0 for an empty histogram.
 func (h Histogram) Quantile(q float64) time.Duration {
 	rank, lower := q*float64(h.Count()), time.Duration(0)
 	if rank <= 0 {

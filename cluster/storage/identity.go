@@ -19,8 +19,8 @@ type Identity struct {
 	ClusterID string // id of the node's cluster; "" until the node is a member
 	LogStore  string // the format of the log: logFormat, or boltFormat before its migration
 
-	// ClusterVersion is the cluster version that RecordVersion has recorded. It is 0 as long as the early releases,
-	// which check no version, may still open the directory.
+	// ClusterVersion is the cluster version that RecordVersion has recorded. It is 0 before cluster version 3
+	// (firstRecordedVersion), while releases that check no version may still open the directory.
 	ClusterVersion uint64
 
 	// Replaces is the id of the lost cluster while a Recovery is unfinished, and otherwise "". The node must not start
@@ -79,8 +79,8 @@ func identityFor(c Config, nodeID string) (id Identity, isNew bool, err error) {
 	case nodeID == "" || nodeID == id.NodeID:
 		return id, false, nil
 	case id.ClusterID == "":
-		// A node that is not a member has never voted, so its id can still be changed, as after copying a settings
-		// file.
+		// A node that is not a member has never voted, so the id in its data directory can still be replaced by the
+		// configured one, for example after the node was first started with another node's settings file.
 		return Identity{NodeID: nodeID, LogStore: logFormat}, true, nil
 	}
 	return id, false, fmt.Errorf("the data directory %s belongs to node %q, not to %q: start it with --id %s, or give --dir a directory of its own",

@@ -129,8 +129,9 @@ func tuneMemory(c *cluster.Config, log *slog.Logger) {
 
 func (s *serveCommand) openNode(config cluster.Config, log *slog.Logger) (*cluster.Node, error) {
 	// Create cli.SettledFile in a new data directory before cluster.Open, which can fail or be killed after it has
-	// written the node's identity; without the file, the next start would take the directory for an earlier release's.
-	// Errors are ignored, because Open reports what is wrong with the directory.
+	// written the node's identity. Without the file, the next start would take the directory for an earlier release's,
+	// and parse the settings by that release's rules too. Errors are ignored, because Open reports what is wrong with
+	// the directory.
 	if !cli.HoldsNode(s.Dir) {
 		if err := config.FS.MkdirAll(s.Dir); err == nil {
 			s.Upgrade.Settle(s.Dir)

@@ -66,9 +66,9 @@ func baseError(vm *VM, args []Value) []Value {
 			vm.Charge(1)
 			at = nil
 			if f == nil {
-				break // the level is deeper than the call stack
+				break // the level argument of error() is deeper than the call stack, so the message gets no position
 			}
-			if !f.direct { // frame f was called by a native function, which counts as a level too
+			if !f.direct { // a native function has called frame f, and counts as one stack level for error() too
 				level--
 				if level == 1 {
 					break

@@ -152,7 +152,7 @@ func formatInteger(flags string, verb byte, f float64) string {
 	least := 0 // minimum number of digits, reached by padding with zeros
 	if exact {
 		least, _ = strconv.Atoi(precision)
-		digits = strings.TrimPrefix(digits, "0") // only the value 0 begins with "0", and it has no digits at precision 0
+		digits = strings.TrimPrefix(digits, "0") // drop the only digit of the value 0, which printf prints as nothing at precision 0
 	} else if has("0") && !has("-") {
 		least, _ = strconv.Atoi(width)
 		least -= len(sign)

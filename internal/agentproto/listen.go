@@ -99,8 +99,8 @@ func DecodeListen(message []byte, maxUpdates int) (Listen, error) {
 	d := wire.Decoder{Buf: message}
 	m := Listen{Resumes: d.Bool()}
 	if m.Resumes {
-		// Cap the milliseconds, so that the Duration cannot overflow. No node retains pub/sub messages for as long as
-		// the cap.
+		// Cap Away at about 25 days, so that the Duration cannot overflow. No node retains pub/sub messages for that
+		// long.
 		m.Away = time.Duration(min(d.Uint(), math.MaxInt32)) * time.Millisecond
 		m.Received = decodePositions(&d)
 	}

@@ -8,14 +8,14 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// Read is the message of READ: commands that only read, and that all see the same state.
+// Read is the message of AGENT READ: commands that only read, and that all see the same state.
 type Read struct {
 	Local bool          // read the node's own copy, which may be stale, as after READONLY
 	Scope fsm.ReadScope // whether the calls form a transaction, or else the size limit of their replies
 	Calls []fsm.Call    // at least one command; NoTouch flags are sent only if any is set, and older nodes ignore them
 }
 
-// Encode returns the message of READ.
+// Encode returns the message of AGENT READ.
 func (m Read) Encode() []byte {
 	e := wire.Encoder{Buf: ReadPart(m.Calls)}
 	fsm.AppendNoTouch(&e, m.Calls)
@@ -30,7 +30,7 @@ func ReadPart(calls []fsm.Call) []byte {
 	return list[countBytes:]
 }
 
-// EncodeParts returns the message of READ for count calls that ReadPart has encoded. It ignores m.Calls.
+// EncodeParts returns the message of AGENT READ for count calls that ReadPart has encoded. It ignores m.Calls.
 func (m Read) EncodeParts(count int, parts []byte) []byte {
 	e := wire.Encoder{Buf: make([]byte, 0, 32+len(parts))}
 	e.Bool(m.Local)
@@ -39,7 +39,8 @@ func (m Read) EncodeParts(count int, parts []byte) []byte {
 	return append(e.Buf, parts...)
 }
 
-// PeekRead returns Read.Local of a message of READ, and an estimate of the bytes that a node needs to decode and run its calls.
+// PeekRead returns Read.Local of a message of AGENT READ, and an estimate of the bytes that a node needs to decode and
+// run its calls.
 func PeekRead(message []byte) (local bool, memory int) {
 	d := wire.Decoder{Buf: message}
 	local = d.Bool()
@@ -47,7 +48,7 @@ func PeekRead(message []byte) (local bool, memory int) {
 	return local, fsm.MemoryOfCalls(d)
 }
 
-// DecodeRead decodes the message of READ.
+// DecodeRead decodes the message of AGENT READ.
 func DecodeRead(message []byte) (Read, error) {
 	d := wire.Decoder{Buf: message}
 	m := Read{Local: d.Bool(), Scope: fsm.ScopeOf(int(min(d.Uint(), math.MaxInt))), Calls: fsm.ReadCalls(&d)}
@@ -58,7 +59,7 @@ func DecodeRead(message []byte) (Read, error) {
 	return m, d.Err
 }
 
-// ReadAnswer is the answer to READ.
+// ReadAnswer is the answer to AGENT READ.
 type ReadAnswer struct {
 	Replies  []fsm.Reply // replies to the first calls, at least one; to all calls of a transaction
 	Outcomes fsm.Fates   // one for each reply; nil from a node before protocol 3
@@ -66,7 +67,7 @@ type ReadAnswer struct {
 	HasIndex bool        // the answer includes Index; false from an older node, or if the node has refused every call
 }
 
-// Encode returns the answer to READ.
+// Encode returns the answer to AGENT READ.
 func (m ReadAnswer) Encode() []byte {
 	var e wire.Encoder
 	fsm.AppendReplies(&e, m.Replies)
@@ -77,8 +78,8 @@ func (m ReadAnswer) Encode() []byte {
 	return e.Buf
 }
 
-// DecodeReadAnswer decodes the answer to READ. Only malformed or missing replies are an error. If an optional field is
-// malformed, it and all later fields are zero.
+// DecodeReadAnswer decodes the answer to AGENT READ. Only malformed or missing replies are an error. If an optional
+// field is malformed, it and all later fields are zero.
 func DecodeReadAnswer(answer []byte) (m ReadAnswer, err error) {
 	d := wire.Decoder{Buf: answer}
 	m.Replies, err = decodeReplies(&d, 1)

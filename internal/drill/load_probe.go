@@ -102,8 +102,8 @@ const (
 )
 
 // awaitOutdated waits until the other nodes have been answering clients for outdatedAfter while the probed node has
-// not. It reports false if ctx ends first. This is the moment to send the probes, because a deposed leader steps down
-// by itself soon afterwards.
+// not. That is the moment to send the probes, because a deposed leader steps down by itself soon afterwards.
+// awaitOutdated reports false if ctx ends first.
 func (q *ReadProbes) awaitOutdated(ctx context.Context) bool {
 	since := time.Now().UnixNano()
 	for ctx.Err() == nil {

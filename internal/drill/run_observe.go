@@ -171,8 +171,8 @@ func (o *observer) follow(p *targetState) {
 		p.wasDown = true
 		o.addEvent(wentDown, p.addr+" went down")
 	case p.wasDown && p.hasRecovered():
-		// Collect the waits while the target still counts as down, so that its clients' wait for the recovery is
-		// discarded.
+		// Collect the clients' waits for replies while the target still counts as down, so that the long wait for its
+		// recovery is discarded.
 		o.collectWaits()
 		p.wasDown = false
 		p.set(false)

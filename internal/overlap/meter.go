@@ -21,7 +21,9 @@ const (
 
 // Meter keeps moving averages of a node's wakeup cost and request rate. It is not safe for concurrent use.
 type Meter struct {
-	wakeups time.Duration // number of wakeups in Meter.sum; a Duration, so that it can divide sum. Each new sample halves both.
+	// wakeups is the number of thread wakeups whose times are in Meter.sum. It is a Duration so that it can divide
+	// those times. Each new sample first halves wakeups and sum.
+	wakeups time.Duration
 	sum     Wakeup
 
 	requests int // requests counted since the last sample of the rate

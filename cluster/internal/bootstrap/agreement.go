@@ -24,8 +24,8 @@ var errDisagreement = errors.New("not forming a cluster")
 const storedSeedLabel = "the stored data"
 
 // Disagreement returns an error if the members and the nodes in joining differ in their restore settings, so that the
-// cluster must not be completed. The result is meaningful only at a node that has caught up, and whose cluster has not
-// formed.
+// bootstrap must not be completed. The result is meaningful only at a node that has caught up with the log, and whose
+// cluster has not formed.
 func (c *Coordinator) Disagreement(joining ...bus.Hello) error {
 	settings := map[string]map[string]string{}
 	for _, server := range c.Group.Members() {

@@ -27,7 +27,8 @@ type AddressDeps struct {
 	*base.Env
 	Listening net.Addr // local address of the bus's listener
 
-	// The fields below are settings that cluster.Config documents. It calls Listen "Client", and ListenTLS "ClientTLS".
+	// The fields below are settings that cluster.Config documents. Listen and ListenTLS are Config.Client and
+	// Config.ClientTLS there.
 	Bus             string
 	Announce        string
 	Listen          string

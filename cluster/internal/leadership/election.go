@@ -105,8 +105,9 @@ func (el *elector) bestLog(gone string, term uint64, mine peerstatus.LogState, q
 			continue
 		}
 		id := l.Peer.NodeID
-		// Decide by the voter's term and role, and not by the leader's name that Raft reports: a heartbeat that crosses
-		// a vote can leave the old leader's name in the new term.
+		// Tell from the voter's term and role whether another election has begun, and not from the leader's name that
+		// Raft reports: a heartbeat that Raft handles concurrently with a vote can leave the old leader's name in the
+		// new term.
 		if state.Term > term || state.Campaigning {
 			return nil, fmt.Errorf("%s is leader or candidate in term %d", id, state.Term)
 		}

@@ -17,7 +17,9 @@ func (t *Transfer) handOverForClockSkew() {
 	others, _ := t.Group.OtherVoters()
 	id := t.successor(others)
 	if !t.wouldStay(id) {
-		return // the successor's clock is not known to be right, or it is degraded, so it would only hand over again
+		// Stay the leader: a successor that is degraded, or whose clock is not known to be right, would only hand
+		// leadership over again.
+		return
 	}
 	t.lastClockHandover = time.Now()
 	t.Log.Warn("this node's clock is skewed; transferring leadership", "by", by, "to", id)

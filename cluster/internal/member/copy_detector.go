@@ -58,8 +58,9 @@ type HighWaterMark struct {
 func (m HighWaterMark) check(c Claim) error {
 	lacks := c.History != nil && c.History.Lacks(m.Committed)
 	if c.Directory != m.Directory {
-		// A data directory that has legitimately replaced the member's known one was admitted to the cluster after the
-		// last entry that the known one had committed.
+		// The member reports another data directory than the known one. A legitimate replacement was admitted to the
+		// cluster after the known directory's last committed entry, so suspect only a directory that was admitted
+		// earlier.
 		if c.Directory != c.OnRecord && lacks && c.AdmittedAt < m.Committed.Index {
 			return fmt.Errorf("%s%q has committed entry %d, which this one lacks: it is an old copy, or was replaced",
 				Outdated, c.ID, m.Committed.Index)

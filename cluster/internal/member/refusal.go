@@ -57,8 +57,8 @@ func (r Refusal) Binds() bool {
 	case r.is(Outdated):
 		return !r.Stale
 	case r.is(Forgotten) && r.NoPosition:
-		// Ignore a removal that no log position confirms: a removed node that keeps running does no harm, unlike a
-		// second process with a member's id.
+		// Ignore the claim that this node was removed if the refusing node reports no log position to confirm it: a
+		// removed node that keeps running does no harm, unlike a second process with a member's id.
 		return false
 	case r.is(Superseded), r.Removes():
 		return !r.Stale && r.Contains

@@ -52,7 +52,7 @@ type batcher struct {
 
 	mu      sync.Mutex
 	waiting []chan result
-	spare   []chan result      // empty slice whose memory the field waiting reuses
+	spare   []chan result      // empty slice that becomes the next batcher.waiting, to save an allocation
 	done    func(Point, error) // completes the in-flight RPC; nil if there is none
 	sentAt  time.Time          // when the in-flight RPC was sent
 }

@@ -69,7 +69,8 @@ func (f *filter) run(from <-chan raft.RPC) {
 			}
 		case *raft.RequestPreVoteRequest:
 			if voters, _ := f.Group.OtherVoters(); len(voters) > 0 && f.missedPromotion(request.ID, request.LastLogTerm, request.LastLogIndex) {
-				// pass the candidate off as a known voter; in a pre-vote, raft uses the id only to check membership
+				// This node has missed the candidate's promotion, so give raft the id of a known voter instead. In a
+				// pre-vote, raft uses the id only to check membership.
 				request.ID = []byte(voters[0])
 			}
 		case *raft.InstallSnapshotRequest:
@@ -240,7 +241,7 @@ func (f *filter) isRoutine(term uint64) bool {
 func (f *filter) hasSnapshot(request *raft.InstallSnapshotRequest) bool {
 	r := f.Group.Raft()
 	if r == nil || request.Term < r.CurrentTerm() {
-		return false // let raft refuse the request, whose term is outdated
+		return false // raft is not running yet, or will itself refuse the snapshot because its term is outdated
 	}
 	var last raft.Log
 	err := f.Dir.Storage.Log.GetLog(request.LastLogIndex, &last)

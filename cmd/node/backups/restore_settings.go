@@ -5,9 +5,9 @@ import (
 	"holdfast/fsm"
 )
 
-// Settings returns the flags that determine which state Seed returns, for use as cluster.Config.SeedSettings. It omits
-// flags that only affect access to the backups, such as keys and the region. No value is secret, because locations and
-// endpoints cannot contain credentials.
+// Settings returns the flags that determine which state Seed returns, for use as cluster.Config.SeedSettings. The
+// parameter sessions is the value of restore-sessions. Settings omits flags that only affect access to the backups,
+// such as keys and the region. No value is secret, because locations and endpoints cannot contain credentials.
 func (r *Restore) Settings(sessions bool) map[string]string {
 	return settingsOf(r.from, r.until.String(), store.Server(r.destination.Store), sessions)
 }

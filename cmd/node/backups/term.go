@@ -15,16 +15,17 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// term holds the backup work of this node during one Raft term as the leader. Its in-memory record is authoritative,
-// and is copied to the replicated setting in the background. A backup can therefore be made, and its failure reported,
-// even while the cluster cannot commit, and a late write of the record by the previous leader does no harm.
+// term holds the backup work of this node during one Raft term as the leader. Its in-memory Record of the backups is
+// authoritative, and is copied in the background to the replicated setting fsm.BackupRecordSetting. A backup can
+// therefore be made, and its failure reported, even while the cluster cannot commit, and a late write of the record by
+// the previous leader does no harm.
 type term struct {
 	*Schedule
 	number  uint64
 	series  string
 	derived bool // this cluster was restored from a backup, or recovered from another cluster
 
-	mayWrite atomic.Bool // this cluster owns the destination, according to the last survey or takeover
+	mayWrite atomic.Bool // this cluster may write to the backup destination, as term.survey or term.takeOver has last found
 
 	mu            sync.Mutex
 	record        Record
@@ -72,8 +73,8 @@ func (s *Schedule) lead(ctx context.Context, number uint64) {
 
 func (t *term) leads() bool { return t.node.LeaderTerm() == t.number }
 
-// begin initializes the term from the replicated record. It discards the parts that are out of date because the cluster
-// id, the destination or the archive setting has changed.
+// begin initializes the term from the replicated backup Record. It discards the parts of the Record that are out of
+// date because the cluster id, the backup destination or the setting backup-log-every has changed.
 func (t *term) begin() {
 	cluster := t.node.Membership().ClusterID
 	to := t.destination.Address("")
@@ -119,7 +120,7 @@ const (
 
 var errDeposed = errors.New("this node has lost the leadership")
 
-// save writes the in-memory record to the replicated setting, if the two differ.
+// save writes the in-memory backup Record to the replicated setting fsm.BackupRecordSetting, if the two differ.
 func (t *term) save(ctx context.Context) error {
 	if !t.leads() {
 		return errDeposed
@@ -133,8 +134,8 @@ func (t *term) save(ctx context.Context) error {
 	return t.set(ctx, fsm.BackupRecordSetting, text)
 }
 
-// watch calls survey once per watchInterval until ctx ends. It retries a failed survey sooner if the archiver is
-// waiting for permission to write.
+// watch examines the backup destination with term.survey once per watchInterval, until ctx ends. It retries a failed
+// survey sooner if the log archiver is waiting for permission to write there.
 func (t *term) watch(ctx context.Context) {
 	for {
 		_, err := t.survey(ctx)
@@ -190,8 +191,8 @@ func (t *term) noteChanges(r *Record, names []string, key string) {
 		t.log.Error("the last verified backup is missing; making a new one", "file", what)
 		r.Lost = Incident{time.Now().UTC(), what}
 	}
-	// Without a log archive, an empty r.Key does not count as a change of key, because release 0.1.0 records no
-	// fingerprint.
+	// Without a log archive, a backup record that has no fingerprint of the encryption key does not count as a change
+	// of key, because release 0.1.0 records none.
 	rekeyed := r.Key != key && (r.Key != "" || t.LogEvery > 0)
 	if r.Pending == "" && (gone || rekeyed || !t.mayWrite.Load()) {
 		r.Redo = true

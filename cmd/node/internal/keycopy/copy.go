@@ -34,7 +34,9 @@ func (c *Copier) CopyKeys(ctx context.Context, db DB, keys []string) error {
 		}
 		return c.remove(ctx, db, where(items, absent))
 	})
-	if c.source.lacks(err) { // the source has no such database; a failed command, such as a MOVE, can still have named keys in it
+	if c.source.lacks(err) {
+		// Keys can belong to a database that the source lacks, because a failed command, such as a MOVE, may have named
+		// that database.
 		return nil
 	}
 	return err

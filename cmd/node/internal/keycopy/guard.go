@@ -40,9 +40,9 @@ func (l *link) exchangeGuarded(ctx context.Context, guard func(redis.Conn, int) 
 	return nil
 }
 
-// exchangeTogether runs all calls as one transaction instead of one each. This saves commits, because a Holdfast
-// cluster commits each transaction of a connection before it reads the next. If the merged transaction is refused as a
-// whole, nothing has run, and the calls are sent again as separate transactions.
+// exchangeTogether runs all calls as one transaction, instead of one transaction per call. This saves commits, because
+// a Holdfast cluster commits each transaction of a connection before it reads the next. If the merged transaction is
+// refused as a whole, nothing has run, and the calls are sent again as separate transactions.
 func (l *link) exchangeTogether(ctx context.Context, calls []*call) error {
 	err := l.exchangeGuarded(ctx, func(redis.Conn, int) error { return nil }, calls)
 	if !refusedWith(err, "NOPERM") && !refusedWith(err, "EXECABORT") {

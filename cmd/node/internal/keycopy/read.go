@@ -355,7 +355,9 @@ func (r reader) listPieces(ctx context.Context, it *item, count int64, add func(
 			return false, err
 		}
 		short := int64(len(list(reply))) < count
-		if short || start > it.length { // start exceeds the surveyed length only if the list has grown
+		if short || start > it.length {
+			// Stop at the end of the list, or beyond the length that reader.survey has read, which means that the list
+			// has grown.
 			steady, err := r.finish(ctx, it)
 			if errors.As(err, new(keyError)) {
 				// The server has refused the transaction that checks the WATCH, as a cluster does while it is not the

@@ -15,7 +15,8 @@ import (
 
 const (
 	temporaryTag = "holdfast-import:" // part of the name of every temporary key
-	temporaryTTL = 10 * time.Minute   // TTL of a temporary key after its last piece, in case the copier dies
+	// temporaryTTL makes a temporary key expire if the copier dies. It is renewed with each piece of the value.
+	temporaryTTL = 10 * time.Minute
 )
 
 // writer writes values to the target. A value that takes several commands is staged: it is built under a temporary key
@@ -233,8 +234,9 @@ func (w *writer) commit(ctx context.Context, db int, items []*item) error {
 	}
 	vanished := false
 	err := w.try(ctx, db, items, func(it *item) *call {
-		// Clear the temporary TTL first. A TOUCH policy would otherwise treat the real deadline as an extension of that
-		// TTL, and store a later deadline (the policy's slack).
+		// Clear the temporary key's own TTL (temporaryTTL) before setting the value's real deadline. A TOUCH policy
+		// would otherwise treat the real deadline as an extension of that TTL, and store a later deadline (the policy's
+		// slack).
 		commands := []command{{"PERSIST", it.temporary}}
 		if clock := w.clockFor(it, it.temporary); !it.deadline.IsZero() {
 			commands = append(commands, command{clock.either("PEXPIREAT", "PEXPIRE"), it.temporary, clock.write(it.deadline)})

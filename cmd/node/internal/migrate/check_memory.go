@@ -53,8 +53,8 @@ func freeMemory(info string) float64 {
 // memory of the keys that the copy would replace.
 func (f footprint) roomFor(authoritative footprint) float64 {
 	if f.shared {
-		// The server's other databases may hold its large keys, so assume that the keys to be replaced are on average
-		// no larger than the authoritative side's.
+		// The server has databases outside the migration, which may hold its large keys. Assume therefore that the keys
+		// that the copy replaces are on average no larger than those of the authoritative side.
 		return f.free + min(f.bytes, authoritative.bytes*f.keys/max(authoritative.keys, 1))
 	}
 	return f.free + f.bytes

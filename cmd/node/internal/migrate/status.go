@@ -31,7 +31,8 @@ func (m *Migrator) Status(ctx context.Context) error {
 	if err == nil || forgotten || m.record.Truth() == status.Source || errors.As(err, new(overridable)) {
 		return err
 	}
-	m.say("The source was not examined: %v", err) // not an error: an unused source may have been shut down
+	// A source that is not the authoritative side may have been shut down, so failing to examine it is no error.
+	m.say("The source was not examined: %v", err)
 	return nil
 }
 
@@ -89,8 +90,8 @@ func (m *Migrator) describeWriters(ctx context.Context) error {
 			"start with --migrate-from will serve the source's stale keys.", gateKey)
 	}
 	if m.notes.At == 0 {
-		// The source's notes do not record the switch. Assume that it moved only the database Source.home, at the time
-		// in the cluster's migration record.
+		// The source's notes do not record the switch to the cluster. Assume that the switch moved only the database
+		// Source.home, and happened at the time in the cluster's migration record.
 		m.notes.Databases = []int{m.Source.home()}
 		m.notes.At = m.record.At / 1000
 	}

@@ -97,7 +97,8 @@ func (c *Command) run(out io.Writer, now time.Time) error {
 	return templates.ExecuteTemplate(out, "report", d)
 }
 
-// apply updates the plan, the secrets and the certificates from the flags, in memory only.
+// apply updates the cluster's plan (its hosts and backup settings), the secrets and the certificates from the flags, in
+// memory only.
 func (c *Command) apply(d *deployment, now time.Time) error {
 	isRelocated, err := d.setHosts(c.Hosts, c.RestoreFrom != "")
 	if err != nil {
@@ -111,7 +112,9 @@ func (c *Command) apply(d *deployment, now time.Time) error {
 	if err := d.setBackups(c, d.vault); err != nil {
 		return err
 	}
-	if isRelocated { // Report the changed backup settings here, because the new hosts have no previous settings file to compare with.
+	if isRelocated {
+		// A restore moves the cluster to new hosts, which have no earlier settings file to compare with, so report the
+		// changed backup settings here.
 		d.describeValues("the new folders", nodeSettingsFile, before, d.Backups)
 	}
 	if err := d.vault.makeSecrets(c.Application); err != nil {

@@ -115,7 +115,9 @@ func (d *deployment) As(user string) string {
 // Path returns the path of a file or folder below --out, quoted for a shell.
 func (d *deployment) Path(below string) string {
 	path := filepath.Join(d.Out, below)
-	if !filepath.IsAbs(path) && (path[0] == '-' || strings.Contains(path, ":")) { // scp would mistake such a path for a flag or a host
+	if !filepath.IsAbs(path) && (path[0] == '-' || strings.Contains(path, ":")) {
+		// scp would mistake a relative path that begins with "-" for a flag, and one that contains ":" for a remote
+		// path.
 		path = "./" + path
 	}
 	return flagvalue.ShellWord(path)

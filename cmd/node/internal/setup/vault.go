@@ -38,8 +38,8 @@ type vault struct {
 	unsaved   map[string][]byte // contents that are not yet written to disk, by file name
 }
 
-// openVault locks the folder private/ below the directory out, and reads its plan. It creates the folder if out holds
-// nothing else, or if isRebuilt (--rebuild) is set.
+// openVault locks the folder private/ below the directory out, and reads the plan (hosts and settings) that the
+// previous run has stored there. It creates the folder if out holds nothing else, or if isRebuilt (--rebuild) is set.
 func openVault(out string, isRebuilt bool) (*vault, error) {
 	if out == "" {
 		return nil, errors.New("--out: want a directory")
