@@ -26,8 +26,8 @@ func (n *Node) ReadIndexed(ctx context.Context, calls []fsm.Call, limit int) ([]
 	return n.reader.ReadIndexed(ctx, calls, fsm.ScopeOf(limit))
 }
 
-// Overlaps returns the round-trip time that commands depend on, and whether a connection should keep several command
-// batches in flight.
+// Overlaps returns the round-trip time to the leader (at the leader, to its nearest quorum), and whether a connection
+// should keep several command batches in flight.
 func (n *Node) Overlaps() (time.Duration, bool) {
 	plan, chains := n.OverlapPlan()
 	return plan.Trip, plan.Distant && chains

@@ -28,8 +28,8 @@ var commandTable = newCommandTable(
 	sinceVersion(VersionAgentRequests, refusalCommands),
 )
 
-// newCommandTable indexes the rows by name, fills in their derived columns, and wraps their handlers for session
-// policies and Undo.
+// newCommandTable indexes the rows by name and fills in their derived columns. It wraps their handlers, so that they
+// apply session policies and report to the machine's Undo: see Command.reportToUndo.
 func newCommandTable(rows ...[]Command) map[string]*Command {
 	table := map[string]*Command{}
 	for _, cmd := range slices.Concat(rows...) {

@@ -22,7 +22,7 @@ func (m *Machine) GroupLength(requests []Request, limit int, look bool) (n, repl
 		locked  bool
 		grown   bool // an earlier command of the group may have made a value long
 		longest int  // argument bytes of the longest write so far
-		fetched int  // number of requests whose keys have been prefetched
+		fetched int  // number of requests whose keys have been prefetched into the CPU cache
 	)
 	for i, r := range requests {
 		if r.Behind != 0 {
@@ -99,8 +99,8 @@ func lineBytes(args [][]byte) (bytes int) {
 
 // valueBytes estimates how many bytes of stored values the reply to a call would contain.
 func (m *Machine) valueBytes(cmd *Command, call Call) (bytes int) {
-	// With fewer arguments than this, a script's arguments are looked up as hash fields. With more, the lookups would
-	// be too slow.
+	// To estimate the reply of a command such as a script, its arguments are looked up as hash fields, but only if it
+	// has fewer arguments than this. With more, the lookups would be too slow.
 	const few = 16
 	selected := selection{args: call.Args, hasFields: cmd.Group == "hash" || len(call.Args) < few}
 	cmd.KeysIn(call.Args, func(key []byte, _ KeyRange) {

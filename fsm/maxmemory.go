@@ -15,7 +15,7 @@ const (
 	samplesSetting   = "maxmemory-samples"
 	lfuFactorSetting = "lfu-log-factor"
 	lfuDecaySetting  = "lfu-decay-time"
-	usedSinceSetting = "maxmemory-policy-since" // stores memoryRules.since
+	usedSinceSetting = "maxmemory-policy-since" // when the eviction policy was set: see memoryRules.since
 )
 
 // Memory reports the bytes that the keys, the function libraries and the session index use, and their limit. All nodes

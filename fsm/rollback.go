@@ -19,7 +19,7 @@ type rollbackLog struct {
 	steps     []rollbackStep
 	fresh     []freshObject // objects that are new or already saved since begin, and so may be changed in place
 	freshSet  map[*object]struct{}
-	edited    []freshObject      // the fresh objects that may have changed since the last settle
+	edited    []freshObject      // the objects in fresh that may have changed since rollbackLog.settle last recounted their memory
 	owners    []*container.Owner // the owners of the trees and lists that are recording their changes here
 	strings   []savedString      // earlier states of long strings: see saveString
 	bytes     []byte             // buffer with the old bytes of values that have changed in place
@@ -54,7 +54,8 @@ type rollbackStep struct {
 
 func (u *rollbackLog) begin(epoch uint32) { u.recording, u.epoch = true, epoch }
 
-// settle recounts the memory of the values that have changed in place. Unlike end, it continues the recording.
+// settle recounts the memory of the values that have changed in place. Unlike rollbackLog.end, it keeps recording
+// changes.
 func (u *rollbackLog) settle() {
 	for _, f := range u.edited {
 		f.d.keys.recount(f.o)

@@ -14,8 +14,8 @@ import (
 // sessionState is the replicated state of session policies, apart from the session index, which each database holds.
 type sessionState struct {
 	fences session.Fences // the fences of all keys, with times on the clock that is never set back (state.steady)
-	// the log's clock, in units of passTick, at the last step of reindexing after a policy change; valid only while
-	// that runs
+	// tick is the log's clock, in units of passTick, at the last step of the reindexing pass that follows a policy
+	// change. It is valid only while that pass runs.
 	tick Millis
 
 	blocks session.Fences // blocked users: see Machine.block
@@ -37,7 +37,7 @@ type sessionTools struct {
 	reads   readNotes
 	totals  SessionTotals
 
-	lastRead atomic.Uint32 // time of the newest read noted in reads, in the unit of slot.used
+	lastRead atomic.Uint32 // time of the newest session read in sessionTools.reads, in the unit of slot.used
 }
 
 var noRules = session.Compile(nil)

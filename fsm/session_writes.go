@@ -28,7 +28,7 @@ type sessionKey struct {
 	old, next session.Record
 	found     scan.Result // result of scanning the new value; its User is valid until the next scan
 	indexed   bool        // the key had an index record before the command, which is in old
-	carried   bool        // the record moves to or from another key, so this is neither a login nor a logout
+	carried   bool        // the index record moves between keys or is restored, which is neither a login nor a logout
 }
 
 func (k *sessionKey) identify() session.ID {
@@ -74,7 +74,7 @@ func (tx *Tx) trackSession(db int, key []byte, use keyUse) bool {
 	m.sessions.keys = append(m.sessions.keys, sessionKey{db: db, key: key, hash: hash, rule: rule, was: s})
 	if k := &m.sessions.keys[len(m.sessions.keys)-1]; use&changesKey != 0 && m.mayDrop(k) {
 		m.sessions.holds = true
-		d.share(s, m.epoch) // make the value copy-on-write, so that k.was keeps the old one
+		d.share(s, m.epoch) // make the value copy-on-write, so that k.was keeps the old value in case the write is dropped
 	}
 	return true
 }

@@ -7,7 +7,8 @@ import "slices"
 type operation func(tx *Tx, sets []*set, visit func(m []byte) bool)
 
 func union(tx *Tx, sets []*set, visit func(m []byte) bool) {
-	if tx.since(mergedUnions) { // merging the input sets first changes the order of the union's members, so cluster version 1 does not
+	if tx.since(mergedUnions) {
+		// cluster version 1 does not merge the input sets first, because that changes the order of the union's members
 		sets = merged(tx, sets)
 	}
 	for i, s := range sets {

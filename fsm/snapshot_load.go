@@ -11,7 +11,7 @@ import (
 type loader struct {
 	db      *database
 	last    uint64    // the hash of the last key added
-	batches [][]slot  // slots of the full batches; their objects are all set only once the workers are idle
+	batches [][]slot  // slots of each full loadBatch; a slot's object may be missing until the workers are idle
 	batch   loadBatch // the batch that is being filled
 	workers *loadWorkers
 }
@@ -82,7 +82,7 @@ func (l *loader) finish() {
 }
 
 // keyspaceOf builds a keyspace from slots with ascending hashes, and leaves its counters for the caller to update. It
-// returns nil if the directory would be longer than the number of keys: see keyspace.split.
+// returns nil if the hash table's directory of buckets would be longer than the number of keys: see keyspace.split.
 func keyspaceOf(batches [][]slot) *keyspace {
 	keys := 0
 	for _, batch := range batches {

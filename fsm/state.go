@@ -16,7 +16,7 @@ type state struct {
 	version    Version
 	index      uint64
 	clock      Millis
-	setBack    Millis // the total by which clock has been set back: see AppendClockCorrection
+	setBack    Millis // the total by which the log's clock has been set back: see AppendClockCorrection
 	clusterID  string
 	settings   settings
 	dedup      *dedupTable
@@ -73,8 +73,9 @@ func oneField(wanted bool, encode func() []byte) frozenPart {
 
 func encoded(value []byte) frozenPart { return oneField(true, func() []byte { return value }) }
 
-// numberPart returns a part of the state that consists of one non-negative number. The parameter at returns a pointer
-// to that number in a state. Snapshots omit the number while it is below the parameter least.
+// numberPart returns a part of the state that consists of one non-negative number, which is stored in the AUX field
+// with the given name. The callback returns a pointer to that number in a state. Snapshots omit the number while it is
+// below the given minimum.
 func numberPart[T Version | Millis | uint64](aux string, least T, at func(*state) *T) part {
 	return part{
 		aux: aux,

@@ -106,8 +106,8 @@ var zsetCommands = []Command{
 		Cost: "O(N)+O(M*log(M)) where N is the sum of the sizes and M the size of the result", Run: algebraStoreCommand(combination.union, takesWeights, "zunionstore")},
 }
 
-// zsetReply calls the function reply with the sorted set at a key, and returns its result. If the key does not exist,
-// it returns the parameter empty.
+// zsetReply passes the sorted set at a key to the callback, and returns the callback's result. If the key does not
+// exist, it returns the given fixed Reply instead.
 func zsetReply(tx *Tx, key []byte, empty Reply, reply func(*zset) Reply) (Reply, error) {
 	z, ok, err := get[*zset](tx, key)
 	if err != nil || !ok {

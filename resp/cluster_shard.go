@@ -126,7 +126,7 @@ func clusterShards(c *conn, sh shard, _ [][]byte) (fsm.Reply, error) {
 	return b.Reply(), nil
 }
 
-// newerRole returns a role as HELLO and CLUSTER SHARDS spell it.
+// newerRole returns a role as HELLO and CLUSTER SHARDS spell it, with "replica" in place of "slave".
 func newerRole(role string) string { return strings.Replace(role, "slave", "replica", 1) }
 
 func portNumber(port string) int64 {

@@ -23,8 +23,9 @@ func (s *subscriptions) isSubscribed() bool {
 // time.
 func (s *subscriptions) getsMessages() bool { return s.isSubscribed() || s.monitoring }
 
-// holdMessages delays a subscriber's messages until release, which first sends the replies collected so far. In RESP3,
-// a message that the connection's own commands cause therefore overtakes neither their replies nor earlier ones.
+// holdMessages delays a subscriber's messages until the returned function is called, which first sends the replies
+// collected so far. In RESP3, a message that the connection's own commands cause therefore overtakes neither their
+// replies nor earlier replies.
 func (s *subscriptions) holdMessages() (release func()) {
 	if !s.isSubscribed() {
 		return func() {}
@@ -33,8 +34,8 @@ func (s *subscriptions) holdMessages() (release func()) {
 	return s.out.endHold
 }
 
-// followLogin switches the subscriber to store, that of the connection's current user, unless it still has
-// subscriptions.
+// followLogin makes the connection's subscriber use the given Store, which belongs to the ACL user that is currently
+// logged in. It does nothing while the connection still has subscriptions.
 func (s *subscriptions) followLogin(store Store) {
 	if s.sub.store != store && !s.isSubscribed() {
 		s.hub.mu.Lock()

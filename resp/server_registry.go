@@ -63,7 +63,8 @@ func (r *connRegistry) remove(sock *socket) {
 	r.removeUnauthenticated(sock)
 }
 
-// setAuthenticated notes that a connection has logged in or out, or returns errMaxClients.
+// setAuthenticated notes that a connection has logged in or out. It refuses a login with errMaxClients if maxclients
+// connections are already authenticated.
 func (r *connRegistry) setAuthenticated(sock *socket, yes bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -91,7 +92,7 @@ func (r *connRegistry) all() []*conn {
 	return conns
 }
 
-// open lists the connections, except those that have had their last reply.
+// open lists the connections, except those that are closing and have already written their last reply.
 func (r *connRegistry) open() []*conn {
 	return slices.DeleteFunc(r.all(), func(c *conn) bool { return c.lingering.Load() })
 }
@@ -112,7 +113,8 @@ func (r *connRegistry) closeUnauthenticated() {
 }
 
 // isNearlyFull reports whether nine tenths of maxclients are in use. The node then turns away agents that merely want a
-// nearer node, and keeps the rest for clients that have no other node, and for the agents that it already serves.
+// nearer node, and keeps the remaining tenth for clients that have no other node, and for the agents that it already
+// serves.
 func (r *connRegistry) isNearlyFull() bool {
 	most := r.env.settings.Load().maxClients
 	r.mu.Lock()

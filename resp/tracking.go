@@ -167,8 +167,9 @@ func (t *tracking) remember(x *tracker) {
 	}
 }
 
-// makeRoom invalidates arbitrary keys until another copy of key fits into the table. The parameter most is the maximum
-// number of tracked keys, or 0 for no limit. The caller holds mu.
+// makeRoom invalidates arbitrary keys until another client's copy of key can be tracked within the limits on memory and
+// on the number of keys. The last argument is the maximum number of tracked keys, or 0 for no limit. The caller holds
+// mu.
 func (t *tracking) makeRoom(key string, most int64) {
 	for victim := range t.byKey {
 		bytesFit := t.size+copySize+len(key) <= t.maxSize
@@ -180,8 +181,8 @@ func (t *tracking) makeRoom(key string, most int64) {
 	}
 }
 
-// begin records the keys of the commands that a connection is about to run. The parameters are the tracker's fields of
-// the same names.
+// begin records the keys of the commands that a connection is about to run. For the meaning of the arguments, see
+// tracker.using, tracker.usingAny and tracker.hidesAny.
 func (t *tracking) begin(x *tracker, using map[string]keyUse, usingAny, hidesAny bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -294,9 +295,9 @@ func (t *tracking) counts() (clients, keys, items, prefixes int) {
 	return len(t.clients), len(t.byKey), t.items, prefixes
 }
 
-// isUsing reports whether the connection's running commands may read or write one of the keys; no keys stands for all
-// keys. An invalidation of those keys then has to follow the commands' replies. Other invalidations do not wait, since
-// the application may use its copy meanwhile.
+// isUsing reports whether the connection's running commands may read or write one of the keys; an empty list stands for
+// all keys. An invalidation of those keys then has to follow the commands' replies. Other invalidations do not wait,
+// since the application may use its copy meanwhile.
 func (x *tracker) isUsing(keys []string) bool {
 	return len(keys) == 0 || x.usingAny || slices.ContainsFunc(keys, func(key string) bool { return x.using[key] != 0 })
 }

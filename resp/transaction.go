@@ -16,7 +16,7 @@ type transaction struct {
 	encoded  int64      // upper bound on the queued commands' size in a log entry, in bytes
 	slow     int        // how many of the commands are slow writes: see row.isSlowWrite
 	user     string
-	reserved int64  // bytes taken from env.commandMemory, and from the user's part of env.heldQuota
+	reserved int64  // bytes reserved in the server's budget env.commandMemory, and in the user's quota env.heldQuota
 	large    int64  // bytes taken from env.largeQueued; positive once the transaction has to be replicated in parts, and reserved is then 0
 	most     *int64 // the user's quota for transactions that exceed one log entry, in bytes; nil until reserveLarge first needs it
 	aborted  bool   // a command could not be queued, so EXEC will fail
@@ -61,8 +61,8 @@ func (t *transaction) reserve(bytes, encoded int64, maxStaged func() int64) erro
 	return t.reserveLarge(bytes, errManyQueued, maxStaged)
 }
 
-// reserveQueued takes the memory for queued commands of a total size of bytes, and reports whether it was available.
-// Unlike input.reserve it does not wait.
+// reserveQueued reserves enough memory for queued commands of the given total size in bytes, and reports whether it was
+// available. Unlike input.reserve it does not wait.
 func (t *transaction) reserveQueued(bytes int64) bool {
 	more := bytes - freeBuffer - t.reserved
 	if more <= 0 {
@@ -95,8 +95,8 @@ func (t *transaction) release() {
 	}
 }
 
-// dropForbidden replaces the queued commands for which the user has lost permission since MULTI. The rows that take
-// their place only answer with Redis's error for that case.
+// dropForbidden replaces each queued command for which the user has lost permission since MULTI by a stub, which only
+// answers with Redis's NOPERM error for that case.
 func (t *transaction) dropForbidden(l *login) {
 	for i, queued := range t.rows {
 		denial := l.user.Check(&queued.Command, t.calls[i].Args)

@@ -105,7 +105,8 @@ func watchCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	}
 	call := append([][]byte{[]byte("WATCH"), strconv.AppendUint(nil, c.watch.id, 10)}, args[1:]...)
 	reply, err := c.writeRequest(fsm.Request{Calls: []fsm.Call{{DB: c.db, Args: call}}})
-	if err != nil || reply.IsError() { // the connection records no keys of a failed WATCH, which the keyspace may have refused as too many
+	if err != nil || reply.IsError() {
+		// do not record the keys of a failed WATCH, which the keyspace may have refused for watching too many keys
 		return reply, err
 	}
 	c.watch.add(c.db, args[1:])

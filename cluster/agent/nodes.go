@@ -22,10 +22,11 @@ const (
 	slowAnswer        = 100 * time.Millisecond // once a request has waited this long, health checks run at this interval
 	answerTimeout     = 250 * time.Millisecond // timeout of a health check, before the node's timeoutMargin is added
 	lateAnswerTimeout = 500 * time.Millisecond // extra wait after a health check has timed out: see awaitLate
-	busyTimeout       = 2 * time.Second        // minimum timeout of checks, dials and requests during busyTime
+	busyTimeout       = 2 * time.Second        // minimum timeout of checks, dials and requests for busyTime after a late health check
 	busyTime          = 10 * time.Second       // how long timeouts stay raised after a health check was answered late
 	idleInterval      = time.Second            // interval of health checks while no request is slow
-	quickLoginTimeout = 200 * time.Millisecond // timeout of AUTH when seeking or redialing a node; missing it is no failure
+	// timeout of AUTH when seeking or redialing a node; exceeding it does not count as the node's failure
+	quickLoginTimeout = 200 * time.Millisecond
 	loginInterval     = 5 * time.Second        // interval between logins at a node that refuses the agent's user
 	leaderlessTimeout = 300 * time.Millisecond // how long a node may lack a leader before the agent looks for another
 	// extra delay in a failover before contacting a node that could not replay missed pub/sub messages
@@ -78,7 +79,7 @@ type nodes struct {
 	noNode    atomic.Pointer[outbox.Error] // the error for commands that time out while there is no node
 
 	mu           sync.Mutex
-	lastWelcome  welcome                  // latest answer to a health check (OPEN); kept after the agent leaves that node
+	lastWelcome  welcome                  // latest answer to a health check (AGENT OPEN); kept after the agent leaves that node
 	toNode       overlap.Plan             // the latest overlap plan for the path from the agent to its node: see plan
 	current      *node                    // the node in use; nil while there is none
 	failovers    int64                    // number of failovers so far
@@ -87,7 +88,7 @@ type nodes struct {
 	avoided      map[string]time.Time     // for each address, until when find contacts it later than the other addresses
 	holdDowns    map[string]holdDownTimer // for each address, how long the agent must not move there
 	cluster      string                   // id of the agent's cluster; "" until a node has reported it
-	foreignNodes map[string]foreignNode   // nodes found to be outside the cluster, by address; cleared when admit succeeds
+	foreignNodes map[string]foreignNode   // nodes found to be outside the cluster, by address; cleared when nodes.admit accepts a node
 }
 
 func newNodes(a *Agent) *nodes {
@@ -262,8 +263,8 @@ func (s *nodes) addresses() []string {
 	return all
 }
 
-// learn records a node's answer to a health check (OPEN). It drops loopback and unspecified addresses that a remote
-// node reports, because they would lead to the agent's own host.
+// learn records a node's answer to a health check (AGENT OPEN). It drops loopback and unspecified addresses that a
+// remote node reports, because they would lead to the agent's own host.
 func (s *nodes) learn(from *node, said welcome) {
 	s.agent.learn(&said)
 	from.trips.add(said.roundTrip)

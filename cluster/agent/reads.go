@@ -13,7 +13,7 @@ import (
 
 const (
 	minReadWindow = 2
-	maxReadBytes  = 4 << 20 // limit on the bytes of the replies to a READ that several clients share
+	maxReadBytes  = 4 << 20 // limit on the bytes of the replies to an AGENT READ message that several clients share
 )
 
 // Read runs read-only commands at a node, where they all see the same state. It batches fast reads with those of other

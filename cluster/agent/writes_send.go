@@ -58,7 +58,7 @@ type writes struct {
 	pause     atomic.Int64  // the backoff before a resend, shared by the in-flight batches
 	completed chan struct{} // receives an element whenever a batch that was sent in the background completes
 
-	// Only the goroutine sendWrites uses the following fields.
+	// Only the goroutine sendWrites uses registeredIn and inflight.
 	registeredIn string // id of the cluster that gave the outbox its incarnation
 	inflight     int    // number of background batches whose element in completed has not been received
 }
@@ -171,12 +171,12 @@ func (u *User) connForWrites() *conn {
 	return c
 }
 
-// refusalsByID is the first agent protocol version in which a node logs a refusal under the request's id. An older node
-// may answer NOPERM to a resent request that has already run.
+// refusalsByID is the first agent protocol version in which a node refuses a resent request through the Raft log, under
+// the request's id. An older node may answer NOPERM to a resent request that has already run.
 const refusalsByID = 4
 
-// send sends the WRITE message of a batch, and reports whether the node has answered with replies. If not, the requests
-// have failed or are back in the outbox, to be resent.
+// send sends a batch in an AGENT WRITE message, and reports whether the node has answered with replies. If not, the
+// requests have failed or are back in the outbox, to be resent.
 func (u *User) send(c *conn, b outbox.Batch, message []byte) bool {
 	isOld := c.welcome.Protocol < refusalsByID
 	var answer []byte
@@ -186,7 +186,7 @@ func (u *User) send(c *conn, b outbox.Batch, message []byte) bool {
 		u.writes.pause.Store(0)
 		u.writes.stuck.Store(nil)
 		u.writes.answered.Store(time.Now().UnixNano())
-		got, _ := agentproto.DecodeWriteAnswer(answer) // the replies before a malformed field still count
+		got, _ := agentproto.DecodeWriteAnswer(answer) // ignore a decoding error: the replies before a malformed field are still valid
 		if b.Again && isOld {
 			denialsToUncertain(got.Replies)
 		}
@@ -263,7 +263,7 @@ func (u *User) renewRegistration() {
 	// After a rollback of the log, a node of agent protocol 1 does not report that it has lost the registration, so a
 	// failed write triggers another REGISTER.
 	w.recheck.Store(failed)
-	nothing := fsm.Call{Args: respconn.Args("UNAWAIT", "0")} // a no-op, because no client has the number 0
+	nothing := fsm.Call{Args: respconn.Args("UNAWAIT", "0")} // a write without an effect, because no blocked client has the number 0
 	_, err := u.Write(u.ctx, []fsm.Request{{Calls: []fsm.Call{nothing}}}, 0)
 	if err == nil || base.IsUnstorable(err) {
 		// the agent stays ready if the nodes' disks are full: reads still work, and no other agent could do better

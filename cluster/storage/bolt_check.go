@@ -299,7 +299,8 @@ var boltKeys = map[string]map[string]bool{
 	metadb.MetaBucket: {metadb.MetaKey: true},
 }
 
-// free checks that the free list on the page id names no page that is in use, because Bolt would overwrite it.
+// free checks that the free list, which is on the page with the given id, names no page that is in use, because Bolt
+// would overwrite such a page.
 func (c *boltCheck) free(id uint64) error {
 	page, err := c.page(id)
 	if err != nil {

@@ -72,7 +72,9 @@ func (c checkedSegments) RecoverTail(info types.SegmentInfo) (types.SegmentWrite
 	if err != nil {
 		return nil, err // if the file does not exist yet, raft-wal creates it
 	}
-	if len(data) < int(info.SizeLimit) { // damage, because segmentFiles names a segment only once its full size is durable
+	if len(data) < int(info.SizeLimit) {
+		// A short file is damage, because a file gets a segment's name only once its full size is durable: see
+		// segmentFiles.
 		return nil, errDamaged("%s is truncated at offset %d of %d", path, len(data), info.SizeLimit)
 	}
 	begin, end := lastBatch(data)
@@ -154,7 +156,8 @@ func checksumMatches(data []byte, from, commit int) bool {
 // batch begins at the offset bad, and the non-zero data ends at the offset last.
 func laterWrite(data []byte, bad, last int) int {
 	from := max(bad, segmentHeader)
-	if commit := findCommit(data, from); commit >= 0 { // the invalid batch's frames are intact, so its end is known
+	if commit := findCommit(data, from); commit >= 0 {
+		// the frames of the batch that failed verification lead to a commit frame, so its end is known
 		if next := commit + frameAlign; next < last {
 			return next
 		}

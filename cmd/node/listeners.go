@@ -65,8 +65,8 @@ type endpoint struct {
 	withTLS          func(net.Listener) net.Listener // wraps a listener in TLS; nil without TLS
 }
 
-// listenFunc opens a listener, like net.Listen. The listener must be one of package net, because socket.WrapListener
-// requires that.
+// listenFunc opens a listener, like net.Listen. It must return a listener that package net has created, not a wrapper,
+// because socket.WrapListener requires that.
 type listenFunc func(network, address string) (net.Listener, error)
 
 // listenAll opens each endpoint that has an address. Endpoints at 127.0.0.1 are then also opened at ::1, where

@@ -71,8 +71,8 @@ func (vm *VM) UsePortableMath() { vm.portable = true }
 // extended precision.
 const portableSteps = 50
 
-// elementary returns a Lua function of one number. It is computed by the argument portable once VM.UsePortableMath has
-// been called, and otherwise by the argument legacy.
+// elementary returns a Lua function of one number, such as math.sin. It uses the first implementation, which is
+// bit-identical on all architectures, once VM.UsePortableMath has been called, and otherwise the second.
 func elementary(portable, legacy func(float64) float64) Native {
 	return byPortability(mathFunction(portable), mathFunction(legacy))
 }

@@ -14,7 +14,9 @@ func (v *vm) reply(value lua.LValue) []byte {
 	return b.buf
 }
 
-const maxReplyDepth = 24 // deepest nesting of tables in a script's reply; below the nesting limit of connections
+// maxReplyDepth is the deepest nesting of tables in a script's reply. It is below the nesting limit of the reply
+// transcoder in resp/internal/proto.
+const maxReplyDepth = 24
 
 func (v *vm) appendReply(b *builder, value lua.LValue, depth int) {
 	switch value := value.(type) {

@@ -53,7 +53,7 @@ const (
 type Source struct {
 	Shape scan.Shape
 	User  string // the text of Rule.Path; "" if there is no path, in which case no value names a user
-	Field string // if not "", sessions are hashes, and the path applies to this field
+	Field string // if not "", sessions are hashes, and the path to the user applies to this hash field
 	Ended string // name of a hash field; a session has no user while that field holds a serialized Java 0
 	Guest string // the user id that the application stores while nobody is logged in; "" or "off" if none
 }

@@ -47,7 +47,7 @@ func (w *Waiters) checkWaiters() {
 			w.lastSeen[incarnation] = now
 		case now.Sub(last) > absenceTimeout, unlinked && now.Sub(last) > absenceTimeout/10:
 			gone = append(gone, incarnation)
-			w.lastSeen[incarnation] = now // restart the timeout, so that a failed cancellation is retried
+			w.lastSeen[incarnation] = now // restart absenceTimeout, so that a failed cancellation of the blocked clients is retried
 		}
 	}
 	ask := now.Sub(w.lastPoll) > absenceTimeout/8

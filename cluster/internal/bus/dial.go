@@ -37,8 +37,8 @@ func (b *Bus) Dial(kind byte, address, to string, timeout time.Duration) (*Conn,
 	return conn, theirs, err
 }
 
-// DialProcess opens a connection of a kind to one specific process, without waiting for its hello. Any other process at
-// that address refuses the connection.
+// DialProcess opens a connection of the given kind to one specific process of a node, without waiting for that
+// process's hello. Any other process at the same address refuses the connection.
 func (b *Bus) DialProcess(kind byte, to *Process, timeout time.Duration) (*Conn, error) {
 	return b.connect(to.address, timeout, func(conn net.Conn) error {
 		h := b.filter.Hello(to.NodeID)
@@ -47,8 +47,8 @@ func (b *Bus) DialProcess(kind byte, to *Process, timeout time.Duration) (*Conn,
 	})
 }
 
-// Refuse closes the links from the process other, and dials it at address to tell it why. Delivery of the reason is not
-// guaranteed.
+// Refuse closes the links from the process that has sent the given hello, and dials that process at address to tell it
+// the reason. Delivery of the reason is not guaranteed.
 func (b *Bus) Refuse(address string, other Hello, why error) {
 	b.EndLinks(func(from Hello) bool { return from.Boot == other.Boot })
 	h := b.filter.Hello(other.NodeID)

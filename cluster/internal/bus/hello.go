@@ -41,7 +41,8 @@ type Hello struct {
 	Version   uint64 // protocol level, from which Supports derives the cluster version if MaxSupported is 0
 	Memory    Memory
 
-	// The next three fields are cluster versions. All are 0 in the hello of a release that does not have them.
+	// MaxSupported, MaxAllowed and Runs are cluster versions. All are 0 in the hello of a release that does not have
+	// them.
 	MaxSupported uint64 // highest cluster version that the sender's binary can run
 	MaxAllowed   uint64 // highest version that the sender lets the cluster rise to: see cluster.Config.MaxClusterVersion
 	Runs         uint64 // cluster version that the sender knows its cluster to have reached
@@ -55,7 +56,7 @@ type Hello struct {
 
 	ClientTLS string // address of the sender's TLS port for clients: see status.Member
 
-	// The next three fields are zero in the hello of a release before cluster version 4.
+	// AdmittedAt, History and Committed are zero in the hello of a release before cluster version 4.
 	AdmittedAt uint64 // the leader's last index before the sender's directory was admitted; 0 if unknown
 	History    string // encoded loghistory.History of the sender's log: see LogHistory
 	Committed  loghistory.Position

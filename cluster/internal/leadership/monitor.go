@@ -33,7 +33,7 @@ type monitor struct {
 	// otherLeader is the newer leader that other nodes report while this node's Raft is blocked on its disk, or nil.
 	otherLeader atomic.Pointer[consensus.Leadership]
 	asking      atomic.Bool // whether a round of reports is in progress; only the method watch sets it to true
-	rounds      *rounds     // probing state of the last term in which this node led; used only within a round
+	rounds      *rounds     // probing state of the last term in which this node led; used only during a round of reports
 }
 
 const (
@@ -48,7 +48,7 @@ func (m *monitor) watch(r consensus.Raft) {
 	go m.watchPresence()
 	period := degradation.Round / diskChecks
 	wasFit := true
-	var asked time.Time // when the last round began
+	var asked time.Time // when the last round of collecting the voters' reports began
 	for {
 		select {
 		case <-tick.Next(period):
@@ -67,7 +67,7 @@ func (m *monitor) watch(r consensus.Raft) {
 			}
 		}
 		if known := m.otherLeader.Load(); known != nil && r.CurrentTerm() >= known.Term {
-			m.otherLeader.Store(nil) // this node's Raft has learned of the newer leader, which may take several disk writes
+			m.otherLeader.Store(nil) // this node's Raft has reached the newer leader's term, which may take several disk writes
 		}
 		leads := r.State() == raft.Leader
 		if !leads {

@@ -50,8 +50,8 @@ func (r *Reader) readAsFollower(ctx context.Context, leader string, changed <-ch
 	return got, err
 }
 
-// readHere runs read-only commands on this follower's copy. ran is false if the copy has not reached the read point or
-// is quarantined, or if a command meets an expired key that no entry has removed yet.
+// readHere runs read-only commands on this follower's copy. ran is false if the copy has not applied the read index in
+// point or is quarantined, or if a command meets an expired key that no entry has removed yet.
 func (r *Reader) readHere(point readindex.Point, calls []fsm.Call, scope fsm.ReadScope) (got readResult, ran bool) {
 	if r.Machine.Index() >= point.Index && !r.Replica.Quarantined() {
 		replies, index, due := r.Machine.ReadIndexed(point.Now, rand.Uint64(), calls, scope)
@@ -73,9 +73,9 @@ func (r *Reader) awaitOffered(ctx context.Context, index uint64) {
 	r.Replica.Wait(ctx, index, 0)
 }
 
-// readAtLeader sends read-only commands to the leader to run. With orIndex, the leader instead returns a read point,
-// without running the commands, if this node has applied the point's index or is about to. readAtLeader gives up when
-// changed is closed, which signals a change of leader.
+// readAtLeader sends read-only commands to the leader to run. With orIndex, the leader instead returns a read index and
+// its time (a readindex.Point), without running the commands, if this node has applied that index or is about to.
+// readAtLeader gives up when changed is closed, which signals a change of leader.
 func (r *Reader) readAtLeader(ctx context.Context, leader string, changed <-chan struct{}, calls []fsm.Call, scope fsm.ReadScope,
 	orIndex bool) (readResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.CommitTimeout)

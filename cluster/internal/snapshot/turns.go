@@ -19,7 +19,8 @@ import (
 const largeSnapshot = 32 << 20
 
 // needsTurn reports whether a snapshot that is due must wait until no other node is taking one. It turns false once the
-// log has grown to twice its usual size, so a peer whose disk hangs cannot make this node's log grow without bound.
+// log has grown to twice the size at which the snapshot became due, so a peer whose disk hangs cannot make this node's
+// log grow without bound.
 func (s *Scheduler) needsTurn() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -28,8 +29,8 @@ func (s *Scheduler) needsTurn() bool {
 }
 
 // claimTurn reports whether this node may take a snapshot now, because no other voter that responds is taking one. A
-// node sets its claim before it asks, so of two that ask at the same time at least one sees the other. After a true
-// result, the caller must clear claimed.
+// node sets Scheduler.claimed before it asks the other voters, so of two nodes that ask at the same time at least one
+// sees the other's claim. After a true result, the caller must clear Scheduler.claimed.
 func (s *Scheduler) claimTurn() bool {
 	time.Sleep(rand.N(snapshotInterval)) // random delay, so that two nodes that have collided do not collide again
 	s.claimed.Store(true)

@@ -51,7 +51,7 @@ type Transport struct {
 	streams *streams
 	filter  *filter
 	idling  *idling
-	probes  *bus.SideLinks // side links on which retries sends its padded probes
+	probes  *bus.SideLinks // side links for the padded probes that precede the resending of a snapshot: see retries.probe
 
 	lastHeartbeat atomic.Pointer[time.Time] // when this node last sent a heartbeat as the leader; nil if never
 
@@ -130,7 +130,7 @@ func (t *Transport) WatchLog(log raft.LogStore) raft.LogStore { return wakingLog
 // need them: see pacing.
 func (t *Transport) Hurry(ids ...string) { t.pacing.need(ids...) }
 
-// Drained returns a channel that is closed when raft has read to their end all connections from the process with this
+// Drained returns a channel that is closed when raft has finished reading every connection from the process with this
 // boot id.
 func (t *Transport) Drained(boot uint64) <-chan struct{} { return t.streams.raftEnded(boot) }
 
@@ -157,8 +157,8 @@ func (t *Transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 		select {
 		case t.filter.requests <- rpc:
 		case <-time.After(2 * t.DeliveryTimeout()):
-			// After two delivery timeouts the leader has given up on this heartbeat. Fail it, so that the leader's
-			// connections do not pile up behind a hung disk.
+			// Raft has not taken this heartbeat within twice DeliveryTimeout, so the leader has given up on it. Fail
+			// it, so that the leader's connections do not pile up behind a hung disk.
 			rpc.Respond(nil, os.ErrDeadlineExceeded)
 		case <-t.Ctx.Done():
 		}

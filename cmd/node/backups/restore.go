@@ -36,7 +36,7 @@ type Restore struct {
 func NewRestore(from string, until Point, access Access, log *slog.Logger) (*Restore, error) {
 	r := &Restore{from: from, until: until, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
 	if _, err := openDestination(from, access); err != nil {
-		// The location is validated with its file name, because later errors quote that name.
+		// This check covers the whole location, including a backup's file name, because later errors quote that name.
 		return nil, err
 	}
 	folder := from

@@ -67,8 +67,8 @@ func (c *catalog) surplusBackups(config Config) (files []surplus) {
 	return files
 }
 
-// surplusLog returns the end markers, segments and labels that no retained backup needs. End markers precede segments
-// in the result.
+// surplusLog returns the files of the log archive that no retained backup needs: end markers (see segment.endName),
+// then segments, then the labels that record the backups' log positions.
 func (c *catalog) surplusLog() (files []surplus) {
 	type logRange struct {
 		logChain    string
@@ -104,8 +104,8 @@ func (c *catalog) surplusLog() (files []surplus) {
 	return files
 }
 
-// needs reports whether a label must be kept: its backup exists or is still being uploaded, or the preceding backup
-// exists and the label shows where that backup's segments end.
+// needs reports whether a label (the file that records a backup's log position) must be kept: its backup exists or is
+// still being uploaded, or the preceding backup exists and the label shows where that backup's segments end.
 func (c *catalog) needs(l label) bool {
 	number := l.backup.number
 	return !c.hasFailed(l) && (c.hasNumber(number) || number > c.backups[0].number || c.hasNumber(number-1))

@@ -93,7 +93,7 @@ func (t *term) prepare(ctx context.Context, insist bool) (last int, err error) {
 	}
 	backups := backupFilesOf(names)
 	if t.mayWrite.Load() {
-		err = t.audit(ctx) // the backup must not join a log chain that is broken or that a clone has written to
+		err = t.audit(ctx) // the backup must not join a log chain that is broken, or that a clone of the cluster has written to
 	}
 	if err == nil && !t.mayWrite.Load() {
 		err = t.takeOver(ctx, insist)
@@ -113,8 +113,8 @@ func (t *term) prepare(ctx context.Context, insist bool) (last int, err error) {
 	return last, nil
 }
 
-// write takes a snapshot, stores its label, records the backup as pending, and uploads it. If the archive is enabled
-// and has no log chain, the backup begins one.
+// write makes one backup: it takes a snapshot, stores a label (a file whose name records the backup's log position),
+// records the backup as pending, and uploads it. If the archive is enabled and has no log chain, the backup begins one.
 func (t *term) write(ctx context.Context, number int) error {
 	_, recipient, err := t.destination.identities()
 	if err != nil {

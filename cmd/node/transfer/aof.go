@@ -32,8 +32,8 @@ func newAOF(skipForeign bool) *aof {
 	return &aof{keys: fsm.NewReplay(now), skipForeign: skipForeign, foreign: map[string]string{}, lacking: map[string]int{}}
 }
 
-// load replays one file, which holds an RDB dump, commands, or a dump followed by commands. The last parameter is true
-// if no further file follows.
+// load replays one file, which holds an RDB dump, commands, or a dump followed by commands. The boolean argument is
+// true for the final file, which alone may end inside a command or a transaction.
 func (a *aof) load(in *input, last bool) error {
 	if isRDB(in) {
 		var unsupported foreignKeys

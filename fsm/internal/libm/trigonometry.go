@@ -48,7 +48,9 @@ func reduce(angle float64) (rest doubleDouble, quarters int) {
 	switch {
 	case math.IsNaN(angle) || math.IsInf(angle, 0):
 		return doubleDouble{high: math.NaN()}, 0
-	case math.Abs(angle) > 3.5: // a smaller angle has at most 2 quarter turns, whose products with the parts of pi/2 are exact
+	case math.Abs(angle) > 3.5:
+		// Up to 3.5, an angle has at most 2 quarter turns, whose products with the parts of pi/2 are exact. A larger
+		// angle needs reduceLarge.
 		return reduceLarge(angle)
 	}
 	turns := math.RoundToEven(angle / quarterTurn.high)
@@ -146,7 +148,7 @@ func arctangent(y, x float64) doubleDouble {
 	switch {
 	case y == 0:
 		return doubleDouble{}
-	case y == x: // also if y and x are both infinite
+	case y == x: // the result is atan(1), also if y and x are both infinite
 		return arctangents[4]
 	case y/x < 0x1p-60:
 		return doubleDouble{high: y / x}

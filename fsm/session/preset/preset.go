@@ -28,15 +28,15 @@ type Preset struct {
 	Shape       string // the pattern that session ids match, for scan.ParseShape; "" if the prefix alone identifies sessions
 	idLengths   []int  // the lengths of the framework's session ids, unless they are UUIDs
 
-	Root    string   // the path to the application's data, beginning with the format
+	Root    string   // the path to the application's data in a session value, beginning with the value's format, such as @json
 	User    string   // the path from Root to the user; "" if the operator must give it
 	Guesses []string // common paths to the user, if User is ""
-	Objects []string // the framework's own entries that may hold the user as an object
+	Objects []string // paths of the framework's own entries in a session, which may hold the user as an object
 	data    string   // the path to the application's data, if Root descends further than that
 	guards  *guards  // the framework's additional logins, such as for admins; nil if it has only one kind of login
 	logsIn  bool     // the framework itself logs users in, so a user name in any other entry is probably form input
 
-	Field      string // if not "", sessions are hashes and the path applies to this field
+	Field      string // if not "", sessions are hashes, and the path to the user applies to this hash field
 	EndedField string // name of a hash field; a session has no user while that field holds a serialized Java 0
 
 	Fence Fence
@@ -53,7 +53,7 @@ type Preset struct {
 	LockSuffix string
 
 	// ShortFence and Deletes are workarounds for cluster version 3, which has no fencing tokens.
-	ShortFence bool // use a 60 s fence, because ids are reused and the fence also drops the same user's next login
+	ShortFence bool // use a 60 s fence, because session ids are reused and the fence also drops the same user's next login
 	Deletes    bool // delete a key when its user logs out, so that the framework issues a new session id
 }
 

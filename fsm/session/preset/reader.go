@@ -65,8 +65,8 @@ func (r *reader) valueOf(s Sample) []byte {
 	return s.Fields[r.Field]
 }
 
-// count returns a Finding with the users, anonymous and unreadable values that a policy on prefix would find in the
-// samples.
+// count returns a Finding that counts how many of the sampled values a policy on prefix would find to name a user, to
+// name none, or to be unreadable.
 func (r *reader) count(prefix string, samples []Sample) Finding {
 	f := Finding{Preset: r.Preset, Prefix: prefix, samples: samples, ids: make([]string, len(samples))}
 	for i, s := range samples {

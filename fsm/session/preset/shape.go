@@ -15,8 +15,9 @@ const minIDLength = 16
 // because a few sampled ids cannot show that a character never occurs, unless the ids are hexadecimal.
 var alphabets = []string{"[0-9a-f]", "[A-Za-z0-9_,-]", "[A-Za-z0-9_,+/=-]", "[A-Za-z0-9_,+/=.-]"}
 
-// shapeOf returns a SHAPE that tells the given sessions from other keys that their prefix has or may get, and a text
-// for Finding.Doubt if that is uncertain. The shape is "" if the preset's own suffices, or if no shape fits.
+// shapeOf returns a SHAPE (a pattern for session ids) that distinguishes the sampled sessions from other keys, present
+// or future, under the same prefix. doubt is a text for Finding.Doubt if the distinction is uncertain. The shape is ""
+// if Preset.Shape suffices, or if no shape fits.
 func (p *Preset) shapeOf(prefix string, sessions []Sample) (shape, doubt string) {
 	if len(sessions) == 0 {
 		return "", ""
@@ -43,8 +44,8 @@ func (p *Preset) shapeOf(prefix string, sessions []Sample) (shape, doubt string)
 	}
 	candidates := alphabets
 	if slices.Contains(p.idLengths, least) {
-		// The ids have a length that the framework generates, so skip the hexadecimal alphabet: the framework's later
-		// ids must match too.
+		// The sampled ids have a length that the framework generates, so skip the hexadecimal alphabet: the shape must
+		// also match the framework's future ids, which may have other characters.
 		candidates = alphabets[1:]
 	}
 	if p.Shape == phpID {

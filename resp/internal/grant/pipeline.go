@@ -184,10 +184,10 @@ func (p *pipeline) learn(replies []fsm.Reply) {
 	}
 }
 
-// remember stores the pipeline's new grants in their slots, and clears the slots of candidates that have yielded none.
-// If another command for a slot has overlapped the pipeline, the new grant is not stored. Of two overlapping reads
-// either may have seen the later state, so the slot then keeps its grant only if the new one agrees with it. The caller
-// holds mu.
+// remember stores the pipeline's new grants in their keys' slots of the Cache, and clears the slot of each candidate
+// command that has yielded no grant. If another command for a slot has overlapped the pipeline, the new grant is not
+// stored. Of two overlapping reads either may have seen the later state, so the slot then keeps its grant only if the
+// new one agrees with it on key, value and deadline. The caller holds mu.
 func (u Use) remember() {
 	for _, a := range u.pipeline.candidates {
 		was := &a.slot.cachedGrant

@@ -16,8 +16,8 @@ import (
 
 // Throttle delays the checking of passwords. Its zero value is ready, and it is safe for concurrent use.
 //
-//   - The answer to a wrong password is delayed exponentially. Both the recent wrong passwords from the client's
-//     address count, and those for the same user from anywhere.
+//   - The answer to a wrong password is delayed. The delay grows exponentially with the recent wrong passwords, both
+//     those from the client's address and those for the same user from anywhere.
 //   - Some clients do not wait for the answer, and guess on other connections meanwhile. The delays of all answers to
 //     an address are therefore added up, as if it waited for one after the other. The time by which that sum reaches
 //     into the future is the address's lead. While the lead is too long, its next passwords wait before they are

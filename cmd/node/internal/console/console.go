@@ -137,7 +137,7 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if isAPI(r) {
 		respond(w, nil, err)
 	} else {
-		http.Error(w, err.Error(), http.StatusForbidden) // plain text rather than JSON, because a person reads it
+		http.Error(w, err.Error(), http.StatusForbidden) // outside the API a person reads the error, so send plain text rather than JSON
 	}
 }
 

@@ -158,8 +158,8 @@ func (c *Console) collectReports(members []status.Member) (map[string]report, *t
 		return s.reports, s.traffic
 	}
 	if time.Since(s.at) > 2*time.Second {
-		// Nodes answer a broadcast with the report that they built after the previous one. If that was long ago, their
-		// reports are stale, so send an extra broadcast to refresh them.
+		// Nodes answer a broadcast with the report that they built after the previous broadcast. If that was long ago,
+		// their reports are stale, so send an extra broadcast to refresh them.
 		c.gather()
 		time.Sleep(50 * time.Millisecond)
 	}
@@ -183,8 +183,8 @@ func (c *Console) collectReports(members []status.Member) (map[string]report, *t
 	return s.reports, s.traffic
 }
 
-// trafficBetween sums the traffic of the nodes that have a report in both before and after, less than maxTrafficGap
-// apart. It returns nil if no node has.
+// trafficBetween computes the cluster's traffic from two sets of reports, by node id. It sums over the nodes that have
+// a report in both sets, less than maxTrafficGap apart, and returns nil if there is no such node.
 func trafficBetween(before, after map[string]report, at time.Time) *traffic {
 	var t *traffic
 	var latency status.Histogram

@@ -40,7 +40,7 @@ func (s *store) checkAllUp(observer string) (err error) {
 	}
 	for _, at := range s.servers {
 		if at.id != "" && !slices.Contains(members, at.id) {
-			continue // this node has been removed from the cluster
+			continue // skip the address of a node that has been removed from the cluster
 		}
 		if _, err := at.do("GET", s.probeKey); err != nil {
 			return fmt.Errorf("%s does not serve: %w", at.addr, err)

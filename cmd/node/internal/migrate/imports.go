@@ -102,7 +102,8 @@ func (i Import) isRelayedTo(ctx context.Context, cluster migrationState) (bool, 
 	return !to.isShut(), err
 }
 
-// isShut reports whether a Redis has a held or closed gate, which means that a switch has, or may have, made it stale.
+// isShut reports whether the gate key at a Redis pauses or stops agents (the states held and closed). The keys at that
+// Redis are then out of date because of a switch to a cluster, or may be.
 func (s migrationState) isShut() bool {
 	return slices.ContainsFunc(s.gates, func(g gate) bool { return !g.isOpen() })
 }

@@ -166,7 +166,8 @@ func (m *Migrator) guarded(ctx context.Context, commands ...[]string) ([]any, er
 }
 
 // guardWrites is the keycopy.Options.Guard of a rollback: it watches the gate, and fails if the gate has changed. Once
-// another run has set the gate, a delayed write of this run therefore cannot overwrite a newer value at the source.
+// another run of holdfast migrate has set the gate, a delayed write of this run therefore cannot overwrite a newer
+// value at the source.
 func (m *Migrator) guardWrites(c redis.Conn, db int) error {
 	c.Send("SELECT", m.Source.home()) // errors of Send are ignored, because they also make the Do fail
 	c.Send("WATCH", gateKey)

@@ -59,7 +59,7 @@ type runner func(context.Context, []fsm.Request) ([]fsm.Reply, error)
 
 // route runs a prefix of the group's requests on the authoritative side, at least one request. It tries atSource, which
 // returns errSwitched if the cluster is authoritative, and then atCluster. If the cluster refuses the request with
-// fsm.ErrStale, route waits for the end of any hold and starts over.
+// fsm.ErrStale, route waits for the end of any hold (the migration's pause of commands) and starts over.
 func (u upstream) route(ctx context.Context, group []fsm.Request, atSource, atCluster runner) ([]fsm.Reply, error) {
 	for {
 		replies, err := atSource(ctx, group)
@@ -78,7 +78,7 @@ func (u upstream) route(ctx context.Context, group []fsm.Request, atSource, atCl
 			return replies, nil
 		case first > 0:
 			return replies[:first], nil
-		case group[0].Watch != 0: // abort the transaction, as if a watched key had changed
+		case group[0].Watch != 0: // the cluster has refused an EXEC after WATCH as stale: abort it, as if a watched key had changed
 			return one(fsm.NilArray, nil)
 		}
 		if err := u.relay.awaitClusterHold(ctx); err != nil {

@@ -44,7 +44,7 @@ func identify(ctx context.Context, address string, prefersTLS bool) (p Port, ans
 	switch {
 	case secure.header == busWithoutTLS, secure.isTLS && plain.line == busWithTLS:
 		return Port{Address: address, Kind: bus}, true
-	case secure.isTLS: // TLS without a reply: the server requires a client certificate
+	case secure.isTLS: // a TLS handshake without an answer to the probe: the server requires a client certificate
 		return Port{address, unknown, true}, true
 	case plain.line != "" && plain.line[0] != busWithTLS[0]:
 		return Port{Address: address, Kind: foreign}, true

@@ -96,8 +96,8 @@ func listensAt(l net.Listener, address string) bool {
 	return have.IP.Equal(want.IP)
 }
 
-// Keep adds a listener of package net to the store, so that it outlives this process however the process exits. Clients
-// then wait in the listen backlog for the next process.
+// Keep adds a listener, which package net must have created, to the store, so that it outlives this process however the
+// process exits. Clients then wait in the listen backlog for the next process.
 func (s *Store) Keep(l net.Listener) {
 	if unix, ok := l.(*net.UnixListener); ok && IsManager() {
 		unix.SetUnlinkOnClose(false)

@@ -29,8 +29,8 @@ type nodeAPI struct {
 	// address to the cluster of "holdfast local".
 	givesVerdict bool
 
-	// nodes caches the resolved --nodes, because resolving reads files that may be pipes. It is nil until then, and
-	// with --http.
+	// nodes caches the resolved --nodes, because resolving reads files that may be pipes. It is nil before the flag is
+	// resolved, and stays nil if --http is used instead.
 	nodes *cli.Cluster
 	at    *endpoint // the node that requests go to; nil until one is found
 }
