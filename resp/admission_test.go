@@ -154,3 +154,19 @@ func TestDeferredWritesCostMore(t *testing.T) {
 		t.Errorf("a script costs %d, and later %d", deferred, later)
 	}
 }
+
+// Admission and client-side caching both observe when a request is sent, and neither may displace the other.
+func TestDeferredWritesOfTrackingClientCostMore(t *testing.T) {
+	client := throttle{admission: newAdmission(new(backlog.Pool))}
+	subs := subscriptions{tracker: &tracker{recordsOwn: true, trackingOptions: new(trackingOptions)}}
+	group, id := make([]fsm.Request, 1), fsm.RequestID{Incarnation: 2, Seq: 1}
+	before := client.cost(0, 1, 0)
+	done := client.noteSends(&group[0], 1)
+	sent := subs.recordOwnRequests(group)
+	sent[0].OnSend(id, 1)
+	sent[0].OnSend(id, 1)
+	done()
+	if after := client.cost(0, 1, 0); after <= before || !subs.tracker.own.has(id) {
+		t.Errorf("a script cost %d and now costs %d; recorded as the client's own: %v", before, after, subs.tracker.own.has(id))
+	}
+}

@@ -230,7 +230,7 @@ func (c *conn) readOrWrite(ctx context.Context, group []fsm.Request, calls []fsm
 // writeGroup calls Store.Write for the connection. If the write fails because the client has closed its sending side,
 // the connection is closed after the reply, so that no later command runs behind the failed write.
 func (c *conn) writeGroup(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
-	c.subs.recordOwnRequests(group)
+	group = c.subs.recordOwnRequests(group)
 	replies, err := c.login.store.Write(ctx, group, c.server.cfg.GroupBytes)
 	if err != nil && context.Cause(ctx) == io.EOF {
 		c.closeAfterReply()

@@ -41,21 +41,28 @@ func (o *ownRequests) reset() {
 	o.ids = nil
 }
 
-// recordOwnRequests makes the Store report the ids that it gives to a group's requests, if the connection's tracker has
-// to recognize its own changes.
-func (s *subscriptions) recordOwnRequests(group []fsm.Request) {
+// recordOwnRequests returns the group to pass to the Store. If the connection's tracker has to recognize its own
+// changes, that is a copy whose OnSend callbacks also record the ids that the Store gives to the requests.
+func (s *subscriptions) recordOwnRequests(group []fsm.Request) []fsm.Request {
 	x := s.tracker
 	if x == nil || !x.recordsOwn {
-		return
+		return group
 	}
+	group = slices.Clone(group) // the caller may submit its requests again, and their callbacks must not accumulate
 	own := make([]bool, len(group))
 	// Set OnSend on each request, because the Store may split the group, and calls OnSend only for the first request of
 	// each part.
 	for i, request := range group {
 		// With BCAST, Redis 7.0 treats a script's writes as another client's, so NOLOOP does not hide them.
 		own[i] = !x.bcast || !x.scripted || !mayRunScript(request)
-		group[i].OnSend = func(first fsm.RequestID, count int) { x.own.add(first, own[i:i+count]) }
+		group[i].OnSend = func(first fsm.RequestID, count int) {
+			x.own.add(first, own[i:i+count])
+			if request.OnSend != nil {
+				request.OnSend(first, count)
+			}
+		}
 	}
+	return group
 }
 
 func mayRunScript(request fsm.Request) bool {
