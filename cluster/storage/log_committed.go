@@ -145,7 +145,7 @@ func (s *Storage) CheckHistory(leader loghistory.History) error {
 	// Refuse a log in which one of this node's terms had a different leader, even beyond the committed position. Nobody
 	// can tell whether this node's entries of that term were committed, and Raft would keep them as if they were the
 	// current leader's.
-	if e, found := own.ConflictingEpoch(leader); found {
+	if e, found := own.Rival(leader); found {
 		return fmt.Errorf("its log has another leader for term %d, from index %d on: %w", e.Term, e.First, ErrCommitted)
 	}
 	s.committed.mu.Lock()

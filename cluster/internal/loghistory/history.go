@@ -73,9 +73,9 @@ func (h History) Contradicts(p Position) bool {
 // there.
 func (h History) Lacks(p Position) bool { return p.Index > h.Last || h.Contradicts(p) }
 
-// ConflictingEpoch returns an epoch of h for whose term the other history has a different epoch. Raft compares only
+// Rival returns an epoch of h for whose term the other history has a different epoch. Raft compares only
 // indexes and terms, so it would take the entries of the two epochs for the same.
-func (h History) ConflictingEpoch(other History) (Epoch, bool) {
+func (h History) Rival(other History) (Epoch, bool) {
 	theirs := other.Epochs
 	for _, e := range h.Epochs {
 		for len(theirs) > 0 && theirs[0].Term < e.Term {

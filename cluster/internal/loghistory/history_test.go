@@ -53,7 +53,7 @@ func TestLacksAgainstWholeLogs(t *testing.T) {
 		rivals := slices.ContainsFunc(a, func(x Epoch) bool {
 			return slices.ContainsFunc(b, func(y Epoch) bool { return x.Term == y.Term && x != y })
 		})
-		if _, found := a.history().ConflictingEpoch(whole); found != rivals {
+		if _, found := a.history().Rival(whole); found != rivals {
 			t.Fatalf("seed %d: %v and %v have rival leaders: %v, want %v", seed, a, b, found, rivals)
 		}
 	}
@@ -63,7 +63,7 @@ func TestLacksAgainstWholeLogs(t *testing.T) {
 func TestEpochWithoutStamp(t *testing.T) {
 	follower := History{}.Begin(Epoch{2, 5, 77}).EndAt(9)
 	leader := History{}.Begin(Epoch{Term: 2, First: 5})
-	if _, rival := follower.ConflictingEpoch(leader); rival || leader.Contradicts(follower.At(9)) {
+	if _, rival := follower.Rival(leader); rival || leader.Contradicts(follower.At(9)) {
 		t.Error("the leader contradicts its own entries")
 	}
 	if !(History{}).Begin(Epoch{Term: 2, First: 4}).Contradicts(follower.At(9)) {

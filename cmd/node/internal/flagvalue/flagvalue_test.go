@@ -165,8 +165,8 @@ func TestWholeURLIsReadBack(t *testing.T) {
 	for _, address := range []string{"a:1", "[fe80::1%eth0]:1"} {
 		for db, word := range []string{"", "a b+c", "p@ss:/?#%41", "&password=x", "\xff'\""} {
 			want := URL{Address: address, TLS: db%2 == 0, User: word, Password: word, DB: db - 1}
-			if got, err := ParseURL(want.WithCredentials()); got != want {
-				t.Errorf("%s: got %#v, %v", want.WithCredentials(), got, err)
+			if got, err := ParseURL(want.Whole()); got != want {
+				t.Errorf("%s: got %#v, %v", want.Whole(), got, err)
 			}
 		}
 	}

@@ -30,8 +30,8 @@ func (u URL) String() string {
 	return s
 }
 
-// WithCredentials formats the URL with its credentials, so that ParseURL returns the same URL again.
-func (u URL) WithCredentials() string {
+// Whole formats the URL with its credentials, so that ParseURL returns the same URL again.
+func (u URL) Whole() string {
 	scheme, rest, _ := strings.Cut(u.String(), "://")
 	return scheme + "://" + escape(u.User) + ":" + escape(u.Password) + "@" + strings.Replace(rest, "%", "%25", 1)
 }

@@ -132,7 +132,7 @@ func (b *backupCommand) fetch(ctx context.Context, out io.Writer) error {
 	if b.Full {
 		options = []string{"full-backup", "1"}
 	}
-	return explainLogin(transfer.Fetch(ctx, from.URLs[0].WithCredentials(), from.TLS, b.Timeout, out, options...))
+	return explainLogin(transfer.Fetch(ctx, from.URLs[0].Whole(), from.TLS, b.Timeout, out, options...))
 }
 
 // check reads a whole dump, as a restore would, and counts its keys and bytes.

@@ -147,7 +147,7 @@ func explainLogin(err error) error {
 
 func urlsWithCredentials(server keycopy.Server) (urls []string) {
 	for _, u := range server.URLs {
-		urls = append(urls, u.WithCredentials())
+		urls = append(urls, u.Whole())
 	}
 	return urls
 }

@@ -57,7 +57,7 @@ func (d *detectCommand) Run() error {
 	if d.Apply {
 		source.DB = -1 // sample all databases, because a policy applies in all of them
 	}
-	options := transfer.SampleOptions{From: source.WithCredentials(), TLS: from.TLS, Patience: d.Timeout, Prefix: d.Prefix, Keys: d.Samples}
+	options := transfer.SampleOptions{From: source.Whole(), TLS: from.TLS, Patience: d.Timeout, Prefix: d.Prefix, Keys: d.Samples}
 	sampled, err := transfer.Sample(options)
 	if err != nil {
 		return explainLogin(err)
