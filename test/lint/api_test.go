@@ -72,6 +72,29 @@ func TestAPIRules(t *testing.T) {
 	}
 }
 
+func TestAPIRulesForInternalTypes(t *testing.T) {
+	module := func(pkg, name, method string) string {
+		dir := t.TempDir()
+		must(t, os.CopyFS(dir, fstest.MapFS{
+			"go.mod":                        {Data: []byte("module holdfast")},
+			"fsm/a.go":                      {Data: []byte(`package fsm; import in "holdfast/fsm/internal/` + pkg + `"; func F() []in.` + name + ` { return nil }`)},
+			"fsm/internal/" + pkg + "/a.go": {Data: []byte("package " + pkg + "; type " + name + " int; func (" + name + ") " + method + "() {}")},
+		}))
+		return dir
+	}
+	record := encodeAPI(t, module("a", "T", "Get"))
+	for _, test := range []struct{ pkg, name, method, want string }{
+		{"b", "T", "Get", ""},
+		{"a", "T", "Load", "T.Get: removed"},
+		{"b", "U", "Get", "./fsm.F: changed"},
+	} {
+		got := strings.Join(forbiddenChanges(t, record, module(test.pkg, test.name, test.method)), "\n")
+		if !strings.HasPrefix(got, test.want) || (got == "") != (test.want == "") {
+			t.Errorf("%+v: got %q", test, got)
+		}
+	}
+}
+
 // forbiddenChanges compares the module in dir with a record.
 func forbiddenChanges(t *testing.T, record []byte, dir string) (changes []string) {
 	newVersion := regexp.MustCompile(`^\./(fsm\.LatestVersion|cluster/storage\.LatestVersion|cluster/status\.AgentProtocol): value changed`)
@@ -79,15 +102,83 @@ func forbiddenChanges(t *testing.T, record []byte, dir string) (changes []string
 	current := &apidiff.Module{Path: "holdfast", Packages: publicPackages(t, dir)}
 	for _, change := range apidiff.ModuleChanges(released, current).Changes {
 		switch {
-		case newVersion.MatchString(change.Message):
+		case newVersion.MatchString(change.Message), movesInternalType(change.Message):
 		case !change.Compatible:
 			changes = append(changes, change.Message)
 		case strings.HasPrefix(change.Message, "package "):
 			changes = append(changes, change.Message+", but new packages must be internal")
 		}
 	}
+	members := internalMembers(current.Packages)
+	for member := range internalMembers(released.Packages) {
+		if !members[member] {
+			changes = append(changes, member+": removed from an internal type that the public API exposes")
+		}
+	}
 	slices.Sort(changes)
 	return changes
+}
+
+var internalPath = regexp.MustCompile(`holdfast/(\w+/)*internal(/\w+)+\.`)
+
+// movesInternalType reports whether a change only gives an internal type another package, which no other module can import.
+func movesInternalType(change string) bool {
+	_, both, _ := strings.Cut(internalPath.ReplaceAllString(change, "internal."), ": changed from ")
+	before, after, found := strings.Cut(both, " to ")
+	return found && before == after && internalPath.MatchString(change)
+}
+
+// internalMembers returns the exported fields and methods, as "Type.Name", of the internal types that the packages expose. Another
+// module can use those without importing the type, and apidiff does not compare them.
+func internalMembers(public []*types.Package) map[string]bool {
+	members, seen := map[string]bool{}, map[*types.Named]bool{}
+	var visit func(t types.Type, internalOwner string)
+	member := func(o types.Object, internalOwner string) {
+		if !o.Exported() {
+			return
+		}
+		if internalOwner != "" {
+			members[internalOwner+"."+o.Name()] = true
+		}
+		visit(o.Type(), "")
+	}
+	visit = func(t types.Type, internalOwner string) {
+		switch t := types.Unalias(t).(type) {
+		case *types.Named:
+			if seen[t] || !strings.HasPrefix(t.String(), "holdfast/") {
+				return
+			}
+			seen[t] = true
+			owner := ""
+			if strings.Contains(t.Obj().Pkg().Path(), "/internal/") {
+				owner = t.Obj().Name()
+			}
+			for method := range t.Methods() {
+				member(method, owner)
+			}
+			visit(t.Underlying(), owner)
+		case *types.Struct:
+			for field := range t.Fields() {
+				member(field, internalOwner)
+			}
+		case *types.Interface:
+			for method := range t.Methods() {
+				member(method, internalOwner)
+			}
+		case *types.Signature:
+			for _, v := range slices.Concat(slices.Collect(t.Params().Variables()), slices.Collect(t.Results().Variables())) {
+				visit(v.Type(), "")
+			}
+		case interface{ Elem() types.Type }:
+			visit(t.Elem(), "")
+		}
+	}
+	for _, pkg := range public {
+		for _, name := range pkg.Scope().Names() {
+			member(pkg.Scope().Lookup(name), "")
+		}
+	}
+	return members
 }
 
 // publicPackages returns the packages of the module in dir whose names are promised.
