@@ -71,7 +71,7 @@ func (c *conn) killClients(others ...*conn) {
 }
 
 // killFilter has the conditions by which CLIENT KILL selects connections. A condition that was not given has its zero
-// value.
+// value, except that skipMe defaults to true.
 type killFilter struct {
 	id          int64
 	maxAge      time.Duration // MAXAGE: selects the connections that are at least this old

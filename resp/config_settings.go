@@ -9,8 +9,8 @@ import (
 	"holdfast/fsm"
 )
 
-// settings are the current values of parameters that clients can change: those from CONFIG
-// SET, or else from Config.
+// settings are the values in force for the server's connections. Most are parameters, which come from CONFIG SET or
+// else from Config; the others are fixed limits and replicated state such as the migration's.
 type settings struct {
 	maxClients  int
 	aclLogMax   int

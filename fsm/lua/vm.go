@@ -58,7 +58,8 @@ func (s *site) position() string {
 	return fmt.Sprintf("%s:%d: ", *s.chunk, s.line)
 }
 
-// NewVM returns a VM for one run of a script, with the fixed limits. host becomes VM.Host.
+// NewVM returns a VM for one run of a script, with the default limits on steps and memory, which SetLimits replaces.
+// host becomes VM.Host.
 func (e *Environment) NewVM(host any) *VM {
 	vm := &VM{
 		Host:   host,

@@ -19,12 +19,12 @@
 // The rule has these properties:
 //
 //  1. It affects only speed, never correctness, so processes need not agree on a mode, and may change it at any time.
-//  2. Distant and Pipelined begin at these thresholds, but end only when they are missed by a factor of 1.5 and 2
+//  2. Plan.Distant and Plan.Pipelined are set at these thresholds, but cleared only by a margin of a factor of 1.5 and 2
 //     respectively. Otherwise measurement noise would flip the mode.
 //  3. The mode ignores the time that threads wait for a processor. Overlapping itself lengthens that wait, so the mode
 //     would oscillate.
 //  4. At most MaxReads and MaxWrites messages are in flight, which bounds memory and an agent's connections.
-//  5. Overlapping entries are spaced by an fsync, their processor time at the leader, or a twelfth of a commit,
+//  5. Overlapping entries are spaced by an fsync, their processor time at the leader, or a twelfth of the commit time,
 //     whichever is longest (see Spacer). Otherwise they would only queue at a disk or a processor, and a burst would
 //     use up the window.
 //
@@ -167,9 +167,9 @@ func (p Plan) cost(wakeups time.Duration) time.Duration {
 // skip the log. It returns true if sending every command through the log in a chain (see outbox.Chain) is faster than
 // skipping the log. commands and writes are the connection's rates per second.
 //
-// In a chain, every command batch waits for a log entry. Without a chain, command batches wait for each other, which
-// adds a quarter of a round trip to a command if others are always in flight, and a batch that has a write needs the
-// log anyway.
+// In a chain, every command batch waits for a log entry. Without a chain, only a batch with a write does, but each
+// batch first waits for the previous one. On a connection that is always busy, that wait is estimated at a quarter of a
+// round trip.
 func (p Plan) LogIsFaster(commands, writes float64) bool {
 	entry := (p.Fsync + p.cost(leaderWakeups)).Seconds()
 	trip := p.Trip.Seconds()

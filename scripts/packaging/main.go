@@ -2,8 +2,8 @@
 //
 //	go run ./scripts/packaging [-out DIR] [-platforms OS/ARCH,...] [archive|deb|rpm|image|chart]...
 //
-// Without arguments it makes every kind, and it always writes the notices and SHA256SUMS. The other files in this directory
-// go into the packages.
+// Without arguments it makes every kind, and it always writes the notices and SHA256SUMS. The files in this directory
+// that are not Go sources go into the packages.
 package main
 
 import (

@@ -9,8 +9,8 @@ import (
 // that reads the link must not handle them, because the RPCs of reads and writes would wait behind them. A goroutine
 // per RPC would not do either:
 //
-//   - Broadcasts must keep their order. Each can take long, since the listener matches it against its clients'
-//     patterns.
+//   - Broadcasts must keep their order. Each can take long, since the receiving node matches it against the patterns
+//     that its clients have subscribed to.
 //   - Goroutines would pile up while a system call hangs on a disk or a script holds the keyspace, because the other
 //     nodes keep asking.
 type inbox struct {

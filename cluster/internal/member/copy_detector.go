@@ -28,7 +28,7 @@ type Claim struct {
 	Term, LastIndex uint64
 	AdmittedAt      uint64              // the leader's last log index before this directory was admitted; 0 if unknown
 	History         *loghistory.History // history of the directory's log; nil from a release before cluster version 4
-	OnRecord        string              // the directory that the checking node's Raft configuration records for ID, or ""
+	OnRecord        string              // the member's data directory according to this node's Raft configuration, or ""
 }
 
 // Progress is a lower bound of what a peer's data directory holds.
@@ -36,8 +36,9 @@ type Progress struct {
 	Term    uint64
 	Acked   uint64 // last log index that the peer has acknowledged to this node in Term; a later leader may truncate it
 	Applied uint64 // highest log index that the peer has applied; it is committed, so no leader truncates it
-	// Committed is the last position that the peer knew to be committed. Its epoch exposes an old copy that has since
-	// grown past Term, Acked and Applied with other entries.
+	// Committed is the last log position that the peer knew to be committed. A position also identifies the leader that
+	// wrote the entry (see loghistory.Epoch), so it exposes an old copy whose log has since grown past Term, Acked and
+	// Applied with other entries.
 	Committed loghistory.Position `json:",omitzero"`
 }
 

@@ -6,8 +6,8 @@ import "holdfast/cluster/internal/consensus"
 // limit on the log's size still applies, so a reader that falls too far behind finds its entries gone.
 func (s *Scheduler) KeepLog(from func() uint64) { s.keepFrom.Store(&from) }
 
-// logPosition pairs an applied log index with the total bytes of entries applied up to it, so that a size of log can be
-// converted to a number of entries.
+// logPosition pairs an applied log index with the total cost of the entries up to it, so that a size of log can be
+// converted to a number of entries. An entry's cost is about its size in bytes, or more if it is slow to apply.
 type logPosition struct {
 	index uint64
 	bytes int64
@@ -18,8 +18,8 @@ func (s *Scheduler) trailingBytes() int64 {
 	return 2 * s.withinMemory(max(s.SnapshotBytes, s.size))
 }
 
-// notePosition samples the applied index and byte count, if the log has grown by a sixteenth of trailingBytes since the
-// last sample.
+// notePosition samples the applied index and the entries' total cost, if that has grown by a sixteenth of trailingBytes
+// since the last sample.
 func (s *Scheduler) notePosition() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -102,8 +102,9 @@ func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest, response *r
 }
 
 // send writes a request to the pipeline's connection, followed by a commit offer if one may be made. It returns false
-// if the request must go through Transport.AppendEntries instead: it is large, must carry the log's history, or is for
-// an idle follower, or there is no connection.
+// if the request must go through Transport.AppendEntries instead. That is so without a connection, for a large request,
+// for an empty one to a follower that is up to date, and while the follower has yet to accept this leader's log history
+// (see package forkguard).
 func (p *pipeline) send(call *appendCall) bool {
 	id, request := string(p.id), call.request
 	if !fitsEntryConn(request) || acceptedHistoryOf(call.to).Load() != request.Term || p.transport.idling.upToDate(id, request) != nil {

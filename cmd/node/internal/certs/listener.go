@@ -71,7 +71,8 @@ type optionalTLSConn struct {
 const (
 	tlsHandshakeByte = 0x16
 
-	// tlsHandshakeTimeout bounds the TLS handshake, so that a client cannot begin one and never finish it.
+	// tlsHandshakeTimeout bounds the TLS handshake at a listener that also accepts plaintext, so that a client cannot
+	// begin one and never finish it.
 	tlsHandshakeTimeout = 5 * time.Second
 )
 

@@ -150,8 +150,8 @@ func (m *Migrator) awaitAgents(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// changes returns the names of the keys that the cluster has changed since the previous call. If the cluster's node has
-// no complete list, all is true, and every key must be treated as changed.
+// changes returns the names of the keys that the cluster has changed since the previous call. If the node that answers
+// has not recorded all of those names, all is true, and every key must be treated as changed.
 func (m *Migrator) changes(ctx context.Context) (names []string, all bool, err error) {
 	names, err = redis.Strings(m.atCluster(ctx, "MIGRATION", "CHANGES"))
 	if errors.Is(err, redis.ErrNil) {

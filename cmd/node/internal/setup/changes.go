@@ -115,7 +115,8 @@ func valuesOf(file string, data []byte) map[string]string {
 	case ".env":
 		variables, _ := flagvalue.Variables(data)
 		for name, value := range variables {
-			if s3Variable.MatchString(name) { // report only S3 variables, because any other "name" may be a secret on a line of its own
+			if s3Variable.MatchString(name) {
+				// Report only S3 variables: in a malformed NAME=VALUE line, what looks like a name may be a secret.
 				values["variable "+name] = value
 			}
 		}
