@@ -11,14 +11,16 @@ import (
 
 // Health is an agent's state for readiness probes and metrics.
 type Health struct {
-	HasNode         bool
-	Err             error         // why commands would wait or fail; nil if the agent is ready
-	Failovers       int64         // how often the agent has lost its node, or left one that did not serve it
-	Moves           int64         // how often the agent has left a working node for a better one
-	Node            string        // id of the node in use; "" if unknown
-	Distance        time.Duration // round trip to the node in use; 0 if unknown
-	PasswordRefused bool          // the nodes refuse the agent's password; a ticket may keep it serving until a restart
-	TouchReads      routes.Total  // requests that tried the route touch_read; package resp counts the other routes
+	HasNode   bool
+	Err       error         // why commands would wait or fail; nil if the agent is ready
+	Failovers int64         // how often the agent has lost its node, or left one that did not serve it
+	Moves     int64         // how often the agent has left a working node for a better one
+	Node      string        // id of the node in use; "" if unknown
+	Distance  time.Duration // round trip to the node in use; 0 if unknown
+	// PasswordRefused is true if the nodes refuse the agent's password. A ticket (a login token that a node issued
+	// while the password was valid) may keep the agent serving until it restarts.
+	PasswordRefused bool
+	TouchReads      routes.Total // requests that tried the route touch_read; package resp counts the other routes
 }
 
 // Health returns the agent's state without contacting a node. An agent that was given no credentials counts as ready

@@ -152,7 +152,7 @@ func (n *node) askMonitor(ctx context.Context, kind string, message []byte) erro
 
 // check sends OPEN on the monitor's connection and records the answer. It returns an error only if the node has failed.
 // Since the connection itself may be at fault, check also opens a new one as soon as the first breaks or half of its
-// timeout has passed.
+// timeout has passed. If the first stays silent, the new one gets only the rest of that timeout.
 func (s *nodes) check(n *node) error {
 	monitor := n.monitorConn
 	if monitor == nil {

@@ -47,7 +47,8 @@ const (
 //     the node has no leader, and at once when a request reports a broken connection. If that connection breaks, or
 //     stays silent for half of answerTimeout, check also opens a new one. An answer in time on the old connection
 //     settles the check. Without one, the node has failed if the new connection fails, reaches a restarted process, or
-//     does not answer in time either. monitorNode lists the further reasons to leave a node that is alive.
+//     has not answered by the old connection's timeout. monitorNode lists the further reasons to leave a node that is
+//     alive.
 //   - Leave. replace closes all connections to the node, so every in-flight request fails at once with a linkError.
 //     Retries and new requests block in wait, each until its own deadline.
 //   - Find. find logs in at all known addresses in parallel. It prefers the leader, then a node that knows a leader.
@@ -65,10 +66,10 @@ const (
 //     (see callOnce).
 //  4. A write or PUBLISH that times out fails with CLUSTERDOWN only if no node can have run it, and otherwise with
 //     UNCERTAIN. A client that retried after a wrong CLUSTERDOWN would apply it twice.
-//  5. The next node belongs to the same cluster, unless that was recovered or every address answers as a new one (see
-//     search.cluster). Otherwise a reused address could lead the clients to other data.
-//  6. If the abandoned node answers after all, every timeout grows for a while (see awaitLate). Otherwise an expensive
-//     request would move from node to node and never finish.
+//  5. The next node belongs to the same cluster, unless that cluster was recovered or every address answers as a new
+//     cluster (see search.cluster). Otherwise a reused address could lead the clients to other data.
+//  6. If the abandoned node answers within a further lateAnswerTimeout, every timeout grows for a while (see
+//     awaitLate). Otherwise an expensive request would move from node to node and never finish.
 //
 // TestPipelinesOfAgent and TestEveryCommandRunsOnce in test/sim, and TestBusyNodeIsNotDead, guard this. See
 // docs/internals/replication.md#failover.

@@ -22,6 +22,11 @@ import (
 // if the ended session had a token (Marked), a write without one is taken for a login that has emptied the session
 // first. The price is that a late request also passes if it has emptied the session and then stored the user again.
 //
+// For example, under MarkLogout a logout deletes the key and sets a fence with Since 200. A late save has no token or
+// an older one, and is dropped. The login page then stores an anonymous session, which gets token 201. The login saves
+// that token with the user, and passes. Without that anonymous session, the login would have no token and be dropped
+// too.
+//
 // Hashes and some string formats cannot take a token (scan.Scanner.WithMark). For them, and under NoMarks, a fence also
 // drops a real login of its user on that key. A login that passes lifts its user's fence, so a late write can then
 // overwrite the new session. The invariants are:

@@ -19,14 +19,14 @@
 // The rule has these properties:
 //
 //  1. It affects only speed, never correctness, so processes need not agree on a mode, and may change it at any time.
-//  2. Plan.Distant and Plan.Pipelined are set at these thresholds, but cleared only by a margin of a factor of 1.5 and 2
-//     respectively. Otherwise measurement noise would flip the mode.
+//  2. These thresholds have hysteresis: once the nodes count as distant, a message's cost is divided by 1.5, and in
+//     pipelined mode an entry's cost is halved in both of its tests. Otherwise measurement noise would flip the mode.
 //  3. The mode ignores the time that threads wait for a processor. Overlapping itself lengthens that wait, so the mode
 //     would oscillate.
 //  4. At most MaxReads and MaxWrites messages are in flight, which bounds memory and an agent's connections.
-//  5. Overlapping entries are spaced by an fsync, their processor time at the leader, or a twelfth of the commit time,
-//     whichever is longest (see Spacer). Otherwise they would only queue at a disk or a processor, and a burst would
-//     use up the window.
+//  5. Overlapping entries are spaced by an fsync, their processor time at the leader, or a twelfth of the commit time
+//     (a round trip plus an fsync), whichever is longest (see Spacer). Otherwise they would only queue at a disk or a
+//     processor, and a burst would use up the window.
 //
 // TestModes, TestRuleDoesNotOscillate and TestModeFollowsLoad guard the choice of mode. See
 // docs/internals/replication.md#the-overlap-rule.

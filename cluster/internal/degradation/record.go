@@ -12,10 +12,10 @@
 //     leader. A node is slow in this round if its estimate is Slow compared with the best majority without it. A
 //     Detector declares the node degraded after 11 slow rounds among the last 16, and clears it after 5 good rounds in
 //     a row. Links are treated alike. The next plan carries the verdicts to all voters.
-//  3. Handover. A leader that is degraded, or whose links are Stalled after an earlier slow round, transfers leadership
-//     or resigns (see monitor.handOverIfDegraded in package leadership). A stalled disk needs no slow rounds, but a log
-//     write that has been in progress for two election timeouts. A degraded follower keeps its vote: it is reported as
-//     a health finding, and avoided as a successor.
+//  3. Handover. A leader that is degraded, or whose links are Stalled after a slow round among the previous five,
+//     transfers leadership or resigns (see monitor.handOverIfDegraded in package leadership). A stalled disk needs no
+//     slow rounds, but a log write that has been in progress for two election timeouts. A degraded follower keeps its
+//     vote: it is reported as a health finding, and avoided as a successor.
 //
 // Verdicts never affect Raft's safety. These rules keep leadership from moving in vain:
 //

@@ -61,8 +61,9 @@ import (
 //  4. Every node must be able to read and apply an entry. Batches from other nodes are therefore validated, and batches
 //     are never combined beyond maxRequestsBytes.
 //  5. A sender that was left out of a full entry, or whose whole batch the state machine has deferred (put off without
-//     running it), goes first in the next entry; a deferred sender that resubmits too late for that entry loses the
-//     priority. Control entries alternate with requests. Otherwise a busy sender could starve the others.
+//     running it, because earlier requests had used up the entry's work limit), goes first in the next entry; a
+//     deferred sender that resubmits too late for that entry loses the priority. Control entries alternate with
+//     requests. Otherwise a busy sender could starve the others.
 //
 // In package cluster, TestCountersThroughLeaderChanges, TestScriptsDoNotOverlap and TestLongCommandsTogetherNoRace
 // guard rules 1, 3 and 4. See docs/internals/replication.md#writes.

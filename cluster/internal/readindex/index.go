@@ -12,7 +12,7 @@
 //     election in between.
 //  2. A majority, including the leader, must be in exactly the leader's term. A lower term does not count, since that
 //     node may have lost its state. A follower sends its term with its request, so with at most three voters the leader
-//     need not ask anybody else.
+//     need not ask anybody else for a voting follower's read.
 //  3. A new leader first waits for a barrier (an empty entry, raft.Raft.Barrier), because it does not know the commit
 //     index until an entry of its own term has committed.
 //  4. The index is that of the last committed command. No-ops, barriers and configuration entries never reach the state
@@ -21,8 +21,8 @@
 //     (see package offer). The offers are loaded before leadership is confirmed; otherwise the end of the term could
 //     hide them.
 //  6. An offered entry may never commit, so its index goes only to a distant follower that has applied it or is keeping
-//     up with the offers, and whose wait for it is bounded. Other reads wait at the leader until the entry commits, or
-//     until its recipients report that they have not stored it.
+//     up with the offers, and that waits one round trip at most before it has the leader run the read. Other reads wait
+//     at the leader until the entry commits, or until its recipients report that they have not stored it.
 //
 // TestBatcherAsksAfterwards, TestQuorumDecides and TestIndexIncludesOffers guard rules 1, 2, 5 and 6. See
 // docs/internals/replication.md#reads and #offered-entries.

@@ -39,7 +39,8 @@ import (
 //  6. Only a later check that matches the majority ends the quarantine, and a repair or a restart does not: the
 //     leader's state may be wrong too, and so may the snapshot that a restart loads. The quarantine is therefore
 //     recorded on disk, and the record is cleared only after a new snapshot. A quarantined voter's digest counts
-//     towards the majority, so that check does not detect a wrong state if the leader and its copy are a majority.
+//     towards the majority, though. If a node has copied a wrong state from the leader and the two are a majority, the
+//     wrong state wins.
 //
 // TestDivergedFollower, TestDivergedLeader and TestDivergedStateAnswersNothing in package cluster guard these rules.
 // See docs/internals/storage.md#divergence.

@@ -44,10 +44,10 @@ const (
 //  3. A log chain ends permanently when the leader's log lacks an entry to archive, when audit finds a segment or label
 //     missing, or when another cluster has written to the destination. The next backup is then due, and begins a log
 //     chain with a new id. Otherwise one id could span a gap or two histories.
-//  4. Clones of a cluster's machines share the id. So a segment's name has the checksum of its last entry, and its
-//     content has that of the preceding entry. A leader compares the names with its own log (checkHistory), and a
-//     replay checks that each segment continues the last applied entry (State.isContinuedBy). Otherwise a restore could
-//     mix the clones' writes.
+//  4. Clones of a cluster's machines share the log chain's id. So a segment's name has the checksum of its last entry,
+//     and its content has that of the preceding entry. A leader compares the names with its own log (checkHistory), and
+//     a replay checks that each segment continues the last applied entry (State.isContinuedBy). Otherwise a restore
+//     could mix the clones' writes.
 //  5. After each segment the leader writes an end marker, a small file that names the segment, advances the position,
 //     and then removes the previous marker. Otherwise a log chain that has lost its last segments would look complete,
 //     and a restore would silently return an older state. A restore cannot detect that the last segments and their

@@ -43,10 +43,10 @@ import (
 //     with each copied key, and the Migrator's writes to the source watch the gate, which names the owner. Otherwise a
 //     superseded run, or a delayed copy, could overwrite newer data.
 //  4. A hold ends with one compare-and-set of the record, which also changes the owner. An agent that has waited longer
-//     than Options.Hold tries the same compare-and-set to abandon the hold, and only the first succeeds. Otherwise a
-//     crashed Migrator would block clients forever. Without a majority nobody can end the hold, and held commands fail.
-//     A Migrator whose hold was abandoned gives up. If it dies in Holding before it has set the gate, agents keep
-//     serving, and the next run takes over.
+//     than Options.Hold tries the same compare-and-set to abandon the hold (back to Copied, or to Switched in a
+//     rollback), and only the first succeeds. Otherwise a crashed Migrator would block clients forever. Without a
+//     majority nobody can end the hold, and held commands fail. A Migrator whose hold was abandoned gives up. If it
+//     dies in Holding before it has set the gate, agents keep serving, and the next run takes over.
 //  5. A held gate changes only after the record has left that hold, so whoever changes it reads the gate first and the
 //     record second. Otherwise agents could write to the source while the switch commits.
 //  6. An agent reads the record before it first uses a server process of the source (Relay.verifyServer), and after a
@@ -192,8 +192,9 @@ func (m *Migrator) refresh(ctx context.Context) error {
 	case stale != nil && !m.hasGate():
 		return stale
 	case stale != nil:
-		// The gate shows that the source is stale, but fail only if the gate has changed since it was read: some
-		// subcommands repair a stale source, and checkLoss stops the other subcommands.
+		// The gate suggests that the source is stale, so read the gate again. If it has changed, the suspicion is
+		// obsolete, and errChanged makes run retry. If not, the source is stale, but refresh succeeds: Back can repair
+		// such a source, and the other subcommands leave the refusal to checkLoss.
 		return m.checkGate(ctx)
 	}
 	return nil
