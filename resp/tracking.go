@@ -37,7 +37,8 @@ import (
 //     them when an agent may have missed changes. A node that is left behind disconnects its tracking clients
 //     (Server.checkLeftBehind). Otherwise a client would take silence to mean that its copy is current.
 //
-// TestTracking, TestReadBehindChange and TestWriteAwaitsChanges guard this.
+// TestTracking, TestReadBehindChange and TestWriteAwaitsChanges guard this. See
+// docs/internals/keyspace.md#client-side-caching.
 type tracking struct {
 	hub *hub        // used to find out whether the target of a REDIRECT is subscribed
 	on  atomic.Bool // at least one client is tracking; readable without mu

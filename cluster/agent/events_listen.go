@@ -47,6 +47,7 @@ const retention = 10 * time.Second
 // to replay.
 //
 // TestMessagesOutliveNodes and TestSubscriberAvoidsNewNode in test/e2e, and TestMovesUnderLoad in test/sim, guard this.
+// See docs/internals/replication.md#agents.
 type listener struct {
 	*User
 	misses int
