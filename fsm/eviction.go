@@ -18,6 +18,7 @@ const (
 func (tx *Tx) makeRoom() bool {
 	m, limit := tx.m, tx.m.memory.limit
 	m.evictable = false
+	tx.reapForRoom()
 	for used := m.usedMemory(); limit > 0 && used > limit; used = m.usedMemory() {
 		if tx.evictions == maxEvictions {
 			m.evictable = true

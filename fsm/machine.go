@@ -41,6 +41,8 @@ type Machine struct {
 	readingScript sync.Mutex                            // lets only one read at a time run a script
 	lookupCommand func(args [][]byte) (*Command, error) // set to Lookup: a direct call would be an initialization cycle
 
+	readingView sync.Mutex // lets only one read at a time use a frozen copy of the state: see readOnView
+
 	rollback     rollbackLog
 	wantedEvents EventClass // the keyspace events that notify-keyspace-events selects
 	events       []Event
@@ -69,6 +71,7 @@ type Machine struct {
 	requestLimits requestLimits  // parsed settings that limit one request; set by applySettings
 	migration     migrationRules // what the phase of a migration from Redis allows; set by applySettings
 
+	reaping                entryReaping
 	expired, expiredFields uint64
 	reapsCut               uint64 // number of log entries whose deletion of expired keys and fields reached the limit reapBudget
 	work                   int    // work of the last entry, in instructions: see Tx.charge

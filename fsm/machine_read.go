@@ -41,6 +41,17 @@ func (m *Machine) ReadOrRefuse(now Millis, seed uint64, calls []Call, limit int,
 // read implements Read and its variants. If refusal is not nil, it is the reply to each call that would have to wait
 // for the log's clock.
 func (m *Machine) read(now Millis, seed uint64, calls []Call, scope ReadScope, refusal Reply) (replies []Reply, index uint64, due Millis) {
+	replies, index, due = m.readLocked(now, seed, calls, scope, refusal)
+	if replies != nil {
+		return replies, index, due
+	}
+	reply, index := m.readOnView(calls[0])
+	return []Reply{reply}, index, 0
+}
+
+// readLocked is read under the machine's lock. It stops before a call that needs Machine.readOnView, and returns nil
+// replies if that is the first.
+func (m *Machine) readLocked(now Millis, seed uint64, calls []Call, scope ReadScope, refusal Reply) (replies []Reply, index uint64, due Millis) {
 	replies = make([]Reply, 0, len(calls))
 	if slices.ContainsFunc(calls, isScript) {
 		// Run read-only scripts one at a time, because a node has room for only one script that uses its full memory
@@ -50,7 +61,7 @@ func (m *Machine) read(now Millis, seed uint64, calls []Call, scope ReadScope, r
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	tx := Tx{m: m, now: max(now, m.clock), rand: Rand{seed}, readOnly: true, touches: true}
+	tx := Tx{m: m, now: max(now, m.clock), rand: Rand{seed}, readOnly: true, touches: true, offersView: !scope.Transaction}
 	replyBytes := 0
 	for i, call := range calls {
 		if i%prefetchCalls == 0 {
@@ -68,7 +79,10 @@ func (m *Machine) read(now Millis, seed uint64, calls []Call, scope ReadScope, r
 			tx.due = 0
 			tx.outcome = FateAnswered
 		}
-		if reply == nil {
+		if tx.wantsView && i == 0 {
+			return nil, 0, 0
+		}
+		if reply == nil || tx.wantsView {
 			break
 		}
 		replies = append(replies, reply)

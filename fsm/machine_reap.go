@@ -1,15 +1,78 @@
 package fsm
 
-// reapBudget is the maximum number of expired keys and fields that one entry reaps (deletes), so that a million keys
-// with the same deadline do not hold up other work. The following entries reap the rest, which commands already treat
-// as expired.
-const reapBudget = 2048
+import "cmp"
 
-// reap runs the session maintenance that is due, and then deletes up to reapBudget keys and fields whose deadline is
-// not after the log's clock.
-func (m *Machine) reap() {
-	m.maintainSessions()
-	for budget := reapBudget; budget > 0; {
+// Budgets for reaping (deleting) expired keys and fields. They apply separately to expired fences, and to the sessions
+// that checks of the policy CAP visit.
+const (
+	reapBudget  = 2048 // of a reap entry, and before the cluster version pacedReaping of every entry
+	smallBudget = 32   // of any other entry, apart from Tx.reapForRoom
+)
+
+// entryReaping tracks the reaping of the entry that is being applied.
+//
+// A million keys can expire at once. Commands already treat them as missing, so deleting them is not urgent, but every
+// client of an entry waits for what that entry deletes. The work is therefore divided by these rules:
+//
+//  1. An entry with requests begins with a smallBudget, which is enough unless many keys expire together.
+//  2. What is left over is a backlog, for which the leader proposes reap entries, with pauses for clients between them:
+//     see Machine.HasBacklog. A reap entry has the reapBudget, and also takes a step of the sessionJobs.
+//  3. While there is a backlog, an entry frees as much memory as its requests take. Reaping thus keeps up with any rate
+//     of writes. It also frees what exceeds maxmemory, before any key is evicted or a write is refused.
+//
+// TestMassExpiry guards these rules.
+type entryReaping struct {
+	behind bool // the entry has left a backlog so far
+	target int  // the used memory, in bytes, down to which the entry reaps while it is behind
+	spent  int  // the sum of the budgets that Tx.reapForRoom has used
+}
+
+// reapAtStart does the work that is due at the start of an entry. isReap says whether that is a reap entry.
+func (m *Machine) reapAtStart(isReap bool) {
+	m.reaping = entryReaping{}
+	if isReap || !m.since(pacedReaping) {
+		m.reap(reapBudget)
+		m.stepJobs()
+		return
+	}
+	m.reap(smallBudget)
+	if m.isBehind() {
+		m.reaping = entryReaping{behind: true, target: m.usedMemory()}
+	}
+}
+
+// reapForRoom reaps from the backlog until the used memory is within maxmemory, and no higher than at the start of the
+// entry. Its effort is bounded by a reapBudget plus a share of the work of the entry's requests.
+func (tx *Tx) reapForRoom() {
+	m, r := tx.m, &tx.m.reaping
+	for r.behind && r.spent < reapBudget+tx.work/callWork && m.usedMemory() > min(r.target, cmp.Or(m.memory.limit, r.target)) {
+		m.reap(smallBudget)
+		r.spent += smallBudget
+		r.behind = m.isBehind()
+	}
+}
+
+// isBehind reports whether a key, field or fence has expired, or a check of the policy CAP is due, by the log's clock.
+func (m *Machine) isBehind() bool {
+	_, deadline := m.nextDeadline()
+	ofSessions := m.nextSessionDeadline()
+	return deadline != 0 && deadline <= m.clock || ofSessions != 0 && ofSessions <= m.clock
+}
+
+// HasBacklog reports whether there is work that only reap entries (see AppendEntry) do in bulk: a large revoke, or
+// expired keys that the last entry has left over. The leader must then propose such entries, and should pause between
+// them, because all clients wait for each.
+func (m *Machine) HasBacklog() bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.since(pacedReaping) && m.isBehind() || len(m.jobs.running) > 0
+}
+
+// reap runs the session maintenance that is due, and then deletes up to limit keys and fields whose deadline is not
+// after the log's clock.
+func (m *Machine) reap(limit int) {
+	m.maintainSessions(limit)
+	for budget := limit; budget > 0; {
 		switch db, next := m.nextDeadline(); {
 		case next == 0 || next > m.clock:
 			return
@@ -23,7 +86,9 @@ func (m *Machine) reap() {
 			budget -= m.reapFields(db, first, budget)
 		}
 	}
-	m.reapsCut++
+	if limit == reapBudget {
+		m.reapsCut++
+	}
 }
 
 // nextDeadline returns the earliest deadline of all keys and fields, and its database. 0 means that there is none.
@@ -97,11 +162,12 @@ func (m *Machine) reportExpiredFields(db int, key string) {
 
 // NextDeadline returns the time, on the log's clock, at which an entry without requests would have work to do: the
 // earliest deadline of a key, field or blocked client, or the next session maintenance. It returns the current clock if
-// keys must be evicted or blocked clients are waiting for the next entry. ok is false if nothing is scheduled.
+// keys must be evicted, or blocked clients or a job are waiting for the next entry. ok is false if nothing is
+// scheduled.
 func (m *Machine) NextDeadline() (deadline Millis, ok bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if m.evictable || m.waiters.hasBacklog() {
+	if m.evictable || m.waiters.hasBacklog() || len(m.jobs.running) > 0 {
 		return m.clock, true
 	}
 	_, deadline = m.nextDeadline()

@@ -28,7 +28,8 @@ var sessionCommands = []Command{
 				Summary: "Verifies the session index against a scan of all keys, and returns the number of keys in it.",
 				Cost:    "O(N) where N is the number of keys", Run: sessionCheckCommand},
 			{Name: "COUNT", use: managesKey, Arity: -3, Flags: ReadOnly | Partial | ChecksReply, Keys: foundKeys, Group: "server", Since: notInRedis,
-				Summary: "Counts a user's sessions.", Syntax: "user " + sessionScope, Cost: sessionsCost, Run: sessionCountCommand},
+				Summary: "Counts a user's sessions.", Syntax: "user " + sessionScope, Cost: sessionsCost,
+				Run: sessionCountCommand, OptionsVersion: sessionQueryVersion},
 			{Name: "DROPPED", Arity: 2, Flags: ReadOnly | Admin | NoScript, Group: "server", Since: notInRedis, Version: Version4,
 				Summary: "Lists the latest writes that fences and blocks have dropped, or would have under ,observe, newest first.",
 				Cost:    "O(1)", Run: sessionDroppedCommand},
@@ -38,7 +39,8 @@ var sessionCommands = []Command{
 			{Name: "HANDLE", use: managesKey, Arity: 3, Flags: ReadOnly | Fast, Keys: secondKey, Group: "server", Since: notInRedis,
 				Summary: "Returns the handle that stands for a key in SESSION LIST and SESSION REVOKE.", Syntax: "key", Cost: "O(1)", Run: sessionHandleCommand},
 			{Name: "LIST", use: managesKey, Arity: -3, Flags: ReadOnly | Partial | ChecksReply, Keys: foundKeys, Group: "server", Since: notInRedis,
-				Summary: "Lists a user's sessions: handle, login, last use and deadlines.", Syntax: "user " + sessionScope, Cost: sessionsCost, Run: sessionListCommand},
+				Summary: "Lists a user's sessions: handle, login, last use and deadlines.", Syntax: "user " + sessionScope, Cost: sessionsCost,
+				Run: sessionListCommand, OptionsVersion: sessionQueryVersion},
 			{Name: "RESTORE", use: managesKey, Arity: -6, Flags: Write | DenyOOM | Dangerous | Partial | LongValue | NoScript, Keys: secondKey,
 				KeyFlags: "OW update", Group: "server", Since: notInRedis, Version: restoredSessions,
 				Summary: "Stores a key of a backup with what the session index knew of it, for holdfast import backup.",
@@ -50,7 +52,8 @@ var sessionCommands = []Command{
 				Cost:    sessionsCost, Run: sessionRevokeCommand, OptionsVersion: sessionRevokeVersion},
 			{Name: "REVOKEALL", use: managesKey, Arity: -2, Flags: Write | Partial | Dangerous | NoScript | NoMulti, Keys: foundKeys, Group: "server", Since: notInRedis,
 				Summary: "Deletes and fences the sessions of all users, or those that began before a time, and returns how many.",
-				Syntax:  "[EXCEPT handle] [BEFORE unix-time-milliseconds] " + sessionScope, Cost: "O(N) where N is the number of sessions, in short steps", Run: sessionRevokeAllCommand},
+				Syntax:  "[EXCEPT handle] [BEFORE unix-time-milliseconds] " + sessionScope, Cost: "O(N) where N is the number of sessions, in short steps",
+				Run: sessionRevokeAllCommand, OptionsVersion: sessionRevokeVersion},
 			{Name: "SETUSER", use: managesKey, Arity: 4, Flags: Write | Fast, Keys: secondKey, KeyFlags: "RW access update", Group: "server", Since: notInRedis,
 				Summary: "Names the user of a session whose value names none; an empty user logs it out. Returns 0 if the key does not exist.",
 				Syntax:  "key user", Cost: "O(log N) where N is the number of sessions", Run: sessionSetUserCommand},
@@ -74,6 +77,10 @@ type sessionFilter struct {
 	// option.
 	step  *session.Handle
 	block int64 // option BLOCK: for how many milliseconds to block the user; 0 means no block
+
+	allowsJob bool    // the option JOB is present: see sessionJobs
+	job       uint64  // option JOB: the id of the job whose result is wanted, or 0 for a new revoke
+	reader    *string // option AS: see ReadAs
 }
 
 var (
@@ -117,6 +124,12 @@ func (tx *Tx) parseSessionFilter(args [][]byte, allowed ...string) (f sessionFil
 			f.except = handle(value)
 		case "STEP":
 			f.step = handle(value)
+		case "JOB":
+			var id int64
+			id, err = intArg(value)
+			f.allowsJob, f.job = true, uint64(id)
+		case "AS":
+			f.reader = new(string(value))
 		case "PREFIX":
 			f.prefix = new(string(value))
 		case "DB":
@@ -206,10 +219,50 @@ func (tx *Tx) findSessions(f sessionFilter, args [][]byte) (found []liveSession,
 	return found, nil
 }
 
+// ReadAs returns the command line of a SESSION LIST or COUNT with the option that applies the permissions of the named
+// ACL user, which needs VersionSessionJobs. The line can then run as a read, although a read has no Request.User. ok is
+// false for other commands.
+func (c *Command) ReadAs(args [][]byte, user string) (_ [][]byte, ok bool) {
+	if !c.isSessionQuery() {
+		return args, false
+	}
+	return slices.Concat(args[:3], [][]byte{[]byte("AS"), []byte(user)}, args[3:]), true
+}
+
+// ReadsAs reports whether a command line is one that ReadAs has returned for the named ACL user.
+func (c *Command) ReadsAs(args [][]byte, user string) bool {
+	return c.isSessionQuery() && len(args) > 4 && is(args[3], "AS") && string(args[4]) == user
+}
+
+func (c *Command) isSessionQuery() bool {
+	return c.Container == "SESSION" && (c.Name == "LIST" || c.Name == "COUNT")
+}
+
+func sessionQueryVersion(args [][]byte) Version {
+	if len(args) > 3 && hasOption(args[3:], "AS") {
+		return VersionSessionJobs
+	}
+	return 0
+}
+
+// sessionsOfUser returns the sessions that a SESSION LIST or COUNT selects. If they are too many to visit under the
+// machine's lock and the Tx allows it, it sets Tx.wantsView instead, and the handler's reply is discarded.
 func (tx *Tx) sessionsOfUser(args [][]byte) ([]liveSession, error) {
-	f, err := tx.parseSessionFilter(slices.Concat([][]byte{[]byte("USER")}, args[2:]), "USER", "PREFIX", "DB")
+	options := []string{"USER", "PREFIX", "DB"}
+	if tx.readOnly || tx.since(VersionSessionJobs) {
+		options = append(options, "AS")
+	}
+	f, err := tx.parseSessionFilter(slices.Concat([][]byte{[]byte("USER")}, args[2:]), options...)
 	if err != nil {
 		return nil, err
+	}
+	if tx.offersView && tx.script == nil && tx.m.hasManySessions(f.user) {
+		tx.wantsView = true
+		return nil, nil
+	}
+	if f.reader != nil && tx.user == nil { // the option must not widen the permissions of a request in the log
+		tx.user = cmp.Or(tx.m.users.Load().Get(*f.reader), NewUser(*f.reader))
+		defer func() { tx.user = nil }()
 	}
 	return tx.findSessions(f, args)
 }

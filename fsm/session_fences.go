@@ -105,8 +105,12 @@ func blockScope(prefix *string) session.ID {
 }
 
 // block blocks the filter's user for f.block milliseconds: writes that would log that user in on any key are dropped.
-// The filter's prefix and database narrow the block. An existing block that lasts longer is kept.
+// The filter's prefix and database narrow the block. An existing block that lasts longer is kept. It does nothing
+// if the filter has no BLOCK.
 func (m *Machine) block(f *sessionFilter) {
+	if f.block == 0 {
+		return
+	}
 	db := f.db
 	if db < 0 {
 		db = session.AnyDatabase

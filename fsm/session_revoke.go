@@ -1,37 +1,66 @@
 package fsm
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
-	"strconv"
-	"strings"
+	"math"
 
 	"holdfast/fsm/session"
 )
 
-func sessionRevokeVersion(args [][]byte) Version {
-	for i := 2; i < len(args); i += 2 {
-		if is(args[i], "BLOCK") {
-			return userBlocks
+// hasOption reports whether a list of option-value pairs has the named option.
+func hasOption(pairs [][]byte, name string) bool {
+	for i := 0; i < len(pairs); i += 2 {
+		if is(pairs[i], name) {
+			return true
 		}
+	}
+	return false
+}
+
+func sessionRevokeVersion(args [][]byte) Version {
+	switch {
+	case hasOption(args[2:], "JOB"):
+		return VersionSessionJobs
+	case is(args[1], "REVOKE") && hasOption(args[2:], "BLOCK"):
+		return userBlocks
 	}
 	return 0
 }
 
+// parseRevoke parses the options of SESSION REVOKE or REVOKEALL.
+func (tx *Tx) parseRevoke(args [][]byte) (sessionFilter, error) {
+	options := []string{"EXCEPT", "BEFORE", "PREFIX", "DB"}
+	switch {
+	case is(args[1], "REVOKEALL"):
+		options = append(options, "STEP")
+	case tx.since(userBlocks):
+		options = append(options, "USER", "HANDLE", "BLOCK")
+	default:
+		options = append(options, "USER", "HANDLE")
+	}
+	if tx.since(VersionSessionJobs) && !tx.multi && tx.script == nil {
+		options = append(options, "JOB")
+	}
+	return tx.parseSessionFilter(args[2:], options...)
+}
+
 func sessionRevokeCommand(tx *Tx, args [][]byte) (Reply, error) {
-	options := []string{"USER", "HANDLE", "EXCEPT", "BEFORE", "PREFIX", "DB"}
-	if tx.since(userBlocks) {
-		options = append(options, "BLOCK")
-	}
-	f, err := tx.parseSessionFilter(args[2:], options...)
-	if err != nil {
+	f, err := tx.parseRevoke(args)
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	if f.user == session.Nobody && f.handle == nil {
+	case f.job != 0:
+		return tx.m.jobs.replyOf(f.job)
+	case f.user == session.Nobody && f.handle == nil:
 		return nil, NewError("ERR", "USER or HANDLE is required; SESSION REVOKEALL ends the sessions of all users")
 	}
 	if err := tx.checkBlock(&f, args); err != nil {
 		return nil, err
+	}
+	if tx.needsJob(&f) {
+		return tx.startRevoke(&f, args)
 	}
 	found, err := tx.findSessions(f, args)
 	if err == nil {
@@ -40,10 +69,126 @@ func sessionRevokeCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	if f.block != 0 {
-		tx.m.block(&f)
-	}
+	tx.m.block(&f)
 	return Int(int64(len(found))), nil
+}
+
+// needsJob reports whether a revoke may run as a job, and is too large to run at once.
+//
+// A Tx without a work limit revokes everything at once. The type Undo, which recovers flushed keys, relies on that: a
+// revoke after the flush found few sessions, and must cover all of them when Undo repeats it on its copy of the keys
+// from before the flush.
+func (tx *Tx) needsJob(f *sessionFilter) bool {
+	return f.allowsJob && f.handle == nil && tx.limited && tx.m.hasManySessions(f.user)
+}
+
+// startRevoke starts the job of a large revoke. It ends no session itself, but sets the block.
+func (tx *Tx) startRevoke(f *sessionFilter, args [][]byte) (Reply, error) {
+	if err := tx.answerable(f); err != nil {
+		return nil, err
+	}
+	j := &sessionJob{user: f.user, client: tx.user, before: f.before, checking: !tx.mayDeleteAll(f, args)}
+	for _, arg := range args {
+		j.args = append(j.args, bytes.Clone(arg))
+	}
+	earlier := tx.m.jobs
+	if !tx.m.jobs.start(j) {
+		return nil, errTooManyJobs
+	}
+	tx.m.rollback.add(func() { tx.m.jobs = earlier })
+	tx.charge(maxAtomicSessions) // for counting the sessions
+	tx.m.block(f)
+	return tx.m.jobs.replyOf(j.id)
+}
+
+// stepRevoke takes one step of a revoke's job. It returns the revoke's reply, or nil if the job is not complete.
+func (tx *Tx) stepRevoke(j *sessionJob) Reply {
+	done, err := tx.revokeNext(j)
+	switch {
+	case err != nil && j.ended > 0:
+		return ErrorReply(ErrPartlyRevoked(int64(j.ended), ErrorReply(err)))
+	case err != nil:
+		return ErrorReply(err)
+	case done:
+		return Int(int64(j.ended))
+	}
+	return nil
+}
+
+// ErrPartlyRevoked returns the error for a revoke that has failed with the error reply cause after it had ended some
+// sessions.
+func ErrPartlyRevoked(ended int64, cause Reply) error {
+	return NewError("UNCERTAIN", fmt.Sprintf("%d sessions were revoked and others may remain; run the command again: %s",
+		ended, bytes.TrimSpace(cause[1:])))
+}
+
+// revokeNext ends the next sessions of a revoke's job, and reports whether the job is complete. It checks the command
+// line again, because a policy or a database may have changed since the last step.
+func (tx *Tx) revokeNext(j *sessionJob) (done bool, err error) {
+	tx.command, err = tx.m.lookupCommand(j.args)
+	if err != nil {
+		return false, err
+	}
+	f, err := tx.parseRevoke(j.args)
+	if err == nil {
+		err = tx.answerable(&f)
+	}
+	if err != nil {
+		return false, err
+	}
+	if j.user == session.Nobody || j.walks >= maxOpenWalks {
+		j.before = tx.notAfterNow(j.before) // at every step, because the clock may have been set back
+	}
+	f.before = j.before
+	found, next := tx.findNext(&f, j.args, j.cursor, revokeStep)
+	if j.checking {
+		err, found = tx.checkRevoke(found, j.args), nil
+	}
+	if err == nil {
+		err = tx.revoke(found, j.args)
+	}
+	if err != nil {
+		return false, err
+	}
+	tx.m.block(&f) // renew the block, so that its duration counts from the end of the revoke
+	return j.advance(len(found), next), nil
+}
+
+// advance records a step of a revoke that has ended the given number of sessions and stopped at next, which is nil at
+// the end of a walk. It reports whether the job is complete.
+func (j *sessionJob) advance(ended int, next *session.Position) (done bool) {
+	j.ended += uint64(ended)
+	j.found = j.found || ended > 0
+	if next != nil {
+		j.cursor = *next
+		return false
+	}
+	wasOneStep := j.cursor == session.Position{}
+	done = !j.checking && (wasOneStep || !j.found)
+	j.cursor, j.found, j.checking = session.Position{}, false, false
+	j.walks++
+	return done
+}
+
+// notAfterNow returns the value for the option BEFORE that spares all later logins, and those that the given value
+// spares.
+func (tx *Tx) notAfterNow(before int64) int64 {
+	if now := int64(tx.now); before == 0 || before > now {
+		return now + 1
+	}
+	return before
+}
+
+// findNext returns the sessions that a revoke ends among the next index records, and where to continue: see
+// walkSessions for from and limit.
+func (tx *Tx) findNext(f *sessionFilter, args [][]byte, from session.Position, limit int) (found []liveSession, next *session.Position) {
+	next = tx.walkSessions(f.user, from, limit, func(db int, r session.Record) {
+		tx.charge(visitWork)
+		if f.user != session.Nobody || tx.mayBeLoggedIn(db, r) {
+			found = tx.appendIfSelected(found, f, args, db, r)
+		}
+	})
+	return found, next
 }
 
 // maxBlocks limits the number of users that SESSION REVOKE ... BLOCK may block at a time. It bounds the memory of these
@@ -56,14 +201,10 @@ func (tx *Tx) checkBlock(f *sessionFilter, args [][]byte) error {
 	if f.block == 0 {
 		return nil
 	}
-	prefix := ""
-	if f.prefix != nil {
-		prefix = *f.prefix
-	}
 	switch {
 	case f.user == session.Nobody:
 		return NewError("ERR", "BLOCK needs USER")
-	case !tx.mayUse(args, []byte(prefix), "access", "delete"):
+	case !tx.mayDeleteAll(f, args):
 		return NewError("NOPERM", "BLOCK needs a PREFIX under which this user may delete all keys")
 	case tx.m.sessions.blocks.Len() >= maxBlocks:
 		return NewError("ERR", fmt.Sprintf("%d users are blocked already: revoke without BLOCK, or wait until some blocks end", maxBlocks))
@@ -71,12 +212,26 @@ func (tx *Tx) checkBlock(f *sessionFilter, args [][]byte) error {
 	return nil
 }
 
-// revoke ends all the given sessions. If the client lacks permission to delete one of them, it ends none.
-func (tx *Tx) revoke(sessions []liveSession, args [][]byte) error {
+// mayDeleteAll reports whether the client may delete every key under the filter's prefix, or every key at all if the
+// filter has none.
+func (tx *Tx) mayDeleteAll(f *sessionFilter, args [][]byte) bool {
+	return tx.mayUse(args, []byte(*cmp.Or(f.prefix, new(""))), "access", "delete")
+}
+
+// checkRevoke returns an error if the client lacks permission to delete one of the given sessions.
+func (tx *Tx) checkRevoke(sessions []liveSession, args [][]byte) error {
 	for _, s := range sessions {
 		if !tx.mayUse(args, s.slot.keyBytes(), "access", "delete") {
 			return NewError("NOPERM", "this user has no permissions to delete session "+s.Handle.String())
 		}
+	}
+	return nil
+}
+
+// revoke ends all the given sessions. If the client lacks permission to delete one of them, it ends none.
+func (tx *Tx) revoke(sessions []liveSession, args [][]byte) error {
+	if err := tx.checkRevoke(sessions, args); err != nil {
+		return err
 	}
 	tx.charge(3 * sessionWork * len(sessions))
 	for _, s := range sessions {
@@ -85,59 +240,36 @@ func (tx *Tx) revoke(sessions []liveSession, args [][]byte) error {
 	return nil
 }
 
-// revokeStep is how many index records of each database one step of SESSION REVOKEALL visits. A Tx without a work limit
-// visits all records in one step. The type Undo, which recovers flushed keys, relies on that: a REVOKEALL after the
-// flush found few sessions and ended after one step, so that step must cover all sessions when Undo repeats it on its
-// copy of the keys from before the flush.
+// revokeStep is how many index records of each database one step of a revoke visits.
 const revokeStep = 1024
 
 // sessionRevokeAllCommand handles SESSION REVOKEALL. It also ends sessions whose value cannot be parsed for a user,
 // because somebody may be logged in to them.
-//
-// Connections send the command in steps, with the option STEP and the handle to begin at. The reply to a step is three
-// words: the number of sessions ended, the value of BEFORE for the following steps, and the next handle, which is "-"
-// after the last step.
 func sessionRevokeAllCommand(tx *Tx, args [][]byte) (Reply, error) {
-	f, err := tx.parseSessionFilter(args[2:], "STEP", "EXCEPT", "BEFORE", "PREFIX", "DB")
-	if err == nil {
-		err = tx.answerable(&f)
+	f, err := tx.parseRevoke(args)
+	switch {
+	case err != nil:
+		return nil, err
+	case f.job != 0:
+		return tx.m.jobs.replyOf(f.job)
+	case f.allowsJob && f.step != nil:
+		return nil, ErrSyntax
 	}
-	if err != nil {
+	if err := tx.answerable(&f); err != nil {
 		return nil, err
 	}
-	if now := int64(tx.now); f.before == 0 || f.before > now {
-		f.before = now + 1
+	f.before = tx.notAfterNow(f.before)
+	switch {
+	case f.step != nil:
+		return tx.revokeAllStepV6(&f, args)
+	case tx.needsJob(&f):
+		return tx.startRevoke(&f, args)
 	}
-	var found []liveSession
-	var next *session.Handle // where the next step begins; shared by all databases, so that a SWAPDB between steps hides nothing
-	for db, d := range tx.m.dbs {
-		visited := 0
-		for r := range d.sessions.From(*cmp.Or(f.step, new(session.Handle))) {
-			if next != nil && r.Handle >= *next {
-				break
-			}
-			visited++
-			if f.step != nil && tx.limited && visited > revokeStep && r.Handle > *f.step {
-				next = new(r.Handle)
-				break
-			}
-			tx.charge(visitWork)
-			if tx.mayBeLoggedIn(db, r) {
-				found = tx.appendIfSelected(found, &f, args, db, r)
-			}
-		}
-	}
+	found, _ := tx.findNext(&f, args, session.Position{}, math.MaxInt)
 	if err := tx.revoke(found, args); err != nil {
 		return nil, err
 	}
-	if f.step == nil {
-		return Int(int64(len(found))), nil
-	}
-	words := []string{strconv.Itoa(len(found)), strconv.FormatInt(f.before, 10), "-"}
-	if next != nil {
-		words[2] = next.String()
-	}
-	return Status(strings.Join(words, " ")), nil
+	return Int(int64(len(found))), nil
 }
 
 // mayBeLoggedIn reports whether a record has a user or an unreadable value. These are the sessions that SESSION

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"slices"
 
 	"holdfast/fsm/session"
@@ -184,61 +183,34 @@ func (tx *Tx) live(db int, r session.Record) (liveSession, bool) {
 	return liveSession{r, db, s, rule}, rule != nil
 }
 
-// enforceCap ends a user's least recently used sessions until their number is within the limit of the policy CAP. The
-// limit applies separately to each application (session.Rule.App). Sessions younger than capDelay are neither counted
-// nor ended.
-func (tx *Tx) enforceCap(db int, user session.User) {
-	var counted []liveSession
-	for r := range tx.m.dbs[db].sessions.Of(user) {
-		s, ok := tx.live(db, r)
-		isNew := r.Began <= int64(tx.now) && int64(tx.now) < r.Began+capDelay
-		if ok && s.rule.Cap != 0 && !isNew {
-			counted = append(counted, s)
-		}
-	}
-	slices.SortStableFunc(counted, func(a, b liveSession) int {
-		return cmp.Or(cmp.Compare(b.slot.used, a.slot.used), cmp.Compare(b.Began, a.Began))
-	})
-	kept := map[string]int{}
-	for _, s := range counted {
-		if kept[s.rule.App] < s.rule.Cap {
-			kept[s.rule.App]++
-		} else {
-			tx.m.endSession(db, s.rule, s.Record, s.slot)
-		}
-	}
-}
-
-// maintainSessions does the session work that is due at the start of an entry: it removes expired fences and user
-// blocks, takes a step of the reindexing pass, and runs the scheduled checks of the policy CAP.
-func (m *Machine) maintainSessions() {
+// maintainSessions does the session work that is due: it removes up to budget expired fences and user blocks, takes a
+// step of the reindexing pass, and runs the scheduled checks of the policy CAP.
+func (m *Machine) maintainSessions(budget int) {
 	if !m.sessions.on {
 		return
 	}
-	now := int64(m.steady(m.clock))
-	m.sessions.fences.Reap(now, reapBudget)
-	m.sessions.blocks.Reap(now, reapBudget)
+	m.sessions.fences.Reap(m.fenceClock(), budget)
+	m.sessions.blocks.Reap(m.fenceClock(), budget)
 	if m.sessions.tick != m.clock/passTick && m.passRuns() {
 		m.stepPass()
 	}
-	tx := Tx{m: m, now: m.clock}
-	for db, d := range m.dbs {
-		for c, ok := d.sessions.NextCheck(); ok && c.At <= now && tx.work < stepWork; c, ok = d.sessions.NextCheck() {
-			d.sessions.Checked(c)
-			tx.charge(sessionWork)
-			tx.enforceCap(db, c.User)
-		}
-	}
+	m.checkCaps(budget)
 }
 
 // nextMaintenance returns when, on the log's clock, maintainSessions next has work to do, or 0 if nothing is scheduled.
-func (m *Machine) nextMaintenance() (next Millis) {
+func (m *Machine) nextMaintenance() Millis {
 	if !m.sessions.on {
 		return 0
 	}
 	if m.passRuns() {
 		return (m.clock/passTick + 1) * passTick
 	}
+	return m.nextSessionDeadline()
+}
+
+// nextSessionDeadline returns when, on the log's clock, the next fence or user block expires or the next check of the
+// policy CAP is due, or 0 if there is none.
+func (m *Machine) nextSessionDeadline() (next Millis) {
 	consider := func(steady int64, ok bool) {
 		if at := max(Millis(steady)-m.setBack, 1); ok && (next == 0 || at < next) {
 			next = at

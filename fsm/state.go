@@ -28,6 +28,7 @@ type state struct {
 	functions  replaceable[functions]
 	sessions   sessionState
 	staged     []stagedPart
+	jobs       sessionJobs
 }
 
 // replaceable holds an immutable value that commands replace as a whole. Load needs no lock, and returns nil only before the first set.
@@ -224,6 +225,7 @@ var parts = []part{
 	},
 	sessionsPart,
 	stagingPart,
+	jobsPart,
 }
 
 // partOf returns the part that an AUX field belongs to, or nil, and the rest of the field's name after part.aux.

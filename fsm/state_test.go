@@ -31,7 +31,9 @@ var partChanges = map[string]struct {
 	"users":      {commands: []string{"ACL|SETUSER|u|on", "ACL|DELUSER|u"}},
 	"policyList": {commands: []string{"POLICY|SET|p|touch|1%", "POLICY|DEL|p"}},
 	"sessions":   {commands: []string{"POLICY|SET|s|user|@text|fence|1m", "SET|s1|ann", "DEL|s1", "SET|s1|ann", "SESSION|REVOKE|USER|ann|BLOCK|1m", "SESSION|UNFENCE|USER|ann"}, prepares: 1},
-	"functions":  {commands: []string{"FUNCTION|LOAD|#!lua name=l\nredis.register_function('f', function() end)", "FUNCTION|FLUSH"}},
+	"jobs": {commands: []string{"POLICY|SET|s|user|@text", "EVAL|for i=0,5000 do redis.call('set','s'..i,'ann') end|0",
+		"SESSION|REVOKE|JOB|0|USER|ann"}, prepares: 2},
+	"functions": {commands: []string{"FUNCTION|LOAD|#!lua name=l\nredis.register_function('f', function() end)", "FUNCTION|FLUSH"}},
 }
 
 func fileOf(t *testing.T, m *Machine) string {
@@ -100,10 +102,10 @@ func TestParts(t *testing.T) {
 				cmd, _ := Lookup(args)
 				before, doomed := fileOf(t, m), *cmd
 				doomed.Run = func(tx *Tx, args [][]byte) (Reply, error) { cmd.Run(tx, args); panic(refusal{ErrSyntax}) }
-				if (&Tx{m: m, incarnation: 1, command: cmd}).handle(&doomed, args); fileOf(t, m) != before {
+				if (&Tx{m: m, incarnation: 1, command: cmd, limited: true}).handle(&doomed, args); fileOf(t, m) != before {
 					t.Errorf("a rollback of %q leaves it changed", line)
 				}
-				check(func() { (&Tx{m: m, incarnation: 1, command: cmd}).handle(cmd, args) })
+				check(func() { (&Tx{m: m, incarnation: 1, command: cmd, limited: true}).handle(cmd, args) })
 			}
 		})
 	}
@@ -113,7 +115,7 @@ func TestParts(t *testing.T) {
 func TestMachineHasNoOtherState(t *testing.T) {
 	const local = " OnPanic OnScript ReceivedHere OnChange mu state programs libraries scriptsV1 readingScript requestLimits migration lookupCommand rollback wantedEvents events servedNow " +
 		"tracksChanges changes authors author allChanged flushes undo epoch results scratch limits memory evictable evicted sessionEvicted reads expired expiredFields reapsCut work " +
-		"hits misses touched panics progress sample "
+		"hits misses touched panics progress sample readingView reaping "
 	for field := range reflect.TypeFor[Machine]().Fields() {
 		if !strings.Contains(local, " "+field.Name+" ") {
 			t.Errorf("Machine.%s: move it to state if commands depend on it, or list it here", field.Name)

@@ -44,6 +44,10 @@ type Tx struct {
 	due Millis
 
 	replyMemory *ReplyMemory // Call.Memory of the current command
+
+	// offersView means that the read can run a long command on a frozen copy of the state, and wantsView that the
+	// current command asks for that: see Machine.readOnView.
+	offersView, wantsView bool
 }
 
 // Now returns the time of the command: the log's clock as of its entry or, for a read, the time that was passed to

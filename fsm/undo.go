@@ -22,6 +22,7 @@ type Undo struct {
 	snapshot *Snapshot
 	indexes  []session.Index // each database's session index as of the snapshot
 	policies *policies       // the policies as of the snapshot
+	jobs     []byte          // the encoded sessionJobs as of the snapshot
 
 	entry   uint64
 	pending []mirrored // commands of the log entry at index Undo.entry, kept for the shadow in case that entry also flushes
@@ -44,7 +45,7 @@ type mirrored struct {
 // BeginUndo returns an Undo that starts from the current state. It replaces the machine's OnChange, and from then on
 // the machine must be used only for applying entries.
 func (m *Machine) BeginUndo() *Undo {
-	u := &Undo{m: m, empty: New, snapshot: m.Snapshot(), policies: m.policyList.Load()}
+	u := &Undo{m: m, empty: New, snapshot: m.Snapshot(), policies: m.policyList.Load(), jobs: m.jobs.encode()}
 	for _, d := range m.dbs {
 		u.indexes = append(u.indexes, d.sessions.Clone())
 	}
@@ -128,6 +129,8 @@ func (u *Undo) newShadow() *Machine {
 	s.sessions.blocks = m.sessions.blocks.Clone()
 	s.policyList.set(nil, u.policies)
 	s.sessions.rules.set(nil, session.Compile(u.policies.ofSessions()))
+	s.jobs, _ = decodeSessionJobs(u.jobs)
+	s.finishJobs() // the flush has left a running revoke nothing to end
 	tx := Tx{m: s, now: s.clock}
 	tx.setPolicies(m.policies())
 	return s
@@ -179,7 +182,8 @@ func (u *Undo) advance() {
 	}
 	for next, due := s.NextDeadline(); due && next <= m.clock; next, due = s.NextDeadline() {
 		s.clock = max(s.clock, next)
-		s.reap()
+		s.reap(reapBudget)
+		s.finishJobs()
 	}
 	s.clock, s.setBack = m.clock, m.setBack
 }

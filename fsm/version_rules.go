@@ -105,4 +105,9 @@ const (
 	// this version also renews registrations without the log, whatever version the cluster runs, and numbers the
 	// pub/sub messages that it broadcasts for agents. From this version on, agents resume from those numbers.
 	VersionFleets = Version7
+
+	pacedReaping = Version7 // only reap entries delete expired keys in bulk: see entryReaping
+	// From VersionSessionJobs on, large revokes and checks of CAP run in steps (see sessionJobs), and SESSION LIST and
+	// COUNT can name the ACL user whose permissions apply: see ReadAs.
+	VersionSessionJobs = Version7
 )

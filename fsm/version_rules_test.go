@@ -209,6 +209,18 @@ func casesOfVersion7() []ruleCase {
 	return []ruleCase{
 		{"finiteAutoclaims", replyTo("XADD|s|" + last + "|a|1;XGROUP|CREATE|s|g|0;XREADGROUP|GROUP|g|c|STREAMS|s|>;XAUTOCLAIM|s|g|d|0|0|COUNT|3|JUSTID"),
 			"*3 $41 " + last + " *3 $41", "*3 $3 0-0 *1 $41"},
+		{"pacedReaping", func(m *versioned) string {
+			m.do("EVAL|for i=1,100 do redis.call('set',i,1,'px',1) end|0")
+			m.now++
+			return m.do("DBSIZE")
+		}, ":0", ":68"},
+		{"VersionSessionJobs", admits(requestOf("SESSION|REVOKE|JOB|0|USER|ann")), "false", "true"},
+		{"VersionSessionJobs", admits(requestOf("SESSION|COUNT|ann|AS|app")), "false", "true"},
+		{"VersionSessionJobs", func(m *versioned) string {
+			m.do("POLICY|SET|s|user|@text|cap|1;EVAL|for i=1,100 do redis.call('set','s'..i,'ann') end|0")
+			m.now += 2 * capDelay
+			return m.do("DBSIZE")
+		}, ":1", ":100"},
 		{"portableMath", replyTo("EVAL|return tostring(10^308 == 1e308)|0"), "$5 false", "$4 true"},
 		{"portableMath", replyTo("EVAL|return tostring(math.log10(1e15) == 15)|0"), "$5 false", "$4 true"},
 		{"portableMath", replyTo("EVAL|return bit.tobit(tonumber('nan'))|0"), ":1", ":0"},

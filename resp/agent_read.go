@@ -47,7 +47,7 @@ func agentRead(c *conn, message []byte) ([]byte, error) {
 		if err == nil {
 			err = c.agent.checkSide(row)
 		}
-		if err == nil && (row.Writes(call.Args) || c.login.needsACLInKeyspace(row)) {
+		if err == nil && (row.Writes(call.Args) || c.login.needsACLInKeyspace(row) && !row.ReadsAs(call.Args, c.login.user.Name)) {
 			err = errNotForAgents
 		}
 		if err != nil {

@@ -49,6 +49,9 @@ func (c *conn) runInParts(b *batch) {
 		release := c.subs.holdMessages()
 		start := time.Now()
 		replies, err := c.callWithPermit(b, part)
+		if b.jobs > 0 {
+			c.awaitJobs(b, replies)
+		}
 		c.awaitInvalidations(part...)
 		c.answerBatch(b, len(part), replies, err, time.Since(start))
 		release()

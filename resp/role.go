@@ -1,5 +1,7 @@
 package resp
 
+import "sync/atomic"
+
 // role is what differs between the server of a node and that of an agent. New and NewAgent choose a role together with
 // a command table: newAgentTable replaces the handlers that differ entirely. Each file role_*.go has one aspect of the
 // role, for both kinds of server.
@@ -16,7 +18,8 @@ type role interface {
 // nodeRole serves clients from the keyspace of this process.
 type nodeRole struct {
 	Node
-	server *Server
+	server   *Server
+	isLatest atomic.Bool // the cluster version has reached fsm.LatestVersion, and so cannot change any more
 }
 
 // agentRole serves clients through the nodes.

@@ -18,6 +18,9 @@ type keyspaceRole interface {
 	// partBytes returns the size of the parts in which a large transaction is replicated: see writeStaged.
 	partBytes() int
 
+	// clusterVersion returns the cluster version as far as this process knows it. It does not wait.
+	clusterVersion(c *conn) fsm.Version
+
 	// trySelect returns the reply of the up-to-date keyspace to a SELECT, which shows whether the database exists.
 	trySelect(c *conn, args [][]byte) (fsm.Reply, error)
 
@@ -46,6 +49,15 @@ type keyspaceRole interface {
 func (*nodeRole) boundsWaits() bool { return true }
 
 func (*nodeRole) partBytes() int { return partBytes }
+
+func (r *nodeRole) clusterVersion(*conn) fsm.Version {
+	if r.isLatest.Load() {
+		return fsm.LatestVersion
+	}
+	version := r.Membership().Version
+	r.isLatest.Store(version == fsm.LatestVersion)
+	return version
+}
 
 func (*nodeRole) trySelect(c *conn, args [][]byte) (fsm.Reply, error) {
 	replies, err := c.login.store.Read(c.ctx, []fsm.Call{{Args: args}}, c.server.cfg.GroupBytes)
@@ -81,6 +93,8 @@ func (*agentRole) boundsWaits() bool { return false }
 
 // partBytes limits the parts of a large transaction so that each fits into a message to the node.
 func (r *agentRole) partBytes() int { return min(partBytes, int(r.server.settings.Load().queryBuffer)) }
+
+func (*agentRole) clusterVersion(c *conn) fsm.Version { return c.login.store.Status().Version }
 
 func (r *agentRole) trySelect(c *conn, args [][]byte) (fsm.Reply, error) {
 	return r.server.table.rows["SELECT"].callNode(c, args)

@@ -104,7 +104,7 @@ type environment struct {
 func New(cfg Config, node Node, log *slog.Logger) *Server {
 	s := newServer(cfg, node, newTable(), log)
 	s.node = node
-	s.setRole(&nodeRole{node, s})
+	s.setRole(&nodeRole{Node: node, server: s})
 	return s
 }
 

@@ -3,70 +3,71 @@ package resp
 import (
 	"bytes"
 	"fmt"
-	"slices"
-	"strings"
+	"time"
 
 	"holdfast/fsm"
 )
 
-// sessionRevokeAll handles SESSION REVOKEALL. It revokes the sessions in short steps, so that other clients are served
-// between them. It scans the session index repeatedly until a whole scan revokes none, because a RENAME may move a
-// session behind the cursor.
+// jobPollInterval is how long a connection waits between two questions for the result of a large revoke. Each question
+// is a log entry.
+const jobPollInterval = 20 * time.Millisecond
+
+// sessionRevokeAll handles SESSION REVOKEALL, which the keyspace runs as a job if there are many sessions.
 func sessionRevokeAll(c *conn, args [][]byte) (fsm.Reply, error) {
-	const start, end = "0000000000000000", "-"
-	var total, inWalk int64
-	cursor, options := start, args[2:]
-	for {
-		step, err := c.revokeStep(args[:2], cursor, options)
-		if err != nil && total > 0 {
-			return nil, fsm.NewError("UNCERTAIN", fmt.Sprintf("%d sessions were revoked and others may remain; run the command again: %s",
-				total, bytes.TrimSpace(errorReply(err)[1:])))
-		}
-		if err != nil {
-			return nil, err
-		}
-		total += step.ended
-		inWalk += step.ended
-		options = withBefore(options, step.before)
-		switch {
-		case step.next != end:
-			cursor = step.next
-		case inWalk > 0:
-			cursor, inWalk = start, 0
-		default:
-			return fsm.Int(total), nil
-		}
+	if !c.hasSessionJobs() {
+		return sessionRevokeAllV6(c, args)
 	}
-}
-
-// revokedStep is the keyspace's answer to one step of SESSION REVOKEALL.
-type revokedStep struct {
-	ended  int64  // number of sessions that the step has revoked
-	before int64  // only sessions with a login up to this time are revoked
-	next   string // cursor for the next step; "-" at the end of the scan
-}
-
-func (c *conn) revokeStep(command [][]byte, cursor string, options [][]byte) (step revokedStep, err error) {
-	args := slices.Concat(command, [][]byte{[]byte("STEP"), []byte(cursor)}, options)
+	args, _ = fsm.AllowJob(args)
 	reply, err := changeCluster(c, args)
 	if err != nil {
-		return step, err
+		return nil, err
 	}
-	if reply.IsError() {
-		return step, replyError(reply)
-	}
-	_, err = fmt.Sscan(string(reply[1:]), &step.ended, &step.before, &step.next)
-	return step, err
+	return c.awaitJob(args, reply, changeCluster), nil
 }
 
-// withBefore returns the options of SESSION REVOKEALL with BEFORE set to before. All steps of the command get the time
-// that the first step has used, so that a user who logs in later stays logged in.
-func withBefore(options [][]byte, before int64) [][]byte {
-	fixed := [][]byte{[]byte("BEFORE"), fmt.Append(nil, before)}
-	for i := 0; i < len(options); i += 2 {
-		if !strings.EqualFold(string(options[i]), "BEFORE") {
-			fixed = append(fixed, options[i:i+2]...)
+// hasSessionJobs reports whether the cluster version is known to be at least fsm.VersionSessionJobs.
+func (c *conn) hasSessionJobs() bool {
+	return c.server.role.clusterVersion(c) >= fsm.VersionSessionJobs
+}
+
+// allowJob returns the line in which a command joins a batch, and whether that lets it run as a job. Only SESSION
+// REVOKE does.
+func (c *conn) allowJob(r *row, args [][]byte) (_ [][]byte, ok bool) {
+	if r.full != "session|revoke" || !c.hasSessionJobs() {
+		return args, false
+	}
+	return fsm.AllowJob(args)
+}
+
+// awaitJobs waits for the jobs that the next unanswered commands of a batch have started, and replaces their replies
+// with the final ones.
+func (c *conn) awaitJobs(b *batch, replies []fsm.Reply) {
+	write := func(c *conn, args [][]byte) (fsm.Reply, error) { return c.writeRequest(requestOf(args)) }
+	for i := max(0, len(b.rows)-b.jobs-b.replied); i < len(replies); i++ {
+		replies[i] = c.awaitJob(b.calls[b.replied+i].Args, replies[i], write)
+	}
+}
+
+// awaitJob returns the final reply to a revoke, given its command line and first reply. While the revoke runs as a job,
+// awaitJob has send ask for the result. The job does not depend on that, and continues if the client disconnects.
+func (c *conn) awaitJob(args [][]byte, reply fsm.Reply, send handler) fsm.Reply {
+	for {
+		poll, final := fsm.PollJob(args, reply)
+		if poll == nil {
+			return final
+		}
+		select {
+		case <-time.After(jobPollInterval):
+		case <-c.ctx.Done():
+		}
+		var err error
+		reply, err = send(c, poll)
+		if err != nil {
+			reply = errorReply(err)
+		}
+		if reply.IsError() { // a code such as CLUSTERDOWN or NOPERM would wrongly say that the revoke did not run
+			return errorReply(fsm.NewError("UNCERTAIN",
+				fmt.Sprintf("the revoke has begun, but its end was not seen; run the command again: %s", bytes.TrimSpace(reply[1:]))))
 		}
 	}
-	return fixed
 }

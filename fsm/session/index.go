@@ -98,14 +98,9 @@ func (x *Index) From(h Handle) iter.Seq[Record] {
 // iteration.
 func (x *Index) Of(user User) iter.Seq[Record] {
 	return func(yield func(Record) bool) {
-		for m := range asSet(&x.members).from(member{user: user[0] &^ groupMask}) {
-			if (m.user^user[0])&^groupMask != 0 {
+		for _, r := range x.Walk(user, Position{}) {
+			if user == Nobody || !yield(r) {
 				return
-			}
-			for r := range x.recordsOf(m) {
-				if r.User == user && !yield(r) {
-					return
-				}
 			}
 		}
 	}

@@ -51,6 +51,18 @@ var logoutMutations = []mutation{
 		file: "fsm/session_commands.go", old: "pass.Incomplete && (", new: "pass.Incomplete && f.handle != nil && (",
 		pkg: "fsm", test: "TestBackgroundIndexing",
 	}, {
+		name: "large revoke: answer after the first walk",
+		file: "fsm/session_revoke.go", old: "!j.checking && (wasOneStep || !j.found)", new: "!j.checking && (wasOneStep || j.walks == 0)",
+		pkg: "fsm", test: "TestLargeRevokeModel",
+	}, {
+		name: "large revoke: let the connection's next command overtake it",
+		file: "resp/batch.go", old: " || b.jobs > 0 && !mayBeJob", new: "",
+		pkg: "test/sim", test: "TestHeavyUserInPipeline",
+	}, {
+		name: "mass expiry: reap no more than a fixed number of keys for an entry's writes",
+		file: "fsm/machine_reap.go", old: "r.spent < reapBudget+tx.work/callWork", new: "r.spent < reapBudget",
+		pkg: "fsm", test: "TestMassExpiry",
+	}, {
 		name: "session lifetime: count from the last write",
 		file: "fsm/session_writes.go", old: "k.id, min(k.next.Began, now)", new: "k.id, now",
 		pkg: "fsm", test: "TestLifetime",

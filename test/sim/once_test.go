@@ -168,7 +168,7 @@ func (o *once) try(c change, want execution, fault string, meanwhile interferenc
 		o.t.Errorf("HOLDFAST_SEED=%d: %.80q, %s, meanwhile %s: %s", o.seed, c.lines, fault, meanwhile.command, fmt.Sprintf(format, args...))
 	}
 	hasID := sentOnce[c.row] == "" && (o.version >= fsm.VersionAgentRequests || !c.isAdministrative())
-	hasSteps := c.row == "session|revokeall" && hasID
+	hasSteps := c.row == "session|revokeall" && hasID && o.version < fsm.VersionSessionJobs
 	skip := 0
 	if hasSteps {
 		skip = o.dice.IntN(2)

@@ -123,7 +123,7 @@ type Deps struct {
 // New returns a Proposer, and registers its RPC handler with the bus.
 func New(deps Deps) *Proposer {
 	p := &Proposer{Deps: deps, wake: base.NewSignal(), ended: make(chan struct{}), onBatch: func(uint64) {}}
-	p.reaper = &reaper{Deps: &p.Deps, wake: base.NewSignal(), wantReap: p.WantReap}
+	p.reaper = &reaper{Deps: &p.Deps, wake: base.NewSignal(), wantReap: p.WantReap, commit: p.ProposeAndWait}
 	p.Clocks.OnKnown(p.Notify)
 	// Reschedule the removal of expired keys after each comparison of the nodes' clocks, which may have moved the
 	// cluster's time.
