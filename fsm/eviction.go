@@ -37,21 +37,45 @@ func (tx *Tx) makeRoom() bool {
 	return true
 }
 
-// evict evicts one key. It returns false if no key may be evicted.
+// admit makes room for a request, and sets Tx.full. It returns the OOM error if the request must be refused, or nil.
+// An eviction policy of Redis acts first, so that its order decides between a cache and the sessions.
+func (tx *Tx) admit(request *Request) Reply {
+	tx.full, tx.freed = !tx.makeRoom(), 0
+	if tx.full || tx.m.memory.eviction.first == noKeys {
+		tx.freed = tx.makeRoomForSessions(request)
+		tx.full = tx.full && (tx.freed == 0 || tx.m.usedMemory() > tx.m.memory.limit)
+	}
+	if !tx.full {
+		return nil
+	}
+	return request.refuse(errOOM, func(c *Command, args [][]byte) bool { return c.Flags&DenyOOM != 0 && !tx.runsAtLimit(c, args) })
+}
+
+// evict evicts one key under the maxmemory-policy. If that chooses a session, an anonymous one goes in its place where
+// the policy ANONYMOUS allows it. evict returns false if no key may be evicted.
 func (m *Machine) evict(rng *Rand) bool {
 	db, s := m.victim(rng)
 	if s.missing() {
 		return false
 	}
+	if m.sessions.on && m.ruleOf(s.key()) != nil {
+		if db, r, ok := m.leastRecentAnonymous(); ok {
+			m.evictAnonymous(db, r)
+			return true
+		}
+		m.sessionEvicted = m.clock
+	}
+	m.evictKey(db, s)
+	return true
+}
+
+// evictKey deletes a key to free its memory, and notifies clients of the eviction.
+func (m *Machine) evictKey(db int, s slot) {
 	m.dbs[db].delete(s.hash, s.keyBytes(), m.epoch)
 	m.sessionLost(db, s)
 	m.evicted++
-	if m.sessions.on && m.ruleOf(s.key()) != nil {
-		m.sessionEvicted = m.clock
-	}
 	m.signalModifiedByStore(db, s.keyBytes())
 	m.emit(db, evictedEvent, "evicted", s.key())
-	return true
 }
 
 // victim returns the key to evict next and its database, or an empty slot if no key may be evicted.

@@ -68,6 +68,9 @@ type Machine struct {
 
 	sessionEvicted Millis // when a key under a session policy was last evicted, by the log's clock; 0 if never
 
+	anonymousEvicted   uint64 // sessions that the policy ANONYMOUS has evicted; they do not set sessionEvicted
+	anonymousEvictedAt Millis // when the last of them was evicted, by the log's clock; 0 if never
+
 	requestLimits requestLimits  // parsed settings that limit one request; set by applySettings
 	migration     migrationRules // what the phase of a migration from Redis allows; set by applySettings
 

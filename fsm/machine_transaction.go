@@ -83,10 +83,10 @@ func errAborted(cause string) error {
 
 // refuse returns the error reply with the given reason if the callback reports true for any of the request's commands,
 // and nil otherwise. For a transaction, the reply is an EXECABORT.
-func (r *Request) refuse(reason error, refused func(*Command) bool) Reply {
+func (r *Request) refuse(reason error, refused func(c *Command, args [][]byte) bool) Reply {
 	for _, call := range r.Calls {
 		cmd, err := Lookup(call.Args)
-		if err != nil || !refused(cmd) {
+		if err != nil || !refused(cmd, call.Args) {
 			continue
 		}
 		if r.Multi {

@@ -26,7 +26,12 @@ type Memory struct {
 	Policy  string
 	Evicted uint64 // keys evicted since this node started
 
-	SessionEvicted Millis // when a key under a session policy was last evicted, by the log's clock; 0 if never
+	// SessionEvicted is when a key under a session policy was last evicted other than by the policy ANONYMOUS, by the
+	// log's clock; 0 if never.
+	SessionEvicted Millis
+
+	AnonymousEvicted   uint64 // those of the evicted keys that the policy ANONYMOUS has chosen
+	AnonymousEvictedAt Millis // when the last of them was evicted, by the log's clock; 0 if never
 }
 
 // Memory returns the current memory use and limit.
@@ -34,7 +39,7 @@ func (m *Machine) Memory() Memory {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return Memory{Used: int64(m.usedMemory()), Limit: int64(m.memory.limit), Policy: m.memory.eviction.String(), Evicted: m.evicted,
-		SessionEvicted: m.sessionEvicted}
+		SessionEvicted: m.sessionEvicted, AnonymousEvicted: m.anonymousEvicted, AnonymousEvictedAt: m.anonymousEvictedAt}
 }
 
 func (m *Machine) usedMemory() (bytes int) {
@@ -140,7 +145,7 @@ func (tx *Tx) hasRoomFor(cmd *Command, call Call) bool {
 	const combines = Write | DenyOOM | LongValue
 	if tx.multi && tx.m.room() < 0 { // a long transaction can fill the memory while it runs
 		tx.full = true
-		if cmd.Flags&DenyOOM != 0 {
+		if cmd.Flags&DenyOOM != 0 && !tx.runsAtLimit(cmd, call.Args) {
 			return false
 		}
 	}

@@ -32,7 +32,7 @@ var policyKinds = map[string]func(value string) (number int64, err error){
 	touchPolicy: parsePercent,
 }
 
-const fencePolicy, markPolicy, guestPolicy = "fence", "mark", "guest"
+const fencePolicy, markPolicy, guestPolicy, anonymousPolicy = "fence", "mark", "guest", "anonymous"
 
 // KnowsPolicy reports whether this release supports a kind of policy. A new kind needs a new cluster version.
 func KnowsPolicy(kind string) bool { return policyVersion(kind) != 0 }
@@ -47,6 +47,8 @@ func policyVersion(kind string) Version {
 		return VersionSessionMarks
 	case kind == guestPolicy:
 		return VersionGuests
+	case kind == anonymousPolicy:
+		return VersionFullStore
 	case session.IsKind(kind):
 		return sessionPolicies
 	}

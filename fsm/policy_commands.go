@@ -19,7 +19,7 @@ var policyCommands = []Command{
 				Cost:    "O(N) where N is the number of policies", Run: policyListCommand},
 			{Name: "SET", Arity: -5, Flags: Write | Admin | NoScript | NoMulti, Group: "server", Since: notInRedis,
 				Summary: "Sets policies for all keys that begin with a prefix. If several prefixes match, the longest one applies. TOUCH: a key may expire later than asked, by at most this percentage, so that fewer commands have to write; with ,local behind it, an agent or node answers a touch from the read before it. EVICT: at maxmemory, a key is evicted before all others (first), or never. The other kinds concern sessions; an empty value deletes such a policy.",
-				Syntax:  "prefix <TOUCH percentage | EVICT class | USER path | GUEST user | FIELD field | ENDED field | SHAPE shape | FENCE duration | MARK when | LIFETIME duration | IDLE duration | CAP count | PROBATION duration> [kind value ...]",
+				Syntax:  "prefix <TOUCH percentage | EVICT class | USER path | GUEST user | FIELD field | ENDED field | SHAPE shape | FENCE duration | MARK when | LIFETIME duration | IDLE duration | CAP count | PROBATION duration | ANONYMOUS action> [kind value ...]",
 				Cost:    "O(N) where N is the number of policies", Run: policySetCommand, OptionsVersion: policySetVersion},
 			{Name: "TEST", use: managesKey, Arity: 3, Flags: ReadOnly | Fast, Keys: KeySpec{First: 2, Last: 2, Step: 1}, Group: "server", Since: notInRedis,
 				Summary: "Returns the policies that apply to a key, in the form of POLICY LIST.", Syntax: "key",

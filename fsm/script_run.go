@@ -200,10 +200,11 @@ func (r *scriptRun) call(args [][]byte) (Reply, error) {
 	case cmd.Flags&(Write|MayReplicate) != 0 && (r.readOnly || tx.readOnly):
 		return nil, NewError("ERR", "Write commands are not allowed from read-only scripts.")
 	}
-	if tx.full && !r.wrote && cmd.Flags&DenyOOM != 0 {
-		return nil, errOOM // as in Redis, OOM refuses a command only before the script's first write, and never midway
+	atLimit := tx.lacksRoomFor(cmd)
+	if atLimit && !tx.runsAtLimit(cmd, args) {
+		return nil, errOOM
 	}
-	r.wrote = r.wrote || cmd.Flags&Write != 0
+	r.wrote = r.wrote || cmd.Flags&Write != 0 && !atLimit
 	if tx.user != nil {
 		if denial := tx.user.Check(cmd, args); denial != nil {
 			if w, ok := r.watcher.(DenialWatcher); ok {
@@ -224,6 +225,10 @@ func (r *scriptRun) call(args [][]byte) (Reply, error) {
 	r.chargeArguments(cmd, args)
 	reply, err := cmd.Run(tx, args)
 	r.db = tx.db
+	if atLimit && err != nil {
+		return nil, err
+	}
+	r.wrote = r.wrote || atLimit
 	if cmd.Flags&(Write|MayReplicate) != 0 {
 		// Count a write's arguments against the script's memory, because a handler may store them without calling
 		// Tx.keeps.

@@ -1,6 +1,9 @@
 package fsm
 
-import "cmp"
+import (
+	"cmp"
+	"errors"
+)
 
 // keyUse is a bit set of what a command may do to its keys, as far as session policies are concerned.
 type keyUse uint8
@@ -58,8 +61,8 @@ func (c *Command) followSessions() {
 }
 
 // runOnSessions runs a handler while session policies exist. A read outside the log only notes which sessions it has
-// used: see session_reads.go. A command in the log is checked after it has run, and reverted if a fence drops it: see
-// session_writes.go.
+// used: see session_reads.go. A command in the log is checked after it has run, and reverted if a fence drops it (see
+// session_writes.go) or memory has no room for its result (see maxmemory_sessions.go).
 func (tx *Tx) runOnSessions(c *Command, use keyUse, run Handler, args [][]byte) (Reply, error) {
 	if tx.readOnly {
 		if tx.m.touchNeedsLog(c, tx.db, args) {
@@ -88,10 +91,19 @@ func (tx *Tx) runOnSessions(c *Command, use keyUse, run Handler, args [][]byte) 
 	} else {
 		c.KeysIn(args, func(key []byte, _ KeyRange) { tx.trackSession(tx.db, key, use) })
 	}
-	if len(t.keys) == 0 {
+	var reply Reply
+	var err error
+	switch {
+	case tx.lacksRoomFor(c) && tx.runsAtLimit(c, args):
+		reply, err = tx.runAtLimit(c, run, args)
+		if errors.Is(err, errOOM) {
+			return nil, err
+		}
+	case len(t.keys) == 0:
 		return run(tx, args)
+	default:
+		reply, err = run(tx, args)
 	}
-	reply, err := run(tx, args)
 	tx.settleSessions(use)
 	return reply, err
 }

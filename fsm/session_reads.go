@@ -12,8 +12,8 @@ import (
 //
 //   - A read that postpones the end of a session waits until its SEEN is committed, so that no crash loses it: see
 //     Machine.Unseen.
-//   - Any other read only updates the time of last use, which SESSION LIST shows and by which CAP chooses the sessions
-//     to end. Such a read is noted and sent later, as for eviction: see Machine.TakeReads.
+//   - Any other read only updates the time of last use, which SESSION LIST shows and by which CAP and ANONYMOUS choose
+//     the sessions to end. Such a read is noted and sent later, as for eviction: see Machine.TakeReads.
 
 // seenSeconds is how many seconds a session's slot.used may lag behind its last read.
 const seenSeconds = 30
@@ -61,15 +61,19 @@ func (m *Machine) touchNeedsLog(c *Command, db int, args [][]byte) bool {
 	return record.Unread
 }
 
-// noteSessionRead notes a read of a key for a later SEEN, if the key is a session whose last use is older than seenSeconds
-// or whose end the read postpones.
+// noteSessionRead notes a read of a key for a later SEEN, if the key is a session whose last use is older than seenSeconds,
+// or whose end or eviction the read postpones.
 func (tx *Tx) noteSessionRead(key []byte) {
 	rule := tx.m.ruleOf(view(key))
 	if rule == nil || tx.ignoresUse {
 		return
 	}
 	d := tx.m.dbs[tx.db]
-	if s := d.keys.get(hashOf(key), key); !s.missing() && (s.used+seenSeconds <= tx.useTime() || d.needsSeen(rule, &s, tx.now)) {
+	s := d.keys.get(hashOf(key), key)
+	if s.missing() {
+		return
+	}
+	if s.used+seenSeconds <= tx.useTime() || d.needsSeen(rule, &s, tx.now) || d.isDueForSeen(&s, tx.m.steady(tx.now)) {
 		tx.m.sessions.lastRead.Store(tx.useTime())
 		tx.m.sessions.reads.add(tx.db, s.hash, tx.m.reads.noted)
 	}
@@ -88,8 +92,9 @@ func (m *Machine) stillUnseen(noted keyHashes) keyHashes {
 		for piece := range slices.Chunk(hashes, 256*8) { // release the lock after every 256 hashes, so that Apply can run
 			m.mu.RLock()
 			for hash := range slices.Chunk(piece, 8) {
-				slots := m.lookInto(db).keys.withHash(binary.BigEndian.Uint64(hash))
-				if len(slots) != 1 || slots[0].used+seenSeconds/2 < read {
+				d := m.lookInto(db)
+				slots := d.keys.withHash(binary.BigEndian.Uint64(hash))
+				if len(slots) != 1 || slots[0].used+seenSeconds/2 < read || d.isDueForSeen(&slots[0], Millis(read+1)*1000) {
 					noted[db] = append(noted[db], hash...)
 				}
 			}

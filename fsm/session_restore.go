@@ -157,6 +157,7 @@ func (tx *Tx) storeRestored(k *sessionKey, seen Millis) {
 	d.setUse(&k.now, m.epoch)
 	k.carried = true // a restored session does not count as a login
 	if tx.followValue(k, changesKey) {
+		k.rule.NoteUse(&k.next, int64(k.now.used)*1000)
 		d.sessions.Put(k.next, m.rollback.add)
 	}
 }

@@ -300,6 +300,9 @@ func (m *Machine) mismatch(rule *session.Rule, record session.Record, found scan
 	if scanned != record {
 		return "has another user than its value names"
 	}
+	if rule.MayEvict(&record) != (record.Used != 0) {
+		return "is wrongly in or missing from the order of eviction"
+	}
 	if deadline != 0 && deadline <= m.clock {
 		return "" // the key has expired, and is waiting to be reaped
 	}

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"holdfast/fsm/session"
@@ -127,6 +128,7 @@ func (m *Machine) reindexKey(db int, s slot) (work int) {
 		if s.deadline == 0 || s.deadline > m.clock {
 			deadline = rule.AdoptedDeadline(&record, deadline, now)
 		}
+		rule.NoteUse(&record, cmp.Or(record.Used, int64(s.used)*1000, int64(m.steady(m.clock))))
 		d.sessions.Put(record, m.rollback.add)
 		if s.used == 0 {
 			m.recordLastUse(d, s)

@@ -105,7 +105,7 @@ func (tx *Tx) settleSessions(use keyUse) {
 	for i := range keys {
 		k := &keys[i]
 		k.now = m.dbs[k.db].keys.get(k.hash, k.key)
-		if k.rule != nil && (use&changesKey != 0 || k.rule.Limits() || k.now.missing()) {
+		if k.rule != nil && (use&changesKey != 0 || k.rule.Limits() || k.rule.EvictsAnonymous || k.now.missing()) {
 			tx.charge(sessionWork)
 			k.old, k.indexed = m.dbs[k.db].sessions.Get(k.identify())
 		}
@@ -223,6 +223,11 @@ func (tx *Tx) sessionUsed(k *sessionKey, use keyUse) {
 		m.noteEdit(k.key)
 		d.setDeadline(k.hash, k.key, deadline, m.epoch)
 	}
+	used := int64(m.steady(tx.now))
+	if k.indexed {
+		used += session.UseSlack
+	}
+	k.rule.NoteUse(&k.next, used)
 	if !k.indexed || k.next != k.old {
 		d.sessions.Put(k.next, m.rollback.add)
 	}

@@ -16,6 +16,7 @@ type Tx struct {
 	holder      uint64     // whose quota the current request counts against: see holderQuota
 	script      *scriptRun // the script that has called the current command, or nil
 	full        bool       // memory is full, so commands with the flag DenyOOM are refused
+	freed       int        // bytes that the current request has freed for its sessions and not yet used: see runAtLimit
 	multi       bool       // the current command is part of a transaction
 	atomic      bool       // one rollback spans all commands of the current transaction: see exec
 	ignoresUse  bool       // the current command does not count as an access to its keys

@@ -110,4 +110,7 @@ const (
 	// From VersionSessionJobs on, large revokes and checks of CAP run in steps (see sessionJobs), and SESSION LIST and
 	// COUNT can name the ACL user whose permissions apply: see ReadAs.
 	VersionSessionJobs = Version7
+	// From VersionFullStore on, the policy ANONYMOUS exists, and a write that ends a login or does not enlarge its session
+	// is admitted at maxmemory.
+	VersionFullStore = Version7
 )

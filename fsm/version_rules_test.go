@@ -226,6 +226,8 @@ func casesOfVersion7() []ruleCase {
 		{"portableMath", replyTo("EVAL|return bit.tobit(tonumber('nan'))|0"), ":1", ":0"},
 		{"portableMath", replyTo("FUNCTION|LOAD|#!lua name=l\nredis.register_function(10^308 == 1e308 and 'f' or 'g', function() return 1 end);FCALL|f|0"),
 			"-ERR Function not found", ":1"},
+		{"VersionFullStore", replyTo("POLICY|SET|s|USER|@text;SET|s1|ada;CONFIG|SET|maxmemory|1;SET|s1|"), "-OOM", "+OK"},
+		{"VersionFullStore", replyTo("POLICY|SET|s|USER|@text|ANONYMOUS|evict"), "-ERR unknown policy", "+OK"},
 	}
 }
 

@@ -27,8 +27,10 @@ type Facts struct {
 	LogAhead   time.Duration // how far the log's clock is ahead of the voters' clocks
 	HeldBackBy []string      // ids of the members that allow no higher cluster version, although Self supports one
 	Memory     Memory
-	Sessions   Sessions
-	Hints      []string // advice for the operator; Judge ignores it, so it causes no alert or exit status
+
+	MemoryShares []MemoryShare // what uses the memory, largest first; may be empty unless Memory.IsTight
+	Sessions     Sessions
+	Hints        []string // advice for the operator; Judge ignores it, so it causes no alert or exit status
 }
 
 // Member is what the collecting node (Facts.Self) has observed about one member, which may be itself.
@@ -166,6 +168,9 @@ type Sessions struct {
 	Misfits     []Misfit
 	Guests      []Guest
 	Gaps        []Gap
+
+	LastAnonymousEvicted time.Time // when the policy ANONYMOUS last evicted a session; zero if it never did
+	Prefixes             []string  // the prefixes that have a session policy
 }
 
 // Gap describes sessions, found by sampling the keys, that no session policy covers. Problem is a clause that begins

@@ -50,6 +50,7 @@ const (
 	ArchiveBehind       Cause = "archive_behind"
 	ArchiveGap          Cause = "archive_gap"
 	SessionsEvicted     Cause = "sessions_evicted"
+	AnonymousEvicted    Cause = "anonymous_sessions_evicted"
 	PolicyMisfit        Cause = "policy_misfit"
 	SessionsUnreadable  Cause = "sessions_unreadable"
 	SettingsDiffer      Cause = "settings_differ"
@@ -253,19 +254,6 @@ func (e *examination) checkCertificates(m Member) {
 func (e *examination) checkClock(m Member) {
 	if m.Answers && m.Skew.Abs() > maxSkew {
 		e.warn(ClockSkew, m.ID, "Check NTP on its host.", "The clock of %s is off by %d ms.", m.ID, m.Skew.Milliseconds())
-	}
-}
-
-func (e *examination) checkMemory() {
-	switch m := e.Memory; {
-	case m.Refuses && m.Evicts:
-		e.critical(MemoryFull, "", "Add memory, delete keys, or choose a maxmemory-policy that may evict more keys.",
-			"Memory is full and no key may be evicted, so writes fail with OOM.")
-	case m.Refuses:
-		e.critical(MemoryFull, "", "Add memory, delete keys or enable eviction.", "Memory is full, so writes fail with OOM.")
-	case m.Limit > 0 && !m.Evicts && float64(m.Used) >= fullMemory*float64(m.Limit):
-		e.warn(MemoryNearlyFull, "", "Writes fail with OOM at the limit. Add memory, delete keys or enable eviction.",
-			"Memory is %d%% full.", 100*m.Used/m.Limit)
 	}
 }
 

@@ -125,6 +125,7 @@ func TestJudge(t *testing.T) {
 		{func(f *Facts, a, b, c *Member) { b.Ignored = []string{"x is ignored"} }, "warning:setting_ignored:b", 1, "x is ignored"},
 
 		{func(f *Facts, a, b, c *Member) { f.Sessions.LastEvicted = f.Now.Add(-time.Minute) }, "warning:sessions_evicted:", 1, "evicted"},
+		{func(f *Facts, a, b, c *Member) { f.Sessions.LastAnonymousEvicted = f.Now.Add(-time.Minute) }, "warning:anonymous_sessions_evicted:", 1, "Anonymous"},
 		{func(f *Facts, a, b, c *Member) { f.Sessions.LastEvicted = f.Now.Add(-time.Hour) }, "", 1, "Healthy"},
 		{func(f *Facts, a, b, c *Member) {
 			f.Sessions = Sessions{Unreadable: 3, Misfits: []Misfit{{"s:", "is odd"}}}

@@ -14,6 +14,7 @@ import (
 //	pass    'p' | incomplete | cursor
 //	record  'r' | id | user | began | asked | limit | named | unreadable | adopted | unread
 //	        'R' | the same | traits | group
+//	        'E' | the same as 'R' | used
 //	check   'c' | at | user
 //	fence   id | user | until | database
 //	        id | user | until | database + extended | dormant + blind | readable | marked | since
@@ -49,7 +50,10 @@ func (e *encoder) flags(flags ...bool) {
 
 func (e *encoder) record(r Record) {
 	tag := byte('r')
-	if r.Group != 0 || r.Traits != 0 {
+	switch {
+	case r.Used != 0:
+		tag = 'E'
+	case r.Group != 0 || r.Traits != 0:
 		tag = 'R'
 	}
 	e.Byte(tag)
@@ -58,9 +62,12 @@ func (e *encoder) record(r Record) {
 	e.Uint(uint64(r.Asked))
 	e.Byte(byte(r.Limit))
 	e.flags(r.Named, r.Unreadable, r.Adopted, r.Unread)
-	if tag == 'R' {
+	if tag != 'r' {
 		e.Byte(byte(r.Traits))
 		e.Uint(uint64(r.Group))
+	}
+	if tag == 'E' {
+		e.Uint(uint64(r.Used))
 	}
 }
 
@@ -127,8 +134,11 @@ func (d *decoder) time() int64 {
 func (d *decoder) record(tag byte) Record {
 	r := Record{ID: d.id(), User: d.user(), Began: d.time(), Asked: d.time(), Limit: Limit(d.Byte()),
 		Named: d.Bool(), Unreadable: d.Bool(), Adopted: d.Bool(), Unread: d.Bool()}
-	if tag == 'R' {
+	if tag != 'r' {
 		r.Traits, r.Group = Traits(d.Byte()), Group(d.Uint()&groupMask)
+	}
+	if tag == 'E' {
+		r.Used = d.time()
 	}
 	if r.Limit > Probation {
 		d.Fail()
@@ -189,7 +199,7 @@ func (x *Index) Decode(piece []byte) error {
 		switch tag := d.Byte(); tag {
 		case 'p':
 			x.Pass = Pass{true, d.Bool(), d.hash()}
-		case 'r', 'R':
+		case 'r', 'R', 'E':
 			x.put(d.record(tag))
 		case 'c':
 			asSet(&x.checks).put(Check{d.time(), d.user()})

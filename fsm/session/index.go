@@ -18,6 +18,8 @@ type Index struct {
 	members setData[member] // the index by user, derived from the records that have a user
 	checks  setData[Check]
 
+	evictables setData[evictable] // the index by last use, derived from the records that have a time in Used
+
 	all    Census
 	groups map[Group]*Census
 }
@@ -67,13 +69,15 @@ const (
 	checkBytes  = 28
 	fenceBytes  = 110
 
+	evictableBytes = 36
+
 	extensionBytes = 18 // added to fenceBytes for a fence that has its own fencing token (Fence.Since)
 )
 
 // Bytes returns the memory that the index counts for against maxmemory. It depends only on the content, so it is the
 // same on every node.
 func (x *Index) Bytes() int {
-	return x.records.len*recordBytes + x.members.len*memberBytes + x.checks.len*checkBytes
+	return x.records.len*recordBytes + x.members.len*memberBytes + x.checks.len*checkBytes + x.evictables.len*evictableBytes
 }
 
 // Counts returns the number of records, of records with a user, of distinct users (told apart by 54 bits of their
@@ -155,6 +159,7 @@ func (x *Index) put(r Record) (old Record, replaced bool) {
 	}
 	x.count(r, 1)
 	x.derive(old, r)
+	x.reorder(old, r)
 	return old, replaced
 }
 
@@ -164,6 +169,7 @@ func (x *Index) delete(id ID) (old Record, found bool) {
 		x.count(old, -1)
 	}
 	x.derive(old, Record{})
+	x.reorder(old, Record{})
 	return old, found
 }
 
@@ -243,7 +249,7 @@ func (x *Index) NextCheck() (Check, bool) { return asSet(&x.checks).first() }
 // Checked removes a check of the policy CAP from the schedule. The removal cannot be rolled back.
 func (x *Index) Checked(c Check) { asSet(&x.checks).delete(c) }
 
-// Equal reports whether two indexes have the same records, and the same counts and index by user derived from them.
+// Equal reports whether two indexes have the same records, and the same counts and the same indexes by user and by last use.
 func (x *Index) Equal(other *Index) bool {
 	for g := range Group(groupMask + 1) {
 		if x.Census(g) != other.Census(g) {
@@ -252,5 +258,6 @@ func (x *Index) Equal(other *Index) bool {
 	}
 	return x.all == other.all &&
 		slices.Equal(slices.Collect(x.From(0)), slices.Collect(other.From(0))) &&
-		slices.Equal(slices.Collect(asSet(&x.members).from(member{})), slices.Collect(asSet(&other.members).from(member{})))
+		slices.Equal(slices.Collect(asSet(&x.members).from(member{})), slices.Collect(asSet(&other.members).from(member{}))) &&
+		slices.Equal(slices.Collect(asSet(&x.evictables).from(evictable{})), slices.Collect(asSet(&other.evictables).from(evictable{})))
 }

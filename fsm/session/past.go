@@ -4,13 +4,13 @@ import "holdfast/fsm/wire"
 
 // Past is the history that a session keeps when it is restored from a backup: its index record and its last use.
 type Past struct {
-	Record       // the index record, without ID and Group, which depend on where the session is restored
+	Record       // the index record, without ID, Group and Used, which depend on where the session is restored
 	Seen   int64 // time of the session's last use, in Unix milliseconds
 }
 
 // Encode serializes p as record | seen, with the record encoded as in an Index.
 func (p Past) Encode() []byte {
-	p.ID, p.Group = ID{}, 0
+	p.ID, p.Group, p.Used = ID{}, 0, 0
 	var e encoder
 	e.record(p.Record)
 	e.Uint(uint64(p.Seen))

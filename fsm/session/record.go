@@ -86,6 +86,9 @@ type Record struct {
 	User  User
 	Began int64 // when the key began to name User, or became anonymous, in Unix milliseconds
 	Asked int64 // unless Limit is NoLimit: the deadline that the application asked for, or 0 for none
+	// Used is the session's last use, in milliseconds of the clock that is never set back, if the policy ANONYMOUS allows
+	// evicting it, and otherwise 0. It may lie ahead by UseSlack.
+	Used  int64
 	Limit Limit
 
 	Named      bool // User was set by SESSION SETUSER rather than found in the value

@@ -35,6 +35,8 @@ type Rule struct {
 	Lifetime, Idle, Probation int64
 	Cap                       int
 
+	EvictsAnonymous bool // ANONYMOUS evict: sessions without a user are evicted at maxmemory; false without a path in User
+
 	Path  scan.Path
 	Group Group // the number under which the index counts the rule's keys
 }
@@ -89,6 +91,7 @@ var kinds = map[string]func(r *Rule, value string) error{
 	"idle":      func(r *Rule, value string) (err error) { r.Idle, err = ParseDuration(value); return err },
 	"probation": func(r *Rule, value string) (err error) { r.Probation, err = ParseDuration(value); return err },
 	"cap":       setCap,
+	"anonymous": setAnonymous,
 }
 
 // IsKind reports whether a kind of policy, in lower case, concerns sessions.
@@ -193,6 +196,7 @@ type Rules struct {
 	all         []*Rule      // sorted by prefix
 	byFirstByte [256][]*Rule // the rules that can match a key with this first byte, longest prefix first
 	countsReads bool
+	evicts      bool
 }
 
 // Compile combines policies, whose values must have passed CheckValue, into one rule per prefix. A rule inherits from
@@ -220,7 +224,9 @@ func Compile(policies []Policy) *Rules {
 		if rule.Field != "" && rule.User == "" {
 			_ = kinds["user"](rule, "@text")
 		}
+		rule.EvictsAnonymous = rule.EvictsAnonymous && rule.User != ""
 		rules.countsReads = rules.countsReads || rule.CountsReads()
+		rules.evicts = rules.evicts || rule.EvictsAnonymous
 		for first := range rules.byFirstByte {
 			if rule.Prefix == "" || int(rule.Prefix[0]) == first {
 				rules.byFirstByte[first] = append(rules.byFirstByte[first], rule)
@@ -273,6 +279,9 @@ func (r *Rules) Of(prefix string) *Rule {
 
 // CountsReads reports whether Rule.CountsReads holds for any rule.
 func (r *Rules) CountsReads() bool { return r.countsReads }
+
+// EvictsAnonymous reports whether Rule.EvictsAnonymous holds for any rule.
+func (r *Rules) EvictsAnonymous() bool { return r.evicts }
 
 // SameSources reports whether both sets of rules have the same prefixes and Sources, and so find the same users in the
 // same keys.

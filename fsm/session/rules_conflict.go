@@ -43,6 +43,9 @@ func (r *Rules) objection(p Policy) string {
 	if r.Of(p.Prefix).User != "" {
 		return ""
 	}
+	if p.Kind == "anonymous" && strings.EqualFold(p.Value, "evict") {
+		return "needs USER, without which Holdfast cannot tell which sessions are anonymous: it belongs on the prefix of a preset"
+	}
 	const fix = "it belongs on that prefix"
 	limits := slices.Contains([]string{"guest", "fence", "lifetime", "idle", "cap", "probation"}, p.Kind) && !strings.EqualFold(p.Value, "off")
 	for _, app := range r.all {

@@ -212,6 +212,13 @@ groups:
           summary: "{{ $labels.job }} evicts sessions, which logs their users out."
           runbook: docs/operate/sizing.md#at-the-limit
 
+      - alert: HoldfastAnonymousSessionsEvicted
+        expr: max by (job, namespace) (holdfast_health{cause="anonymous_sessions_evicted"})
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} is at maxmemory, and evicts anonymous sessions so that logins go on."
+          runbook: docs/operate/sizing.md#at-the-limit
+
       - alert: HoldfastAgentDown
         expr: up{job=~"holdfast.*-agent"} == 0
         for: 2m

@@ -334,6 +334,18 @@ tests:
           - exp_labels: {job: holdfast, namespace: ns, severity: warning}
             exp_annotations: {summary: "holdfast evicts sessions, which logs their users out.", runbook: "docs/operate/sizing.md#at-the-limit"}
 
+  - name: AnonymousSessionsEvicted
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_health{job="holdfast", namespace="ns", instance="a", level="warning", cause="anonymous_sessions_evicted"}', values: '_x11 1x20'}
+    alert_rule_test:
+      - {alertname: HoldfastAnonymousSessionsEvicted, eval_time: 10m, exp_alerts: []}
+      - alertname: HoldfastAnonymousSessionsEvicted
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: holdfast, namespace: ns, severity: warning}
+            exp_annotations: {summary: "holdfast is at maxmemory, and evicts anonymous sessions so that logins go on.", runbook: "docs/operate/sizing.md#at-the-limit"}
+
   - name: AgentDown
     interval: 1m
     input_series:

@@ -80,7 +80,7 @@ func (f fixture) write(t *testing.T) {
 		}
 		if f.format >= 7 {
 			run("EVAL", portableMath, "1", part+":math")
-			for line := range strings.Lines(strings.ReplaceAll(claimOfGreatestID, "%", part)) {
+			for line := range strings.Lines(strings.ReplaceAll(claimOfGreatestID+savesAtLimit, "%", part)) {
 				run(strings.Fields(line)...)
 			}
 		}
@@ -134,6 +134,16 @@ const claimOfGreatestID = `XADD %:full 18446744073709551615-18446744073709551615
 XGROUP CREATE %:full group 0
 XREADGROUP GROUP group first STREAMS %:full >
 XAUTOCLAIM %:full group second 0 0`
+
+// savesAtLimit evicts one anonymous session, and logs a user out, with memory above the limit. The session that is left
+// is stored with its last use.
+const savesAtLimit = `
+POLICY SET %:a: USER @json.user ANONYMOUS evict
+MSET %:a:left {"user":8} %:a:evicted {}
+CONFIG SET maxmemory 1
+SET %:a:login {"user":9}
+SET %:a:left {}
+CONFIG SET maxmemory 0`
 
 // loadedScript returns the name of the script that write loads in a part of the fixture.
 func loadedScript(part string) string {

@@ -44,6 +44,7 @@ func TestApply(t *testing.T) {
 		{"nobody", `"cart":1`, "PING", false, "Log in", touch[1:]},
 		{"a wrong path", users, preset + "x;POLICY SET sess: FENCE 1h MARK off TOUCH 0%", true, "knows 3", "fence 1h mark off" + shape + " touch 0%" + path},
 		{"a wrong framework", users, "POLICY PRESET spring PREFIX sess:", true, "knows 3", usual + shape + touch + path},
+		{"anonymous sessions that must stay", users, preset + "uid;POLICY SET sess: ANONYMOUS keep", true, "keep stays", "anonymous keep " + usual + shape + touch + path},
 		{"a path of one's own", `"who":7`, preset + "who", true, "knows 1", usual + shape + touch + " user @json.who"},
 		{"a path that finds others", users, preset + "cart", false, "another place", usual + touch + " user @json.cart"},
 		{"a choice between two paths", `"uid":7,"accountId":1`, preset + "uid", true, "knows 1", usual + shape + touch + path},
@@ -67,6 +68,10 @@ func TestApply(t *testing.T) {
 			out, err := exec.Command(suite.Binary, "sessions", "detect", "--apply", "--nodes", agent.Addr).CombinedOutput()
 			policies := strings.NewReplacer("[sess: ", "", "] ", " ").Replace(fmt.Sprint(suite.MustDo(t, agent, "POLICY", "LIST")))
 			policies = strings.Trim(policies, "[]")
+			policies, evicts := strings.CutPrefix(policies, "anonymous evict ")
+			if wantsEviction := test.succeeds && strings.Contains(policies, "shape") && !strings.Contains(policies, "keep"); evicts != wantsEviction {
+				t.Errorf("%s: ANONYMOUS evict is set: %v\n%s", test.name, evicts, out)
+			}
 			if (err == nil) != test.succeeds || !strings.Contains(string(out), says) || policies != test.policies {
 				t.Errorf("%s: got the policies %q, want %q and the text %q: %v\n%s", test.name, policies, test.policies, says, err, out)
 			}
@@ -89,7 +94,7 @@ func TestApplyToOneDatabase(t *testing.T) {
 	storeSessions(t, node, "shop:", `"uid":8`)
 	says(t, apply+"/0", false, "keys of this form also lie outside database 0")
 	got := fmt.Sprint(suite.MustDo(t, node, "POLICY", "LIST"))
-	if got != "[[shop: fence 10m] [shop: mark logout] [shop: shape [A-Za-z0-9_,-]{32}] [shop: user @json.uid]]" {
+	if got != "[[shop: anonymous evict] [shop: fence 10m] [shop: mark logout] [shop: shape [A-Za-z0-9_,-]{32}] [shop: user @json.uid]]" {
 		t.Errorf("got the policies %s, want a preset on shop: alone, without TOUCH", got)
 	}
 }

@@ -18,6 +18,6 @@ type edit struct{ file, old, new string }
 func (m mutation) edits() []edit { return append([]edit{{m.file, m.old, m.new}}, m.more...) }
 
 var mutations = slices.Concat(durabilityMutations, consistencyMutations, offerMutations, chainMutations, overlapMutations,
-	registrationMutations, fleetMutations,
+	registrationMutations, fleetMutations, fullStoreMutations,
 	onceMutations, accessMutations, logoutMutations, degradationMutations, overloadMutations, restartMutations, setupMutations, detectionMutations,
 	protocolMutations, membershipMutations)

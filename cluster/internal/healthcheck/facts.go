@@ -67,8 +67,17 @@ func (c *Checker) describeKeyspace(f *health.Facts, s *status.Status) {
 	if at := s.Memory.SessionEvicted; at != 0 {
 		f.Sessions.LastEvicted = time.UnixMilli(int64(at))
 	}
+	if at := s.Memory.AnonymousEvictedAt; at != 0 {
+		f.Sessions.LastAnonymousEvicted = time.UnixMilli(int64(at))
+	}
+	if f.Memory.IsTight() {
+		for _, share := range c.Machine.MemoryShares() {
+			f.MemoryShares = append(f.MemoryShares, health.MemoryShare{Kind: health.MemoryKind(share.Kind), Prefix: share.Prefix, Bytes: share.Bytes})
+		}
+	}
 	audit := c.Machine.AuditSessions("")
 	for _, policy := range audit.Policies {
+		f.Sessions.Prefixes = append(f.Sessions.Prefixes, policy.Prefix)
 		describePolicy(&f.Sessions, policy)
 	}
 	for _, gap := range audit.Gaps {

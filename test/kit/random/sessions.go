@@ -27,6 +27,9 @@ func (s *Source) SessionPolicy() []string {
 	for _, kind := range []string{"LIFETIME", "IDLE", "PROBATION"} {
 		args = append(args, kind, s.pick("", "", "", "400ms", "3s", "9s"))
 	}
+	if s.IntN(3) == 0 {
+		args = append(args, "ANONYMOUS", s.pick("evict", "evict", "keep", ""))
+	}
 	return append(args, "CAP", s.pick("", "1", "2"), "SHAPE", s.pick("", "", "", "", "[0-2]{1}"))
 }
 

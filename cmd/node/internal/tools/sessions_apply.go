@@ -52,7 +52,8 @@ func (d *detectCommand) apply(w io.Writer, conn redis.Conn, sampled transfer.Sam
 		printFinding(w, f)
 		if !isExempt(w, f, sampled) {
 			s := newAssessment(f, sampled)
-			failures = append(failures, d.protect(w, conn, s, s.objection(db), s.doubt(stats[s.rule.Prefix])))
+			s.known = stats[s.rule.Prefix]
+			failures = append(failures, d.protect(w, conn, s, s.objection(db), s.doubt()))
 		}
 	}
 	return errors.Join(failures...)
@@ -129,7 +130,10 @@ func (d *detectCommand) applyPolicies(w io.Writer, conn redis.Conn, s *assessmen
 	if s.lacksShape() && !s.mayNarrow() && keysOf(s.tried) > keysOf(s.found) {
 		return errors.Join(err, errors.New("the policy in force also applies to keys that are no sessions"))
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return setAnonymous(w, conn, s)
 }
 
 // reportIndex prints how many sessions and users the cluster has indexed under a prefix. It returns an error if a

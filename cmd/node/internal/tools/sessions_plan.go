@@ -21,6 +21,7 @@ type assessment struct {
 	rule    *session.Rule  // the combined policies in force for these sessions; an empty rule if there are none
 	tried   preset.Finding // the result of applying rule to the sampled sessions
 	gaps    []preset.Gap
+	known   prefixStats // what the cluster has indexed under the prefix of rule; set only by --apply
 }
 
 func newAssessment(f preset.Finding, sampled transfer.Sampled) *assessment {
@@ -34,6 +35,12 @@ func newAssessment(f preset.Finding, sampled transfer.Sampled) *assessment {
 // works reports whether the policies in force (s.rule) identify users in the sampled sessions, and have no gap through
 // which a revoke would miss a session.
 func (s *assessment) works() bool { return s.tried.Users > 0 && len(s.gaps) == 0 }
+
+// isOutnumbered reports whether the policies in force find users, but anonymous sessions so outnumber them that the
+// sample has none, as after a crawler.
+func (s *assessment) isOutnumbered() bool {
+	return s.known.Sessions > 0 && s.found.Users+s.found.Unfit+s.tried.Users == 0 && s.tried.None > 0 && len(s.gaps) == 0
+}
 
 // isSet reports whether the rule in force has a policy of the given kind, such as "fence". A policy inherited from a
 // shorter prefix counts only if the rule works, because otherwise a new USER policy will end that inheritance.
@@ -72,19 +79,19 @@ func (s *assessment) objection(db int) string {
 }
 
 // doubt returns why --apply must not set the session policies, although it may set TOUCH, as a clause that follows
-// "because", or "". stats describes the prefix of the rule in force.
-func (s *assessment) doubt(stats prefixStats) string {
+// "because", or "".
+func (s *assessment) doubt() string {
 	outer := s.rules.Match(s.found.Prefix)
 	switch {
 	case s.guest() != "" && s.sampled.Version < fsm.VersionGuests:
 		return fmt.Sprintf("these sessions need GUEST, which comes with cluster version %d", fsm.VersionGuests)
-	case s.works() && s.rule.Fence != 0 && s.guest() == "":
+	case (s.works() || s.isOutnumbered()) && s.rule.Fence != 0 && s.guest() == "":
 		return ""
 	case s.works() || s.found.Doubt != "":
 		return s.found.Doubt
-	case s.rule.User != "" && stats.hasFoundUsers() && len(s.gaps) > 0 && s.gaps[0].Outside:
+	case s.rule.User != "" && s.known.hasFoundUsers() && len(s.gaps) > 0 && s.gaps[0].Outside:
 		return "the policy in force has found users under ids of another SHAPE, whom the new one might miss"
-	case s.rule.User != "" && stats.hasFoundUsers():
+	case s.rule.User != "" && s.known.hasFoundUsers():
 		return "the policy in force has found users in another place, whom the preset might miss"
 	case outer != nil && outer.App != s.found.Prefix && (outer.Limits() || outer.Cap != 0):
 		return fmt.Sprintf("a preset of their own would exempt these sessions from the limits of the prefix %s", preset.Quote(outer.Prefix))
@@ -99,6 +106,7 @@ func (s *assessment) change() (command []string, shown [][]string) {
 	// since it would overwrite that choice.
 	chosen := slices.ContainsFunc([]string{"user", "shape", "guest", "fence", "mark"}, s.isSet)
 	switch f := s.found; {
+	case s.isOutnumbered():
 	case f.Doubt != "": // the sample is ambiguous, but the operator has settled it with a policy that works
 		if s.mayNarrow() {
 			command = []string{"POLICY", "SET", f.Prefix, "SHAPE", f.Shape}

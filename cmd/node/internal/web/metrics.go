@@ -101,6 +101,7 @@ func (m samples) keyspace(s *status.Status) {
 	m.counter("touches_without_log_total", "Commands answered without a log entry.", float64(c.Touches))
 	m.counter("command_panics_total", "Commands rolled back after a panic.", float64(c.Panics))
 	m.counter("session_logins_total", "Logins, counted as keys that gained a user id.", float64(c.Sessions.Logins))
+	m.counter("anonymous_sessions_evicted_total", "Sessions without a user that the policy ANONYMOUS has evicted.", float64(s.Memory.AnonymousEvicted))
 	m.counter("session_endings_total", "Sessions logged out, revoked, expired or evicted.", float64(c.Sessions.Endings))
 	m.counter("session_dropped_writes_total", "Late writes dropped by a fence.", float64(c.Sessions.Dropped))
 	m.counter("snapshots_total", "Snapshots of this node.", float64(s.Saves))

@@ -14,7 +14,7 @@ import { button, card, choice, code, count, empty, field, form, h, loading, numb
  * @typedef {{at: number, logins: number, endings: number, dropped: number}} Minute
  */
 
-const sessionKinds = ['user', 'guest', 'fence', 'mark', 'lifetime', 'idle', 'cap', 'probation', 'shape', 'field', 'ended']
+const sessionKinds = ['user', 'guest', 'fence', 'mark', 'lifetime', 'idle', 'cap', 'probation', 'anonymous', 'shape', 'field', 'ended']
 
 /** @param {AbortSignal} signal */
 export function sessionsView(signal) {

@@ -1,0 +1,80 @@
+package tools
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/gomodule/redigo/redis"
+
+	"holdfast/fsm"
+	"holdfast/fsm/session"
+	"holdfast/fsm/session/preset"
+)
+
+// setAnonymous sets the policy ANONYMOUS evict for the sessions in s, whose other policies are in force and find users.
+// A login or a record that those policies mistake for an anonymous session would be evicted too, so it declines at any
+// doubt, and says why.
+func setAnonymous(w io.Writer, conn redis.Conn, s *assessment) error {
+	if s.sampled.Version < fsm.VersionFullStore || s.rule.Prefix == "" { // without a prefix, no key counts as an anonymous session
+		return nil
+	}
+	policies, err := readSessionPolicies(conn)
+	if err != nil {
+		return err
+	}
+	rules := session.Compile(policies)
+	rule := rules.Of(s.rule.Prefix)
+	if rule == nil {
+		return fmt.Errorf("the policies of the prefix %s were deleted meanwhile", preset.Quote(s.rule.Prefix))
+	}
+	command := []string{"POLICY", "SET", rule.Prefix, "ANONYMOUS", "evict"}
+	switch doubt := s.anonymousDoubt(rules, rule); {
+	case rule.EvictsAnonymous && doubt != "":
+		fmt.Fprintf(w, "ANONYMOUS evict may end more than anonymous sessions, because %s. To stop it, paste into redis-cli:\n\n    %s\n\n",
+			doubt, cliLine([]string{"POLICY", "SET", rule.Prefix, "ANONYMOUS", "keep"}))
+	case rule.EvictsAnonymous:
+	case s.isSet("anonymous"):
+		fmt.Fprintln(w, "ANONYMOUS keep stays, so anonymous sessions can fill the memory.")
+	case doubt != "":
+		fmt.Fprintf(w, "ANONYMOUS evict was not set, so anonymous sessions can fill the memory, because %s.\n", doubt)
+	default:
+		if err := setPolicy(w, conn, command, command); err != nil {
+			return err
+		}
+		fmt.Fprintln(w, "     When memory is full, the least recently used sessions without a user are evicted, so that logins go on.")
+	}
+	return nil
+}
+
+// anonymousDoubt returns why a session without a user under rule may be something else, as a clause that follows
+// "because", or "".
+func (s *assessment) anonymousDoubt(rules *session.Rules, rule *session.Rule) string {
+	gaps := preset.Gaps(s.sampled.Samples, rules, "")
+	if i := slices.IndexFunc(gaps, func(g preset.Gap) bool { return g.Prefix == rule.Prefix || g.Prefix == s.found.Prefix }); i >= 0 {
+		return "some sessions " + gaps[i].Problem
+	}
+	if rule.Shape.String() == "" {
+		return "the policy has no SHAPE, and so takes other records under the prefix for sessions"
+	}
+	return ""
+}
+
+// readSessionPolicies returns the session policies that are in force.
+func readSessionPolicies(conn redis.Conn) (policies []session.Policy, err error) {
+	rows, err := redis.Values(conn.Do("POLICY", "LIST"))
+	if err != nil {
+		return nil, fmt.Errorf("POLICY LIST: %w", err)
+	}
+	for _, row := range rows {
+		var p session.Policy
+		fields, _ := row.([]any)
+		if _, err := redis.Scan(fields, &p.Prefix, &p.Kind, &p.Value); err != nil {
+			return nil, fmt.Errorf("POLICY LIST: %w", err)
+		}
+		if session.IsKind(p.Kind) {
+			policies = append(policies, p)
+		}
+	}
+	return policies, nil
+}

@@ -1,0 +1,264 @@
+package fsm
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"holdfast/fsm/session"
+	"holdfast/test/kit/need"
+)
+
+func (m *versioned) limitTo(bytes int) { m.do(fmt.Sprint("CONFIG|SET|maxmemory|", bytes)) }
+
+// save stores a session of about 300 bytes, with a user unless that is "".
+func (m *versioned) save(key, user string) string {
+	return m.do(fmt.Sprintf(`SET|%s|{"u":%q,"data":"%s"}|EX|86400`, key, user, strings.Repeat("x", 300)))
+}
+
+// crawl stores the anonymous sessions s:FROM and following, one in each millisecond, and returns the first error.
+func (m *versioned) crawl(from, count int) string {
+	for i := range count {
+		m.now++
+		if reply := m.save(fmt.Sprint("s:", from+i), ""); reply != "+OK" {
+			return reply
+		}
+	}
+	return ""
+}
+
+// visit reads a key outside the log, and replicates the read as a node does.
+func (m *versioned) visit(key string) {
+	m.Read(m.now, 1, requestOf("GET|"+key).Calls)
+	for _, call := range m.TakeReads() {
+		m.in(call.DB, Request{Calls: []Call{call}})
+	}
+}
+
+func (m *versioned) exists(key string) bool { return m.do("EXISTS|"+key) == ":1" }
+
+// crawledStore returns a machine with one user, in which the sessions s:0 and following have filled the memory.
+func crawledStore(t *testing.T) *versioned {
+	m := newVersioned(LatestVersion)
+	m.do("POLICY|SET|s:|USER|@json.u|SHAPE|[0-9a-z]{1,9}|FENCE|1m|ANONYMOUS|evict")
+	m.limitTo(100_000)
+	m.save("s:ada", "ada")
+	if refusal := m.crawl(0, 400); refusal != "" || m.exists("s:0") || !m.exists("s:399") {
+		t.Fatalf("the crawler got %q, and left %s keys", refusal, m.do("DBSIZE"))
+	}
+	return m
+}
+
+// Whatever is written, read and logged out, exactly the least recently used anonymous sessions are evicted, in any
+// database and also at a node that has restored a snapshot.
+func TestAnonymousEvictionOrder(t *testing.T) {
+	for run := range uint64(need.Count(2, 40)) {
+		seed := need.Seed(t) + run
+		dice, m := rand.New(rand.NewPCG(seed, 1)), newVersioned(LatestVersion)
+		m.do("POLICY|SET|s:|USER|@json.u|ANONYMOUS|evict;POLICY|SET|t:|USER|@json.u|ANONYMOUS|evict;POLICY|SET|keep:|USER|@json.u")
+		m.do(`CONFIG|SET|notify-keyspace-events|Ee;SET|s:first|{"u":1};SET|t:first|{"u":1}`)
+		m.limitTo(60_000)
+		used, evicted := map[string]Millis{}, 0 // the evictable sessions, by database and key
+		for step := range 3000 {
+			m.now += Millis(1 + dice.IntN(400))
+			db, key := uint8(dice.IntN(2)), fmt.Sprint([]string{"s:", "t:"}[dice.IntN(2)], dice.IntN(150))
+			place, user := fmt.Sprint(db, key), ""
+			switch dice.IntN(20) {
+			case 0:
+				user = "ada"
+			case 1:
+				key, place = fmt.Sprint("keep:", dice.IntN(5)), ""
+			case 2, 3, 4:
+				if at, ok := used[place]; ok && at < m.now+session.UseSlack/2 {
+					used[place] = m.now + session.UseSlack
+					m.Read(m.now, 1, []Call{{DB: db, Args: requestOf("GET|" + key).Calls[0].Args}})
+					m.in(db, Request{Calls: m.TakeReads()})
+				}
+				continue
+			}
+			existed := strings.HasPrefix(m.in(db, requestOf("EXISTS|"+key)), ":1")
+			reply := m.in(db, requestOf(fmt.Sprintf(`SET|%s|{"u":%q,"data":"%s"}`, key, user, strings.Repeat("x", dice.IntN(400)))))
+			delete(used, place)
+			for _, event := range m.Events() {
+				victim := fmt.Sprint(event.DB, event.Key)
+				if at, ok := used[victim]; !ok || at != slices.Min(slices.Collect(maps.Values(used))) {
+					t.Fatalf("seed %d: the write of %s has evicted %s, last used at %d, and not at %d",
+						seed, place, victim, at, slices.Min(slices.Collect(maps.Values(used))))
+				}
+				delete(used, victim)
+				evicted++
+			}
+			if place != "" && user == "" {
+				used[place] = m.now
+				if existed {
+					used[place] += session.UseSlack
+				}
+			}
+			if memory := m.Memory(); !strings.HasPrefix(reply, "+OK") || memory.Used > memory.Limit+1000 {
+				t.Fatalf("seed %d: got %q, with %+v", seed, reply, memory)
+			}
+			if step%500 == 499 {
+				snapshot := snapshotOf(t, m.Machine)
+				m.Machine = New()
+				if err := m.Restore(bytes.NewReader(snapshot)); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		if checked := m.do("SESSION|CHECK"); checked[0] != ':' || evicted < 500 {
+			t.Errorf("seed %d: %s, after %d evictions", seed, checked, evicted)
+		}
+	}
+}
+
+// Reads are replicated late, yet a crawler that fills the memory many times a minute does not end a cart that is in use.
+func TestCartSurvivesFastCrawler(t *testing.T) {
+	m := crawledStore(t)
+	m.save("s:cart", "")
+	for round := range 30 {
+		m.visit("s:cart")
+		m.crawl(1000+300*round, 300)
+		m.now += 2000
+	}
+	if !m.exists("s:cart") || !m.exists("s:ada") || m.Memory().SessionEvicted != 0 || m.Memory().AnonymousEvictedAt == 0 {
+		t.Errorf("the cart exists: %v, the user's session: %v; %+v", m.exists("s:cart"), m.exists("s:ada"), m.Memory())
+	}
+}
+
+func TestOnlySessionsEvictAnonymous(t *testing.T) {
+	m := crawledStore(t)
+	evicted, written := m.Memory().Evicted, 0
+	for ; m.do(fmt.Sprint("SET|cache:", written, "|", strings.Repeat("x", 100))) == "+OK"; written++ {
+	}
+	m.do("COPY|s:ada|s:copy;SET|s:ada|{}")
+	if written == 0 || m.Memory().Evicted != evicted {
+		t.Errorf("a cache has written %d keys, and it, a copy and a logout have evicted %d sessions", written, m.Memory().Evicted-evicted)
+	}
+	if got := m.do("SET|s:new_LOCK|1|NX"); got != "+OK" || m.Memory().Evicted == evicted {
+		t.Errorf("the lock of a new session got %q", got)
+	}
+}
+
+// A save of a hash's field must not evict the hash first, which would leave a session with only that field.
+func TestSaveSparesItsOwnSession(t *testing.T) {
+	m := newVersioned(LatestVersion)
+	m.do("POLICY|SET|h:|FIELD|user|ANONYMOUS|evict;HSET|h:ada|user|ada;HSET|h:old|cart|1")
+	m.now++
+	m.do("HSET|h:new|cart|2")
+	m.limitTo(m.usedMemory() - 1)
+	m.do("HSET|h:old|more|1")
+	if m.do("HLEN|h:old") != ":2" || m.exists("h:new") {
+		t.Errorf("the saved session has %s fields", m.do("HLEN|h:old"))
+	}
+	m.limitTo(1)
+	if got := m.do("HSET|h:old|much|" + strings.Repeat("x", 500)); !strings.HasPrefix(got, "-OOM") || m.do("HLEN|h:old") != ":2" {
+		t.Errorf("without another session to evict, got %q", got)
+	}
+}
+
+// Logins go on at once when the limit falls far below the used memory, each with little work, and memory converges.
+func TestLoweredLimit(t *testing.T) {
+	m := crawledStore(t)
+	m.limitTo(0)
+	m.crawl(1000, 3000)
+	m.limitTo(200_000)
+	for i := range 150 {
+		before := m.Memory().Evicted
+		if got := m.save(fmt.Sprint("s:u", i), "bob"); got != "+OK" || m.Memory().Evicted-before > 50 {
+			t.Fatalf("login %d got %q, and evicted %d sessions", i, got, m.Memory().Evicted-before)
+		}
+	}
+	if memory := m.Memory(); memory.Used > memory.Limit {
+		t.Errorf("got %+v", memory)
+	}
+}
+
+// A wrong path makes users look anonymous, and a corrected one must protect them before the pass has reached them.
+func TestChangedPathEvictsNoUser(t *testing.T) {
+	const users = 4000 // more than the first step of the pass visits
+	m := newVersioned(LatestVersion)
+	m.do("POLICY|SET|s:|USER|@json.typo|ANONYMOUS|evict")
+	for i := range users {
+		m.save(fmt.Sprint("s:u", i), "ada")
+	}
+	m.limitTo(m.usedMemory() - 1)
+	if got := m.save("s:new", "bob"); !strings.HasPrefix(got, "-OOM") {
+		t.Errorf("a policy that has never found a user: got %q", got)
+	}
+	m.do("POLICY|SET|s:|USER|@json.u")
+	m.limitTo(m.usedMemory() / 2)
+	m.save("s:new", "bob")
+	if m.Counts().Sessions.Indexing == 0 || m.Memory().Evicted != 0 {
+		t.Errorf("during the pass: %+v, %+v", m.Memory(), m.Counts().Sessions)
+	}
+}
+
+func TestPolicyCoversExistingSessions(t *testing.T) {
+	m := crawledStore(t)
+	m.do("POLICY|SET|s:|ANONYMOUS|keep")
+	if refusal := m.crawl(1000, 100); !strings.HasPrefix(refusal, "-OOM") || m.dbs[0].sessions.HasEvictable() {
+		t.Errorf("under ANONYMOUS keep, the crawler got %q", refusal)
+	}
+	m.do("POLICY|SET|s:|ANONYMOUS|evict")
+	if refusal := m.crawl(2000, 400); refusal != "" || m.exists("s:399") || m.do("SESSION|CHECK")[0] != ':' {
+		t.Errorf("the crawler got %q, or an old session is left", refusal)
+	}
+	for line, want := range map[string]string{"POLICY|SET|s:|ANONYMOUS|on": "neither evict nor keep", "POLICY|SET|x:|ANONYMOUS|evict": "needs USER"} {
+		if got := m.do(line); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", line, got, want)
+		}
+	}
+}
+
+func TestAnonymousGoBeforeUsers(t *testing.T) {
+	for _, policy := range []string{"allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-ttl", "volatile-lru|POLICY|SET|s:|EVICT|never"} {
+		m := crawledStore(t)
+		m.do("CONFIG|SET|maxmemory-policy|" + strings.Replace(policy, "|", ";", 1))
+		for i := range 100 {
+			m.save(fmt.Sprint("s:u", i), "bob")
+		}
+		m.now += 60_000
+		refusal := m.crawl(1000, 1000)
+		for i := range 20 {
+			m.do(fmt.Sprint("SET|cache:", i, "|", strings.Repeat("x", 300), "|EX|999999"))
+		}
+		if users := m.do("SESSION|COUNT|bob"); users != ":100" || refusal != "" || m.Memory().SessionEvicted != 0 {
+			t.Errorf("%s: %s of 100 users are left, and the crawler got %q", policy, users, refusal)
+		}
+	}
+}
+
+func TestMemoryShares(t *testing.T) {
+	m := newVersioned(LatestVersion)
+	m.do("POLICY|SET|s:|USER|@json.u;POLICY|SET|t:|USER|@json.u|ANONYMOUS|evict")
+	want := map[MemoryShare]int{}
+	add := func(kind MemoryKind, prefix string, keys int, write func(i int)) {
+		before := m.usedMemory()
+		for i := range keys {
+			write(i)
+		}
+		want[MemoryShare{Kind: kind, Prefix: prefix}] = m.usedMemory() - before
+	}
+	add(UserSessions, "t:", 2000, func(i int) { m.save(fmt.Sprint("t:u", i), "ada") })
+	add(EvictableSessions, "t:", 4000, func(i int) { m.save(fmt.Sprint("t:", i), "") })
+	add(AnonymousSessions, "s:", 9000, func(i int) { m.save(fmt.Sprint("s:", i), "") })
+	add(OtherKeys, ":1:", 3000, func(i int) { m.save(fmt.Sprint(":1:page:", i), "") })
+	add(OtherKeys, "", 3000, func(i int) { m.save(fmt.Sprintf("%032d:data", i), "") })
+	add(UnsampledMemory, "", 1, func(int) { m.do("SET|jobs:3|" + strings.Repeat("x", 3<<20)) })
+	got := map[MemoryShare]int{}
+	for _, share := range m.MemoryShares() {
+		if share.Prefix == "jobs:" {
+			share.Kind, share.Prefix = UnsampledMemory, "" // whether the sample has the large key depends on its hash
+		}
+		got[MemoryShare{Kind: share.Kind, Prefix: share.Prefix}] += int(share.Bytes)
+	}
+	for share, bytes := range want {
+		if miss := got[share] - bytes; max(miss, -miss) > bytes/10 || len(got) != len(want) {
+			t.Errorf("%+v: got %d bytes, want about %d, in %v", share, got[share], bytes, got)
+		}
+	}
+}

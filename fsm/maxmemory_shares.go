@@ -1,0 +1,109 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"holdfast/fsm/session"
+)
+
+// MemoryKind is a class of keys in a MemoryShare.
+type MemoryKind string
+
+const (
+	UserSessions      MemoryKind = "user"      // sessions that have a user, or are unreadable and so may have one
+	AnonymousSessions MemoryKind = "anonymous" // anonymous sessions that stay at the limit
+	EvictableSessions MemoryKind = "evictable" // anonymous sessions that the policy ANONYMOUS evicts at the limit
+	OtherKeys         MemoryKind = "other"     // keys that are no sessions
+	UnsampledMemory   MemoryKind = "unsampled" // what the sample does not explain: a few large keys, fences or libraries
+)
+
+// MemoryShare is an estimate of the memory that one kind of keys with a common prefix uses.
+type MemoryShare struct {
+	Kind   MemoryKind
+	Prefix string // "" if the keys have no prefix that is safe to show
+	Bytes  int64
+}
+
+// MemoryShares estimates from a sample of the keys what uses the memory, and returns the largest share first. The
+// result depends on this release's sampling, so no reply of the state machine may contain it.
+func (m *Machine) MemoryShares() []MemoryShare {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	keys := 0
+	for _, d := range m.dbs {
+		keys += d.keys.keys
+	}
+	weight := max(1, float64(keys)/visitedKeys) // how many keys each sampled one stands for
+	bytes := map[MemoryShare]float64{}
+	for _, d := range m.dbs {
+		m.sampleMemory(d, weight, bytes)
+	}
+	used, explained := float64(m.usedMemory()), 0.0
+	for _, n := range bytes {
+		explained += n
+	}
+	bytes[MemoryShare{Kind: UnsampledMemory}] = max(0, used-explained)
+	var shares []MemoryShare
+	for share, n := range bytes {
+		share.Bytes = int64(n * used / max(used, explained, 1))
+		shares = append(shares, share)
+	}
+	slices.SortFunc(shares, func(a, b MemoryShare) int {
+		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Prefix, b.Prefix))
+	})
+	return shares
+}
+
+// sampleMemory adds the estimates for one database to bytes, from its first keys in hash order. A key that
+// is far larger than the others stands only for itself.
+func (m *Machine) sampleMemory(d *database, weight float64, bytes map[MemoryShare]float64) {
+	sampled := max(1, int(float64(d.keys.keys)/weight))
+	weight = float64(d.keys.keys) / float64(sampled)
+	visits := sampled
+	records, _, _, _ := d.sessions.Counts()
+	d.keys.walk(0, func(s *slot) bool {
+		share, size := m.shareOf(d, s), float64(s.object.memory())
+		if share.Kind != OtherKeys {
+			size += float64(d.sessions.Bytes() / records)
+		}
+		if isOutlier := sampled > 100 && size*weight > float64(d.keys.bytes)/20; !isOutlier {
+			size *= weight
+		}
+		bytes[share] += size
+		visits--
+		return visits > 0
+	})
+}
+
+// shareOf returns the kind and the prefix under which a key's memory counts.
+func (m *Machine) shareOf(d *database, s *slot) MemoryShare {
+	if rule := m.ruleOf(s.key()); rule != nil {
+		switch r, indexed := d.sessions.Get(idOf(s)); {
+		case !indexed || r.Has(session.Foreign):
+		case r.Used != 0 && m.evictsAnonymous(rule):
+			return MemoryShare{Kind: EvictableSessions, Prefix: rule.App}
+		case r.IsAnonymous() && rule.User != "":
+			return MemoryShare{Kind: AnonymousSessions, Prefix: rule.App}
+		default:
+			return MemoryShare{Kind: UserSessions, Prefix: rule.App}
+		}
+	}
+	return MemoryShare{Kind: OtherKeys, Prefix: namespaceOf(s.key())}
+}
+
+// namespaceOf returns a copy of a key's name up to its first colon after the first byte, or "" if that part is missing
+// or could be a session id.
+func namespaceOf(key string) string {
+	const shorterThanIDs, longest = 16, 64
+	if len(key) < 2 {
+		return ""
+	}
+	colon := strings.IndexByte(key[1:min(len(key), longest)], ':')
+	namespace := key[:colon+2]
+	if colon < 0 || len(namespace) > shorterThanIDs && strings.ContainsAny(namespace, "0123456789") {
+		return ""
+	}
+	return strings.Clone(namespace)
+}
