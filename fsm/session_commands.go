@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -39,8 +38,8 @@ var sessionCommands = []Command{
 			{Name: "HANDLE", use: managesKey, Arity: 3, Flags: ReadOnly | Fast, Keys: secondKey, Group: "server", Since: notInRedis,
 				Summary: "Returns the handle that stands for a key in SESSION LIST and SESSION REVOKE.", Syntax: "key", Cost: "O(1)", Run: sessionHandleCommand},
 			{Name: "LIST", use: managesKey, Arity: -3, Flags: ReadOnly | Partial | ChecksReply, Keys: foundKeys, Group: "server", Since: notInRedis,
-				Summary: "Lists a user's sessions: handle, login, last use and deadlines.", Syntax: "user " + sessionScope, Cost: sessionsCost,
-				Run: sessionListCommand, OptionsVersion: sessionQueryVersion},
+				Summary: "Lists a user's sessions: handle, login, last use and deadlines. LIMIT keeps only the latest logins.",
+				Syntax:  "user [LIMIT count] " + sessionScope, Cost: sessionsCost, Run: sessionListCommand, OptionsVersion: sessionQueryVersion},
 			{Name: "RESTORE", use: managesKey, Arity: -6, Flags: Write | DenyOOM | Dangerous | Partial | LongValue | NoScript, Keys: secondKey,
 				KeyFlags: "OW update", Group: "server", Since: notInRedis, Version: restoredSessions,
 				Summary: "Stores a key of a backup with what the session index knew of it, for holdfast import backup.",
@@ -77,6 +76,7 @@ type sessionFilter struct {
 	// option.
 	step  *session.Handle
 	block int64 // option BLOCK: for how many milliseconds to block the user; 0 means no block
+	limit int64 // option LIMIT: how many sessions to list at most; 0 means all
 
 	allowsJob bool    // the option JOB is present: see sessionJobs
 	job       uint64  // option JOB: the id of the job whose result is wanted, or 0 for a new revoke
@@ -89,6 +89,7 @@ var (
 	errSessionHandle   = NewError("ERR", "a handle is 16 hexadecimal digits: see SESSION LIST and SESSION HANDLE")
 	errSessionUser     = NewError("ERR", fmt.Sprintf("a user has 1 to %d bytes", scan.MaxUserBytes))
 	errSessionTime     = NewError("ERR", "BEFORE takes a Unix time in milliseconds, not seconds")
+	errSessionLimit    = NewError("ERR", "LIMIT takes a positive number")
 	errSessionBlock    = NewError("ERR", "BLOCK takes a duration from 1ms to 10m, such as 30s")
 )
 
@@ -124,6 +125,11 @@ func (tx *Tx) parseSessionFilter(args [][]byte, allowed ...string) (f sessionFil
 			f.except = handle(value)
 		case "STEP":
 			f.step = handle(value)
+		case "LIMIT":
+			f.limit, err = intArg(value)
+			if err == nil && f.limit <= 0 {
+				err = errSessionLimit
+			}
 		case "JOB":
 			var id int64
 			id, err = intArg(value)
@@ -200,6 +206,9 @@ func (tx *Tx) findSessions(f sessionFilter, args [][]byte) (found []liveSession,
 	if err := tx.answerable(&f); err != nil {
 		return nil, err
 	}
+	if f.handle == nil {
+		found = make([]liveSession, 0, tx.m.countRecords(f.user, math.MaxInt))
+	}
 	for db, d := range tx.m.dbs {
 		if f.handle == nil {
 			for r := range d.sessions.Of(f.user) {
@@ -217,81 +226,6 @@ func (tx *Tx) findSessions(f sessionFilter, args [][]byte) (found []liveSession,
 		}
 	}
 	return found, nil
-}
-
-// ReadAs returns the command line of a SESSION LIST or COUNT with the option that applies the permissions of the named
-// ACL user, which needs VersionSessionJobs. The line can then run as a read, although a read has no Request.User. ok is
-// false for other commands.
-func (c *Command) ReadAs(args [][]byte, user string) (_ [][]byte, ok bool) {
-	if !c.isSessionQuery() {
-		return args, false
-	}
-	return slices.Concat(args[:3], [][]byte{[]byte("AS"), []byte(user)}, args[3:]), true
-}
-
-// ReadsAs reports whether a command line is one that ReadAs has returned for the named ACL user.
-func (c *Command) ReadsAs(args [][]byte, user string) bool {
-	return c.isSessionQuery() && len(args) > 4 && is(args[3], "AS") && string(args[4]) == user
-}
-
-func (c *Command) isSessionQuery() bool {
-	return c.Container == "SESSION" && (c.Name == "LIST" || c.Name == "COUNT")
-}
-
-func sessionQueryVersion(args [][]byte) Version {
-	if len(args) > 3 && hasOption(args[3:], "AS") {
-		return VersionSessionJobs
-	}
-	return 0
-}
-
-// sessionsOfUser returns the sessions that a SESSION LIST or COUNT selects. If they are too many to visit under the
-// machine's lock and the Tx allows it, it sets Tx.wantsView instead, and the handler's reply is discarded.
-func (tx *Tx) sessionsOfUser(args [][]byte) ([]liveSession, error) {
-	options := []string{"USER", "PREFIX", "DB"}
-	if tx.readOnly || tx.since(VersionSessionJobs) {
-		options = append(options, "AS")
-	}
-	f, err := tx.parseSessionFilter(slices.Concat([][]byte{[]byte("USER")}, args[2:]), options...)
-	if err != nil {
-		return nil, err
-	}
-	if tx.offersView && tx.script == nil && tx.m.hasManySessions(f.user) {
-		tx.wantsView = true
-		return nil, nil
-	}
-	if f.reader != nil && tx.user == nil { // the option must not widen the permissions of a request in the log
-		tx.user = cmp.Or(tx.m.users.Load().Get(*f.reader), NewUser(*f.reader))
-		defer func() { tx.user = nil }()
-	}
-	return tx.findSessions(f, args)
-}
-
-func sessionCountCommand(tx *Tx, args [][]byte) (Reply, error) {
-	found, err := tx.sessionsOfUser(args)
-	if err != nil {
-		return nil, err
-	}
-	return Int(int64(len(found))), nil
-}
-
-func sessionListCommand(tx *Tx, args [][]byte) (Reply, error) {
-	found, err := tx.sessionsOfUser(args)
-	if err != nil {
-		return nil, err
-	}
-	slices.SortStableFunc(found, func(a, b liveSession) int { return cmp.Compare(a.Began, b.Began) })
-	var b Builder
-	b.Array(len(found))
-	for _, s := range found {
-		b.Map(3 + sessionTimes)
-		b.namedText("handle", true, s.Handle.String())
-		b.namedText("prefix", true, s.rule.App)
-		b.namedInt("db", true, int64(s.db))
-		b.sessionTimes(tx.m, s, true)
-		tx.checkReply(&b)
-	}
-	return b.Reply(), nil
 }
 
 // sessionTimes is the number of map pairs that Builder.sessionTimes adds.

@@ -185,11 +185,15 @@ func (m *Machine) finishJobs() {
 // hasManySessions reports whether a walk over a user's sessions, or over all if user is Nobody, would visit more than
 // maxAtomicSessions records.
 func (m *Machine) hasManySessions(user session.User) bool {
-	records := 0
+	return m.countRecords(user, maxAtomicSessions) > maxAtomicSessions
+}
+
+// countRecords returns the sum of session.Index.Size over all databases.
+func (m *Machine) countRecords(user session.User, limit int) (records int) {
 	for _, d := range m.dbs {
-		records += d.sessions.Size(user, maxAtomicSessions)
+		records += d.sessions.Size(user, limit)
 	}
-	return records > maxAtomicSessions
+	return records
 }
 
 // walkSessions visits the index records of a user, or all records if user is Nobody, from a position on. It stops after

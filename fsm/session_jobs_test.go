@@ -16,7 +16,10 @@ const manySessions = maxAtomicSessions + 500
 
 // logIn stores sessions of a user under the keys prefix1 to prefixN of a database.
 func (m *versioned) logIn(db int, prefix string, n int, user string) {
-	m.do(fmt.Sprintf("EVAL|redis.call('select',%d) for i=1,%d do redis.call('set','%s'..i,'%s') end|0", db, n, prefix, user))
+	const perScript = 10_000
+	for first := 1; first <= n; first += perScript {
+		m.do(fmt.Sprintf("EVAL|redis.call('select',%d) for i=%d,%d do redis.call('set','%s'..i,'%s') end|0", db, first, min(n, first+perScript-1), prefix, user))
+	}
 }
 
 // reapEntry applies a reap entry.
@@ -304,6 +307,24 @@ func TestLongListReadsView(t *testing.T) {
 	}
 }
 
+func TestListLimit(t *testing.T) {
+	m := newVersioned(LatestVersion)
+	m.do("POLICY|SET|s|user|@text")
+	for i := range 5 {
+		m.now++
+		m.do(fmt.Sprintf("SET|s%d|ann", i))
+	}
+	all, newest := m.do("SESSION|LIST|ann"), m.do("SESSION|LIST|ann|LIMIT|2")
+	if !strings.HasPrefix(newest, "*2 ") || !strings.HasSuffix(all, newest[3:]) || m.do("SESSION|LIST|ann|LIMIT|6") != all {
+		t.Errorf("got %q of %q", newest, all)
+	}
+	for _, line := range []string{"SESSION|LIST|ann|LIMIT|0", "SESSION|LIST|ann|LIMIT|x", "SESSION|COUNT|ann|LIMIT|1"} {
+		if got := m.do(line); !strings.HasPrefix(got, "-ERR") {
+			t.Errorf("%s: got %q", line, got)
+		}
+	}
+}
+
 // Each entry moves one session, so a count that mixed several states would differ.
 func TestViewIsOneState(t *testing.T) {
 	t.Parallel()
@@ -322,4 +343,17 @@ func TestViewIsOneState(t *testing.T) {
 		}
 	}
 	<-done
+}
+
+func BenchmarkLongList(b *testing.B) {
+	m := withHeavyUser()
+	m.logIn(0, "a-more", 100_000, "ann")
+	for _, line := range []string{"SESSION|COUNT|ann", "SESSION|LIST|ann", "SESSION|LIST|ann|LIMIT|1000"} {
+		b.Run(line, func(b *testing.B) {
+			b.ReportAllocs()
+			for b.Loop() {
+				m.ReadSome(m.now, 1, requestOf(line).Calls, 1)
+			}
+		})
+	}
 }

@@ -108,7 +108,7 @@ const (
 
 	pacedReaping = Version7 // only reap entries delete expired keys in bulk: see entryReaping
 	// From VersionSessionJobs on, large revokes and checks of CAP run in steps (see sessionJobs), and SESSION LIST and
-	// COUNT can name the ACL user whose permissions apply: see ReadAs.
+	// COUNT can name the ACL user whose permissions apply (see ReadAs). SESSION LIST also has the option LIMIT.
 	VersionSessionJobs = Version7
 	// From VersionFullStore on, the policy ANONYMOUS exists, and a write that ends a login or does not enlarge its session
 	// is admitted at maxmemory.

@@ -215,6 +215,8 @@ func casesOfVersion7() []ruleCase {
 			return m.do("DBSIZE")
 		}, ":0", ":68"},
 		{"VersionSessionJobs", admits(requestOf("SESSION|REVOKE|JOB|0|USER|ann")), "false", "true"},
+		{"VersionSessionJobs", replyTo("POLICY|SET|s|user|@text;MSET|s1|ann|s2|ann;EVAL|return #redis.call('session','list','ann','limit',1)|0"),
+			"-ERR", ":1"},
 		{"VersionSessionJobs", admits(requestOf("SESSION|COUNT|ann|AS|app")), "false", "true"},
 		{"VersionSessionJobs", func(m *versioned) string {
 			m.do("POLICY|SET|s|user|@text|cap|1;EVAL|for i=1,100 do redis.call('set','s'..i,'ann') end|0")

@@ -105,3 +105,22 @@ func TestAPI(t *testing.T) {
 		t.Errorf("the pages have %d of 300 keys", len(seen))
 	}
 }
+
+// The console lists the latest sessions of a user who has very many, and its revoke names an application that has only
+// an old one.
+func TestAPIWithHeavyUser(t *testing.T) {
+	t.Parallel()
+	n := startCluster(t).Nodes[0]
+	suite.MustDo(t, n, "POLICY", "SET", "old:", "USER", "@text")
+	suite.MustDo(t, n, "POLICY", "SET", "new:", "USER", "@text")
+	suite.MustDo(t, n, "SET", "old:1", "bot")
+	suite.MustDo(t, n, "EVAL", "for i=1,6000 do redis.call('set','new:'..i,'bot') end", "0")
+	_, body := call(t, n, "default", "GET sessions/list?user=bot")
+	if listed := strings.Count(body, `"handle"`); listed != 1000 || !strings.Contains(body, `"total":6001`) {
+		t.Errorf("%d sessions are listed: %.200s", listed, body[max(0, len(body)-200):])
+	}
+	_, body = call(t, n, "default", "POST sessions/revoke?user=bot&all=1")
+	if !strings.Contains(body, `"revoked":6001`) || !strings.Contains(body, `\"old:\" in database 0`) {
+		t.Errorf("got %s", body)
+	}
+}

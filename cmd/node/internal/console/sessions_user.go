@@ -16,13 +16,32 @@ func listSessions(r *request) (any, error) {
 	if err := r.need("user"); err != nil {
 		return nil, err
 	}
-	all, err := redis.Values(r.do("SESSION", r.inScope("LIST", r.Form.Get("user"))...))
+	user := r.Form.Get("user")
+	listed, err := r.latestSessions(r.inScope(user))
+	total := len(listed)
+	if err == nil && total == maxListedSessions && r.limitsLists() {
+		total, err = redis.Int(r.do("SESSION", r.inScope("COUNT", user)...))
+	}
 	if err != nil {
 		return nil, err
 	}
 	answer := r.coverage()
-	answer["total"], answer["sessions"] = len(all), objectsOf(all[max(0, len(all)-maxListedSessions):])
+	answer["total"], answer["sessions"] = total, objectsOf(listed[max(0, len(listed)-maxListedSessions):])
 	return answer, nil
+}
+
+// latestSessions runs SESSION LIST with the given user and options. If possible, it asks only for the latest
+// maxListedSessions, because the whole list can take more memory than the sessions.
+func (r *request) latestSessions(args redis.Args) ([]any, error) {
+	if r.limitsLists() {
+		args = args.Add("LIMIT", maxListedSessions)
+	}
+	return redis.Values(r.do("SESSION", append(redis.Args{"LIST"}, args...)...))
+}
+
+// limitsLists reports whether SESSION LIST has the option LIMIT, and SESSION COUNT may be asked for the total.
+func (r *request) limitsLists() bool {
+	return r.console.Node.Status().Version >= fsm.VersionSessionJobs && r.may("session|count") == nil
 }
 
 // revokeSessions revokes sessions of a user: one session (parameter handle), those under a key prefix (parameter
@@ -69,7 +88,13 @@ func (r *request) applicationsOf(user string) []string {
 		return all
 	}
 	// an error is ignored, because it would also fail the caller's revoke of the sessions
-	listed, _ := r.do("SESSION", r.inScope("LIST", user)...)
+	listed, _ := r.latestSessions(r.inScope(user))
+	if len(listed) == maxListedSessions && !r.Form.Has("prefix") { // one application's sessions may have hidden another's
+		for _, p := range r.console.Node.AuditSessions("").Policies {
+			more, _ := r.latestSessions(redis.Args{user, "PREFIX", p.Prefix})
+			listed = append(listed, more...)
+		}
+	}
 	for _, s := range objectsOf(listed) {
 		all = append(all, fmt.Sprintf("prefix %q in database %d", s["prefix"], s["db"]))
 	}

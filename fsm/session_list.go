@@ -1,0 +1,110 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+)
+
+// ReadAs returns the command line of a SESSION LIST or COUNT with the option that applies the permissions of the named
+// ACL user, which needs VersionSessionJobs. The line can then run as a read, although a read has no Request.User. ok is
+// false for other commands.
+func (c *Command) ReadAs(args [][]byte, user string) (_ [][]byte, ok bool) {
+	if !c.isSessionQuery() {
+		return args, false
+	}
+	return slices.Concat(args[:3], [][]byte{[]byte("AS"), []byte(user)}, args[3:]), true
+}
+
+// ReadsAs reports whether a command line is one that ReadAs has returned for the named ACL user.
+func (c *Command) ReadsAs(args [][]byte, user string) bool {
+	return c.isSessionQuery() && len(args) > 4 && is(args[3], "AS") && string(args[4]) == user
+}
+
+func (c *Command) isSessionQuery() bool {
+	return c.Container == "SESSION" && (c.Name == "LIST" || c.Name == "COUNT")
+}
+
+func sessionQueryVersion(args [][]byte) Version {
+	if len(args) > 3 && (hasOption(args[3:], "AS") || hasOption(args[3:], "LIMIT")) {
+		return VersionSessionJobs
+	}
+	return 0
+}
+
+// parseSessionQuery parses the user and the options of SESSION LIST or COUNT.
+func (tx *Tx) parseSessionQuery(args [][]byte) (sessionFilter, error) {
+	options := []string{"USER", "PREFIX", "DB"}
+	// A read changes nothing, so it may have the options even at a node that has yet to apply the version's rise.
+	if tx.readOnly || tx.since(VersionSessionJobs) {
+		options = append(options, "AS")
+		if is(args[1], "LIST") {
+			options = append(options, "LIMIT")
+		}
+	}
+	return tx.parseSessionFilter(slices.Concat([][]byte{[]byte("USER")}, args[2:]), options...)
+}
+
+// sessionsOfUser returns the sessions that a SESSION LIST or COUNT selects, and its options. If they are too many to
+// visit under the machine's lock and the Tx allows it, it sets Tx.wantsView instead, and the handler's reply is
+// discarded.
+func (tx *Tx) sessionsOfUser(args [][]byte) (found []liveSession, f sessionFilter, err error) {
+	f, err = tx.parseSessionQuery(args)
+	if err != nil {
+		return nil, f, err
+	}
+	if tx.offersView && tx.script == nil && tx.m.hasManySessions(f.user) {
+		tx.wantsView = true
+		return nil, f, nil
+	}
+	if f.reader != nil && tx.user == nil { // the option must not widen the permissions of a request in the log
+		tx.user = cmp.Or(tx.m.users.Load().Get(*f.reader), NewUser(*f.reader))
+		defer func() { tx.user = nil }()
+	}
+	found, err = tx.findSessions(f, args)
+	return found, f, err
+}
+
+func sessionCountCommand(tx *Tx, args [][]byte) (Reply, error) {
+	found, _, err := tx.sessionsOfUser(args)
+	if err != nil {
+		return nil, err
+	}
+	return Int(int64(len(found))), nil
+}
+
+func sessionListCommand(tx *Tx, args [][]byte) (Reply, error) {
+	found, f, err := tx.sessionsOfUser(args)
+	if err != nil {
+		return nil, err
+	}
+	order := byLogin(found)
+	if f.limit != 0 {
+		order = order[max(0, int64(len(order))-f.limit):]
+	}
+	const usualBytes = 200 // of one session in the reply; growing a long reply would leave several times its size as garbage
+	b := Builder{buf: make([]byte, 0, max(0, min(usualBytes*len(order), tx.maxReplyBytes())))}
+	b.Array(len(order))
+	for _, i := range order {
+		s := found[i]
+		b.Map(3 + sessionTimes)
+		b.namedText("handle", true, s.Handle.String())
+		b.namedText("prefix", true, s.rule.App)
+		b.namedInt("db", true, int64(s.db))
+		b.sessionTimes(tx.m, s, true)
+		tx.checkReply(&b)
+	}
+	return b.Reply(), nil
+}
+
+// byLogin returns the indexes of the sessions in the order of their logins. Sorting the sessions themselves takes
+// several times as long, because they are large.
+func byLogin(sessions []liveSession) []int {
+	order := make([]int, len(sessions))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortFunc(order, func(a, b int) int {
+		return cmp.Or(cmp.Compare(sessions[a].Began, sessions[b].Began), cmp.Compare(a, b))
+	})
+	return order
+}
