@@ -236,6 +236,20 @@ func TestOutages(t *testing.T) {
 	}
 }
 
+// Every job has a row with figures, and each has ended the sessions that it should.
+func TestJobs(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	if err := run(options{jobs: true, rounds: 1, duration: 50 * time.Millisecond, sessions: 18_000, dir: t.TempDir()}, &out); err != nil {
+		t.Fatal(err)
+	}
+	for _, j := range jobs {
+		if !regexp.MustCompile(`(?m)^  ` + j.name + `( +\d+\.\d+){9}  (reached|missed)$`).MatchString(out.String()) {
+			t.Errorf("the row of %q is missing:\n%s", j.name, out.String())
+		}
+	}
+}
+
 // Every type has a row. An element takes at least as many bytes as it contains.
 func TestElements(t *testing.T) {
 	t.Parallel()

@@ -16,6 +16,7 @@
 //   - policies.go: what session policies cost (--policies)
 //   - outages.go: what clients lose while another node is away or returns (--outages)
 //   - idle.go, large.go, failover.go: idle nodes (--idle), and nodes with many sessions (--large)
+//   - jobs.go, jobs_waits.go: how long other clients wait during large work, such as a mass expiry (--jobs)
 //   - fleet.go, fleet_*.go: what many agents cost the nodes, when idle and after faults (--fleet)
 //   - servers.go, agents.go, cpu.go: the servers, and how busy the machine was
 package main
@@ -61,6 +62,7 @@ type options struct {
 	outages    bool
 	idle       bool
 	large      bool
+	jobs       bool
 	policies   bool
 	fleet      bool
 	fleetSizes []int // numbers of agents
@@ -90,12 +92,13 @@ func main() {
 	flag.StringVar(&o.report, "report", "", "measure instead the throughput that docs/measurements.md shows, and write it into this `page`; a round has 37 runs")
 	flag.BoolVar(&o.types, "types", false, "measure the main commands of each data type instead, at pipeline 16")
 	flag.BoolVar(&o.memory, "memory", false, "measure memory instead: resident bytes per session")
-	flag.IntVar(&o.sessions, "sessions", 1_000_000, "how many sessions --memory, --large and --policies store, and keys --outages")
+	flag.IntVar(&o.sessions, "sessions", 1_000_000, "how many sessions --memory, --large, --jobs and --policies store, and keys --outages")
 	flag.BoolVar(&o.perElement, "elements", false, "measure memory instead: bytes per element of each data type")
 	flag.BoolVar(&o.eviction, "eviction", false, "measure instead how often keys are found when memory is full, under each maxmemory-policy")
 	flag.BoolVar(&o.outages, "outages", false, "measure instead what clients lose while another node is out, and while it catches up")
 	flag.BoolVar(&o.idle, "idle", false, "measure instead the processor time of idle nodes, and their failover, also through an agent")
 	flag.BoolVar(&o.large, "large", false, "measure instead writes, memory, disk, failover and restart as a cluster grows to --sessions; --only selects among \"restart\", \"grow present\" and \"grow before\"")
+	flag.BoolVar(&o.jobs, "jobs", false, "measure instead how long other clients wait during large jobs, by default in 1 round; --only selects among \"count\", \"list\", \"rejoin\", \"revoke\", \"expiry\" and \"revokeall\"")
 	flag.BoolVar(&o.policies, "policies", false, "measure instead what POLICY PRESET express costs, beside a cluster without policies (which runs the binary of --before, if given)")
 	flag.BoolVar(&o.fleet, "fleet", false, "measure instead what fleets of agents cost, by default in 1 round; --only selects among \"idle\", which lasts for --seconds (default 20), \"kill\" of the leader and \"stall\" of all nodes")
 	o.fleetSizes = []int{10, 100}
@@ -112,6 +115,10 @@ func main() {
 	}
 	if o.fleet { // each round takes minutes
 		o.rounds, *seconds = 1, 20
+		flag.Parse()
+	}
+	if o.jobs { // each round fills a cluster
+		o.rounds = 1
 		flag.Parse()
 	}
 	if o.plain && o.before != "" || o.archive && !o.zones && (o.plain || o.before != "") {
@@ -201,6 +208,8 @@ func run(o options, out io.Writer) error {
 		return measureIdle(binary, dir, o, out)
 	case o.large:
 		return measureLarge(binary, dir, o, out)
+	case o.jobs:
+		return measureJobs(binary, dir, o, out)
 	case o.outages:
 		return measureOutages(s, binary, dir, o, out, os.Stderr)
 	}
