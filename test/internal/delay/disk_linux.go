@@ -7,6 +7,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sys/unix"
+
+	"holdfast/test/internal/seccomp"
 )
 
 // Disk delays every fsync and fdatasync of some processes, which may be any program. It needs Linux 5.19.
@@ -20,8 +24,8 @@ type Disk struct {
 
 // heldSync is a system call that waits to be resumed.
 type heldSync struct {
-	id  uint64
-	due time.Time
+	call seccomp.Call
+	due  time.Time
 }
 
 // OpenDisk calls start, and adds a delay to each sync of the processes that start creates from its own goroutine.
@@ -58,7 +62,7 @@ func (d *Disk) Close() {
 }
 
 func (d *Disk) run(delay time.Duration, start func() error) (err error) {
-	d.listener, err = interceptSyncs()
+	d.listener, err = seccomp.Intercept(seccomp.Thread, unix.SYS_FSYNC, unix.SYS_FDATASYNC)
 	if err != nil {
 		return fmt.Errorf("intercept fsync with seccomp: %w", err)
 	}
@@ -72,11 +76,11 @@ func (d *Disk) run(delay time.Duration, start func() error) (err error) {
 func (d *Disk) hold(delay time.Duration, held chan<- heldSync) {
 	defer close(held)
 	for {
-		id, err := nextCall(d.listener)
+		call, err := seccomp.Next(d.listener)
 		if err != nil {
 			return
 		}
-		held <- heldSync{id, time.Now().Add(delay)}
+		held <- heldSync{call, time.Now().Add(delay)}
 	}
 }
 
@@ -90,6 +94,6 @@ func (d *Disk) release(held <-chan heldSync) {
 		for d.hung.Load() {
 			time.Sleep(time.Millisecond) // wall time: only the pace of polling
 		}
-		resumeCall(d.listener, s.id)
+		seccomp.Resume(d.listener, s.call)
 	}
 }

@@ -3,14 +3,13 @@
 package delay
 
 import (
-	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"holdfast/test/internal/seccomp"
 )
 
 // Both kinds of sync succeed in another program, and not before their time.
@@ -20,7 +19,7 @@ func TestDiskDelaysSyncs(t *testing.T) {
 		dd := exec.Command("dd", "if="+os.DevNull, "of="+filepath.Join(t.TempDir(), "file"), "conv="+call)
 		begun := time.Now()
 		disk, err := OpenDisk(delay, dd.Start)
-		if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EBUSY) { // an old kernel, or a container with its own listener
+		if seccomp.Unavailable(err) {
 			t.Skip(err)
 		}
 		if err != nil {
