@@ -181,8 +181,8 @@ type Config struct {
 	// overlap. If Wakeups is nil or returns a count of 0, typical values are assumed.
 	Wakeups func() (count int, run, wait time.Duration)
 
-	// Restoring is called before the node restores a snapshot. The function that it returns is
-	// called afterwards. Default: both do nothing.
+	// Restoring is called when the node has dropped its keys and is about to load others, from a snapshot or from the
+	// leader. The function that it returns is called afterwards. Default: both do nothing.
 	Restoring func() (ended func())
 }
 

@@ -322,7 +322,7 @@ func testNoOlderSnapshot(t *testing.T) {
 		n.Close()
 		t.Fatal("the node starts")
 	}
-	if want := "start from " + config.Dir; !strings.Contains(err.Error(), want) {
+	if want := "load the newest snapshot in " + config.Dir; !strings.Contains(err.Error(), want) {
 		t.Errorf("%v, want %q", err, want)
 	}
 }

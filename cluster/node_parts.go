@@ -57,7 +57,6 @@ func newNode(config Config, dir *datadir.Dir, socket net.Listener) *Node {
 		ElectionTimeout: config.ElectionTimeout, CommitTimeout: config.CommitTimeout,
 	}
 	dir.Health.Latency = n.synced
-	dir.Health.Fatal = n.fail
 	dir.Health.StallAfter = leadership.StallTimeouts * config.ElectionTimeout
 	n.machine.OnScript = n.watchScript
 	n.machine.ReceivedHere = n.receivedHere
@@ -169,7 +168,7 @@ func (n *Node) wireControl() {
 	n.quarantine = repair.New(repair.Deps{
 		Env: n.env, Listener: n.listener, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader,
 		Replica: n.replica, Clocks: n.clocks, Snapshots: n.snapshots, Leadership: n.leadership, Machine: n.machine,
-		MemoryShort: n.config.MemoryShort, DigestInterval: n.config.DigestInterval,
+		MemoryShort: n.config.MemoryShort, Restoring: n.config.Restoring, DigestInterval: n.config.DigestInterval,
 	})
 	n.peerFilter = peerfilter.New(peerfilter.Deps{
 		Env: n.env, Dir: n.dir, Address: n.address, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader,

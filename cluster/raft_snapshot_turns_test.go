@@ -74,7 +74,7 @@ func testLargeSnapshots(t *testing.T) {
 		written = nil
 		for _, n := range nodes {
 			newest, _ := n.dir.Storage.Snapshots.List()
-			n.snapshots.NoteApplied(4 * int(newest[0].Size))
+			n.snapshots.NoteApplied(4*int(newest[0].Size), 4*int(newest[0].Size))
 		}
 		time.Sleep(20 * time.Second)
 		synctest.Wait()

@@ -22,6 +22,7 @@ func (n *Node) joinOrBootstrap() {
 			}
 			return n.startRaft(bootstrapper, first)
 		})
+		err = n.dir.Explain(err)
 	}
 	if err != nil && !n.env.IsClosing() {
 		n.fail(err)
@@ -44,6 +45,10 @@ func (n *Node) unlessClosing(start func() error) error {
 // bootstraps a new cluster. The parameter first, unless nil, holds that cluster's initial state.
 func (n *Node) startRaft(bootstrapper bool, first *bootstrap.Seed) error {
 	disk := n.dir.Storage
+	n.dir.Health.Fatal = n.fail // not earlier, because the node must not close while its storage is being opened
+	if err := n.dir.Health.Failure(); err != nil {
+		return err
+	}
 	disk.SyncLate(func() bool {
 		r := n.group.Raft()
 		return r != nil && r.State() == raft.Leader
@@ -73,7 +78,7 @@ func (n *Node) startRaft(bootstrapper bool, first *bootstrap.Seed) error {
 		}
 		return 0
 	})
-	r, err := raft.NewRaft(config, n.applier, n.transport.WatchLog(log), disk.Stable, disk.AtStart(), n.transport)
+	r, err := raft.NewRaft(config, n.applier, n.transport.WatchLog(log), disk.StableForRaft(), disk.AtStart(), n.transport)
 	if err != nil {
 		return fmt.Errorf("start from %s: %w", n.config.Dir, err)
 	}

@@ -129,21 +129,21 @@ func (q *quarantined) wantQuarantined(i int) {
 }
 
 // wantRight checks that the clients of a node see the right value.
-func (q *quarantined) wantRight(i int) {
-	q.t.Helper()
+func (c *testCluster) wantRight(i int) {
+	c.t.Helper()
 	want := string(fsm.BulkString("right"))
-	if got := q.read(i, "GET k"); got != want {
-		q.t.Errorf("GET at n%d: %q", i+1, got)
+	if got := c.read(i, "GET k"); got != want {
+		c.t.Errorf("GET at n%d: %q", i+1, got)
 	}
-	replies, err := q.nodes[i].ReadLocal(context.Background(), []fsm.Call{call("GET k")}, 1)
+	replies, err := c.nodes[i].ReadLocal(context.Background(), []fsm.Call{call("GET k")}, 1)
 	if err != nil || string(replies[0]) != want {
-		q.t.Errorf("GET at n%d under READONLY: %q, %v", i+1, replies, err)
+		c.t.Errorf("GET at n%d under READONLY: %q, %v", i+1, replies, err)
 	}
-	if got := q.write(i, "GETEX k PERSIST"); got != want {
-		q.t.Errorf("GETEX at n%d: %q", i+1, got)
+	if got := c.write(i, "GETEX k PERSIST"); got != want {
+		c.t.Errorf("GETEX at n%d: %q", i+1, got)
 	}
-	if got, _ := q.pipeline(i, "get k; SET other v; get k"); got != "$5 right +OK $5 right" {
-		q.t.Errorf("a pipeline at n%d: %q", i+1, got)
+	if got, _ := c.pipeline(i, "get k; SET other v; get k"); got != "$5 right +OK $5 right" {
+		c.t.Errorf("a pipeline at n%d: %q", i+1, got)
 	}
 }
 

@@ -13,14 +13,22 @@ func (n *Node) Snapshot(ctx context.Context) (*fsm.Snapshot, error) {
 	if n.replica.Quarantined() {
 		return nil, base.ErrDiverged
 	}
-	return n.freeze(ctx)
+	snapshot, err := n.freeze(ctx)
+	if n.replica.Quarantined() {
+		return nil, base.ErrDiverged // a repair may have dropped the keys while freeze waited
+	}
+	return snapshot, err
 }
 
 func (n *Node) freeze(ctx context.Context) (*fsm.Snapshot, error) {
 	if err := n.index.CatchUp(ctx); err != nil {
 		return nil, err
 	}
-	return n.replica.Frozen(), nil
+	snapshot := n.replica.Frozen()
+	if n.versions.Halted() {
+		return nil, ErrClosed // the keys may have been dropped for a snapshot that could not be loaded
+	}
+	return snapshot, nil
 }
 
 // Digest returns a hash of this node's keyspace, including every write acknowledged before the call.

@@ -11,8 +11,8 @@ import (
 // Machine is the replicated state machine: log entries go in, replies come out. Machines that have applied the same
 // entries are equal.
 //
-// Apply, Restore, Snapshot and Adopt must not run concurrently with each other. The methods that report on the last
-// entry (Events, Changes, Authors, Served, Effort) take no lock, so only the caller of Apply may use them. Detach and
+// Apply, Restore, Snapshot, Adopt and DropKeys must not run concurrently with each other. The methods that report on
+// the last entry (Events, Changes, Authors, Served, Effort) take no lock, so only the caller of Apply may use them. Detach and
 // BeginUndo are for a machine that nothing else is using. All other methods may run at any time.
 type Machine struct {
 	// OnPanic is called when the handler of a command has panicked. It must not call the machine.
@@ -33,6 +33,7 @@ type Machine struct {
 	mu sync.RWMutex
 
 	state
+	keysDropped bool // DropKeys has been called, and no new state has been adopted since
 
 	// Caches of compiled scripts, and other support for running scripts. None of it is replicated state.
 	programs      lua.Programs

@@ -26,7 +26,8 @@ func (m *Machine) ReadSome(now Millis, seed uint64, calls []Call, limit int) (re
 	return replies, due
 }
 
-// ReadIndexed is like ReadSome, and also returns the log index of the state that the calls have seen.
+// ReadIndexed is like ReadSome, and also returns the log index of the state that the calls have seen. After
+// DropKeys, that index is 0 and there are no replies.
 func (m *Machine) ReadIndexed(now Millis, seed uint64, calls []Call, scope ReadScope) (replies []Reply, index uint64, due Millis) {
 	return m.read(now, seed, calls, scope, nil)
 }
@@ -45,8 +46,8 @@ func (m *Machine) read(now Millis, seed uint64, calls []Call, scope ReadScope, r
 	if replies != nil {
 		return replies, index, due
 	}
-	reply, index := m.readOnView(calls[0])
-	return []Reply{reply}, index, 0
+	replies, index = m.readOnView(calls[0])
+	return replies, index, 0
 }
 
 // readLocked is read under the machine's lock. It stops before a call that needs Machine.readOnView, and returns nil
@@ -61,6 +62,9 @@ func (m *Machine) readLocked(now Millis, seed uint64, calls []Call, scope ReadSc
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
+	if m.keysDropped {
+		return replies, 0, 0
+	}
 	tx := Tx{m: m, now: max(now, m.clock), rand: Rand{seed}, readOnly: true, touches: true, offersView: !scope.Transaction}
 	replyBytes := 0
 	for i, call := range calls {

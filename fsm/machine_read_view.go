@@ -6,14 +6,17 @@ package fsm
 //
 // Deadlines are judged by the log's clock alone. Among so many sessions, one may always have expired a moment ago, and
 // a read that waited for the log's clock to follow would then never end.
-func (m *Machine) readOnView(call Call) (reply Reply, index uint64) {
+func (m *Machine) readOnView(call Call) (replies []Reply, index uint64) {
 	m.readingView.Lock()
 	defer m.readingView.Unlock()
 	view := m.sessionView()
+	if view.keysDropped {
+		return nil, 0
+	}
 	tx := Tx{m: view, now: view.clock, readOnly: true}
-	reply = tx.run(call)
+	reply := tx.run(call)
 	call.Fate.Set(tx.outcome)
-	return reply, view.index
+	return []Reply{reply}, view.index
 }
 
 // sessionView returns a machine with the parts of the current state that SESSION LIST and COUNT read. It must not be
@@ -21,7 +24,7 @@ func (m *Machine) readOnView(call Call) (reply Reply, index uint64) {
 func (m *Machine) sessionView() *Machine {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	view := &Machine{OnPanic: m.OnPanic, memory: m.memory, requestLimits: m.requestLimits}
+	view := &Machine{OnPanic: m.OnPanic, memory: m.memory, requestLimits: m.requestLimits, keysDropped: m.keysDropped}
 	view.version, view.index, view.clock, view.setBack = m.version, m.index, m.clock, m.setBack
 	view.users.set(nil, m.users.Load())
 	view.sessions.rules.set(nil, m.sessionRules())

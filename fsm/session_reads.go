@@ -115,6 +115,7 @@ func (m *Machine) Unseen(now Millis, calls []Call, stale bool) (requests []Reque
 	if !stale {
 		m.mu.RLock()
 		defer m.mu.RUnlock()
+		stale = m.keysDropped
 	}
 	var hashes keyHashes
 	for _, call := range calls {

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
+	"weak"
 )
 
 // A loaded keyspace equals one that was filled key by key, however the hashes are spread.
@@ -79,5 +81,26 @@ func TestRestoreWithHelpers(t *testing.T) {
 	}
 	if fileOf(t, restored) != file {
 		t.Error("the restored state differs")
+	}
+}
+
+// DropKeys leaves no reference to the keys or their session index, and a restore makes the machine answer again.
+func TestDropKeys(t *testing.T) {
+	m := New()
+	key := []byte("key")
+	m.dbs[1].put(slot{hash: hashOf(key), object: newObject(key, &str{b: []byte("v")})}, 0)
+	file, old := fileOf(t, m), weak.Make(m.dbs[1])
+	exists := []Call{{DB: 1, Args: [][]byte{[]byte("EXISTS"), key}}}
+	m.Read(0, 0, exists)
+	m.DropKeys()
+	runtime.GC()
+	if replies, _ := m.Read(0, 0, exists); len(replies) > 0 || old.Value() != nil {
+		t.Errorf("after DropKeys, a read gets %q; the database is freed: %v", replies, old.Value() == nil)
+	}
+	if err := m.Restore(strings.NewReader(file)); err != nil {
+		t.Fatal(err)
+	}
+	if replies, _ := m.Read(0, 0, exists); len(replies) != 1 || string(replies[0]) != string(Int(1)) {
+		t.Errorf("after a restore, a read gets %q", replies)
 	}
 }

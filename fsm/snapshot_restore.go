@@ -35,6 +35,18 @@ func (m *Machine) RestoreWith(r io.Reader, helpers int, run func(work func())) e
 	return nil
 }
 
+// DropKeys frees all keys before another state is loaded, so that two copies need not fit into memory. The rest of the
+// state stays, such as the index, the users and the settings. Until Restore or Adopt has succeeded, reads get no
+// replies, and neither snapshots nor the results of entries may be used.
+func (m *Machine) DropKeys() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for db := range m.dbs {
+		m.dbs[db] = newDatabase(&m.rollback)
+	}
+	m.keysDropped = true
+}
+
 // finish completes and validates the restored state once the whole file has been read.
 func (s *restorer) finish() error {
 	s.finishLoading()

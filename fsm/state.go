@@ -244,7 +244,7 @@ func (m *Machine) Adopt(other *Machine) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.epoch = max(m.epoch, other.epoch) + 1
-	m.dbs = other.dbs
+	m.dbs, m.keysDropped = other.dbs, false
 	for _, d := range m.dbs {
 		d.rollback = &m.rollback
 	}

@@ -15,6 +15,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"github.com/hashicorp/raft-wal/metadb"
 	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 )
 
 // openBolt checks a Bolt file and opens it. Bolt can use every file that passes the check, so any error of Bolt itself
@@ -24,6 +25,9 @@ func openBolt(path string, options *bbolt.Options) (*raftboltdb.BoltStore, error
 		return nil, err
 	}
 	store, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: options})
+	if errors.Is(err, bolterrors.ErrInvalid) {
+		err = syscall.EIO // Bolt hides why it could not read the file's first pages
+	}
 	if err != nil && !errors.As(err, new(*fs.PathError)) {
 		err = &fs.PathError{Op: "open", Path: path, Err: err}
 	}

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
+	"syscall"
 )
 
 // damageError says that files were read and are corrupt, or are missing. An operating system error is never a
@@ -45,6 +47,40 @@ func explainPermission(dir string, err error) error {
 			err, os.Geteuid(), dir)
 	}
 	return err
+}
+
+// diskError is an error of the disk that holds the data directory dir, with which a node stops or refuses to start.
+type diskError struct {
+	dir   string
+	cause error
+}
+
+func (e diskError) Unwrap() error { return e.cause }
+
+func (e diskError) Error() string {
+	if noRoom(e.cause) {
+		return fmt.Sprintf("the disk of %s is full: %v. Free space without deleting anything in that directory, and start the node again", e.dir, e.cause)
+	}
+	return fmt.Sprintf("the disk of %s has failed: %v. Check the kernel's log, repair the disk, and start the node again", e.dir, e.cause)
+}
+
+// ExplainDisk names the disk of the data directory dir, and the remedy, in an error that comes from a full or failing
+// disk. It returns other errors unchanged.
+func ExplainDisk(dir string, err error) error {
+	fromDisk := noRoom(err) || hasErrno(err, syscall.EIO, syscall.EROFS)
+	if !fromDisk || errors.As(err, new(diskError)) {
+		return err
+	}
+	return diskError{dir, err}
+}
+
+// noRoom reports whether an error means that a disk is full, or the user's quota is used up.
+func noRoom(err error) bool { return hasErrno(err, syscall.ENOSPC, syscall.EDQUOT) }
+
+// hasErrno reports whether an error comes from one of the given errors of the operating system. It goes by their texts,
+// because Raft and Bolt pass on nothing else.
+func hasErrno(err error, errnos ...syscall.Errno) bool {
+	return err != nil && slices.ContainsFunc(errnos, func(errno syscall.Errno) bool { return strings.Contains(err.Error(), errno.Error()) })
 }
 
 // exists reports whether there is a file or directory at path. If it returns an error, the answer is unknown.

@@ -137,7 +137,7 @@ func (SystemFS) Lock(dir string) (io.Closer, error) {
 }
 
 func (SystemFS) Stable(path string) (StableStore, error) {
-	s, err := openBolt(path, nil)
+	s, err := openBoltStore(path)
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -14,8 +15,11 @@ import (
 // disk is full, stalled or gone. Its methods are safe for concurrent use.
 type Health struct {
 	Latency    func(event string, since time.Time) // called after each write to the log, with the time when it began
-	Fatal      func(error)                         // called when the log cannot continue without a restart
+	Fatal      func(error)                         // if not nil, called once with the result of Failure
 	StallAfter time.Duration                       // a log write that takes longer than this counts as stalled
+
+	dir     string                // the data directory, for messages
+	failure atomic.Pointer[error] // the result of Failure
 
 	mu         sync.Mutex
 	diskErr    error               // why the disk accepts no writes; nil if it does
@@ -80,6 +84,25 @@ func (h *Health) end(err error) {
 	}
 }
 
+// Failure returns the disk error after which the storage cannot continue without a restart, or nil. Stopping the node
+// takes a while. Meanwhile the storage changes neither the log nor the term or the vote, and the node must apply no
+// entry.
+func (h *Health) Failure() error {
+	if failure := h.failure.Load(); failure != nil {
+		return *failure
+	}
+	return nil
+}
+
+// fail records err as the Failure and stops the node, unless there was an earlier one. It returns the Failure.
+func (h *Health) fail(err error) error {
+	err = diskError{h.dir, err}
+	if h.failure.CompareAndSwap(nil, &err) && h.Fatal != nil {
+		h.Fatal(err)
+	}
+	return h.Failure()
+}
+
 // Refuse records err as the disk's fault, and makes the log accept nothing until a check finds that the disk has room
 // again.
 func (h *Health) Refuse(err error) {
@@ -109,9 +132,6 @@ func (h *Health) setDiskErr(err error) {
 	defer h.mu.Unlock()
 	h.diskErr = err
 }
-
-// noRoom reports whether an error means that a disk is full, or the user's quota is used up.
-func noRoom(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
 // IsFull reports whether the disk accepts no writes: it is full, it fails for another reason, or the data directory is
 // gone.

@@ -15,8 +15,8 @@ import (
 // segmentFiles creates the files of the log's segments for raft-wal.
 //
 // The blocks of the next file (the spare file) are reserved as soon as the previous spare has become a segment.
-// raft-wal never writes again after it has failed to create a segment, so a full disk must be noticed one segment
-// earlier: see Health.
+// A full disk is thus noticed one segment early: see Health. raft-wal never writes again after it has failed to create
+// a segment, so if that fails nevertheless, the file is created at the first write: see postponedFile.
 //
 // A file is a little larger than the segment size that raft-wal is given. raft-wal ends a segment with the entries that
 // exceed that size, followed by an index. Without the margin, these would find no room on a full disk, and the leader
@@ -24,12 +24,12 @@ import (
 //
 // Invariant: a file gets the name of a segment only when its full size is durable.
 type segmentFiles struct {
-	disk       FS
-	spare      string      // path of the spare file
-	size       int64       // size of each segment file in bytes
-	reportRoom func(error) // called with nil if there is room for the next file, and otherwise with the reason
-	late       *lateSync
-	presence   *presence
+	disk     FS
+	spare    string // path of the spare file
+	size     int64  // size of each segment file in bytes
+	late     *lateSync
+	presence *presence
+	health   *Health
 
 	mu        sync.Mutex
 	spareSize int64 // size of the spare file in bytes; 0 while there is none
@@ -38,46 +38,97 @@ type segmentFiles struct {
 
 const segmentMargin = 16 // the last 1/segmentMargin of each file is kept for the segment's final entries and index
 
-func newSegmentFiles(disk FS, spare string, size int64, late *lateSync, presence *presence, reportRoom func(error)) *segmentFiles {
-	f := &segmentFiles{disk: disk, spare: spare, size: size, late: late, presence: presence, reportRoom: reportRoom}
+func newSegmentFiles(disk FS, spare string, size int64, late *lateSync, presence *presence, health *Health) *segmentFiles {
+	f := &segmentFiles{disk: disk, spare: spare, size: size, late: late, presence: presence, health: health}
 	if size, err := disk.Size(spare); err == nil {
 		f.spareSize = size
 	}
 	return f
 }
 
-// Create turns the spare file into a new segment file of zeros, and reserves the next spare file.
+// Create creates a new segment file of zeros, or postpones that if the disk refuses.
 func (f *segmentFiles) Create(dir, name string, _ uint64) (types.WritableFile, error) {
-	file, err := f.useSpare(filepath.Join(dir, name))
-	if err != nil {
+	create := func() (*segmentFile, error) { return f.create(filepath.Join(dir, name)) }
+	file, err := create()
+	switch {
+	case err == nil:
+		return file, nil
+	case f.health.Failure() != nil:
 		return nil, err
 	}
-	f.reportRoom(f.prepare())
+	f.health.Refuse(err)
+	f.presence.watchTail(dir) // in place of the previous segment, which may be removed meanwhile
+	return &postponedFile{create: create}, nil
+}
+
+// postponedFile is the last segment while the disk refuses to create its file. Each write tries to create the file.
+// raft-wal neither reads nor syncs a segment before it has written to it.
+type postponedFile struct {
+	*segmentFile // nil until the file exists
+	create       func() (*segmentFile, error)
+}
+
+func (f *postponedFile) WriteAt(b []byte, offset int64) (n int, err error) {
+	if f.segmentFile == nil {
+		f.segmentFile, err = f.create()
+		if err != nil {
+			return 0, err
+		}
+	}
+	return f.segmentFile.WriteAt(b, offset)
+}
+
+func (f *postponedFile) Close() error {
+	if f.segmentFile == nil {
+		return nil
+	}
+	return f.segmentFile.Close()
+}
+
+// create turns the spare file into the segment at path, and reserves the next spare file. It can be repeated if it has
+// failed before the segment got its name. A later failure stops the node.
+func (f *segmentFiles) create(path string) (*segmentFile, error) {
+	err := f.renameSpare(path)
+	if err != nil && err != os.ErrExist {
+		return nil, err
+	}
+	var file *segmentFile
+	if err == nil {
+		file, err = f.openRenamed(path)
+	}
+	if err != nil {
+		return nil, f.health.fail(fmt.Errorf("create %s: %w", path, err))
+	}
+	f.health.setDiskErr(f.prepare())
+	f.allowReserved()
 	return file, nil
 }
 
-// useSpare renames the spare file to the segment path and opens it. It first creates the spare file if there is none.
-func (f *segmentFiles) useSpare(path string) (*segmentFile, error) {
+// allowReserved lets the log use a further quarter of a segment even if the disk is full: see Health.allow. That is
+// granted for each segment, and at each start and new term, so that nodes with full disks can follow a new leader.
+func (f *segmentFiles) allowReserved() { f.health.allow(int(f.size / 4)) }
+
+// renameSpare gives the spare file the name of a segment. It first creates the spare file if there is none.
+func (f *segmentFiles) renameSpare(path string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err := f.reserve(); err != nil {
-		return nil, fmt.Errorf("create %s: %w", path, err)
+		return err
+	}
+	if found, err := exists(f.disk, path); found || err != nil {
+		return cmp.Or(err, os.ErrExist)
+	}
+	if err := f.disk.Rename(f.spare, path); err != nil {
+		return err // even a rename needs room if the directory has to grow
 	}
 	f.spareSize = 0
-	return f.rename(f.spare, path)
+	return nil
 }
 
-// rename gives a file the name of a segment, and opens it. The name has to be durable before the first byte is written:
-// otherwise a crash could leave a written file under the spare file's name, where it would be assumed to hold only
-// zeros.
-func (f *segmentFiles) rename(from, path string) (*segmentFile, error) {
-	if found, err := exists(f.disk, path); found || err != nil {
-		return nil, fmt.Errorf("create %s: %w", path, cmp.Or(err, os.ErrExist))
-	}
-	if err := f.disk.Rename(from, path); err != nil {
-		return nil, err
-	}
-	for _, dir := range []string{filepath.Dir(path), filepath.Dir(from)} {
+// openRenamed opens the former spare file. Its name has to be durable before the first byte is written: otherwise a
+// crash could leave a written file under the spare file's name, where it would be assumed to hold only zeros.
+func (f *segmentFiles) openRenamed(path string) (*segmentFile, error) {
+	for _, dir := range []string{filepath.Dir(path), filepath.Dir(f.spare)} {
 		if err := f.disk.SyncDir(dir); err != nil {
 			return nil, err
 		}

@@ -1,6 +1,10 @@
 package storage
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -47,4 +51,47 @@ func TestSegmentsFitIntoTheirFiles(t *testing.T) {
 			t.Fatalf("entry %d: %v", i+1, err)
 		}
 	}
+}
+
+// crampedDisk cannot add a name to the log's directory while it is full.
+type crampedDisk struct {
+	FS
+	full *atomic.Bool
+}
+
+func (d crampedDisk) Rename(from, to string) error {
+	if d.full.Load() && filepath.Ext(to) == ".wal" {
+		return &os.LinkError{Op: "rename", Old: from, New: to, Err: syscall.ENOSPC}
+	}
+	return d.FS.Rename(from, to)
+}
+
+// A rotation that finds no room does not stop the node, nor keep it from starting. The log continues when there is room.
+func TestRotationWithoutRoom(t *testing.T) {
+	config, disk := testConfig(t), crampedDisk{SystemFS{}, new(atomic.Bool)}
+	config.FS = disk
+	s := newMember(t, config, 10)
+	disk.full.Store(true)
+	last := uint64(10)
+	for s.Log.StoreLogs(testEntries(last+1, last+1, 1)) == nil {
+		last++
+	}
+	for range 2 {
+		s.CheckPresence()
+		if err := s.health.Unfit(); !errors.Is(err, ErrFull) {
+			t.Fatalf("the disk is reported as: %v", err)
+		}
+		wantEntries(t, s.Log, 1, last)
+		s.Close()
+		s = must(startMember(config))
+	}
+	disk.full.Store(false)
+	s.RecheckRoom()
+	if err := s.Log.StoreLogs(testEntries(last+1, last+10, 1)); err != nil {
+		t.Fatal(err)
+	}
+	s.Close()
+	s = must(startMember(config))
+	defer s.Close()
+	wantEntries(t, s.Log, 1, last+10)
 }

@@ -124,7 +124,7 @@ func (l *lateSync) run() {
 		l.ended.Broadcast()
 		l.health.end(err)
 		if err != nil {
-			l.health.Fatal(l.err)
+			l.health.fail(l.err)
 		}
 		l.unlock()
 	}

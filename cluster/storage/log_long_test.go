@@ -3,13 +3,14 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"syscall"
 	"testing"
 
 	"github.com/hashicorp/raft"
 )
 
 // Raft reads up to 64 entries at a time for a node that was away. Together, long ones could take more memory than there is. So
-// it gets them without their data, unless it may still have to apply them.
+// it gets them without their data, except the newest, which are in memory anyway.
 func TestLongEntriesForRaft(t *testing.T) {
 	s, err := openStorage(testConfig(t), true)
 	if err != nil {
@@ -63,5 +64,43 @@ func TestLongEntriesForRaft(t *testing.T) {
 	}
 	if _, err := s.WithData(old[1:], 1); !errors.Is(err, raft.ErrLogNotFound) {
 		t.Errorf("the data of an entry that is gone: %v", err)
+	}
+}
+
+// After a restart, raft queues the whole log for the state machine. It gets only short entries with their data, and no error for
+// an entry that the disk cannot read, at which it would panic.
+func TestUnappliedEntriesForRaft(t *testing.T) {
+	config, disk := testConfig(t), &failingDisk{FS: SystemFS{}, errno: syscall.EIO}
+	config.FS = disk
+	s := newMember(t, config, 0)
+	lengths := []int{shortEntry, shortEntry + 1, 1}
+	for i, length := range lengths {
+		if err := s.Log.StoreLog(&raft.Log{Index: uint64(i + 1), Term: 7, Data: make([]byte, length)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.Close()
+	s = must(startMember(config))
+	defer s.Close()
+	log := s.ForRaft(func() uint64 { return 0 })
+	for i, want := range []int{shortEntry, 0, 1} {
+		l := new(raft.Log)
+		if err := log.GetLog(uint64(i+1), l); err != nil || len(l.Data) != want {
+			t.Errorf("raft reads entry %d with %d bytes, want %d; error %v", i+1, len(l.Data), want, err)
+		}
+		if _, err := s.WithData([]*raft.Log{l}, 0); err != nil || len(l.Data) != lengths[i] {
+			t.Errorf("entry %d has %d bytes, want %d; error %v", i+1, len(l.Data), lengths[i], err)
+		}
+	}
+
+	var fatal error
+	s.health.Fatal = func(err error) { fatal = err }
+	disk.failAt(1)
+	l := new(raft.Log)
+	if err := log.GetLog(1, l); err != nil || !errors.Is(fatal, syscall.EIO) {
+		t.Errorf("an unreadable entry: error %v, fatal error %v", err, fatal)
+	}
+	if _, err := s.WithData([]*raft.Log{l}, 0); err == nil {
+		t.Error("the stand-in for an unreadable entry can be sent and applied")
 	}
 }

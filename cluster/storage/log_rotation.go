@@ -16,7 +16,8 @@ import (
 type rotatedLog struct {
 	types.MetaStore
 	checkedSegments
-	late *lateSync
+	late   *lateSync
+	health *Health
 
 	loaded types.SegmentWriter // the last segment as Load has opened it, kept for RecoverTail because opening is slow
 	tail   *tailSegment        // the current last segment, to which entries are appended
@@ -62,11 +63,15 @@ func (r *rotatedLog) Load(dir string) (types.PersistentState, error) {
 
 // CommitState replaces the list of segments. It first waits for any fsync that is still running in the background (see
 // lateSync), because the new list may record the last segment as full, and all of that segment must then be on disk.
+// A failure stops the node, because raft-wal does not roll back.
 func (r *rotatedLog) CommitState(state types.PersistentState) error {
 	if err := r.late.wait(math.MaxUint64); err != nil {
 		return err
 	}
-	return r.MetaStore.CommitState(state)
+	if err := r.MetaStore.CommitState(state); err != nil {
+		return r.health.fail(err)
+	}
+	return nil
 }
 
 // RecoverTail opens the last segment for appending. raft-wal calls it once, at startup.

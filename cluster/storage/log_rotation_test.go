@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	wal "github.com/hashicorp/raft-wal"
 )
 
 // unlistedDisk has a list of segments that accepts only the first two.
@@ -22,10 +21,12 @@ func (d unlistedDisk) Stable(path string) (StableStore, error) {
 
 func (s unlistedStore) Set(key, value []byte) error {
 	if bytes.Count(value, []byte("BaseIndex")) > 2 {
-		return errors.New("no")
+		return errUnlisted
 	}
 	return s.StableStore.Set(key, value)
 }
+
+var errUnlisted = errors.New("no")
 
 // The last segment is full, and the next one cannot be added to the list. The log reports that as
 // fatal, and continues after a restart. A crash at this moment leaves the same files.
@@ -52,7 +53,7 @@ func TestUnfinishedRotation(t *testing.T) {
 			break
 		}
 	}
-	if err == nil || !errors.Is(fatal, wal.ErrSealed) {
+	if err == nil || !errors.Is(fatal, errUnlisted) {
 		t.Fatalf("a log that cannot continue returns %v, and reports %v as fatal", err, fatal)
 	}
 	index--

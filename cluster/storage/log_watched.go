@@ -3,14 +3,14 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"syscall"
 
 	"github.com/hashicorp/raft"
-	wal "github.com/hashicorp/raft-wal"
 )
 
 // watchedLog is a log store that measures its writes for Health, and keeps Raft from retrying what raft-wal cannot
-// recover from. When the disk is full it does not even attempt a write, because once raft-wal has failed to create its
-// next file, it accepts nothing until it is reopened.
+// recover from. When the disk is full it does not even attempt a write, which keeps the rest of the last segment free
+// for the entries of elections.
 type watchedLog struct {
 	raft.LogStore
 	health   *Health
@@ -18,9 +18,17 @@ type watchedLog struct {
 	sizes    *entrySizes
 	segments *segmentFiles
 
-	// cutAt and broken are guarded by late.lock.
-	cutAt  uint64 // index of the first entry that was truncated from the log's end; 0 after the next append
-	broken error  // the fatal error after which the log accepts no further change; nil while the log works
+	cutAt uint64 // index of the first entry that was truncated from the log's end; 0 after the next append; guarded by late.lock
+}
+
+// GetLog stops the node if the disk cannot read an entry. Many callers take any error to mean that the log lacks the
+// entry, and a restart would refuse the log as well.
+func (l *watchedLog) GetLog(index uint64, entry *raft.Log) error {
+	err := l.LogStore.GetLog(index, entry)
+	if errors.As(err, new(syscall.Errno)) {
+		return l.health.fail(fmt.Errorf("read entry %d of the log: %w", index, err))
+	}
+	return err
 }
 
 func (l *watchedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
@@ -46,14 +54,11 @@ func (l *watchedLog) StoreLogs(entries []*raft.Log) error {
 		l.health.end(err)
 	}
 	defer l.late.unlock()
-	switch {
-	case errors.Is(err, wal.ErrSealed):
-		return l.fail(fmt.Errorf("the log could not start its next segment; it can after a restart: %w", err))
-	case err != nil && replaces:
+	if err != nil && replaces {
 		// The old entries are truncated, but their replacements were not stored. Raft still takes the truncated entries
 		// for its last ones, in elections too, and would refuse every further entry (see the TODO in its
 		// appendEntries).
-		return l.fail(fmt.Errorf("the log could not replace its entries from %d on; it can after a restart: %w", entries[0].Index, err))
+		return l.health.fail(fmt.Errorf("replace the log's entries from %d on: %w", entries[0].Index, err))
 	}
 	return err
 }
@@ -82,23 +87,19 @@ func (l *watchedLog) DeleteRange(min, max uint64) error {
 		l.cutAt = min
 	}
 	if err := l.LogStore.DeleteRange(min, max); err != nil {
-		return l.fail(fmt.Errorf("the log could not remove its entries %d to %d; it can continue after a restart: %w", min, max, err))
+		return l.health.fail(fmt.Errorf("remove entries %d to %d from the log: %w", min, max, err))
 	}
 	return nil
 }
 
+// lock acquires the right to change the log. It fails, without holding the lock, once the storage has failed.
 func (l *watchedLog) lock() error {
-	err := l.late.lock()
-	if err == nil && l.broken != nil {
-		err = l.broken
+	if err := l.late.lock(); err != nil {
+		return err
+	}
+	err := l.health.Failure()
+	if err != nil {
 		l.late.unlock()
 	}
-	return err
-}
-
-// fail stops the node with err, and returns err. Stopping takes a while, so the log refuses every change meanwhile.
-func (l *watchedLog) fail(err error) error {
-	l.broken = err
-	l.health.Fatal(err)
 	return err
 }

@@ -35,7 +35,7 @@ func TestZerosAhead(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			path := filepath.Join(dir, "segment")
-			f, err := newSegmentFiles(SystemFS{}, filepath.Join(dir, "spare"), size, newLateSync(nil), &presence{}, nil).useSpare(path)
+			f, err := newSegmentFiles(SystemFS{}, filepath.Join(dir, "spare"), size, newLateSync(nil), &presence{}, &Health{}).create(path)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -59,5 +59,24 @@ func TestZerosAhead(t *testing.T) {
 				t.Errorf("%d bytes were written, and %d writes reached new blocks", counted.bytes, counted.firsts)
 			}
 		})
+	}
+}
+
+// After a failed fsync, the next batch is written at the same offset. Nothing remains of the earlier one behind it.
+func TestRewrittenBatchLeavesZeros(t *testing.T) {
+	const size = 1 << 20
+	dir := t.TempDir()
+	path := filepath.Join(dir, "segment")
+	f := must(newSegmentFiles(SystemFS{}, filepath.Join(dir, "spare"), size, newLateSync(nil), &presence{}, &Health{}).create(path))
+	defer f.Close()
+	for _, length := range []int{400_000, 300_000, 20_000, 10} {
+		batch, want := bytes.Repeat([]byte{1}, length), make([]byte, size)
+		copy(want[100:], batch)
+		if n, err := f.WriteAt(batch, 100); n != length || err != nil || f.Sync() != nil {
+			t.Fatalf("wrote %d of %d bytes, %v", n, length, err)
+		}
+		if !bytes.Equal(must(os.ReadFile(path)), want) {
+			t.Errorf("a batch of %d bytes is not followed by zeros", length)
+		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"hash/crc64"
 	"io"
@@ -12,7 +13,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/hashicorp/raft"
@@ -127,25 +127,23 @@ func listSnapshots(disk FS, dir string) ([]snapshotFiles, error) {
 	}
 	var list []snapshotFiles
 	for _, name := range names {
-		var numbers [3]uint64 // the parts of a snapshot's name: term, index, and the time when it was taken
-		parts := strings.Split(name, "-")
-		if len(parts) != len(numbers) {
-			continue
-		}
-		for i, part := range parts {
-			numbers[i], err = strconv.ParseUint(part, 10, 64)
-			if err != nil {
-				break // a part of the name is not a number, as with the suffix .tmp of an unfinished snapshot, so skip the directory
-			}
-		}
-		if err == nil {
-			list = append(list, snapshotFiles{filepath.Join(dir, name), numbers[0], numbers[1]})
+		if s, ok := snapshotNamed(dir, name); ok {
+			list = append(list, s)
 		}
 	}
 	slices.SortFunc(list, func(a, b snapshotFiles) int {
 		return cmp.Or(cmp.Compare(b.term, a.term), cmp.Compare(b.index, a.index), strings.Compare(b.dir, a.dir))
 	})
 	return list, nil
+}
+
+// snapshotNamed returns the snapshot with the given name in dir. ok is false if that is not the name of a finished
+// snapshot, which is its term, its index and the time when it was taken.
+func snapshotNamed(dir, name string) (s snapshotFiles, ok bool) {
+	s.dir = filepath.Join(dir, name)
+	var taken uint64
+	_, err := fmt.Sscanf(name+"\n", "%d-%d-%d\n", &s.term, &s.index, &taken)
+	return s, err == nil
 }
 
 // meta reads and verifies the snapshot's meta.json.
@@ -171,35 +169,56 @@ func (s snapshotFiles) meta(disk FS) (meta snapshotMeta, err error) {
 	return meta, nil
 }
 
-// check reads and verifies all of the snapshot's files. An error says which file is damaged, and where.
+var errStateChecksum = errors.New("checksum mismatch")
+
+// check reads and verifies all of the snapshot's files. An error says which file is damaged, and where. To find the
+// place, check may load the snapshot's keys, so it is only for a node that has none in memory.
 func (s snapshotFiles) check(disk FS) error {
-	meta, err := s.meta(disk)
-	if err != nil {
+	_, state, err := s.open(disk)
+	if err == nil {
+		state.Close()
+	}
+	if !errors.Is(err, errStateChecksum) {
 		return err
 	}
-	path := filepath.Join(s.dir, "state.bin")
-	f, err := disk.Open(path, os.O_RDONLY)
-	if err != nil {
-		return missingIsDamage(path, err)
+	where := errStateChecksum
+	if state, err := disk.Open(s.statePath(), os.O_RDONLY); err == nil {
+		where = cmp.Or(fsm.New().Restore(state), where)
+		state.Close()
 	}
-	defer f.Close()
+	return errDamaged("%s is damaged (%v)", s.statePath(), where)
+}
+
+func (s snapshotFiles) statePath() string { return filepath.Join(s.dir, "state.bin") }
+
+// open verifies all of the snapshot's files, and returns its metadata and its state.
+func (s snapshotFiles) open(disk FS) (snapshotMeta, File, error) {
+	meta, err := s.meta(disk)
+	if err != nil {
+		return meta, nil, err
+	}
+	path := s.statePath()
+	state, err := disk.Open(path, os.O_RDONLY)
+	if err != nil {
+		return meta, nil, missingIsDamage(path, err)
+	}
 	sum := new(stateChecksum)
-	size, err := io.Copy(sum, f)
+	size, err := io.Copy(sum, state)
 	switch {
 	case err != nil:
-		return fmt.Errorf("read %s: %w", path, err)
+		err = fmt.Errorf("read %s: %w", path, err)
 	case size != meta.Size:
-		return errDamaged("%s is truncated at offset %d of %d", path, size, meta.Size)
-	case bytes.Equal(sum.bytes(), meta.CRC):
-		return nil
+		err = errDamaged("%s is truncated at offset %d of %d", path, size, meta.Size)
+	case !bytes.Equal(sum.bytes(), meta.CRC):
+		err = fmt.Errorf("%s: %w", path, errStateChecksum)
+	default:
+		_, err = state.Seek(0, io.SeekStart)
 	}
-	where := "checksum mismatch"
-	if _, err := f.Seek(0, io.SeekStart); err == nil {
-		if err := fsm.New().Restore(f); err != nil {
-			where = err.Error()
-		}
+	if err != nil {
+		state.Close()
+		return meta, nil, err
 	}
-	return errDamaged("%s is damaged (%s)", path, where)
+	return meta, state, nil
 }
 
 // snapshotMeta is what raft's FileSnapshotStore writes to meta.json.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -12,15 +13,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// syncedSnapshots is Raft's snapshot store with three additions:
+// syncedSnapshots is Raft's snapshot store with four changes:
 //
 //   - A snapshot is fsynced in small parts, whether the node takes it or receives it from the leader. The kernel would
 //     otherwise write hundreds of megabytes at the end, and delay the log's fsyncs on the same disk, for which clients
 //     wait.
 //   - meta.json gets a checksum.
 //   - Snapshots that are damaged, or for which the disk had no room, are reported.
+//   - Raft's store only writes snapshots, and is opened for each. Opening it creates a file, which must not keep a node
+//     with a full disk from starting.
 type syncedSnapshots struct {
-	raft.SnapshotStore
+	raftStore func() (raft.SnapshotStore, error)
 	disk      FS
 	health    *Health
 	dir       string       // the directory that holds the snapshots
@@ -45,9 +48,9 @@ func (s syncedSnapshots) List() ([]*raft.SnapshotMeta, error) {
 }
 
 // AtStart returns the snapshot store from which Raft starts. The function Open has just verified the newest snapshot,
-// so the first read of it skips the extra pass in which Raft's store would verify the checksum again.
+// so the first read of it skips the extra pass that would verify the checksum again.
 func (s *Storage) AtStart() raft.SnapshotStore {
-	store := &startSnapshots{SnapshotStore: s.Snapshots, disk: s.fs, dir: filepath.Join(s.dir, "snapshots")}
+	store := &startSnapshots{SnapshotStore: s.Snapshots, disk: s.fs, health: s.health, dir: filepath.Join(s.dir, "snapshots")}
 	if list, err := s.Snapshots.List(); err == nil && len(list) > 0 {
 		store.verified.Store(list[0])
 	}
@@ -57,27 +60,32 @@ func (s *Storage) AtStart() raft.SnapshotStore {
 type startSnapshots struct {
 	raft.SnapshotStore
 	disk     FS
+	health   *Health
 	dir      string
 	verified atomic.Pointer[raft.SnapshotMeta]
 }
 
 func (s *startSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if meta := s.verified.Swap(nil); meta != nil && meta.ID == id {
-		if state, err := s.disk.Open(filepath.Join(s.dir, id, "state.bin"), os.O_RDONLY); err == nil {
-			return meta, state, nil
+		state, err := s.disk.Open(filepath.Join(s.dir, id, "state.bin"), os.O_RDONLY)
+		if err != nil {
+			return nil, nil, s.health.fail(err) // Raft would report that it cannot start, but not why
 		}
+		return meta, state, nil
 	}
 	return s.SnapshotStore.Open(id)
 }
 
-// Open opens a snapshot that List has returned or that was just taken. Raft's store verifies the state's checksum, and
+// Open opens a snapshot that List has returned or that was just taken. It first verifies the state's checksum, and
 // a failure is recorded for Storage.SnapshotDamaged.
 func (s syncedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	meta, state, err := s.SnapshotStore.Open(id)
+	files, _ := snapshotNamed(s.dir, id)
+	meta, state, err := files.open(s.disk)
 	if err != nil {
 		s.damaged.Store(true)
+		return nil, nil, errors.New(withoutAdvice(err))
 	}
-	return meta, state, err
+	return &meta.SnapshotMeta, state, nil
 }
 
 func (s syncedSnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
@@ -85,10 +93,15 @@ func (s syncedSnapshots) Create(version raft.SnapshotVersion, index, term uint64
 	if err := s.health.Gone(); err != nil {
 		return nil, err // the data directory is gone, and Raft's store would create it again
 	}
-	sink, err := s.SnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
+	store, err := s.raftStore()
 	s.noteRoom(err)
 	if err != nil {
 		return nil, err
+	}
+	sink, err := store.Create(version, index, term, configuration, configurationIndex, trans)
+	s.noteRoom(err)
+	if err != nil {
+		return nil, errors.Join(err, dropUnfinished(s.disk, s.dir, slog.New(slog.DiscardHandler))) // each attempt would leave a directory
 	}
 	dir := filepath.Join(s.dir, sink.ID()+unfinishedSuffix)
 	file, err := s.disk.Open(filepath.Join(dir, "state.bin"), os.O_WRONLY)
@@ -159,7 +172,7 @@ func (s *syncedSink) Close() (err error) {
 		return errors.Join(fmt.Errorf("write the snapshot's checksum: %w", err), s.Cancel())
 	}
 	if err := s.SnapshotSink.Close(); err != nil {
-		return errors.Join(err, s.store.disk.RemoveAll(s.dir))
+		return errors.Join(err, s.remove())
 	}
 	s.store.damaged.Store(false)
 	return nil
@@ -168,5 +181,14 @@ func (s *syncedSink) Close() (err error) {
 // Cancel aborts the snapshot and removes its files, which Raft's own sink would leave behind when the disk is full.
 func (s *syncedSink) Cancel() error {
 	s.file.Close()
-	return errors.Join(s.SnapshotSink.Cancel(), s.store.disk.RemoveAll(s.dir))
+	return errors.Join(s.SnapshotSink.Cancel(), s.remove())
+}
+
+// remove deletes the unfinished snapshot. It empties the state's file first, because Raft's sink keeps that open after a
+// failed write, which would keep its blocks in use.
+func (s *syncedSink) remove() error {
+	if state, err := s.store.disk.Open(filepath.Join(s.dir, "state.bin"), os.O_WRONLY|os.O_TRUNC); err == nil {
+		state.Close()
+	}
+	return s.store.disk.RemoveAll(s.dir)
 }

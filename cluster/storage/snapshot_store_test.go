@@ -80,11 +80,15 @@ func TestSnapshotsAreWrittenSteadily(t *testing.T) {
 	}
 }
 
+func opened(store raft.SnapshotStore) func() (raft.SnapshotStore, error) {
+	return func() (raft.SnapshotStore, error) { return store, nil }
+}
+
 // What a full disk or a crash leaves of a snapshot is removed.
 func TestUnfinishedSnapshotsAreRemoved(t *testing.T) {
 	config := testConfig(t)
 	begin := func(s *Storage, store raft.SnapshotStore) raft.SnapshotSink {
-		sink, err := syncedSnapshots{store, config.FS, s.health, filepath.Join(s.dir, "snapshots"), &s.snapshotDamaged, &s.snapshotHadNoRoom}.Create(raft.SnapshotVersionMax, 7, 1, raft.Configuration{}, 1, nil)
+		sink, err := syncedSnapshots{opened(store), config.FS, s.health, filepath.Join(s.dir, "snapshots"), &s.snapshotDamaged, &s.snapshotHadNoRoom}.Create(raft.SnapshotVersionMax, 7, 1, raft.Configuration{}, 1, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -98,7 +102,7 @@ func TestUnfinishedSnapshotsAreRemoved(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return s, s.Snapshots.(syncedSnapshots).SnapshotStore
+		return s, must(s.Snapshots.(syncedSnapshots).raftStore())
 	}
 	wantNone := func(when string) {
 		if left, _ := filepath.Glob(filepath.Join(config.Dir, RaftDir, "snapshots", "*")); len(left) > 0 {
@@ -160,7 +164,7 @@ func TestSnapshotAfterCrash(t *testing.T) {
 	members := raft.Configuration{Servers: []raft.Server{{ID: "n<1>", Address: "h:1"}, {ID: "n2", Address: "h:2", Suffrage: raft.Nonvoter}}}
 	_, trans := raft.NewInmemTransport("")
 	crashing := func(s raft.SnapshotSink) raft.SnapshotSink { return crashingSink{s} }
-	s := syncedSnapshots{endingStore{store, crashing}, disk, &Health{}, filepath.Join(dir, "snapshots"), new(atomic.Bool), new(atomic.Bool)}
+	s := syncedSnapshots{opened(endingStore{store, crashing}), disk, &Health{}, filepath.Join(dir, "snapshots"), new(atomic.Bool), new(atomic.Bool)}
 	sink, err := s.Create(raft.SnapshotVersionMax, 7, 1, members, 1, trans)
 	if err != nil {
 		t.Fatal(err)

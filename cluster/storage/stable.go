@@ -25,7 +25,7 @@ type summedStore struct{ StableStore }
 type stableStore struct {
 	summedStore
 	heldTerm *[]byte // points to the term of a vote whose candidate has not arrived yet, or to nil if there is none
-	health   *Health // tells whether the data directory is gone; nil while the store is being opened
+	health   *Health
 }
 
 var (
@@ -46,8 +46,8 @@ var (
 )
 
 // openStable opens the stable store at path and reads every value, so that damage is found at startup.
-func openStable(disk FS, path string) (s stableStore, err error) {
-	s.heldTerm = new([]byte)
+func openStable(disk FS, path string, health *Health) (s stableStore, err error) {
+	s.heldTerm, s.health = new([]byte), health
 	err = withBoltRecovery(path, func() (err error) {
 		s.StableStore, err = disk.Stable(path)
 		if err != nil {
@@ -81,13 +81,23 @@ func openStable(disk FS, path string) (s stableStore, err error) {
 // those keys it must not touch heldTerm, which no mutex protects.
 //
 // While the data directory is gone, Set refuses to store a vote, which Raft then does not grant. It still accepts the
-// current term, because Raft panics otherwise.
+// current term, without which Raft cannot continue. A failed write stops the node, because the file may then show a
+// vote that is not durable.
 func (s stableStore) Set(key, value []byte) error {
-	if s.health != nil && (bytes.Equal(key, voteTermKey) || bytes.Equal(key, voteKey)) {
-		if err := s.health.Gone(); err != nil {
-			return err
-		}
+	if err := s.health.Failure(); err != nil {
+		return err
 	}
+	if err := s.health.Gone(); err != nil && (bytes.Equal(key, voteTermKey) || bytes.Equal(key, voteKey)) {
+		return err
+	}
+	if err := s.setInOrder(key, value); err != nil {
+		return s.health.fail(err)
+	}
+	return nil
+}
+
+// setInOrder stores a value, except that it holds back the term of a vote until the candidate is stored.
+func (s stableStore) setInOrder(key, value []byte) error {
 	switch {
 	case bytes.Equal(key, voteTermKey):
 		if _, err := s.Get(voteKey); err == nil {

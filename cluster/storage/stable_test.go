@@ -46,7 +46,7 @@ func TestVoteAfterCrash(t *testing.T) {
 	votes := []vote{{2, "a"}, {3, "b"}, {5, "a"}}
 	for crash := range 3*len(votes) + 1 {
 		path, left := t.TempDir()+"/stable.db", crash
-		s, err := openStable(crashingDisk{left: &left}, path)
+		s, err := openStable(crashingDisk{left: &left}, path, &Health{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -58,7 +58,7 @@ func TestVoteAfterCrash(t *testing.T) {
 			given = v
 		}
 		s.Close()
-		if s, err = openStable(SystemFS{}, path); err != nil {
+		if s, err = openStable(SystemFS{}, path, &Health{}); err != nil {
 			t.Fatalf("after %d values: %v", crash, err)
 		}
 		term, _ := s.GetUint64(termKey)
@@ -77,7 +77,7 @@ func TestVoteAfterCrash(t *testing.T) {
 
 // MarkDiverged may be called while raft votes. This test is for the race detector.
 func TestMarkDuringVote(t *testing.T) {
-	s, err := openStable(SystemFS{}, t.TempDir()+"/stable.db")
+	s, err := openStable(SystemFS{}, t.TempDir()+"/stable.db", &Health{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -70,7 +71,7 @@ type Storage struct {
 // or belong to another cluster. fresh is true for a node that has just become a member.
 func Open(c Config, clusterID string, fresh bool, health *Health) (*Storage, error) {
 	s := newStorage(c, health)
-	if err := s.open(c, clusterID, fresh); err != nil {
+	if err := cmp.Or(s.open(c, clusterID, fresh), health.Failure()); err != nil {
 		s.Close()
 		return nil, explainPermission(c.Dir, err)
 	}
@@ -85,6 +86,7 @@ func Open(c Config, clusterID string, fresh bool, health *Health) (*Storage, err
 func newStorage(c Config, health *Health) *Storage {
 	s := &Storage{fs: c.FS, dir: filepath.Join(c.Dir, RaftDir), health: health, late: newLateSync(health), probing: make(chan struct{}, 1)}
 	s.presence.disk, _ = c.FS.(statFS)
+	health.dir = c.Dir
 	return s
 }
 
@@ -93,12 +95,11 @@ func (s *Storage) open(c Config, clusterID string, fresh bool) (err error) {
 		return err
 	}
 	stablePath := filepath.Join(s.dir, stableFile)
-	s.Stable, err = openStable(s.fs, stablePath)
+	s.Stable, err = openStable(s.fs, stablePath, s.health)
 	if err != nil {
 		return err
 	}
 	s.closers = append(s.closers, s.Stable)
-	s.Stable.health = s.health
 	if err := s.checkCluster(stablePath, clusterID, fresh); err != nil {
 		return err
 	}
@@ -153,15 +154,14 @@ func (s *Storage) openLog(c Config, begun bool) (raft.LogStore, error) {
 	if err := s.fs.MkdirAll(dir); err != nil {
 		return nil, err
 	}
-	s.segments = newSegmentFiles(s.fs, filepath.Join(s.dir, "wal-spare"), int64(c.SegmentBytes), s.late, &s.presence, func(err error) {
-		s.health.setDiskErr(err)
-		s.health.allow(c.SegmentBytes / 4)
-	})
+	s.segments = newSegmentFiles(s.fs, filepath.Join(s.dir, "wal-spare"), int64(c.SegmentBytes), s.late, &s.presence, s.health)
 	s.closers = append(s.closers, s.segments)
+	s.segments.allowReserved()
 	rotated := &rotatedLog{
 		MetaStore:       &segmentList{disk: s.fs, begun: begun},
 		checkedSegments: checkedSegments{segment.NewFiler(dir, s.segments), s.fs, dir, c.Logger},
 		late:            s.late,
+		health:          s.health,
 	}
 	size := c.SegmentBytes - c.SegmentBytes/segmentMargin
 	log, err := wal.Open(dir, wal.WithSegmentSize(size), wal.WithLogger(c.RaftLogger), wal.WithMetaStore(rotated), wal.WithSegmentFiler(rotated))
@@ -174,11 +174,14 @@ func (s *Storage) openLog(c Config, begun bool) (raft.LogStore, error) {
 }
 
 func (s *Storage) openSnapshots(dir string, c Config) error {
-	snapshots, err := s.fs.Snapshots(s.dir, c.SnapshotRetain, c.RaftLogger)
-	if err != nil {
+	if err := s.fs.MkdirAll(dir); err != nil {
 		return err
 	}
-	s.Snapshots = syncedSnapshots{snapshots, s.fs, s.health, dir, &s.snapshotDamaged, &s.snapshotHadNoRoom}
+	raftStore := func() (raft.SnapshotStore, error) { return s.fs.Snapshots(s.dir, c.SnapshotRetain, c.RaftLogger) }
+	if _, err := raftStore(); err != nil && !noRoom(err) { // this tests the directory's permissions
+		return err
+	}
+	s.Snapshots = syncedSnapshots{raftStore, s.fs, s.health, dir, &s.snapshotDamaged, &s.snapshotHadNoRoom}
 	return dropUnfinished(s.fs, dir, c.Logger)
 }
 

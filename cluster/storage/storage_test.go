@@ -60,7 +60,10 @@ func TestLogOfAnotherSnapshot(t *testing.T) {
 // openStorage opens the storage of a member of cluster "c". It panics if the log reports a fatal
 // error.
 func openStorage(config Config, fresh bool) (*Storage, error) {
-	return Open(config, "c", fresh, &Health{Latency: func(string, time.Time) {}, Fatal: func(err error) { panic(err) }})
+	health := &Health{Latency: func(string, time.Time) {}}
+	s, err := Open(config, "c", fresh, health)
+	health.Fatal = func(err error) { panic(err) }
+	return s, err
 }
 
 // testConfig has a new directory, and logs nothing.

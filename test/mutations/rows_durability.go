@@ -25,8 +25,24 @@ var durabilityMutations = []mutation{
 		pkg: "cluster/storage", test: "TestOneWriteAtATime",
 	}, {
 		name: "go on after a late sync has failed",
-		file: "cluster/storage/log_late_sync.go", old: "l.health.Fatal(l.err)", new: "_ = l.err",
+		file: "cluster/storage/log_late_sync.go", old: "l.health.fail(l.err)", new: "_ = l.err",
 		pkg: "cluster/storage", test: "TestLateSyncFails",
+	}, {
+		name: "let Bolt allocate its pages when it needs them",
+		file: "cluster/storage/bolt_store.go", old: "if size <= s.allocated.Load() {", new: "if true {",
+		pkg: "test/disks", test: "TestDiskErrors",
+	}, {
+		name: "let raft panic when it cannot store its term",
+		file: "cluster/storage/stable_raft.go", old: "runtime.Goexit()", new: "return new(runtime.TypeAssertionError)",
+		pkg: "test/disks", test: "TestDiskErrors",
+	}, {
+		name: "keep the old keys beside those of a snapshot",
+		file: "cluster/internal/apply/fsm.go", old: "a.Machine.DropKeys()", new: "",
+		pkg: "cluster", test: "TestRejoinBySnapshot",
+	}, {
+		name: "take a snapshot before the log is as large",
+		file: "cluster/internal/snapshot/scheduler.go", old: ">= times*s.nextSize()", new: ">= 0",
+		pkg: "cluster/internal/snapshot", test: "TestSnapshotsWriteAboutAsMuchAsClients",
 	}, {
 		name: "take what a killed process has written for stored",
 		file: "cluster/storage/log_segments.go", old: "err = f.Datasync()", new: "",
@@ -49,7 +65,7 @@ var durabilityMutations = []mutation{
 		pkg: "cluster/storage", test: "TestSnapshotAfterCrash",
 	}, {
 		name: "serve a damaged snapshot",
-		file: "cluster/storage/snapshot_files.go", old: "case bytes.Equal(sum.bytes(), meta.CRC):", new: "case true || bytes.Equal(sum.bytes(), meta.CRC):",
+		file: "cluster/storage/snapshot_files.go", old: "case !bytes.Equal(sum.bytes(), meta.CRC):", new: "case false && !bytes.Equal(sum.bytes(), meta.CRC):",
 		pkg: "cluster", test: "TestDamagedSnapshot",
 	}, {
 		name: "believe a damaged vote",

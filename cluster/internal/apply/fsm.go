@@ -48,7 +48,7 @@ type Deps struct {
 	Quarantine Checker
 	Machine    *fsm.Machine
 
-	// Restoring is called before a snapshot is restored, and the function that it returns is called afterwards.
+	// Restoring is the setting of the same name in cluster.Config.
 	Restoring func() (ended func())
 }
 
@@ -65,7 +65,7 @@ type Listener interface {
 type Snapshots interface {
 	AwaitMemory()
 	Begin() raft.FSMSnapshot
-	NoteApplied(effort int)
+	NoteApplied(bytes, effort int)
 }
 
 // Proposer is the part of propose.Proposer that is notified of applied entries. It also supplies the reads that clients
@@ -135,11 +135,15 @@ func (a *FSM) applyEntry(l *raft.Log) any {
 	if l.Type != raft.LogCommand || a.Dir.Storage.WaitDurable(l.Index) != nil {
 		return nil // a membership change, which raft handles itself, or a disk failure, which stops the node
 	}
-	if !a.Versions.MayApply(l) {
+	entry := *l // a copy, so that raft's batch does not keep the data that is loaded here
+	if _, err := a.Dir.Storage.WithData([]*raft.Log{&entry}, 0); err != nil {
+		a.Versions.Halt(fmt.Errorf("entry %d of the log: %w", l.Index, err))
+	}
+	if !a.Versions.MayApply(&entry) {
 		return nil
 	}
 	a.Snapshots.AwaitMemory()
-	return a.apply(l)
+	return a.apply(&entry)
 }
 
 // Snapshot implements raft.FSM.
@@ -163,7 +167,8 @@ func (a *FSM) Snapshot() (raft.FSMSnapshot, error) {
 // cannot keep even that many busy.
 const maxRestoreHelpers = 7
 
-// Restore implements raft.FSM.
+// Restore implements raft.FSM. The snapshot is on disk and its checksum is verified, so Restore drops the old keys
+// first, and the leader answers this node's reads meanwhile. If the snapshot cannot be loaded, the node stops.
 func (a *FSM) Restore(r io.ReadCloser) (err error) {
 	defer r.Close()
 	a.Replica.Lock()
@@ -172,17 +177,18 @@ func (a *FSM) Restore(r io.ReadCloser) (err error) {
 	if a.Group.Raft() == nil {
 		helpers = min(runtime.GOMAXPROCS(0)-1, maxRestoreHelpers)
 	}
+	a.Machine.DropKeys()
 	a.applyThread.Run(func() {
 		ended := a.Restoring()
 		defer ended()
 		err = a.Machine.RestoreWith(r, helpers, priority.Low)
 	})
 	if err != nil {
-		a.Versions.StopIfUnsupported(fmt.Errorf("the leader's snapshot: %w", err))
+		a.Versions.Halt(fmt.Errorf("load the newest snapshot in %s: %w", a.Dir.Path(), err))
 		return err
 	}
 	if err := a.Dir.RecordVersion(a.Machine.Version()); err != nil {
-		a.Fail(err)
+		a.Versions.Halt(err)
 	}
 	a.Waiters.Restored()
 	a.Listener.Skipped(a.Machine.Index())
@@ -225,7 +231,7 @@ func (a *FSM) apply(l *raft.Log) any {
 		a.Waiters.TellServed(served, a.Leader.IsSelf())
 	}
 	a.Replica.NoteTerm(l.Term)
-	a.Snapshots.NoteApplied(effort)
+	a.Snapshots.NoteApplied(len(l.Data), effort)
 	a.Replica.Advance()
 	a.Proposer.NoteApplied()
 	return forward

@@ -136,6 +136,9 @@ func (d *Dir) RecordMembership() error {
 	return storage.ClearSuperseded(d.config)
 }
 
+// Path returns the directory's path, for messages.
+func (d *Dir) Path() string { return d.config.Dir }
+
 // NodeID returns the id of the node that the directory belongs to.
 func (d *Dir) NodeID() string { return d.identity.NodeID }
 
@@ -174,12 +177,17 @@ func (d *Dir) RecordVersion(v fsm.Version) error {
 
 // MarkSuperseded records that the directory's files must not vote again, so that the node asks to be readmitted at its
 // next start.
-func (d *Dir) MarkSuperseded(record storage.Superseded) error { return record.Save(d.config) }
+func (d *Dir) MarkSuperseded(record storage.Superseded) error {
+	return d.Explain(record.Save(d.config))
+}
 
 // RemoveSuperseded deletes the superseded files that Create has moved aside.
 func (d *Dir) RemoveSuperseded() error {
 	return d.config.FS.RemoveAll(filepath.Join(d.config.Dir, d.Superseded.Aside))
 }
+
+// Explain names the directory's disk, and the remedy, in an error that comes from that disk: see storage.ExplainDisk.
+func (d *Dir) Explain(err error) error { return storage.ExplainDisk(d.config.Dir, err) }
 
 // Space returns the free and the total bytes of the directory's file system, or zeros if they are unknown.
 func (d *Dir) Space() (free, size uint64) {

@@ -43,8 +43,9 @@ import (
 //     such an entry anyway, and passCandidacy then has the better log campaign.
 //  4. A voter campaigns only if it is fit to lead and still a follower in the lost leader's term (see campaign). Raft
 //     obeys TimeoutNow in any state, so a new leader would depose itself, and a non-voter would raise everybody's term.
-//     If only an unfit voter's log can win, Raft's timers have to elect that voter, which then hands over. A voter with
-//     an unfit disk requests no pre-votes, so there is then no leader until its disk recovers or another voter returns.
+//     If only an unfit voter's log can win, Raft's timers have to elect that voter, which then hands over. A voter whose
+//     disk is failing, stalled or gone requests no pre-votes, so there is then no leader until its disk recovers or
+//     another voter returns.
 //
 // TestSilenceNeedsMajority, TestWhoMayStand and, in package cluster, TestLastEntryOfCrashedLeader guard these rules.
 // See docs/internals/replication.md#elections.

@@ -124,7 +124,7 @@ func (m *Manager) awaitChange(change raft.IndexFuture, kind, id, why string) err
 	err := change.Error()
 	switch {
 	case errors.Is(err, storage.ErrNotStored):
-		m.Fail(fmt.Errorf("membership change not written: %w", err))
+		m.Fail(m.Dir.Explain(fmt.Errorf("membership change not written: %w", err)))
 	case err == nil && why != "":
 		m.Timeline.Record(status.Event{At: time.Now(), Kind: kind, Node: id, Index: change.Index(), Detail: why})
 	}

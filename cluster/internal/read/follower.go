@@ -51,11 +51,11 @@ func (r *Reader) readAsFollower(ctx context.Context, leader string, changed <-ch
 }
 
 // readHere runs read-only commands on this follower's copy. ran is false if the copy has not applied the read index in
-// point or is quarantined, or if a command meets an expired key that no entry has removed yet.
+// point, has dropped its keys or is quarantined, or if a command meets an expired key that no entry has removed yet.
 func (r *Reader) readHere(point readindex.Point, calls []fsm.Call, scope fsm.ReadScope) (got readResult, ran bool) {
 	if r.Machine.Index() >= point.Index && !r.Replica.Quarantined() {
 		replies, index, due := r.Machine.ReadIndexed(point.Now, rand.Uint64(), calls, scope)
-		if due == 0 {
+		if due == 0 && index >= point.Index {
 			return readResult{replies: replies, index: index}, true
 		}
 	}

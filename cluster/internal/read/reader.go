@@ -136,7 +136,7 @@ func (r *Reader) ReadIndexed(ctx context.Context, calls []fsm.Call, scope fsm.Re
 }
 
 // ReadLocal runs read-only commands on this node's copy, which may be stale, without asking another node. A node that
-// is quarantined because its state has diverged does a linearizable Read instead.
+// is quarantined because its state has diverged, or that is loading a snapshot, does a linearizable Read instead.
 func (r *Reader) ReadLocal(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope) ([]fsm.Reply, error) {
 	if r.awaitsSeed() {
 		// This node may still lack the backup from which the cluster starts. Fail instead of waiting for it, because
@@ -146,7 +146,10 @@ func (r *Reader) ReadLocal(ctx context.Context, calls []fsm.Call, scope fsm.Read
 	if r.Replica.Quarantined() {
 		return r.Read(ctx, calls, scope)
 	}
-	replies, _ := r.Machine.ReadSome(r.Clocks.Now(), rand.Uint64(), calls, scope.Limit())
+	replies, index, _ := r.Machine.ReadIndexed(r.Clocks.Now(), rand.Uint64(), calls, scope)
+	if len(replies) == 0 && index == 0 { // the keys are dropped
+		return r.Read(ctx, calls, scope)
+	}
 	r.Routes.Add(routes.StaleRead, len(calls), len(replies))
 	return replies, nil
 }
@@ -166,6 +169,9 @@ func (r *Reader) readAsLeader(ctx context.Context, from readindex.Requester, cal
 			return readResult{}, err
 		}
 		replies, index, due := r.Machine.ReadIndexed(point.Now, rand.Uint64(), calls, scope)
+		if index < point.Index {
+			return readResult{}, base.ErrNotLeader // this node has been deposed, and has dropped its keys for a snapshot
+		}
 		if due == 0 {
 			return readResult{replies: replies, index: index}, nil
 		}

@@ -23,7 +23,7 @@ import (
 //
 // Every DigestInterval the leader commits a check entry, each node hashes its state at that index, and the leader sends
 // all digests to all nodes (see check). A node whose digest differs from the majority's quarantines itself. It then
-// fetches the leader's state, applies the newer entries of its own log to it, and swaps the result in (see
+// drops its keys, fetches the leader's state, applies the newer entries of its own log to it, and swaps the result in (see
 // replaceState). These rules apply:
 //
 //  1. Only a digest that a majority of all voters has counts as right. Without such a majority nobody is quarantined,
@@ -56,6 +56,7 @@ type Quarantine struct {
 	disputed      bool            // the last check found different states, and none that a majority has
 	divergedNodes map[string]bool // ids of the nodes whose state differed from the majority's at the last check
 	repairedAt    uint64          // log index of the last repaired state; a check at or before it cannot quarantine the node
+	keysDropped   bool            // a repair has dropped the keys and not replaced them yet, so no check can end the quarantine
 	alarmed       time.Time       // when differing states were last logged
 }
 
@@ -74,8 +75,9 @@ type Deps struct {
 	Leadership Leadership
 	Machine    *fsm.Machine
 
-	// MemoryShort and DigestInterval are the settings of the same names in cluster.Config.
+	// The fields below are the settings of the same names in cluster.Config.
 	MemoryShort    func() bool
+	Restoring      func() (ended func())
 	DigestInterval time.Duration
 }
 
@@ -166,7 +168,7 @@ func (q *Quarantine) applyVerdict(c check, mine string) {
 	majority := c.majority()
 	q.record(c, majority)
 	switch {
-	case majority == "" || mine == "":
+	case majority == "" || mine == "" || q.keysDropped:
 	case mine == majority:
 		q.agreed = time.Now()
 		lifted := q.Replica.MarkHealthy()

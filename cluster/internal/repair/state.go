@@ -70,7 +70,7 @@ func (q *Quarantine) replaceState(leader string) (index uint64, err error) {
 	q.Listener.Changed(q.Machine.Index(), nil, true) // report all keys as changed: clients got no events from the diverged state
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.repairedAt = fresh.Index()
+	q.repairedAt, q.keysDropped = fresh.Index(), false
 	q.Replica.MarkRepaired()
 	return fresh.Index(), nil
 }
@@ -92,7 +92,8 @@ func (q *Quarantine) replay(fresh *fsm.Machine) error {
 	return nil
 }
 
-// fetchState downloads the leader's current state into a new state machine.
+// fetchState downloads the leader's current state into a new state machine. Once the leader has agreed, it drops this
+// node's own keys, so that two copies need not fit into memory.
 func (q *Quarantine) fetchState(leader string) (*fsm.Machine, error) {
 	conn, _, err := q.Bus.Dial(rpc.StateConn, q.Peers.Address(leader), leader, q.Scaled(bus.DialTimeout))
 	if err != nil {
@@ -102,8 +103,27 @@ func (q *Quarantine) fetchState(leader string) (*fsm.Machine, error) {
 	stop := context.AfterFunc(q.Ctx, func() { conn.Close() })
 	defer stop()
 	conn.SetIdleTimeout(q.Scaled(bus.WriteTimeout))
+	if !q.dropKeys() {
+		return nil, errors.New("the quarantine has ended")
+	}
+	ended := q.Restoring()
+	defer ended()
 	fresh := fsm.New()
 	return fresh, fresh.Restore(conn)
+}
+
+// dropKeys drops this node's keys, and returns false instead if its state is no longer known to be wrong.
+func (q *Quarantine) dropKeys() bool {
+	q.Replica.Lock()
+	defer q.Replica.Unlock()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.Replica.Diverged() {
+		return false
+	}
+	q.keysDropped = true
+	q.Machine.DropKeys()
+	return true
 }
 
 // sendState streams a snapshot of this node's state to a node that has called fetchState.

@@ -13,10 +13,18 @@ import (
 	"holdfast/fsm"
 )
 
-// A repair takes the leader's state, and adds what this node's own log has since.
+// A repair drops this node's keys, takes the leader's state, and adds what this node's own log has since.
 func TestRepairReplays(t *testing.T) {
 	parttest.Run(t, 2, func(t *testing.T, rig *parttest.Rig) {
-		q := New(Deps{Env: rig.Env, Dir: rig.Dir, Bus: rig.Bus, Peers: rig.Peers, Machine: rig.Machine})
+		q := New(Deps{
+			Env: rig.Env, Dir: rig.Dir, Bus: rig.Bus, Peers: rig.Peers, Replica: rig.Replica, Machine: rig.Machine,
+			Restoring: func() func() {
+				if _, index, _ := rig.Machine.ReadIndexed(0, 0, nil, fsm.ReadScope{}); index > 0 {
+					t.Error("the node keeps its keys while it loads the leader's")
+				}
+				return func() {}
+			},
+		})
 		var older bytes.Buffer
 		leader := rig.Others["n2"].Bus
 		leader.RegisterConn(rpc.StateConn, func(conn *bus.Conn, theirs bus.Hello, _ error) error {
@@ -32,9 +40,14 @@ func TestRepairReplays(t *testing.T) {
 			rig.Machine.Apply(rig.Commit(raft.LogCommand, entry), entry)
 			rig.Commit(raft.LogBarrier, nil)
 		}
+		rig.Replica.MarkDiverged()
 		fresh, err := q.fetchState("n2")
 		if err != nil {
 			t.Fatal(err)
+		}
+		q.applyVerdict(check{index: 1, voters: 1, reports: []report{{"n2", true, "a"}}}, "a")
+		if !rig.Replica.Diverged() {
+			t.Error("a check from before the keys were dropped has ended the quarantine")
 		}
 		if err := q.replay(fresh); err != nil {
 			t.Fatal(err)

@@ -4,6 +4,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 
@@ -131,12 +132,14 @@ func (c *Replica) Forming() bool { return !c.Dir.WasMember() && !c.Formed() }
 
 // LastCommand returns the index of the last committed command, which a linearizable read at the leader must include.
 // Raft's commit index may be that of a no-op, a barrier or a configuration entry. Those never reach the state machine,
-// so a wait for one would never end.
+// so a wait for one would never end. An entry that the disk cannot read may be a command, and counts as one.
 func (c *Replica) LastCommand(r consensus.Raft) uint64 {
 	applied := c.Machine.Index()
 	var l raft.Log
 	for i := r.CommitIndex(); i > applied; i-- {
-		if err := c.Dir.Storage.Log.GetLog(i, &l); err == nil && l.Type == raft.LogCommand {
+		err := c.Dir.Storage.Log.GetLog(i, &l)
+		unreadable := err != nil && !errors.Is(err, raft.ErrLogNotFound)
+		if unreadable || err == nil && l.Type == raft.LogCommand {
 			return i
 		}
 	}

@@ -31,17 +31,21 @@ type Scheduler struct {
 	keepFrom   atomic.Pointer[func() uint64] // callback set by KeepLog; nil if there is none
 	// claimed is set while this node claims its turn among the nodes to take a snapshot: see claimTurn.
 	claimed       atomic.Bool
-	effort        atomic.Int64  // total replay cost, in bytes, of the entries applied since the start
+	logged        atomic.Int64  // total size in bytes of the entries applied since the start
+	effort        atomic.Int64  // total replay cost of those entries, in bytes; at least their size
+	used          atomic.Int64  // memory that the keys took at the last check, in bytes
 	memoryShare   atomic.Int64  // bytes of its host's memory that this node may use; 0 if unknown
 	holdsSnapshot atomic.Bool   // whether a snapshot is being written, and keeps old values in memory
 	pauseLeft     time.Duration // unused part of maxApplyPause; only the goroutine that applies entries uses it
 
 	mu sync.Mutex
 
-	// The next four fields describe the newest snapshot, and are guarded by mu.
+	// The next six fields describe the newest snapshot, and are guarded by mu.
 	last             time.Time // when the newest snapshot was taken
 	index            uint64    // index of the last entry in the newest snapshot
 	size             int64     // size of the newest snapshot in bytes
+	usedAtSnapshot   int64     // memory that the keys took at the time, in bytes
+	loggedAtSnapshot int64     // value of logged when the newest snapshot was taken
 	effortAtSnapshot int64     // value of effort when the newest snapshot was taken
 
 	// The next four fields describe the latest attempt to take a snapshot, and are guarded by mu.
@@ -84,9 +88,12 @@ func (s *Scheduler) Start() {
 	go s.run()
 }
 
-// NoteApplied counts an applied entry toward the next snapshot. effort is the cost of replaying the entry after a
-// restart, expressed in bytes of log.
-func (s *Scheduler) NoteApplied(effort int) { s.effort.Add(int64(effort)) }
+// NoteApplied counts an applied entry of the given size toward the next snapshot. effort is the cost of replaying the
+// entry after a restart, expressed in bytes of log.
+func (s *Scheduler) NoteApplied(bytes, effort int) {
+	s.logged.Add(int64(bytes))
+	s.effort.Add(int64(effort))
+}
 
 // SetMemory records how many bytes of memory this node may use.
 func (s *Scheduler) SetMemory(bytes int64) { s.memoryShare.Store(bytes) }
@@ -97,9 +104,17 @@ func (s *Scheduler) Installing(install func(stored func())) {
 	select {
 	case s.snapshotMu <- struct{}{}:
 		defer s.snapshotMu.Unlock()
-		install(s.load)
+		install(s.installed)
 	case <-s.Ctx.Done():
 	}
+}
+
+// installed records that the leader's snapshot has replaced this node's log.
+func (s *Scheduler) installed() {
+	s.load()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.loggedAtSnapshot, s.effortAtSnapshot = s.logged.Load(), s.effort.Load()
 }
 
 // Report describes the newest snapshot, and the latest attempt to take one.
@@ -132,6 +147,7 @@ func (s *Scheduler) run() {
 			return
 		}
 		s.notePosition()
+		s.used.Store(s.Machine.Memory().Used)
 		wait -= snapshotInterval
 		if wait > 0 || !s.due() || s.Replica.Quarantined() {
 			continue
@@ -162,11 +178,10 @@ func (s *Scheduler) due() bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	applied, enough := s.effort.Load()-s.effortAtSnapshot, s.dueAfterBytes()
 	if s.Replica.Behind(s.Machine.Index()) {
-		enough *= 2
+		return s.logHasGrown(2)
 	}
-	return applied >= enough
+	return s.logHasGrown(1)
 }
 
 // logFactor is the intended ratio of the log written between two snapshots to the size of a snapshot. With it,
@@ -174,16 +189,33 @@ func (s *Scheduler) due() bool {
 // 5.1.2).
 const logFactor = 4
 
-// dueAfterBytes returns after how many bytes of log the next snapshot is due. That is logFactor times the size of the
-// last snapshot, but at most logFactor times SnapshotBytes, because a restart has to replay that log. The result is
-// then raised to at least SnapshotBytes and the size of the last snapshot, and finally capped by withinMemory.
-func (s *Scheduler) dueAfterBytes() int64 {
-	least := s.SnapshotBytes
-	return s.withinMemory(max(least, s.size, logFactor*min(s.size, least)))
+// logHasGrown reports whether the log since the last snapshot has reached the given multiple of the size at which the
+// next one is due. The caller holds mu. Two conditions must hold:
+//
+//  1. The cost of replaying the log has reached logFactor times the size of the last snapshot. That threshold is kept
+//     between once and logFactor times SnapshotBytes, because a restart has to replay the log, and is then capped by
+//     withinMemory.
+//  2. The log is as large as the next snapshot, so that snapshots write no more than clients do, however many keys
+//     there are. Entries that are very short or slow, such as scripts, could then take hours to replay, so logFactor
+//     times that size in replay cost is enough too.
+func (s *Scheduler) logHasGrown(times int64) bool {
+	logged, effort := s.logged.Load()-s.loggedAtSnapshot, s.effort.Load()-s.effortAtSnapshot
+	least := s.withinMemory(max(s.SnapshotBytes, logFactor*min(s.size, s.SnapshotBytes)))
+	return effort >= times*least && max(logged, effort/logFactor) >= times*s.nextSize()
 }
 
-// withinMemory caps a size of the log, in bytes, at an eighth of this node's memory. After a restart, the log's entries
-// may be in memory in addition to the keys.
+// nextSize estimates the size of the next snapshot in bytes, from the last one and the growth of the keys since. A
+// small snapshot is cheap and a poor sample, so its growth is ignored. The caller holds mu.
+func (s *Scheduler) nextSize() int64 {
+	growth := s.used.Load() - s.usedAtSnapshot
+	if s.size < largeSnapshot || growth <= 0 {
+		return s.size
+	}
+	return s.size + int64(float64(growth)*min(1, float64(s.size)/float64(s.usedAtSnapshot)))
+}
+
+// withinMemory caps a size of the log, in bytes, at an eighth of this node's memory. A host with little memory tends to
+// have a small and slow disk too.
 func (s *Scheduler) withinMemory(bytes int64) int64 {
 	if share := s.memoryShare.Load(); share > 0 {
 		return min(bytes, share/8)
@@ -202,7 +234,7 @@ func (s *Scheduler) Save() error {
 	}
 	s.snapshotMu.Lock()
 	defer s.snapshotMu.Unlock()
-	applied := s.effort.Load()
+	logged, effort := s.logged.Load(), s.effort.Load()
 	if err := s.setTrailing(r); err != nil {
 		return err
 	}
@@ -216,7 +248,7 @@ func (s *Scheduler) Save() error {
 	s.took = time.Since(s.began)
 	if err == nil {
 		s.saves++
-		s.effortAtSnapshot, s.last = applied, time.Now()
+		s.loggedAtSnapshot, s.effortAtSnapshot, s.last = logged, effort, time.Now()
 	}
 	s.mu.Unlock()
 	s.load()
@@ -246,9 +278,12 @@ func (s *Scheduler) load() {
 	if err != nil || len(list) == 0 {
 		return
 	}
+	used := s.Machine.Memory().Used
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.index, s.size = list[0].Index, list[0].Size
+	if s.index != list[0].Index {
+		s.index, s.size, s.usedAtSnapshot = list[0].Index, list[0].Size, used
+	}
 	if s.last.IsZero() {
 		// A snapshot's id has the form term-index-milliseconds, which gives its time.
 		if parts := strings.Split(list[0].ID, "-"); len(parts) == 3 {

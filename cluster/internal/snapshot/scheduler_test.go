@@ -30,15 +30,58 @@ func TestSnapshotWaitsForCatchingUp(t *testing.T) {
 	}
 }
 
-// The log between two snapshots is several times as long as a snapshot, unless a start would need too much time or memory.
+// The log between two snapshots is several times as long as a small snapshot, and as long as a large one, whatever the memory.
+// It is shorter only if its entries are slow to replay.
 func TestLogBetweenSnapshots(t *testing.T) {
-	for _, test := range []struct{ size, memory, want int64 }{
-		{10, 0, 100}, {50, 0, 200}, {300, 0, 400}, {1000, 0, 1000}, {300, 1600, 200},
+	for _, test := range []struct {
+		size, memory int64
+		effort, want int // the replay cost of each byte; the bytes after which a snapshot is due
+	}{
+		{10, 0, 1, 100}, {50, 0, 1, 200}, {300, 0, 1, 400}, {1000, 0, 1, 1000}, {100, 1600, 1, 200}, {700, 1600, 1, 700},
+		{50, 0, 2, 100}, {1000, 0, logFactor, 1000}, {1000, 0, 10 * logFactor, 100},
 	} {
 		s := &Scheduler{Deps: Deps{SnapshotBytes: 100}, size: test.size}
 		s.SetMemory(test.memory)
-		if got := s.dueAfterBytes(); got != test.want {
+		got := 0
+		for ; !s.logHasGrown(1); got++ {
+			s.NoteApplied(1, test.effort)
+		}
+		if got != test.want {
 			t.Errorf("%+v: got %d", test, got)
+		}
+	}
+}
+
+// Whether clients add sessions or overwrite them, and whether those are short or long, snapshots write at most 1.3 bytes for
+// each byte of log. The log never outgrows the limit on the keys, with which the manual sizes the disk.
+func TestSnapshotsWriteAboutAsMuchAsClients(t *testing.T) {
+	const perEntry, perKey = 512, 200 // the replay cost of an entry, and the memory of a key, beside their bytes
+	for _, memory := range []int64{512 << 20, 4 << 30, 64 << 30} {
+		for _, session := range []int64{250, 4000} {
+			s := &Scheduler{Deps: Deps{SnapshotBytes: 64 << 20}}
+			s.SetMemory(memory)
+			most := memory / 2 / (session + perKey)
+			step := most / 1000
+			var keys, written int64
+			for range 10_000 {
+				keys = min(most, keys+step)
+				s.used.Store(keys * (session + perKey))
+				s.NoteApplied(int(step*session), int(step*(session+perEntry)))
+				logged := s.logged.Load()
+				if logged-s.loggedAtSnapshot > memory/2 {
+					t.Fatalf("memory %d, sessions of %d: the log has %d bytes", memory, session, logged-s.loggedAtSnapshot)
+				}
+				if s.logHasGrown(1) {
+					s.size, s.usedAtSnapshot, s.loggedAtSnapshot, s.effortAtSnapshot = keys*session, s.used.Load(), logged, s.effort.Load()
+					written += s.size
+				}
+				if ratio := float64(written) / float64(logged); ratio > 1.3 && keys > most/2 {
+					t.Fatalf("memory %d, sessions of %d: snapshots have written %.2f bytes for each of %d", memory, session, ratio, logged)
+				}
+			}
+			if written == 0 {
+				t.Errorf("memory %d, sessions of %d: no snapshot", memory, session)
+			}
 		}
 	}
 }

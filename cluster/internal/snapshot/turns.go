@@ -24,8 +24,7 @@ const largeSnapshot = 32 << 20
 func (s *Scheduler) needsTurn() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	applied := s.effort.Load() - s.effortAtSnapshot
-	return s.size >= largeSnapshot && applied < 2*s.dueAfterBytes()
+	return s.size >= largeSnapshot && !s.logHasGrown(2)
 }
 
 // claimTurn reports whether this node may take a snapshot now, because no other voter that responds is taking one. A

@@ -13,6 +13,7 @@ import (
 	"holdfast/cluster/internal/degradation"
 	"holdfast/cluster/internal/forkguard"
 	"holdfast/cluster/internal/member"
+	"holdfast/cluster/storage"
 )
 
 // call runs request against the verified process of the member with the given id, and returns that process. It fails if
@@ -39,8 +40,8 @@ func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 // RequestPreVote implements raft.WithPreVote.
 func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest,
 	resp *raft.RequestPreVoteResponse) error {
-	if err := t.Dir.Health.Unfit(); err != nil {
-		return err // a node with an unhealthy disk must not campaign, and raft does not campaign unless it wins the pre-vote
+	if err := t.unfitToCampaign(); err != nil {
+		return err // raft does not campaign unless it wins the pre-vote
 	}
 	if t.holdsOffElection() {
 		return raft.ErrLeadershipLost
@@ -54,6 +55,21 @@ func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, 
 // holdOffTimeouts is for how many election timeouts a former leader leaves the election to the other voters. Raft's
 // timers may need two rounds.
 const holdOffTimeouts = 5
+
+// unfitToCampaign returns why this node's disk keeps it from campaigning, or nil. A node whose disk is only full
+// campaigns after the others have had their turn, because without a leader nobody could read.
+func (t *Transport) unfitToCampaign() error {
+	err := t.Dir.Health.Unfit()
+	r := t.Group.Raft()
+	if r == nil || !errors.Is(err, storage.ErrFull) {
+		return err
+	}
+	leaderless := min(time.Since(r.LastContact()), time.Since(t.Started))
+	if leaderless < 2*holdOffTimeouts*t.ElectionTimeout {
+		return err
+	}
+	return nil
+}
 
 // holdsOffElection reports whether this node should not campaign, because it led until recently and the other connected
 // voters are a majority without it. A leader that has lost its lease over lossy links has the longest log, so it would

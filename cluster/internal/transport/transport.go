@@ -35,8 +35,8 @@ import (
 //   - A vote request is repeated if its connection was dead. Raft pools idle connections, and notices only on use that
 //     the process at the other end is gone. It asks each voter once, so an election right after a voter's restart would
 //     be lost.
-//   - A node whose disk is full, stalled or gone does not stand for election, and a former leader lets the other voters
-//     go first.
+//   - A node whose disk is failing, stalled or gone does not stand for election. One whose disk is full lets the other
+//     voters go first, and so does a former leader.
 //   - Responses with an impossible term are errors: see maxNumber.
 //   - A failed AppendEntries is repeated here, because raft would back off for up to ten seconds: see retries.
 //   - The leader announces a commit only when the entry is also on its own disk.

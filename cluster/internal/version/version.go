@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -14,7 +15,9 @@ import (
 	"holdfast/cluster/internal/consensus"
 	"holdfast/cluster/internal/datadir"
 	"holdfast/cluster/internal/member"
+	"holdfast/cluster/storage"
 	"holdfast/fsm"
+	"holdfast/internal/ctxtime"
 )
 
 // Tracker derives the cluster version from the state machine, the data directory and the peers' hellos. It stops the
@@ -121,23 +124,34 @@ func (t *Tracker) Agreed(joining ...bus.Hello) fsm.Version {
 // release does not support.
 func (t *Tracker) StopIfUnsupported(err error) {
 	if errors.Is(err, fsm.ErrUnsupported) {
-		t.stopped.Store(true)
-		t.Fail(err)
+		t.Halt(err)
 	}
 }
 
+// Halt stops the applying of entries, and stops the node with err.
+func (t *Tracker) Halt(err error) {
+	t.stopped.Store(true)
+	t.Fail(t.Dir.Explain(err))
+}
+
 // MayApply reports whether a log entry may be applied. It first records the entry's cluster version in the data
-// directory. If that fails, the node stops and applies nothing more.
+// directory, and waits for room if the disk is full. After any other error, the node stops and applies nothing more.
 func (t *Tracker) MayApply(l *raft.Log) bool {
-	if t.Halted() {
-		return false
+	for !t.Halted() {
+		err := t.Dir.RecordVersion(fsm.StampOf(l.Data))
+		if err == nil {
+			return true
+		}
+		t.Dir.Health.Refuse(err)
+		if !errors.Is(t.Dir.Health.Unfit(), storage.ErrFull) {
+			t.Halt(fmt.Errorf("entry %d of the log: %w", l.Index, err))
+			return false
+		}
+		if !ctxtime.Sleep(t.Ctx, time.Second) {
+			t.stopped.Store(true)
+		}
 	}
-	if err := t.Dir.RecordVersion(fsm.StampOf(l.Data)); err != nil {
-		t.stopped.Store(true)
-		t.Fail(fmt.Errorf("entry %d of the log: %w", l.Index, err))
-		return false
-	}
-	return true
+	return false
 }
 
 // Halted reports whether the node has stopped applying entries, so that the state machine is behind the index that Raft

@@ -2,6 +2,7 @@ package write
 
 import (
 	"math/rand/v2"
+	"time"
 
 	"holdfast/cluster/internal/base"
 	"holdfast/cluster/internal/bus"
@@ -17,10 +18,14 @@ func (w *Writer) register() {
 	nonce := rand.Uint64() | 1
 	for !w.IsClosing() {
 		_, changed := w.Leader.Current()
+		began := time.Now()
 		incarnation, err := w.RegisterAs(w.NodeID, nonce)
 		if err == nil {
 			w.Outbox.Register(incarnation)
 			return
+		}
+		if base.IsUnstorable(err) {
+			w.Outbox.Refuse(began, err) // the clients' writes would otherwise wait for the registration until they time out
 		}
 		w.Leader.WaitChange(w.Ctx, changed, route.RetryInterval)
 	}

@@ -68,9 +68,11 @@ func (t *GCTuner) Watch() {
 // collection is allocated only to become garbage, so that its finalizer runs after the next garbage collection.
 type collection struct{ _ [16]byte }
 
-// Pause stops garbage collection until resume is called or the limit of LimitHeap is reached. A node uses
-// it while it restores a snapshot: the keyspace only grows then, and leaves almost no garbage.
+// Pause collects garbage once, and then stops collecting until resume is called or the limit of LimitHeap is reached. A
+// node uses it while it restores a snapshot: the keys that it has just dropped make room for the new ones, and the
+// keyspace then only grows and leaves almost no garbage.
 func (t *GCTuner) Pause() (resume func()) {
+	runtime.GC()
 	set := func(paused bool) {
 		t.mu.Lock()
 		t.paused = paused
