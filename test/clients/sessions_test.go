@@ -41,8 +41,9 @@ class Expiry implements LettuceClientOptionsBuilderCustomizer {
 func keepSessions(t *testing.T, s site) {
 	spring := suite.FrameworkFiles(t, "Spring Boot")
 	settings := "spring.data.redis.cluster.nodes=" + strings.Join(s.addrs, ",") + "\nspring.data.redis.password=" + password
-	if s.agent == nil { // or Lettuce waits a minute for a dead node
-		settings += "\nspring.data.redis.timeout=2s\nspring.data.redis.lettuce.cluster.refresh.period=1s"
+	if s.agent == nil { // or Lettuce waits long for a dead node
+		replace(t, spring, "application.properties", "timeout=12s", "timeout=2s")
+		settings += "\nspring.data.redis.lettuce.cluster.refresh.period=1s"
 		spring["Expiry.java"] = expireCommands
 	}
 	replace(t, spring, "application.properties", "spring.data.redis.host=127.0.0.1\nspring.data.redis.port=6379", settings)

@@ -4,13 +4,12 @@ package frameworks
 
 import (
 	"net"
-	"sync/atomic"
+	"sync"
 	"testing"
-
-	"holdfast/test/internal/suite"
 )
 
 // failures are what the agent gets in place of a command. A script that returns an error keeps the replies in their order.
+// phpredis returns false for the code ERR and throws for the others, so CLUSTERDOWN also stands for OOM and NOPERM.
 var failures = map[string][]string{
 	"reset":       nil,
 	"ERR":         {"EVAL", "return redis.error_reply('ERR max number of clients reached')", "0"},
@@ -18,47 +17,80 @@ var failures = map[string][]string{
 	"UNCERTAIN":   {"EVAL", "return redis.error_reply('UNCERTAIN the outcome was not known in time')", "0"},
 }
 
-// failEachCommand fails the first command of a page, then the second, and so on. A real fault hits the lock, the load or the
-// save of a session only by chance.
+// failEachCommand fails the first command of each kind of request, then the second, and so on. A real fault hits the lock, the load
+// or the save of a session only by chance.
 func failEachCommand(t *testing.T) {
 	d := deploy(t)
-	for _, r := range recipes {
-		t.Run(r.name, func(t *testing.T) { failCommandsOf(t, d, r) })
+	for _, r := range allRecipes {
+		t.Run(r.name, func(t *testing.T) {
+			if !r.locks { // releaseLocks would take the locks of another application's running page
+				t.Parallel()
+			}
+			var o outage
+			dial := func() (net.Conn, error) { return net.Dial("tcp", d.agent.Addr) }
+			a := r.start(t, relay(t, dial, o.edit), 1)
+			for _, request := range requests {
+				for failure := range failures {
+					failCommandsOf(t, d, a, &o, request, failure, 1)
+					failCommandsOf(t, d, a, &o, request, failure, 3) // also a second attempt, and the error page's commands
+				}
+			}
+		})
 	}
 }
 
-func failCommandsOf(t *testing.T, d *deployment, r recipe) {
-	var countdown atomic.Int64 // The command that takes it to 0 fails.
-	var replacement atomic.Pointer[[]string]
-	dial := func() (net.Conn, error) { return net.Dial("tcp", d.agent.Addr) }
-	store := relay(t, dial, func(command []string) []string {
-		if countdown.Add(-1) == 0 {
-			return *replacement.Load()
+// failCommandsOf fails a number of consecutive commands at each position in a request.
+func failCommandsOf(t *testing.T, d *deployment, a *application, o *outage, r request, failure string, length int) {
+	for passed := 0; ; passed++ {
+		send := r.prepare(t, a)
+		o.begin(failures[failure], passed, length)
+		outcome := send()
+		hit := o.end()
+		a.awaitRecovery(t)
+		d.releaseLocks()
+		if err := outcome.violation(); err != nil {
+			t.Errorf("%s, with %d × %s after %d commands: %v", r.name, length, failure, passed, err)
 		}
-		return command
-	})
-	a := r.start(t, store, 0)
-	for name, failure := range failures {
-		replacement.Store(&failure)
-		for nth := int64(1); ; nth++ {
-			user := a.logIn(t)
-			countdown.Store(nth)
-			user.Visit()
-			if countdown.Swap(0) > 0 {
-				if nth <= 2 {
-					t.Errorf("a page sent %d commands, want at least a load and a save", nth-1)
-				}
-				break
-			}
-			during := user.TakeTally()
-			for _, lock := range suite.MustDo(t, d.operator, "KEYS", "*_LOCK").([]any) {
-				suite.MustDo(t, d.operator, "DEL", lock.(string)) // This saves the wait for PHP's stale lock.
-			}
-			user.Visit()
-			after := user.TakeTally()
-			if during.Anonymous > 0 || after.Served != 1 {
-				t.Errorf("%s at command %d: the user saw %+v, and then %+v", name, nth, during, after)
-			}
+		if hit {
+			continue
 		}
+		if passed == 0 || outcome.err != nil {
+			t.Errorf("%s without a failure: %d commands and the error %v, want a success that uses the store", r.name, passed, outcome.err)
+		}
+		return
 	}
+}
+
+// outage replaces some consecutive commands that pass a relay.
+type outage struct {
+	mu             sync.Mutex
+	replacement    []string
+	toPass, toFail int
+	hit            bool
+}
+
+func (o *outage) begin(replacement []string, toPass, toFail int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.replacement, o.toPass, o.toFail, o.hit = replacement, toPass, toFail, false
+}
+
+// end reports whether a command has been replaced.
+func (o *outage) end() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.toFail = 0
+	return o.hit
+}
+
+func (o *outage) edit(command []string) []string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.toPass--
+	if o.toPass >= 0 || o.toFail == 0 {
+		return command
+	}
+	o.toFail--
+	o.hit = true
+	return o.replacement
 }

@@ -89,6 +89,19 @@ func (d *deployment) leader() *harness.Node {
 	return d.Nodes[i]
 }
 
+func (d *deployment) killMajority() {
+	leader := d.leader()
+	must(d.t, leader.Kill())
+	must(d.t, d.Others(leader)[0].Kill())
+}
+
+// releaseLocks deletes the locks that failed PHP pages have left, which saves the wait for their expiry.
+func (d *deployment) releaseLocks() {
+	for _, lock := range suite.MustDo(d.t, d.operator, "KEYS", "*_LOCK").([]any) {
+		suite.MustDo(d.t, d.operator, "DEL", lock.(string))
+	}
+}
+
 func (d *deployment) faults() []fault {
 	t := d.t
 	return []fault{
@@ -131,9 +144,7 @@ func (d *deployment) faults() []fault {
 			must(t, d.agent.Resume())
 		}},
 		{name: "no majority", run: func(func()) {
-			leader := d.leader()
-			must(t, leader.Kill())
-			must(t, d.Others(leader)[0].Kill())
+			d.killMajority()
 			time.Sleep(time.Minute)
 			must(t, d.Start())
 		}},

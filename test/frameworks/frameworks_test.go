@@ -13,11 +13,12 @@ import (
 	"holdfast/test/kit/wait"
 )
 
-// The manual's recipes work on a cluster from `holdfast init`, and no failure of the store logs their users out.
-// HOLDFAST_SENTINEL=1 adds the comparison for docs/measurements.md.
+// The manual's recipes work on a cluster from `holdfast init`, no failure of the store logs their users out, and none lets an
+// unsaved logout pass for a success. HOLDFAST_SENTINEL=1 adds the comparison for docs/measurements.md.
 func TestFrameworks(t *testing.T) {
 	t.Run("without policies", func(t *testing.T) { checkRecipes(t, false) })
 	t.Run("with policies", func(t *testing.T) { checkRecipes(t, true) })
+	t.Run("refusals", refuseEachRequest)
 	t.Run("each command fails", failEachCommand)
 	if harness.Setting(t, "HOLDFAST_SENTINEL", false, strconv.ParseBool) {
 		t.Run("Redis with Sentinel", func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	presets "holdfast/test/internal/frameworks"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
@@ -20,6 +21,8 @@ import (
 //
 //	POST /              logs in a user: "welcome"
 //	GET /               counts the visit in the session: "ada 7", or "please log in"
+//	POST /logout        deletes the session
+//	POST /unset         removes only the user from the session
 //	GET /cached?word=x  shows the word in the framework's cache, which is x if there was none
 //	GET /clear          clears that cache: "cleared"
 type recipe struct {
@@ -29,6 +32,7 @@ type recipe struct {
 	prefix string // of its session keys; a recipe that changed it would log out the users of those who adopt it
 	locks  bool   // its sessions, so that two tabs lose no count
 	caches bool
+	shared bool // it is an application of the presets' tests, which takes the form's way=unset at /logout in place of /unset
 }
 
 const (
@@ -41,8 +45,8 @@ const (
 var recipes = []recipe{
 	{name: "Express", run: "node app.js", prefix: "sess:"},
 	{name: "PHP", run: php + "-c php.ini index.php", prefix: "PHPREDIS_SESSION:", locks: true},
-	{name: "PHP, phpredis 6 and strict mode", needs: "phpredis", prefix: "PHPREDIS_SESSION:", locks: true,
-		run: "PHP_INI_SCAN_DIR= " + php + "-c php.ini -d extension=$INSTALLED/redis.so -d session.use_strict_mode=1 index.php"},
+	{name: "PHP, phpredis 6", needs: "phpredis", prefix: "PHPREDIS_SESSION:", locks: true,
+		run: "PHP_INI_SCAN_DIR= " + php + "-c php.ini -d extension=$INSTALLED/redis.so index.php"},
 	{name: "Laravel", run: "env $(cat settings.env) " + php + "index.php", prefix: "laravel_database_laravel_cache:", caches: true},
 	{name: "Django", run: django, needs: "django", prefix: djangoPrefix, caches: true},
 	{name: "Django, async", run: "ASYNC=1 " + django, needs: "django", prefix: djangoPrefix},
@@ -52,6 +56,17 @@ var recipes = []recipe{
 	{name: indexed, run: "--spring.profiles.active=indexed", prefix: "indexed:session:sessions:"},
 	{name: "Go", run: "./app", prefix: "scs:session:"},
 }
+
+// allRecipes adds those that meet only refusals and failed commands, and not the faults of TestFrameworks.
+var allRecipes = append(slices.Clone(recipes),
+	recipe{name: "Symfony", run: php + "index.php"},
+	recipe{name: "ASP.NET Core", run: "--urls http://127.0.0.1:$PORT"},
+	recipe{name: "Fastify", shared: true},
+	recipe{name: "Koa", shared: true},
+	recipe{name: "Better Auth", shared: true},
+	recipe{name: "Auth.js", shared: true},
+	recipe{name: "gorilla", shared: true},
+)
 
 func (r recipe) section() string {
 	section, _, _ := strings.Cut(r.name, ",")
@@ -77,7 +92,11 @@ func (r recipe) start(t *testing.T, store string, users int) *application {
 	}
 	port, err := strconv.Atoi(suite.UnusedPort(t))
 	must(t, err)
-	suite.StartFramework(t, r.section(), run, port, store)
+	if r.shared {
+		presets.Start(t, r.name, port, store)
+	} else {
+		suite.StartFramework(t, r.section(), run, port, store)
+	}
 	a := &application{recipe: r, port: port}
 	for range users {
 		a.users = append(a.users, a.logIn(t))
@@ -125,7 +144,12 @@ func TestReadmeLines(t *testing.T) {
 
 // Each block of code in a recipe is in a file of its application, so that TestFrameworks runs what users copy.
 func TestFrameworkLines(t *testing.T) {
-	for _, r := range recipes {
+	hasCode(t, "node/better-auth.js", inGuide(t, "Better Auth", "(?s)```js\n(.*?)\n```"))
+	hasCode(t, "node/authjs.js", inGuide(t, "Auth.js", "(?s)```js\n(.*?)\n```"))
+	for _, r := range allRecipes {
+		if r.shared {
+			continue
+		}
 		for _, block := range inGuide(t, r.section(), "(?s)```\\w+\n(.*?)\n```") {
 			found := false
 			for _, file := range suite.FrameworkFiles(t, r.section()) {

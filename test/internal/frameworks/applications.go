@@ -24,6 +24,7 @@ package frameworks
 import (
 	"net"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -137,6 +138,13 @@ func goRun(library string) func(*testing.T) string {
 func spring(t *testing.T) string {
 	return strings.Join(suite.Java(t, "spring", filepath.Join(root(), "spring")), " ") +
 		" --spring.data.redis.port=$REDIS_PORT ${KEY_PREFIX:+--spring.session.data.redis.namespace=$KEY_PREFIX}"
+}
+
+// Start runs the application of a row of the guide's table, and returns when it listens. It ends with the test.
+func Start(t *testing.T, name string, port int, store string) {
+	t.Helper()
+	i := slices.IndexFunc(applications, func(a application) bool { return a.name == name })
+	applications[i].start(t, port, &harness.Node{Addr: store})
 }
 
 // start returns when the application listens. It ends with the test.

@@ -16,7 +16,7 @@ import (
 const AgentPort = "6379"
 
 // StartFramework starts a copy of an application that uses the agent at another address. It ends with the test.
-// run is the shell command that starts it at 127.0.0.1:$PORT; for Spring Boot, it has only the arguments.
+// run is the shell command that starts it at 127.0.0.1:$PORT; for Spring Boot and ASP.NET Core, it has only the arguments.
 func StartFramework(t *testing.T, name, run string, port int, agent string) {
 	t.Helper()
 	_, agentPort, _ := strings.Cut(agent, ":")
@@ -39,17 +39,31 @@ func StartFrameworkFrom(t *testing.T, name, run string, port int, files map[stri
 	if err := os.Symlink(filepath.Join(ClientsDir(), "node_modules"), filepath.Join(dir, "node_modules")); err != nil {
 		t.Fatal(err)
 	}
-	if name == "Go" { // compiled before the deadline for its first reply begins
-		build := exec.Command("go", "build", "-trimpath", "-o", filepath.Join(dir, "app"), filepath.Join(dir, "main.go"))
-		build.Dir = harness.Root()
-		if out, err := build.CombinedOutput(); err != nil {
-			t.Fatalf("build the application: %v\n%s", err, out)
-		}
-	}
-	if name == "Spring Boot" {
+	env := []string{"PORT=" + strconv.Itoa(port)}
+	switch name { // An application is compiled before the deadline for its first reply begins.
+	case "Go":
+		build(t, harness.Root(), nil, "go", "build", "-trimpath", "-o", filepath.Join(dir, "app"), filepath.Join(dir, "main.go"))
+	case "Spring Boot":
 		run = strings.Join(Java(t, "spring", dir), " ") + " " + run
+	case "ASP.NET Core":
+		dotnet := filepath.Join(Installed(t, "dotnet"), "lib", "dotnet", "dotnet")
+		env = append(env, "HOME="+dir, "DOTNET_CLI_TELEMETRY_OPTOUT=1", "DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE=1",
+			"DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1")
+		build(t, dir, env, dotnet, "build", "--disable-build-servers", "--output", "out")
+		run = dotnet + " out/app.dll " + run
 	}
-	StartServer(t, name, dir, run, "PORT="+strconv.Itoa(port))
+	StartServer(t, name, dir, run, env...)
+}
+
+// build runs a compiler in a directory, with further environment variables.
+func build(t *testing.T, dir string, env []string, compiler string, arguments ...string) {
+	t.Helper()
+	command := exec.Command(compiler, arguments...)
+	command.Dir = dir
+	command.Env = append(command.Environ(), env...)
+	if out, err := command.CombinedOutput(); err != nil {
+		t.Fatalf("build the application: %v\n%s", err, out)
+	}
 }
 
 // StartServer runs a shell command in a directory, with further environment variables, until the test ends. If the test
@@ -79,7 +93,8 @@ func StartServer(t *testing.T, name, dir, run string, env ...string) {
 // FrameworkFiles returns the texts of the files of an application.
 func FrameworkFiles(t *testing.T, name string) map[string]string {
 	t.Helper()
-	paths, err := filepath.Glob(filepath.Join(harness.Root(), "test", "internal", "frameworks", strings.ToLower(strings.Fields(name)[0]), "*.*"))
+	dir := strings.ToLower(strings.ReplaceAll(strings.Fields(name)[0], ".", ""))
+	paths, err := filepath.Glob(filepath.Join(harness.Root(), "test", "internal", "frameworks", dir, "*.*"))
 	if err != nil || len(paths) == 0 {
 		t.Fatalf("no application for %s: %v", name, err)
 	}

@@ -21,6 +21,7 @@ import (
 // Visitor is a user of an application in test/internal/frameworks, with a browser that keeps its cookies.
 type Visitor struct {
 	name    string // of the framework
+	port    int
 	page    string
 	browser http.Client
 
@@ -45,25 +46,40 @@ func (t *Tally) Add(other Tally) {
 	t.Failed = append(t.Failed, other.Failed...)
 }
 
+// NewVisitor returns a visitor without cookies.
+func NewVisitor(name string, port int) *Visitor {
+	jar, _ := cookiejar.New(nil) // never fails
+	v := &Visitor{name: name, port: port, page: fmt.Sprintf("http://127.0.0.1:%d/", port), counts: map[int]bool{}}
+	// On a connection that it has used before, net/http would repeat a failed request and so hide the failure.
+	v.browser = http.Client{Jar: jar, Timeout: wait.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}
+	return v
+}
+
+// Credentials returns the form with which visitors log in.
+func Credentials() url.Values { return url.Values{"user": {"ada"}, "password": {"secret"}} }
+
 // LogIn waits until an application serves, and logs in.
 func LogIn(t *testing.T, name string, port int) *Visitor {
 	t.Helper()
-	jar, err := cookiejar.New(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	v := &Visitor{name: name, page: fmt.Sprintf("http://127.0.0.1:%d/", port), counts: map[int]bool{}}
-	// On a connection that it has used before, net/http would repeat a failed request and so hide the failure.
-	v.browser = http.Client{Jar: jar, Timeout: wait.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}
+	v := NewVisitor(name, port)
 	var reply string
+	var err error
 	wait.Until(t, name+" to listen", func() bool {
-		reply, err = body(v.browser.PostForm(v.page, url.Values{"user": {"ada"}, "password": {"secret"}}))
+		reply, err = body(v.browser.PostForm(v.page, Credentials()))
 		return !errors.Is(err, syscall.ECONNREFUSED)
 	})
 	if err != nil || reply != "welcome" {
 		t.Fatalf("%s: nobody can log in: %q, %v", name, reply, err)
 	}
 	return v
+}
+
+// Copy returns another visitor with a copy of v's present cookies.
+func (v *Visitor) Copy() *Visitor {
+	other := NewVisitor(v.name, v.port)
+	site, _ := url.Parse(v.page) // NewVisitor has formatted it
+	other.browser.Jar.SetCookies(site, v.browser.Jar.Cookies(site))
+	return other
 }
 
 // Stay visits again and again until ctx ends. Concurrent calls are tabs of one browser.
@@ -80,11 +96,23 @@ func (v *Visitor) Load() (string, error) { return v.Get("") }
 // Get returns another page of the application. The path has no leading slash.
 func (v *Visitor) Get(path string) (string, error) { return body(v.browser.Get(v.page + path)) }
 
-// LogOut logs out, which only Express and Spring Boot offer.
+// Post submits a form, and returns nil if the answer is a page or a redirect, which it does not follow.
+func (v *Visitor) Post(path string, form url.Values) error {
+	browser := v.browser
+	browser.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	response, err := browser.PostForm(v.page+path, form)
+	if err == nil && response.StatusCode/100 == 3 {
+		return response.Body.Close()
+	}
+	_, err = body(response, err)
+	return err
+}
+
+// LogOut logs out in the framework's usual way.
 func (v *Visitor) LogOut(t *testing.T) {
 	t.Helper()
-	if reply, err := body(v.browser.PostForm(v.page+"logout", nil)); err != nil || reply != "goodbye" {
-		t.Fatalf("%s: nobody can log out: %q, %v", v.name, reply, err)
+	if err := v.Post("logout", nil); err != nil {
+		t.Fatalf("%s: nobody can log out: %v", v.name, err)
 	}
 }
 
@@ -126,6 +154,9 @@ func (v *Visitor) TakeTally() Tally {
 	return tally
 }
 
+// ErrErrorPage is in the error of a request that the application has answered with an unexpected status.
+var ErrErrorPage = errors.New("error page")
+
 // body returns the body of a response with status 200.
 func body(response *http.Response, err error) (string, error) {
 	if err != nil {
@@ -134,7 +165,7 @@ func body(response *http.Response, err error) (string, error) {
 	defer response.Body.Close()
 	text, err := io.ReadAll(response.Body)
 	if err == nil && response.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %.200s", response.Status, text)
+		err = fmt.Errorf("%w %s: %.200s", ErrErrorPage, response.Status, text)
 	}
 	return string(text), err
 }

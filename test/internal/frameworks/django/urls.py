@@ -25,6 +25,16 @@ async def async_home(request):
     return await sync_to_async(home)(request)
 
 
+def logout(request):
+    request.session.flush()
+    return HttpResponse('goodbye')
+
+
+def unset(request):
+    del request.session[SESSION_KEY]
+    return HttpResponse('goodbye')
+
+
 def cached(request):
     return HttpResponse(cache.get_or_set('word', request.GET['word']))
 
@@ -34,4 +44,5 @@ def clear(request):
     return HttpResponse('cleared')
 
 
-urlpatterns = [path('', async_home if 'ASYNC' in os.environ else home), path('cached', cached), path('clear', clear)]
+urlpatterns = [path(view.__name__, view) for view in (logout, unset, cached, clear)]
+urlpatterns.append(path('', async_home if 'ASYNC' in os.environ else home))

@@ -28,7 +28,12 @@ app.get('/', (req, res) => {
 })
 
 app.post('/logout', (req, res, next) => {
-  req.session.destroy((err) => (err ? next(err) : res.send('goodbye')))
+  req.session.destroy((err) => (err ? next(err) : res.redirect('/')))
+})
+
+app.post('/unset', (req, res, next) => {
+  delete req.session.user
+  req.session.save((err) => (err ? next(err) : res.redirect('/')))
 })
 
 app.listen(process.env.PORT, '127.0.0.1')

@@ -27,6 +27,18 @@ def visit():
     return f"{session['user']} {session['visits']}"
 
 
+@app.post('/logout')
+def logout():
+    session.clear()
+    return 'goodbye'
+
+
+@app.post('/unset')
+def unset():
+    del session['user']
+    return 'goodbye'
+
+
 @app.get('/cached')
 @cache.cached()
 def cached():

@@ -41,6 +41,17 @@ func main() {
 		sessions.Put(r.Context(), "visits", visits)
 		fmt.Fprint(w, user, " ", visits)
 	})
+	mux.HandleFunc("POST /logout", func(w http.ResponseWriter, r *http.Request) {
+		if err := sessions.Destroy(r.Context()); err != nil {
+			http.Error(w, "The logout was not saved.", http.StatusInternalServerError)
+			return
+		}
+		fmt.Fprint(w, "goodbye")
+	})
+	mux.HandleFunc("POST /unset", func(w http.ResponseWriter, r *http.Request) {
+		sessions.Remove(r.Context(), "user")
+		http.Redirect(w, r, "/", http.StatusSeeOther)
+	})
 	handler := sessions.LoadAndSave(mux)
 	log.Fatal(http.ListenAndServe("127.0.0.1:"+os.Getenv("PORT"), handler))
 }

@@ -23,7 +23,9 @@ app('redis')->enableEvents();
 app('events')->listen(function (\Illuminate\Redis\Events\CommandExecuted $event) {
     $error = $event->connection->client()->getLastError();
     $event->connection->client()->clearLastError();
-    throw_if($error && $event->command === 'get', \RedisException::class, $error);
+    if (str_starts_with($error ?? '', 'ERR') && in_array($event->command, ['get', 'setex', 'del'])) {
+        throw new \RedisException($error);
+    }
 });
 
 Route::middleware(Illuminate\Session\Middleware\StartSession::class)->group(function () {
@@ -34,6 +36,14 @@ Route::middleware(Illuminate\Session\Middleware\StartSession::class)->group(func
         return 'welcome';
     });
     Route::get('/', fn () => session($user) ? session($user) . ' ' . session()->increment('visits') : 'please log in');
+    Route::post('/logout', function () {
+        session()->invalidate();
+        return 'goodbye';
+    });
+    Route::post('/unset', function () use ($user) {
+        session()->forget($user);
+        return 'goodbye';
+    });
     Route::get('/cached', fn () => Cache::rememberForever('word', fn () => request('word')));
     Route::get('/clear', fn () => Cache::flush() ? 'cleared' : 'refused');
 });

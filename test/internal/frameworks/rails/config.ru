@@ -29,6 +29,16 @@ class HomeController < ActionController::Base
     render plain: "#{session[:user]} #{session[:visits]}"
   end
 
+  def logout
+    reset_session
+    render plain: 'goodbye'
+  end
+
+  def unset
+    session.delete(:user)
+    render plain: 'goodbye'
+  end
+
   def cached
     render plain: Rails.cache.fetch('word') { params[:word] }
   end
@@ -43,6 +53,8 @@ App.initialize!
 App.routes.draw do
   post '/' => 'home#login'
   get '/' => 'home#show'
+  post '/logout' => 'home#logout'
+  post '/unset' => 'home#unset'
   get '/cached' => 'home#cached'
   get '/clear' => 'home#clear'
 end

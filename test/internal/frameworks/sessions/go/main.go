@@ -16,7 +16,7 @@ import (
 
 func main() {
 	handler := map[string]func(string) http.Handler{"scs": withSCS, "gorilla": withGorilla}[os.Args[1]]
-	log.Fatal(http.ListenAndServe("127.0.0.1:"+os.Getenv("PORT"), handler("127.0.0.1:"+os.Getenv("REDIS_PORT"))))
+	log.Fatal(http.ListenAndServe("127.0.0.1:"+os.Getenv("PORT"), withErrorPage(handler("127.0.0.1:"+os.Getenv("REDIS_PORT")))))
 }
 
 func withSCS(address string) http.Handler {
@@ -125,8 +125,21 @@ func pause(r *http.Request) {
 	}
 }
 
+// check fails the page, or the program's start.
 func check(err error) {
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
+}
+
+// withErrorPage answers a panic with status 500.
+func withErrorPage(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		defer func() {
+			if failure := recover(); failure != nil {
+				http.Error(w, fmt.Sprint(failure), http.StatusInternalServerError)
+			}
+		}()
+		next.ServeHTTP(w, r)
+	})
 }

@@ -6,7 +6,7 @@ import { createStorage } from 'unstorage'
 import redis from 'unstorage/drivers/redis'
 import { page, pause, prefix, secret, url, visit } from './users.js'
 
-const storage = createStorage({ driver: redis({ url, base: prefix }) })
+const storage = createStorage({ driver: redis({ url, base: prefix, commandTimeout: 12_000 }) })
 const adapter = UnstorageAdapter(storage)
 let link
 
@@ -18,6 +18,12 @@ const config = {
   basePath: '/auth',
   providers: [{ id: 'mail', type: 'email', name: 'Mail', sendVerificationRequest: (request) => { link = request.url } }],
   callbacks: { session: ({ session }) => session },
+  logger: {
+    error (error) {
+      console.error(error)
+      if (['SessionTokenError', 'SignOutError'].includes(error.type)) throw error
+    },
+  },
 }
 
 async function auth (req, res, address, form) {

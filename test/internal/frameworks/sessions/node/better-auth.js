@@ -2,12 +2,13 @@
 import { redisStorage } from '@better-auth/redis-storage'
 import { betterAuth } from 'better-auth'
 import { memoryAdapter } from 'better-auth/adapters/memory'
+import { createAuthMiddleware } from 'better-auth/api'
 import { fromNodeHeaders } from 'better-auth/node'
 import express from 'express'
 import Redis from 'ioredis'
 import { note, page, pause, prefix, secret, url } from './users.js'
 
-const users = ['4711', '815']
+const users = ['4711', '815', 'ada']
 const email = (id) => `${id}@example.com`
 
 const text = { type: 'string', defaultValue: '' }
@@ -20,9 +21,16 @@ const auth = betterAuth({
     user: users.map((id) => ({ id, name: id, email: email(id), createdAt: new Date(), updatedAt: new Date() })),
     account: users.map((id) => ({ id, userId: id, accountId: id, providerId: 'credential', password: 'secret' })),
   }),
-  secondaryStorage: redisStorage({ client: new Redis(url), keyPrefix: prefix }),
+  secondaryStorage: redisStorage({ client: new Redis(url, { commandTimeout: 12_000 }), keyPrefix: prefix }),
   session: { additionalFields: { visits: { type: 'number', defaultValue: 0 }, cart: text, message: text } },
   emailAndPassword: { enabled: true, password: { verify: async ({ hash, password }) => hash === password } },
+  hooks: {
+    after: createAuthMiddleware(async (ctx) => {
+      if (ctx.path !== '/sign-out') return
+      const token = await ctx.getSignedCookie(ctx.context.authCookies.sessionToken.name, ctx.context.secret)
+      if (token) await ctx.context.secondaryStorage.delete(token)
+    }),
+  },
 })
 
 const reply = (res, { headers }, text) => res.set('Set-Cookie', headers.getSetCookie()).send(text)

@@ -14,7 +14,7 @@ passport.use(passwords)
 passport.registerUserSerializer(async (user) => user.id)
 passport.registerUserDeserializer(async (id) => ({ id }))
 
-const client = await createClient({ url }).on('error', console.error).connect()
+const client = await createClient({ url, commandOptions: { timeout: 12_000 } }).on('error', console.error).connect()
 const app = fastify()
 app.register(formbody).register(cookie)
 app.register(session, { store: new FastifyStore({ client, prefix }), secret, cookie: { secure: false } })

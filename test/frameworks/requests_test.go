@@ -1,0 +1,114 @@
+//go:build long
+
+package frameworks
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+	"testing"
+
+	"holdfast/test/internal/suite"
+)
+
+// request is something that a visitor does while the store fails.
+type request struct {
+	name string
+
+	// prepare runs while the store works, and returns the function that sends the request.
+	prepare func(t *testing.T, a *application) (send func() outcome)
+}
+
+// outcome is what has become of a request.
+type outcome struct {
+	err   error        // nil if the visitor saw a success
+	check func() error // runs when the store works again
+}
+
+var requests = []request{
+	{"page", preparePage},
+	{"login", prepareLogin},
+	{"logout", func(t *testing.T, a *application) func() outcome { return prepareLogout(t, a, "logout", nil) }},
+	{"logout that keeps the session", func(t *testing.T, a *application) func() outcome {
+		if a.shared {
+			return prepareLogout(t, a, "logout", url.Values{"way": {"unset"}})
+		}
+		return prepareLogout(t, a, "unset", url.Values{"word": {"goodbye"}})
+	}},
+}
+
+// violation returns the guarantee that the request has broken, if any. A request may fail, but only with an error page: any other
+// error means that it never ended, or that the application crashed.
+func (o outcome) violation() error {
+	if o.err != nil && !errors.Is(o.err, suite.ErrErrorPage) {
+		return fmt.Errorf("the request got no answer: %w", o.err)
+	}
+	return o.check()
+}
+
+// preparePage prepares a page of a user, who must not appear as a guest then or afterwards.
+func preparePage(t *testing.T, a *application) func() outcome {
+	user := a.logIn(t)
+	return func() outcome {
+		page, err := user.Load()
+		return outcome{err, func() error {
+			if isGuestPage(page) {
+				return errors.New("the page asked the user to log in")
+			}
+			loggedIn, err := isLoggedIn(user)
+			if err == nil && !loggedIn {
+				return errors.New("the user was logged out")
+			}
+			return err
+		}}
+	}
+}
+
+// prepareLogin prepares a guest's login. Whatever becomes of it, the guest's cookie must work afterwards.
+func prepareLogin(_ *testing.T, a *application) func() outcome {
+	guest := suite.NewVisitor(a.name, a.port)
+	return func() outcome {
+		return outcome{guest.Post("", suite.Credentials()), func() error {
+			_, err := isLoggedIn(guest)
+			return err
+		}}
+	}
+}
+
+// prepareLogout prepares a logout. While the store has the login, which a copy of the cookie shows, the logout must have failed,
+// and the browser must still be logged in. Otherwise the user would take it for a success, and could not repeat it.
+func prepareLogout(t *testing.T, a *application, path string, form url.Values) func() outcome {
+	user := a.logIn(t)
+	oldCookie := user.Copy()
+	return func() outcome {
+		failure := user.Post(path, form)
+		return outcome{failure, func() error {
+			inBrowser, browserErr := isLoggedIn(user)
+			inStore, storeErr := isLoggedIn(oldCookie)
+			switch err := errors.Join(browserErr, storeErr); {
+			case err != nil:
+				return err
+			case failure == nil && (inStore || inBrowser):
+				return errors.New("the logout looked like a success, but was not saved")
+			case inStore && !inBrowser:
+				return errors.New("the logout was not saved, but the browser has lost its cookie")
+			}
+			return nil
+		}}
+	}
+}
+
+func isGuestPage(page string) bool { return strings.HasSuffix(page, "please log in") }
+
+// isLoggedIn loads a page, which must not fail.
+func isLoggedIn(v *suite.Visitor) (bool, error) {
+	page, err := v.Load()
+	if err == nil && !isGuestPage(page) && !strings.HasPrefix(page, "ada ") {
+		err = fmt.Errorf("it shows %.200q", page)
+	}
+	if err != nil {
+		return false, fmt.Errorf("the next page failed: %w", err)
+	}
+	return !isGuestPage(page), nil
+}

@@ -1,0 +1,69 @@
+<?php
+
+namespace App;
+
+use Symfony\Bundle\FrameworkBundle\FrameworkBundle;
+use Symfony\Bundle\FrameworkBundle\Kernel\MicroKernelTrait;
+use Symfony\Bundle\SecurityBundle\SecurityBundle;
+use Symfony\Component\DependencyInjection\Loader\Configurator\ContainerConfigurator;
+use Symfony\Component\HttpFoundation\Request;
+use Symfony\Component\HttpFoundation\Response;
+use Symfony\Component\HttpKernel;
+use Symfony\Component\Routing\Loader\Configurator\RoutingConfigurator;
+use Symfony\Component\Security\Core\Authentication\Token\Storage\TokenStorageInterface;
+
+/** A login with Symfony Security's form. */
+class Kernel extends HttpKernel\Kernel
+{
+    use MicroKernelTrait;
+
+    public function registerBundles(): iterable
+    {
+        return [new FrameworkBundle(), new SecurityBundle()];
+    }
+
+    public function getProjectDir(): string
+    {
+        return __DIR__;
+    }
+
+    protected function configureContainer(ContainerConfigurator $container): void
+    {
+        $container->import('settings.yaml');
+        if (self::MAJOR_VERSION < 6) {
+            $container->extension('security', ['enable_authenticator_manager' => true]);
+        }
+    }
+
+    protected function configureRoutes(RoutingConfigurator $routes): void
+    {
+        $routes->add('visit', '/')->controller([$this, 'visit']);
+        $routes->add('welcome', '/welcome')->controller([$this, 'welcome']);
+        $routes->add('logout', '/logout');
+        $routes->add('unset', '/unset')->controller([$this, 'unset']);
+    }
+
+    public function visit(Request $request, TokenStorageInterface $tokens): Response
+    {
+        $user = $tokens->getToken()?->getUserIdentifier();
+        if (!$user) {
+            return new Response('please log in');
+        }
+        $visits = $request->getSession()->get('visits', 0) + 1;
+        $request->getSession()->set('visits', $visits);
+        return new Response("$user $visits");
+    }
+
+    public function welcome(): Response
+    {
+        return new Response('welcome');
+    }
+
+    /** A logout as with invalidate_session: false. */
+    public function unset(Request $request, TokenStorageInterface $tokens): Response
+    {
+        $tokens->setToken(null);
+        $request->getSession()->getFlashBag()->set('message', $request->request->get('word'));
+        return new Response('goodbye');
+    }
+}

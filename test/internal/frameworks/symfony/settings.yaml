@@ -1,0 +1,28 @@
+framework:
+    secret: of the tests
+    router:
+        utf8: true
+    session:
+        handler_id: App\SessionStore
+        storage_factory_id: session.storage.factory.native
+
+services:
+    App\SessionStore:
+        autoconfigure: true
+
+security:
+    password_hashers:
+        Symfony\Component\Security\Core\User\InMemoryUser: plaintext
+    providers:
+        users:
+            memory:
+                users:
+                    ada: { password: secret, roles: ROLE_USER }
+    firewalls:
+        main:
+            form_login:
+                check_path: /
+                username_parameter: user
+                password_parameter: password
+                default_target_path: /welcome
+            logout: ~
