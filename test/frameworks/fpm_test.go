@@ -130,6 +130,7 @@ php_flag[display_errors] = on
 	fastcgi_pass unix:%[2]s/%[1]s.sock;
 	fastcgi_param SCRIPT_FILENAME %[2]s/index.php;
 	fastcgi_param REQUEST_METHOD $request_method;
+	fastcgi_param REQUEST_URI $request_uri;
 	fastcgi_param CONTENT_TYPE $content_type;
 	fastcgi_param CONTENT_LENGTH $content_length;
 }
