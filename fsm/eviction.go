@@ -1,6 +1,10 @@
 package fsm
 
-import "math"
+import (
+	"math"
+
+	"holdfast/fsm/session"
+)
 
 const (
 	maxEvictions = 4096 // keys that one entry evicts at most; if that is not enough, the following entries continue
@@ -59,7 +63,8 @@ func (m *Machine) evict(rng *Rand) bool {
 		return false
 	}
 	if m.sessions.on && m.ruleOf(s.key()) != nil {
-		if db, r, ok := m.leastRecentAnonymous(); ok {
+		chosen, _ := m.dbs[db].sessions.Get(idOf(&s))
+		if db, r, ok := m.leastRecentAnonymous(); ok && !chosen.Has(session.Foreign) {
 			m.evictAnonymous(db, r)
 			return true
 		}

@@ -6,14 +6,14 @@ import "holdfast/fsm/session"
 // The session index orders the anonymous sessions under that policy by their last use (session.Record.Used), so the
 // least recently used one is found exactly, however rare such sessions are among the keys. The rules are:
 //
-//  1. Only a request that saves a session evicts anonymous ones, so a growing cache gets OOM instead of ending carts.
-//     The exception is an eviction policy of Redis, under which they go in place of any other session: see
-//     Machine.evict.
+//  1. Only a request that saves a session evicts anonymous ones; a cache's write gets OOM instead. The exception is an
+//     eviction policy of Redis, under which they go in place of any other session: see Machine.evict.
 //  2. Such a request evicts in proportion to its own size. It thus never waits for much work, and memory still
 //     converges on a limit that was lowered far below it. Meanwhile the request may use the bytes that it has freed:
 //     see Tx.runAtLimit.
 //  3. Eviction begins slightly below the limit. A crawler would otherwise hold the memory at the limit for ever, and
-//     the application's caches, locks and rate limiters would get OOM.
+//     the application's caches, locks and rate limiters would get OOM. The price is that a cache which keeps
+//     growing takes this room again and again, at the expense of idle anonymous sessions.
 //  4. A policy that has never found a user evicts nothing, because a wrong path makes every session look anonymous.
 
 const (
@@ -51,7 +51,7 @@ func (tx *Tx) makeRoomForSessions(request *Request) (freed int) {
 		default:
 			m.evictAnonymous(db, r)
 		}
-		freed = used - m.usedMemory()
+		freed = max(0, used-m.usedMemory()) // reindexing a key can add bytes
 		tx.work += evictionWork
 		tx.workBefore += evictionWork // evictions count against the entry's work limit, but not against the request's
 	}
@@ -129,6 +129,10 @@ func (m *Machine) evictsAnonymous(rule *session.Rule) bool {
 // the policies, it reindexes the key first, and evicts it only if it still comes next.
 func (m *Machine) evictAnonymous(db int, r session.Record) {
 	s := m.dbs[db].slotOf(r.ID)
+	if s.missing() { // only a damaged snapshot has a record without a key
+		m.dbs[db].sessions.Delete(r.ID, m.rollback.add)
+		return
+	}
 	if m.dbs[db].sessions.Pass.Pending(r.Hash) {
 		m.reindexKey(db, s)
 		if nextDB, next, _ := m.leastRecentAnonymous(); nextDB != db || next.ID != r.ID {
@@ -141,11 +145,21 @@ func (m *Machine) evictAnonymous(db int, r session.Record) {
 	m.anonymousEvictedAt = m.clock
 }
 
-// isDueForSeen reports whether a read of a session must be replicated to keep its place in the order of eviction.
-func (d *database) isDueForSeen(s *slot, now Millis) bool {
+// isDueForSeen reports whether a read of a session must be replicated to keep its place in the order of eviction. now
+// is a time of the steady clock. While sessions are being evicted, the place may lag only briefly, because the sessions
+// that some frameworks write twice for a crawler count ahead too.
+func (m *Machine) isDueForSeen(d *database, s *slot, now Millis) bool {
 	if !d.sessions.HasEvictable() {
 		return false
 	}
+	lag := Millis(session.UseSlack / 2)
+	if m.anonymousEvictedAt+session.UseSlack > m.clock {
+		lag = busyReadLag
+	}
 	r, _ := d.sessions.Get(idOf(s))
-	return r.Used != 0 && r.Used < int64(now)+session.UseSlack/2
+	return r.Used != 0 && r.Used < int64(now+session.UseSlack-lag)
 }
+
+// busyReadLag is for how many milliseconds the reads of an anonymous session go unrecorded while others are being
+// evicted.
+const busyReadLag = 100

@@ -129,6 +129,48 @@ func TestCartSurvivesFastCrawler(t *testing.T) {
 	}
 }
 
+// The same holds if the framework writes each of the crawler's sessions twice, so that they count as used again.
+func TestCartSurvivesSessionsWrittenTwice(t *testing.T) {
+	m := crawledStore(t)
+	m.save("s:cart", "")
+	for i := range 1000 {
+		if i%20 == 0 {
+			m.visit("s:cart")
+		}
+		m.crawl(1000+i, 1)
+		m.crawl(1000+i, 1)
+	}
+	if !m.exists("s:cart") || m.exists("s:1000") {
+		t.Errorf("the cart exists: %v; the crawler's first session: %v", m.exists("s:cart"), m.exists("s:1000"))
+	}
+}
+
+// A key that is no session is evicted itself, although it lies under the prefix of the sessions.
+func TestNoCartGoesForOtherKeys(t *testing.T) {
+	m := newVersioned(LatestVersion)
+	m.do("POLICY|SET|s:|USER|@json.u|ANONYMOUS|evict;POLICY|SET|s:cache:|EVICT|first;CONFIG|SET|maxmemory-policy|allkeys-lru|maxmemory|50000")
+	m.save("s:ada", "ada")
+	m.save("s:cart", "")
+	for i := range 1000 {
+		m.do(fmt.Sprint("SET|s:cache:", i, "|17"))
+	}
+	if memory := m.Memory(); memory.Evicted == 0 || memory.AnonymousEvicted != 0 {
+		t.Errorf("got %+v", memory)
+	}
+}
+
+// Undoing a flush must not bring in a session whose write was refused after it.
+func TestUndoSkipsRefusedSession(t *testing.T) {
+	m := newVersioned(LatestVersion)
+	m.do(`POLICY|SET|s:|USER|@json.u;SET|s:ada|{"u":"ada"}`)
+	m.in(1, requestOf("SET|cache|x"))
+	undo := m.BeginUndo()
+	refusal := m.do(`FLUSHDB;CONFIG|SET|maxmemory|1;SET|s:new|{"u":"bob"}`)
+	if keys := undo.shadow.dbs[0].keys.keys; keys != 1 || !strings.HasPrefix(refusal, "-OOM") {
+		t.Errorf("got %q, and %d sessions to restore", refusal, keys)
+	}
+}
+
 func TestOnlySessionsEvictAnonymous(t *testing.T) {
 	m := crawledStore(t)
 	evicted, written := m.Memory().Evicted, 0

@@ -16,6 +16,8 @@ import (
 // session's lock may take, however full the memory is. Each happens once per session, which bounds their sum.
 const smallGrowth = 256
 
+const maxMarkBytes = 50 // what a fencing token adds to a value at most
+
 // Names of the companion keys that frameworks write beside a session. Those of Spring are in session_spring.go.
 const (
 	phpLockSuffix  = "_LOCK"            // follows the session's key in the lock of phpredis
@@ -117,33 +119,44 @@ func (k *sessionKey) growth() int {
 // A logout adds a fence, and may enlarge its session. Once memory exceeds the limit by the overshoot that
 // overshootDivisor allows, logins are therefore refused, or alternating the two would fill the node's memory.
 func (tx *Tx) needsNoRoom(k *sessionKey) bool {
-	if name, isLock := bytes.CutSuffix(k.key, []byte(phpLockSuffix)); isLock && tx.m.ruleOf(view(name)) != nil {
-		return tx.existsIn(k.db, name) && valueSize(&k.now) <= smallGrowth
-	}
-	if k.was.missing() {
-		return false
-	}
+	old, next := tx.recordsOf(k)
 	growth := valueSize(&k.now) - valueSize(&k.was)
-	if k.rule == nil {
+	switch {
+	case next.User == session.Nobody && tx.isLockOfSession(k):
+		return valueSize(&k.now) <= smallGrowth
+	case k.was.missing(), old.Has(session.Foreign):
+		return false
+	case old.User != session.Nobody && next.User != old.User:
+		return growth <= tx.m.room() || next.User == session.Nobody && growth <= smallGrowth
+	case tx.m.room() >= 0:
 		return growth <= 0
+	case k.rule != nil && tx.fencingTokenOf(k.rule, &k.was).Number != 0 && tx.fencingTokenOf(k.rule, &k.now).Number == 0:
+		growth += maxMarkBytes // the store will add the fencing token again
+	}
+	return growth <= 0 && next.User == old.User
+}
+
+// recordsOf returns a key's index record before and after a write. Both are empty for a key under no session policy.
+func (tx *Tx) recordsOf(k *sessionKey) (old, next session.Record) {
+	if k.rule == nil {
+		return old, next
 	}
 	tx.charge(sessionWork)
-	old, _ := tx.m.dbs[k.db].sessions.Get(k.identify())
-	next := old
+	old, _ = tx.m.dbs[k.db].sessions.Get(k.identify())
+	next = old
 	if !k.now.missing() {
 		found := findUser(&tx.m.sessions.scanner, k.rule, &k.now)
 		tx.charge(found.Work / scanShare)
 		next.Classify(k.rule, found, int64(tx.now))
 	}
-	switch {
-	case old.Has(session.Foreign):
-		return false
-	case next.User == old.User:
-		return growth <= 0
-	case old.User == session.Nobody:
-		return growth <= 0 && tx.m.room() >= 0
-	}
-	return growth <= tx.m.room() || next.User == session.Nobody && growth <= smallGrowth
+	return old, next
+}
+
+// isLockOfSession reports whether a key is phpredis's lock of an existing session. Under a policy without a SHAPE, a
+// lock counts as a session too, but must not have a lock of its own.
+func (tx *Tx) isLockOfSession(k *sessionKey) bool {
+	name, isLock := bytes.CutSuffix(k.key, []byte(phpLockSuffix))
+	return isLock && !bytes.HasSuffix(name, []byte(phpLockSuffix)) && tx.m.ruleOf(view(name)) != nil && tx.existsIn(k.db, name)
 }
 
 // valueSize returns the length of a key's string, the accounted memory of any other value, or 0 for a missing key.

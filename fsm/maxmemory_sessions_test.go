@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -91,5 +93,20 @@ func TestAdmittedWritesAreBounded(t *testing.T) {
 	}
 	if over := -m.room(); over > 2*smallGrowth || over < -smallGrowth {
 		t.Errorf("memory ends %d bytes beyond the overshoot, want about 0", over)
+	}
+
+	m = newVersioned(LatestVersion)
+	m.do(`POLICY|SET|s:|USER|@json.u|FENCE|1m|MARK|login;SET|s:a|{"u":"ada","p":""};CONFIG|SET|maxmemory|1`)
+	before := m.usedMemory()
+	for i := range 100 {
+		length, _ := strconv.Atoi(m.do("STRLEN|s:a")[1:])
+		m.do(`SET|s:a|{"u":"ada","p":"` + strings.Repeat("x", length-len(`{"u":"ada","p":""}`)) + `"}`) // without its mark
+		m.do(fmt.Sprintf(`SET|s:a_LOCK|{"u":%d};DEL|s:a_LOCK`, i))
+	}
+	for i := range 100 {
+		m.do("SET|s:a" + strings.Repeat("_LOCK", i+1) + "|1")
+	}
+	if grown := m.usedMemory() - before; grown > smallGrowth {
+		t.Errorf("marks and locks have added %d bytes", grown)
 	}
 }

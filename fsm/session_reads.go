@@ -73,7 +73,7 @@ func (tx *Tx) noteSessionRead(key []byte) {
 	if s.missing() {
 		return
 	}
-	if s.used+seenSeconds <= tx.useTime() || d.needsSeen(rule, &s, tx.now) || d.isDueForSeen(&s, tx.m.steady(tx.now)) {
+	if s.used+seenSeconds <= tx.useTime() || d.needsSeen(rule, &s, tx.now) || tx.m.isDueForSeen(d, &s, tx.m.steady(tx.now)) {
 		tx.m.sessions.lastRead.Store(tx.useTime())
 		tx.m.sessions.reads.add(tx.db, s.hash, tx.m.reads.noted)
 	}
@@ -94,7 +94,7 @@ func (m *Machine) stillUnseen(noted keyHashes) keyHashes {
 			for hash := range slices.Chunk(piece, 8) {
 				d := m.lookInto(db)
 				slots := d.keys.withHash(binary.BigEndian.Uint64(hash))
-				if len(slots) != 1 || slots[0].used+seenSeconds/2 < read || d.isDueForSeen(&slots[0], Millis(read+1)*1000) {
+				if len(slots) != 1 || slots[0].used+seenSeconds/2 < read || m.isDueForSeen(d, &slots[0], Millis(read+1)*1000) {
 					noted[db] = append(noted[db], hash...)
 				}
 			}

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"errors"
 	"iter"
 	"slices"
 	"strings"
@@ -68,10 +69,18 @@ func (c *Command) reportToUndo() {
 	}
 	run := c.Run
 	c.Run = func(tx *Tx, args [][]byte) (Reply, error) {
-		if tx.m.undo != nil {
+		if tx.m.undo == nil {
+			return run(tx, args)
+		}
+		if !tx.lacksRoomFor(c) {
+			tx.m.undo.noteCommand(tx, c, args)
+			return run(tx, args)
+		}
+		reply, err := run(tx, args) // only its result shows whether a write at maxmemory is admitted
+		if !errors.Is(err, errOOM) {
 			tx.m.undo.noteCommand(tx, c, args)
 		}
-		return run(tx, args)
+		return reply, err
 	}
 }
 

@@ -47,7 +47,7 @@ func (e *examination) checkMemory() {
 			"Memory is %d%% full.%s", 100*m.Used/m.Limit, e.memoryContents())
 	}
 	if e.Sessions.LastAnonymousEvicted.After(e.Now.Add(-evictionTime)) {
-		remedy := "Nobody is logged out, but idle visitors lose their carts. Add memory, or keep crawlers from creating sessions."
+		remedy := "Sessions with a user stay, but idle visitors lose their carts. Add memory, or keep crawlers from creating sessions."
 		if len(e.Sessions.Gaps) > 0 {
 			remedy = "Logins that a session policy misses look anonymous, so fix the gaps in the coverage now."
 		}

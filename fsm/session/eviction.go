@@ -7,8 +7,7 @@ import (
 )
 
 // UseSlack is for how many milliseconds a use of an existing anonymous session counts ahead in Record.Used. Further
-// reads in the first half of that time then need no log entry, and the session is still never evicted before one that
-// was created before its last read.
+// reads in that time then need no log entry to keep it ahead of the sessions that a crawler creates meanwhile.
 const UseSlack = 30_000
 
 // setAnonymous parses the policy ANONYMOUS, which says whether sessions without a user are evicted at maxmemory.

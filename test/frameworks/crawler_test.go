@@ -61,7 +61,8 @@ func TestAdviceAtMemoryLimit(t *testing.T) {
 	logIn()
 	fillWith(t, node, "sess:", 0, cookie)
 	advice(`anonymous sessions under "sess:"`, "holdfast sessions detect --apply")
-	says(t, "sessions detect --apply --samples 3 --nodes "+node.Addr, true, "Set: POLICY SET sess: ANONYMOUS evict") // a sample without the user
+	says(t, "sessions detect --apply --samples 3 --nodes "+node.Addr, true, "raise --samples") // a sample without the user
+	says(t, "sessions detect --apply --samples 9999 --nodes "+node.Addr, true, "Set: POLICY SET sess: ANONYMOUS evict")
 	logIn()
 	advice("Anonymous sessions were evicted")
 

@@ -20,7 +20,7 @@ var fullStoreMutations = []mutation{
 		pkg: "fsm", test: "TestFullStoreAgainstVersion6",
 	}, {
 		name: "full store: logins and logouts in turn fill the memory",
-		file: "fsm/maxmemory_sessions.go", old: "return growth <= 0 && tx.m.room() >= 0", new: "return growth <= 0",
+		file: "fsm/maxmemory_sessions.go", old: "return growth <= 0 && next.User == old.User", new: "return growth <= 0",
 		pkg: "fsm", test: "TestAdmittedWritesAreBounded",
 	},
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/gomodule/redigo/redis"
 
@@ -16,7 +17,13 @@ import (
 // A login or a record that those policies mistake for an anonymous session would be evicted too, so it declines at any
 // doubt, and says why.
 func setAnonymous(w io.Writer, conn redis.Conn, s *assessment) error {
-	if s.sampled.Version < fsm.VersionFullStore || s.rule.Prefix == "" { // without a prefix, no key counts as an anonymous session
+	const declined = "ANONYMOUS evict was not set, so anonymous sessions can fill the memory, because %s.\n"
+	switch {
+	case s.sampled.Version < fsm.VersionFullStore:
+		fmt.Fprintf(w, declined, fmt.Sprint("it needs cluster version ", fsm.VersionFullStore))
+		return nil
+	case s.rule.Prefix == "":
+		fmt.Fprintf(w, declined, "without a key prefix they cannot be told from other keys")
 		return nil
 	}
 	policies, err := readSessionPolicies(conn)
@@ -37,7 +44,7 @@ func setAnonymous(w io.Writer, conn redis.Conn, s *assessment) error {
 	case s.isSet("anonymous"):
 		fmt.Fprintln(w, "ANONYMOUS keep stays, so anonymous sessions can fill the memory.")
 	case doubt != "":
-		fmt.Fprintf(w, "ANONYMOUS evict was not set, so anonymous sessions can fill the memory, because %s.\n", doubt)
+		fmt.Fprintf(w, declined, doubt)
 	default:
 		if err := setPolicy(w, conn, command, command); err != nil {
 			return err
@@ -54,8 +61,13 @@ func (s *assessment) anonymousDoubt(rules *session.Rules, rule *session.Rule) st
 	if i := slices.IndexFunc(gaps, func(g preset.Gap) bool { return g.Prefix == rule.Prefix || g.Prefix == s.found.Prefix }); i >= 0 {
 		return "some sessions " + gaps[i].Problem
 	}
-	if rule.Shape.String() == "" {
+	switch {
+	case rule.Shape.String() == "":
 		return "the policy has no SHAPE, and so takes other records under the prefix for sessions"
+	case strings.Contains(rule.User, ".ignore."):
+		return "the path silences a warning about logins that it may miss"
+	case s.isOutnumbered() && !rule.EvictsAnonymous:
+		return "a sample without any login cannot show one that the policy misses: raise --samples"
 	}
 	return ""
 }
