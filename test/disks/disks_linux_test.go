@@ -28,15 +28,19 @@ func TestDiskErrors(t *testing.T) {
 	sampled := random.IntN(len(scenarios))
 	for i, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
-			chosen := trial{scenario: s.name, fault: faultNamed(s.fault), at: s.at}
-			chosen.run(t)
-			if !chosen.struck {
-				t.Fatalf("the scenario does not reach %q, only %v", s.at, chosen.sites)
-			}
+			t.Run("chosen", func(t *testing.T) { failChosenCall(t, s) })
 			if need.IsLong || i == sampled {
 				failEachCall(t, s, random)
 			}
 		})
+	}
+}
+
+func failChosenCall(t *testing.T, s scenario) {
+	chosen := trial{scenario: s.name, fault: faultNamed(s.fault), at: s.at}
+	chosen.run(t)
+	if !chosen.struck {
+		t.Fatalf("the scenario does not reach %q, only %v", s.at, chosen.sites)
 	}
 }
 

@@ -30,11 +30,11 @@ var durabilityMutations = []mutation{
 	}, {
 		name: "let Bolt allocate its pages when it needs them",
 		file: "cluster/storage/bolt_store.go", old: "if size <= s.allocated.Load() {", new: "if true {",
-		pkg: "test/disks", test: "TestDiskErrors",
+		pkg: "test/disks", test: "TestDiskErrors/leader/chosen",
 	}, {
 		name: "let raft panic when it cannot store its term",
 		file: "cluster/storage/stable_raft.go", old: "runtime.Goexit()", new: "return new(runtime.TypeAssertionError)",
-		pkg: "test/disks", test: "TestDiskErrors",
+		pkg: "test/disks", test: "TestDiskErrors/elections/chosen",
 	}, {
 		name: "keep the old keys beside those of a snapshot",
 		file: "cluster/internal/apply/fsm.go", old: "a.Machine.DropKeys()", new: "",
