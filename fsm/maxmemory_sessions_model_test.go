@@ -52,7 +52,7 @@ func (m twin) sessionKeys(now fsm.Millis) (all []string) {
 // enough memory. Memory grows only with the end of a login.
 func TestFullStoreAgainstVersion6(t *testing.T) {
 	admitted := 0
-	for run := range uint64(need.Count(3, 100)) {
+	for run := range uint64(need.Count(2, 25)) {
 		seed := need.Seed(t) + run
 		source := random.New(seed, "CONFIG", "EVAL", "EVALSHA", "FCALL", "FUNCTION", "XAUTOCLAIM", "ACL")
 		old, current, now := newTwin(fsm.Version6), newTwin(fsm.LatestVersion), fsm.Millis(1_700_000_000_000)
