@@ -80,7 +80,7 @@ func (e *examination) memoryContents() string {
 	if parts == nil {
 		return ""
 	}
-	return " It holds about " + strings.Join(parts, ", ") + "."
+	return " The memory holds about " + strings.Join(parts, ", ") + "."
 }
 
 func (s MemoryShare) describe() string {
