@@ -9,6 +9,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"holdfast/cmd/node/internal/keycopy"
+	"holdfast/cmd/node/internal/policylist"
 	"holdfast/fsm"
 	policy "holdfast/fsm/session"
 	"holdfast/fsm/session/preset"
@@ -27,7 +28,7 @@ func (s *sampler) readPolicies() error {
 		version, _ := strconv.Atoi(line[1])
 		s.Version = fsm.Version(version)
 	}
-	replies, err := redis.Values(s.conn.Do("POLICY", "LIST"))
+	policies, err := policylist.Parse(s.conn.Do("POLICY", "LIST"))
 	if keycopy.IsDenied(err) {
 		return nil
 	}
@@ -35,14 +36,12 @@ func (s *sampler) readPolicies() error {
 		return err
 	}
 	s.Policies = []policy.Policy{}
-	for _, reply := range replies {
-		p, _ := redis.Strings(reply, nil)
+	for _, p := range policies {
 		switch {
-		case len(p) != 3:
-		case p[1] == "touch":
-			s.Touched = append(s.Touched, p[0])
-		case policy.IsKind(p[1]):
-			s.Policies = append(s.Policies, policy.Policy{Prefix: p[0], Kind: p[1], Value: p[2]})
+		case p.Kind == "touch":
+			s.Touched = append(s.Touched, p.Prefix)
+		case policy.IsKind(p.Kind):
+			s.Policies = append(s.Policies, p)
 		}
 	}
 	return nil

@@ -6,8 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gomodule/redigo/redis"
-
+	"holdfast/cmd/node/internal/policylist"
 	"holdfast/cmd/node/transfer"
 	"holdfast/fsm/session/preset"
 	"holdfast/internal/ctxtime"
@@ -132,12 +131,10 @@ func listPolicies(r *request) (any, error) {
 }
 
 func policiesOf(list any) []object {
-	replies, _ := list.([]any)
+	parsed, _ := policylist.Parse(list, nil)
 	policies := []object{}
-	for _, reply := range replies {
-		if p, _ := redis.Strings(reply, nil); len(p) == 3 {
-			policies = append(policies, object{"prefix": printable(p[0]), "kind": p[1], "value": printable(p[2])})
-		}
+	for _, p := range parsed {
+		policies = append(policies, object{"prefix": printable(p.Prefix), "kind": p.Kind, "value": printable(p.Value)})
 	}
 	return policies
 }

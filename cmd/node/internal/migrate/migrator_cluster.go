@@ -14,6 +14,7 @@ import (
 
 	"holdfast/cluster/status"
 	"holdfast/cmd/node/internal/keycopy"
+	"holdfast/cmd/node/internal/policylist"
 	"holdfast/fsm"
 	"holdfast/internal/ctxtime"
 )
@@ -138,12 +139,10 @@ func (m *Migrator) version(ctx context.Context) (fsm.Version, error) {
 // policies returns the cluster's key policies by prefix, each as alternating kinds and values, as POLICY SET takes
 // them.
 func (m *Migrator) policies(ctx context.Context) (map[string][]string, error) {
-	list, err := redis.Values(m.atCluster(ctx, "POLICY", "LIST"))
+	list, err := policylist.Parse(m.atCluster(ctx, "POLICY", "LIST"))
 	byPrefix := map[string][]string{}
-	for _, policy := range list {
-		if words, _ := redis.Strings(policy, nil); len(words) > 0 {
-			byPrefix[words[0]] = append(byPrefix[words[0]], words[1:]...)
-		}
+	for _, p := range list {
+		byPrefix[p.Prefix] = append(byPrefix[p.Prefix], p.Kind, p.Value)
 	}
 	return byPrefix, err
 }

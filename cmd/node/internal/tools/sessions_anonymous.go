@@ -8,6 +8,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"holdfast/cmd/node/internal/policylist"
 	"holdfast/fsm"
 	"holdfast/fsm/session"
 	"holdfast/fsm/session/preset"
@@ -26,11 +27,11 @@ func setAnonymous(w io.Writer, conn redis.Conn, s *assessment) error {
 		fmt.Fprintf(w, declined, "without a key prefix they cannot be told from other keys")
 		return nil
 	}
-	policies, err := readSessionPolicies(conn)
+	policies, err := policylist.Parse(conn.Do("POLICY", "LIST"))
 	if err != nil {
-		return err
+		return fmt.Errorf("POLICY LIST: %w", err)
 	}
-	rules := session.Compile(policies)
+	rules := session.Compile(slices.DeleteFunc(policies, func(p session.Policy) bool { return !session.IsKind(p.Kind) }))
 	rule := rules.Of(s.rule.Prefix)
 	if rule == nil {
 		return fmt.Errorf("the policies of the prefix %s were deleted meanwhile", preset.Quote(s.rule.Prefix))
@@ -70,23 +71,4 @@ func (s *assessment) anonymousDoubt(rules *session.Rules, rule *session.Rule) st
 		return "a sample without any login cannot show one that the policy misses: raise --samples"
 	}
 	return ""
-}
-
-// readSessionPolicies returns the session policies that are in force.
-func readSessionPolicies(conn redis.Conn) (policies []session.Policy, err error) {
-	rows, err := redis.Values(conn.Do("POLICY", "LIST"))
-	if err != nil {
-		return nil, fmt.Errorf("POLICY LIST: %w", err)
-	}
-	for _, row := range rows {
-		var p session.Policy
-		fields, _ := row.([]any)
-		if _, err := redis.Scan(fields, &p.Prefix, &p.Kind, &p.Value); err != nil {
-			return nil, fmt.Errorf("POLICY LIST: %w", err)
-		}
-		if session.IsKind(p.Kind) {
-			policies = append(policies, p)
-		}
-	}
-	return policies, nil
 }

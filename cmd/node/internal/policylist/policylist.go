@@ -1,0 +1,21 @@
+// Package policylist reads the reply to POLICY LIST.
+package policylist
+
+import (
+	"github.com/gomodule/redigo/redis"
+
+	"holdfast/fsm/session"
+)
+
+// Parse returns the key policies of all kinds in a reply to POLICY LIST. Like the helpers of redigo, it takes the
+// results of Do, and passes its error on.
+func Parse(reply any, err error) ([]session.Policy, error) {
+	rows, err := redis.Values(reply, err)
+	var policies []session.Policy
+	for _, row := range rows {
+		if words, _ := redis.Strings(row, nil); len(words) == 3 {
+			policies = append(policies, session.Policy{Prefix: words[0], Kind: words[1], Value: words[2]})
+		}
+	}
+	return policies, err
+}
