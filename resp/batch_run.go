@@ -50,7 +50,7 @@ func (c *conn) runInParts(b *batch) {
 		start := time.Now()
 		replies, err := c.callWithPermit(b, part)
 		if b.jobs > 0 {
-			c.awaitJobs(b, replies)
+			b.awaitJobs(c.ctx, replies, c.writeRequest)
 		}
 		c.awaitInvalidations(part...)
 		c.answerBatch(b, len(part), replies, err, time.Since(start))

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"time"
 
@@ -22,7 +23,7 @@ func sessionRevokeAll(c *conn, args [][]byte) (fsm.Reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.awaitJob(args, reply, changeCluster), nil
+	return awaitJob(c.ctx, args, reply, func(poll [][]byte) (fsm.Reply, error) { return changeCluster(c, poll) }), nil
 }
 
 // hasSessionJobs reports whether the cluster version is known to be at least fsm.VersionSessionJobs.
@@ -39,18 +40,18 @@ func (c *conn) allowJob(r *row, args [][]byte) (_ [][]byte, ok bool) {
 	return fsm.AllowJob(args)
 }
 
-// awaitJobs waits for the jobs that the next unanswered commands of a batch have started, and replaces their replies
+// awaitJobs waits for the jobs that the next unanswered commands of the batch have started, and replaces their replies
 // with the final ones.
-func (c *conn) awaitJobs(b *batch, replies []fsm.Reply) {
-	write := func(c *conn, args [][]byte) (fsm.Reply, error) { return c.writeRequest(requestOf(args)) }
+func (b *batch) awaitJobs(ctx context.Context, replies []fsm.Reply, write func(fsm.Request) (fsm.Reply, error)) {
+	send := func(poll [][]byte) (fsm.Reply, error) { return write(requestOf(poll)) }
 	for i := max(0, len(b.rows)-b.jobs-b.replied); i < len(replies); i++ {
-		replies[i] = c.awaitJob(b.calls[b.replied+i].Args, replies[i], write)
+		replies[i] = awaitJob(ctx, b.calls[b.replied+i].Args, replies[i], send)
 	}
 }
 
 // awaitJob returns the final reply to a revoke, given its command line and first reply. While the revoke runs as a job,
 // awaitJob has send ask for the result. The job does not depend on that, and continues if the client disconnects.
-func (c *conn) awaitJob(args [][]byte, reply fsm.Reply, send handler) fsm.Reply {
+func awaitJob(ctx context.Context, args [][]byte, reply fsm.Reply, send func(poll [][]byte) (fsm.Reply, error)) fsm.Reply {
 	for {
 		poll, final := fsm.PollJob(args, reply)
 		if poll == nil {
@@ -58,10 +59,10 @@ func (c *conn) awaitJob(args [][]byte, reply fsm.Reply, send handler) fsm.Reply 
 		}
 		select {
 		case <-time.After(jobPollInterval):
-		case <-c.ctx.Done():
+		case <-ctx.Done():
 		}
 		var err error
-		reply, err = send(c, poll)
+		reply, err = send(poll)
 		if err != nil {
 			reply = errorReply(err)
 		}
