@@ -47,7 +47,9 @@ export function devices (client, prefix) {
   const refused = (err, req, res, next) => {
     if (!(err instanceof ErrorReply)) return next(err)
     console.error('devices:', err.message)
-    res.status(503).send(problem(`Sessions cannot be listed or ended. This page needs: POLICY PRESET express PREFIX ${prefix} PATH user`))
+    const lacksPolicy = err.message.includes('no session policy')
+    const advice = lacksPolicy ? `This page needs: POLICY PRESET express PREFIX ${prefix} PATH user` : 'Please try again later.'
+    res.status(503).send(problem(`Sessions cannot be listed or ended. ${advice}`))
   }
   return router.use(refused)
 }

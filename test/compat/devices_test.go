@@ -36,7 +36,9 @@ func TestDevicesPage(t *testing.T) {
 	const ada = "user=ada&password=lovelace"
 	laptop, phone, tablet, grace := logIn(ada), logIn(ada), logIn(ada), logIn("user=grace&password=hopper")
 
-	laptop.Submit(app+"/devices/end-all", "", http.StatusServiceUnavailable) // without the policy
+	if page := laptop.Submit(app+"/devices/end-all", "", http.StatusServiceUnavailable); !strings.Contains(page, "POLICY PRESET") {
+		t.Errorf("without the policy, the page shows:\n%s", page)
+	}
 	laptop.Sees(app, "Hello ada")
 	readme, err := os.ReadFile(filepath.Join(harness.Root(), "examples", "express-login", "README.md"))
 	if err != nil {

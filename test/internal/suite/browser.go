@@ -68,10 +68,10 @@ func (b *Browser) Page(page string) string {
 	return b.read(response, err, http.StatusOK)
 }
 
-func (b *Browser) Submit(page, form string, status int) {
+func (b *Browser) Submit(page, form string, status int) string {
 	b.Helper()
 	response, err := b.Post(page, "application/x-www-form-urlencoded", strings.NewReader(form))
-	b.read(response, err, status)
+	return b.read(response, err, status)
 }
 
 func (b *Browser) read(response *http.Response, err error, status int) string {
