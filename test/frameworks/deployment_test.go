@@ -23,6 +23,7 @@ type deployment struct {
 	dir      string        // has the directory shop
 	agent    *harness.Node // of the applications
 	operator *harness.Node // an agent with the operator's login, because the harness speaks no TLS
+	guests   int           // how many sessions crawl has stored
 }
 
 func deploy(t *testing.T) *deployment {

@@ -20,6 +20,7 @@ func TestFrameworks(t *testing.T) {
 	t.Run("with policies", func(t *testing.T) { checkRecipes(t, true) })
 	t.Run("refusals", refuseEachRequest)
 	t.Run("each command fails", failEachCommand)
+	t.Run("full store", useFullStore)
 	if harness.Setting(t, "HOLDFAST_SENTINEL", false, strconv.ParseBool) {
 		t.Run("Redis with Sentinel", func(t *testing.T) {
 			s := startSentinels(t)

@@ -29,14 +29,22 @@ type outcome struct {
 var requests = []request{
 	{"page", preparePage},
 	{"login", prepareLogin},
-	{"logout", func(t *testing.T, a *application) func() outcome { return prepareLogout(t, a, "logout", nil) }},
-	{"logout that keeps the session", func(t *testing.T, a *application) func() outcome {
-		if a.shared {
-			return prepareLogout(t, a, "logout", url.Values{"way": {"unset"}})
-		}
-		return prepareLogout(t, a, "unset", url.Values{"word": {"goodbye"}})
-	}},
+	{"logout", logOut.prepare},
+	{"logout that keeps the session", unsetUser.prepare},
 }
+
+// logout is a way to log a user out. It returns nil if the user saw a success.
+type logout func(a *application, user *suite.Visitor) error
+
+var (
+	logOut    logout = func(_ *application, user *suite.Visitor) error { return user.Post("logout", nil) }
+	unsetUser logout = func(a *application, user *suite.Visitor) error {
+		if a.shared {
+			return user.Post("logout", url.Values{"way": {"unset"}})
+		}
+		return user.Post("unset", url.Values{"word": {"goodbye"}})
+	}
+)
 
 // violation returns the guarantee that the request has broken, if any. A request may fail, but only with an error page: any other
 // error means that it never ended, or that the application crashed.
@@ -76,13 +84,13 @@ func prepareLogin(_ *testing.T, a *application) func() outcome {
 	}
 }
 
-// prepareLogout prepares a logout. While the store has the login, which a copy of the cookie shows, the logout must have failed,
+// prepare prepares a logout. While the store has the login, which a copy of the cookie shows, the logout must have failed,
 // and the browser must still be logged in. Otherwise the user would take it for a success, and could not repeat it.
-func prepareLogout(t *testing.T, a *application, path string, form url.Values) func() outcome {
+func (send logout) prepare(t *testing.T, a *application) func() outcome {
 	user := a.logIn(t)
 	oldCookie := user.Copy()
 	return func() outcome {
-		failure := user.Post(path, form)
+		failure := send(a, user)
 		return outcome{failure, func() error {
 			inBrowser, browserErr := isLoggedIn(user)
 			inStore, storeErr := isLoggedIn(oldCookie)
