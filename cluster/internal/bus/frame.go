@@ -57,12 +57,13 @@ func AppendFrame(buf []byte, kind byte, id uint64, payload []byte) []byte {
 }
 
 // readPayload reads size bytes, into the given buffer if that is large enough. It allocates for a large payload only as
-// the bytes arrive, because size comes from the network and is not trusted.
+// the bytes arrive, because size comes from the network and is not trusted. The buffer grows in few steps, since all
+// later frames of the link wait while it is copied.
 func readPayload(r io.Reader, memory []byte, size int) (payload []byte, err error) {
-	const part = 1 << 20
+	const firstPart = 1 << 20
 	payload = memory[:0]
 	for len(payload) < size && err == nil {
-		from, n := len(payload), min(part, size-len(payload))
+		from, n := len(payload), min(max(firstPart, 3*len(payload)), size-len(payload))
 		payload = slices.Grow(payload, n)[:from+n]
 		_, err = io.ReadFull(r, payload[from:])
 	}
