@@ -12,7 +12,7 @@ import (
 // version. The reply is three words: the number of sessions ended, the value of BEFORE for the following steps, and the
 // next handle, which is "-" after the last step.
 func (tx *Tx) revokeAllStepV6(f *sessionFilter, args [][]byte) (Reply, error) {
-	limit := revokeStep
+	limit := 1024 // index records of each database
 	if !tx.limited {
 		limit = math.MaxInt // an Undo needs one step to cover all sessions: see needsJob
 	}

@@ -77,7 +77,7 @@ type Machine struct {
 
 	reaping                entryReaping
 	expired, expiredFields uint64
-	reapsCut               uint64 // number of log entries whose deletion of expired keys and fields reached the limit reapBudget
+	reapsCut               uint64 // number of log entries whose deletion of expired keys and fields used up a reapBudget or stepBudget
 	work                   int    // work of the last entry, in instructions: see Tx.charge
 	hits, misses, touched  atomic.Uint64
 	panics                 atomic.Uint64

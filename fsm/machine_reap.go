@@ -5,7 +5,8 @@ import "cmp"
 // Budgets for reaping (deleting) expired keys and fields. They apply separately to expired fences, and to the sessions
 // that checks of the policy CAP visit.
 const (
-	reapBudget  = 2048 // of a reap entry, and before the cluster version pacedReaping of every entry
+	reapBudget  = 2048 // of every entry before the cluster version pacedReaping
+	stepBudget  = 512  // of a reap entry; it takes a few milliseconds, for which all clients wait
 	smallBudget = 32   // of any other entry, apart from Tx.reapForRoom
 )
 
@@ -16,7 +17,7 @@ const (
 //
 //  1. An entry with requests begins with a smallBudget, which is enough unless many keys expire together.
 //  2. What is left over is a backlog, for which the leader proposes reap entries, with pauses for clients between them:
-//     see Machine.HasBacklog. A reap entry has the reapBudget, and also takes a step of the sessionJobs.
+//     see Machine.HasBacklog. A reap entry has the stepBudget, and also takes a step of the sessionJobs.
 //  3. While there is a backlog, an entry frees as much memory as its requests take. Reaping thus keeps up with any rate
 //     of writes. It also frees what exceeds maxmemory, before any key is evicted or a write is refused.
 //
@@ -30,14 +31,17 @@ type entryReaping struct {
 // reapAtStart does the work that is due at the start of an entry. isReap says whether that is a reap entry.
 func (m *Machine) reapAtStart(isReap bool) {
 	m.reaping = entryReaping{}
-	if isReap || !m.since(pacedReaping) {
+	switch {
+	case !m.since(pacedReaping):
 		m.reap(reapBudget)
+	case isReap:
+		m.reap(stepBudget)
 		m.stepJobs()
-		return
-	}
-	m.reap(smallBudget)
-	if m.isBehind() {
-		m.reaping = entryReaping{behind: true, target: m.usedMemory()}
+	default:
+		m.reap(smallBudget)
+		if m.isBehind() {
+			m.reaping = entryReaping{behind: true, target: m.usedMemory()}
+		}
 	}
 }
 
@@ -86,7 +90,7 @@ func (m *Machine) reap(limit int) {
 			budget -= m.reapFields(db, first, budget)
 		}
 	}
-	if limit == reapBudget {
+	if limit > smallBudget {
 		m.reapsCut++
 	}
 }

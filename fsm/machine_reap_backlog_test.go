@@ -28,7 +28,7 @@ func TestMassExpiry(t *testing.T) {
 				t.Fatalf("two entries reap %d keys, and EXISTS says %s", m.expired-before, got)
 			}
 		}
-		if entries := m.reapAll(); entries > keys/reapBudget+1 || m.expired != keys {
+		if entries := m.reapAll(); entries > keys/stepBudget+1 || m.expired != keys {
 			t.Errorf("%d reap entries have reaped %d keys", entries, m.expired)
 		}
 	})
@@ -73,7 +73,7 @@ func TestMassExpiry(t *testing.T) {
 		m.now -= 500
 		for entries := 0; m.Clock() != m.now; entries++ {
 			m.Apply(m.Index()+1, AppendClockCorrection(nil, m.now))
-			if entries > keys/reapBudget {
+			if entries > keys/stepBudget {
 				t.Fatal("the clock is not set back")
 			}
 		}

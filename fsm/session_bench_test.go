@@ -21,6 +21,7 @@ func BenchmarkSessions(b *testing.B) {
 	const preset = " USER @json.passport.user FENCE 10m"
 	for _, test := range []struct{ name, policy string }{
 		{"none", "sess: EVICT normal"}, {"elsewhere", "other:" + preset}, {"preset", "sess:" + preset}, {"limits", "sess:" + preset + " LIFETIME 12h IDLE 30m"},
+		{"anonymous", "sess:" + preset + " ANONYMOUS evict"},
 	} {
 		var before, after runtime.MemStats
 		runtime.GC()

@@ -15,7 +15,7 @@ func (m *Machine) checkCaps(budget int) {
 	for db, d := range m.dbs {
 		for c, ok := d.sessions.NextCheck(); ok && c.At <= now && tx.work < work; c, ok = d.sessions.NextCheck() {
 			isLarge := m.since(VersionSessionJobs) && d.sessions.Size(c.User, atOnce) > atOnce
-			if isLarge && budget < reapBudget {
+			if isLarge && budget <= smallBudget {
 				break
 			}
 			d.sessions.Checked(c)

@@ -241,7 +241,7 @@ func (tx *Tx) revoke(sessions []liveSession, args [][]byte) error {
 }
 
 // revokeStep is how many index records of each database one step of a revoke visits.
-const revokeStep = 1024
+const revokeStep = 512
 
 // sessionRevokeAllCommand handles SESSION REVOKEALL. It also ends sessions whose value cannot be parsed for a user,
 // because somebody may be logged in to them.

@@ -27,8 +27,8 @@ const reapInterval = 10 * time.Millisecond
 
 const (
 	// pauseFactor is how many times as long as an entry for a backlog took the reaper pauses after it. Clients thus
-	// keep two thirds of the time on a machine of any speed.
-	pauseFactor = 2
+	// keep three quarters of the time on a machine of any speed.
+	pauseFactor = 3
 	// maxPause bounds that pause, because an entry can also be slow for other reasons, such as a stalled disk.
 	maxPause = 250 * time.Millisecond
 )
