@@ -24,7 +24,8 @@ import (
 //  3. A revoke repeats its walk until one finds nothing or fits into a single step, because a RENAME or a new session
 //     id can move a session behind the cursor. REVOKE thus also ends the user's sessions that begin while it runs, as
 //     if it had run at its end; after maxOpenWalks it spares further logins, so that it ends. REVOKEALL spares all
-//     logins after its start.
+//     logins after its start. Until maxOpenWalks, a walk during which a session has moved is repeated even if it found
+//     nothing: see noteMove.
 //  4. A revoke has the permissions that its client had at the start. If those may not cover all sessions, a first walk
 //     only checks them, so that a refused revoke ends none.
 //  5. The jobs take turns, so a long one does not hold up the others. Jobs for the same user run in order.
@@ -51,7 +52,7 @@ type sessionJob struct {
 	checking bool     // the current walk only checks the client's permissions
 	before   int64    // if not 0, sessions that began at this time or later are spared
 	walks    uint64   // number of complete walks
-	found    bool     // the current walk has ended a session
+	found    bool     // the current walk has ended a session, or may have missed one
 	ended    uint64   // number of sessions ended so far
 }
 
@@ -135,6 +136,21 @@ func (all *sessionJobs) startCap(user session.User) bool {
 }
 
 func (j *sessionJob) isCap() bool { return j.args == nil }
+
+// noteMove makes each revoke that may have to end the session of record r walk again, because that session has moved to
+// another key, which the current walk may have passed.
+func (m *Machine) noteMove(r session.Record) {
+	if r.User == session.Nobody && !r.Unreadable {
+		return
+	}
+	for _, j := range m.jobs.running {
+		isCovered := (j.user == session.Nobody || j.user == r.User) && (j.before == 0 || r.BeganBefore(j.before, int64(m.clock)))
+		if isCovered && !j.isCap() && !j.found && j.walks < maxOpenWalks {
+			j.found = true
+			m.rollback.add(func() { j.found = false })
+		}
+	}
+}
 
 // takeTurn removes and returns the first running job that waits for no earlier job of its user.
 func (all *sessionJobs) takeTurn() *sessionJob {

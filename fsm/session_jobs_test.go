@@ -141,6 +141,31 @@ func duringRevoke(dice *rand.Rand, step int, swaps bool) string {
 	return strings.Join(lines, ";")
 }
 
+// A session that is renamed to a place which the walk has passed is ended, even if the revoke finds no other.
+func TestLargeRevokeFollowsRename(t *testing.T) {
+	t.Parallel()
+	const revokes, first = 20, 1_700_000_000_000
+	m := newVersioned(LatestVersion)
+	m.do("POLICY|SET|a|user|@text")
+	for id := range revokes {
+		m.now = Millis(first + id)
+		m.do(fmt.Sprintf("SET|a-old%d|ann", id))
+	}
+	m.now++
+	m.logIn(0, "a", manySessions, "ann")
+	for id := range uint64(revokes) {
+		m.do(fmt.Sprint("SESSION|REVOKE|JOB|0|USER|ann|BEFORE|", first+id+1))
+		for range manySessions / revokeStep / 2 {
+			m.reapEntry()
+		}
+		m.do(fmt.Sprintf("RENAME|a-old%d|a-moved%[1]d", id))
+		m.reapAll()
+		if got := m.resultOf(id + 1); got != ":1" {
+			t.Fatalf("revoke %d: got %q", id+1, got)
+		}
+	}
+}
+
 func TestRevokeStaysAtomic(t *testing.T) {
 	t.Parallel()
 	m := withHeavyUser()
@@ -148,6 +173,7 @@ func TestRevokeStaysAtomic(t *testing.T) {
 		"SESSION|REVOKE|JOB|0|USER|bob":                                           ":50",
 		"SESSION|REVOKE|JOB|0|JOB|0|USER|ann":                                     "-ERR syntax",
 		"SESSION|REVOKE|JOB|0|USER|ann|PREFIX|c":                                  "-ERR no session policy has",
+		"SESSION|REVOKE|HANDLE|0123456789abcdef|JOB|7":                            "-ERR syntax",
 		"SESSION|REVOKE|JOB|7":                                                    "-ERR the result of the job",
 		"EVAL|return redis.call('session','revoke','job',0)|0":                    "-ERR syntax",
 		"EVAL|return redis.call('session','revoke',unpack(ARGV))|0|USER|ann|DB|3": ":1500",

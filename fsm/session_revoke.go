@@ -43,7 +43,11 @@ func (tx *Tx) parseRevoke(args [][]byte) (sessionFilter, error) {
 	if tx.since(VersionSessionJobs) && !tx.multi && tx.script == nil {
 		options = append(options, "JOB")
 	}
-	return tx.parseSessionFilter(args[2:], options...)
+	f, err := tx.parseSessionFilter(args[2:], options...)
+	if err == nil && f.job != 0 && len(args) > 4 { // asking for a job's result takes no other option
+		err = ErrSyntax
+	}
+	return f, err
 }
 
 func sessionRevokeCommand(tx *Tx, args [][]byte) (Reply, error) {

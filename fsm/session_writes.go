@@ -148,6 +148,7 @@ func (tx *Tx) nextRecord(k, source *sessionKey, use keyUse) {
 		k.next = source.old
 		was = source.was
 		k.carried, source.carried = true, true
+		tx.m.noteMove(source.old)
 	case k.indexed:
 		k.next = k.old
 	default:
