@@ -49,7 +49,7 @@ func (c *conn) runInParts(b *batch) {
 		release := c.subs.holdMessages()
 		start := time.Now()
 		replies, err := c.callWithPermit(b, part)
-		if b.jobs > 0 {
+		if b.jobs {
 			b.awaitJobs(c.ctx, replies, c.writeRequest)
 		}
 		c.awaitInvalidations(part...)

@@ -44,7 +44,7 @@ func (c *conn) allowJob(r *row, args [][]byte) (_ [][]byte, ok bool) {
 // with the final ones.
 func (b *batch) awaitJobs(ctx context.Context, replies []fsm.Reply, write func(fsm.Request) (fsm.Reply, error)) {
 	send := func(poll [][]byte) (fsm.Reply, error) { return write(requestOf(poll)) }
-	for i := max(0, len(b.rows)-b.jobs-b.replied); i < len(replies); i++ {
+	for i := range replies {
 		replies[i] = awaitJob(ctx, b.calls[b.replied+i].Args, replies[i], send)
 	}
 }

@@ -55,8 +55,12 @@ var logoutMutations = []mutation{
 		file: "fsm/session_revoke.go", old: "!j.checking && (wasOneStep || !j.found)", new: "!j.checking && (wasOneStep || j.walks == 0)",
 		pkg: "fsm", test: "TestLargeRevokeModel",
 	}, {
+		name: "large revoke: miss a renamed session",
+		file: "fsm/session_writes.go", old: "tx.m.noteMove(source.old)", new: "",
+		pkg: "fsm", test: "TestLargeRevokeFollowsRename",
+	}, {
 		name: "large revoke: let the connection's next command overtake it",
-		file: "resp/batch.go", old: " || b.jobs > 0 && !mayBeJob", new: "",
+		file: "resp/batch.go", old: " || b.jobs != mayBeJob", new: "",
 		pkg: "test/sim", test: "TestHeavyUserInPipeline",
 	}, {
 		name: "mass expiry: reap no more than a fixed number of keys for an entry's writes",
