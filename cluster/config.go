@@ -182,7 +182,7 @@ type Config struct {
 	Wakeups func() (count int, run, wait time.Duration)
 
 	// Restoring is called when the node has dropped its keys and is about to load others, from a snapshot or from the
-	// leader. The function that it returns is called afterwards. Default: both do nothing.
+	// leader. The function that it returns is called before the node applies further entries. Default: both do nothing.
 	Restoring func() (ended func())
 }
 

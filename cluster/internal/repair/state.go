@@ -107,7 +107,7 @@ func (q *Quarantine) fetchState(leader string) (*fsm.Machine, error) {
 		return nil, errors.New("the quarantine has ended")
 	}
 	ended := q.Restoring()
-	defer ended()
+	ended() // at once, because entries are applied during the download, and their garbage must be collected
 	fresh := fsm.New()
 	return fresh, fresh.Restore(conn)
 }
