@@ -30,6 +30,7 @@ type recipe struct {
 	run    string // starts it at 127.0.0.1:$PORT
 	needs  string // a directory that scripts/deps fills, for which run has $INSTALLED
 	prefix string // of its session keys; a recipe that changed it would log out the users of those who adopt it
+	logout string // the path that it has in place of /logout, if any
 	locks  bool   // its sessions, so that two tabs lose no count
 	caches bool
 	shared bool // it is an application of the presets' tests, which takes the form's way=unset at /logout in place of /unset
@@ -59,6 +60,7 @@ var recipes = []recipe{
 
 // allRecipes adds those that meet only refusals and failed commands, and not the faults of TestFrameworks.
 var allRecipes = append(slices.Clone(recipes),
+	recipe{name: "Spring Boot, logout in a controller", logout: "leave"},
 	recipe{name: "Symfony", run: php + "index.php"},
 	recipe{name: "ASP.NET Core", run: "--urls http://127.0.0.1:$PORT"},
 	recipe{name: "Fastify", shared: true},

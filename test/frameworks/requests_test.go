@@ -3,6 +3,7 @@
 package frameworks
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -37,7 +38,7 @@ var requests = []request{
 type logout func(a *application, user *suite.Visitor) error
 
 var (
-	logOut    logout = func(_ *application, user *suite.Visitor) error { return user.Post("logout", nil) }
+	logOut    logout = func(a *application, user *suite.Visitor) error { return user.Post(cmp.Or(a.logout, "logout"), nil) }
 	unsetUser logout = func(a *application, user *suite.Visitor) error {
 		if a.shared {
 			return user.Post("logout", url.Values{"way": {"unset"}})

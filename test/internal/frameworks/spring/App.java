@@ -115,6 +115,13 @@ public class App {
         return "switched";
     }
 
+    /** A logout without Spring Security's filter. */
+    @PostMapping("/leave")
+    String leave(HttpSession session) {
+        session.invalidate();
+        return "goodbye";
+    }
+
     /** A logout as with invalidateHttpSession(false). */
     @PostMapping("/unset")
     String unset(HttpServletRequest request, HttpServletResponse response, HttpSession session) {
