@@ -56,7 +56,7 @@ func (d *deployment) refusals(route *route) []refusal {
 
 // fullAgent returns an agent whose only place for a client is taken.
 func (d *deployment) fullAgent() *harness.Node {
-	agent := d.newAgent("application/agent.conf", d.Base+7, "--max-clients", "1")
+	agent := d.newAgent("application/agent.conf", d.Base+7, "--max-clients", "1", "--http", "127.0.0.1:"+suite.UnusedPort(d.t))
 	must(d.t, agent.Start())
 	wait.For(d.t, func() error {
 		conn, err := net.Dial("tcp", agent.Addr)
