@@ -141,7 +141,7 @@ func (d *deployment) faults() []fault {
 		}},
 		{name: "frozen agent", run: func(func()) {
 			must(t, d.agent.Pause())
-			time.Sleep(15 * time.Second) // The recipes' timeouts are shorter, except for Spring's.
+			time.Sleep(15 * time.Second) // The recipes' timeouts are shorter.
 			must(t, d.agent.Resume())
 		}},
 		{name: "no majority", run: func(func()) {
