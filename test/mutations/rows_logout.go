@@ -61,7 +61,7 @@ var logoutMutations = []mutation{
 	}, {
 		name: "large revoke: let the connection's next command overtake it",
 		file: "resp/batch.go", old: " || b.jobs != mayBeJob", new: "",
-		pkg: "test/sim", test: "TestHeavyUserInPipeline",
+		pkg: "test/sim", test: "TestCommandWaitsForLargeRevoke",
 	}, {
 		name: "mass expiry: reap no more than a fixed number of keys for an entry's writes",
 		file: "fsm/machine_reap.go", old: "r.spent < reapBudget+tx.work/callWork", new: "r.spent < reapBudget",

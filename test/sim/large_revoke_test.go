@@ -106,6 +106,20 @@ func TestHeavyUserInPipeline(t *testing.T) {
 	}
 }
 
+// A command waits for a large revoke before it in the pipeline. The test uses a node, because an agent's admission
+// control sends such commands one by one anyway.
+func TestCommandWaitsForLargeRevoke(t *testing.T) {
+	withHeavyUser(t, fsm.LatestVersion, func(s *street, _ *respClient) {
+		c := s.dial(s.leader().setupNow().ip)
+		defer c.close()
+		c.do("AUTH", "shop", "first")
+		got := converse(c, lines("SET s-earlier ann; SESSION REVOKE USER ann; SET s-later ann; DBSIZE"))
+		if want := fmt.Sprintf("+OK\r\n:%d\r\n+OK\r\n:2\r\n", heavySessions+1); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
+
 // The lists and counts of an ACL user with limited rights need no log entries, and ordinary revokes share them.
 func TestSessionCommandsSpareTheLog(t *testing.T) {
 	withHeavyUser(t, fsm.LatestVersion, func(s *street, atAgent *respClient) {
