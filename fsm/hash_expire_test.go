@@ -76,7 +76,7 @@ func TestFieldBacklog(t *testing.T) {
 		m.write("CONFIG SET notify-keyspace-events KEA")
 		line := "HSET h" + stays
 		names := ""
-		const fields = 2*reapBudget + 100
+		const fields = 2*stepBudget + 100
 		for i := range fields {
 			line += fmt.Sprintf(" f%d v", i)
 			names += fmt.Sprintf(" f%d", i)
@@ -94,7 +94,7 @@ func TestFieldBacklog(t *testing.T) {
 			}
 		}
 		m.reap()
-		if left := m.dbs[0].timedHashes.Items()[0].object.value().(*hash).len(); left < fields-reapBudget || m.Counts().ExpiredFields != reapBudget {
+		if left := m.dbs[0].timedHashes.Items()[0].object.value().(*hash).len(); left < fields-stepBudget || m.Counts().ExpiredFields != stepBudget {
 			t.Fatalf("%d fields are left, %d expired", left, m.Counts().ExpiredFields)
 		}
 		for _, line := range []string{"HLEN h", "EXISTS h"} {
@@ -106,7 +106,7 @@ func TestFieldBacklog(t *testing.T) {
 			t.Errorf("HRANDFIELD: %q", got)
 		}
 		// The next entry also reaps a limited number, so its write meets an expired field.
-		meets := m.dbs[0].timedHashes.Items()[0].object.value().(*hash).deadlines.byTime.At(fields - reapBudget - 1).name
+		meets := m.dbs[0].timedHashes.Items()[0].object.value().(*hash).deadlines.byTime.At(fields - stepBudget - 1).name
 		if got := m.write(fmt.Sprintf("HSET h %s new other new", meets)); got != ":2\r\n" {
 			t.Errorf("HSET: %q", got)
 		}
