@@ -156,22 +156,6 @@ func testDistantFollowerReads(t *testing.T) {
 	}
 }
 
-// No entry is proposed behind a script before that has been applied, so scripts cannot queue up ahead of other clients.
-func TestScriptsDoNotOverlap(t *testing.T) { synctest.Test(t, testScriptsDoNotOverlap) }
-
-func testScriptsDoNotOverlap(t *testing.T) {
-	c := newZones(t, undisturbed)
-	leader := c.leader()
-	n := c.nodes[leader]
-	c.write(leader, "SET k v")
-	steadily(3*time.Millisecond, func(i int) {
-		if waiting := n.group.Raft().LastIndex() - n.machine.Index(); waiting > 1 {
-			t.Errorf("%d entries wait to be applied", waiting)
-		}
-		c.write(i%3, "EVAL return 0")
-	})
-}
-
 // Each increment counts once while entries overlap, whatever interrupts that: long entries, cuts, restarts, another leader or a
 // shorter way.
 func TestOverlapUnderFaults(t *testing.T) { synctest.Test(t, testOverlapUnderFaults) }

@@ -84,6 +84,7 @@ func (tx *Tx) beginRequest() {
 func (tx *Tx) endScript() {
 	work := tx.script.vm.Work()
 	tx.work += work - tx.scriptWork
+	tx.entryScriptWork += work - tx.scriptWork
 	tx.scriptWork = work
 }
 

@@ -89,8 +89,9 @@ type Machine struct {
 		version atomic.Uint64
 		setBack atomic.Int64
 
-		maxStaged atomic.Int64
-		agents    atomic.Int64
+		maxStaged   atomic.Int64
+		agents      atomic.Int64
+		slowScripts atomic.Bool
 	}
 }
 
@@ -120,5 +121,6 @@ func (m *Machine) publishProgress() {
 	m.progress.setBack.Store(int64(m.setBack))
 	m.progress.maxStaged.Store(int64(m.requestLimits.staged))
 	m.progress.agents.Store(int64(len(m.dedup.names[ofAgent])))
+	m.progress.slowScripts.Store(m.slowScripts != 0)
 	m.progress.index.Store(m.index)
 }

@@ -29,6 +29,8 @@ type state struct {
 	sessions   sessionState
 	staged     []stagedPart
 	jobs       sessionJobs
+
+	slowScripts uint64 // index of the entry whose slow scripts defer later ones, or 0: see BehindScripts
 }
 
 // replaceable holds an immutable value that commands replace as a whole. Load needs no lock, and returns nil only before the first set.
@@ -226,6 +228,7 @@ var parts = []part{
 	sessionsPart,
 	stagingPart,
 	jobsPart,
+	numberPart("holdfast-slow-scripts", 1, func(s *state) *uint64 { return &s.slowScripts }),
 }
 
 // partOf returns the part that an AUX field belongs to, or nil, and the rest of the field's name after part.aux.

@@ -33,7 +33,8 @@ var partChanges = map[string]struct {
 	"sessions":   {commands: []string{"POLICY|SET|s|user|@text|fence|1m", "SET|s1|ann", "DEL|s1", "SET|s1|ann", "SESSION|REVOKE|USER|ann|BLOCK|1m", "SESSION|UNFENCE|USER|ann"}, prepares: 1},
 	"jobs": {commands: []string{"POLICY|SET|s|user|@text", "EVAL|for i=0,5000 do redis.call('set','s'..i,'ann') end|0",
 		"SESSION|REVOKE|JOB|0|USER|ann"}, prepares: 2},
-	"functions": {commands: []string{"FUNCTION|LOAD|#!lua name=l\nredis.register_function('f', function() end)", "FUNCTION|FLUSH"}},
+	"slowScripts": {entry: entryOf(Version7, 5000, 1, requestOf("EVAL|for i=1,1e6 do end|0"))},
+	"functions":   {commands: []string{"FUNCTION|LOAD|#!lua name=l\nredis.register_function('f', function() end)", "FUNCTION|FLUSH"}},
 }
 
 func fileOf(t *testing.T, m *Machine) string {

@@ -44,6 +44,9 @@ type Tx struct {
 	// is none: see Machine.Read.
 	due Millis
 
+	entryScriptWork int  // instructions that all scripts of the entry have used
+	defersScripts   bool // the entry was proposed behind slow scripts: see BehindScripts
+
 	replyMemory *ReplyMemory // Call.Memory of the current command
 
 	// offersView means that the read can run a long command on a frozen copy of the state, and wantsView that the

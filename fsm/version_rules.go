@@ -113,4 +113,6 @@ const (
 	// From VersionFullStore on, the policy ANONYMOUS exists, and a write that ends a login or does not enlarge its session
 	// is admitted at maxmemory.
 	VersionFullStore = Version7
+
+	VersionScriptOverlap = Version7 // an entry can have the marker BehindScripts, which defers its scripts after a slow one
 )

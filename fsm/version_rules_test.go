@@ -230,6 +230,11 @@ func casesOfVersion7() []ruleCase {
 			"-ERR Function not found", ":1"},
 		{"VersionFullStore", replyTo("POLICY|SET|s|USER|@text;SET|s1|ada;CONFIG|SET|maxmemory|1;SET|s1|"), "-OOM", "+OK"},
 		{"VersionFullStore", replyTo("POLICY|SET|s|USER|@text|ANONYMOUS|evict"), "-ERR unknown policy", "+OK"},
+		{"VersionScriptOverlap", func(m *versioned) string { return fmt.Sprint(BehindScripts.Check(m.v) == nil) }, "false", "true"},
+		{"VersionScriptOverlap", func(m *versioned) string {
+			m.do("EVAL|for i=1,1e6 do end|0")
+			return fmt.Sprint(m.HasSlowScripts())
+		}, "false", "true"},
 	}
 }
 

@@ -129,6 +129,7 @@ func TestEntriesOfLaterRelease(t *testing.T) {
 		"version": Stamp(AppendCheck(nil, 1), LatestVersion+1),
 		"kind":    entryHeader(nil, 99, 1).Buf,
 		"mark":    AppendEntry(nil, 1, 1, []Section{{LowWater: 4}}),
+		"mark 5":  Stamp(AppendEntry(nil, 1, 1, []Section{{LowWater: 5}}), LatestVersion),
 		"command": entryOf(Version3, 1, 1, requestOf("LATER|k")),
 	} {
 		if err := CheckEntry(entry); !errors.Is(err, ErrUnsupported) {

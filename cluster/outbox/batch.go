@@ -3,6 +3,7 @@ package outbox
 import (
 	"slices"
 	"sort"
+	"time"
 
 	"holdfast/fsm"
 )
@@ -11,12 +12,13 @@ import (
 // the encoded requests, in the form in which they enter the log.
 type Batch struct {
 	fsm.Section
-	ID         uint64            // identifies the batch within its outbox; 0 if Take had nothing to send
-	Reads      []*fsm.GroupReads // Reads run between the batch's writes without entering the log. Only nodes of release 0.2.0 send them.
-	ReplyBytes int               // estimated total size of the replies
-	Again      bool              // whether an earlier batch, which may have been applied, carried some of the requests
-	numbers    []span            // sequence numbers of the requests: one span per group, in batch order
-	senders    int
+	ID           uint64            // identifies the batch within its outbox; 0 if Take had nothing to send
+	Reads        []*fsm.GroupReads // Reads run between the batch's writes without entering the log. Only nodes of release 0.2.0 send them.
+	ReplyBytes   int               // estimated total size of the replies
+	Again        bool              // whether an earlier batch, which may have been applied, carried some of the requests
+	QuickScripts bool              // whether Room counts scripts as quick: see fsm.BehindScripts
+	numbers      []span            // sequence numbers of the requests: one span per group, in batch order
+	senders      int
 }
 
 // Groups returns the number of groups in a batch from Take. A group is the requests that one connection submitted
@@ -96,6 +98,7 @@ func (o *Outbox) Take(max int, memory *[]byte) (b Batch) {
 	}
 	o.lastBatch++
 	b.ID = o.lastBatch
+	b.QuickScripts = time.Since(o.deferredAt) > SlowScriptPeriod
 	b.numbers = make([]span, 0, taken)
 	b.Section = fsm.Section{Incarnation: o.incarnation, LowWater: o.lowWater(), Requests: slices.Grow((*memory)[:0], size)}
 	for _, g := range o.waiting[:taken] {

@@ -19,6 +19,7 @@ type inflightEntry struct {
 	batches  []pendingBatch // the batches in the entry; none in a control entry
 	requests int            // total number of requests in the entry
 	senders  int            // number of local connections plus batches of other nodes and agents, for outbox.Delay
+	scripts  bool           // whether the entry has scripts, and later entries may be proposed before it is applied
 	began    time.Time
 	future   raft.ApplyFuture // raft's result for the entry; nil if raft has not started
 	applied  chan struct{}    // closed when future has completed; nil if the proposer waits for it synchronously
@@ -34,8 +35,9 @@ func (p *Proposer) proposeEntry(batches []pendingBatch, senders int) {
 	p.giveToRaft(e, data)
 	limit := p.Distance.Plan().Entries()
 	p.spacer.Note(limit)
-	room := allowedInFlight(batches, limit.Window)
+	room := p.allowedInFlight(batches, limit.Window)
 	if room > 0 && e.future != nil {
+		e.scripts = slices.ContainsFunc(batches, func(b pendingBatch) bool { return !b.IsQuick() })
 		e.applied = make(chan struct{})
 		go func() {
 			e.future.Error()
@@ -49,10 +51,11 @@ func (p *Proposer) proposeEntry(batches []pendingBatch, senders int) {
 
 // allowedInFlight returns how many entries may still be in flight when the next one is proposed, given the batches of
 // the latest entry. It is 0 if any batch is large or may be slow: see outbox.Batch.Room.
-func allowedInFlight(batches []pendingBatch, window int) int {
+func (p *Proposer) allowedInFlight(batches []pendingBatch, window int) int {
+	quickScripts := p.Machine.Version() >= fsm.VersionScriptOverlap && time.Since(p.slowScriptsAt) > outbox.SlowScriptPeriod
 	room := window - 1
 	for _, b := range batches {
-		writes := outbox.Batch{Section: b.Section, ReplyBytes: b.ReplyBytes}
+		writes := outbox.Batch{Section: b.Section, ReplyBytes: b.ReplyBytes, QuickScripts: quickScripts}
 		room = min(room, writes.Room(window))
 	}
 	return room
@@ -68,7 +71,7 @@ func (p *Proposer) oldestApplied() <-chan struct{} {
 }
 
 // awaitEntries waits for the oldest in-flight entries and answers their batches, until at most left entries remain in
-// flight.
+// flight. After slow scripts it waits for all entries, so that the scripts of the next one are not deferred.
 func (p *Proposer) awaitEntries(left int) {
 	for len(p.inFlight) > left {
 		e := p.inFlight[0]
@@ -78,6 +81,10 @@ func (p *Proposer) awaitEntries(left int) {
 		index, results, err := p.awaitResults(e)
 		p.inFlight = slices.Delete(p.inFlight, 0, 1)
 		p.publishReads()
+		if p.Machine.HasSlowScripts() {
+			p.slowScriptsAt = time.Now()
+			left = 0
+		}
 		if err == nil {
 			p.delay.Answered(e.senders+p.waiting(1), e.began)
 			p.answer(e.batches, index, results)
@@ -170,6 +177,9 @@ func (p *Proposer) awaitResults(e *inflightEntry) (index uint64, results []fsm.R
 // number of requests.
 func (p *Proposer) encodeEntry(batches []pendingBatch) (data []byte, count int) {
 	sections := append(make([]fsm.Section, 0, 1+len(batches)), fsm.Marks(p.Versions.Current())...)
+	if slices.ContainsFunc(p.inFlight, func(e *inflightEntry) bool { return e.scripts }) {
+		sections = append(sections, fsm.BehindScripts)
+	}
 	for _, b := range batches {
 		sections = append(sections, b.Section)
 	}

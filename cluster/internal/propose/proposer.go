@@ -56,8 +56,9 @@ import (
 //     being applied twice.
 //  2. The batches of one sender enter the log in the order of their submission. Otherwise the state machine would defer
 //     requests that name a predecessor (outbox.Chain), which costs a round trip.
-//  3. Nothing is proposed behind an entry that may be slow, such as one with a script, until it is applied. Otherwise
-//     one client could queue many slow entries ahead of all others.
+//  3. Nothing is proposed behind an entry that may be slow, such as one with a SORT, until it is applied. Otherwise one
+//     client could queue many slow entries ahead of all others. Scripts count as quick unless some have just been slow,
+//     because the state machine defers those that were proposed behind a slow one: see fsm.BehindScripts.
 //  4. Every node must be able to read and apply an entry. Batches from other nodes are therefore validated, and batches
 //     are never combined beyond maxRequestsBytes.
 //  5. A sender that was left out of a full entry, or whose whole batch the state machine has deferred (put off without
@@ -65,7 +66,7 @@ import (
 //     deferred sender that resubmits too late for that entry loses the priority. Control entries alternate with
 //     requests. Otherwise a busy sender could starve the others.
 //
-// In package cluster, TestCountersThroughLeaderChanges, TestScriptsDoNotOverlap and TestLongCommandsTogetherNoRace
+// In package cluster, TestCountersThroughLeaderChanges, TestSlowScriptsDoNotQueue and TestLongCommandsTogetherNoRace
 // guard rules 1, 3 and 4. See docs/internals/replication.md#writes.
 type Proposer struct {
 	Deps
@@ -85,11 +86,12 @@ type Proposer struct {
 	reap      bool           // whether an entry is wanted even without requests: see WantReap
 
 	// Only the run goroutine uses the fields below.
-	inFlight    []*inflightEntry // entries handed to raft and not answered yet, in log order
-	spacer      overlap.Spacer
-	spacerTimer *time.Timer // fires when the minimum gap between overlapping entries has passed: see overlap.Spacer
-	delay       outbox.Delay
-	memory      []byte // buffer that is reused for the leader's own requests in each entry
+	inFlight      []*inflightEntry // entries handed to raft and not answered yet, in log order
+	spacer        overlap.Spacer
+	spacerTimer   *time.Timer // fires when the minimum gap between overlapping entries has passed: see overlap.Spacer
+	delay         outbox.Delay
+	memory        []byte    // buffer that is reused for the leader's own requests in each entry
+	slowScriptsAt time.Time // when slow scripts were last applied: see outbox.SlowScriptPeriod
 
 	// The fields below prevent starvation: whoever was left out of the last entry goes first in the next. Only the run
 	// goroutine uses them.
