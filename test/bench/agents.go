@@ -40,7 +40,11 @@ func (s *servers) agent(t target) (*harness.Node, error) {
 	if t.current() == leaderAgent {
 		node = lead
 	}
-	cluster := s.clusterOf(t)
+	return s.agentAt(s.clusterOf(t), node)
+}
+
+// agentAt returns the agent that uses a node of a cluster.
+func (s *servers) agentAt(cluster *harness.Cluster, node *harness.Node) (*harness.Node, error) {
 	if agent := s.agents[node]; agent != nil {
 		if used, _ := cluster.UsedBy(agent); used == node {
 			return agent, nil

@@ -9,6 +9,8 @@
 //   - summary.go, express.go: what the path through an agent costs, also for a real application (--agent)
 //   - console.go: the same beside an open console (--console)
 //   - archive.go: the same with an archive of the log (--archive)
+//   - capacity.go, capacity_loads.go: the processor time of each process for a request, at saturation (--capacity)
+//   - connections.go: the memory of idle connections (--connections)
 //   - zones.go, zones_*.go: how long a request waits across three zones (--zones)
 //   - report.go, draw.go: the table and the drawing of docs/measurements.md (--report)
 //   - memory.go, elements.go: memory per session, and per element of each data type
@@ -38,40 +40,42 @@ import (
 
 // options has the flags.
 type options struct {
-	rounds     int
-	duration   time.Duration // of one run
-	turns      int           // into which a run is cut
-	warmUp     int           // requests in the first run of a load, for each client and each place in its pipeline
-	keys       int
-	others     float64        // CPUs that other processes may use during a run
-	only       *regexp.Regexp // matches names such as "SET c50 P16 leader"; nil: all
-	types      bool
-	web        bool
-	agent      bool
-	console    bool
-	archive    bool
-	zones      bool
-	calm       time.Duration // of --zones and --fleet: the time that agents get to choose their nodes
-	report     string        // a Markdown page
-	plain      bool
-	before     string // another binary of the node
-	memory     bool
-	sessions   int
-	perElement bool
-	eviction   bool
-	outages    bool
-	idle       bool
-	large      bool
-	jobs       bool
-	policies   bool
-	fleet      bool
-	fleetSizes []int // numbers of agents
-	fleetTimes fleetTimes
-	nodeCPU    int   // of --fleet: the percentage of a processor that each node has in the stall
-	elements   int   // in all, for each type and size
-	sizes      []int // number of elements of a key
-	dir        string
-	flags      []string // of every node
+	rounds      int
+	duration    time.Duration // of one run
+	turns       int           // into which a run is cut
+	warmUp      int           // requests in the first run of a load, for each client and each place in its pipeline
+	keys        int
+	others      float64        // CPUs that other processes may use during a run
+	only        *regexp.Regexp // matches names such as "SET c50 P16 leader"; nil: all
+	types       bool
+	web         bool
+	agent       bool
+	console     bool
+	archive     bool
+	zones       bool
+	capacity    bool
+	connections int           // how many --connections opens; 0 without it
+	calm        time.Duration // the time that agents get to choose their nodes, and that --connections leaves its connections idle
+	report      string        // a Markdown page
+	plain       bool
+	before      string // another binary of the node
+	memory      bool
+	sessions    int
+	perElement  bool
+	eviction    bool
+	outages     bool
+	idle        bool
+	large       bool
+	jobs        bool
+	policies    bool
+	fleet       bool
+	fleetSizes  []int // numbers of agents
+	fleetTimes  fleetTimes
+	nodeCPU     int   // of --fleet: the percentage of a processor that each node has in the stall
+	elements    int   // in all, for each type and size
+	sizes       []int // number of elements of a key
+	dir         string
+	flags       []string // of every node
 }
 
 func main() {
@@ -79,7 +83,7 @@ func main() {
 	seconds := flag.Float64("seconds", 2, "how long one run lasts, about")
 	only := flag.String("only", "", "run what matches a regular `expression`: \"SET c50 P16 leader\" is one run")
 	flag.IntVar(&o.rounds, "rounds", 3, "how often each run is repeated")
-	flag.IntVar(&o.turns, "turns", 1, "cut each run into so many turns, which alternate with those of the other servers, and take the means of their figures; for the default table, --web, --agent, --types and --report without --zones")
+	flag.IntVar(&o.turns, "turns", 1, "cut each run into so many turns, which alternate with those of the other servers, and take the means of their figures; for the default table, --web, --agent, --types, --capacity and --report without --zones")
 	flag.IntVar(&o.keys, "keys", 100_000, "how many keys there are")
 	flag.Float64Var(&o.others, "others", float64(runtime.NumCPU()), "repeat a run, up to 300 times, while others take more than so many `CPUs`")
 	flag.BoolVar(&o.plain, "plain", false, "measure a second cluster as well, whose nodes do not encrypt their connections")
@@ -89,6 +93,8 @@ func main() {
 	flag.BoolVar(&o.console, "console", false, "measure instead the load of --web through the leader, with and without a console polling it")
 	flag.BoolVar(&o.archive, "archive", false, "measure instead the load of --web through the leader, in a cluster with an archive of the log and one without; with --zones, archive the log of each cluster and report the bytes per second")
 	flag.BoolVar(&o.zones, "zones", false, "measure instead how long the requests of web frameworks wait across three zones, by default in 5 rounds of 0.7 seconds; \"express 5ms local\" is one run, and --report writes only this section")
+	flag.BoolVar(&o.capacity, "capacity", false, "measure instead the processor time of leader, followers and agents for a request at saturation, beside a Redis with two replicas, by default in 5 rounds of 4 turns; --only selects among \"express\", \"pool\", \"phpredis\" and \"handler\"")
+	flag.IntVar(&o.connections, "connections", 0, "measure instead the memory of an agent, a node and Redis with this `number` of idle connections")
 	flag.StringVar(&o.report, "report", "", "measure instead the throughput that docs/measurements.md shows, and write it into this `page`; a round has 37 runs")
 	flag.BoolVar(&o.types, "types", false, "measure the main commands of each data type instead, at pipeline 16")
 	flag.BoolVar(&o.memory, "memory", false, "measure memory instead: resident bytes per session")
@@ -115,6 +121,10 @@ func main() {
 	}
 	if o.fleet { // each round takes minutes
 		o.rounds, *seconds = 1, 20
+		flag.Parse()
+	}
+	if o.capacity { // the speed of a shared machine changes within seconds
+		o.rounds, o.turns, *seconds = 5, 4, 2
 		flag.Parse()
 	}
 	if o.jobs { // each round fills a cluster
@@ -194,6 +204,10 @@ func run(o options, out io.Writer) error {
 	switch {
 	case o.zones:
 		return reportZones(binary, dir, o, page, out)
+	case o.capacity:
+		return measureCapacity(s, binary, dir, o, out)
+	case o.connections > 0:
+		return measureConnections(s, binary, dir, o, out)
 	case o.memory:
 		return measureMemory(s, binary, dir, o, out)
 	case o.perElement:

@@ -114,8 +114,8 @@ func (s *servers) startEmpty(binary, dir string, o options) (lead, redis *harnes
 	return lead, redis, err
 }
 
-// start starts all targets and fills them.
-func (s *servers) start(binary, dir string, o options) (err error) {
+// startClusters starts the cluster, and a second one if the options ask for it. Both accept TLS.
+func (s *servers) startClusters(binary, dir string, o options) (err error) {
 	if err := s.useTLS(dir, &o); err != nil {
 		return err
 	}
@@ -140,6 +140,14 @@ func (s *servers) start(binary, dir string, o options) (err error) {
 	}
 	s.dir, s.redis, s.agents, s.websites = dir, map[target]*harness.Node{}, map[*harness.Node]*harness.Node{}, map[string]*website{}
 	s.binaries = map[*harness.Cluster]string{s.cluster: binary, s.second: cmp.Or(o.before, binary)}
+	return nil
+}
+
+// start starts all targets and fills them.
+func (s *servers) start(binary, dir string, o options) error {
+	if err := s.startClusters(binary, dir, o); err != nil {
+		return err
+	}
 	filled := []target{leader}
 	for t, flags := range redisFlags {
 		if !o.plan().has(t) {

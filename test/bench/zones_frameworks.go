@@ -14,6 +14,7 @@ type zoneLoad struct {
 	rate        float64 // requests per second in each zone
 	lone        bool    // one request at a time in the whole cluster, in place of a rate
 	multiplexed bool    // all requests of a zone share one connection
+	php         bool    // each request opens a connection, and locks its session
 	hash        bool    // sessions are hashes
 	request     func(webSession) []exchange
 }
@@ -26,6 +27,9 @@ var zoneLoads = map[string]zoneLoad{
 	"write":   {title: "A write among writes", rate: 200, request: saveOnly},
 	"lone":    {title: "A lone write", lone: true, request: saveOnly},
 	"reads":   {title: "Reads on one connection", rate: 200, multiplexed: true, request: django},
+
+	"phpredis": {title: "PHP with phpredis's handler", rate: 100, php: true, request: phpredis},
+	"php":      {title: "PHP with the recipe", rate: 100, php: true, request: phpHandler},
 
 	"multiplexed-100":  multiplexedExpress(100),
 	"multiplexed-200":  multiplexedExpress(200),
@@ -71,17 +75,19 @@ type exchange struct {
 	args   []string
 	writes bool
 	valid  func(reply any) bool
+
+	pipelined bool // the next command does not wait, but is sent with this one
 }
 
 func isOK(reply any) bool  { return reply == "OK" }
 func isOne(reply any) bool { return reply == int64(1) }
 
-func (s webSession) get() exchange { return exchange{[]string{"GET", s.key}, false, s.isValue} }
+func (s webSession) get() exchange { return exchange{args: []string{"GET", s.key}, valid: s.isValue} }
 func (s webSession) set() exchange {
-	return exchange{[]string{"SETEX", s.key, ttlSeconds, s.value()}, true, isOK}
+	return exchange{args: []string{"SETEX", s.key, ttlSeconds, s.value()}, writes: true, valid: isOK}
 }
 func (s webSession) expire() exchange {
-	return exchange{[]string{"EXPIRE", s.key, ttlSeconds}, true, isOne}
+	return exchange{args: []string{"EXPIRE", s.key, ttlSeconds}, writes: true, valid: isOne}
 }
 
 func django(s webSession) []exchange   { return []exchange{s.get()} }
@@ -90,7 +96,7 @@ func saveOnly(s webSession) []exchange { return []exchange{s.set()} }
 
 func express(s webSession) []exchange {
 	if s.changed {
-		save := exchange{[]string{"SET", s.key, s.value(), "EX", ttlSeconds}, true, isOK}
+		save := exchange{args: []string{"SET", s.key, s.value(), "EX", ttlSeconds}, writes: true, valid: isOK}
 		return []exchange{s.get(), save}
 	}
 	return []exchange{s.get(), s.expire()}
@@ -99,10 +105,10 @@ func express(s webSession) []exchange {
 // spring is the least that Spring Session sends. It stores the time of every access.
 func spring(s webSession) []exchange {
 	return []exchange{
-		{[]string{"HGETALL", s.key}, false, s.isHash},
-		{[]string{"EXISTS", s.key}, false, isOne},
-		{[]string{"HMSET", s.key, "lastAccessedTime", millis(s.now)}, true, isOK},
-		{[]string{"PEXPIREAT", s.key, millis(s.now.Add(sessionTTL))}, true, isOne},
+		{args: []string{"HGETALL", s.key}, valid: s.isHash},
+		{args: []string{"EXISTS", s.key}, valid: isOne},
+		{args: []string{"HMSET", s.key, "lastAccessedTime", millis(s.now)}, writes: true, valid: isOK},
+		{args: []string{"PEXPIREAT", s.key, millis(s.now.Add(sessionTTL))}, writes: true, valid: isOne},
 	}
 }
 

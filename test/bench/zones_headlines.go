@@ -1,6 +1,8 @@
 package main
 
-// headline is a main ratio: a figure of a load on the cluster, divided by a figure of the same load on another store.
+import "cmp"
+
+// headline is a main ratio: a figure of a load on the cluster, divided by a figure of another store.
 type headline struct {
 	title    string
 	load     string
@@ -13,13 +15,15 @@ type divisor struct {
 	title  string
 	store  zoneStore
 	figure figure
+	load   string // if it is not that of the headline
 }
 
 var (
-	byDistantRedis = divisor{"Redis in another zone", defaultRedis, outcome.inOtherZones}
-	byDurableRedis = divisor{"Redis with `WAITAOF` from there", durableRedis, outcome.inOtherZones}
-	bySyncingRate  = divisor{"Redis with fsync", syncingRedis, outcome.getRate}
-	byDefaultRate  = divisor{"a default Redis", defaultRedis, outcome.getRate}
+	byDistantRedis = divisor{title: "Redis in another zone", store: defaultRedis, figure: outcome.inOtherZones}
+	byDurableRedis = divisor{title: "Redis with `WAITAOF` from there", store: durableRedis, figure: outcome.inOtherZones}
+	bySyncingRate  = divisor{title: "Redis with fsync", store: syncingRedis, figure: outcome.getRate}
+
+	byDistantPHPRedis = divisor{"Redis in another zone with phpredis's handler", defaultRedis, outcome.inOtherZones, "phpredis"}
 )
 
 var headlines = []headline{
@@ -28,9 +32,11 @@ var headlines = []headline{
 	{"Laravel from B and C", "laravel", []setting{at5ms}, outcome.inOtherZones, byDurableRedis},
 	{"a read from the worst zone", "django", []setting{at1ms, at5ms}, outcome.worstZone, byDistantRedis},
 	{"Express with a pool, mean of the zones", "express", []setting{at1ms, at5ms}, outcome.meanOfZones, byDistantRedis},
+	{"PHP with the recipe, mean of the zones", "php", []setting{at1ms, at5ms}, outcome.meanOfZones, byDistantPHPRedis},
+	{"PHP with the recipe, mean of the zones", "php", []setting{at1ms, at5ms}, outcome.meanOfZones, byDistantRedis},
+	{"PHP with phpredis's handler, mean of the zones", "phpredis", []setting{at1ms, at5ms}, outcome.meanOfZones, byDistantRedis},
 	{loopbackLoads["extend"].title, "extend", []setting{loopback}, outcome.getRate, bySyncingRate},
 	{loopbackLoads["web"].title, "web", []setting{loopback}, outcome.getRate, bySyncingRate},
-	{loopbackLoads["php"].title, "php", []setting{loopback}, outcome.getRate, byDefaultRate},
 }
 
 func (h headline) titleAt(at setting) string {
@@ -50,12 +56,13 @@ func (r *zoneResults) headlines(o options) [][]string {
 	}
 	for _, h := range headlines {
 		for _, at := range h.settings {
-			if len(r.outcomes[zoneTrial{h.load, at, h.divisor.store}]) == 0 {
+			theirs := zoneTrial{cmp.Or(h.divisor.load, h.load), at, h.divisor.store}
+			if len(r.outcomes[theirs]) == 0 {
 				continue
 			}
 			row := []string{h.titleAt(at)}
 			for _, s := range stores {
-				row = append(row, r.ratio(zoneTrial{h.load, at, s}, h.mine, h.divisor.store, h.divisor.figure))
+				row = append(row, r.ratioTo(zoneTrial{h.load, at, s}, h.mine, theirs, h.divisor.figure))
 			}
 			rows = append(rows, row)
 		}

@@ -106,6 +106,11 @@ func (t zoneTrial) arrivals(requests int, duration time.Duration, u users) []arr
 		all[i] = arrival{after: after, key: session.key, saves: i%10 == 9}
 	}
 	slices.SortFunc(all, func(a, b arrival) int { return cmp.Compare(a.after, b.after) })
+	if zoneLoads[t.load].php { // use the sessions in turn, so that no page waits for another's lock
+		for i := range all {
+			all[i].key = t.session(u.zone*zoneSessions + i%zoneSessions).key
+		}
+	}
 	return all
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// loopbackLoad is the load of --web with 20 requests on one connection, on sessions that are in use, or that of phpPages.
+// loopbackLoad is the load of --web with 20 requests on one connection, on sessions that are in use.
 type loopbackLoad struct {
 	title string
 	saves int // one request in so many saves its session
@@ -17,7 +17,6 @@ const loopbackRequests = 20
 var loopbackLoads = map[string]loopbackLoad{
 	"extend": {"20 requests on one connection, no saves", math.MaxInt},
 	"web":    {"20 requests on one connection, one in ten saves", 10},
-	"php":    {title: "PHP's commands, with a login per page"},
 }
 
 // runOnLoopback runs a trial as fast as its store answers. A short first run warms it up and finds the number of requests.
@@ -45,9 +44,6 @@ func (w *world) saturate(t zoneTrial, requests, round int) (float64, error) {
 }
 
 func (t zoneTrial) sendAll(addr string, requests, round int) error {
-	if t.load == "php" {
-		return phpPages(addr, t, requests)
-	}
 	dice := rand.New(rand.NewPCG(uint64(round), uint64(requests)))
 	a := &application{prefix: t.keyPrefix(), keys: activeUsers, saves: loopbackLoads[t.load].saves, left: requests, dice: dice}
 	return a.run(addr, loopbackRequests)

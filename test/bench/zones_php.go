@@ -1,41 +1,87 @@
 package main
 
 import (
-	"golang.org/x/sync/errgroup"
+	"crypto/rand"
+	"crypto/sha1"
+	"encoding/hex"
+	"errors"
+	"os"
+	"path/filepath"
+	"regexp"
+	"sync"
 
 	"holdfast/test/kit/harness"
 )
 
-const phpWorkers = 8
+// compareAndDelete does what the script does with which phpredis releases its lock.
+const compareAndDelete = `if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end return redis.call('DEL', KEYS[1])`
 
-// PHP has a user of its own, so that the other loads need no password.
-var (
-	createPHPUser = []string{"ACL", "SETUSER", "php", "on", ">the-password", "~*", "+@all"}
-	logInAsPHP    = exchange{args: []string{"AUTH", "php", "the-password"}, valid: isOK}
-)
-
-// phpPages sends what PHP-FPM without persistent connections sends for a number of pages.
-func phpPages(addr string, t zoneTrial, pages int) error {
-	var workers errgroup.Group
-	workers.SetLimit(phpWorkers)
-	for i := range pages {
-		workers.Go(func() error { return phpPage(addr, t.session(i%activeUsers)) })
+// handlerScript returns the script of the shipped session handler, so that the benchmark cannot drift from it.
+var handlerScript = sync.OnceValues(func() (string, error) {
+	source, err := os.ReadFile(filepath.Join(harness.Root(), "examples", "php", "SessionHandler.php"))
+	if err != nil {
+		return "", err
 	}
-	return workers.Wait()
+	match := regexp.MustCompile(`(?s)<<<'LUA'\n(.*)\n *LUA;`).FindSubmatch(source)
+	if match == nil {
+		return "", errors.New("SessionHandler.php has no script")
+	}
+	return string(match[1]), nil
+})
+
+// phpHashes are the SHA-1 hashes of both scripts. loadPHPScripts reports a failure to read the handler's.
+var phpHashes = sync.OnceValues(func() (ofPHPRedis, ofHandler string) {
+	script, _ := handlerScript()
+	return scriptHash(compareAndDelete), scriptHash(script)
+})
+
+func scriptHash(script string) string {
+	sum := sha1.Sum([]byte(script))
+	return hex.EncodeToString(sum[:])
 }
 
-func phpPage(addr string, s webSession) error {
+func loadPHPScripts(server *harness.Node) error {
+	script, err := handlerScript()
+	if err != nil {
+		return err
+	}
+	_, first := server.Do("SCRIPT", "LOAD", script)
+	_, second := server.Do("SCRIPT", "LOAD", compareAndDelete)
+	return errors.Join(first, second)
+}
+
+func (s webSession) lockKey() string { return s.key + "_LOCK" }
+
+func (s webSession) lock(token string) exchange {
+	return exchange{args: []string{"SET", s.lockKey(), token, "NX", "EX", "20"}, writes: true, valid: isOK}
+}
+
+// phpredis is a page with the extension's own handler, which checks its lock before it saves.
+func phpredis(s webSession) []exchange {
+	token := rand.Text()
+	hash, _ := phpHashes()
+	check := exchange{args: []string{"GET", s.lockKey()}, valid: func(reply any) bool { return reply == token }}
+	unlock := exchange{args: []string{"EVALSHA", hash, "1", s.lockKey(), token}, writes: true, valid: isOne}
+	return []exchange{s.lock(token), s.get(), check, s.set(), unlock}
+}
+
+// phpHandler is a page with examples/php/SessionHandler.php.
+func phpHandler(s webSession) []exchange {
+	token := rand.Text()
+	_, hash := phpHashes()
+	lock := s.lock(token)
+	lock.pipelined = true
+	save := exchange{args: []string{"EVALSHA", hash, "2", s.lockKey(), s.key, token, "SETEX", ttlSeconds, s.value()}, writes: true, valid: isOK}
+	return []exchange{lock, s.get(), save}
+}
+
+// phpPage runs the commands of a page on a new connection, as PHP-FPM does.
+func phpPage(addr string, commands []exchange) error {
 	conn, err := harness.Dial(addr)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	c := connection{conn: conn}
-	for _, e := range []exchange{logInAsPHP, s.get(), s.set()} {
-		err = c.do([]exchange{e})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return c.converse(commands)
 }

@@ -46,7 +46,7 @@ func (s setting) title() string {
 // loads returns the names of a setting's loads, in the order of the tables.
 func (s setting) loads() []string {
 	region := []string{"multiplexed-100", "multiplexed-400", "multiplexed-2000"}
-	pooled := []string{"django", "express", "laravel", "spring", "write"}
+	pooled := []string{"django", "express", "laravel", "spring", "write", "phpredis", "php"}
 	switch s {
 	case at400us:
 		return region
@@ -59,7 +59,7 @@ func (s setting) loads() []string {
 	case slowDisks:
 		return []string{"multiplexed-400"}
 	}
-	return []string{"extend", "web", "php"}
+	return []string{"extend", "web"}
 }
 
 // stores returns the stores that take turns with a load, without those of the previous build.
@@ -67,7 +67,7 @@ func (s setting) stores(load string) []zoneStore {
 	switch {
 	case s == slowDisks:
 		return []zoneStore{noPolicy}
-	case s == at20ms, load == "php":
+	case s == at20ms, zoneLoads[load].php:
 		return []zoneStore{defaultRedis, noPolicy}
 	case s == loopback:
 		return append([]zoneStore{defaultRedis, syncingRedis}, policyStores...)

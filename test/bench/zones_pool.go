@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
@@ -98,15 +99,30 @@ var waitAOF = exchange{args: []string{"WAITAOF", "1", "1", "0"}, valid: func(rep
 
 // request runs the commands of one request. WAITAOF travels with its write, which spares Redis a round trip.
 func (c *connection) request(t zoneTrial, s webSession) error {
+	var commands []exchange
 	for _, e := range zoneLoads[t.load].request(s) {
-		pipeline := []exchange{e}
 		if e.writes && t.store == durableRedis {
-			pipeline = append(pipeline, waitAOF)
+			e.pipelined = true
+			commands = append(commands, e, waitAOF)
+		} else {
+			commands = append(commands, e)
 		}
-		err := c.do(pipeline)
+	}
+	if zoneLoads[t.load].php {
+		return phpPage(c.conn.RemoteAddr().String(), commands)
+	}
+	return c.converse(commands)
+}
+
+// converse sends each command after the reply to the previous one, unless that is pipelined.
+func (c *connection) converse(commands []exchange) error {
+	for len(commands) > 0 {
+		last := slices.IndexFunc(commands, func(e exchange) bool { return !e.pipelined })
+		err := c.do(commands[:last+1])
 		if err != nil {
 			return err
 		}
+		commands = commands[last+1:]
 	}
 	return nil
 }

@@ -34,8 +34,8 @@ func (w *world) prepare(t zoneTrial) (err error) {
 	if err == nil && t.store.touch != "" {
 		err = setTouch(server, t.store)
 	}
-	if err == nil && t.load == "php" {
-		_, err = server.Do(createPHPUser...)
+	if err == nil && zoneLoads[t.load].php {
+		err = loadPHPScripts(server)
 	}
 	if err != nil {
 		return err

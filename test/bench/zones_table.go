@@ -30,10 +30,15 @@ func (o outcome) cpuPerRequest() float64 {
 // ratio divides a figure of a trial by one of another store in the same round, and returns the median and the range. It
 // returns "" if --only has left either out.
 func (r *zoneResults) ratio(t zoneTrial, mine figure, other zoneStore, theirs figure) string {
+	return r.ratioTo(t, mine, t.on(other), theirs)
+}
+
+// ratioTo is like ratio, for any other trial.
+func (r *zoneResults) ratioTo(t zoneTrial, mine figure, other zoneTrial, theirs figure) string {
 	if r.unsupported[t.store] {
 		return "unsupported"
 	}
-	dividends, divisors := r.outcomes[t], r.outcomes[t.on(other)]
+	dividends, divisors := r.outcomes[t], r.outcomes[other]
 	if len(dividends) == 0 || len(divisors) == 0 {
 		return ""
 	}

@@ -45,13 +45,9 @@ func TestZones(t *testing.T) {
 		rows = append(rows, zoneRow(zoneLoads[trial.load].title, trial.store, figures))
 	}
 	for _, trial := range o.trials(loopback) {
-		figures := `\d+`
-		if trial.load != "php" {
-			figures += ratio
-		}
-		rows = append(rows, zoneRow(loopbackLoads[trial.load].title, trial.store, figures))
+		rows = append(rows, zoneRow(loopbackLoads[trial.load].title, trial.store, `\d+`+ratio))
 	}
-	rows = append(rows, "login per page ÷ a default Redis"+ratio, `fsyncs of 2 ms \| 400 \| No policy .*`+ratio+ratio)
+	rows = append(rows, "with phpredis's handler"+ratio, `fsyncs of 2 ms \| 400 \| No policy .*`+ratio+ratio)
 	const slowLog = `( \| [1-9]\d*){2} \| ([2-9]|\d\d+)\.\d\d \|` // entries, fsyncs, and at least 2 ms for each
 	rows = append(rows, `with fsyncs of 2 ms\.\*\*.*\n\n(\|.*\n){2}.*`+slowLog)
 	for _, row := range rows {

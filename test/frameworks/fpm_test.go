@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -28,9 +29,9 @@ const (
 	fpmPassword = "the-password"
 )
 
-// PHP-FPM without persistent connections connects and logs in for every page. Through an agent it sees no error while the agent's
+// PHP-FPM connects for every page, and with phpredis's handler here also logs in. Through an agent it sees no error while the agent's
 // node is killed again and again, and neither the nodes' connections nor the agent's files and memory grow. HOLDFAST_FPM says for
-// how long. Default: 30s. The test also prints the pages per second beside those on redis-server.
+// how long. Default: 30s. The test also prints the pages per second of both recipes, beside those on redis-server.
 func TestPHPFPM(t *testing.T) {
 	duration := harness.Setting(t, "HOLDFAST_FPM", 30*time.Second, time.ParseDuration)
 	nodeTLS, agentTLS, err := harness.TLSFlags(t.TempDir())
@@ -41,25 +42,24 @@ func TestPHPFPM(t *testing.T) {
 	for _, n := range c.Nodes {
 		n.Password = fpmPassword
 	}
-	agent, redis := suite.StartAgent(t, c, 1, agentTLS...), suite.StartRedis(t)
-	agent.Password = fpmPassword // for this test's own commands: the agent has none
-	suite.MustDo(t, redis, "CONFIG", "SET", "requirepass", fpmPassword)
-	site := startFPM(t, map[string]string{"holdfast": agent.Addr, "redis": redis.Addr})
-	ours, theirs := logInAll(t, site+"/holdfast"), logInAll(t, site+"/redis")
-
-	var rates [3][]float64
-	for range 7 {
-		holdfast, plain := ours.browse(t, func() { time.Sleep(time.Second) }), theirs.browse(t, func() { time.Sleep(time.Second) })
-		for i, figure := range []float64{holdfast, plain, holdfast / plain} {
-			rates[i] = append(rates[i], figure)
-			slices.Sort(rates[i])
-		}
+	agent := suite.StartAgent(t, c, 1, append(agentTLS, "--password", fpmPassword)...)
+	redis := suite.StartRedis(t)
+	pools := []fpmPool{
+		{name: "phpredis-on-redis", store: redis.Addr},
+		{name: "handler-on-redis", store: redis.Addr, handler: true},
+		{name: "phpredis-on-holdfast", store: agent.Addr},
+		{name: "handler-on-holdfast", store: agent.Addr, handler: true},
+		{name: "auth-on-holdfast", store: agent.Addr, options: "&auth=" + fpmPassword},
 	}
-	t.Logf("pages per second, medians of 7 rounds: %.0f through an agent, %.0f on redis-server; ratio %.2f (%.2f to %.2f)",
-		rates[0][3], rates[1][3], rates[2][3], rates[2][0], rates[2][6])
+	site := startFPM(t, pools)
+	var all []*browsers
+	for _, pool := range pools {
+		all = append(all, logInAll(t, site+"/"+pool.name))
+	}
+	compareRates(t, pools[:4], all)
 
 	var samples []footprint
-	rate := ours.browse(t, func() {
+	killNodes := func() {
 		for end := time.Now().Add(duration); (time.Now().Before(end) || len(samples) < 2) && !t.Failed(); {
 			victim, err := c.UsedBy(agent)
 			if err == nil {
@@ -75,12 +75,30 @@ func TestPHPFPM(t *testing.T) {
 			time.Sleep(7 * time.Second)
 			samples = append(samples, footprintOf(t, c, agent))
 		}
-	})
-	t.Logf("%.0f pages per second through %d kills; after each {clients at the nodes, files of the agent, its MiB}: %v", rate, len(samples), samples)
+	}
+	all[3].browse(t, func() { all[4].browse(t, killNodes) })
+	t.Logf("after each kill {clients at the nodes, files of the agent, its MiB}: %v", samples)
 	for _, now := range samples {
-		if now.clients > 3*fpmWorkers || now.files > 6*fpmWorkers || now.mebibytes > 2*samples[0].mebibytes {
+		if now.clients > 3*fpmWorkers || now.files > 7*fpmWorkers || now.mebibytes > 2*samples[0].mebibytes {
 			t.Fatalf("the footprint has grown from %v to %v", samples[0], now)
 		}
+	}
+}
+
+// compareRates lets the pools take turns, and logs the pages per second of each, also as a ratio to the first one's in the same round.
+func compareRates(t *testing.T, pools []fpmPool, all []*browsers) {
+	const rounds = 7
+	rates, ratios := make([][]float64, len(pools)), make([][]float64, len(pools))
+	for round := range rounds {
+		for i := range pools {
+			rates[i] = append(rates[i], all[i].browse(t, func() { time.Sleep(time.Second) }))
+			ratios[i] = append(ratios[i], rates[i][round]/rates[0][round])
+		}
+	}
+	for i, pool := range pools {
+		slices.Sort(rates[i])
+		slices.Sort(ratios[i])
+		t.Logf("%s: %.0f pages per second, ratio %.2f (%.2f to %.2f)", pool.name, rates[i][rounds/2], ratios[i][rounds/2], ratios[i][0], ratios[i][rounds-1])
 	}
 }
 
@@ -107,8 +125,31 @@ func footprintOf(t *testing.T, c *harness.Cluster, agent *harness.Node) (f footp
 	return f
 }
 
-// startFPM serves the PHP application behind nginx, with a pool for each store at /NAME. It returns the site's URL.
-func startFPM(t *testing.T, stores map[string]string) string {
+// fpmPool runs one of the guide's two recipes for PHP.
+type fpmPool struct {
+	name, store string
+	handler     bool   // Holdfast's, in place of phpredis's
+	options     string // are appended to phpredis's save_path
+}
+
+// install adds the pool's page to the files, and returns the pool's lines of php.ini as settings of FPM.
+func (p fpmPool) install(files map[string]string) (settings string) {
+	page, ini := files["phpredis.php"], files["phpredis.ini"]
+	if p.handler {
+		page, ini = files["index.php"], files["php.ini"]
+	}
+	_, port, _ := strings.Cut(p.store, ":")
+	edit := strings.NewReplacer(suite.AgentPort, port, "read_timeout=12", "read_timeout=12"+p.options)
+	files[p.name+".php"] = edit.Replace(page)
+	for line := range strings.Lines(edit.Replace(ini)) {
+		name, value, _ := strings.Cut(line, " = ")
+		settings += "php_value[" + name + "] = " + value
+	}
+	return settings
+}
+
+// startFPM serves the PHP application behind nginx, with each pool at /NAME. It returns the site's URL.
+func startFPM(t *testing.T, pools []fpmPool) string {
 	need.Programs(t, "nginx")
 	need.Success(t, "php", "--ri", "redis")
 	programs, _ := filepath.Glob("/usr/sbin/php-fpm*")
@@ -117,24 +158,23 @@ func startFPM(t *testing.T, stores map[string]string) string {
 	files := suite.FrameworkFiles(t, "PHP")
 	files["fpm.conf"] = "[global]\nerror_log = " + dir + "/fpm.log\n"
 	locations := ""
-	for name, store := range stores {
+	for _, pool := range pools {
+		settings := pool.install(files)
 		files["fpm.conf"] += fmt.Sprintf(`[%[1]s]
 listen = %[2]s/%[1]s.sock
 pm = static
 pm.max_children = %[3]d
-php_value[session.save_handler] = redis
-php_value[session.save_path] = "tcp://%[4]s?auth=%[5]s&read_timeout=12"
 php_flag[display_errors] = on
-`, name, dir, fpmWorkers, store, fpmPassword)
+%[4]s`, pool.name, dir, fpmWorkers, settings)
 		locations += fmt.Sprintf(`location /%[1]s {
 	fastcgi_pass unix:%[2]s/%[1]s.sock;
-	fastcgi_param SCRIPT_FILENAME %[2]s/index.php;
+	fastcgi_param SCRIPT_FILENAME %[2]s/%[1]s.php;
 	fastcgi_param REQUEST_METHOD $request_method;
 	fastcgi_param REQUEST_URI $request_uri;
 	fastcgi_param CONTENT_TYPE $content_type;
 	fastcgi_param CONTENT_LENGTH $content_length;
 }
-`, name, dir)
+`, pool.name, dir)
 	}
 	files["nginx.conf"] = fmt.Sprintf(`daemon off; master_process off; pid nginx.pid; events {}
 http {
@@ -148,12 +188,12 @@ http {
 			t.Fatal(err)
 		}
 	}
-	suite.StartServer(t, "PHP-FPM", dir, programs[0]+` --nodaemonize --allow-to-run-as-root --php-ini php.ini --fpm-config fpm.conf --prefix "$PWD" & fpm=$!
+	suite.StartServer(t, "PHP-FPM", dir, programs[0]+` --nodaemonize --allow-to-run-as-root --define opcache.file_update_protection=0 --fpm-config fpm.conf --prefix "$PWD" & fpm=$!
 		trap 'kill $fpm; wait' TERM; wait`) // it leaves the process group
 	suite.StartServer(t, "nginx", dir, `nginx -e stderr -p "$PWD" -c nginx.conf`)
-	for name := range stores {
+	for _, pool := range pools {
 		wait.For(t, func() error {
-			_, err := suite.Fetch("http://"+address+"/"+name, http.StatusOK)
+			_, err := suite.Fetch("http://"+address+"/"+pool.name, http.StatusOK)
 			return err
 		})
 	}

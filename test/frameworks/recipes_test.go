@@ -41,6 +41,7 @@ const (
 	django       = "PYTHONPATH=$INSTALLED python3 -m django runserver --noreload --settings settings $PORT"
 	djangoPrefix = ":1:django.contrib.sessions.cache"
 	indexed      = "Spring Boot, indexed"
+	phpredis     = "PHP with phpredis's handler"
 )
 
 var recipes = []recipe{
@@ -48,6 +49,9 @@ var recipes = []recipe{
 	{name: "PHP", run: php + "-c php.ini index.php", prefix: "PHPREDIS_SESSION:", locks: true},
 	{name: "PHP, phpredis 6", needs: "phpredis", prefix: "PHPREDIS_SESSION:", locks: true,
 		run: "PHP_INI_SCAN_DIR= " + php + "-c php.ini -d extension=$INSTALLED/redis.so index.php"},
+	{name: phpredis, run: php + "-c phpredis.ini phpredis.php", prefix: "PHPREDIS_SESSION:", locks: true},
+	{name: phpredis + ", version 6", needs: "phpredis", prefix: "PHPREDIS_SESSION:", locks: true,
+		run: "PHP_INI_SCAN_DIR= " + php + "-c phpredis.ini -d extension=$INSTALLED/redis.so phpredis.php"},
 	{name: "Laravel", run: "env $(cat settings.env) " + php + "index.php", prefix: "laravel_database_laravel_cache:", caches: true},
 	{name: "Django", run: django, needs: "django", prefix: djangoPrefix, caches: true},
 	{name: "Django, async", run: "ASYNC=1 " + django, needs: "django", prefix: djangoPrefix},

@@ -98,6 +98,9 @@ func FrameworkFiles(t *testing.T, name string) map[string]string {
 	if err != nil || len(paths) == 0 {
 		t.Fatalf("no application for %s: %v", name, err)
 	}
+	if dir == "php" {
+		paths = append(paths, filepath.Join(harness.Root(), "examples", "php", "SessionHandler.php"))
+	}
 	files := map[string]string{}
 	for _, path := range paths {
 		text, err := os.ReadFile(path)

@@ -1,55 +1,12 @@
 <?php
 
-// A login with the sessions of PHP.
+// A login with the sessions of PHP, and Holdfast's handler.
 
 spl_autoload_register(fn () => require __DIR__ . '/Cart.php');
 
-// phpcs:disable PSR1.Methods.CamelCapsMethodName -- PHP has chosen the name create_sid.
-session_set_save_handler(new class extends SessionHandler {
-    public function read($id): string|false
-    {
-        $deadline = time() + ini_get('redis.session.lock_expire');
-        set_error_handler(function ($level, $message) use (&$warning) {
-            $warning = $message;
-        });
-        try {
-            do {
-                $warning = '';
-                $data = parent::read($id);
-            } while (str_contains($warning, 'session lock') && time() <= $deadline);
-        } finally {
-            restore_error_handler();
-        }
-        return $warning ? throw new RuntimeException($warning) : $data;
-    }
+require __DIR__ . '/SessionHandler.php';
 
-    public function create_sid(): string
-    {
-        return session_create_id();
-    }
-});
-if (!session_start()) {
-    throw new RuntimeException('The session store is unavailable.');
-}
+session_set_save_handler(new Holdfast\SessionHandler('127.0.0.1', 6379));
+session_start();
 
-if ($_SERVER['REQUEST_URI'] === '/logout') {
-    if (!session_destroy()) {
-        throw new RuntimeException('The logout was not saved.');
-    }
-    echo 'goodbye';
-} elseif ($_SERVER['REQUEST_URI'] === '/unset') {
-    unset($_SESSION['user']);
-    if (!session_regenerate_id(true)) {
-        throw new RuntimeException('The logout was not saved.');
-    }
-    echo 'goodbye';
-} elseif ($_SERVER['REQUEST_METHOD'] === 'POST') {
-    session_regenerate_id(true);
-    $_SESSION = ['user' => $_POST['user'], 'visits' => 0, 'cart' => new Shop\Cart()];
-    echo 'welcome';
-} elseif (isset($_SESSION['user'])) {
-    $_SESSION['visits']++;
-    echo $_SESSION['user'], ' ', $_SESSION['visits'];
-} else {
-    echo 'please log in';
-}
+require __DIR__ . '/pages.php';

@@ -1,10 +1,15 @@
 <?php
 
-// PHP's own sessions, with phpredis.
+// PHP's own sessions, with phpredis's handler, or with Holdfast's if $HANDLER is set.
 
-$options = getenv('KEY_PREFIX') ? '?prefix=' . getenv('KEY_PREFIX') : '';
-ini_set('session.save_handler', 'redis');
-ini_set('session.save_path', 'tcp://127.0.0.1:' . getenv('REDIS_PORT') . $options);
+$prefix = getenv('KEY_PREFIX') ?: 'PHPREDIS_SESSION:';
+if (getenv('HANDLER')) {
+    require __DIR__ . '/../../../../../examples/php/SessionHandler.php';
+    session_set_save_handler(new Holdfast\SessionHandler(port: (int) getenv('REDIS_PORT'), prefix: $prefix));
+} else {
+    ini_set('session.save_handler', 'redis');
+    ini_set('session.save_path', 'tcp://127.0.0.1:' . getenv('REDIS_PORT') . "?prefix=$prefix");
+}
 session_start();
 
 if (isset($_REQUEST['slow'])) {

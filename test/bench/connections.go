@@ -1,0 +1,92 @@
+package main
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"holdfast/test/kit/harness"
+)
+
+// measureConnections prints the resident memory of each kind of server with many idle connections, each of which has read
+// and saved a session of 1 kB.
+func measureConnections(s *servers, binary, dir string, o options, out io.Writer) error {
+	err := s.startClusters(binary, dir, o)
+	if err != nil {
+		return err
+	}
+	s.redis[inMemory], err = harness.StartRedis(filepath.Join(dir, "memory"))
+	if err != nil {
+		return err
+	}
+	targets := []target{inMemory, leaderAgent, leader}
+	if o.before != "" {
+		targets = append(targets, beforeLeaderAgent, before)
+	}
+	rows := [][]string{{fmt.Sprintf("Resident MiB with %d idle connections", o.connections), "Without them", "After a second", "After " + o.calm.String()}}
+	for _, t := range targets {
+		if o.only != nil && !o.only.MatchString(string(t)) {
+			continue
+		}
+		cells, err := s.memoryWithConnections(t, o)
+		if err != nil {
+			return fmt.Errorf("%s: %w", t, err)
+		}
+		rows = append(rows, append([]string{t.String()}, cells...))
+	}
+	fmt.Fprintf(out, "%s\nClients of a node use TLS. Machine: %s.\n", markdown(rows), harness.Machine())
+	return nil
+}
+
+func (s *servers) memoryWithConnections(t target, o options) (cells []string, err error) {
+	server, err := s.agent(t)
+	if err == nil && server == nil {
+		server, _, err = s.nodes(t)
+	}
+	if err != nil {
+		return nil, err
+	}
+	measure := func(after time.Duration) error {
+		time.Sleep(after)
+		bytes, err := server.RSS()
+		cells = append(cells, fmt.Sprint(bytes>>20))
+		return err
+	}
+	err = measure(0)
+	if err != nil {
+		return nil, err
+	}
+	for range o.connections {
+		conn, err := useConnection(server.Addr, t.current() == leader)
+		if err != nil {
+			return nil, err
+		}
+		defer conn.Close()
+	}
+	err = errors.Join(measure(min(time.Second, o.calm)), measure(o.calm-time.Second))
+	return cells, err
+}
+
+// useConnection returns a new connection that has read and saved a session.
+func useConnection(addr string, secure bool) (net.Conn, error) {
+	conn, err := net.Dial("tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	if secure {
+		conn = tls.Client(conn, &tls.Config{InsecureSkipVerify: true}) // the benchmark has started this server itself
+	}
+	c := harness.NewConn(conn)
+	_, readErr := c.Do("GET", "session")
+	_, saveErr := c.Do("SETEX", "session", webTTL, strings.Repeat("x", 1000))
+	err = errors.Join(readErr, saveErr)
+	if err != nil {
+		conn.Close()
+	}
+	return conn, err
+}

@@ -1,0 +1,178 @@
+//go:build long
+
+package frameworks
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
+)
+
+// phpPage runs some code as a page of PHP in strict mode, after it has set up Holdfast's handler with further arguments. The
+// code finds the store as $store, and the session "known" in its cookie. The result is its output, the message of any
+// exception, and a status that is not 200.
+type phpPage func(arguments, code string) string
+
+// withEachPHPRedis runs a test with each version of the extension, on a cluster and on redis-server.
+func withEachPHPRedis(t *testing.T, test func(t *testing.T, store *harness.Node, pageAt func(addr string) phpPage)) {
+	need.Success(t, "php", "--ri", "redis")
+	versions := map[string][]string{"5": nil, "6": {"-n", "-d", "extension=" + filepath.Join(suite.Installed(t, "phpredis"), "redis.so")}}
+	stores := map[string]*harness.Node{"Holdfast": suite.StartAgent(t, suite.Start(t), 1), "Redis": suite.StartRedis(t)}
+	for version, flags := range versions {
+		for name, store := range stores {
+			t.Run("phpredis "+version+" on "+name, func(t *testing.T) {
+				test(t, store, func(addr string) phpPage { return pageOf(t, flags, addr) })
+			})
+		}
+	}
+}
+
+func pageOf(t *testing.T, flags []string, addr string) phpPage {
+	_, port, _ := strings.Cut(addr, ":")
+	return func(arguments, code string) string {
+		script := fmt.Sprintf(`require %q;
+			ob_start();
+			$store = fn (...$command) => (function () use ($command) { $r = new Redis(); $r->connect('127.0.0.1', %[2]s); return $r->rawCommand(...$command); })();
+			$handler = new Holdfast\SessionHandler(...[%[3]s] + ['port' => %[2]s]);
+			session_set_save_handler($handler);
+			$_COOKIE['PHPSESSID'] = 'known';
+			try { %[4]s; session_write_close(); } catch (RedisException $e) { echo 'failed: ', $e->getMessage(); }
+			if (http_response_code()) { echo ' status ', http_response_code(); }`,
+			filepath.Join(harness.Root(), "examples", "php", "SessionHandler.php"), port, arguments, code)
+		command := exec.CommandContext(t.Context(), "php", slices.Concat(flags, []string{"-d", "session.use_strict_mode=1", "-r", script})...)
+		out, err := command.CombinedOutput()
+		if err != nil {
+			t.Errorf("%s: %v", code, err)
+		}
+		return string(out)
+	}
+}
+
+const (
+	knownKey  = "PHPREDIS_SESSION:known"
+	knownLock = knownKey + "_LOCK"
+	count     = "session_start(); echo ++$_SESSION['n']"
+)
+
+func TestPHPHandler(t *testing.T) {
+	cases := []struct {
+		name, before    string // a command, whose words are separated by spaces
+		arguments, code string
+		want            string // the beginning of the output
+		session         any    // the value of knownKey afterwards
+		locked          bool   // it is left locked
+	}{
+		{name: "a change is saved", code: count, want: "2", session: "n|i:2;"},
+		{name: "an unchanged session is extended", session: "n|i:1;", want: "7200",
+			code: "ini_set('session.gc_maxlifetime', 7200); session_start(); session_write_close(); echo 100 * ceil($store('TTL', '" + knownKey + "') / 100)"},
+		{name: "an invalid lifetime is the default", session: "n|i:2;", want: "2", code: "ini_set('session.gc_maxlifetime', 0); " + count},
+		{name: "an unchanged session stays deleted", code: "session_start(); echo $store('DEL', '" + knownKey + "')", want: "1"},
+		{name: "an unknown id is replaced", before: "DEL " + knownKey, want: "new",
+			code: "session_start(); echo session_id() === 'known' ? 'same' : 'new'"},
+		{name: "a new empty session keeps its id", before: "DEL " + knownKey, want: "same",
+			code: "session_start(); $id = session_id(); session_write_close(); session_start(); echo session_id() === $id ? 'same' : 'new'"},
+		{name: "reading and closing unlocks", code: "session_start(['read_and_close' => true]); echo $_SESSION['n']", want: "1", session: "n|i:1;"},
+		{name: "an abort saves nothing", code: count + "; session_abort()", want: "2", session: "n|i:1;"},
+		{name: "a reset reads again", code: count + "; session_reset(); echo $_SESSION['n']", want: "21", session: "n|i:1;"},
+		{name: "a second start sees the first", code: count + "; session_write_close(); " + count, want: "23", session: "n|i:3;"},
+		{name: "creating an id keeps the lock", code: count + "; session_create_id()", want: "2", session: "n|i:2;"},
+		{name: "a new id keeps the old session", code: count + "; session_regenerate_id(); echo ++$_SESSION['n']", want: "23", session: "n|i:2;"},
+		{name: "a logout needs no lock", code: "session_start(); $store('DEL', '" + knownLock + "'); echo session_destroy()", want: "1"},
+		{name: "an unknown script is sent", before: "SCRIPT FLUSH", code: count, want: "2", session: "n|i:2;"},
+		{name: "the wait for the lock ends", before: "SET " + knownLock + " other", arguments: "'lockSeconds' => 1", code: count,
+			want: "failed: Other pages have locked the session for 1 s.", session: "n|i:1;", locked: true},
+		{name: "a page without its lock saves nothing", code: count + "; $store('SET', '" + knownLock + "', 'other')", session: "n|i:1;", locked: true,
+			want: "2failed: The session was not saved, because the page took over 20 s. status 500"},
+		{name: "a wrong password fails the page", arguments: "'auth' => ['nobody', 'wrong']", code: count, want: "failed: WRONGPASS", session: "n|i:1;"},
+		{name: "a wrong database fails the page", arguments: "'database' => 99", code: count, want: "failed: ERR DB index", session: "n|i:1;"},
+		{name: "another database and prefix have other sessions", arguments: "'database' => 1, 'prefix' => 'shop:'", session: "n|i:1;", want: "1",
+			code: "session_start(); echo (int) empty($_SESSION)"},
+		{name: "a refused save fails the page and unlocks", arguments: "'auth' => ['reader', 'secret']", code: count, want: "2failed: ", session: "n|i:1;",
+			before: "ACL SETUSER reader on >secret ~* +@all -setex"},
+	}
+	withEachPHPRedis(t, func(t *testing.T, store *harness.Node, pageAt func(string) phpPage) {
+		for _, c := range cases {
+			suite.MustDo(t, store, "FLUSHALL")
+			suite.MustDo(t, store, "SETEX", knownKey, "1000", "n|i:1;")
+			if c.before != "" {
+				suite.MustDo(t, store, strings.Fields(c.before)...)
+			}
+			got := pageAt(store.Addr)(c.arguments, c.code)
+			if !strings.HasPrefix(got, c.want) || !strings.Contains(c.want, "failed") && got != c.want {
+				t.Errorf("%s: the page shows %q, want %q", c.name, got, c.want)
+			}
+			session, locks := suite.MustDo(t, store, "GET", knownKey), suite.MustDo(t, store, "KEYS", "*_LOCK").([]any)
+			if session != c.session || len(locks) > 0 != c.locked {
+				t.Errorf("%s: the session is %v with the locks %v, want %v", c.name, session, locks, c.session)
+			}
+		}
+	})
+}
+
+// A page takes two round trips, of which the first has two commands. A store that never answers fails it after one timeout.
+func TestPHPHandlerRoundTrips(t *testing.T) {
+	withEachPHPRedis(t, func(t *testing.T, store *harness.Node, pageAt func(string) phpPage) {
+		suite.MustDo(t, store, "SET", knownKey, "n|i:1;")
+		pageAt(store.Addr)("", count) // loads the script
+
+		var mu sync.Mutex
+		var sent []string
+		dial := func() (net.Conn, error) { return net.Dial("tcp", store.Addr) }
+		record := func(replacement []string) string {
+			return relay(t, dial, func(command []string) []string {
+				mu.Lock()
+				defer mu.Unlock()
+				sent = append(sent, command[0])
+				if replacement != nil {
+					return replacement
+				}
+				return command
+			})
+		}
+		check := func(got, want string, commands ...string) {
+			mu.Lock()
+			defer mu.Unlock()
+			if !strings.HasPrefix(got, want) || !slices.Equal(sent, commands[:min(len(sent), len(commands))]) || want == "3" && len(sent) != 3 {
+				t.Errorf("the page shows %q after %q, want %q after %q", got, sent, want, commands)
+			}
+			sent = nil
+		}
+		check(pageAt(record(nil))("", count), "3", "SET", "GET", "EVALSHA")
+		check(pageAt(record([]string{"CLIENT", "REPLY", "OFF"}))("'timeout' => 0.2", count), "failed: ", "SET", "GET")
+	})
+}
+
+// Hosts can switch one at a time: pages with either handler count in one session, and lose nothing.
+func TestPHPHandlersShareSessions(t *testing.T) {
+	const workers, pages = 4, 25
+	withEachPHPRedis(t, func(t *testing.T, store *harness.Node, pageAt func(string) phpPage) {
+		suite.MustDo(t, store, "SET", knownKey, "n|i:0;")
+		phpredis := `ini_set('session.save_handler', 'redis'); ini_set('session.save_path', 'tcp://` + store.Addr + `');
+			ini_set('redis.session.locking_enabled', 1); ini_set('redis.session.lock_retries', -1); ini_set('redis.session.lock_expire', 20);`
+		loop := fmt.Sprintf("for ($i = 0; $i < %d; $i++) { session_start(); $_SESSION['n']++; usleep(1000); session_write_close(); }", pages)
+		failures := make([]error, workers)
+		var running sync.WaitGroup
+		for i := range workers {
+			running.Go(func() {
+				if out := pageAt(store.Addr)("", []string{"", phpredis}[i%2]+loop); out != "" {
+					failures[i] = errors.New(out)
+				}
+			})
+		}
+		running.Wait()
+		must(t, errors.Join(failures...))
+		if got, want := suite.MustDo(t, store, "GET", knownKey), fmt.Sprintf("n|i:%d;", workers*pages); got != want {
+			t.Errorf("the session is %v, want %s", got, want)
+		}
+	})
+}
