@@ -6,6 +6,7 @@ import (
 	"math/bits"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"holdfast/resp/internal/backlog"
@@ -29,7 +30,8 @@ type input struct {
 	largeInput *largeInput
 
 	parser proto.Parser
-	buf    []byte
+	buf    []byte   // nil while the connection is parked
+	first  [1]byte  // takes the place of buf then
 	r, w   int      // buf[r:w] has been read and not parsed yet
 	full   bool     // the last read filled buf, so there is probably more to read
 	args   [][]byte // the arguments that next has returned since the last forgetArgs
@@ -56,6 +58,11 @@ func (in *input) fill(authenticated bool, silence time.Duration) error {
 	if err := in.sock.setReadDeadline(in.deadline(silence)); err != nil {
 		return err
 	}
+	return in.read()
+}
+
+// read is the part of fill that reads into the free end of buf, under the deadline that is set.
+func (in *input) read() error {
 	room := in.buf[in.w:]
 	if in.env.admission != nil {
 		// At an agent, limit each read, so that little input follows a large command in the buffer and input.shrink can
@@ -75,6 +82,35 @@ func (in *input) fill(authenticated bool, silence time.Duration) error {
 		return nil
 	}
 	return err
+}
+
+// awaitFirstByte waits for input after free, and only then takes a buffer, which has the byte unless there is an error.
+func (in *input) awaitFirstByte(silence time.Duration) error {
+	n, err := 0, in.sock.setReadDeadline(in.deadline(silence))
+	if err == nil {
+		n, err = in.sock.readUntilWoken(in.sock.read, in.first[:])
+	}
+	in.buf = takeBuffer()
+	in.w = copy(in.buf, in.first[:n])
+	in.env.stats.input.Add(int64(n))
+	return err
+}
+
+// firstBuffers pools the input buffers of closed and parked connections.
+var firstBuffers = sync.Pool{New: func() any { return new([firstBuffer]byte) }}
+
+func takeBuffer() []byte { return firstBuffers.Get().(*[firstBuffer]byte)[:] }
+
+// free drops all input, and returns its memory.
+func (in *input) free() {
+	if len(in.buf) == firstBuffer {
+		firstBuffers.Put((*[firstBuffer]byte)(in.buf))
+	}
+	in.buf, in.args = nil, nil
+	in.r, in.w, in.full = 0, 0, false
+	in.parser = proto.Parser{}
+	in.stallBy = time.Time{}
+	in.release()
 }
 
 // deadline returns the deadline of the next socket read, or zero for none. Usually that is now plus silence, the idle

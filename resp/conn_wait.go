@@ -131,6 +131,15 @@ func (w *waits) end(kind waitKind) {
 	}
 }
 
+// free drops what the next wait can create again. No wait may be in progress.
+func (w *waits) free() {
+	if w.cancel != nil {
+		w.cancel(nil)
+	}
+	w.ctx, w.cancel, w.timer = nil, nil, nil
+	w.over, w.watched = nil, nil
+}
+
 // take waits until it has acquired the given cost from a budget, a weighted semaphore that limits the work which an
 // agent admits. It returns false, and has acquired nothing, if the commit timeout expires or the client has
 // disconnected.

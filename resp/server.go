@@ -32,6 +32,7 @@ type Server struct {
 	sentinelTable *table // the command table of the Sentinel port: see ServeSentinel
 
 	clients  *connRegistry
+	active   activeConns
 	accounts accounts
 	activity activity
 	pause    pause
@@ -186,6 +187,7 @@ func (s *Server) tick() {
 			leftBehind = cluster.LeftBehind
 			s.enforceACL()
 			s.reports.expire(now)
+			s.active.parkIdle(now, maxActiveConns)
 			s.stats.sample(now)
 			s.logThrottling(lastTick)
 			lastTick = now
@@ -271,13 +273,14 @@ func (s *Server) accept(nc net.Conn, port portKind, listener string, state *conn
 	s.wg.Add(1)
 	s.mu.Unlock()
 	c.keepAlive(set.keepAlive)
-	go c.serve(state)
+	go c.serve(func() error { return c.begin(state) })
 	return nil
 }
 
 // removeConn is called once, when a connection has ended.
 func (s *Server) removeConn(c *conn) {
 	s.clients.remove(c.socket)
+	s.active.remove(c)
 	if c.profile.currentInfo().name != "" {
 		s.nameChanged()
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -13,7 +14,7 @@ import (
 	"holdfast/test/kit/harness"
 )
 
-// measureConnections prints the resident memory of each kind of server with many idle connections, each of which has read
+// measureConnections prints the private resident memory of each kind of server with many idle connections, each of which has read
 // and saved a session of 1 kB.
 func measureConnections(s *servers, binary, dir string, o options, out io.Writer) error {
 	err := s.startClusters(binary, dir, o)
@@ -28,7 +29,7 @@ func measureConnections(s *servers, binary, dir string, o options, out io.Writer
 	if o.before != "" {
 		targets = append(targets, beforeLeaderAgent, before)
 	}
-	rows := [][]string{{fmt.Sprintf("Resident MiB with %d idle connections", o.connections), "Without them", "After a second", "After " + o.calm.String()}}
+	rows := [][]string{{fmt.Sprintf("Private MiB with %d idle connections", o.connections), "Without them", "After a second", "After " + o.calm.String()}}
 	for _, t := range targets {
 		if o.only != nil && !o.only.MatchString(string(t)) {
 			continue
@@ -53,8 +54,8 @@ func (s *servers) memoryWithConnections(t target, o options) (cells []string, er
 	}
 	measure := func(after time.Duration) error {
 		time.Sleep(after)
-		bytes, err := server.RSS()
-		cells = append(cells, fmt.Sprint(bytes>>20))
+		kilobytes, err := privateMemory(server)
+		cells = append(cells, fmt.Sprint(kilobytes>>10))
 		return err
 	}
 	err = measure(0)
@@ -70,6 +71,17 @@ func (s *servers) memoryWithConnections(t target, o options) (cells []string, er
 	}
 	err = errors.Join(measure(min(time.Second, o.calm)), measure(o.calm-time.Second))
 	return cells, err
+}
+
+// privateMemory returns the resident kilobytes of a process, without its program's file.
+func privateMemory(server *harness.Node) (kilobytes int, err error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", server.PID()))
+	if err != nil {
+		return 0, err
+	}
+	_, rest, _ := strings.Cut(string(status), "RssAnon:")
+	_, err = fmt.Sscan(rest, &kilobytes)
+	return kilobytes, err
 }
 
 // useConnection returns a new connection that has read and saved a session.
