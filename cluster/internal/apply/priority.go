@@ -3,7 +3,7 @@ package apply
 import "time"
 
 // maxLowPriorityTime limits how long a node that is behind applies entries at low priority. On a machine whose
-// processors are all busy, a low-priority thread gets a thirtieth of a processor, so without the limit clients that
+// processors are all busy, a low-priority thread gets a quarter of a processor, so without the limit clients that
 // write continuously could keep the node behind forever.
 const maxLowPriorityTime = time.Second
 

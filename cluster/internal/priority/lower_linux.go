@@ -2,10 +2,13 @@ package priority
 
 import "golang.org/x/sys/unix"
 
-// niceness is added to the nice value of a low-priority thread. It leaves the thread about a thirtieth of a processor
-// that another thread uses continuously. With a larger share, three nodes on two processors lost a fifth of their
-// throughput while one of them caught up.
-const niceness = 15
+// niceness is added to the nice value of a low-priority thread. It leaves the thread a quarter of a processor that
+// another thread uses continuously.
+//
+// A smaller share would stall the whole node on a busy machine, because other threads wait for this one: the garbage
+// collector twice in each cycle to stop the world, readers for the state machine's lock, and a killed process to close
+// its sockets. With 15, each such wait takes about 100 ms, and with 5 under 10 ms: see BenchmarkStopTheWorld.
+const niceness = 5
 
 // lowerPriority lowers the priority of the calling thread: on Linux each thread has its own.
 func lowerPriority() {

@@ -1,8 +1,10 @@
 package priority
 
 import (
+	"os/exec"
 	"runtime"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -27,6 +29,27 @@ func TestLowPriorityThread(t *testing.T) {
 	}
 	if got := priority(t); got != usual {
 		t.Errorf("priority %d, it was %d", got, usual)
+	}
+}
+
+// BenchmarkStopTheWorld measures how long all goroutines wait for a low-priority thread while other processes use every processor.
+func BenchmarkStopTheWorld(b *testing.B) {
+	for range runtime.NumCPU() {
+		busy := exec.CommandContext(b.Context(), "sh", "-c", "while :; do :; done")
+		if err := busy.Start(); err != nil {
+			b.Fatal(err)
+		}
+		b.Cleanup(func() { busy.Wait() })
+	}
+	go Low(func() {
+		for b.Context().Err() == nil {
+		}
+	})
+	for b.Loop() {
+		b.StopTimer()
+		time.Sleep(30 * time.Millisecond)
+		b.StartTimer()
+		runtime.ReadMemStats(new(runtime.MemStats))
 	}
 }
 
