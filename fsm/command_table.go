@@ -64,23 +64,20 @@ func Commands() []Command {
 
 // CountCommands returns the number of commands, including subcommands. A peer whose binary has more commands runs a
 // newer release.
-func CountCommands() (count int) {
+func CountCommands() int { return commandCount }
+
+var commandCount = func() (count int) {
 	for _, cmd := range commandTable {
 		count += 1 + len(cmd.Subcommands)
 	}
 	return count
-}
+}()
 
 // Lookup returns the row for a command line, or that of the subcommand. Names may be in upper
 // or lower case. The error is ErrUnknownCommand, ErrUnknownSubcommand, or ErrArity if the
 // subcommand is missing.
 func Lookup(args [][]byte) (*Command, error) {
-	var upper [32]byte
-	name, ok := upperCase(upper[:0], args[0])
-	if !ok {
-		return nil, ErrUnknownCommand(args)
-	}
-	cmd := commandTable[string(name)]
+	cmd := findCommand(args[0])
 	switch {
 	case cmd == nil:
 		return nil, ErrUnknownCommand(args)
@@ -96,6 +93,24 @@ func Lookup(args [][]byte) (*Command, error) {
 	}
 	return nil, ErrUnknownSubcommand(cmd.Name, args[1])
 }
+
+// findCommand returns the row for a name in any case, or nil. A node looks up each command several times, so the
+// commands of sessions, as clients usually spell them, bypass the map.
+func findCommand(name []byte) *Command {
+	for _, cmd := range frequentCommands {
+		if cmd.Name == string(name) {
+			return cmd
+		}
+	}
+	var memory [32]byte
+	upper, ok := upperCase(memory[:0], name)
+	if !ok {
+		return nil
+	}
+	return commandTable[string(upper)]
+}
+
+var frequentCommands = [...]*Command{commandTable["GET"], commandTable["EXPIRE"], commandTable["SET"], commandTable["SETEX"]}
 
 // upperCase appends an ASCII name to the empty buf in upper case. It returns false if the name exceeds the capacity of
 // buf.

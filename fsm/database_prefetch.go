@@ -62,6 +62,9 @@ func (m *Machine) prefetch(calls []Call, elements bool) (sum uint64) {
 	}
 	collections := 0
 	for _, l := range lookups[:found] {
+		if string(l.call.Args[0]) == "EXPIRE" { // the usual touch of a session does not read the value
+			continue
+		}
 		bytes, ok := bytesOf(l.object.value())
 		if !ok {
 			bytes = bytesInPlace(l.object.value())
@@ -127,8 +130,8 @@ func likelyKey(args [][]byte) []byte {
 func (m *Machine) prefetchGroup(requests []Request) {
 	var memory [prefetchCalls]Call
 	calls := memory[:0]
-	for _, r := range requests[:min(len(requests), prefetchCalls)] {
-		calls = append(calls, r.Calls[:min(len(r.Calls), 1)]...)
+	for i := range requests[:min(len(requests), prefetchCalls)] {
+		calls = append(calls, requests[i].Calls[:min(len(requests[i].Calls), 1)]...)
 	}
 	m.prefetch(calls, false)
 }

@@ -13,9 +13,7 @@ const (
 
 // prefetchHintOf returns the hint of the named command. Unlike Lookup, it allocates no error for an unknown name.
 func prefetchHintOf(name []byte) prefetchHint {
-	var upper [32]byte
-	name, _ = upperCase(upper[:0], name)
-	if cmd := commandTable[string(name)]; cmd != nil {
+	if cmd := findCommand(name); cmd != nil {
 		return cmd.prefetch
 	}
 	return 0

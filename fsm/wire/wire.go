@@ -59,7 +59,13 @@ func (d *Decoder) Uint() uint64 {
 
 // Bytes reads a length-prefixed byte string. The result aliases Buf; it is not a copy.
 func (d *Decoder) Bytes() []byte {
-	n := d.Uint()
+	var n uint64
+	if d.At < len(d.Buf) && d.Buf[d.At] < 0x80 && d.Err == nil { // as in Uint, which is too large to be inlined
+		n = uint64(d.Buf[d.At])
+		d.At++
+	} else {
+		n = d.Uint()
+	}
 	if d.Err != nil || n > uint64(d.Left()) {
 		d.Fail()
 		return nil

@@ -8,6 +8,8 @@ import (
 	"net"
 	"slices"
 	"sync"
+
+	"holdfast/fsm/wire"
 )
 
 // These constants define the framing of a link, a connection on which one node sends RPC requests and the other
@@ -30,20 +32,26 @@ const (
 // sendFrame writes one frame to a link's connection without blocking: see queuedConn. It returns no error, because the
 // goroutine that reads from the connection notices a failure.
 func sendFrame(conn net.Conn, kind byte, id uint64, payload []byte) {
-	buf, _ := frameBuffers.Get().(*[]byte)
-	if buf == nil {
-		buf = new([]byte)
-	}
-	frame := AppendFrame(slices.Grow((*buf)[:0], FrameHeader+len(payload)), kind, id, payload)
-	conn.Write(frame)
-	if cap(frame) <= MaxSpareBytes {
-		*buf = frame
-		frameBuffers.Put(buf)
-	}
+	frame := TakeEncoder()
+	frame.Buf = AppendFrame(slices.Grow(frame.Buf, FrameHeader+len(payload)), kind, id, payload)
+	conn.Write(frame.Buf)
+	ReturnEncoder(frame)
 }
 
-// frameBuffers pools the buffers of outgoing frames, because large messages are most of what a busy node allocates.
-var frameBuffers sync.Pool // holds *[]byte values
+// encoders pools the buffers of outgoing messages, because large messages are most of what a busy node allocates.
+var encoders = sync.Pool{New: func() any { return new(wire.Encoder) }}
+
+// TakeEncoder returns an empty encoder for a payload. Sending copies a payload, so the caller passes the encoder to
+// ReturnEncoder afterwards.
+func TakeEncoder() *wire.Encoder { return encoders.Get().(*wire.Encoder) }
+
+// ReturnEncoder keeps the buffer of an encoder for a later message. Nothing may use it any more.
+func ReturnEncoder(e *wire.Encoder) {
+	if cap(e.Buf) <= MaxSpareBytes {
+		e.Buf = e.Buf[:0]
+		encoders.Put(e)
+	}
+}
 
 // MaxSpareBytes is the capacity of the largest buffer that is kept for reuse by a later message.
 const MaxSpareBytes = 2 << 20

@@ -2,6 +2,7 @@ package propose
 
 import (
 	"holdfast/cluster/internal/base"
+	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/storage"
 	"holdfast/fsm"
@@ -40,9 +41,10 @@ func (p *Proposer) handlePropose(fields *wire.Decoder, respond func([]byte, erro
 		return
 	}
 	p.Submit(b, func(answer outbox.Answer, err error) {
-		var e wire.Encoder
-		appendAnswer(&e, answer)
+		e := bus.TakeEncoder()
+		appendAnswer(e, answer)
 		respond(e.Buf, err)
+		bus.ReturnEncoder(e)
 	})
 }
 

@@ -113,26 +113,48 @@ const usualLag = 3
 // confirmed confirms that this node still leads, and returns a read point at the last command that it knows to be
 // committed. It asks a quorum, unless the requester's term already proves leadership.
 func (x *Index) confirmed(ctx context.Context, from Requester) (Point, error) {
-	if r := x.Group.Raft(); from.id != "" && x.isQuorumWith(r, from.id, from.term) {
-		return Point{x.Replica.LastCommand(r), x.Clocks.Now()}, nil
+	if point, ok := x.provenBy(from); ok {
+		return point, nil
 	}
 	return x.quorumReads.confirm(ctx)
 }
 
-func (x *Index) handleReadIndex(fields *wire.Decoder) bus.RespondFunc {
+// provenBy is confirmed for the case that needs no quorum round, and otherwise returns false.
+func (x *Index) provenBy(from Requester) (Point, bool) {
+	r := x.Group.Raft()
+	if from.id == "" || !x.isQuorumWith(r, from.id, from.term) {
+		return Point{}, false
+	}
+	return Point{x.Replica.LastCommand(r), x.Clocks.Now()}, true
+}
+
+// handleReadIndex answers a follower's request for a read index. Usually nothing has to be waited for, and it then
+// answers on the link's goroutine, which saves waking another thread.
+func (x *Index) handleReadIndex(fields *wire.Decoder, respond func([]byte, error)) {
 	from := ReadRequester(fields)
-	return func() ([]byte, error) {
-		if !x.Leader.IsSelf() {
-			return nil, base.ErrNotLeader
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), x.CommitTimeout)
-		defer cancel()
-		if x.Group.IsMember(from.id) {
-			x.Transport.Hurry(from.id) // stop delaying entries to this follower, which can serve reads only with the latest ones
-		}
-		point, err := x.AtLeader(ctx, from)
+	answer := func(point Point, err error) {
 		var e wire.Encoder
 		point.Encode(&e)
-		return e.Buf, err
+		respond(e.Buf, err)
 	}
+	switch {
+	case fields.Err != nil:
+		respond(nil, fields.Err)
+		return
+	case !x.Leader.IsSelf():
+		respond(nil, base.ErrNotLeader)
+		return
+	case x.Group.IsMember(from.id):
+		x.Transport.Hurry(from.id) // stop delaying entries to this follower, which can serve reads only with the latest ones
+	}
+	offers := x.Offers.Made()
+	if point, ok := x.provenBy(from); ok && offers.Last() <= point.Index {
+		answer(point, nil)
+		return
+	}
+	go func() {
+		ctx, cancel := context.WithTimeout(context.Background(), x.CommitTimeout)
+		defer cancel()
+		answer(x.AtLeader(ctx, from))
+	}()
 }

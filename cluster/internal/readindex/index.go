@@ -96,7 +96,7 @@ func New(deps Deps) *Index {
 		x.quorumReads.abort(time.Now(), base.ErrNotLeader)
 		x.readIndexes.abort(time.Now(), base.ErrNotLeader)
 	})
-	x.Bus.Register(rpc.ReadIndex, bus.Waits, x.handleReadIndex)
+	x.Bus.RegisterAsync(rpc.ReadIndex, x.handleReadIndex)
 	return x
 }
 

@@ -40,8 +40,7 @@ func (r *batchSender) send(leader *bus.Link, b outbox.Batch, numbers []uint64, d
 	r.mu.Lock()
 	r.waiting[id] = sent
 	r.mu.Unlock()
-	e := encoderPool.Get().(*wire.Encoder)
-	e.Buf = e.Buf[:0]
+	e := bus.TakeEncoder()
 	propose.AppendBatch(e, b)
 	leader.Send(rpc.Propose, e.Buf, func(message []byte, err error) {
 		r.forget(id, sent)
@@ -52,12 +51,8 @@ func (r *batchSender) send(leader *bus.Link, b outbox.Batch, numbers []uint64, d
 			done(answer, cmp.Or(err, d.Err))
 		})
 	})
-	if cap(e.Buf) <= bus.MaxSpareBytes {
-		encoderPool.Put(e)
-	}
+	bus.ReturnEncoder(e)
 }
-
-var encoderPool = sync.Pool{New: func() any { return new(wire.Encoder) }}
 
 // forget stops tracking an in-flight batch, unless a resent copy has replaced it under the same id.
 func (r *batchSender) forget(id requestID, sent *inflightBatch) {
