@@ -13,11 +13,17 @@ import (
 // maxCalls limits how many commands of several clients share one message.
 const maxCalls = 1024
 
+const bypassAfter = 10 * time.Millisecond
+
 // batcher combines the commands of a user's clients: those that arrive while the window of in-flight messages is full
 // share the next message. Separate goroutines send the messages, so each client can return at its own deadline.
 type batcher struct {
 	user   *User
 	window func() int // returns how many messages may be in flight
+
+	// bypasses allows a second message although the window is 1, once a job has been queued for bypassAfter. One slow
+	// message then holds up no others, whereas a second message at all times would double the nodes' work under load.
+	bypasses bool
 
 	// send sends count encoded commands as one message, and returns the replies to a non-empty prefix of those
 	// commands.
@@ -58,14 +64,9 @@ func (b *batcher) do(ctx context.Context, count int, encoded []byte) (got batchR
 	timer := time.NewTimer(a.config.Timeout)
 	defer timer.Stop()
 	j := &job{count: count, encoded: encoded, deadline: time.Now().Add(a.config.Timeout), done: make(chan struct{})}
-	window := b.window()
-	b.mu.Lock()
-	j.place = b.waiting.PushBack(j)
-	if b.running < window {
-		b.running++
-		go b.run()
+	if b.enqueue(j) && b.bypasses {
+		defer time.AfterFunc(bypassAfter, func() { b.bypass(j) }).Stop()
 	}
-	b.mu.Unlock()
 	select {
 	case <-j.done:
 		return j.got, false, j.err
@@ -84,6 +85,30 @@ func (b *batcher) do(ctx context.Context, count int, encoded []byte) (got batchR
 	}
 	b.waiting.Remove(j.place)
 	return got, false, err
+}
+
+// enqueue adds a job to the queue, and reports whether it waits behind the only message that may be in flight.
+func (b *batcher) enqueue(j *job) (behindOne bool) {
+	window := b.window()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	j.place = b.waiting.PushBack(j)
+	if b.running >= window {
+		return window == 1
+	}
+	b.running++
+	go b.run()
+	return false
+}
+
+// bypass starts a second sender if the job is still queued.
+func (b *batcher) bypass(j *job) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if j.place != nil && !j.gone && b.running < 2 {
+		b.running++
+		go b.run()
+	}
 }
 
 // run sends batches until the queue is empty. It forms no batch while the agent has no node, so that a client that

@@ -10,10 +10,7 @@ import (
 	"holdfast/internal/errcode"
 )
 
-const (
-	minReadWindow = 2
-	maxReadBytes  = 4 << 20 // limit on the bytes of the replies to an AGENT READ message that several clients share
-)
+const maxReadBytes = 4 << 20 // limit on the bytes of the replies to an AGENT READ message that several clients share
 
 // Read runs read-only commands at a node, where they all see the same state. It batches fast reads with those of other
 // clients, and reports no outcome (fsm.Fate) for them, which only scripts would need.

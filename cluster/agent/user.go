@@ -49,9 +49,8 @@ func newUser(a *Agent, who credentials) *User {
 	u.writes.registerPause = jitter.Backoff{Min: 100 * time.Millisecond, Max: 2 * time.Second}
 	u.outbox = outbox.New(a.config.Timeout, a.config.MaxBytes, func() { notify(u.writes.wake) })
 	window := func() int { return a.nodes.plan().Reads() }
-	readers := func() int { return max(minReadWindow, window()) }
-	u.reads = batcher{user: u, window: readers, send: u.sendReads}
-	u.touches = batcher{user: u, window: readers, send: u.sendTouches}
+	u.reads = batcher{user: u, window: window, bypasses: true, send: u.sendReads}
+	u.touches = batcher{user: u, window: window, bypasses: true, send: u.sendTouches}
 	u.logins = batcher{user: u, window: window, send: u.sendLogins}
 	u.publishes = publishes{batcher: batcher{user: u, window: func() int { return 1 }, send: u.sendPublishes}, secret: newSecret()}
 	u.events = events{wake: make(chan struct{}, 1), wanted: map[Subscription]int{}, ended: map[Subscription]error{}}

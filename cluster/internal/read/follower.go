@@ -20,7 +20,9 @@ func (r *Reader) readAsFollower(ctx context.Context, leader string, changed <-ch
 	var got readResult
 	var ran bool
 	switch {
-	case r.Distance.Plan().Distant: // sending the commands with the index request is cheaper than a second round trip
+	case r.Distance.Plan().Distant, r.copyLagged.Load():
+		// Sending the commands with the index request is cheaper than a second round trip to a distant leader, or than
+		// a second RPC that is likely to be needed.
 		answer, err := r.readAtLeader(ctx, leader, changed, calls, scope, true)
 		if err != nil || answer.runAt == (readindex.Point{}) {
 			r.Routes.Add(routes.ForwardedRead, len(calls), len(answer.replies))
@@ -40,6 +42,7 @@ func (r *Reader) readAsFollower(ctx context.Context, leader string, changed <-ch
 		got, ran = r.readHere(point, calls, scope)
 		r.Routes.Add(routes.ReadIndex, len(calls), len(got.replies))
 	}
+	r.copyLagged.Store(!ran)
 	if ran {
 		return got, nil
 	}

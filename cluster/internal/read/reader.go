@@ -29,6 +29,8 @@ type Reader struct {
 
 	// ACL users fetched from a node that is further along in the log; nil once this node has caught up
 	leaderUsers atomic.Pointer[leaderUsers]
+
+	copyLagged atomic.Bool // whether the latest read at this follower had to run at the leader
 }
 
 // Deps holds the dependencies and settings of a Reader.
