@@ -34,10 +34,13 @@ final class SessionHandler implements
     private const LOCK_RETRY_MICROSECONDS = 20_000;
 
     private ?Redis $redis = null;
-    private string $token = '';
+    private string $token;
 
-    /** @var array<string, string|null> The data of each locked session by its key, or null if it does not exist. */
+    /** @var array<string, true> The keys of the sessions that this page has locked. */
     private array $locked = [];
+
+    /** @var array<string, string|null> What was read from each since open(), or null if it does not exist. */
+    private array $data = [];
 
     /** The first failure since open(). Later calls throw it again instead of waiting for the store once more. */
     private ?RedisException $failure = null;
@@ -60,12 +63,13 @@ final class SessionHandler implements
         if ($timeout <= 0 || $lockSeconds <= 0) {
             throw new \InvalidArgumentException('timeout and lockSeconds must be positive.');
         }
+        $this->token = bin2hex(random_bytes(16));
     }
 
+    /** Keeps the locks, because session_reset() opens the session again without closing it. */
     public function open(string $path, string $name): bool
     {
-        $this->token = bin2hex(random_bytes(16));
-        $this->locked = [];
+        $this->data = [];
         $this->failure = null;
         return true;
     }
@@ -98,7 +102,7 @@ final class SessionHandler implements
 
     public function updateTimestamp(string $id, string $data): bool
     {
-        if (!isset($this->locked[$this->prefix . $id])) {
+        if (!isset($this->data[$this->prefix . $id])) {
             return $this->write($id, $data); // A new session has to exist, or strict mode would reject its id.
         }
         $this->save($this->prefix . $id, 'EXPIRE', $this->lifetime());
@@ -127,8 +131,8 @@ final class SessionHandler implements
     /** Waits for the lock of a session, unless this page holds it, and returns the data, or null if there is none. */
     private function lock(string $key): ?string
     {
-        if (array_key_exists($key, $this->locked)) {
-            return $this->locked[$key];
+        if (array_key_exists($key, $this->data)) {
+            return $this->data[$key];
         }
         $options = ['NX', 'EX' => $this->lockSeconds];
         $deadline = hrtime(true) + $this->lockSeconds * 1e9;
@@ -137,9 +141,10 @@ final class SessionHandler implements
             [$isLocked, $data] = $this->ask(
                 fn (Redis $redis) => $redis->pipeline()->set("{$key}_LOCK", $this->token, $options)->get($key)->exec()
             );
-            if ($isLocked) {
-                $this->locked[$key] = $data === false ? null : $data;
-                return $this->locked[$key];
+            if ($isLocked || isset($this->locked[$key])) {
+                $this->locked[$key] = true;
+                $this->data[$key] = $data === false ? null : $data;
+                return $this->data[$key];
             }
             if ($isLastTry) {
                 $this->failure = new RedisException("Other pages have locked the session for $this->lockSeconds s.");
@@ -166,7 +171,7 @@ final class SessionHandler implements
 
     private function unlock(string $key, string ...$command): mixed
     {
-        unset($this->locked[$key]);
+        unset($this->locked[$key], $this->data[$key]);
         $arguments = ["{$key}_LOCK", $key, $this->token, ...$command];
         return $this->ask(function (Redis $redis) use ($arguments): mixed {
             $reply = $redis->evalSha(sha1(self::UNLOCK), $arguments, 2);

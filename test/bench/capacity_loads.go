@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -26,15 +25,9 @@ type share struct{ zone, concurrent, requests, keys int }
 var capacityLoads = []capacityLoad{
 	{"express", "Express on one connection", 300, sendExpress},
 	{"pool", "A pool", 100, sendFromPool},
-	{"phpredis", "PHP with phpredis's handler and `AUTH`", 32, sendPages(logInAsPHP, phpredis)},
-	{"handler", "PHP with the recipe", 32, sendPages(nil, phpHandler)},
+	{"phpredis", "PHP with phpredis's handler", 32, sendPages(phpredis)},
+	{"handler", "PHP with the recipe", 32, sendPages(phpHandler)},
 }
-
-// PHP has a user of its own, so that the other loads need no password.
-var (
-	createPHPUser = []string{"ACL", "SETUSER", "php", "on", ">the-password", "~*", "+@all"}
-	logInAsPHP    = []exchange{{args: []string{"AUTH", "php", "the-password"}, valid: isOK}}
-)
 
 // Express has its own sessions, because its light client saves values that the other loads would not recognize.
 const expressPrefix, pooledPrefix = "key:", "pooled:"
@@ -44,9 +37,8 @@ func pooledSession(number int) webSession {
 }
 
 func prepareCapacity(server *harness.Node, keys int) error {
-	_, err := server.Do(createPHPUser...)
 	save := func(i int) []string { return pooledSession(i).set().args }
-	return errors.Join(err, loadPHPScripts(server), fill(server.Addr, keys), harness.Fill(server.Addr, keys, save))
+	return errors.Join(preparePHP(server), fill(server.Addr, keys), harness.Fill(server.Addr, keys, save))
 }
 
 func sendExpress(addr string, s share) error {
@@ -70,11 +62,11 @@ func sendFromPool(addr string, s share) error {
 	})
 }
 
-func sendPages(login []exchange, page func(webSession) []exchange) func(string, share) error {
+func sendPages(page func(webSession) []exchange) func(string, share) error {
 	return func(addr string, s share) error {
 		return s.inWorkers(func(next func() (webSession, bool)) (err error) {
 			for session, ok := next(); ok && err == nil; session, ok = next() {
-				err = phpPage(addr, slices.Concat(login, page(session)))
+				err = phpPage(addr, page(session))
 			}
 			return err
 		})

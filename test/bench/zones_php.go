@@ -29,7 +29,7 @@ var handlerScript = sync.OnceValues(func() (string, error) {
 	return string(match[1]), nil
 })
 
-// phpHashes are the SHA-1 hashes of both scripts. loadPHPScripts reports a failure to read the handler's.
+// phpHashes are the SHA-1 hashes of both scripts. preparePHP reports a failure to read the handler's.
 var phpHashes = sync.OnceValues(func() (ofPHPRedis, ofHandler string) {
 	script, _ := handlerScript()
 	return scriptHash(compareAndDelete), scriptHash(script)
@@ -40,14 +40,16 @@ func scriptHash(script string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-func loadPHPScripts(server *harness.Node) error {
+// preparePHP creates the user and loads the scripts of both handlers.
+func preparePHP(server *harness.Node) error {
 	script, err := handlerScript()
 	if err != nil {
 		return err
 	}
 	_, first := server.Do("SCRIPT", "LOAD", script)
 	_, second := server.Do("SCRIPT", "LOAD", compareAndDelete)
-	return errors.Join(first, second)
+	_, third := server.Do("ACL", "SETUSER", "php", "on", ">the-password", "~*", "+@all")
+	return errors.Join(first, second, third)
 }
 
 func (s webSession) lockKey() string { return s.key + "_LOCK" }
@@ -75,7 +77,10 @@ func phpHandler(s webSession) []exchange {
 	return []exchange{lock, s.get(), save}
 }
 
-// phpPage runs the commands of a page on a new connection, as PHP-FPM does.
+// logInAsPHP names a user of its own, so that the other loads need no password.
+var logInAsPHP = exchange{args: []string{"AUTH", "php", "the-password"}, valid: isOK}
+
+// phpPage logs in on a new connection, as PHP-FPM does for each page, and runs the page's commands.
 func phpPage(addr string, commands []exchange) error {
 	conn, err := harness.Dial(addr)
 	if err != nil {
@@ -83,5 +88,5 @@ func phpPage(addr string, commands []exchange) error {
 	}
 	defer conn.Close()
 	c := connection{conn: conn}
-	return c.converse(commands)
+	return c.converse(append([]exchange{logInAsPHP}, commands...))
 }

@@ -35,7 +35,7 @@ func (w *world) prepare(t zoneTrial) (err error) {
 		err = setTouch(server, t.store)
 	}
 	if err == nil && zoneLoads[t.load].php {
-		err = loadPHPScripts(server)
+		err = preparePHP(server)
 	}
 	if err != nil {
 		return err

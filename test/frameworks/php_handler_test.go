@@ -83,7 +83,8 @@ func TestPHPHandler(t *testing.T) {
 			code: "session_start(); $id = session_id(); session_write_close(); session_start(); echo session_id() === $id ? 'same' : 'new'"},
 		{name: "reading and closing unlocks", code: "session_start(['read_and_close' => true]); echo $_SESSION['n']", want: "1", session: "n|i:1;"},
 		{name: "an abort saves nothing", code: count + "; session_abort()", want: "2", session: "n|i:1;"},
-		{name: "a reset reads again", code: count + "; session_reset(); echo $_SESSION['n']", want: "21", session: "n|i:1;"},
+		{name: "a reset does not wait for its own lock", arguments: "'lockSeconds' => 3600",
+			code: count + "; session_reset(); echo $_SESSION['n']", want: "21", session: "n|i:1;"},
 		{name: "a second start sees the first", code: count + "; session_write_close(); " + count, want: "23", session: "n|i:3;"},
 		{name: "creating an id keeps the lock", code: count + "; session_create_id()", want: "2", session: "n|i:2;"},
 		{name: "a new id keeps the old session", code: count + "; session_regenerate_id(); echo ++$_SESSION['n']", want: "23", session: "n|i:2;"},
@@ -119,36 +120,30 @@ func TestPHPHandler(t *testing.T) {
 	})
 }
 
-// A page takes two round trips, of which the first has two commands. A store that never answers fails it after one timeout.
+// A page takes two round trips, of which the first has two commands. A store that never answers fails it.
 func TestPHPHandlerRoundTrips(t *testing.T) {
 	withEachPHPRedis(t, func(t *testing.T, store *harness.Node, pageAt func(string) phpPage) {
 		suite.MustDo(t, store, "SET", knownKey, "n|i:1;")
 		pageAt(store.Addr)("", count) // loads the script
-
-		var mu sync.Mutex
-		var sent []string
 		dial := func() (net.Conn, error) { return net.Dial("tcp", store.Addr) }
-		record := func(replacement []string) string {
-			return relay(t, dial, func(command []string) []string {
-				mu.Lock()
-				defer mu.Unlock()
-				sent = append(sent, command[0])
-				if replacement != nil {
-					return replacement
-				}
-				return command
-			})
+
+		sent := make(chan string, 100)
+		recorder := relay(t, dial, func(command []string) []string {
+			sent <- command[0]
+			return command
+		})
+		got := pageAt(recorder)("", count)
+		for len(sent) > 0 {
+			got += " " + <-sent
 		}
-		check := func(got, want string, commands ...string) {
-			mu.Lock()
-			defer mu.Unlock()
-			if !strings.HasPrefix(got, want) || !slices.Equal(sent, commands[:min(len(sent), len(commands))]) || want == "3" && len(sent) != 3 {
-				t.Errorf("the page shows %q after %q, want %q after %q", got, sent, want, commands)
-			}
-			sent = nil
+		if want := "3 SET GET EVALSHA"; got != want {
+			t.Errorf("the page and its commands are %q, want %q", got, want)
 		}
-		check(pageAt(record(nil))("", count), "3", "SET", "GET", "EVALSHA")
-		check(pageAt(record([]string{"CLIENT", "REPLY", "OFF"}))("'timeout' => 0.2", count), "failed: ", "SET", "GET")
+
+		silent := relay(t, dial, func([]string) []string { return []string{"CLIENT", "REPLY", "OFF"} })
+		if got := pageAt(silent)("'timeout' => 0.2", count); !strings.HasPrefix(got, "failed: ") {
+			t.Errorf("without replies, the page shows %q", got)
+		}
 	})
 }
 

@@ -97,6 +97,39 @@ func TestWhereFollowerReads(t *testing.T) {
 	}
 }
 
+// After its copy has lagged, a nearby follower needs one RPC for a read instead of two, until the copy is current again.
+func TestLaggingFollowerSendsCommands(t *testing.T) {
+	parttest.Run(t, 2, func(t *testing.T, rig *parttest.Rig) {
+		r, leader := newReader(rig), rig.Others["n2"]
+		leader.Says.MaxSupported = uint64(fsm.LatestVersion)
+		var point, replies, runHere wire.Encoder
+		readindex.Point{Index: 3, Now: 5}.Encode(&point)
+		fsm.AppendReplies(&replies, []fsm.Reply{fsm.BulkString("leader's")})
+		fsm.AppendReplies(&runHere, nil)
+		leader.Answer(rpc.ReadIndex, point.Buf)
+		leader.Answer(rpc.Read, replies.Buf)
+		leader.Handle(rpc.ReadOrIndex, func(fields *wire.Decoder) []byte {
+			if applied := fields.Uint(); applied < 3 {
+				return replies.Buf
+			}
+			return append(runHere.Buf, point.Buf...)
+		})
+		rig.Start("n2")
+		apply := commitWrite(rig, "SET k own")
+		for range 3 {
+			wantValue(t, r, "leader's")
+		}
+		apply()
+		for range 3 {
+			wantValue(t, r, "own")
+		}
+		got := [...]int{leader.Asked(rpc.ReadIndex), leader.Asked(rpc.Read), leader.Asked(rpc.ReadOrIndex)}
+		if want := [...]int{3, 1, 3}; got != want {
+			t.Errorf("RPCs for an index, for replies, and for either: got %v, want %v", got, want)
+		}
+	})
+}
+
 func TestLeaderWaitsForWhatIsCommitted(t *testing.T) {
 	parttest.Run(t, 1, func(t *testing.T, rig *parttest.Rig) {
 		r := newReader(rig)
