@@ -131,7 +131,7 @@ func (p Plan) Batches() Limit {
 	if !p.Pipelined {
 		return p.oneAtATime(messageWakeups)
 	}
-	return Limit{Window: MaxWrites}
+	return Limit{Window: int(min(extraInFlight+(p.Trip+p.Fsync)/max(p.cost(messageWakeups), 1), MaxWrites))}
 }
 
 // Entries returns the limit for the leader's log entries. Entries that followed each other more closely than its Gap

@@ -28,8 +28,10 @@ var zoneLoads = map[string]zoneLoad{
 	"lone":    {title: "A lone write", lone: true, request: saveOnly},
 	"reads":   {title: "Reads on one connection", rate: 200, multiplexed: true, request: django},
 
-	"phpredis": {title: "PHP with phpredis's handler", rate: 100, php: true, request: phpredis},
-	"php":      {title: "PHP with the recipe", rate: 100, php: true, request: phpHandler},
+	"phpredis-30":  {title: "PHP with phpredis's handler, 30/s", rate: 30, php: true, request: phpredis},
+	"phpredis-100": {title: "PHP with phpredis's handler, 100/s", rate: 100, php: true, request: phpredis},
+	"php-30":       {title: "PHP with the recipe, 30/s", rate: 30, php: true, request: phpHandler},
+	"php-100":      {title: "PHP with the recipe, 100/s", rate: 100, php: true, request: phpHandler},
 
 	"multiplexed-100":  multiplexedExpress(100),
 	"multiplexed-200":  multiplexedExpress(200),

@@ -22,8 +22,6 @@ var (
 	byDistantRedis = divisor{title: "Redis in another zone", store: defaultRedis, figure: outcome.inOtherZones}
 	byDurableRedis = divisor{title: "Redis with `WAITAOF` from there", store: durableRedis, figure: outcome.inOtherZones}
 	bySyncingRate  = divisor{title: "Redis with fsync", store: syncingRedis, figure: outcome.getRate}
-
-	byDistantPHPRedis = divisor{"Redis in another zone with phpredis's handler", defaultRedis, outcome.inOtherZones, "phpredis"}
 )
 
 var headlines = []headline{
@@ -32,11 +30,18 @@ var headlines = []headline{
 	{"Laravel from B and C", "laravel", []setting{at5ms}, outcome.inOtherZones, byDurableRedis},
 	{"a read from the worst zone", "django", []setting{at1ms, at5ms}, outcome.worstZone, byDistantRedis},
 	{"Express with a pool, mean of the zones", "express", []setting{at1ms, at5ms}, outcome.meanOfZones, byDistantRedis},
-	{"PHP with the recipe, mean of the zones", "php", []setting{at1ms, at5ms}, outcome.meanOfZones, byDistantPHPRedis},
-	{"PHP with the recipe, mean of the zones", "php", []setting{at1ms, at5ms}, outcome.meanOfZones, byDistantRedis},
-	{"PHP with phpredis's handler, mean of the zones", "phpredis", []setting{at1ms, at5ms}, outcome.meanOfZones, byDistantRedis},
+	phpHeadline("php-30", "phpredis-30"),
+	phpHeadline("php-100", "phpredis-100"),
+	phpHeadline("phpredis-30", "phpredis-30"),
+	phpHeadline("phpredis-100", "phpredis-100"),
 	{loopbackLoads["extend"].title, "extend", []setting{loopback}, outcome.getRate, bySyncingRate},
 	{loopbackLoads["web"].title, "web", []setting{loopback}, outcome.getRate, bySyncingRate},
+}
+
+// phpHeadline compares a load of PHP with the same rate of pages on a Redis with phpredis's handler.
+func phpHeadline(load, onRedis string) headline {
+	by := divisor{"Redis in another zone with phpredis's handler", defaultRedis, outcome.inOtherZones, onRedis}
+	return headline{zoneLoads[load].title + ", mean of the zones", load, []setting{at1ms, at5ms}, outcome.meanOfZones, by}
 }
 
 func (h headline) titleAt(at setting) string {

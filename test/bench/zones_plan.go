@@ -46,7 +46,7 @@ func (s setting) title() string {
 // loads returns the names of a setting's loads, in the order of the tables.
 func (s setting) loads() []string {
 	region := []string{"multiplexed-100", "multiplexed-400", "multiplexed-2000"}
-	pooled := []string{"django", "express", "laravel", "spring", "write", "phpredis", "php"}
+	pooled := []string{"django", "express", "laravel", "spring", "write", "phpredis-30", "php-30", "phpredis-100", "php-100"}
 	switch s {
 	case at400us:
 		return region
