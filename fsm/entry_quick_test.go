@@ -3,6 +3,7 @@ package fsm
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"holdfast/test/kit/need"
@@ -48,6 +49,7 @@ func TestScriptsBehindSlowOnes(t *testing.T) {
 		{requestOf("EVAL|while true do end|0"), true, true},
 		{requestOf("FCALL|slow|0"), true, true},
 		{inTransaction, true, true},
+		{requestOf("EVAL|" + strings.Repeat("x=1 ", 5000) + "no syntax|0"), true, true},
 	}
 	m := newVersioned(VersionScriptOverlap)
 	m.do("FUNCTION|LOAD|#!lua name=l\nredis.register_function('quick', function() end) " +

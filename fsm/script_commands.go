@@ -51,6 +51,7 @@ func evalCommand(byHash, readOnly bool) Handler {
 		}
 		hash := scriptHash(args[1])
 		if !tx.readOnly && tx.m.scripts.get(hash) == nil {
+			tx.entryScriptWork += denseSourceWork * len(args[1]) // compiling takes time even if it fails or is not charged
 			if err := tx.compile(hash, string(args[1])); err != nil {
 				return nil, err
 			}

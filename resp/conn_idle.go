@@ -96,7 +96,9 @@ func (c *conn) park() {
 	c.serve(func() error {
 		c.parking.due.Store(false)
 		c.server.active.add(c)
-		if err == nil {
+		if err == nil && c.in.first[0] != '\n' {
+			// Only an empty line is complete after one byte. Read the rest of a command at once, because a server that
+			// is stopping begins no further read.
 			err = c.in.read()
 		}
 		return c.handleInput(err)

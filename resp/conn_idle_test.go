@@ -58,9 +58,14 @@ func testParkedConnections(t *testing.T) {
 		t.Errorf("the killed client gets %q", rest)
 	}
 	admin.want("+OK\r\n", "CONFIG", "SET", "timeout", "1")
-	time.Sleep(2 * time.Second)
-	if left := s.clients.count(); left != 1 {
-		t.Errorf("%d connections outlast the idle timeout, want only the subscriber", left)
+	for range 5 {
+		time.Sleep(time.Second / 2)
+		admin.send("\n")
+		synctest.Wait()
+		parkAll(s)
+	}
+	if left := s.clients.count(); left != 2 {
+		t.Errorf("%d connections outlast the idle timeout, want the subscriber and the one that sends empty lines", left)
 	}
 }
 

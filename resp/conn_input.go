@@ -96,7 +96,7 @@ func (in *input) awaitFirstByte(silence time.Duration) error {
 	return err
 }
 
-// firstBuffers pools the input buffers of closed and parked connections.
+// firstBuffers pools the input buffers of parked connections.
 var firstBuffers = sync.Pool{New: func() any { return new([firstBuffer]byte) }}
 
 func takeBuffer() []byte { return firstBuffers.Get().(*[firstBuffer]byte)[:] }

@@ -22,7 +22,7 @@ type batcher struct {
 	window func() int // returns how many messages may be in flight
 
 	// bypasses allows a second message although the window is 1, once a job has been queued for bypassAfter. One slow
-	// message then holds up no others, whereas a second message at all times would double the nodes' work under load.
+	// message then delays others only briefly, whereas a second message at all times would add to the nodes' work.
 	bypasses bool
 
 	// send sends count encoded commands as one message, and returns the replies to a non-empty prefix of those
@@ -32,6 +32,7 @@ type batcher struct {
 	mu      sync.Mutex
 	waiting list.List // queue of *job that have not been sent
 	running int
+	stalled bool // a job has bypassed a message that is still in flight, so later jobs need not wait either
 }
 
 // batchResult is a node's answer to the commands of a batcher's message, or one client's part of that answer.
@@ -93,6 +94,9 @@ func (b *batcher) enqueue(j *job) (behindOne bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	j.place = b.waiting.PushBack(j)
+	if b.stalled {
+		window = max(window, 2)
+	}
 	if b.running >= window {
 		return window == 1
 	}
@@ -106,6 +110,7 @@ func (b *batcher) bypass(j *job) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if j.place != nil && !j.gone && b.running < 2 {
+		b.stalled = true
 		b.running++
 		go b.run()
 	}
@@ -131,9 +136,10 @@ func (b *batcher) run() {
 			}
 		}
 		ctx, cancel := context.WithDeadline(b.user.ctx, deadline)
+		begun := time.Now()
 		got, err := b.send(ctx, count, encoded)
 		cancel()
-		b.answer(batch, got, err)
+		b.answer(batch, got, err, time.Since(begun))
 	}
 }
 
@@ -162,10 +168,11 @@ func (b *batcher) next() (batch []*job) {
 
 // answer distributes the replies or the error to the jobs of a batch. A job that gets no reply, because earlier replies
 // used up the size limit, returns to the front of the queue.
-func (b *batcher) answer(batch []*job, got batchResult, err error) {
+func (b *batcher) answer(batch []*job, got batchResult, err error, took time.Duration) {
 	replies := got.replies
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.stalled = b.stalled && took < bypassAfter
 	for _, j := range batch {
 		n := min(j.count, len(replies))
 		switch {

@@ -97,9 +97,15 @@ func testReadsPassOnlySlowMessages(t *testing.T) {
 			})
 			synctest.Wait()
 		}
-		clients.Wait()
+		time.Sleep(longest)
+		synctest.Wait()
 		if got := messages.Load(); got != 2 {
 			t.Errorf("behind a message of %v: %d messages in all, want 2", first, got)
 		}
+		begun := time.Now()
+		if read(0); time.Since(begun) > 0 {
+			t.Errorf("behind a message of %v, a later read waits again", first)
+		}
+		clients.Wait()
 	}
 }

@@ -47,7 +47,7 @@ final class SessionHandler implements
 
     /**
      * @param string $host A host name, an IP address, or the path of a Unix socket.
-     * @param list<string> $auth The password, or the user and the password. An agent needs neither.
+     * @param string|list<string>|null $auth The password, or the user and the password. An agent needs neither.
      * @param float $timeout The seconds to wait for a connection, and for each reply.
      * @param int $lockSeconds How long a page may hold the lock, and how long another page waits for it.
      */
@@ -56,7 +56,7 @@ final class SessionHandler implements
         private int $port = 6379,
         private string $prefix = 'PHPREDIS_SESSION:',
         private int $database = 0,
-        #[\SensitiveParameter] private array $auth = [],
+        #[\SensitiveParameter] private string|array|null $auth = null,
         private float $timeout = 12,
         private int $lockSeconds = 20,
     ) {
@@ -82,6 +82,9 @@ final class SessionHandler implements
 
     public function validateId(string $id): bool
     {
+        if (str_ends_with($id, '_LOCK')) {
+            return false; // This cookie names the lock of another session.
+        }
         try {
             return $this->lock($this->prefix . $id) !== null;
         } catch (RedisException) {
@@ -154,16 +157,21 @@ final class SessionHandler implements
         }
     }
 
-    /** Runs a command on a session and unlocks it. A failure also sets the status, because the page has usually ended. */
-    private function save(string $key, string ...$command): void
+    /**
+     * Runs a command on a session and unlocks it. The page has usually ended by then, so a failure also sets the status,
+     * and withdraws any new cookie, whose session was not saved.
+     */
+    private function save(string $key, string $command, string ...$arguments): void
     {
         try {
-            if ($this->unlock($key, ...$command) === self::LOCK_EXPIRED) {
+            $reply = $this->unlock($key, $command, ...$arguments);
+            if ($reply === self::LOCK_EXPIRED && $command !== 'EXPIRE') { // A page without changes has lost nothing.
                 throw new RedisException("The session was not saved, because the page took over $this->lockSeconds s.");
             }
         } catch (RedisException $failure) {
             if (!headers_sent()) {
-                http_response_code(500);
+                header_remove('Set-Cookie');
+                header('Cache-Control: no-store', true, 500); // http_response_code() would not replace a status line.
             }
             throw $failure;
         }
@@ -211,7 +219,7 @@ final class SessionHandler implements
         $redis = new Redis();
         $port = str_starts_with($this->host, '/') ? -1 : $this->port;
         $redis->connect($this->host, $port, $this->timeout, null, 0, $this->timeout);
-        if ($this->auth !== []) {
+        if ($this->auth !== null) {
             self::checked($redis, $redis->auth($this->auth));
         }
         if ($this->database !== 0) {

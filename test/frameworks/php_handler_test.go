@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -16,6 +18,7 @@ import (
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
 // phpPage runs some code as a page of PHP in strict mode, after it has set up Holdfast's handler with further arguments. The
@@ -94,6 +97,9 @@ func TestPHPHandler(t *testing.T) {
 			want: "failed: Other pages have locked the session for 1 s.", session: "n|i:1;", locked: true},
 		{name: "a page without its lock saves nothing", code: count + "; $store('SET', '" + knownLock + "', 'other')", session: "n|i:1;", locked: true,
 			want: "2failed: The session was not saved, because the page took over 20 s. status 500"},
+		{name: "a page without changes needs no lock", code: "session_start(); echo $store('DEL', '" + knownLock + "')", want: "1", session: "n|i:1;"},
+		{name: "a lock is no session", before: "SET " + knownLock + " other", want: "new", session: "n|i:1;", locked: true,
+			code: "$_COOKIE['PHPSESSID'] = 'known_LOCK'; session_start(); echo session_id() === 'known_LOCK' ? 'same' : 'new'"},
 		{name: "a wrong password fails the page", arguments: "'auth' => ['nobody', 'wrong']", code: count, want: "failed: WRONGPASS", session: "n|i:1;"},
 		{name: "a wrong database fails the page", arguments: "'database' => 99", code: count, want: "failed: ERR DB index", session: "n|i:1;"},
 		{name: "another database and prefix have other sessions", arguments: "'database' => 1, 'prefix' => 'shop:'", session: "n|i:1;", want: "1",
@@ -145,6 +151,33 @@ func TestPHPHandlerRoundTrips(t *testing.T) {
 			t.Errorf("without replies, the page shows %q", got)
 		}
 	})
+}
+
+// A page whose save fails has the status 500, whatever it had set, and leaves the browser its old cookie.
+func TestPHPHandlerFailsUnsavedPage(t *testing.T) {
+	need.Success(t, "php", "--ri", "redis")
+	store := suite.StartRedis(t)
+	suite.MustDo(t, store, "SET", knownKey, "n|i:1;")
+	_, storePort, _ := strings.Cut(store.Addr, ":")
+	files := suite.FrameworkFiles(t, "PHP")
+	files["index.php"] = strings.ReplaceAll(files["index.php"], suite.AgentPort, storePort)
+	files["pages.php"] = `<?php header('HTTP/1.1 302 Found'); session_regenerate_id(); $_SESSION['n']++; echo str_repeat('x', 100000);
+		$store = new Redis(); $store->connect('127.0.0.1', ` + storePort + `); $store->del('PHPREDIS_SESSION:' . session_id() . '_LOCK');`
+	port, err := strconv.Atoi(suite.UnusedPort(t))
+	must(t, err)
+	suite.StartFrameworkFrom(t, "PHP", php+"-c php.ini index.php", port, files)
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d/", port), nil)
+	must(t, err)
+	request.Header.Set("Cookie", "PHPSESSID=known")
+	var response *http.Response
+	wait.For(t, func() error {
+		response, err = new(http.Transport).RoundTrip(request)
+		return err
+	})
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusInternalServerError || len(response.Cookies()) > 0 {
+		t.Errorf("got %s with the cookies %v", response.Status, response.Cookies())
+	}
 }
 
 // Hosts can switch one at a time: pages with either handler count in one session, and lose nothing.

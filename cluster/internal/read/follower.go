@@ -146,6 +146,9 @@ func (r *Reader) respondToRead(fields *wire.Decoder, applied uint64) bus.Respond
 		if !r.Leader.IsSelf() {
 			return nil, base.ErrNotLeader
 		}
+		if applied > 0 && !r.Distance.Plan().Distant {
+			r.Index.Hurry(from)
+		}
 		ctx, cancel := context.WithTimeout(context.Background(), r.CommitTimeout)
 		defer cancel()
 		outcomes := fsm.AskFates(calls)

@@ -128,6 +128,13 @@ func (x *Index) provenBy(from Requester) (Point, bool) {
 	return Point{x.Replica.LastCommand(r), x.Clocks.Now()}, true
 }
 
+// Hurry stops delaying entries to a follower that wants to serve reads, which it can only with the latest entries.
+func (x *Index) Hurry(from Requester) {
+	if x.Group.IsMember(from.id) {
+		x.Transport.Hurry(from.id)
+	}
+}
+
 // handleReadIndex answers a follower's request for a read index. Usually nothing has to be waited for, and it then
 // answers on the link's goroutine, which saves waking another thread.
 func (x *Index) handleReadIndex(fields *wire.Decoder, respond func([]byte, error)) {
@@ -144,13 +151,14 @@ func (x *Index) handleReadIndex(fields *wire.Decoder, respond func([]byte, error
 	case !x.Leader.IsSelf():
 		respond(nil, base.ErrNotLeader)
 		return
-	case x.Group.IsMember(from.id):
-		x.Transport.Hurry(from.id) // stop delaying entries to this follower, which can serve reads only with the latest ones
 	}
+	x.Hurry(from)
 	offers := x.Offers.Made()
-	if point, ok := x.provenBy(from); ok && offers.Last() <= point.Index {
-		answer(point, nil)
-		return
+	if x.Group.CommitIndex() <= x.Machine.Index() { // otherwise provenBy reads the log, and may wait for the disk
+		if point, ok := x.provenBy(from); ok && offers.Last() <= point.Index {
+			answer(point, nil)
+			return
+		}
 	}
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), x.CommitTimeout)
