@@ -126,7 +126,7 @@ func (p Plan) Reads() int {
 }
 
 // Batches returns the limit for the write batches that a follower or an agent sends to the leader. They need no gap,
-// because the leader combines them into entries.
+// because the leader combines them into entries. Their window narrows while threads wait for a processor.
 func (p Plan) Batches() Limit {
 	if !p.Pipelined {
 		return p.oneAtATime(messageWakeups)

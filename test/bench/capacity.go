@@ -38,6 +38,9 @@ func (u usage) getAgent() float64    { return u.agent }
 // measureCapacity saturates each store with each load, and prints the processor time that every process takes for a request.
 // Unlike the rate on one machine, that time says how much a store could serve on separate ones.
 func measureCapacity(s *servers, binary, dir string, o options, out io.Writer) error {
+	if o.keys < minCapacityKeys {
+		return fmt.Errorf("--capacity needs at least %d keys", minCapacityKeys)
+	}
 	stores, err := s.startReplicated(binary, dir, o)
 	if err != nil {
 		return err

@@ -19,6 +19,9 @@ type capacityLoad struct {
 	run         func(addr string, s share) error
 }
 
+// minCapacityKeys gives each worker of any load a session of its own.
+const minCapacityKeys = 1000
+
 // share is one application's part of a run.
 type share struct{ zone, concurrent, requests, keys int }
 
