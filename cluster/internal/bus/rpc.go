@@ -45,10 +45,10 @@ func (b *Bus) Register(kind byte, mode Mode, read ReadFunc) {
 	b.setHandler(kind, handler{mode: mode, read: read})
 }
 
-// RegisterAsync is like Register for an RPC that may be large, and is answered later through a callback instead of by a
-// goroutine of its own.
-func (b *Bus) RegisterAsync(kind byte, async AsyncFunc) {
-	b.setHandler(kind, handler{mode: Large, async: async})
+// RegisterAsync is like Register for an RPC that is answered through a callback instead of by a goroutine of its own.
+// Its mode is Inline, optionally combined with Large.
+func (b *Bus) RegisterAsync(kind byte, mode Mode, async AsyncFunc) {
+	b.setHandler(kind, handler{mode: mode, async: async})
 }
 
 func (b *Bus) setHandler(kind byte, h handler) {

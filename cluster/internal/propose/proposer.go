@@ -131,7 +131,7 @@ func New(deps Deps) *Proposer {
 	// cluster's time.
 	p.Clocks.AfterRound(p.reaper.schedule)
 	p.Leader.OnChange(p.reaper.schedule)
-	p.Bus.RegisterAsync(rpc.Propose, p.handlePropose)
+	p.Bus.RegisterAsync(rpc.Propose, bus.Inline|bus.Large, p.handlePropose)
 	return p
 }
 

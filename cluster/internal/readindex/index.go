@@ -96,7 +96,7 @@ func New(deps Deps) *Index {
 		x.quorumReads.abort(time.Now(), base.ErrNotLeader)
 		x.readIndexes.abort(time.Now(), base.ErrNotLeader)
 	})
-	x.Bus.RegisterAsync(rpc.ReadIndex, x.handleReadIndex)
+	x.Bus.RegisterAsync(rpc.ReadIndex, bus.Inline, x.handleReadIndex)
 	return x
 }
 
