@@ -84,7 +84,7 @@ var logoutMutations = []mutation{
 		pkg: "fsm/session/scan", test: "TestRealValues",
 	}, {
 		name: "session idle: count a logged read under NO-TOUCH",
-		file: "fsm/entry.go", old: "call.NoTouch = r.NoTouch", new: "call.NoTouch = false",
+		file: "fsm/entry.go", old: "Call{NoTouch: r.NoTouch}", new: "Call{}",
 		pkg: "test/sim", test: "TestUseOfSessionIgnoresPath",
 	}, {
 		name: "undo: bring sessions back without their records",
