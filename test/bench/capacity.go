@@ -231,7 +231,7 @@ func (s *servers) startRedisWithReplicas(dir string) (nodes []*harness.Node, err
 		defer conn.Close()
 		replies, err := conn.Pipeline([]string{"SET", "replicated", "yes"}, []string{"WAIT", "2", "1000"})
 		if err == nil && replies[1] != int64(2) {
-			err = fmt.Errorf("Redis has %v replicas", replies[1])
+			err = fmt.Errorf("the primary has %v replicas", replies[1])
 		}
 		return err
 	})
