@@ -13,6 +13,7 @@ import (
 // maxCalls limits how many commands of several clients share one message.
 const maxCalls = 1024
 
+// bypassAfter is how long a job queues behind a single slow message before a second one may be sent.
 const bypassAfter = 10 * time.Millisecond
 
 // batcher combines the commands of a user's clients: those that arrive while the window of in-flight messages is full

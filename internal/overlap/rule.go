@@ -12,7 +12,7 @@
 //   - nearby: a round trip takes no longer than processing a message. Each sender has one batch in flight, and the
 //     leader one entry.
 //   - batched: the nodes are distant, but a round trip is at most the processor time of four entries, and an entry per
-//     request would take at least 75 % of a processor. Batches and entries still go one at a time, but reads overlap,
+//     request would take at least 55 % of a processor. Batches and entries still go one at a time, but reads overlap,
 //     and commit offers and chains save round trips.
 //   - pipelined: the nodes are distant otherwise. Batches and entries overlap too.
 //
@@ -93,7 +93,7 @@ func (p Plan) Next(path Path) Plan {
 		entry /= 2
 	}
 	manyFit := path.Trip > 4*entry
-	keepsUp := path.Rate*entry.Seconds() < 0.75
+	keepsUp := path.Rate*entry.Seconds() < 0.55
 	distant := path.Trip > message
 	return Plan{Path: path, Distant: distant, Pipelined: distant && (manyFit || keepsUp)}
 }

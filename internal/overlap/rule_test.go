@@ -24,6 +24,7 @@ func TestModes(t *testing.T) {
 		{480, 25, 300, "pipelined"},
 		{550, 55, 300, "pipelined"},
 		{1000, 25, 12_000, "batched"},
+		{1300, 50, 900, "batched"}, // an entry for each request would need more than one processor
 		{20_000, 60, 1e6, "pipelined"},
 	} {
 		for _, from := range []Plan{{}, {Distant: true}, {Distant: true, Pipelined: true}} {
