@@ -64,7 +64,7 @@ var applications = []application{
 	{name: "PHP, locking", options: "php PATH user_id", dir: "php", locks: true, logins: "keep clear", logouts: "unset clear cookie",
 		command: php("-d redis.session.locking_enabled=1 -d redis.session.lock_retries=-1 -d session.serialize_handler=php_serialize index.php")},
 	{name: "PHP, Holdfast's handler", options: "php PATH user_id", dir: "php", locks: true, logins: "keep clear", logouts: "unset clear cookie",
-		command: php("-d session.use_strict_mode=1 index.php"), env: []string{"HANDLER=1"}, noTouch: true},
+		command: php("-d session.use_strict_mode=1 index.php"), env: []string{"HANDLER=1"}},
 	{name: "Laravel", options: "laravel PREFIX laravel_database_laravel_cache:", dir: "laravel",
 		command: php("index.php", "Illuminate"), logins: "keep", logouts: "unset clear"},
 	{name: "Symfony", options: "symfony PATH username", dir: "symfony", logouts: "/unset",

@@ -65,13 +65,23 @@ type run struct {
 // withoutPreset returns the application's row in the guide.
 func (r run) withoutPreset() string {
 	r.everydayUse()
-	afterLogout := "waits"
+	afterLogout, deleteKey := "waits", r.deleteAllButLocks
 	if !r.locks {
+		deleteKey = r.flush
 		b := r.newBrowser().logIn(user)
 		afterLogout = b.race(b.logOut)
 	}
-	afterDelete := r.newBrowser().logIn(user).race(r.flush)
+	afterDelete := r.newBrowser().logIn(user).race(deleteKey)
 	return fmt.Sprintf("| %s | `%s` | %s | %s |", r.name, r.options, afterLogout, afterDelete)
+}
+
+// deleteAllButLocks deletes PHP's sessions. A flush would also take a page's lock, without which Holdfast's handler saves nothing.
+func (r run) deleteAllButLocks() {
+	for _, key := range suite.MustDo(r.t, r.store, "KEYS", "*").([]any) {
+		if !strings.HasSuffix(key.(string), "_LOCK") {
+			suite.MustDo(r.t, r.store, "DEL", key.(string))
+		}
+	}
 }
 
 func (r run) withPreset() {
