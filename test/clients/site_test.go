@@ -229,7 +229,7 @@ func (s site) checkCounts(t *testing.T, workers []worker) {
 			continue
 		}
 		t.Logf("%s: the counter is off by %d", w.Name, surplus)
-		if s.agent != nil {
+		if s.agent != nil && (surplus < 0 || surplus > w.Failed()) { // evaluate has judged the failures, such as timeouts
 			t.Fail()
 		}
 	}

@@ -31,6 +31,7 @@ type Counter struct {
 	last    time.Time
 	pause   time.Duration // the longest time without one since Reset
 	failure []string      // since Reset
+	failed  int           // commands that have failed since the start
 	said    string        // its last line that was no success
 }
 
@@ -40,6 +41,7 @@ func (c *Counter) note(line string) {
 	defer c.mu.Unlock()
 	if strings.HasPrefix(line, "error ") {
 		c.failure = append(c.failure, line)
+		c.failed++
 	}
 	if !strings.HasPrefix(line, "ok ") {
 		c.said = line
@@ -114,6 +116,13 @@ func (c *Counter) Surplus() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.value - c.ok
+}
+
+// Failed returns how many commands have failed since the start. Each may have run nonetheless.
+func (c *Counter) Failed() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.failed
 }
 
 // StartCounter runs a program that prints the lines of a counter, until the test ends.
