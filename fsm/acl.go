@@ -60,7 +60,7 @@ func ErrRule(rule string, err error) error {
 func ParseUser(line string) (*User, error) { return parseUser(line, acl.Dialect{}) }
 
 func parseUser(line string, d acl.Dialect) (*User, error) {
-	if user := acl.Read(line); user != nil && !d.Version3 {
+	if user := acl.Read(line); user != nil && !d.Version3 && !(d.NoDatabases && user.LimitsDatabases()) {
 		return (*User)(user), nil
 	}
 	words := strings.Fields(line)
@@ -142,3 +142,11 @@ func (u *Users) without(name string) *Users {
 
 // Users returns the ACL users as of the last applied entry. The pointer changes whenever the users do.
 func (m *Machine) Users() *Users { return m.users.Load() }
+
+// userNamed returns the ACL user that a request names. If that has been deleted since, it returns one without permissions.
+func (m *Machine) userNamed(name string) *User {
+	if user := m.users.Load().Get(name); user != nil {
+		return user
+	}
+	return NewUser(name)
+}

@@ -3,13 +3,14 @@ package fsm
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 )
 
 // Denial says why an ACL user may not run a command line.
 type Denial struct {
-	Reason string // what was denied: "command", "key" or "channel"
-	Object string // the full name of the denied command, or the denied key or channel
+	Reason string // what was denied: "database", "command", "key" or "channel"
+	Object string // the full name of the denied command, or the denied database, key or channel
 
 	position int // index of the denied key or channel among the command line's keys or channels
 }
@@ -17,8 +18,11 @@ type Denial struct {
 // Code returns the Redis error code. Together with Error, it lets a Denial serve as the error reply to the client.
 func (d *Denial) Code() string { return "NOPERM" }
 func (d *Denial) Error() string {
-	if d.Reason == "command" {
+	switch d.Reason {
+	case "command":
 		return fmt.Sprintf("this user has no permissions to run the '%s' command", d.Object)
+	case "database":
+		return "No permissions to access database " + d.Object
 	}
 	return fmt.Sprintf("this user has no permissions to access one of the %ss used as arguments", d.Reason)
 }
@@ -31,15 +35,26 @@ func (d *Denial) Explain() string {
 	return fmt.Sprintf("This user has no permissions to access the '%s' %s", d.Object, d.Reason)
 }
 
-// Check returns nil if the user may run the command line. Otherwise it returns the denial from the selector that came
-// closest to allowing the line.
-func (u *User) Check(c *Command, args [][]byte) *Denial {
+// Check is like CheckIn, but ignores the rules for databases.
+func (u *User) Check(c *Command, args [][]byte) *Denial { return u.check(nil, c, args) }
+
+// CheckIn returns nil if the user may run the command line at the given place. Otherwise it returns the denial from the
+// selector that came closest to allowing the line.
+func (u *User) CheckIn(at Place, c *Command, args [][]byte) *Denial {
+	if u.Unrestricted() || !u.LimitsDatabases() {
+		return u.check(nil, c, args)
+	}
+	return u.check(at.databasesOf(c, args), c, args)
+}
+
+// check is CheckIn for a command line that needs the given databases.
+func (u *User) check(databases []int, c *Command, args [][]byte) *Denial {
 	if u.Unrestricted() {
 		return nil
 	}
 	var closest *Denial
 	for i := range u.Selectors {
-		d := checkSelector(&u.Selectors[i], c, args)
+		d := u.checkSelector(&u.Selectors[i], databases, c, args)
 		if d == nil {
 			return nil
 		}
@@ -50,11 +65,28 @@ func (u *User) Check(c *Command, args [][]byte) *Denial {
 	return closest
 }
 
-var relevance = map[string]int{"command": 0, "key": 1, "channel": 2}
+var relevance = map[string]int{"database": 0, "command": 1, "key": 2, "channel": 3}
 
-func checkSelector(s *Selector, c *Command, args [][]byte) *Denial {
+// checkACL checks a command line that runs inside the keyspace, in the database db, against Tx.user.
+func (tx *Tx) checkACL(db int, c *Command, args [][]byte) *Denial {
+	if tx.user == nil {
+		return nil
+	}
+	if c.Flags&ScriptOnly != 0 && tx.since(clientCategories) {
+		c = c.withClientCategories()
+	}
+	return tx.user.CheckIn(Place{DB: db, Databases: len(tx.m.dbs)}, c, args)
+}
+
+func (u *User) checkSelector(s *Selector, databases []int, c *Command, args [][]byte) *Denial {
+	for _, db := range databases {
+		if !s.AllowsDatabase(db) {
+			return &Denial{Reason: "database", Object: strconv.Itoa(db)}
+		}
+	}
 	name := c.FullName()
-	if c.Flags&NoAuth == 0 && !allowsCommand(s, c, args) {
+	isConfinedScan := u.Confined() && c.isScan() && s.Confines()
+	if c.Flags&NoAuth == 0 && !isConfinedScan && !allowsCommand(s, c, args) {
 		return &Denial{Reason: "command", Object: name}
 	}
 	var denial *Denial
@@ -77,11 +109,12 @@ func checkSelector(s *Selector, c *Command, args [][]byte) *Denial {
 	return denial
 }
 
-// readsAllKeys reports whether the user has a selector that allows both the command line and reading every key.
-func (u *User) readsAllKeys(c *Command, args [][]byte) bool {
+// readsAllKeys reports whether the user has a selector that allows both the command line and reading every key of a
+// database.
+func (u *User) readsAllKeys(db int, c *Command, args [][]byte) bool {
 	return u.Unrestricted() || slices.ContainsFunc(u.Selectors, func(s Selector) bool {
 		all := s.AllKeys || slices.ContainsFunc(s.Keys, func(k KeyPattern) bool { return k.Read && k.Pattern == "*" })
-		return all && checkSelector(&s, c, args) == nil
+		return all && u.checkSelector(&s, []int{db}, c, args) == nil
 	})
 }
 

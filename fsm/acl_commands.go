@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"slices"
+
 	"holdfast/fsm/internal/acl"
 )
 
@@ -9,7 +11,23 @@ import (
 var aclCommands = []Command{
 	{Name: "ACL", Arity: -2, Flags: Write | Internal | Admin, Group: "server", Since: "6.0.0",
 		Summary: "Changes users.", Syntax: "SETUSER username [rule ...] | DELUSER username [username ...] | LOAD line [line ...]",
-		Cost: "O(N)", Run: aclCommand, OptionsVersion: aclVersion},
+		Cost: "O(N)", Run: aclCommand, OptionsVersion: aclRulesVersion},
+}
+
+// aclRulesVersion is the Command.OptionsVersion of the internal ACL command.
+func aclRulesVersion(args [][]byte) Version {
+	var rules [][]byte
+	switch {
+	case len(args) < 3:
+	case is(args[1], "SETUSER") && len(args) > 3:
+		rules = args[3:]
+	case is(args[1], "LOAD"):
+		rules = args[2:]
+	}
+	if slices.ContainsFunc(rules, hasDatabaseRule) {
+		return databaseRules
+	}
+	return aclVersion(args)
 }
 
 var errUserName = NewError("ERR", "Usernames can't contain spaces or null characters")
@@ -20,7 +38,7 @@ func aclCommand(tx *Tx, args [][]byte) (Reply, error) {
 		words = append(words, string(arg))
 	}
 	users := tx.m.users.Load()
-	dialect := acl.Dialect{Version3: !tx.since(exactACL)}
+	dialect := acl.Dialect{Version3: !tx.since(exactACL), NoDatabases: !tx.since(databaseRules)}
 	switch {
 	case is(args[1], "SETUSER") && len(words) > 0:
 		if !acl.IsWord(words[0]) && tx.since(exactACL) {

@@ -66,7 +66,7 @@ var keyCommands = []Command{
 		Run:  restoreCommand, OptionsVersion: payloadVersion},
 	{Name: "SCAN", Arity: -2, Flags: ReadOnly | Partial, Group: "generic", Since: "2.8.0",
 		Summary: "Iterates over the keys of a database with a cursor.", Syntax: "cursor [MATCH pattern] [COUNT count] [TYPE type]",
-		Cost: "O(1) for each call", Run: scanCommand},
+		Cost: "O(1) for each call", Run: scanCommand, OptionsVersion: scanVersion},
 	{Name: "SORT", Arity: -2, Flags: Write | DenyOOM | Dangerous | LongValue, Keys: KeySpec{First: 1, Last: 1, Step: 1, Derived: true, Store: true}, KeyFlags: "RO access, RO access, OW update", Group: "generic", Since: "1.0.0",
 		Summary: "Returns or stores the sorted elements of a list, a set or a sorted set, or the values of keys named after them.",
 		Syntax:  "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA] [STORE destination]",

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"slices"
 	"strconv"
 
 	"holdfast/fsm/internal/container"
@@ -79,14 +80,30 @@ func cursorArg(arg []byte) (uint64, error) {
 // Some clients parse cursors as float64, so a cursor must fit in 53 bits.
 const cursorBits = 48
 
+// scanVersion is the Command.OptionsVersion of SCAN.
+func scanVersion(args [][]byte) Version {
+	if hasReaderAt(args, 2) {
+		return VersionConfinement
+	}
+	return 0
+}
+
 func scanCommand(tx *Tx, args [][]byte) (Reply, error) {
+	user := tx.listsFor(args)
+	// A read changes nothing, so it may have the option AS even at a node that has yet to apply the version's rise.
+	if hasReaderAt(args, 2) && (tx.readOnly || tx.since(VersionConfinement)) {
+		if tx.user == nil { // the option must not widen the permissions of a request in the log
+			user = tx.m.userNamed(string(args[3]))
+		}
+		args = slices.Concat(args[:2], args[4:])
+	}
 	o, err := parseScan(args)
 	if err != nil {
 		return nil, err
 	}
 	var found Builder
 	count := 0
-	next := tx.scan(o.cursor, o.count, func(s *slot) {
+	next := tx.scanFor(user, o.cursor, o.count, func(s *slot) {
 		if o.kind != nil && !is(o.kind, s.value().kind()) || o.pattern != nil && !tx.match(o.pattern, s.keyBytes()) {
 			return
 		}
@@ -99,8 +116,9 @@ func scanCommand(tx *Tx, args [][]byte) (Reply, error) {
 func keysCommand(tx *Tx, args [][]byte) (Reply, error) {
 	var found Builder
 	count := 0
+	user := tx.listsFor(args)
 	for cursor, begun := uint64(0), false; cursor != 0 || !begun; begun = true {
-		cursor = tx.scan(cursor, tx.size(), func(s *slot) {
+		cursor = tx.scanFor(user, cursor, tx.size(), func(s *slot) {
 			if tx.match(args[1], s.keyBytes()) {
 				count++
 				found.BulkString(s.key())
@@ -136,6 +154,31 @@ func (tx *Tx) scan(cursor uint64, count int, visit func(*slot)) (next uint64) {
 		last = position
 		return true
 	})
+	return next
+}
+
+// scanFor is like scan, but visits only the keys of a confined user, unless that is nil. A step then covers a range of
+// hashes that holds count keys on average, because the cursor of scan would reveal the hash of somebody else's key.
+func (tx *Tx) scanFor(user *User, cursor uint64, count int, visit func(*slot)) (next uint64) {
+	const end = 1 << cursorBits
+	if user == nil || cursor >= end {
+		return tx.scan(cursor, count, visit)
+	}
+	size := max(tx.size(), 1)
+	next = cursor + (end/uint64(size)+1)*uint64(min(max(count, 1), size))
+	tx.m.dbs[tx.db].keys.walk(cursor<<(64-cursorBits), func(s *slot) bool {
+		if s.hash>>(64-cursorBits) >= next {
+			return false
+		}
+		tx.visits(1)
+		if user.seesKeyIn(tx.db, s.keyBytes()) && tx.alive(s) {
+			visit(s)
+		}
+		return true
+	})
+	if next >= end {
+		return 0
+	}
 	return next
 }
 

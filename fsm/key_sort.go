@@ -111,7 +111,7 @@ func (tx *Tx) mayReadAll(args [][]byte) bool {
 		return true
 	}
 	cmd, err := tx.m.lookupCommand(args)
-	return err == nil && tx.user.readsAllKeys(cmd, args)
+	return err == nil && tx.user.readsAllKeys(tx.db, cmd, args)
 }
 
 // elements returns the elements of the list, set or sorted set v, in the order in which SORT returns them if a BY

@@ -41,6 +41,18 @@ var scriptOnlyCommands = []Command{
 		}},
 }
 
+// withClientCategories returns one of scriptOnlyCommands with the ACL categories that it has when a client sends it. Its
+// own flags would give others, since they say how the keyspace runs it.
+func (c *Command) withClientCategories() *Command {
+	row := *c
+	row.Flags = Fast
+	if c.Group == "pubsub" {
+		row.Flags |= PubSub
+	}
+	row.categories = row.categorize()
+	return &row
+}
+
 // connectionOnly are commands that scripts must not call, because they concern a connection.
 var connectionOnly = func() map[string]bool {
 	names := map[string]bool{}

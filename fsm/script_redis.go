@@ -198,10 +198,10 @@ func aclCheckCommand(vm *lua.VM, args []lua.Value) []lua.Value {
 	if len(line) == 0 {
 		return raise(vm, "Please specify at least one argument for this redis.acl_check_cmd() call")
 	}
-	tx := vm.Host.(*scriptRun).tx
-	cmd, err := tx.lookupCommand(line)
+	r := vm.Host.(*scriptRun)
+	cmd, err := r.tx.lookupCommand(line)
 	if err != nil {
 		return raise(vm, "Invalid command passed to redis.acl_check_cmd()")
 	}
-	return vm.Results(tx.user == nil || tx.user.Check(cmd, line) == nil)
+	return vm.Results(r.tx.checkACL(r.db, cmd, line) == nil)
 }

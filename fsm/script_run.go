@@ -205,13 +205,11 @@ func (r *scriptRun) call(args [][]byte) (Reply, error) {
 		return nil, errOOM
 	}
 	r.wrote = r.wrote || cmd.Flags&Write != 0 && !atLimit
-	if tx.user != nil {
-		if denial := tx.user.Check(cmd, args); denial != nil {
-			if w, ok := r.watcher.(DenialWatcher); ok {
-				w.Denied(tx.user.Name, denial)
-			}
-			return nil, NewError("ERR", scriptDenials[denial.Reason])
+	if denial := tx.checkACL(r.db, cmd, args); denial != nil {
+		if w, ok := r.watcher.(DenialWatcher); ok {
+			w.Denied(tx.user.Name, denial)
 		}
+		return nil, NewError("ERR", scriptDenials[denial.Reason])
 	}
 	tx.db = r.db
 	tx.command = cmd
@@ -245,7 +243,8 @@ func (r *scriptRun) call(args [][]byte) (Reply, error) {
 }
 
 var scriptDenials = map[string]string{
-	"command": "The user executing the script can't run this command or subcommand",
-	"key":     "The user executing the script can't access at least one of the keys mentioned in the command arguments",
-	"channel": "The user executing the script can't publish to the channel mentioned in the command",
+	"database": "ACL failure in script: No permissions to access database",
+	"command":  "The user executing the script can't run this command or subcommand",
+	"key":      "The user executing the script can't access at least one of the keys mentioned in the command arguments",
+	"channel":  "The user executing the script can't publish to the channel mentioned in the command",
 }

@@ -175,11 +175,11 @@ func (tx *Tx) answerable(f *sessionFilter) error {
 	return nil
 }
 
-// mayUse reports whether the client's ACL rules let the current command use a key in the given ways, such as "access"
-// and "delete".
-func (tx *Tx) mayUse(args [][]byte, key []byte, use ...string) bool {
+// mayUse reports whether the client's ACL rules let the current command use a key of a database in the given ways,
+// such as "access" and "delete". With a negative db, they must allow that in all databases.
+func (tx *Tx) mayUse(args [][]byte, db int, key []byte, use ...string) bool {
 	return tx.user == nil || tx.user.Unrestricted() || slices.ContainsFunc(tx.user.Selectors, func(s Selector) bool {
-		return allowsCommand(&s, tx.command, args) && (s.AllKeys || s.AllowsKey(key, use))
+		return s.AllowsDatabase(db) && allowsCommand(&s, tx.command, args) && (s.AllKeys || s.AllowsKey(key, use))
 	})
 }
 
@@ -195,7 +195,7 @@ func (tx *Tx) appendIfSelected(found []liveSession, f *sessionFilter, args [][]b
 		return found
 	}
 	s, ok := tx.live(db, r)
-	if ok && (f.prefix == nil || *f.prefix == s.rule.App || *f.prefix == s.rule.Prefix) && tx.mayUse(args, s.slot.keyBytes(), "access") {
+	if ok && (f.prefix == nil || *f.prefix == s.rule.App || *f.prefix == s.rule.Prefix) && tx.mayUse(args, db, s.slot.keyBytes(), "access") {
 		return append(found, s)
 	}
 	return found

@@ -59,6 +59,7 @@ type sessionJob struct {
 // jobResult is the reply to the revoke that has started the job with the given id.
 type jobResult struct {
 	id    uint64
+	owner string // see sessionJob.owner
 	reply Reply
 }
 
@@ -101,12 +102,14 @@ const (
 	jobFailed = "FAILED "
 )
 
-// replyOf returns the reply for PollJob about the revoke with the given job id.
-func (all *sessionJobs) replyOf(id uint64) (Reply, error) {
-	if slices.ContainsFunc(all.running, func(j *sessionJob) bool { return j.id == id }) {
+// replyOf returns the reply for PollJob about the revoke with the given job id. If asker is not nil, that restricted ACL
+// user learns only of its own jobs.
+func (all *sessionJobs) replyOf(id uint64, asker *User) (Reply, error) {
+	mayAsk := func(owner string) bool { return asker == nil || asker.Unrestricted() || asker.Name == owner }
+	if slices.ContainsFunc(all.running, func(j *sessionJob) bool { return j.id == id && mayAsk(j.owner()) }) {
 		return Status(jobRuns + strconv.FormatUint(id, 10)), nil
 	}
-	if i := slices.IndexFunc(all.results, func(r jobResult) bool { return r.id == id }); i >= 0 {
+	if i := slices.IndexFunc(all.results, func(r jobResult) bool { return r.id == id && mayAsk(r.owner) }); i >= 0 {
 		return all.results[i].reply, nil
 	}
 	return nil, errUnknownJob
@@ -136,6 +139,14 @@ func (all *sessionJobs) startCap(user session.User) bool {
 }
 
 func (j *sessionJob) isCap() bool { return j.args == nil }
+
+// owner returns the name of the restricted ACL user that has started the job, or "".
+func (j *sessionJob) owner() string {
+	if j.client == nil {
+		return ""
+	}
+	return j.client.Name
+}
 
 // noteMove makes each revoke that may have to end the session of record r walk again, because that session has moved to
 // another key, which the current walk may have passed.
@@ -188,7 +199,7 @@ func (m *Machine) stepJobs() {
 	if reply.IsError() {
 		reply = append(Reply("+"+jobFailed), reply[1:]...)
 	}
-	all.results = append(all.results[max(0, len(all.results)+1-maxJobs):], jobResult{j.id, reply})
+	all.results = append(all.results[max(0, len(all.results)+1-maxJobs):], jobResult{j.id, j.owner(), reply})
 }
 
 // finishJobs runs all jobs to their end.

@@ -23,7 +23,7 @@ var jobsPart = part{
 
 // encode serializes the jobs:
 //
-//	last id | count | { job } | count | { id | reply }
+//	last id | count | { job } | count | { id | owner | reply }
 //	job: id | user | group | handle | count | { kept handle } | count | { argument } | ACL user | checking | before |
 //	     walks | found | ended
 func (all *sessionJobs) encode() []byte {
@@ -36,6 +36,7 @@ func (all *sessionJobs) encode() []byte {
 	e.Uint(uint64(len(all.results)))
 	for _, r := range all.results {
 		e.Uint(r.id)
+		e.String(r.owner)
 		e.Bytes(r.reply)
 	}
 	return e.Buf
@@ -72,7 +73,7 @@ func decodeSessionJobs(data []byte) (all sessionJobs, err error) {
 		all.running = append(all.running, decodeSessionJob(&d))
 	}
 	for range d.Count() {
-		all.results = append(all.results, jobResult{d.Uint(), bytes.Clone(d.Bytes())})
+		all.results = append(all.results, jobResult{d.Uint(), d.String(), bytes.Clone(d.Bytes())})
 	}
 	return all, d.Err
 }

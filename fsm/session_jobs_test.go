@@ -42,7 +42,7 @@ func (m *versioned) doAs(user, line string) string {
 
 // resultOf returns what the client of a job gets, or "" while the job is running.
 func (m *versioned) resultOf(id uint64) string {
-	reply, err := m.jobs.replyOf(id)
+	reply, err := m.jobs.replyOf(id, nil)
 	if err != nil {
 		return err.Error()
 	}

@@ -5,21 +5,6 @@ import (
 	"slices"
 )
 
-// ReadAs returns the command line of a SESSION LIST or COUNT with the option that applies the permissions of the named
-// ACL user, which needs VersionSessionJobs. The line can then run as a read, although a read has no Request.User. ok is
-// false for other commands.
-func (c *Command) ReadAs(args [][]byte, user string) (_ [][]byte, ok bool) {
-	if !c.isSessionQuery() {
-		return args, false
-	}
-	return slices.Concat(args[:3], [][]byte{[]byte("AS"), []byte(user)}, args[3:]), true
-}
-
-// ReadsAs reports whether a command line is one that ReadAs has returned for the named ACL user.
-func (c *Command) ReadsAs(args [][]byte, user string) bool {
-	return c.isSessionQuery() && len(args) > 4 && is(args[3], "AS") && string(args[4]) == user
-}
-
 func (c *Command) isSessionQuery() bool {
 	return c.Container == "SESSION" && (c.Name == "LIST" || c.Name == "COUNT")
 }
@@ -57,7 +42,7 @@ func (tx *Tx) sessionsOfUser(args [][]byte) (found []liveSession, f sessionFilte
 		return nil, f, nil
 	}
 	if f.reader != nil && tx.user == nil { // the option must not widen the permissions of a request in the log
-		tx.user = cmp.Or(tx.m.users.Load().Get(*f.reader), NewUser(*f.reader))
+		tx.user = tx.m.userNamed(*f.reader)
 		defer func() { tx.user = nil }()
 	}
 	found, err = tx.findSessions(f, args)

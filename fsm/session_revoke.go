@@ -56,7 +56,7 @@ func sessionRevokeCommand(tx *Tx, args [][]byte) (Reply, error) {
 	case err != nil:
 		return nil, err
 	case f.job != 0:
-		return tx.m.jobs.replyOf(f.job)
+		return tx.m.jobs.replyOf(f.job, tx.user)
 	case f.user == session.Nobody && f.handle == nil:
 		return nil, NewError("ERR", "USER or HANDLE is required; SESSION REVOKEALL ends the sessions of all users")
 	}
@@ -102,7 +102,7 @@ func (tx *Tx) startRevoke(f *sessionFilter, args [][]byte) (Reply, error) {
 	tx.m.rollback.add(func() { tx.m.jobs = earlier })
 	tx.charge(maxAtomicSessions) // for counting the sessions
 	tx.m.block(f)
-	return tx.m.jobs.replyOf(j.id)
+	return tx.m.jobs.replyOf(j.id, tx.user)
 }
 
 // stepRevoke takes one step of a revoke's job. It returns the revoke's reply, or nil if the job is not complete.
@@ -208,6 +208,8 @@ func (tx *Tx) checkBlock(f *sessionFilter, args [][]byte) error {
 	switch {
 	case f.user == session.Nobody:
 		return NewError("ERR", "BLOCK needs USER")
+	case !tx.mayDeleteAll(f, args) && f.db < 0 && tx.user.LimitsDatabases():
+		return NewError("NOPERM", "BLOCK needs a DB, and perhaps a PREFIX, under which this user may delete all keys")
 	case !tx.mayDeleteAll(f, args):
 		return NewError("NOPERM", "BLOCK needs a PREFIX under which this user may delete all keys")
 	case tx.m.sessions.blocks.Len() >= maxBlocks:
@@ -219,13 +221,13 @@ func (tx *Tx) checkBlock(f *sessionFilter, args [][]byte) error {
 // mayDeleteAll reports whether the client may delete every key under the filter's prefix, or every key at all if the
 // filter has none.
 func (tx *Tx) mayDeleteAll(f *sessionFilter, args [][]byte) bool {
-	return tx.mayUse(args, []byte(*cmp.Or(f.prefix, new(""))), "access", "delete")
+	return tx.mayUse(args, f.db, []byte(*cmp.Or(f.prefix, new(""))), "access", "delete")
 }
 
 // checkRevoke returns an error if the client lacks permission to delete one of the given sessions.
 func (tx *Tx) checkRevoke(sessions []liveSession, args [][]byte) error {
 	for _, s := range sessions {
-		if !tx.mayUse(args, s.slot.keyBytes(), "access", "delete") {
+		if !tx.mayUse(args, s.db, s.slot.keyBytes(), "access", "delete") {
 			return NewError("NOPERM", "this user has no permissions to delete session "+s.Handle.String())
 		}
 	}
@@ -255,7 +257,7 @@ func sessionRevokeAllCommand(tx *Tx, args [][]byte) (Reply, error) {
 	case err != nil:
 		return nil, err
 	case f.job != 0:
-		return tx.m.jobs.replyOf(f.job)
+		return tx.m.jobs.replyOf(f.job, tx.user)
 	case f.allowsJob && f.step != nil:
 		return nil, ErrSyntax
 	}

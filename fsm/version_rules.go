@@ -115,4 +115,8 @@ const (
 	VersionFullStore = Version7
 
 	VersionScriptOverlap = Version7 // an entry can have the marker BehindScripts, which defers its scripts after a slow one
+
+	databaseRules      = Version7 // ACL users can have the rules db=, alldbs and resetdbs
+	clientCategories   = Version7 // in a script, SELECT, PUBLISH and the like have the ACL categories that they have for a client
+	VersionConfinement = Version7 // ConfiningRule grants SCAN and filters it and KEYS, and SCAN has the option AS: see ReadAs
 )

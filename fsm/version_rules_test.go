@@ -235,6 +235,22 @@ func casesOfVersion7() []ruleCase {
 			m.do("EVAL|for i=1,1e6 do end|0")
 			return fmt.Sprint(m.HasSlowScripts())
 		}, "false", "true"},
+		{"databaseRules", replyTo("ACL|SETUSER|u|db=1"), "-ERR Error in ACL SETUSER", "+OK"},
+		{"databaseRules", replyTo("ACL|LOAD|user u off resetchannels db=1 -@all"), "-ERR", "+OK"},
+		{"clientCategories", func(m *versioned) string {
+			m.do("ACL|SETUSER|u|&*|+@all|-@pubsub")
+			return m.doAs("u", "EVAL|return redis.call('PUBLISH', 'c', 'm')|0")
+		}, ":0", "-ERR The user executing the script"},
+		{"VersionConfinement", replyTo("SCAN|0|AS|blog"), "-ERR syntax error", "*2"},
+		{"VersionConfinement", func(m *versioned) string {
+			m.confineBlog()
+			return m.doAs("blog", "EVAL|return redis.call('SCAN', 0)|0")
+		}, "-ERR The user executing the script", "*2"},
+		{"VersionConfinement", func(m *versioned) string {
+			m.confineBlog()
+			m.do("SET|wiki:1|v")
+			return m.doAs("blog", "KEYS|*")
+		}, "*1", "*0"},
 	}
 }
 

@@ -77,18 +77,33 @@ var aclCategories = []string{"keyspace", "read", "write", "set", "sortedset", "l
 	"hyperloglog", "geo", "stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection",
 	"transaction", "scripting"}
 
+// denial returns nil if a user may run a command line in a database. store is the keyspace as that user sees it.
+func (a *accounts) denial(user *fsm.User, store Store, r *row, call fsm.Call) *fsm.Denial {
+	if user.Unrestricted() {
+		return nil
+	}
+	if user.Confined() && r.ListsKeys() { // a keyspace of an earlier version would not filter the reply
+		user = user.At(a.role.clusterVersion(store))
+	}
+	return user.CheckIn(fsm.Place{DB: int(call.DB), Databases: int(a.env.settings.Load().databases)}, &r.Command, call.Args)
+}
+
 // checkACL returns an error unless the connection's user may run a command line. It records a denial in the ACL log.
 func (c *conn) checkACL(row *row, args [][]byte) error {
 	if row.checkedByNode && c.multi == nil {
 		return nil // an agent leaves the check of this command to its node, because its own copy of the permissions may be stale
 	}
-	if row.Flags&fsm.Admin == 0 && c.login.user.Check(&row.Command, args) == nil {
+	call := fsm.Call{DB: c.db, Args: args}
+	if c.multi != nil {
+		call.DB = c.multi.db
+	}
+	if row.Flags&fsm.Admin == 0 && c.login.denial(row, call) == nil {
 		return nil
 	}
 	nodeAnswers := c.learnRights() // neither a denial nor an administrative command may rest on stale permissions
-	err := c.login.check(row, args, aclContext(c.multi != nil))
+	err := c.login.check(row, call, aclContext(c.multi != nil))
 	if err != nil && nodeAnswers && !expectsDenial(row, args) {
-		ReportDenial(c.ctx, c.login.upstream(), args, c.multi != nil)
+		ReportDeniedCall(c.ctx, c.login.upstream(), call, c.multi != nil)
 	}
 	return err
 }
@@ -144,9 +159,8 @@ func (h *hub) enforce(sock *socket, user *fsm.User) bool {
 	}
 	for kind := range toChanges {
 		for name := range s.names[kind] {
-			allows := func(selector fsm.Selector) bool { return selector.AllowsChannel(name, kind == toPattern) }
 			switch {
-			case slices.ContainsFunc(user.Selectors, allows):
+			case user.SeesChannel(name, kind == toPattern):
 			case s.shared == nil:
 				return false
 			default:

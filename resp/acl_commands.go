@@ -126,21 +126,27 @@ func aclGetUser(c *conn, args [][]byte) (fsm.Reply, error) {
 	var m mapBuilder
 	bulkSet(m.key("flags"), flags)
 	m.key("passwords").Append(bulkStrings(user.Passwords))
-	describeSelector(&m, &user.Selectors[0])
+	describeSelector(&m, user, 0)
 	b := m.key("selectors")
 	b.Array(len(user.Selectors) - 1)
 	for i := range user.Selectors[1:] {
 		var selector mapBuilder
-		describeSelector(&selector, &user.Selectors[1+i])
+		describeSelector(&selector, user, 1+i)
 		b.Append(selector.reply())
 	}
 	return m.reply(), nil
 }
 
-func describeSelector(m *mapBuilder, s *fsm.Selector) {
+// describeSelector adds the rules of a user's i-th selector. Those for databases appear only if the user has any, because
+// Redis lacks that field.
+func describeSelector(m *mapBuilder, user *fsm.User, i int) {
+	s := &user.Selectors[i]
 	m.key("commands").BulkString(s.CommandList())
 	m.key("keys").BulkString(s.KeyList())
 	m.key("channels").BulkString(s.ChannelList())
+	if user.LimitsDatabases() {
+		m.key("databases").BulkString(s.DatabaseList())
+	}
 }
 
 // aclSetUser is the translator of ACL SETUSER. It validates the rules against this node's copy of the user, but the
@@ -207,7 +213,7 @@ func aclDryRun(c *conn, args [][]byte) (fsm.Reply, error) {
 	case !row.Accepts(len(line)):
 		return nil, fsm.ErrArity(row.full)
 	}
-	if denial := user.Check(&row.Command, line); denial != nil {
+	if denial := c.server.accounts.denial(user, c.login.store, row, fsm.Call{DB: c.db, Args: line}); denial != nil {
 		return fsm.BulkString(denial.Explain()), nil
 	}
 	return fsm.OK, nil

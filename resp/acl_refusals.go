@@ -14,8 +14,9 @@ import (
 // may be a session id.
 type Refusal struct {
 	User, Command string
-	Reason        string          // what the user lacks permission for: "command", "key" or "channel"
+	Reason        string          // what the user lacks permission for: "database", "command", "key" or "channel"
 	Admin         bool            // the command is administrative
+	Exposes       bool            // the user is limited to some keys, and a grant could let it reach other users' data
 	Ages          []time.Duration // how long ago the last few denials happened, newest first
 }
 
@@ -24,7 +25,7 @@ type Refusal struct {
 type refusedLine struct {
 	user  string
 	row   *row
-	args  [][]byte    // arguments of the last denied call, kept to recheck it against later permissions
+	call  fsm.Call    // the last denied call, kept to recheck it against later permissions
 	times []time.Time // when the last denials happened, newest first
 }
 
@@ -35,11 +36,11 @@ const (
 )
 
 // addRefused remembers a denied command line for Refusals.
-func (l *aclLog) addRefused(user string, r *row, args [][]byte) {
-	if expectsDenial(r, args) {
+func (l *aclLog) addRefused(user string, r *row, call fsm.Call) {
+	if expectsDenial(r, call.Args) {
 		return
 	}
-	line := refusedLine{user, r, clipArgs(args), []time.Time{time.Now()}}
+	line := refusedLine{user, r, fsm.Call{DB: call.DB, Args: clipArgs(call.Args)}, []time.Time{time.Now()}}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	i := slices.IndexFunc(l.refused, func(old refusedLine) bool { return old.user == user && old.row.full == r.full })
@@ -89,11 +90,12 @@ func (s *Server) Refusals() (refusals []Refusal) {
 		if user == nil {
 			continue
 		}
-		denial := user.Check(&line.row.Command, line.args)
+		denial := s.accounts.denial(user, s.store, line.row, line.call)
 		if denial == nil {
 			continue
 		}
 		r := Refusal{User: truncated(user.Name, aclLogBytes), Command: line.row.full, Reason: denial.Reason, Admin: line.row.Flags&fsm.Admin != 0}
+		r.Exposes = exposesOthers(user, line.row)
 		for _, at := range line.times {
 			r.Ages = append(r.Ages, time.Since(at))
 		}
@@ -102,18 +104,25 @@ func (s *Server) Refusals() (refusals []Refusal) {
 	return refusals
 }
 
-// ReportDenial tells an agent's node of a command line that the agent has denied by itself. The line is appended to an
-// empty client report (see agentReport), because a node of release 0.3.0 reads only that part of the message.
+// ReportDenial is ReportDeniedCall for a command line in database 0.
 func ReportDenial(ctx context.Context, upstream Upstream, args [][]byte, inMulti bool) {
-	report := agentproto.Report{Denial: agentproto.Denial{InMulti: inMulti, Args: clipArgs(args)}}
-	callAgentCommand(ctx, upstream, agentproto.NameReport, report.Encode())
+	ReportDeniedCall(ctx, upstream, fsm.Call{Args: args}, inMulti)
 }
 
-// noteDenial records the command line that an agent has sent with ReportDenial in the ACL log, if this node would deny
+// ReportDeniedCall tells an agent's node of a command that the agent has denied by itself. Its line is appended to an
+// empty client report (see agentReport), because a node of release 0.3.0 reads only that part of the message.
+func ReportDeniedCall(ctx context.Context, upstream Upstream, call fsm.Call, inMulti bool) {
+	report := agentproto.Report{Denial: agentproto.Denial{InMulti: inMulti, Args: clipArgs(call.Args)}}
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	upstream.Call(ctx, fsm.Call{DB: call.DB, Args: agentproto.Args(agentproto.NameReport, report.Encode())})
+}
+
+// noteDenial records the command line that an agent has sent with ReportDeniedCall in the ACL log, if this node would deny
 // it too. It never runs the command.
-func (a *agentLink) noteDenial(denial agentproto.Denial) {
+func (a *agentLink) noteDenial(db uint8, denial agentproto.Denial) {
 	r, err := a.env.table.lookup(denial.Args)
 	if err == nil && r.Accepts(len(denial.Args)) {
-		a.login.check(r, denial.Args, aclContext(denial.InMulti))
+		a.login.check(r, fsm.Call{DB: db, Args: denial.Args}, aclContext(denial.InMulti))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"holdfast/fsm"
 	"holdfast/internal/agentproto"
 )
 
@@ -14,10 +15,10 @@ func TestRefusalsAreBounded(t *testing.T) {
 	del := newTable().rows["DEL"]
 	args := slices.Repeat([][]byte{make([]byte, 2000)}, 100)
 	for i := range 1000 {
-		log.addRefused(fmt.Sprint("user", i/5), del, args)
+		log.addRefused(fmt.Sprint("user", i/5), del, fsm.Call{Args: args})
 	}
 	last := log.refused[0]
-	got := fmt.Sprint(len(log.refused), len(last.times), len(last.args), len(last.args[0]))
+	got := fmt.Sprint(len(log.refused), len(last.times), len(last.call.Args), len(last.call.Args[0]))
 	if got != "128 3 32 1024" || last.user != "user199" {
 		t.Errorf("got %s, with %s as the newest", got, last.user)
 	}

@@ -6,7 +6,7 @@ import (
 )
 
 // agentCall answers AGENT CALL: it runs a command that package resp implements itself, as if the agent's connection had
-// sent it. It ignores the database in the message, which nothing has validated.
+// sent it. Nothing has validated the database in the message, so only ACL checks use it.
 func agentCall(c *conn, message []byte) ([]byte, error) {
 	done, err := c.agent.reserveDecoded(agentproto.CallsMemory(message))
 	if err != nil {
@@ -18,7 +18,7 @@ func agentCall(c *conn, message []byte) ([]byte, error) {
 		return nil, errAgentMessage
 	}
 	args := call.Args
-	found, err := c.agent.checkCall(args)
+	found, err := c.agent.checkCall(call)
 	if err != nil {
 		return errorReply(err), nil
 	}
@@ -30,6 +30,9 @@ func agentCall(c *conn, message []byte) ([]byte, error) {
 		return nil, errGone
 	}
 	db := c.db
+	if found.full == "acl|dryrun" || found.full == "agent|report" {
+		c.db = call.DB
+	}
 	reply, took := c.call(found, args)
 	c.db = db // undo a SELECT, which an agent sends only to learn whether a database exists
 	c.server.stats.commands.Add(1)
@@ -42,7 +45,8 @@ var calledByAgents = map[string]bool{"agent|report": true, "agent|clients": true
 
 // checkCall looks up the command in AGENT CALL, and checks its arity, that agents may send it, and the user's
 // permissions.
-func (a *agentLink) checkCall(args [][]byte) (*row, error) {
+func (a *agentLink) checkCall(call fsm.Call) (*row, error) {
+	args := call.Args
 	found, err := a.env.table.lookup(args)
 	switch {
 	case err != nil:
@@ -52,5 +56,5 @@ func (a *agentLink) checkCall(args [][]byte) (*row, error) {
 	case !found.isRunByNode() && !calledByAgents[found.full]:
 		return nil, errNotForAgents
 	}
-	return found, a.login.check(found, args, "toplevel")
+	return found, a.login.check(found, call, "toplevel")
 }

@@ -106,6 +106,9 @@ func agentOpen(c *conn, message []byte) ([]byte, error) {
 		NodeID: now.NodeID, ClusterID: now.ClusterID, HasLeader: followsLeader(&now), Leads: now.LeaderID == now.NodeID,
 		MaxStaged: now.MaxStaged, Version: now.Version, LeaderTrip: now.RoundTrip, Plan: now.Overlap,
 	}
+	if user.LimitsDatabases() {
+		welcome.ACLLine, welcome.ACLLineWithDatabases = user.InAllDatabases().String(), user.String()
+	}
 	if node, ok := c.server.node.(fleetNode); ok {
 		welcome.Agents = uint64(node.Agents())
 		welcome.Clients = uint64(c.server.clients.authenticated())

@@ -39,10 +39,10 @@ func (a *agentLink) check(call fsm.Call) (*row, error) {
 		return nil, fsm.ErrDBIndex
 	}
 	if row := a.env.table.watchRow(args); row != nil { // args[1] is a client's number, which the ACL check must skip
-		return row, a.login.check(row, append(args[:1:1], args[2:]...), "toplevel")
+		return row, a.login.check(row, fsm.Call{DB: call.DB, Args: append(args[:1:1], args[2:]...)}, "toplevel")
 	}
 	if string(args[0]) == fsm.GrantName {
-		return a.env.table.grant, a.checkGrant(args)
+		return a.env.table.grant, a.checkGrant(call)
 	}
 	if strings.EqualFold(string(args[0]), "XAWAIT") { // the form in which an agent sends a client's XREAD
 		args = append([][]byte{[]byte("XREAD")}, args[1:]...)
@@ -66,7 +66,7 @@ func (a *agentLink) check(call fsm.Call) (*row, error) {
 		err = a.node.CheckBlocking()
 	}
 	if err == nil {
-		err = a.login.check(row, args, "toplevel")
+		err = a.login.check(row, fsm.Call{DB: call.DB, Args: args}, "toplevel")
 	}
 	if err != nil {
 		return nil, err

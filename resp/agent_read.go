@@ -47,8 +47,8 @@ func agentRead(c *conn, message []byte) ([]byte, error) {
 		if err == nil {
 			err = c.agent.checkSide(row)
 		}
-		if err == nil && (row.Writes(call.Args) || c.login.needsACLInKeyspace(row) && !row.ReadsAs(call.Args, c.login.user.Name)) {
-			err = errNotForAgents
+		if err == nil {
+			call.Args, err = c.asRead(row, call.Args)
 		}
 		if err != nil {
 			refusals[i] = errorReply(err)
@@ -72,6 +72,19 @@ func agentRead(c *conn, message []byte) ([]byte, error) {
 	c.agent.count(rows[:len(replies)], calls[:len(replies)], replies, time.Since(start))
 	replies = withRefusals(refusals, replies)
 	return agentproto.ReadAnswer{Replies: replies, Outcomes: outcomes[:len(replies)], Index: index, HasIndex: true}.Encode(), nil
+}
+
+// asRead returns the form in which a command of AGENT READ runs, or an error if it needs the log. It names the user where
+// the keyspace has to know that, also for an agent that has not, as one of an earlier release.
+func (c *conn) asRead(r *row, args [][]byte) ([][]byte, error) {
+	isRead := !r.Writes(args)
+	if isRead && c.login.needsACLInKeyspace(r) && !r.ReadsAs(args, c.login.user.Name) {
+		args, isRead = c.readAsUser(r, args)
+	}
+	if !isRead {
+		return nil, errNotForAgents
+	}
+	return args, nil
 }
 
 // read runs read-only commands that have passed the checks. index is the log index of the state that they have seen, or

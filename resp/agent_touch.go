@@ -80,7 +80,7 @@ func (a *agentLink) classifyTouches(calls []fsm.Call) touchPipeline {
 // records no denial in the ACL LOG.
 func (a *agentLink) allowedRow(call fsm.Call) *row {
 	row, err := a.env.table.lookup(call.Args)
-	if err == nil && (!row.Accepts(len(call.Args)) || row.hasOtherKeys() || a.login.user.Check(&row.Command, call.Args) != nil) {
+	if err == nil && (!row.Accepts(len(call.Args)) || row.hasOtherKeys() || a.login.isFiltered(row) || a.login.denial(row, call) != nil) {
 		return nil
 	}
 	row, err = a.check(call)

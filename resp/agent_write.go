@@ -90,7 +90,7 @@ func (c *conn) translate(request *fsm.Request, rows []*row) ([]*row, error) {
 	if err != nil || r.retry != withID || request.Behind != 0 {
 		return nil, errNotForAgents
 	}
-	if err := c.login.check(r, args, "toplevel"); err != nil {
+	if err := c.login.check(r, request.Calls[0], "toplevel"); err != nil {
 		return nil, err
 	}
 	*request, err = c.requestFor(r, args)

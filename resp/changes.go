@@ -1,7 +1,11 @@
 package resp
 
 import (
+	"iter"
+	"maps"
 	"math"
+	"slices"
+	"sync"
 
 	"holdfast/fsm"
 	"holdfast/internal/agentproto"
@@ -68,9 +72,9 @@ func (h *hub) notifyAgents(index uint64, keys []string, authors fsm.Authors, all
 		}
 		return
 	}
-	pushChanges(h.filters.unfiltered, "", agentproto.KeyChanges{Keys: keys, Authors: authors})
+	pushVisible(maps.Keys(h.filters.unfiltered), agentproto.KeyChanges{Keys: keys, Authors: authors})
 	for agent, passed := range h.filters.changed(index, keys, authors, h.changes[""]) {
-		agent.pushToAgent(everyKey, changesEvent(passed.KeyChanges))
+		pushVisible(slices.Values([]*subscriber{agent}), passed.KeyChanges)
 	}
 	for i, key := range keys {
 		if key != "" {
@@ -82,8 +86,21 @@ func (h *hub) notifyAgents(index uint64, keys []string, authors fsm.Authors, all
 // everyKey is an agent's subscription for CLIENT TRACKING.
 var everyKey = subscription{kind: toChanges}
 
+// pushVisible queues for the subscription everyKey at each of the agents those changes that its user may hear of.
+func pushVisible(agents iter.Seq[*subscriber], changes agentproto.KeyChanges) {
+	whole := sync.OnceValue(func() agentproto.Event { return changesEvent(changes) })
+	for agent := range agents {
+		switch visible, filtered := agent.visibleChanges(changes); {
+		case !filtered:
+			agent.pushToAgent(everyKey, whole())
+		case len(visible.Keys) > 0:
+			agent.pushToAgent(everyKey, changesEvent(visible))
+		}
+	}
+}
+
 // pushChanges queues changes for the subscription of that name at each of the agents.
-func pushChanges[T any](agents map[*subscriber]T, name string, changes agentproto.KeyChanges) {
+func pushChanges(agents map[*subscriber]int, name string, changes agentproto.KeyChanges) {
 	if len(agents) == 0 {
 		return
 	}

@@ -236,14 +236,14 @@ func (r *agentRole) reportClients() {
 var errTooManyReports = fsm.NewError("ERR", "this user's agents have too many named clients")
 
 // agentReport handles AGENT REPORT, which stores an agent's named clients at its node, or logs the denial
-// that ReportDenial has sent: see agentproto.Report.
+// that ReportDeniedCall has sent: see agentproto.Report.
 func agentReport(c *conn, message []byte) ([]byte, error) {
 	m, err := agentproto.DecodeReport(message, maxRefusedArgs)
 	if err != nil || len(m.Lines) > maxListBytes {
 		return nil, errAgentMessage
 	}
 	if m.Number == 0 {
-		c.agent.noteDenial(m.Denial)
+		c.agent.noteDenial(c.db, m.Denial)
 		return nil, nil
 	}
 	r := clientReport{source: agentName(m.Secret), number: m.Number, user: c.login.user.Name, received: time.Now()}

@@ -181,9 +181,14 @@ func (l *login) setAuthenticated(yes bool) error {
 	return nil
 }
 
-// check returns an error, and notes it in the ACL log, unless the user may run a command line. context is "toplevel" or "multi".
-func (l *login) check(row *row, args [][]byte, context string) error {
-	denial := l.user.Check(&row.Command, args)
+// denial returns nil if the user may run a command.
+func (l *login) denial(row *row, call fsm.Call) *fsm.Denial {
+	return l.accounts.denial(l.user, l.store, row, call)
+}
+
+// check returns an error, and notes it in the ACL log, unless the user may run a command. context is "toplevel" or "multi".
+func (l *login) check(row *row, call fsm.Call, context string) error {
+	denial := l.denial(row, call)
 	if denial == nil {
 		return nil
 	}
@@ -193,7 +198,7 @@ func (l *login) check(row *row, args [][]byte, context string) error {
 	// the console connects through a pipe.
 	isConsole := l.sock.nc.LocalAddr().Network() == "pipe"
 	if !isConsole {
-		l.accounts.aclLog.addRefused(l.user.Name, row, args)
+		l.accounts.aclLog.addRefused(l.user.Name, row, call)
 	}
 	return denial
 }
@@ -203,10 +208,10 @@ func (l *login) logDenial(denial *fsm.Denial, context string) {
 }
 
 // needsACLInKeyspace reports whether the user's permissions have to be checked inside the keyspace, because they are
-// restricted and the command line may not show every key. That applies to scripts, and to SORT because of its options
-// BY and GET.
+// restricted and the command line may not show every key. That applies to scripts, to SORT because of its options BY
+// and GET, and to the SCAN and KEYS of a confined user.
 func (l *login) needsACLInKeyspace(row *row) bool {
-	return row.hasOtherKeys() && !l.user.Unrestricted()
+	return row.hasOtherKeys() && !l.user.Unrestricted() || l.isFiltered(row)
 }
 
 // stagingUser returns the name of the ACL user whose memory limit applies when the connection stores a large

@@ -263,6 +263,7 @@ func infoStats(s *Server, status *Status, add adder) {
 	add("acl_access_denied_cmd", denied["command"])
 	add("acl_access_denied_key", denied["key"])
 	add("acl_access_denied_channel", denied["channel"])
+	add("acl_access_denied_db", denied["database"])
 	add("client_query_buffer_limit_disconnections", s.stats.inputLimit.Load())
 	add("client_output_buffer_limit_disconnections", s.stats.outputLimit.Load())
 	add("connection_panics", s.stats.panics.Load())

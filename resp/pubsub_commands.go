@@ -184,7 +184,8 @@ func pubsubChannels(kind subscriptionKind) handler {
 	}
 }
 
-// channels returns the names of all channels, or patterns, that have subscribers on any node.
+// channels returns the names of all channels, or patterns, that have subscribers on any node, and that the connection
+// may know of.
 func (c *conn) channels(kind subscriptionKind, pattern []byte) []string {
 	var names []string
 	for _, answer := range c.server.node.Broadcast(c.ctx, encodeQuestion(askChannels, []byte{byte(kind)}, pattern)) {
@@ -192,6 +193,7 @@ func (c *conn) channels(kind subscriptionKind, pattern []byte) []string {
 			names = append(names, string(name))
 		}
 	}
+	names = slices.DeleteFunc(names, func(name string) bool { return c.login.hidesChannel(kind, name) })
 	slices.Sort(names)
 	return slices.Compact(names)
 }
@@ -217,6 +219,9 @@ func pubsubNumSub(kind subscriptionKind) handler {
 		var b fsm.Builder
 		b.Array(2 * len(counts))
 		for i, count := range counts {
+			if c.login.hidesChannel(kind, string(args[2+i])) {
+				count = 0
+			}
 			b.Bulk(args[2+i])
 			b.Int(int64(count))
 		}

@@ -234,7 +234,7 @@ func (m *recentMessage) sendTo(members map[*subscriber]int, kind subscriptionKin
 	var reply fsm.Reply
 	for s, clients := range members {
 		receivers += clients
-		if m.repeated {
+		if m.repeated || s.hidesEvent(m) {
 			continue
 		}
 		if s.isClosed() {

@@ -12,9 +12,10 @@ var errTooManySubscriptions = fsm.NewError("ERR", "too many subscriptions")
 // subscriber is a connection as the hub knows it: its subscriptions, and the queue for their messages.
 type subscriber struct {
 	*pushQueue
-	profile *profile
-	store   Store  // the connection's Store when its current subscriptions began; an agent subscribes at its node as that Store's user
-	user    string // the ACL user against whose memory quota the subscriptions count
+	profile  *profile
+	accounts *accounts
+	store    Store  // the connection's Store when its current subscriptions began; an agent subscribes at its node as that Store's user
+	user     string // the ACL user against whose memory quota the subscriptions count
 	// agent is true for an agent's connection, which stands for many clients, and gets each message's source and
 	// sequence number.
 	agent bool
@@ -37,7 +38,8 @@ func (c *conn) subscriber() *subscriber {
 	if c.subs.sub != nil {
 		return c.subs.sub
 	}
-	s := &subscriber{pushQueue: c.out.startQueue(), profile: &c.profile, user: c.login.user.Name, store: c.login.store}
+	s := &subscriber{pushQueue: c.out.startQueue(), profile: &c.profile, accounts: c.login.accounts,
+		user: c.login.user.Name, store: c.login.store}
 	s.node = c.server.choose(c.server.role.openPlaces(c.socket), c.socket)
 	for kind := range s.names {
 		s.names[kind] = map[string]struct{}{}

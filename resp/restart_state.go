@@ -98,7 +98,7 @@ func (c *conn) restoreState(state *connState) {
 		c.ahead.hold(state.Input, time.Now(), 0)
 	}
 	if state.Multi {
-		c.multi = &transaction{env: c.env, user: state.User, aborted: state.Aborted}
+		c.multi = &transaction{env: c.env, user: state.User, db: c.db, aborted: state.Aborted}
 		c.out.mode = replyOff
 		for _, args := range state.Queued {
 			c.dispatch(args, 0)

@@ -18,9 +18,6 @@ type keyspaceRole interface {
 	// partBytes returns the size of the parts in which a large transaction is replicated: see writeStaged.
 	partBytes() int
 
-	// clusterVersion returns the cluster version as far as this process knows it. It does not wait.
-	clusterVersion(c *conn) fsm.Version
-
 	// trySelect returns the reply of the up-to-date keyspace to a SELECT, which shows whether the database exists.
 	trySelect(c *conn, args [][]byte) (fsm.Reply, error)
 
@@ -50,7 +47,7 @@ func (*nodeRole) boundsWaits() bool { return true }
 
 func (*nodeRole) partBytes() int { return partBytes }
 
-func (r *nodeRole) clusterVersion(*conn) fsm.Version {
+func (r *nodeRole) clusterVersion(Store) fsm.Version {
 	if r.isLatest.Load() {
 		return fsm.LatestVersion
 	}
@@ -94,7 +91,7 @@ func (*agentRole) boundsWaits() bool { return false }
 // partBytes limits the parts of a large transaction so that each fits into a message to the node.
 func (r *agentRole) partBytes() int { return min(partBytes, int(r.server.settings.Load().queryBuffer)) }
 
-func (*agentRole) clusterVersion(c *conn) fsm.Version { return c.login.store.Status().Version }
+func (*agentRole) clusterVersion(store Store) fsm.Version { return store.Status().Version }
 
 func (r *agentRole) trySelect(c *conn, args [][]byte) (fsm.Reply, error) {
 	return r.server.table.rows["SELECT"].callNode(c, args)

@@ -16,6 +16,10 @@ type guestRole interface {
 
 	// isOpen reports whether a client may use the initial user without a password.
 	isOpen() bool
+
+	// clusterVersion returns the cluster version as far as this process, or at an agent the given Store, knows it. It
+	// does not wait.
+	clusterVersion(store Store) fsm.Version
 }
 
 // loginRole authenticates clients. A node knows the passwords, and an agent asks the nodes.

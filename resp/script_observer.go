@@ -13,11 +13,11 @@ import (
 // statistics. It runs while the keyspace applies a log entry, so it must be quick: it measures the duration only of
 // commands that may be slow.
 type scriptObserver struct {
-	s       *Server
-	row     *row // table row of the command that the script is calling; nil if that command is unknown
-	args    [][]byte
-	began   time.Time
-	failure fsm.Reply // error reply of the script's last command that failed
+	s        *Server
+	row      *row   // table row of the command that the script is calling; nil if that command is unknown
+	deniedTo string // the ACL user to whom that command was denied, or ""
+	began    time.Time
+	failure  fsm.Reply // error reply of the script's last command that failed
 }
 
 // WatchScript returns a watcher for a script that a client of this node has sent.
@@ -30,7 +30,7 @@ func (w *scriptObserver) Calls(args [][]byte) {
 		w.row = nil
 		return
 	}
-	w.row, w.args = row, args
+	w.row, w.deniedTo = row, ""
 	if row.Flags&fsm.Fast == 0 {
 		w.began = time.Now()
 	}
@@ -47,6 +47,9 @@ func (w *scriptObserver) Called(db int, args [][]byte, ran bool, reply fsm.Reply
 		return
 	case !ran:
 		w.row.stats.rejected.Add(1)
+		if w.deniedTo != "" {
+			w.s.accounts.aclLog.addRefused(w.deniedTo, w.row, fsm.Call{DB: uint8(db), Args: args})
+		}
 		return
 	}
 	took := time.Duration(0)
@@ -65,9 +68,7 @@ func (w *scriptObserver) Denied(user string, denial *fsm.Denial) {
 	nobody := clientLine{addr: fromScript.address, laddr: fromScript.address, fd: -1, command: "NULL"}
 	nobody.clientInfo = clientInfo{user: user, version: 2, queued: -1}
 	w.s.accounts.aclLog.add(denial.Reason, "lua", denial.Object, user, nobody.String())
-	if w.row != nil {
-		w.s.accounts.aclLog.addRefused(user, w.row, w.args)
-	}
+	w.deniedTo = user
 }
 
 // Ended corrects the error statistics for a script's reply. If that reply is the error of a command that the script

@@ -28,7 +28,7 @@ func sessionRevokeAll(c *conn, args [][]byte) (fsm.Reply, error) {
 
 // hasSessionJobs reports whether the cluster version is known to be at least fsm.VersionSessionJobs.
 func (c *conn) hasSessionJobs() bool {
-	return c.server.role.clusterVersion(c) >= fsm.VersionSessionJobs
+	return c.server.role.clusterVersion(c.login.store) >= fsm.VersionSessionJobs
 }
 
 // allowJob returns the line in which a command joins a batch, and whether that lets it run as a job. Only SESSION

@@ -59,8 +59,8 @@ var errNoGrant = fsm.NewError("NOPERM", "this user gets no grants")
 // checkGrant returns an error unless an agent may run a GRANT command line. The agent checks a local touch against its
 // own copy of the permissions, which it updates only every few seconds. It therefore gets grants only while its digest
 // of them is current, and only for keys that its user may touch, since a grant reveals the key's deadline.
-func (a *agentLink) checkGrant(args [][]byte) error {
-	t := a.env.table
+func (a *agentLink) checkGrant(call fsm.Call) error {
+	t, args := a.env.table, call.Args
 	if !t.grant.Accepts(len(args)) || !bytes.Equal(args[1], a.login.rights.of(a.login.user)) {
 		return errNoGrant
 	}
@@ -68,7 +68,9 @@ func (a *agentLink) checkGrant(args [][]byte) error {
 		return nil
 	}
 	for _, key := range args[2:] {
-		allows := func(r *row) bool { return a.login.user.Check(&r.Command, [][]byte{[]byte(r.Name), key, nil}) == nil }
+		allows := func(r *row) bool {
+			return a.login.denial(r, fsm.Call{DB: call.DB, Args: [][]byte{[]byte(r.Name), key, nil}}) == nil
+		}
 		if !slices.ContainsFunc(t.touches, allows) {
 			return errNoGrant
 		}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"holdfast/fsm"
+	"holdfast/internal/agentproto"
 )
 
 // tracking implements client-side caching (CLIENT TRACKING): it remembers which clients may have a copy of which keys,
@@ -289,10 +290,11 @@ func (x *tracker) sendAll() {
 
 // broadcast sends changed keys to a client in the mode BCAST, in one invalidation for each of its prefixes.
 func (x *tracker) broadcast(keys []string, authors fsm.Authors) {
+	visible, _ := x.sub.visibleChanges(agentproto.KeyChanges{Keys: keys, Authors: authors})
 	for _, prefix := range x.prefixes {
 		var changed []string
-		for i, key := range keys {
-			if strings.HasPrefix(key, prefix) && !x.hides(key, authors.At(i)) {
+		for i, key := range visible.Keys {
+			if strings.HasPrefix(key, prefix) && !x.hides(key, visible.Authors.At(i)) {
 				changed = append(changed, key)
 			}
 		}

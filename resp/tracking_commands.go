@@ -46,7 +46,7 @@ func (c *conn) parseTracking(args [][]byte) (*trackingOptions, error) {
 		switch option := strings.ToUpper(string(args[i])); {
 		case option == "REDIRECT" && more:
 			i++
-			if err := o.redirectTo(c.server, args[i]); err != nil {
+			if err := o.redirectTo(c, args[i]); err != nil {
 				return nil, err
 			}
 		case option == "BCAST":
@@ -67,7 +67,7 @@ func (c *conn) parseTracking(args [][]byte) (*trackingOptions, error) {
 	return o, nil
 }
 
-func (o *trackingOptions) redirectTo(s *Server, arg []byte) error {
+func (o *trackingOptions) redirectTo(c *conn, arg []byte) error {
 	if o.redirect != 0 {
 		return errTrackingTargets
 	}
@@ -75,8 +75,8 @@ func (o *trackingOptions) redirectTo(s *Server, arg []byte) error {
 	if !ok {
 		return fsm.ErrNotInteger
 	}
-	for _, other := range s.clients.all() {
-		if other.id == id {
+	for _, other := range c.server.clients.all() {
+		if other.id == id && c.login.mayRedirectTo(&other.profile) {
 			o.redirect, o.target = id, &other.redirectTarget
 			return nil
 		}

@@ -16,6 +16,7 @@ type transaction struct {
 	encoded  int64      // upper bound on the queued commands' size in a log entry, in bytes
 	slow     int        // how many of the commands are slow writes: see row.isSlowWrite
 	user     string
+	db       uint8  // the database that the next queued command will run in, for its ACL check
 	reserved int64  // bytes reserved in the server's budget env.commandMemory, and in the user's quota env.heldQuota
 	large    int64  // bytes taken from env.largeQueued; positive once the transaction has to be replicated in parts, and reserved is then 0
 	most     *int64 // the user's quota for transactions that exceed one log entry, in bytes; nil until reserveLarge first needs it
@@ -43,7 +44,21 @@ func (t *transaction) add(row *row, args [][]byte, maxStaged func() int64) error
 	}
 	t.rows = append(t.rows, row)
 	t.calls = append(t.calls, fsm.Call{Args: own})
+	t.db = t.selectedBy(len(t.rows)-1, t.db, t.env.settings.Load().databases)
 	return nil
+}
+
+// selectedBy returns the database that is selected after the i-th queued command, if db was before. databases is the
+// number of databases that exist.
+func (t *transaction) selectedBy(i int, db uint8, databases int64) uint8 {
+	if t.rows[i].full != "select" {
+		return db
+	}
+	selected, err := selectArg(t.calls[i].Args[1], databases)
+	if err != nil {
+		return db
+	}
+	return selected
 }
 
 // reserve accounts for a growing transaction: bytes is its new size in memory, and encoded its new size in the log. It
@@ -96,11 +111,12 @@ func (t *transaction) release() {
 }
 
 // dropForbidden replaces each queued command for which the user has lost permission since MULTI by a stub, which only
-// answers with Redis's NOPERM error for that case.
-func (t *transaction) dropForbidden(l *login) {
+// answers with Redis's NOPERM error for that case. For db and databases, see keyspaceCalls.
+func (t *transaction) dropForbidden(l *login, db uint8, databases int64) {
 	for i, queued := range t.rows {
-		denial := l.user.Check(&queued.Command, t.calls[i].Args)
+		denial := l.denial(queued, fsm.Call{DB: db, Args: t.calls[i].Args})
 		if denial == nil {
+			db = t.selectedBy(i, db, databases)
 			continue
 		}
 		queued.stats.rejected.Add(1)
@@ -115,9 +131,10 @@ func (t *transaction) dropForbidden(l *login) {
 }
 
 var forbiddenSince = map[string]string{
-	"command": "no permission to execute the command or subcommand",
-	"key":     "no permission to touch the specified keys",
-	"channel": "no permission to access one of the channels used as arguments",
+	"database": "no permission to access the database",
+	"command":  "no permission to execute the command or subcommand",
+	"key":      "no permission to touch the specified keys",
+	"channel":  "no permission to access one of the channels used as arguments",
 }
 
 // selected returns the databases that the transaction wants to select, in ascending order.
@@ -135,15 +152,11 @@ func (t *transaction) selected() (dbs []uint8) {
 // last valid SELECT before it, or else db. databases is the number of databases that exist.
 func (t *transaction) keyspaceCalls(db uint8, databases int64, noTouch bool) (calls []fsm.Call, write bool) {
 	for i, row := range t.rows {
-		switch {
-		case row.run == nil:
+		if row.run == nil {
 			calls = append(calls, fsm.Call{DB: db, Args: t.calls[i].Args, NoTouch: noTouch})
 			write = write || row.Writes(t.calls[i].Args)
-		case row.full == "select":
-			if n, err := selectArg(t.calls[i].Args[1], databases); err == nil {
-				db = n
-			}
 		}
+		db = t.selectedBy(i, db, databases)
 	}
 	return calls, write
 }

@@ -47,7 +47,7 @@ func multiCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	if c.multi != nil {
 		return nil, errNestedMulti
 	}
-	c.multi = &transaction{env: c.env, user: c.login.user.Name}
+	c.multi = &transaction{env: c.env, user: c.login.user.Name, db: c.db}
 	return fsm.OK, nil
 }
 

@@ -24,11 +24,11 @@ func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 		c.watch.end(c.login.store)
 		return fsm.NilArray, nil
 	}
-	t.dropForbidden(&c.login)
 	if err := c.learnDatabases(t.selected()...); err != nil {
 		c.watch.end(c.login.store)
 		return nil, err
 	}
+	t.dropForbidden(&c.login, c.db, c.databases)
 	calls, write := t.keyspaceCalls(c.db, c.databases, c.profile.info.noTouch)
 	watch := c.watch.take() // the transaction's request also ends the watch in the keyspace
 	options := c.subs.trackingOptions()

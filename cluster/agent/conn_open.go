@@ -214,7 +214,7 @@ func readWelcome(answer []byte) (w welcome, err error) {
 	if !w.HasPlan {
 		w.Plan = legacyPlan(w.LeaderTrip)
 	}
-	w.user, err = fsm.ParseUser(w.ACLLine)
+	w.user, err = fsm.ParseUser(cmp.Or(w.ACLLineWithDatabases, w.ACLLine))
 	return w, err
 }
 

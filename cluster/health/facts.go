@@ -95,8 +95,9 @@ type Report struct {
 // Refusal is a command that a node has denied to an ACL user, and would still deny.
 type Refusal struct {
 	User, Command string
-	Reason        string          // what the user lacks permission for: "command", "key" or "channel"
+	Reason        string          // what the user lacks permission for: "database", "command", "key" or "channel"
 	Admin         bool            // the command is administrative
+	Exposes       bool            // the user is limited to some keys, and a grant could let it reach other users' data
 	Ages          []time.Duration // how long ago each of the last few denials happened
 }
 

@@ -20,7 +20,7 @@ func TestNewerPeers(t *testing.T) {
 	golden := readGolden(t)
 	openEnded := []string{"PUBLISH", "PUBLISH/shard", "REPORT/denial", "LISTEN/changes/part", "LISTEN/all-changed/part"}
 	lacksOptional := []string{"READ", "READ/local", "READ/transaction", "READ/refused", "READ/refused/answer", "LISTEN/all-changed",
-		"LISTEN", "LISTEN/resume", "LISTEN/message", "LISTEN/loss", "OPEN/answer", "OPEN/follower/answer"}
+		"LISTEN", "LISTEN/resume", "LISTEN/message", "LISTEN/loss", "OPEN/answer", "OPEN/follower/answer", "OPEN/fleet/answer"}
 	for label, want := range goldenValues(golden) {
 		if _, isRaw := want.(raw); isRaw || slices.Contains(openEnded, label) || slices.Contains(lacksOptional, label) {
 			continue

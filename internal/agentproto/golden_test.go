@@ -97,6 +97,8 @@ func goldenValues(golden map[string][]byte) map[string]any {
 			Plan: overlap.Plan{Distant: true, Pipelined: true, Path: overlap.Path{Rate: 15, Trip: 2397161, Fsync: 860737}}},
 		"OPEN/fleet/answer": Welcome{Protocol: 5, Build: "dev", ACLLine: user, NodeID: "n1", ClusterID: "c", HasClusterID: true, HasPlan: true,
 			Agents: 5000, Clients: 7, ServiceTime: 9 * time.Microsecond},
+		"OPEN/databases/answer": Welcome{Protocol: 5, Build: "dev", ACLLine: user, NodeID: "n1", ClusterID: "c", HasClusterID: true, HasPlan: true,
+			ACLLineWithDatabases: "user default on nopass ~* &* db=1 +@all"},
 
 		"WRITE": decodedWrite{secret("WRITE"), fsm.AgentGroup{Incarnation: 8, Numbers: []uint64{1},
 			Requests: []fsm.Request{{Calls: callsOf("set k v")}}}},

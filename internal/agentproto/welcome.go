@@ -41,6 +41,10 @@ type Welcome struct {
 	// another node.
 	ServiceTime time.Duration
 
+	// ACLLineWithDatabases replaces ACLLine if the user has rules for databases. ACLLine lacks those, because agents of
+	// earlier releases cannot parse them. The node enforces them for every agent.
+	ACLLineWithDatabases string
+
 	// HasClusterID and HasPlan report whether a decoded answer included ClusterID and Plan. Encode always writes both.
 	HasClusterID, HasPlan bool
 }
@@ -73,10 +77,13 @@ func (m Welcome) Encode() []byte {
 	e.Uint(uint64(m.LeaderTrip.Microseconds()))
 	e.Uint(uint64(m.Version))
 	m.Plan.Encode(&e)
-	if m.Agents > 0 || m.Clients > 0 || m.ServiceTime > 0 {
+	if m.Agents > 0 || m.Clients > 0 || m.ServiceTime > 0 || m.ACLLineWithDatabases != "" {
 		e.Uint(m.Agents)
 		e.Uint(m.Clients)
 		e.Uint(uint64(m.ServiceTime.Microseconds()))
+	}
+	if m.ACLLineWithDatabases != "" {
+		e.String(m.ACLLineWithDatabases)
 	}
 	return e.Buf
 }
@@ -102,6 +109,7 @@ func DecodeWelcome(answer []byte) (Welcome, error) {
 			m.Agents, m.Clients = d.Uint(), d.Uint()
 			m.ServiceTime = time.Duration(d.Uint()) * time.Microsecond
 		},
+		func() { m.ACLLineWithDatabases = d.String() },
 	} {
 		if d.Left() > 0 {
 			decodeOptional()

@@ -80,7 +80,7 @@ func (f fixture) write(t *testing.T) {
 		}
 		if f.format >= 7 {
 			run("EVAL", portableMath, "1", part+":math")
-			for line := range strings.Lines(strings.ReplaceAll(claimOfGreatestID+savesAtLimit, "%", part)) {
+			for line := range strings.Lines(strings.ReplaceAll(claimOfGreatestID+savesAtLimit+confinedUser, "%", part)) {
 				run(strings.Fields(line)...)
 			}
 		}
@@ -233,6 +233,15 @@ POLICY SET %:t: FENCE 3650d,observe
 POLICY SET %:t: FENCE 1h
 MSET %:t:left {"user":6} %:t:kept {"user":7}
 SET %:t:left {"user":0}
+`
+
+// confinedUser is the same for ACL rules for databases, and for a confined SCAN, whose result its script stores.
+const confinedUser = `
+ACL SETUSER %-confined on nopass ~%:s:* +@all -scan db=0,1 (+scan|confined)
+AUTH %-confined any
+EVAL redis.call('SET',KEYS[1],#redis.call('SCAN',0,'COUNT',1000)[2]) 1 %:s:scanned
+EVAL redis.pcall('SELECT',2)redis.call('SET',KEYS[1],1) 1 %:s:selected
+AUTH default any
 `
 
 // largeValues makes a value of each type that is too large for the compact encodings.

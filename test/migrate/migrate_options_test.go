@@ -132,6 +132,17 @@ func TestMigrateRevokedRights(t *testing.T) {
 	s.dial(a).says("AUTH shop pw", "OK", "GET shop:k", "1")
 }
 
+// The source would neither filter a confined user's SCAN nor apply its rules for databases.
+func TestMigrateConfinedUser(t *testing.T) {
+	s := newStage(t)
+	s.awaitVersion()
+	s.dial(s.cluster.Nodes[0]).says("ACL SETUSER shop on >pw ~shop:* +@all -scan db=0 (+scan|confined)", "OK")
+	s.dial(s.redis).says("SET other 1", "OK")
+	a := s.agent(1)
+	s.dial(a).says("AUTH shop pw", "OK", "SCAN 0", "-NOPERM", "KEYS *", "-NOPERM", "MULTI", "OK", "SCAN 0", "QUEUED", "EXEC", "-NOPERM")
+	s.dial(a).says("SELECT 1", "OK", "AUTH shop pw", "OK", "SET shop:k 1", "-NOPERM")
+}
+
 // An agent without a password of its own learns of the migration as one of its clients.
 func TestMigrateAgentWithoutLogin(t *testing.T) {
 	s := newStage(t)

@@ -12,7 +12,7 @@ var accessMutations = []mutation{
 		pkg: "cmd/node/internal/web", test: "TestMetricsWithMadeUpPassword",
 	}, {
 		name: "count a library's probes as refused commands",
-		file: "resp/acl_refusals.go", old: "if expectsDenial(r, args) {", new: "if false {",
+		file: "resp/acl_refusals.go", old: "if expectsDenial(r, call.Args) {", new: "if false {",
 		pkg: "test/e2e", test: "TestProbesAreNoRefusals",
 	}, {
 		name: "count the console's attempts as refused commands",
@@ -48,7 +48,7 @@ var accessMutations = []mutation{
 		pkg: "cluster", test: "TestUsersAreUnknownUntilFormed",
 	}, {
 		name: "run what was forbidden since MULTI",
-		file: "resp/transaction_exec.go", old: "t.dropForbidden(&c.login)\n", new: "\n",
+		file: "resp/transaction_exec.go", old: "t.dropForbidden(&c.login, c.db, c.databases)\n", new: "\n",
 		pkg: "resp", test: "TestExecAfterWithdrawal",
 	}, {
 		name: "let tickets outlive CLIENT KILL USER",
@@ -60,7 +60,7 @@ var accessMutations = []mutation{
 		pkg: "fsm", test: "TestStagedScriptsKeepTheirUser",
 	}, {
 		name: "session index: show sessions that the ACL user cannot read",
-		file: "fsm/session_commands.go", old: ` && tx.mayUse(args, s.slot.keyBytes(), "access") {`, new: " {",
+		file: "fsm/session_commands.go", old: ` && tx.mayUse(args, db, s.slot.keyBytes(), "access") {`, new: " {",
 		pkg: "resp", test: "TestSessionPermissions",
 	}, {
 		name: "local touch: use another user's read",

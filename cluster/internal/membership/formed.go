@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 
 	"holdfast/cluster/internal/bus"
@@ -74,6 +75,9 @@ func (m *Manager) commitFirstUsers() error {
 	// committed, so the state shows whether the initial ACL users are already loaded.
 	if origin, _ := m.Machine.Registered(firstUsersOrigin); !m.Replica.Formed() && len(m.Machine.Users().All()) == 0 {
 		load := fsm.Request{Calls: []fsm.Call{{Args: users.LoadCommand()}}}
+		if err := fsm.CheckRequest(load, m.Versions.Current()); err != nil {
+			return fmt.Errorf("the users of the ACL file cannot be loaded: %w", err)
+		}
 		section := fsm.Section{Incarnation: origin.Incarnation, Count: 1, Requests: fsm.AppendRequest(nil, 1, load)}
 		_, _, err = m.Proposer.Commit(fsm.AppendEntry(nil, m.Clocks.Now(), 0, append(fsm.Marks(m.Versions.Current()), section)), 1)
 		if err != nil || len(m.Machine.Users().All()) == 0 {

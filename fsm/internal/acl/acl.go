@@ -19,7 +19,11 @@ type User struct {
 	Selectors []Selector
 
 	unrestricted bool // the user may do everything, so no command has to be checked
+	confined     bool // see Confined
 }
+
+// ConfiningRule is the command rule that makes a user confined: see fsm.ConfiningRule.
+const ConfiningRule = "+scan|confined"
 
 // Selector is a set of permissions. A user's first selector holds the rules that are outside parentheses. A command is
 // allowed if one selector allows it together with all its keys and channels.
@@ -29,6 +33,9 @@ type Selector struct {
 	Keys        []KeyPattern
 	AllChannels bool
 	Channels    []string
+
+	LimitsDatabases bool  // the selector applies only in Databases
+	Databases       []int // in ascending order; never changed in place
 }
 
 // KeyPattern is a pattern of keys that may be read, written or both.
@@ -68,6 +75,25 @@ func DefaultUser(hash string) *User {
 
 // Unrestricted reports whether the user may do everything.
 func (u *User) Unrestricted() bool { return u.unrestricted }
+
+// Confined reports whether the user is restricted, and one of its selectors has ConfiningRule.
+func (u *User) Confined() bool { return u.confined }
+
+// Unconfined returns a copy of the user in which ConfiningRule has no special meaning.
+func (u *User) Unconfined() *User {
+	c := *u
+	c.confined = false
+	return &c
+}
+
+// Confines reports whether the selector has ConfiningRule.
+func (s *Selector) Confines() bool { return slices.Contains(s.Commands, ConfiningRule) }
+
+// derive sets the fields that follow from the user's rules.
+func (u *User) derive() {
+	u.unrestricted = u.Selectors[0].allowsAll()
+	u.confined = !u.unrestricted && slices.ContainsFunc(u.Selectors, func(s Selector) bool { return s.Confines() })
+}
 
 func (u *User) clone() *User {
 	c := *u

@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -36,6 +37,9 @@ func (s *Selector) describe(inParentheses bool) string {
 	}
 	if channels := s.ChannelList(); channels != "" {
 		words = append(words, channels)
+	}
+	if s.LimitsDatabases {
+		words = append(words, cmp.Or(s.DatabaseList(), "resetdbs"))
 	}
 	text := strings.Join(append(words, s.CommandList()), " ")
 	if inParentheses {
@@ -89,7 +93,7 @@ func Read(line string) *User {
 	if !IsWord(name) || u.String() != line {
 		return nil
 	}
-	u.unrestricted = u.Selectors[0].allowsAll()
+	u.derive()
 	return u
 }
 

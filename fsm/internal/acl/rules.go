@@ -39,6 +39,8 @@ type Dialect struct {
 	// Version3 reproduces two bugs of cluster versions 1 to 3, whose log entries must replay as they were first
 	// applied: see parseKeys and addKeys.
 	Version3 bool
+
+	NoDatabases bool // the rules for databases are syntax errors, as before cluster version 7
 }
 
 // With returns a copy of the user with the given rules applied. If err is not nil, bad is the offending rule.
@@ -49,12 +51,12 @@ func (u *User) With(rules []string, d Dialect) (changed *User, bad string, err e
 			return nil, rule, err
 		}
 	}
-	changed.unrestricted = changed.Selectors[0].allowsAll()
+	changed.derive()
 	return changed, "", nil
 }
 
 func (s *Selector) allowsAll() bool {
-	return s.AllKeys && s.AllChannels && len(s.Commands) == 1 && s.Commands[0] == "+@all"
+	return s.AllKeys && s.AllChannels && !s.LimitsDatabases && len(s.Commands) == 1 && s.Commands[0] == "+@all"
 }
 
 // IsWord reports whether a name or a rule can be one word of a line of ACL LIST.
@@ -168,6 +170,8 @@ func (s *Selector) apply(rule string, d Dialect) error {
 		s.Commands = []string{"+@all"}
 	case word == "nocommands":
 		s.Commands = []string{"-@all"}
+	case isDatabaseRule(word) && !d.NoDatabases:
+		return s.setDatabases(word)
 	case isKeyRule(rule):
 		k, err := parseKeys(rule, d)
 		if err != nil {

@@ -178,7 +178,7 @@ func (t *table) answer(user *fsm.User, r *fsm.Request, now time.Time) (reply fsm
 		return nil, false
 	}
 	touch, ok := cmd.ParseTouch(call.Args)
-	if !ok || user.Check(cmd, call.Args) != nil {
+	if !ok || user.CheckIn(fsm.Place{DB: int(call.DB)}, cmd, call.Args) != nil {
 		return nil, false
 	}
 	if touch.Saves && h.value == noValue {

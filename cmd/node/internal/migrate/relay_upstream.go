@@ -139,7 +139,7 @@ func (u upstream) write(ctx context.Context, group []fsm.Request) ([]fsm.Reply, 
 		switch {
 		case denial != nil && i == 0:
 			if errcode.InReply(denial, "NOPERM") {
-				resp.ReportDenial(ctx, u.Upstream, request.Calls[0].Args, false)
+				resp.ReportDeniedCall(ctx, u.Upstream, request.Calls[0], false)
 			}
 			return rejected(group[:1], denial), nil
 		case denial != nil:
@@ -176,6 +176,8 @@ func (u upstream) denial(ctx context.Context, request fsm.Request) fsm.Reply {
 		return nil
 	case !u.LoggedIn():
 		return fsm.ErrorReply(errLoginRevoked)
+	case u.listsHiddenKeys(request):
+		return fsm.ErrorReply(errUnfiltered)
 	case request.Multi:
 		return nil
 	}
@@ -192,7 +194,7 @@ func (u upstream) denial(ctx context.Context, request fsm.Request) fsm.Reply {
 	}
 	check := func() *fsm.Denial {
 		if user := u.Users().Get(u.UserName()); user != nil {
-			return user.Check(cmd, args)
+			return user.CheckIn(fsm.Place{DB: int(request.Calls[0].DB), Databases: fsm.MaxDatabases}, cmd, args)
 		}
 		return &fsm.Denial{Reason: "command", Object: cmd.FullName()}
 	}
@@ -204,6 +206,17 @@ func (u upstream) denial(ctx context.Context, request fsm.Request) fsm.Reply {
 		return nil
 	}
 	return fsm.ErrorReply(denial)
+}
+
+var errUnfiltered = fsm.NewError("NOPERM", "a confined user cannot list keys while the source of the migration is authoritative")
+
+// listsHiddenKeys reports whether a request has a SCAN or KEYS of a confined user, which the source would not filter.
+func (u upstream) listsHiddenKeys(request fsm.Request) bool {
+	user := u.Users().Get(u.UserName())
+	return user != nil && user.Confined() && slices.ContainsFunc(request.Calls, func(call fsm.Call) bool {
+		cmd, err := fsm.Lookup(call.Args)
+		return err == nil && cmd.ListsKeys()
+	})
 }
 
 func requestsOf(calls []fsm.Call) []fsm.Request {
