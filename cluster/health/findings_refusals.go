@@ -48,13 +48,24 @@ func (r Refusal) words() (summary, remedy string) {
 	summary = fmt.Sprintf("The ACL user %q was refused %s", r.User, command)
 	grant := fmt.Sprintf("run ACL SETUSER %q %q, and add that rule to the ACL file, or ACL LOAD will undo it.", r.User, "+"+r.Command)
 	switch {
+	case r.Command == "flushdb":
+		return summary, "Do not grant it for a database that has sessions or another application's keys. Clear a cache by prefix, " +
+			"or give it a database of its own, as docs/guide/frameworks.md does for Laravel."
+	case r.Reason == "database":
+		return summary + " in a database", "ACL LOG there names the database. Correct the client's database number."
+	case r.Reason == "channel" && r.Command == "psubscribe":
+		return summary + " on a channel", "ACL LOG there names the pattern. The user needs a rule with exactly that pattern, which is " +
+			"safe only if it begins with the application's prefix."
 	case r.Reason != "command":
-		return summary + " on a " + r.Reason, "ACL LOG there names the " + r.Reason + ". Correct the client, or give the user a pattern for it."
+		return summary + " on a " + r.Reason, "ACL LOG there names the " + r.Reason + ". Set the client's prefix to one that the user's " +
+			"rules allow. A wider pattern could let it reach other applications' " + r.Reason + "s."
 	case r.Command == "config|get":
 		return summary, "Do not grant it, because it reads passwords. Turn the call off, as docs/guide/frameworks.md does for Spring."
-	case r.Command == "flushdb":
-		return summary, "It deletes a database's sessions too, and a grant covers every database. Clear a cache by prefix, " +
-			"as docs/guide/frameworks.md does. Only if the cache has a database of its own, " + grant
+	case r.Exposes && (r.Command == "scan" || r.Command == "keys"):
+		return summary, "Do not grant it, because it would show other applications' session ids. An application gets a SCAN of its own keys " +
+			"when you name it again in holdfast init --application, once the cluster runs version 7."
+	case r.Exposes:
+		return summary, "Do not grant it, because key patterns do not restrict it, so it would reach other applications' data. Remove the call."
 	case slices.Contains([]string{"flushall", "swapdb", "session|revokeall"}, r.Command):
 		return summary, "Do not grant it to an application, because it can log everybody out. Remove the call."
 	case r.Admin:

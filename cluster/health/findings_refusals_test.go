@@ -31,7 +31,7 @@ func TestRefusalRemedies(t *testing.T) {
 	}{
 		{"keys", false, true, "ACL file"},
 		{"client|tracking", false, true, `"+client|tracking"`},
-		{"flushdb", false, true, "sessions too"},
+		{"flushdb", false, false, "a database of its own"},
 		{"flushall", false, false, "log everybody out"},
 		{"config|get", true, false, "reads passwords"},
 		{"acl|setuser", true, false, "administrative"},
@@ -41,6 +41,16 @@ func TestRefusalRemedies(t *testing.T) {
 		_, remedy := r.words()
 		if !strings.Contains(remedy, test.want) || strings.Contains(remedy, "SETUSER") != test.grants {
 			t.Errorf("%+v: got %s", test, remedy)
+		}
+	}
+}
+
+func TestNoGrantThatExposesOthers(t *testing.T) {
+	for command, want := range map[string]string{"scan": "init --application", "keys": "init --application", "function|load": "Remove the call"} {
+		r := refusedThrice("blog", command)
+		r.Exposes = true
+		if _, remedy := r.words(); !strings.Contains(remedy, want) || strings.Contains(remedy, "SETUSER") {
+			t.Errorf("%s: got %s", command, remedy)
 		}
 	}
 }

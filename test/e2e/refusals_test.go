@@ -55,7 +55,10 @@ func TestStatusNamesRefusedCommands(t *testing.T) {
 	if strings.Contains(view(), "hush") {
 		t.Errorf("the status shows an argument: %s", view())
 	}
-	awaitAnswer(t, asked, "status", 0, `run ACL SETUSER "shop" "+keys"`, `run ACL SETUSER "shop" "+flushdb"`)
+	awaitAnswer(t, asked, "status", 0, "it would show other applications' session ids", "give it a database of its own")
+	if strings.Contains(view(), "SETUSER") {
+		t.Errorf("the status advises a grant: %s", view())
+	}
 	suite.MustDo(t, leader, strings.Fields("ACL SETUSER shop +keys +flushdb ~* &*")...)
 	wait.For(t, func() error {
 		granted := regexp.MustCompile(`refused (KEYS|FLUSHDB|\w+ on a)`).FindString(view())
