@@ -4,6 +4,7 @@ package frameworks
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -67,15 +68,36 @@ func checkPolicies(t *testing.T, d *deployment, s site) {
 	}
 }
 
-// grantFlush follows the recipe for Laravel's cache. The nodes read their folders in place, so nothing has to be installed.
+// grantFlush follows the recipe for Laravel's cache.
 func grantFlush(t *testing.T, d *deployment, laravel *application) {
 	page, _ := laravel.users[0].Get("clear")
 	if page == "cleared" {
 		t.Error("Laravel clears its cache without the grant")
 	}
-	d.shell(inGuide(t, "Laravel", `(?m)^    (sed .*)`)[0])
+	d.grantAsInGuide("Laravel")
+}
+
+// grantAsInGuide edits the ACL file as a recipe says. The nodes read their folders in place, so nothing has to be installed.
+func (d *deployment) grantAsInGuide(section string) {
+	d.shell(inGuide(d.t, section, `(?m)^    (sed .*)`)[0])
 	d.shell("holdfast init --out shop")
-	suite.MustDo(t, d.operator, "ACL", "LOAD")
+	suite.MustDo(d.t, d.operator, "ACL", "LOAD")
+}
+
+// With the grants of both recipes, the application can flush the databases of their caches, and no other.
+func TestFlushGrants(t *testing.T) {
+	d := deploy(t)
+	d.grantAsInGuide("Laravel")
+	d.grantAsInGuide("WordPress")
+	caches := []string{inGuide(t, "Laravel", `'cache' => .*'database' => (\d+)`)[0], inGuide(t, "WordPress", `'WP_REDIS_DATABASE', (\d+)`)[0]}
+	conn := suite.DialNode(t, d.agent)
+	for _, db := range []string{"0", "1", "2", "3"} {
+		suite.Do(t, conn, "SELECT", db)
+		_, err := conn.Do("FLUSHDB")
+		if (err == nil) != slices.Contains(caches, db) {
+			t.Errorf("FLUSHDB in database %s: %v", db, err)
+		}
+	}
 }
 
 func checkCache(t *testing.T, a *application) {

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"holdfast/fsm"
+	"holdfast/resp"
 )
 
 // applicationName matches the valid values of --application, which are safe as a folder name, as an ACL user and in a
@@ -42,8 +44,51 @@ func (p *plan) IsConfined(application string) bool {
 }
 
 // rightsOf returns the ACL rules for an application added with --application, which confine it to the keys and channels
-// under its name. SCAN and RANDOMKEY are denied, because key patterns do not restrict them, and they would reveal other
-// applications' session ids.
+// under its name. The SCAN that it gets from fsm.ConfiningRule is filtered, so the plain one is denied, as is RANDOMKEY.
 func rightsOf(application string) string {
-	return fmt.Sprintf("~%s:* &%[1]s:* %s -scan -randomkey", application, applicationCommands)
+	return confine(fmt.Sprintf("~%s:* &%[1]s:* %s -scan -randomkey", application, applicationCommands))
+}
+
+// sharedCommands denies the commands that show or change the functions and scripts of all applications.
+var sharedCommands = []string{"-function", "-fcall", "-fcall_ro", "-script|flush"}
+
+// confiningSelectors confine a user, and let a client of RESP2 hear the invalidations of its cache.
+const confiningSelectors = "(" + fsm.ConfiningRule + ") (&__redis__:invalidate +subscribe)"
+
+// confine adds to an application's rules, or its line in users.acl, what release 0.4.0 did not write. The denials directly
+// follow +@all, so that the operator's own grants, which come later, still win.
+func confine(rules string) string {
+	words := strings.Fields(rules)
+	if i := slices.Index(words, "+@all"); i >= 0 {
+		missing := slices.DeleteFunc(slices.Clone(sharedCommands), func(rule string) bool { return slices.Contains(words, rule) })
+		words = slices.Insert(words, i+1, missing...)
+	}
+	return strings.Join(append(words, confiningSelectors), " ")
+}
+
+// needsConfining reports whether an application's user lacks fsm.ConfiningRule.
+func needsConfining(u *fsm.User) bool {
+	return !slices.ContainsFunc(u.Selectors, func(s fsm.Selector) bool { return s.Confines() })
+}
+
+// confineUser applies confine to a user's line in users.acl.
+func (v *vault) confineUser(name string) {
+	var changed []byte
+	for line := range strings.Lines(string(v.usersText())) {
+		if words := strings.Fields(line); len(words) > 1 && strings.EqualFold(words[0], "user") && words[1] == name {
+			line = confine(line) + "\n"
+		}
+		changed = append(changed, line...)
+	}
+	v.put(usersFile, changed)
+}
+
+// reviewApplications warns of applications that still have the rules of release 0.4.0.
+func (d *deployment) reviewApplications() {
+	inFile, err := resp.ReadACLFile(d.vault.path(usersFile))
+	for _, name := range d.Applications {
+		if err == nil && inFile.Get(name) != nil && needsConfining(inFile.Get(name)) {
+			d.warn("the application %s can learn the others' session ids; give --application %[1]s again to tighten its rules", name)
+		}
+	}
 }

@@ -78,7 +78,7 @@ func (v *vault) password(user string) (string, error) {
 }
 
 // makeUsers adds new ACL users to users.acl, and checks that each existing user's password file still matches that
-// file. applications are the values of --application.
+// file. applications are the values of --application, whose users it confines if they are not yet.
 func (v *vault) makeUsers(applications []string) error {
 	isNew := v.isNew() && !v.has(usersFile)
 	inFile, err := resp.ReadACLFile(v.path(usersFile))
@@ -104,6 +104,9 @@ func (v *vault) makeUsers(applications []string) error {
 		if err != nil {
 			return err
 		}
+		if old := inFile.Get(u.name); old != nil && slices.Contains(applications, u.name) && needsConfining(old) {
+			v.confineUser(u.name)
+		}
 	}
 	return nil
 }
@@ -113,12 +116,17 @@ func (v *vault) makeUsers(applications []string) error {
 func (v *vault) addUser(u user) error {
 	v.makeRandom(passwordFile(u.name))
 	password, err := v.password(u.name)
+	v.put(usersFile, fmt.Appendf(v.usersText(), "user %s on #%s %s\n", u.name, checksum([]byte(password)), u.rights))
+	return err
+}
+
+// usersText returns users.acl with the changes of this run.
+func (v *vault) usersText() []byte {
 	lines := v.unsaved[usersFile]
 	if lines == nil {
 		lines, _ = readText(v.path(usersFile)) // the error is ignored: the file is new, or makeUsers has read it
 	}
-	v.put(usersFile, fmt.Appendf(lines, "user %s on #%s %s\n", u.name, checksum([]byte(password)), u.rights))
-	return err
+	return lines
 }
 
 // checkUser returns an error unless inFile, the user's entry in users.acl, accepts the password in that user's password

@@ -23,6 +23,7 @@ func (d *deployment) review(now time.Time) {
 			d.warn("%s and %s would refuse each other, because their folders' %s differ", d.Contact().ID(), h.ID(), secretFile)
 		}
 	}
+	d.reviewApplications()
 	if from := d.Backups["restore-from"]; from != "" && from != d.Backups["backup-to"] {
 		d.warn("restore-from names %s, which gets no new backups, so losing all disks would restore old data; "+
 			"once the restore is done, give --restore-from ''", from)
