@@ -69,6 +69,7 @@ var different = map[string]string{
 	"restore":                          "accepts dumps of [Redis and Valkey](../guide/migrate.md#from-files), without further bytes after the value",
 	"role":                             "master on every node that [has a leader](../guide/connect.md#load-balancers); in Cluster mode, only on the primary",
 	"save":                             "writes this node's snapshot",
+	"scan":                             "shows a [confined user](../operate/security.md#applications-that-share-a-cluster) only its own keys",
 	"script|kill":                      "never finds a script to kill: limits end them",
 	"sort":                             "ALPHA compares bytes, whatever the locale; the sort is stable",
 	"sort_ro":                          "as SORT",
