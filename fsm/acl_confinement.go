@@ -28,13 +28,19 @@ func (u *User) At(v Version) *User {
 
 // SeesKey reports whether one of the user's key patterns matches a key, in whichever database.
 func (u *User) SeesKey(key []byte) bool {
-	return slices.ContainsFunc(u.Selectors, func(s Selector) bool { return s.AllKeys || s.AllowsKey(key, nil) })
+	return u.seesKeyIn(anyDatabase, key)
 }
 
+const anyDatabase = -1
+
 func (u *User) seesKeyIn(db int, key []byte) bool {
-	return slices.ContainsFunc(u.Selectors, func(s Selector) bool {
-		return s.AllowsDatabase(db) && (s.AllKeys || s.AllowsKey(key, nil))
-	})
+	for i := range u.Selectors {
+		s := &u.Selectors[i]
+		if (db == anyDatabase || s.AllowsDatabase(db)) && (s.AllKeys || s.AllowsKey(key, nil)) {
+			return true
+		}
+	}
+	return false
 }
 
 // SeesChannel reports whether the user may use a channel, or a pattern of PSUBSCRIBE if pattern is set.

@@ -53,11 +53,10 @@ func (s *subscriber) hidesEvent(m *recentMessage) bool {
 	return user != nil && !user.SeesKey(key)
 }
 
-// visibleChanges returns the changed keys that the subscriber may hear of, with their authors.
-func (s *subscriber) visibleChanges(all agentproto.KeyChanges) (visible agentproto.KeyChanges, filtered bool) {
-	user := s.confinedUser()
+// visibleChanges returns the changed keys that a result of confinedUser may hear of, with their authors.
+func visibleChanges(user *fsm.User, all agentproto.KeyChanges) (visible agentproto.KeyChanges) {
 	if user == nil {
-		return all, false
+		return all
 	}
 	for i, key := range all.Keys {
 		if !user.SeesKey([]byte(key)) {
@@ -68,14 +67,15 @@ func (s *subscriber) visibleChanges(all agentproto.KeyChanges) (visible agentpro
 			visible.Authors = append(visible.Authors, all.Authors.At(i))
 		}
 	}
-	return visible, true
+	return visible
 }
 
 // exposingCommands have no key or channel by which a user's patterns could restrict them, and yet show or change data.
+// TestApplicationsAreConfined grants every other command that status would advise.
 var exposingCommands = []string{
-	"client|tracking", "fcall", "fcall_ro", "flushdb", "function|delete", "function|dump", "function|flush", "function|list",
-	"function|load", "function|restore", "keys", "pubsub|channels", "pubsub|numsub", "pubsub|shardchannels", "pubsub|shardnumsub",
-	"randomkey", "scan", "script|flush",
+	"client|tracking", "fcall", "fcall_ro", "flushdb", "function|delete", "function|dump", "function|flush", "function|kill",
+	"function|list", "function|load", "function|restore", "function|stats", "keys", "pubsub|channels", "pubsub|numsub",
+	"pubsub|shardchannels", "pubsub|shardnumsub", "randomkey", "scan", "script|flush",
 }
 
 // exposesOthers reports whether granting a command could let a user who is limited to some keys reach other users' data.

@@ -113,9 +113,7 @@ func ReportDenial(ctx context.Context, upstream Upstream, args [][]byte, inMulti
 // empty client report (see agentReport), because a node of release 0.3.0 reads only that part of the message.
 func ReportDeniedCall(ctx context.Context, upstream Upstream, call fsm.Call, inMulti bool) {
 	report := agentproto.Report{Denial: agentproto.Denial{InMulti: inMulti, Args: clipArgs(call.Args)}}
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
-	defer cancel()
-	upstream.Call(ctx, fsm.Call{DB: call.DB, Args: agentproto.Args(agentproto.NameReport, report.Encode())})
+	callAgentCommand(ctx, upstream, call.DB, agentproto.NameReport, report.Encode())
 }
 
 // noteDenial records the command line that an agent has sent with ReportDeniedCall in the ACL log, if this node would deny

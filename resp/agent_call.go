@@ -6,7 +6,7 @@ import (
 )
 
 // agentCall answers AGENT CALL: it runs a command that package resp implements itself, as if the agent's connection had
-// sent it. Nothing has validated the database in the message, so only ACL checks use it.
+// sent it.
 func agentCall(c *conn, message []byte) ([]byte, error) {
 	done, err := c.agent.reserveDecoded(agentproto.CallsMemory(message))
 	if err != nil {
@@ -30,11 +30,11 @@ func agentCall(c *conn, message []byte) ([]byte, error) {
 		return nil, errGone
 	}
 	db := c.db
-	if found.full == "acl|dryrun" || found.full == "agent|report" {
+	if int64(call.DB) < c.server.settings.Load().databases { // an unknown database must not reach the log
 		c.db = call.DB
 	}
 	reply, took := c.call(found, args)
-	c.db = db // undo a SELECT, which an agent sends only to learn whether a database exists
+	c.db = db // also undoes a SELECT, which an agent sends only to learn whether a database exists
 	c.server.stats.commands.Add(1)
 	c.observe([]*row{found}, []fsm.Call{call}, took)
 	return reply, nil

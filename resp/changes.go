@@ -5,7 +5,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"sync"
 
 	"holdfast/fsm"
 	"holdfast/internal/agentproto"
@@ -86,15 +85,21 @@ func (h *hub) notifyAgents(index uint64, keys []string, authors fsm.Authors, all
 // everyKey is an agent's subscription for CLIENT TRACKING.
 var everyKey = subscription{kind: toChanges}
 
-// pushVisible queues for the subscription everyKey at each of the agents those changes that its user may hear of.
+// pushVisible queues for the subscription everyKey at each of the agents those changes that its user may hear of. It
+// filters and encodes them once for each user, since thousands of agents may share one.
 func pushVisible(agents iter.Seq[*subscriber], changes agentproto.KeyChanges) {
-	whole := sync.OnceValue(func() agentproto.Event { return changesEvent(changes) })
+	events := map[*fsm.User]agentproto.Event{}
 	for agent := range agents {
-		switch visible, filtered := agent.visibleChanges(changes); {
-		case !filtered:
-			agent.pushToAgent(everyKey, whole())
-		case len(visible.Keys) > 0:
-			agent.pushToAgent(everyKey, changesEvent(visible))
+		user := agent.confinedUser()
+		event, known := events[user]
+		if !known {
+			if visible := visibleChanges(user, changes); len(visible.Keys) > 0 {
+				event = changesEvent(visible)
+			}
+			events[user] = event
+		}
+		if len(event.Payload) > 0 {
+			agent.pushToAgent(everyKey, event)
 		}
 	}
 }

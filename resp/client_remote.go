@@ -181,10 +181,10 @@ func (s *Server) gatherClients(ctx context.Context, except string) string {
 // callAgentCommand sends a subcommand of AGENT to an agent's node, and returns the text of the answer, or "" after a
 // failure. The subcommand travels inside AGENT CALL, so that it adds nothing to the error statistics of an older node
 // that does not know it.
-func callAgentCommand(ctx context.Context, upstream Upstream, name string, message []byte) string {
+func callAgentCommand(ctx context.Context, upstream Upstream, db uint8, name string, message []byte) string {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	reply, err := upstream.Call(ctx, fsm.Call{Args: agentproto.Args(name, message)})
+	reply, err := upstream.Call(ctx, fsm.Call{DB: db, Args: agentproto.Args(name, message)})
 	if err != nil {
 		return ""
 	}

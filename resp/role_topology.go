@@ -116,7 +116,7 @@ func (r *agentRole) shard(client *socket) shard {
 func (*agentRole) announceLeaving() {}
 
 func (r *agentRole) remoteClients(c *conn) string {
-	return callAgentCommand(c.ctx, c.login.upstream(), agentproto.NameClients, agentproto.Identity{Secret: []byte(r.reportSecret)}.Encode())
+	return callAgentCommand(c.ctx, c.login.upstream(), 0, agentproto.NameClients, agentproto.Identity{Secret: []byte(r.reportSecret)}.Encode())
 }
 
 func (r *agentRole) infoSections(c *conn, sections []section) (texts []string) {

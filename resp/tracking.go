@@ -290,7 +290,7 @@ func (x *tracker) sendAll() {
 
 // broadcast sends changed keys to a client in the mode BCAST, in one invalidation for each of its prefixes.
 func (x *tracker) broadcast(keys []string, authors fsm.Authors) {
-	visible, _ := x.sub.visibleChanges(agentproto.KeyChanges{Keys: keys, Authors: authors})
+	visible := visibleChanges(x.sub.confinedUser(), agentproto.KeyChanges{Keys: keys, Authors: authors})
 	for _, prefix := range x.prefixes {
 		var changed []string
 		for i, key := range visible.Keys {

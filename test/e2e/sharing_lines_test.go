@@ -14,6 +14,7 @@ type tableRow struct {
 	name      string
 	arity     int64
 	hasKeys   bool
+	isAdmin   bool
 	arguments []any
 }
 
@@ -37,7 +38,8 @@ func (s *sharedCluster) rows() (rows []tableRow) {
 			add(subcommands, fieldsOf(doc["subcommands"]))
 			if len(subcommands) == 0 {
 				arguments, _ := doc["arguments"].([]any)
-				rows = append(rows, tableRow{name, info[1].(int64), len(info[8].([]any)) > 0, arguments})
+				rows = append(rows, tableRow{name: name, arity: info[1].(int64), arguments: arguments,
+					hasKeys: len(info[8].([]any)) > 0, isAdmin: slices.Contains(info[2].([]any), "admin")})
 			}
 		}
 	}
@@ -46,13 +48,18 @@ func (s *sharedCluster) rows() (rows []tableRow) {
 	return rows
 }
 
-// blogMayRun reports whether blog has the permission for a command, at least with some keys.
-func (s *sharedCluster) blogMayRun(r tableRow) bool {
+// shortestLine returns the command with as few arguments as its arity allows.
+func (r tableRow) shortestLine() []string {
 	line := strings.Split(r.name, "|")
 	for int64(len(line)) < max(r.arity, -r.arity) {
 		line = append(line, "1")
 	}
-	verdict := suite.MustDo(s.t, s.leader, append([]string{"ACL", "DRYRUN", "blog"}, line...)...)
+	return line
+}
+
+// blogMayRun reports whether blog has the permission for a command, at least with some keys.
+func (s *sharedCluster) blogMayRun(r tableRow) bool {
+	verdict := suite.MustDo(s.t, s.leader, append([]string{"ACL", "DRYRUN", "blog"}, r.shortestLine()...)...)
 	return !strings.Contains(verdict.(string), "no permissions to run")
 }
 

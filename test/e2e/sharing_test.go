@@ -3,6 +3,8 @@ package e2e
 import (
 	"fmt"
 	"math/rand/v2"
+	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +14,7 @@ import (
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
 // keylessCommands says why a confined application may run each command that takes no key. A name without a subcommand
@@ -22,7 +25,7 @@ var keylessCommands = map[string]string{
 		"client|maint_notifications client|no-touch client|reply client|setinfo client|setname client|trackinginfo script|debug",
 	"its reply is the same on any cluster": "acl|cat acl|genpass command cluster|keyslot lolwut script|kill time",
 	"it shows only counts and the cluster's members": "cluster|info cluster|myid cluster|myshardid cluster|nodes cluster|shards " +
-		"cluster|slots dbsize info memory|doctor memory|malloc-stats memory|purge memory|stats role sentinel",
+		"cluster|slots dbsize info lastsave memory|doctor memory|malloc-stats memory|purge memory|stats role sentinel",
 	"it finds a script only by the hash of its source, and replaces none":   "script|exists script|load",
 	"the user's channel patterns restrict it":                               "psubscribe publish subscribe",
 	"the user's patterns filter it":                                         "client|tracking pubsub scan session|count session|list session|revoke",
@@ -40,11 +43,12 @@ func isDecided(name string) bool {
 }
 
 // The application blog runs every row of the command table with each of its options: alone, in a transaction and in a
-// script. It hears no secret of the application wiki, and changes nothing of wiki's.
+// script. It hears no secret of the application wiki, and changes nothing of wiki's, also with the grants that status advises.
 func TestApplicationsAreConfined(t *testing.T) {
 	t.Parallel()
 	dice := rand.New(rand.NewPCG(need.Seed(t), 0))
 	s := newSharedCluster(t)
+	s.followAdvice()
 	listeners := s.startListeners()
 	before := s.stateOfWiki()
 
@@ -75,6 +79,41 @@ func TestApplicationsAreConfined(t *testing.T) {
 	if after := s.stateOfWiki(); after != before {
 		t.Errorf("wiki's state has changed from\n%q\nto\n%q", before, after)
 	}
+}
+
+// followAdvice has blog try the commands that it is denied, and grants those that the status then advises. Administrative
+// ones are left to TestRefusalRemedies.
+func (s *sharedCluster) followAdvice() {
+	t := s.t
+	denied := slices.DeleteFunc(s.rows(), func(r tableRow) bool { return r.isAdmin || s.blogMayRun(r) })
+	advised := regexp.MustCompile(`SETUSER \\"blog\\" \\"(.+?)\\"`)
+	var grants []string
+	for i, rows := range slices.Collect(slices.Chunk(denied, 7)) { // the status shows eight refusals
+		last := fmt.Sprint("round", i) // a user whose refusal shows that the status is up to date
+		suite.MustDo(t, s.leader, "ACL", "SETUSER", last, "on", "nopass")
+		suite.MustDo(t, s.leader, "ACL", "LOG", "RESET")
+		var lines [][]string
+		for _, r := range rows {
+			lines = append(lines, r.shortestLine())
+		}
+		s.sendAsBlog(s.leader, append(slices.Repeat(lines, 3), []string{"AUTH", last, "any"}, []string{"TIME"}, []string{"TIME"}, []string{"TIME"})...)
+		var view string
+		wait.For(t, func() (err error) {
+			view, err = suite.Fetch("http://"+s.leader.HTTP+"/api/v1/cluster", http.StatusOK)
+			if err == nil && !strings.Contains(view, last) {
+				return fmt.Errorf("the status lacks %s: %s", last, view)
+			}
+			return err
+		})
+		for _, match := range advised.FindAllStringSubmatch(view, -1) {
+			grants = append(grants, match[1])
+		}
+	}
+	if !slices.Contains(grants, "+restore") {
+		t.Errorf("the status advises only %q", grants)
+	}
+	t.Log(grants)
+	suite.MustDo(t, s.leader, append([]string{"ACL", "SETUSER", "blog"}, grants...)...)
 }
 
 // sendAgentMessages poses as an agent, which is trusted neither to name its user nor to filter.

@@ -4,11 +4,11 @@ package main
 var sharingMutations = []mutation{
 	{
 		name: "sharing: broadcast every changed key to a confined client",
-		file: "resp/tracking.go", old: "visible, _ := x.sub.visibleChanges(", new: "visible := (",
+		file: "resp/tracking.go", old: "visibleChanges(x.sub.confinedUser(), ", new: "visibleChanges(nil, ",
 		pkg: "test/e2e", test: "TestApplicationsAreConfined",
 	}, {
 		name: "sharing: send every changed key to a confined agent",
-		file: "resp/changes.go", old: "case !filtered:", new: "case true || filtered:",
+		file: "resp/changes.go", old: "visibleChanges(user, changes)", new: "visibleChanges(nil, changes)",
 		pkg: "test/e2e", test: "TestApplicationsAreConfined",
 	}, {
 		name: "sharing: send every keyspace event",
@@ -29,6 +29,10 @@ var sharingMutations = []mutation{
 	}, {
 		name: "sharing: let an application flush all scripts",
 		file: "cmd/node/internal/setup/applications.go", old: `, "-script|flush"}`, new: "}",
+		pkg: "test/e2e", test: "TestApplicationsAreConfined",
+	}, {
+		name: "sharing: advise a grant of RANDOMKEY",
+		file: "resp/acl_confinement.go", old: `"randomkey", `, new: "",
 		pkg: "test/e2e", test: "TestApplicationsAreConfined",
 	}, {
 		name: "sharing: grant SCAN before the keyspace filters it",
