@@ -37,6 +37,10 @@ func TestExamplesFromArchive(t *testing.T) {
 			top := t.TempDir()
 			mustRun(t, top, "tar", "--extract", "--strip-components", "1", "--file", filepath.Join(dist, releaseName+".tar.gz"))
 			dir, original := filepath.Join(top, "examples", example.Name()), filepath.Join(harness.Root(), "examples", example.Name())
+			if example.Name() == "php" { // no application, but a file for users to copy
+				mustRun(t, dir, "cmp", "SessionHandler.php", filepath.Join(original, "SessionHandler.php"))
+				return
+			}
 			if _, err := os.Stat(filepath.Join(dir, "package.json")); err == nil {
 				need.NodeModules(t, original)
 				noError(t, os.Symlink(filepath.Join(original, "node_modules"), filepath.Join(dir, "node_modules")))
