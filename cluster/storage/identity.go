@@ -65,6 +65,13 @@ func CheckIdentity(c Config, nodeID string) error {
 	return explainPermission(c.Dir, err)
 }
 
+// AwaitsCluster reports whether a node has started in a directory, but has never been a member, so that it has no data.
+// Like CheckIdentity, it only reads.
+func AwaitsCluster(c Config) bool {
+	id, err := readIdentity(c)
+	return err == nil && id.ClusterID == ""
+}
+
 // identityFor returns the identity that a node starts with, and whether it has yet to be saved.
 func identityFor(c Config, nodeID string) (id Identity, isNew bool, err error) {
 	id, err = readIdentity(c)

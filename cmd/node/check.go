@@ -24,7 +24,7 @@ type checkCommand struct {
 
 func (checkCommand) Help() string {
 	return `The command reads the settings and the files that they name as at startup, and inspects the data
-directory and the ports. It changes nothing and asks no other node, so run it before a restart:
+directory and the ports. It changes nothing and logs in to no other node, so run it before a restart:
 
     sudo holdfast check --config /etc/holdfast/holdfast.conf
 

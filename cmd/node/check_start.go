@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"holdfast/cluster"
@@ -83,10 +84,11 @@ func (r startCheck) substituteSecret(s *settings) error {
 // an unreachable store does not abort a real start either.
 const restoreTimeout = time.Minute
 
-// tryRestore reads the backup of --restore-from if the node is certain to bootstrap a cluster from it, and returns only
-// errors that a retry would not fix. It skips a node with --join, where bootstrapping depends on the other nodes.
+// tryRestore reads the backup of --restore-from if the node may have to bootstrap a cluster from it, and returns only
+// errors that a retry would not fix. It skips a node that finds a node of --join listening, because that one has a
+// cluster already or has passed the same check.
 func tryRestore(c cluster.Config) error {
-	if c.Seed == nil || len(c.Join) > 0 || cli.HoldsNode(c.Dir) {
+	if c.Seed == nil || cli.HoldsMember(c.Dir) || slices.ContainsFunc(c.Join, isListening) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), restoreTimeout)
@@ -95,6 +97,14 @@ func tryRestore(c cluster.Config) error {
 		return err
 	}
 	return nil
+}
+
+func isListening(address string) bool {
+	conn, err := net.DialTimeout("tcp", address, time.Second)
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
 }
 
 // agent checks whether an agent could start with the settings a. It mirrors the steps of agentCommand.Run.

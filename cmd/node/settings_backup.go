@@ -60,7 +60,7 @@ func (s *backupSettings) backups(c *cluster.Config, log *slog.Logger) (*backups.
 	for _, ignored := range s.ignoredSettings() {
 		log.Warn(ignored)
 	}
-	if s.RestoreFrom != "" && cli.HoldsNode(c.Dir) {
+	if s.RestoreFrom != "" && cli.HoldsMember(c.Dir) {
 		log.Warn("restore-from is ignored, since this node has data: a restore needs empty directories on all nodes", "dir", c.Dir)
 	}
 	if s.BackupTo == "" {

@@ -28,7 +28,8 @@ func TestCarelessOperator(t *testing.T) {
 		t.Run(fmt.Sprint(run), func(t *testing.T) {
 			o := newOperator(t, rand.New(rand.NewPCG(seed, uint64(run))))
 			actions := []func(*cluster){o.repeatInit, o.repeatInit, o.rotateKeys, o.changeHosts, o.rotateSecret, o.rotatePassword, o.bringCertificates,
-				o.editFile, o.moveData, o.losePrivate, o.installAnywhere, o.installAnywhere, o.installOutdated, o.installOverOther}
+				o.editFile, o.moveData, o.losePrivate, o.loseDirectory, o.restoreAfterMistake,
+				o.installAnywhere, o.installAnywhere, o.installOutdated, o.installOverOther}
 			for range 3 {
 				for _, i := range o.dice.Perm(len(actions)) {
 					actions[i](pick(o, o.clusters...))
@@ -98,9 +99,9 @@ func (o *operator) strays() string {
 		" " + pick(o, "HOLDFAST_DIR=/var/lib/stray", "HOLDFAST_CONFIG=/mnt/shop/operator/cluster.conf", "HOLDFAST_SECRET=hush", "HOLDFAST_NODES=h1") + "; "
 }
 
-// init runs init with stray variables, and follows only some of its steps.
-func (o *operator) init(c *cluster, flags string) {
-	report := o.run(o.strays()+"holdfast init --out "+c.out+" "+flags, "ignored HOLDFAST_BACKUP")
+// plan runs init with stray variables, and notes its steps.
+func (o *operator) plan(c *cluster, flags string) (report string) {
+	report = o.run(o.strays()+"holdfast init --out "+c.out+" "+flags, "ignored HOLDFAST_BACKUP")
 	o.Logf("holdfast init --out %s %s\n%s", c.out, flags, report)
 	for _, secret := range append(slices.Clone(c.secrets), "hush", "power a node off") {
 		if strings.Contains(report, secret) {
@@ -117,7 +118,12 @@ func (o *operator) init(c *cluster, flags string) {
 			c.commands = append(c.commands, step)
 		}
 	}
-	if strings.Contains(report, "a client with") && c.ownCA != nil {
+	return report
+}
+
+// init is plan, and follows only some of the steps.
+func (o *operator) init(c *cluster, flags string) {
+	if strings.Contains(o.plan(c, flags), "a client with") && c.ownCA != nil {
 		o.bringCertificates(c)
 		return
 	}

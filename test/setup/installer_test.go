@@ -143,3 +143,23 @@ func TestFailureAtEachFile(t *testing.T) {
 	s.run("! ssh h1 sh /mnt/next/h1/install.sh", "did not start")
 	s.run(isInstalled)
 }
+
+// Hosts whose names differ only in their domain are told apart by their whole name, or by what the names resolve to.
+func TestHostsInTwoDomains(t *testing.T) {
+	s := newSite(t)
+	s.run("holdfast init --out shop --hosts h1.a.test,h1.b.test,h1.c.test; ssh h1 true")
+	const refused = "this host is h1.a.test"
+	s.run("! ssh h1 'hostname h1.a.test; sh /mnt/shop/h1.b.test/install.sh'", refused)
+	s.run("printf '10.0.0.1 h1.a.test\\n10.0.0.2 h1.b.test\\n' >> hosts/h1/etc/hosts")
+	s.wantRefusal("shop/h1.b.test", "h1", refused)
+	s.run(install("shop/h1.a.test", "h1"), "has started")
+}
+
+// The service's user may come from another source of NSS than /etc/passwd, for which a script in place of getent stands here.
+func TestUserFromDirectory(t *testing.T) {
+	s := newSite(t)
+	s.run("holdfast init --out shop --hosts h1,h2,h3; ssh h9 true; sed -i /^holdfast/d hosts/h9/etc/passwd")
+	s.wantRefusal("shop/application", "h9", "its user is missing")
+	s.write("getent", "#!/bin/sh\necho 'holdfast:*:990:990:Holdfast:/:/bin/false'\n")
+	s.run("chmod +x getent; mount --bind getent /usr/bin/getent; "+install("shop/application", "h9"), "as the user holdfast", "has started")
+}

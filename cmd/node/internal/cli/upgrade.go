@@ -35,8 +35,14 @@ func exists(path ...string) bool {
 	return err == nil
 }
 
-// HoldsNode reports whether a node has its data in a directory.
+// HoldsNode reports whether a node has ever started in a directory.
 func HoldsNode(dir string) bool { return dir != "" && exists(dir, "node.json") }
+
+// HoldsMember reports whether a directory has a cluster's data. A node that still waits for its cluster has none, so
+// it may yet restore a backup.
+func HoldsMember(dir string) bool {
+	return HoldsNode(dir) && !storage.AwaitsCluster(storage.Config{Dir: dir, FS: storage.SystemFS{}})
+}
 
 func isUnsettled(dir string) bool { return HoldsNode(dir) && !exists(dir, SettledFile) }
 

@@ -25,7 +25,7 @@ type Command struct {
 
 // Help returns the detailed text that --help prints above the flags.
 func (*Command) Help() string {
-	return `The command checks that the folder belongs on this host and that the service can start with it. It then copies the changed files to /etc/holdfast, and starts the service if it is stopped. It restarts nothing, and keeps files that were edited on this host.`
+	return `The command checks that the folder belongs on this host and that the service can start with it. It then copies the changed files to /etc/holdfast, and starts the service if it is stopped. It restarts only a node that has not joined a cluster yet, and keeps files that were edited on this host.`
 }
 
 // installation holds the state of one run of "holdfast install".
@@ -69,6 +69,10 @@ func (c *Command) Run() error {
 	if err := files.commit(i.gid); err != nil {
 		return fmt.Errorf("%w; the service can still start, so fix that error and run this again", err)
 	}
+	if i.awaitsCluster() && slices.ContainsFunc(files.changed(), isSettings) {
+		// The node serves nobody, and could wait forever with its previous settings, such as a mistyped restore-from.
+		systemctl("stop", i.name) // the error is ignored, because the service then counts as running
+	}
 	if isActive(i.name) {
 		i.printNextSteps(files.changed())
 		return systemctl("enable", "--quiet", i.name)
@@ -109,6 +113,12 @@ func (i installation) prepare() (fileSet, error) {
 		fmt.Println("Warning: the new cluster secret skips a step of a rotation, so this node will not reach nodes that still have the previous one.")
 	}
 	return files, i.allowBackups(result.values["backup-to"])
+}
+
+// awaitsCluster reports whether the service is a node that has started, but has never been a member of a cluster.
+func (i installation) awaitsCluster() bool {
+	dir := i.settings(i.unit, onHost).dir()
+	return i.isNode() && cli.HoldsNode(dir) && !cli.HoldsMember(dir)
 }
 
 func (i installation) printNextSteps(changed []string) {

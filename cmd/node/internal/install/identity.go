@@ -2,9 +2,7 @@ package install
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -12,7 +10,6 @@ import (
 	"strings"
 
 	"holdfast/cmd/node/internal/cli"
-	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/pemfile"
 	"holdfast/cmd/node/internal/precheck"
 )
@@ -108,7 +105,7 @@ func refuseOtherDir(present, result settings) error {
 // refuseEmptyStart returns an error if a node without data is meant to restore a backup, but would start an empty
 // cluster or restore something else, because its settings file was edited on the host or in the folder being installed.
 func (i installation) refuseEmptyStart(offered, result settings) error {
-	if cli.HoldsNode(result.dir()) {
+	if cli.HoldsMember(result.dir()) {
 		return nil
 	}
 	unmerged := i.settings(nil, func(name string) string { return filepath.Join(i.folder, name+".new") })
@@ -119,31 +116,4 @@ func (i installation) refuseEmptyStart(offered, result settings) error {
 			"and give the host's file the folder's restore settings", i.settingsFile, from)
 	}
 	return nil
-}
-
-// refuseOtherHost returns an error if the folder being installed evidently belongs to another host, so that the node
-// would advertise a wrong address: this host is in the join list, but is not the one that the folder names. Behind NAT
-// a host may not recognize its own address, and then any folder passes.
-func refuseOtherHost(offered settings) error {
-	if isThisHost(offered.values["advertise"]) || isThisHost(offered.values["id"]+":") {
-		return nil
-	}
-	members, _ := flagvalue.Addresses([]string{offered.values["join"]}, 1)
-	if at := slices.IndexFunc(members, isThisHost); at >= 0 {
-		name, _, _ := net.SplitHostPort(members[at])
-		return errors.New("this host is " + name + ", but this folder is another node's")
-	}
-	return nil
-}
-
-func isThisHost(address string) bool {
-	name, _, _ := net.SplitHostPort(address)
-	if ip := net.ParseIP(name); ip != nil {
-		own, _ := net.InterfaceAddrs()
-		return !ip.IsLoopback() && slices.ContainsFunc(own, func(a net.Addr) bool { return strings.HasPrefix(a.String(), ip.String()+"/") })
-	}
-	own, _ := os.Hostname()
-	own, _, _ = strings.Cut(own, ".")
-	name, _, _ = strings.Cut(name, ".")
-	return strings.EqualFold(name, own)
 }

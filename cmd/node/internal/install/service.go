@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -51,8 +50,8 @@ func serviceFor(folder string) (s service, err error) {
 	if isNode {
 		s = nodeService
 	}
-	account, err := user.Lookup(precheck.PackagedUser)
-	if err != nil || systemctl("cat", s.name) != nil {
+	account := precheck.LookupUser(precheck.PackagedUser)
+	if account == nil || systemctl("cat", s.name) != nil {
 		return s, fmt.Errorf("systemd has no service %s, or its user is missing; install the package holdfast first", s.name)
 	}
 	s.unit = precheck.ShowUnit(s.name)

@@ -2,6 +2,7 @@
 // keep running.
 //
 //	service  the user and the directories that the process gets
+//	user     the accounts of the host
 //	sandbox  the files that its systemd unit hides or makes read-only
 //	envfile  its environment variables
 //	ports    whether it can listen once the old process has stopped
@@ -15,8 +16,6 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
-	"strconv"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -42,7 +41,7 @@ type Service struct {
 // ServiceOf returns the service that runs with a settings file, whose path must be absolute.
 func ServiceOf(file string) (s Service) {
 	if dir := filepath.Dir(file); dir == PackagedSettings || dir == StagedSettings {
-		s.packaged, _ = user.Lookup(PackagedUser) // stays nil on a host without the packages, which lacks this user
+		s.packaged = LookupUser(PackagedUser) // stays nil on a host without the packages, which lacks this user
 	}
 	return s
 }
@@ -67,42 +66,6 @@ func (s Service) Enter(dataDir string) error {
 		return os.Chdir("/")
 	}
 	return os.Chdir(StateDir)
-}
-
-// ownerOf returns the owner of a file, or nil if the file cannot be found.
-func ownerOf(path string) *user.User {
-	var info unix.Stat_t
-	if unix.Stat(path, &info) != nil {
-		return nil
-	}
-	nameless := &user.User{Uid: fmt.Sprint(info.Uid), Gid: fmt.Sprint(info.Gid)}
-	named, _ := user.LookupId(nameless.Uid)
-	return cmp.Or(named, nameless)
-}
-
-func become(account *user.User) error {
-	uid, uidErr := strconv.Atoi(account.Uid)
-	gid, gidErr := strconv.Atoi(account.Gid)
-	if err := cmp.Or(uidErr, gidErr); err != nil {
-		return err
-	}
-	var groups []int
-	ids, _ := account.GroupIds() // the error is ignored: a uid without an account has no supplementary groups
-	for _, id := range ids {
-		if group, err := strconv.Atoi(id); err == nil {
-			groups = append(groups, group)
-		}
-	}
-	return cmp.Or(syscall.Setgroups(groups), syscall.Setgid(gid), syscall.Setuid(uid), os.Setenv("HOME", account.HomeDir))
-}
-
-// UserName returns the name of this process's effective user, or its uid if it has no name.
-func UserName() string {
-	id := strconv.Itoa(os.Geteuid())
-	if account, err := user.LookupId(id); err == nil {
-		return account.Username
-	}
-	return id
 }
 
 func isMissing(path string) bool {

@@ -71,18 +71,6 @@ func needsConfining(u *fsm.User) bool {
 	return !slices.ContainsFunc(u.Selectors, func(s fsm.Selector) bool { return s.Confines() })
 }
 
-// confineUser applies confine to a user's line in users.acl.
-func (v *vault) confineUser(name string) {
-	var changed []byte
-	for line := range strings.Lines(string(v.usersText())) {
-		if words := strings.Fields(line); len(words) > 1 && strings.EqualFold(words[0], "user") && words[1] == name {
-			line = confine(line) + "\n"
-		}
-		changed = append(changed, line...)
-	}
-	v.put(usersFile, changed)
-}
-
 // reviewApplications warns of applications that still have the rules of release 0.4.0.
 func (d *deployment) reviewApplications() {
 	inFile, err := resp.ReadACLFile(d.vault.path(usersFile))

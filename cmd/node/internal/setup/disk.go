@@ -90,7 +90,7 @@ func (d *deployment) update(name string, data []byte) error {
 		d.describe(folder, file, present, data)
 	}
 	d.Changed = appendOnce(d.Changed, folder)
-	if !d.isCreated(folder) && (!isAsBefore || isEdited) {
+	if !d.isCreated(folder) && (!isAsBefore || isEdited || slices.Contains(d.reedited, name)) {
 		d.affect(folder, file, present, data)
 	}
 	return writeFile(path, data)

@@ -32,8 +32,8 @@ const (
 )
 
 // moveDataAside is the shell command, shown to the operator before a restore, that stops a node and renames its data
-// directory. With mv -T it fails rather than move the data into the directory left by an earlier restore.
-const moveDataAside = "sudo systemctl stop holdfast && sudo mv -T " + precheck.StateDir + " " + precheck.StateDir + ".before-restore"
+// directory. The new name has the time, so that the command also works for a second attempt.
+const moveDataAside = "sudo systemctl stop holdfast && sudo mv -T " + precheck.StateDir + " " + precheck.StateDir + ".before-restore-$(date +%s)"
 
 //go:embed templates
 var templateFiles embed.FS

@@ -177,3 +177,38 @@ func TestWrongLaterFlags(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(out, vaultFolder, caCertFile), []byte(files["private/ca.crt"]+files["private/ca.key"]), 0o600))
 	wantRefusal(t, Command{Out: out}, "has a private key")
 }
+
+// A host's /etc/holdfast has files of both services, and no host has the operator's password.
+func TestRebuildFromHosts(t *testing.T) {
+	out := withBucket(t)
+	before := contents(t, out)
+	for _, lost := range []string{vaultFolder, operatorFolder, monitoringFolder} {
+		must(t, os.RemoveAll(filepath.Join(out, lost)))
+	}
+	for name, content := range before { // the node a and an agent share a host
+		if folder, file, _ := strings.Cut(name, "/"); folder == "a" || folder == applicationFolder {
+			must(t, os.WriteFile(filepath.Join(out, "a", file), []byte(content), 0o600))
+			must(t, os.WriteFile(filepath.Join(out, applicationFolder, file), []byte(content), 0o600))
+		}
+	}
+	for _, folder := range []string{"a", "b", "c", applicationFolder, "blog"} {
+		must(t, os.Remove(filepath.Join(out, folder, installFile)))
+	}
+	said := mustRun(t, Command{Out: out, Rebuild: true})
+	if !strings.Contains(said, "--user default") || !strings.Contains(said, "ACL LOAD") || strings.Contains(said, "Warning") {
+		t.Error(said)
+	}
+	after := contents(t, out)
+	for name := range after {
+		if _, was := before[name]; !was && !strings.HasPrefix(name, vaultFolder) {
+			t.Errorf("%s does not belong there", name)
+		}
+	}
+	password := strings.TrimSpace(after["operator/operator.password"])
+	if !strings.Contains(after["b/users.acl"], checksum([]byte(password))) || after["blog/blog.password"] != before["blog/blog.password"] {
+		t.Errorf("got the users\n%s", after["b/users.acl"])
+	}
+	if said := mustRun(t, Command{Out: out}); !strings.Contains(said, "up to date") {
+		t.Error(said)
+	}
+}

@@ -61,6 +61,7 @@ func (d *deployment) changedFolders(files map[string][]byte) map[string]bool {
 		if edits[name] != d.Edits[name] && folder != "." {
 			d.note(folder, filepath.Base(name)+": changed by you")
 			d.Changed = appendOnce(d.Changed, folder)
+			d.reedited = append(d.reedited, name)
 		}
 		hasChanged[folder] = hasChanged[folder] || d.HasChanged(folder) || checksum(files[name]) != d.Checksums[name]
 	}

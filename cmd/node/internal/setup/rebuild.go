@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -24,6 +25,9 @@ func (d *deployment) rebuild(isOwnCA bool) error {
 		if err := d.rebuildPlan(); err != nil {
 			return err
 		}
+	}
+	if err := d.setAsideForeignFiles(); err != nil {
+		return err
 	}
 	sources := map[string]string{} // maps each recovered file's name in private/ to the path that it came from
 	for _, f := range d.folders() {
@@ -60,6 +64,56 @@ func (d *deployment) rebuild(isOwnCA bool) error {
 		d.vault.put(passwordFile(defaultUser), fmt.Appendln(nil, d.settingsIn(d.Contact().ID(), nodeSettingsFile)["requirepass"]))
 	}
 	return d.vault.saveFiles()
+}
+
+// lacksOwnPassword reports whether --rebuild has not found the password of the operator or of Prometheus, which no host
+// has. An application's is never replaced, because that would lock its agents out.
+func (v *vault) lacksOwnPassword(name string) bool {
+	return v.isRebuilt && (name == operatorUser || name == monitoringUser) && !v.has(passwordFile(name))
+}
+
+// replaceLostPassword generates a new password for an ACL user. The report then has the steps that give it to the cluster.
+func (v *vault) replaceLostPassword(name string) error {
+	v.makeRandom(passwordFile(name))
+	password, err := v.password(name)
+	v.editUser(name, func(line string) string {
+		return aclPassword.ReplaceAllString(line, "") + " #" + checksum([]byte(password))
+	})
+	v.plan.Checksums[filepath.Join(name, passwordFile(name))] = checksum(nil) // the file counts as changed, and not just as missing
+	return err
+}
+
+// The files in /etc/holdfast that belong to a host's node, and to its agent.
+var (
+	nodeFiles  = []string{nodeSettingsFile, install.NodeManifest, secretFile, usersFile, nodeCertFile, nodeKeyFile, backupKeyFile, s3KeysFile}
+	agentFiles = []string{"agent.conf", "agent.env", install.AgentManifest, caCertFile, "*.password"}
+)
+
+// setAsideForeignFiles moves what does not belong into a folder that is a copy of a host's /etc/holdfast, and so lacks an
+// installer, to private/from-hosts. Every host has files of both services, if only the package's templates. The
+// installer would refuse such a folder, and an application's would give a node's secrets to all its hosts.
+func (d *deployment) setAsideForeignFiles() error {
+	for _, f := range d.folders() {
+		dir, aside := filepath.Join(d.Out, f.name), d.vault.path(filepath.Join("from-hosts", f.name))
+		if f.manifest == "" || exists(filepath.Join(dir, installFile)) {
+			continue
+		}
+		foreign := nodeFiles
+		if f.manifest == install.NodeManifest {
+			foreign = agentFiles
+		}
+		for _, pattern := range slices.Concat(foreign, []string{".installed", "*.old"}) {
+			names, _ := fs.Glob(os.DirFS(dir), pattern+"*") // also NAME.new
+			for _, name := range names {
+				os.RemoveAll(filepath.Join(aside, name)) // of an earlier copy
+				if err := cmp.Or(os.MkdirAll(aside, folderMode), os.Rename(filepath.Join(dir, name), filepath.Join(aside, name))); err != nil {
+					return err
+				}
+				d.note(f.name, "the host's other files: moved to "+filepath.Dir(aside))
+			}
+		}
+	}
+	return nil
 }
 
 // isOperatorsCertificate reports whether path is a certificate, or a node certificate's key, that the operator has put

@@ -18,6 +18,7 @@ type report struct {
 	created          []string // the folders that this run has created
 	Dropped          []string // ids of the nodes that this run has removed
 	Unmerged         []string // paths of edited files that have a generated version beside them, as NAME.new
+	reedited         []string // paths of the files whose edits by the operator have changed since the last run
 	Changes          []*change
 	Warnings         []string
 	Expiry           time.Time // the earliest expiry among the nodes' certificates

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"slices"
+	"strings"
 
 	"filippo.io/age"
 
@@ -96,16 +97,19 @@ func (v *vault) makeUsers(applications []string) error {
 		all = append(all, user{name, rightsOf(name)})
 	}
 	for _, u := range all {
-		if isNew || inFile.Get(u.name) == nil && slices.Contains(applications, u.name) {
+		switch {
+		case isNew || inFile.Get(u.name) == nil && slices.Contains(applications, u.name):
 			err = v.addUser(u)
-		} else {
+		case v.lacksOwnPassword(u.name) && inFile.Get(u.name) != nil:
+			err = v.replaceLostPassword(u.name)
+		default:
 			err = v.checkUser(u.name, inFile.Get(u.name))
 		}
 		if err != nil {
 			return err
 		}
 		if old := inFile.Get(u.name); old != nil && slices.Contains(applications, u.name) && needsConfining(old) {
-			v.confineUser(u.name)
+			v.editUser(u.name, confine)
 		}
 	}
 	return nil
@@ -118,6 +122,18 @@ func (v *vault) addUser(u user) error {
 	password, err := v.password(u.name)
 	v.put(usersFile, fmt.Appendf(v.usersText(), "user %s on #%s %s\n", u.name, checksum([]byte(password)), u.rights))
 	return err
+}
+
+// editUser changes a user's line in users.acl. edit gets and returns it without its line end.
+func (v *vault) editUser(name string, edit func(line string) string) {
+	var changed []byte
+	for line := range strings.Lines(string(v.usersText())) {
+		if words := strings.Fields(line); len(words) > 1 && strings.EqualFold(words[0], "user") && words[1] == name {
+			line = edit(strings.TrimSpace(line)) + "\n"
+		}
+		changed = append(changed, line...)
+	}
+	v.put(usersFile, changed)
 }
 
 // usersText returns users.acl with the changes of this run.
