@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"holdfast/fsm/session"
+	"holdfast/fsm/session/scan"
 )
 
 var policyCommands = []Command{
@@ -47,8 +48,16 @@ func policySetVersion(args [][]byte) (v Version) {
 		if is(args[i], "TOUCH") && local {
 			v = max(v, VersionLocalTouches)
 		}
+		if is(args[i], "USER") && readsJWT(string(args[i+1])) {
+			v = max(v, VersionJWT)
+		}
 	}
 	return v
+}
+
+func readsJWT(text string) bool {
+	path, _ := scan.ParsePath(text) // an invalid path fails at any version
+	return path.ReadsJWT()
 }
 
 func policyDelVersion(args [][]byte) (v Version) {
@@ -98,6 +107,11 @@ func (tx *Tx) withPolicy(all policies, prefix, kind, value string) (policies, er
 	}
 	if err := tx.checkPolicy(prefix, kind, value); err != nil {
 		return nil, err
+	}
+	if kind == "user" && !tx.since(VersionJWT) {
+		if err := session.CheckPathWithoutJWT(value); err != nil {
+			return nil, NewError("ERR", "USER: "+err.Error())
+		}
 	}
 	added, err := newPolicy(prefix, kind, value)
 	if err != nil {

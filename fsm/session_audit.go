@@ -20,6 +20,11 @@ type PolicyAudit struct {
 	Guests int
 
 	Exempt bool // the operator leaves these sessions unprotected on purpose: see session.Rule.Exempt
+
+	// DroppedLogins is the number of real logins that the fence seems to have dropped in the last hour, and LoginRemedy
+	// says in whole sentences how to stop that.
+	DroppedLogins int
+	LoginRemedy   string
 }
 
 // SessionAudit says how well the session policies cover the sessions.
@@ -63,6 +68,8 @@ func (m *Machine) gatherAudits() (audits []PolicyAudit, rules *session.Rules, sa
 	for _, stats := range m.prefixStats() {
 		rule := rules.Of(stats.Prefix)
 		audit := PolicyAudit{PrefixStats: stats, Exempt: rule.Exempt}
+		audit.DroppedLogins = m.sessions.history.DroppedLogins(rule.Prefix, int64(m.clock))
+		audit.LoginRemedy = preset.LoginRemedy(rule)
 		if rule.Guest == "" && !stats.Indexing && m.since(VersionGuests) {
 			audit.Guest, audit.Guests = m.likelyGuest(rule, stats.Sessions)
 		}

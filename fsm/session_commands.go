@@ -280,10 +280,13 @@ func sessionSetUserCommand(tx *Tx, args [][]byte) (Reply, error) {
 		user = session.Nobody
 	}
 	k.now = k.was
+	k.old, k.indexed = tx.m.dbs[tx.db].sessions.Get(k.identify())
+	if user != session.Nobody && user != k.old.User { // also for a missing key, which shows that a login was dropped
+		tx.m.noteLogin(k, args[3])
+	}
 	if k.now.missing() {
 		return Int(0), nil
 	}
-	k.old, k.indexed = tx.m.dbs[tx.db].sessions.Get(k.identify())
 	if k.old.User != session.Nobody && !k.old.Named && !k.old.Unreadable {
 		if user != k.old.User {
 			return nil, NewError("ERR", "the value of the session names another user")

@@ -84,7 +84,7 @@ func sessionStatsCommand(tx *Tx, _ [][]byte) (Reply, error) {
 }
 
 // mapWithCaveat writes the header of a map with the given number of pairs. If the boolean argument is true, it counts
-// one more pair, for the note that trialCaveat adds.
+// one more pair, such as the note that trialCaveat adds.
 func (b *Builder) mapWithCaveat(pairs int, applies bool) {
 	if applies {
 		pairs++

@@ -156,9 +156,25 @@ func (tx *Tx) drops(k *sessionKey, use keyUse) bool {
 	}
 	if m.since(sessionDiagnostics) {
 		m.sessions.history.Add(session.Drop{At: int64(tx.now), Handle: k.id.Handle, DB: uint8(k.db), Prefix: k.rule.Prefix,
-			Command: tx.command.FullName(), User: user, Cause: k.cause, Observed: observed}, m.rollback.add)
+			Command: tx.command.FullName(), User: user, Cause: k.cause, Observed: observed, Retry: m.retryOf(k)}, m.rollback.add)
 	}
 	return !observed
+}
+
+// retryOf returns the first Drop.Retry of a write that a fence or a user block has stopped.
+func (m *Machine) retryOf(k *sessionKey) session.Retry {
+	switch {
+	case !m.since(retriedLogins), k.token != 0, k.cause == session.Blocked, k.rule.Observes:
+		return session.NoLogin
+	case k.was.missing():
+		return session.OnMissingKey
+	}
+	return session.OnSession
+}
+
+// noteLogin tells the history of dropped writes that a user has tried to log in on a key.
+func (m *Machine) noteLogin(k *sessionKey, user []byte) {
+	m.sessions.history.SawLogin(k.rule.Prefix, k.identify().Handle, user, int64(m.clock), m.rollback.add)
 }
 
 // wouldDrop is like drops, but only sets k.cause and records nothing, so a read may call it.

@@ -71,11 +71,16 @@ func sessionListCommand(tx *Tx, args [][]byte) (Reply, error) {
 	b.Array(len(order))
 	for _, i := range order {
 		s := found[i]
-		b.Map(3 + sessionTimes)
+		predates := s.Adopted && tx.m.since(shownAdoption)
+		b.mapWithCaveat(3+sessionTimes, predates)
 		b.namedText("handle", true, s.Handle.String())
 		b.namedText("prefix", true, s.rule.App)
 		b.namedInt("db", true, int64(s.db))
 		b.sessionTimes(tx.m, s, true)
+		if predates {
+			b.BulkString("predates-policy")
+			b.Bool(true)
+		}
 		tx.checkReply(&b)
 	}
 	return b.Reply(), nil

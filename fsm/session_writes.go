@@ -120,6 +120,9 @@ func (tx *Tx) settleSessions(use keyUse) {
 			if k.dropped && source != nil {
 				source.dropped = true
 			}
+			if !k.dropped && !k.carried && k.next.User != k.old.User && len(k.found.User) > 0 {
+				m.noteLogin(k, k.found.User) // here, because the next key's scan overwrites k.found.User
+			}
 		}
 	}
 	tx.releaseNotifications(keys)

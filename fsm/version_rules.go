@@ -119,4 +119,8 @@ const (
 	databaseRules      = Version7 // ACL users can have the rules db=, alldbs and resetdbs
 	clientCategories   = Version7 // in a script, SELECT, PUBLISH and the like have the ACL categories that they have for a client
 	VersionConfinement = Version7 // ConfiningRule grants SCAN and filters it and KEYS, and SCAN has the option AS: see ReadAs
+
+	VersionJWT    = Version7 // a policy's path can have the format @jwt
+	retriedLogins = Version7 // the history of dropped writes records which of them seem to have been logins: see session.Retry
+	shownAdoption = Version7 // SESSION LIST says which sessions are older than their policy
 )

@@ -235,6 +235,20 @@ func casesOfVersion7() []ruleCase {
 			m.do("EVAL|for i=1,1e6 do end|0")
 			return fmt.Sprint(m.HasSlowScripts())
 		}, "false", "true"},
+		{"VersionJWT", admits(requestOf("POLICY|SET|s|user|@jwt.sub")), "false", "true"},
+		{"VersionJWT", replyTo("POLICY|SET|s|user|@jwt.sub"), `-ERR USER: path "@jwt.sub": unknown format`, "+OK"},
+		{"VersionJWT", func(m *versioned) string {
+			return fmt.Sprint(strings.Contains(m.do("POLICY|SET|s|user|@xml"), "jwt"))
+		}, "false", "true"},
+		{"retriedLogins", func(m *versioned) string {
+			m.do(`POLICY|SET|s|user|@json.u|fence|1m;SET|s1|{"u":1};SET|s1|{};SET|s1|{"u":1};SET|s2|{"u":1}`)
+			return fmt.Sprint(m.sessions.history.Drops()[0].Retry)
+		}, "0", "3"},
+		{"shownAdoption", func(m *versioned) string {
+			m.do("SET|s1|ada;POLICY|SET|s|user|@text")
+			m.reapAll()
+			return m.do("SESSION|LIST|ada")
+		}, "*1 %8", "*1 %9"},
 		{"databaseRules", replyTo("ACL|SETUSER|u|db=1"), "-ERR Error in ACL SETUSER", "+OK"},
 		{"databaseRules", replyTo("ACL|LOAD|user u off resetchannels db=1 -@all"), "-ERR", "+OK"},
 		{"clientCategories", func(m *versioned) string {

@@ -18,7 +18,7 @@ var policyCommands = []localCommand{{
 		{Command: fsm.Command{Name: "PRESET", Arity: -3, Flags: fsm.Write | fsm.Admin | fsm.NoScript | fsm.NoMulti,
 			Group: "server", Since: "Holdfast",
 			Summary: "Sets the policies that index and fence the sessions of a web framework. With OBSERVE, the fence only counts and lists what it would drop.",
-			Syntax:  "framework [PREFIX prefix] [PATH path] [GUEST user] [OBSERVE]",
+			Syntax:  "framework [PREFIX prefix] [PATH path] [GUEST user] [SHAPE shape] [OBSERVE]",
 			Cost:    "O(N) where N is the number of keys, in the background"}, run: changeCluster, toRequest: policyPreset, retry: withID},
 		{Command: keyspaceCommand("POLICY", "SET"), run: changeCluster, toRequest: policySet, retry: withID},
 	},
@@ -85,7 +85,7 @@ func policyPreset(s *Server, args [][]byte) (fsm.Request, error) {
 // presetOptions are the options of POLICY PRESET.
 type presetOptions struct {
 	prefix, path string
-	guest        *string
+	guest, shape *string
 	observe      bool
 }
 
@@ -101,6 +101,8 @@ func parsePresetOptions(p preset.Preset, args [][]byte) (presetOptions, error) {
 			o.path, args = string(args[1]), args[1:]
 		case option == "GUEST" && len(args) > 1:
 			o.guest, args = new(string(args[1])), args[1:]
+		case option == "SHAPE" && len(args) > 1:
+			o.shape, args = new(string(args[1])), args[1:]
 		default:
 			return o, fsm.ErrSyntax
 		}
@@ -126,6 +128,11 @@ func (o presetOptions) expand(p preset.Preset, version fsm.Version) ([]string, e
 	words := []string{"POLICY", "SET", o.prefix}
 	if o.guest != nil {
 		words = append(words, "guest", *o.guest)
+	}
+	if o.shape != nil { // counts as set by hand, so that it outlasts a trial
+		words = append(words, "shape", *o.shape)
+		at := slices.Index(policies, "shape")
+		policies = slices.Delete(policies, at, at+2)
 	}
 	if version >= fsm.VersionLastingTrials {
 		if o.path != "" {

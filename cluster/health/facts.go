@@ -172,6 +172,13 @@ type Sessions struct {
 
 	LastAnonymousEvicted time.Time // when the policy ANONYMOUS last evicted a session; zero if it never did
 	Prefixes             []string  // the prefixes that have a session policy
+	DroppedLogins        []DroppedLogins
+}
+
+// DroppedLogins says that the fence of Prefix seems to have dropped Count real logins in the last hour.
+type DroppedLogins struct {
+	Prefix, Remedy string
+	Count          int
 }
 
 // Gap describes sessions, found by sampling the keys, that no session policy covers. Problem is a clause that begins

@@ -53,6 +53,7 @@ const (
 	AnonymousEvicted    Cause = "anonymous_sessions_evicted"
 	PolicyMisfit        Cause = "policy_misfit"
 	SessionsUnreadable  Cause = "sessions_unreadable"
+	LoginsDropped       Cause = "logins_dropped"
 	SettingsDiffer      Cause = "settings_differ"
 	SettingIgnored      Cause = "setting_ignored"
 	SeparateClusters    Cause = "separate_clusters"
@@ -277,6 +278,10 @@ func (e *examination) checkSessions() {
 	}
 	for _, m := range e.Sessions.Misfits {
 		e.warn(PolicyMisfit, "", detect, "The session policy of the prefix %q %s.", m.Prefix, m.Warning)
+	}
+	for _, d := range e.Sessions.DroppedLogins {
+		e.warn(LoginsDropped, "", d.Remedy+" See docs/guide/sessions.md#marks.",
+			"The fence of the prefix %q seems to drop real logins: in the last hour, users logged in again right after %d dropped writes.", d.Prefix, d.Count)
 	}
 	for _, g := range e.Sessions.Gaps {
 		e.warn(PolicyMisfit, "", g.Remedy, "Some %s.", g.Problem)

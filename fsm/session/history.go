@@ -27,6 +27,7 @@ type Drop struct {
 	User     string // the user id that the written value names; "" if it names none or is unreadable
 	Cause    Cause
 	Observed bool // the fence was in a trial (dry run), so the write took effect
+	Retry    Retry
 }
 
 // Tally holds the counters of one rule: how many writes were dropped, and how many were only observed in a trial (dry
@@ -63,9 +64,7 @@ func (h *History) put(prefix string, t Tally) {
 
 // Add appends a drop to the list, which keeps the latest KeptDrops, and counts it in its rule's Tally.
 func (h *History) Add(d Drop, undo Undo) {
-	old := h.drops
-	h.drops = append(old[max(0, len(old)+1-KeptDrops):], d)
-	undo(func() { h.drops = old })
+	h.setDrops(append(h.drops[max(0, len(h.drops)+1-KeptDrops):], d), undo)
 	t := h.tallies[d.Prefix]
 	if d.Observed {
 		t.Observed++
@@ -94,15 +93,17 @@ func (h *History) Follow(before, after *Rules, undo Undo) {
 		}
 		h.set(old.Prefix, t, undo)
 	}
-	if old := h.drops; after.Empty() {
-		h.drops = nil
-		undo(func() { h.drops = old })
+	h.forgetRetries(before, after, undo)
+	if after.Empty() {
+		h.setDrops(nil, undo)
 	}
 }
 
 // Encode serializes the history for a snapshot, or returns nil if it is empty:
 //
 //	count | { prefix | dropped | observed | had user } | { at | handle | database | prefix | command | user | cause | observed }
+//
+// The high bits of cause hold Drop.Retry, which is 0 before cluster version 7.
 func (h *History) Encode() []byte {
 	if len(h.tallies)+len(h.drops) == 0 {
 		return nil
@@ -123,7 +124,7 @@ func (h *History) Encode() []byte {
 		e.String(d.Prefix)
 		e.String(d.Command)
 		e.String(d.User)
-		e.Byte(byte(d.Cause))
+		e.Byte(byte(d.Cause) | byte(d.Retry)<<retryShift)
 		e.Bool(d.Observed)
 	}
 	return e.Buf
@@ -136,8 +137,9 @@ func (h *History) Decode(data []byte) error {
 		h.put(d.String(), Tally{d.Uint(), d.Uint(), d.Bool()})
 	}
 	for d.Left() > 0 && d.Err == nil {
-		drop := Drop{d.time(), Handle(d.hash()), d.Byte(), d.String(), d.String(), d.String(), Cause(d.Byte()), d.Bool()}
-		if drop.Cause > Blocked || len(h.drops) == KeptDrops {
+		drop := Drop{d.time(), Handle(d.hash()), d.Byte(), d.String(), d.String(), d.String(), Cause(d.Byte()), d.Bool(), NoLogin}
+		drop.Cause, drop.Retry = drop.Cause%(1<<retryShift), Retry(drop.Cause>>retryShift)
+		if drop.Cause > Blocked || drop.Retry > Retried || len(h.drops) == KeptDrops {
 			d.Fail()
 		}
 		h.drops = append(h.drops, drop)

@@ -102,9 +102,21 @@ const maxValueBytes = 1024
 // CheckValue returns an error if value is invalid for a kind of policy. IsKind must be true for the kind.
 func CheckValue(kind, value string) error {
 	if len(value) > maxValueBytes {
-		return fmt.Errorf("the value is longer than %d bytes", maxValueBytes)
+		return errLongValue
 	}
 	return kinds[kind](new(Rule), value)
+}
+
+var errLongValue = fmt.Errorf("the value is longer than %d bytes", maxValueBytes)
+
+// CheckPathWithoutJWT is CheckValue for the policy USER before cluster version 7, with the same error texts, because
+// replies are replicated state.
+func CheckPathWithoutJWT(value string) error {
+	if len(value) > maxValueBytes {
+		return errLongValue
+	}
+	_, err := scan.ParsePathWithoutJWT(value)
+	return err
 }
 
 // ErrFenceMode is the error for an invalid option after the duration of a FENCE policy, such as "10m,foo".

@@ -259,6 +259,14 @@ groups:
           summary: "{{ $labels.job }} has sessions that a revoke by user can miss."
           runbook: docs/guide/sessions.md#unreadable-sessions
 
+      - alert: HoldfastLoginsDropped
+        expr: max by (job, namespace) (holdfast_health{cause="logins_dropped"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Users of {{ $labels.job }} seem to have to log in twice; holdfast status prints the fix."
+          runbook: docs/guide/sessions.md#marks
+
       - alert: HoldfastCommandPanicked
         expr: max by (job, namespace) (increase(holdfast_command_panics_total[1h])) > 0
         labels: {severity: warning}

@@ -520,6 +520,20 @@ tests:
               summary: "db1 keeps throttling the TLS handshakes of its clients."
               runbook: docs/operate/failures.md#too-many-clients-connect-at-once
 
+  - name: LoginsDropped
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_health{job="holdfast", namespace="ns", instance="a", level="warning", cause="logins_dropped"}', values: '1x10'}
+    alert_rule_test:
+      - {alertname: HoldfastLoginsDropped, eval_time: 4m, exp_alerts: []}
+      - alertname: HoldfastLoginsDropped
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job: holdfast, namespace: ns, severity: warning}
+            exp_annotations:
+              summary: "Users of holdfast seem to have to log in twice; holdfast status prints the fix."
+              runbook: docs/guide/sessions.md#marks
+
   - name: CommandsRefused
     interval: 1m
     input_series:

@@ -48,6 +48,7 @@ func TestDetectInRedis(t *testing.T) {
 	// redis-cli reads the printed prefix as it was.
 	_, word, _ := strings.Cut(detect(true, " 1 with a user", "", "", "--prefix", prefix), " PREFIX ")
 	word, _, _ = strings.Cut(word, "\n")
+	word, _, _ = strings.Cut(word, " SHAPE ")
 	_, port, _ := net.SplitHostPort(redis.Addr)
 	cli := exec.Command("redis-cli", "-p", port)
 	cli.Stdin = strings.NewReader("ECHO " + word + "\n")

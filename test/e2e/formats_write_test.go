@@ -80,7 +80,7 @@ func (f fixture) write(t *testing.T) {
 		}
 		if f.format >= 7 {
 			run("EVAL", portableMath, "1", part+":math")
-			for line := range strings.Lines(strings.ReplaceAll(claimOfGreatestID+savesAtLimit+confinedUser, "%", part)) {
+			for line := range strings.Lines(strings.ReplaceAll(claimOfGreatestID+savesAtLimit+confinedUser+retriedLogin, "%", part)) {
 				run(strings.Fields(line)...)
 			}
 		}
@@ -242,6 +242,14 @@ AUTH %-confined any
 EVAL redis.call('SET',KEYS[1],#redis.call('SCAN',0,'COUNT',1000)[2]) 1 %:s:scanned
 EVAL redis.pcall('SELECT',2)redis.call('SET',KEYS[1],1) 1 %:s:selected
 AUTH default any
+`
+
+// retriedLogin is the same for a user inside a JWT, whose claims are {"sub":"ada"}, and for a login after a dropped write.
+const retriedLogin = `POLICY SET %:j: USER @json.t.@jwt.sub FENCE 3650d MARK logout
+SET %:j:first {"t":"e30.eyJzdWIiOiJhZGEifQ.c2ln"}
+SET %:j:first {"left":1}
+SET %:j:first {"t":"e30.eyJzdWIiOiJhZGEifQ.c2ln"}
+SET %:j:second {"t":"e30.eyJzdWIiOiJhZGEifQ.c2ln"}
 `
 
 // largeValues makes a value of each type that is too large for the compact encodings.

@@ -2,6 +2,8 @@ package frameworks
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/base64"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -23,6 +25,9 @@ type generatedApp struct {
 	cart     string   // the entries with which other records name a user
 	userIDs  idForm   // the zero value stands for serial numbers
 	tenants  int
+	pastes   bool // the operator pastes what detect prints, instead of giving --apply
+	sealed   bool // its sessions are encrypted, and it names their users with SESSION SETUSER
+	clears   bool // a logout leaves a notice, and a login empties the session and keeps its id
 
 	people      []*person
 	early, late phase
@@ -39,10 +44,13 @@ type storedSession struct {
 	owner                    *person // nil if nobody is logged in
 }
 
-// A person is identified by the id, the login or the address. Others have the same name or tenant.
+// A person is identified by the id, the login, the address or the subject. Others have the same name or tenant.
 type person struct{ id, login, email, name, tenant string }
 
-func (p *person) identifiers() []string { return []string{p.id, p.login, p.email, p.name} }
+// subject is what an identity provider calls the person.
+func (p *person) subject() string { return "idp|" + p.login }
+
+func (p *person) identifiers() []string { return []string{p.id, p.login, p.email, p.subject(), p.name} }
 
 // fill replaces the variables in entries. $text is the id as a string, even if it is a number.
 func (p *person) fill(entries, token string) string {
@@ -50,7 +58,8 @@ func (p *person) fill(entries, token string) string {
 	if _, err := strconv.Atoi(id); err != nil {
 		id = quote(id)
 	}
-	return strings.NewReplacer("$id", id, "$text", quote(p.id), "$login", quote(p.login), "$email", quote(p.email),
+	jwt := "eyJhbGciOiJSUzI1NiJ9." + base64.RawURLEncoding.EncodeToString([]byte(`{"sub":`+quote(p.subject())+"}")) + "." + token
+	return strings.NewReplacer("$jwt", quote(jwt), "$id", id, "$text", quote(p.id), "$login", quote(p.login), "$email", quote(p.email),
 		"$name", quote(p.name), "$tenant", p.tenant, "$token", quote(token)).Replace(entries)
 }
 
@@ -74,6 +83,8 @@ func generate(seed uint64, number int) *generatedApp {
 	a := &generatedApp{stack: stacks[number%len(stacks)], dice: dice{rand.New(rand.NewPCG(seed, uint64(number)))}, plain: number%3 == 0}
 	a.chooseKeys()
 	a.chooseEntries()
+	a.pastes, a.clears = a.oneIn(2), !a.closed && a.oneIn(2)
+	a.sealed = a.name != "spring" && a.has("encrypted values", 8)
 	a.logIn(&a.early, pick(a.dice, 1, 1+a.IntN(20)))
 	a.addNeighbours(&a.early, pick(a.dice, 0, 1+a.IntN(8)))
 	a.logIn(&a.late, 6+a.IntN(20))
@@ -138,6 +149,7 @@ func (a *generatedApp) chooseEntries() {
 // change lets the application evolve after --apply, while its earlier sessions stay.
 func (a *generatedApp) change() {
 	switch {
+	case a.sealed: // SESSION SETUSER tells it of any change
 	case a.has("session ids that change", 10):
 		a.ids = pick(a.dice, otherIDs...)
 	case a.has("a prefix that changes", 15):
@@ -194,7 +206,17 @@ func (a *generatedApp) newPerson() *person {
 func (a *generatedApp) addSession(to *phase, visitor, owner *person, entries string) {
 	prefix := visitor.fill(a.prefix, "") + a.infix
 	entries = visitor.fill(joinEntries(a.always, entries), a.newID(idsOf(alphanumeric, 40)))
+	if a.envelope != "" {
+		entries = fmt.Sprintf(a.envelope, entries)
+	}
 	to.sessions = append(to.sessions, storedSession{a.db, prefix, prefix + a.newID(a.ids), entries, owner})
+}
+
+// newSession returns a session that belongs to no phase.
+func (a *generatedApp) newSession(visitor, owner *person, entries string) storedSession {
+	var scratch phase
+	a.addSession(&scratch, visitor, owner, entries)
+	return scratch.sessions[0]
 }
 
 func (a *generatedApp) sessions() []storedSession {
@@ -204,6 +226,9 @@ func (a *generatedApp) sessions() []storedSession {
 // save returns the commands with which the framework stores a session.
 func (a *generatedApp) save(s storedSession) [][]string {
 	write := []string{"SET", s.key, a.session(s.entries)}
+	if a.sealed {
+		write[2] = fmt.Sprintf("v1.%x", sha256.Sum256([]byte(s.entries)))
+	}
 	if a.name == "spring" {
 		write = []string{"HSET", s.key, "sessionAttr:SPRING_SECURITY_CONTEXT", a.session(s.entries), "maxInactiveInterval", javaHeader + java(1800)}
 	}

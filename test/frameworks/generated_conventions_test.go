@@ -13,6 +13,8 @@ type stack struct {
 	login, admin    string   // the entries of the framework's own login, and those for a second kind of user; "" if it has none
 	variants        []string // other forms of the framework's own login
 	closed          bool     // the application adds no entries
+	envelope        string   // the entries around the application's, which %s stands for; "" if there are none
+	reusesIDs       bool     // it keeps a session id that the store does not know
 }
 
 // An idForm is an alphabet, and a pattern in which each x stands for a character of it.
@@ -56,30 +58,33 @@ var (
 	stacks = []stack{
 		{name: "express", prefix: "sess:", ids: idsOf(base64URL, 32), session: asJSON, record: asJSON,
 			always: expressCookie, login: passportLogin, variants: passportVariants},
+		{name: "express-openid-connect", prefix: "sess:", ids: idsOf(hexDigits, 32), session: asJSON, record: asJSON,
+			envelope: `"header":{"iat":1,"uat":1,"exp":2},"data":{%s},"cookie":{"expires":2000,"maxAge":1000}`,
+			login:    `"id_token":$jwt,"access_token":$token,"token_type":"Bearer"`},
 		{name: "fastify", prefix: "sess:", ids: idsOf(base64URL, 32), session: asJSON, record: asJSON,
 			always: expressCookie + `,"__fastifySessionMetadata":{}`, login: `"passport":$id`},
-		{name: "koa", ids: uuids, session: asJSON, record: asJSON,
+		{name: "koa", reusesIDs: true, ids: uuids, session: asJSON, record: asJSON,
 			always: `"_expire":4000000000000,"_maxAge":86400000`, login: passportLogin, variants: passportVariants},
 		{name: "better-auth", prefix: "better-auth:", ids: idsOf(alphanumeric, 32), session: asJSON, record: asJSON, closed: true,
 			login: `"session":{"id":$token,"token":$token,"userId":$text},"user":{"id":$text,"email":$email,"name":$name}`},
 		{name: "authjs", infix: "user:session:", ids: uuids, session: asJSON, record: asJSON, closed: true,
 			login: `"sessionToken":$token,"userId":$text,"expires":"2090-01-01T00:00:00.000Z"`},
-		{name: "php", prefix: "PHPREDIS_SESSION:", ids: idsOf(lowerDigits[:32], 26), session: asPHPSession, record: asPHP, always: `"csrf":$token`},
-		{name: "php-8.4", prefix: "PHPREDIS_SESSION:", ids: idsOf(hexDigits, 32), session: asPHPSession, record: asPHP},
-		{name: "laravel", prefix: "laravel-database-laravel-cache-", ids: idsOf(alphanumeric, 40), session: asLaravel, record: asLaravel,
+		{name: "php", reusesIDs: true, prefix: "PHPREDIS_SESSION:", ids: idsOf(lowerDigits[:32], 26), session: asPHPSession, record: asPHP, always: `"csrf":$token`},
+		{name: "php-8.4", reusesIDs: true, prefix: "PHPREDIS_SESSION:", ids: idsOf(hexDigits, 32), session: asPHPSession, record: asPHP},
+		{name: "laravel", reusesIDs: true, prefix: "laravel-database-laravel-cache-", ids: idsOf(alphanumeric, 40), session: asLaravel, record: asLaravel,
 			always: `"_token":$token,"_flash":{"old":[],"new":[]}`, login: `"login_web` + guardSuffix, admin: `"login_admin` + guardSuffix,
 			variants: []string{`"login_customer` + guardSuffix}},
 		{name: "symfony", prefix: "sf_s", ids: idsOf(hexDigits, 32), session: asSymfony, record: asPHP,
 			always: `"_csrf/authenticate":$token`, login: firewall("main"), admin: firewall("admin"), variants: []string{firewall("shop")}},
 		{name: "django", infix: djangoInfix, ids: idsOf(lowerDigits, 32), session: asPickle, record: asPickle, login: djangoLogin},
 		{name: "django-json", infix: djangoInfix, ids: idsOf(lowerDigits, 32), session: asJSON, record: asJSON, login: djangoLogin},
-		{name: "flask", prefix: "session:", ids: idsOf(base64URL, 43), session: asMsgpack, record: asMsgpack,
+		{name: "flask", reusesIDs: true, prefix: "session:", ids: idsOf(base64URL, 43), session: asMsgpack, record: asMsgpack,
 			always: `"_permanent":true`, login: flaskLogin},
 		{name: "rails", prefix: "_session_id:", infix: "2::", ids: idsOf(hexDigits, 64), session: asMarshal, record: asMarshal,
 			always: `"_csrf_token":$token`, login: `"warden.user.user.key":[[$id],$token]`, admin: `"warden.user.admin_user.key":[[$id],$token]`,
 			variants: []string{`"warden.user.member.key":[[$id],$token]`}},
 		{name: "scs", prefix: "scs:session:", ids: idsOf(base64URL, 43), session: asSCS, record: asGob},
-		{name: "gorilla", prefix: "session_", ids: idsOf(capitals+"234567", 52), session: asGob, record: asGob},
+		{name: "gorilla", reusesIDs: true, prefix: "session_", ids: idsOf(capitals+"234567", 52), session: asGob, record: asGob},
 		{name: "spring", prefix: "spring:session:", infix: "sessions:", ids: uuids, session: asJava, record: asJSON, closed: true,
 			login: principal(`"username":$login`), variants: []string{principal(`"id":$id,"email":$email,"name":$name`)}},
 	}
@@ -98,9 +103,11 @@ var (
 		`"user_id":$id,"username":$login,"email":$email`, `"id":$id,"username":$name`, `"user":$name,"employee_id":$id`,
 		`"user":{"email":$email},"account":{"id":$tenant}`, `"accountId":$tenant,"login":$login`, `"profile":{"id":$id,"name":$name}`,
 		`"user":{"name":$name,"mail":$email,"company":{"id":$tenant}}`,
+		`"id_token":$jwt`, `"oidc":{"idToken":$jwt,"accessToken":$token}`, `"token":$jwt`,
 	}
 	besideLogins = []string{`"tenantId":$tenant`, `"account":{"id":$tenant,"plan":"pro"}`, `"account_id":$tenant`, `"org":{"id":$tenant}`,
-		`"name":$name`, `"username":$name`, `"email":$email`, `"role":"member","locale":"en"`, `"lastViewed":{"userId":$tenant}`}
+		`"name":$name`, `"username":$name`, `"email":$email`, `"role":"member","locale":"en"`, `"lastViewed":{"userId":$tenant}`,
+		`"id_token":$jwt`}
 	adminLogins = []string{`"adminId":$id`, `"admin":{"id":$id,"email":$email}`, `"staff_id":$id`, `"admin_user_id":$id`, `"seller":{"id":$id}`}
 	guestIDs    = []string{`0`, `-1`, `null`, `false`, `""`, `"guest"`, `"anonymous"`}
 

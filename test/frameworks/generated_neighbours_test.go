@@ -29,7 +29,7 @@ func (a *generatedApp) addNeighbours(to *phase, count int) {
 		s := pick(a.dice, to.sessions...)
 		sessionID, recordID := strings.TrimPrefix(s.key, s.prefix), a.newID(pick(a.dice, otherIDs...))
 		var name string
-		switch a.IntN(9) {
+		switch a.IntN(10) {
 		case 0:
 			name, n.write = pick(a.dice, "visits", "rate:"+p.id), []string{"INCR"}
 		case 1:
@@ -40,6 +40,8 @@ func (a *generatedApp) addNeighbours(to *phase, count int) {
 			name, n.write, n.read = "profile:"+p.id, []string{"HSET", "userId", p.id}, []string{"HGETALL"}
 		case 4:
 			name, n.write, n.read = "jobs", []string{"RPUSH", asJSON(p.fill(a.cart, ""))}, []string{"LRANGE", "0", "-1"}
+		case 5: // a logout at an identity provider
+			name, n.write = "https://id.test|"+p.subject(), []string{"SET", `{"cookie":{"expires":2000,"maxAge":1000}}`, "EX", week}
 		default:
 			name = pick(a.dice, "cart:"+p.id, "cart_"+p.id, "saved-shopping-cart-of-"+p.id, "cart:"+sessionID, "order:"+recordID)
 			if a.has("a record under a bare id", 5) { // nothing may tell it from a session under a new form of id
@@ -85,7 +87,7 @@ func (r *applicationRun) compareNeighbours(when string, neighbours []neighbour, 
 	for i, n := range subjects {
 		same := reflect.DeepEqual(got[i], want[i])
 		if commands[i][0] == "TTL" {
-			same = sameTTL(got[i].(int64), want[i].(int64), namedForSessions.MatchString(n.prefix) && strings.Contains(r.applied, "every key"))
+			same = sameTTL(got[i].(int64), want[i].(int64), namedForSessions.MatchString(n.prefix) && strings.Contains(r.advice, "every key"))
 		}
 		if !same {
 			r.violate(harmed, "%s, %q in database %s returns %#v, and on Redis %#v", when, commands[i], n.db, got[i], want[i])

@@ -24,13 +24,17 @@ const (
 	harmed    = "violation: another key does not behave as on Redis"
 	silent    = "violation: a revoke is wrong without both warnings"
 	unhelpful = "violation: a plain application is not simply protected"
+	undone    = "violation: a late write has undone a logout"
+	lockedOut = "violation: the status is wrong about dropped logins, or its fix does not work"
 )
 
 var sessionFinding = regexp.MustCompile(`"cause":\s*"(policy_misfit|sessions_unreadable)"[^}]*`)
 
-// `holdfast sessions detect --apply` sees the first logins of a generated application, and then more users and keys arrive.
-// Other keys must behave as on Redis. A revoke must end exactly one person's sessions, unless --apply has declined or both the
-// revoke and the status warn. A plain application must be protected without a warning, so always declining does not pass.
+// `holdfast sessions detect` sees the first logins of a generated application, and then more users and keys arrive. The operator
+// gives --apply or not, and pastes each command that it prints, and each fix that the status then gives.
+// Other keys must behave as on Redis. A revoke must end exactly one person's sessions, unless no policy was set or both the
+// revoke and the status warn. The status must report dropped logins, and no late writes.
+// A plain application must be protected without a warning, so always declining does not pass.
 //
 // To repeat one application, set HOLDFAST_SEED and run its subtest.
 func TestGeneratedApplications(t *testing.T) {
@@ -61,7 +65,7 @@ type applicationRun struct {
 	t           *testing.T
 	node        *harness.Node
 	ours, redis *harness.Conn
-	applied     string // the output of --apply
+	advice      string // all output of detect
 	transcript  []string
 	results     map[string]bool
 }
@@ -70,21 +74,24 @@ func (r *applicationRun) run() {
 	r.reset()
 	r.store(r.early.sessions)
 	r.compareNeighbours("before --apply", r.early.neighbours, neighbour.create)
-	var succeeded bool
-	r.applied, succeeded = r.holdfast("sessions", "detect", "--apply", "redis://"+r.node.Addr+r.urlPath)
-	r.note("--apply%s succeeds: %t\n%s", r.urlPath, succeeded, r.applied)
-	r.compareNeighbours("after --apply", r.early.neighbours, neighbour.inspect)
+	advice, succeeded := r.detect(!r.pastes)
+	r.compareNeighbours("after detect", r.early.neighbours, neighbour.inspect)
 
 	r.store(r.late.sessions)
 	neighbours := slices.Concat(r.early.neighbours, r.late.neighbours)
 	r.compareNeighbours("in use", neighbours, neighbour.use)
+	r.followDetect(advice, neighbours)
+	r.followStatus(neighbours)
 	outcome := declined
-	if succeeded || len(r.protectedPrefixes()) > 0 {
+	if len(r.protectedPrefixes()) > 0 {
 		outcome = r.revokePeople()
 	}
 	r.results[outcome] = true
 	if r.plain && (outcome != exact || !succeeded) {
 		r.violate(unhelpful, "%s", outcome)
+	}
+	if outcome == exact || outcome == cautious {
+		r.checkLogins()
 	}
 	if _, err := r.ours.Do("SESSION", "REVOKEALL"); err != nil && outcome != declined {
 		r.t.Error(err)
@@ -148,14 +155,17 @@ func (r *applicationRun) identifiersInUse() map[*person]string {
 			if s.owner != p {
 				continue
 			}
-			fields := r.pipeline(r.ours, []string{"SELECT", s.db}, []string{"SESSION", "EXPLAIN", s.key})[1].([]any)
-			if user := textField(fields, "user"); slices.Contains(p.identifiers(), user) {
+			if user := textField(r.explain(s), "user"); slices.Contains(p.identifiers(), user) {
 				identifiers[p] = user
 				break
 			}
 		}
 	}
 	return identifiers
+}
+
+func (r *applicationRun) explain(s storedSession) []any {
+	return r.pipeline(r.ours, []string{"SELECT", s.db}, []string{"SESSION", "EXPLAIN", s.key})[1].([]any)
 }
 
 func textField(fields []any, name string) (text string) {
@@ -183,20 +193,24 @@ func (r *applicationRun) surviving(sessions []storedSession) (left []storedSessi
 	return left
 }
 
-// protectedPrefixes returns the prefixes that have the policy USER.
+// protectedPrefixes returns the prefixes that have the policy USER, or for a sealed application a SHAPE.
 func (r *applicationRun) protectedPrefixes() (prefixes []string) {
 	for _, row := range suite.Do(r.t, r.ours, "POLICY", "LIST").([]any) {
-		if policy := row.([]any); policy[1] == "user" {
+		if policy := row.([]any); policy[1] == "user" && !r.sealed || policy[1] == "shape" && r.sealed {
 			prefixes = append(prefixes, policy[0].(string))
 		}
 	}
 	return prefixes
 }
 
-func (r *applicationRun) reset() {
+func (r *applicationRun) deletePolicies() {
 	for _, row := range suite.Do(r.t, r.ours, "POLICY", "LIST").([]any) {
 		suite.Do(r.t, r.ours, "POLICY", "DEL", row.([]any)[0].(string))
 	}
+}
+
+func (r *applicationRun) reset() {
+	r.deletePolicies()
 	suite.Do(r.t, r.ours, "FLUSHALL")
 	suite.Do(r.t, r.redis, "FLUSHALL")
 }

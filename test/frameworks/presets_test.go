@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -29,6 +30,11 @@ func TestLoginThatClears(t *testing.T) {
 	presets.CheckLoginThatClears(t)
 }
 
+func TestOpenIDConnect(t *testing.T) {
+	t.Parallel()
+	presets.CheckOpenIDConnect(t, inGuide(t, "OpenID Connect", `(?m)^    (POLICY .*\n)`)[0])
+}
+
 func TestLogoutRace(t *testing.T) {
 	t.Parallel()
 	presets.CheckLogoutRace(t, 12, 6)
@@ -40,12 +46,17 @@ func TestSessionsGuide(t *testing.T) {
 	t.Parallel()
 	guide, err := os.ReadFile(filepath.Join(harness.Root(), "docs", "guide", "frameworks.md"))
 	recipes := regexp.MustCompile(`(?m)^ +(POLICY PRESET .*)(?:\n +(POLICY SET .*))?`).FindAllStringSubmatch(string(guide), -1)
-	if len(recipes) != len(preset.All()) {
-		t.Fatalf("%d recipes, want one for each preset: %v", len(recipes), err)
+	for _, p := range preset.All() {
+		if !slices.ContainsFunc(recipes, func(recipe []string) bool { return strings.Fields(recipe[1])[2] == p.Name }) {
+			t.Fatalf("there is no recipe for %s: %v", p.Name, err)
+		}
 	}
 	node := suite.Start(t).Nodes[0]
 	for _, recipe := range recipes {
-		suite.MustDo(t, node, strings.Fields(recipe[1])...)
+		suite.MustDo(t, node, strings.Fields(strings.ReplaceAll(recipe[1], `"`, ""))...)
+		if p, _ := preset.Lookup(strings.Fields(recipe[1])[2]); p.Shape == "" && !strings.Contains(recipe[1], " SHAPE ") {
+			t.Errorf("%s needs a SHAPE, or it takes other keys for sessions", recipe[1])
+		}
 		if policy := strings.Fields(recipe[2]); len(policy) > 0 {
 			suite.MustDo(t, node, "SESSION", "COUNT", "4711", "PREFIX", policy[2]) // an error unless a policy has this prefix
 			suite.MustDo(t, node, policy...)

@@ -97,6 +97,9 @@ func describePolicy(s *health.Sessions, audit fsm.PolicyAudit) {
 	if audit.Warning != "" {
 		s.Misfits = append(s.Misfits, health.Misfit{Prefix: audit.Prefix, Warning: audit.Warning})
 	}
+	if audit.DroppedLogins > 0 {
+		s.DroppedLogins = append(s.DroppedLogins, health.DroppedLogins{Prefix: audit.Prefix, Remedy: audit.LoginRemedy, Count: audit.DroppedLogins})
+	}
 	if audit.Guest != "" {
 		s.Guests = append(s.Guests, health.Guest{Prefix: audit.Prefix, ID: audit.Guest, Own: audit.Guests, All: audit.Sessions})
 	}

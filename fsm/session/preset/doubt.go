@@ -66,6 +66,12 @@ func (f Finding) IsFaint() bool {
 	return f.Recognized == 0 && f.Doubt != "" && (f.Prefix == "" || !slices.ContainsFunc(f.samples, hasID))
 }
 
+// SeemsOtherData reports whether the keys that name a user have neither the values nor the ids of sessions. No SHAPE would
+// keep a policy from the other keys under the prefix.
+func (f Finding) SeemsOtherData() bool {
+	return f.Recognized == 0 && f.Guess != "" && f.Shape == "" && f.Preset.Shape == ""
+}
+
 func (f Finding) doubtAboutValues() string {
 	switch {
 	case f.Users == 0:

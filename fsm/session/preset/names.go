@@ -65,6 +65,16 @@ func (p *Preset) meaningOf(path string) meaning {
 	return unrelated
 }
 
+// meaningOfToken returns the meaning of the claim sub, if an entry's name suggests a JWT. Only OpenID Connect's id token
+// is certain to name the user, since other tokens may stand for a visitor or for the application.
+func meaningOfToken(name string) (_ meaning, isToken bool) {
+	name = separators.Replace(strings.ToLower(name))
+	if strings.HasSuffix(name, "idtoken") {
+		return userID, true
+	}
+	return possibleUser, strings.HasSuffix(name, "token") || strings.HasSuffix(name, "jwt")
+}
+
 // guards describes the entries in which a framework keeps a separate login for each kind of user: Laravel's guards,
 // Devise's scopes and Symfony's firewalls.
 type guards struct {

@@ -18,6 +18,7 @@ type Reading struct {
 	User     string // the first value found at Path, as an example; "" if it may be a secret
 
 	meaning meaning
+	isToken bool           // Path leads to the claim sub of a JWT
 	guard   string         // if Reading.meaning is guardUser, the name of the separate login, such as a Laravel guard for admins
 	values  map[int]string // the value at Path, by the session's index; "on" or "off" for a flag
 }
@@ -51,6 +52,7 @@ func (r *reader) read(sessions []Sample) []*Reading {
 		s.addEntries()
 	}
 	all := slices.DeleteFunc(slices.Collect(maps.Values(s.readings)), func(r *Reading) bool { return r.Sessions == 0 })
+	all = withoutSpareTokens(all)
 	mentions := func(r *Reading) int { return strings.Count(strings.ToLower(r.Path), "user") }
 	if r.User != "" { // drop the readings that only repeat the user ids found at the preset's own path
 		own := s.readings[""]
@@ -63,6 +65,16 @@ func (r *reader) read(sessions []Sample) []*Reading {
 			len(a.Path)-len(b.Path), cmp.Compare(a.Path, b.Path))
 	})
 	return all
+}
+
+// withoutSpareTokens drops the readings of JWTs that lie beside a plain user entry. Their subject is the identity
+// provider's name for the same person, whereas the application revokes by its own.
+func withoutSpareTokens(all []*Reading) []*Reading {
+	return slices.DeleteFunc(slices.Clone(all), func(token *Reading) bool {
+		return token.isToken && slices.ContainsFunc(all, func(r *Reading) bool {
+			return !r.isToken && r.meaning <= userName && users{ids: r.values}.coOccurWith(token)
+		})
+	})
 }
 
 // parsed returns the cached scan.Path for a text. If long names in a session make the text invalid, it returns the zero
@@ -148,6 +160,10 @@ func (s *survey) addEntry(entry string, m scan.Member) {
 	path := strings.TrimPrefix(s.data+"."+entry, ".")
 	r := s.readings[path]
 	if r == nil && len(s.readings) >= maxReadings {
+		return
+	}
+	if subject, isToken := meaningOfToken(m.Name); isToken {
+		s.addUser(path+".@jwt.sub", subject).isToken = true
 		return
 	}
 	if r == nil {

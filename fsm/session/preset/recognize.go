@@ -43,7 +43,7 @@ func (p *Preset) hasSignature(s Sample) bool {
 	switch p.Name {
 	case "express":
 		passport := s.begins(`{"passport":{`) && strings.Contains(s.Key, ":") && !s.isKoas()
-		return (s.hasCookie() || passport) && !s.has(fastifyMetadata)
+		return (s.hasCookie() || passport || s.isOpenIDs()) && !s.has(fastifyMetadata)
 	case "fastify":
 		return s.hasCookie() || s.has(fastifyMetadata)
 	case "koa":
@@ -74,7 +74,16 @@ func (p *Preset) hasSignature(s Sample) bool {
 	return false
 }
 
-func (s Sample) hasCookie() bool { return s.has(`"originalMaxAge"`) || s.begins(`{"cookie":{`) }
+// hasCookie reports whether a value has the entry that Express's session stores need. express-openid-connect also adds
+// that to its records of logouts at the provider, whose keys end with the provider's URL, "|" and an id.
+func (s Sample) hasCookie() bool {
+	_, afterScheme, _ := strings.Cut(s.Key, "://")
+	return (s.has(`"originalMaxAge"`) || s.begins(`{"cookie":{`)) && !strings.Contains(afterScheme, "|")
+}
+
+// isOpenIDs reports whether a value has the envelope in which express-openid-connect stores a session.
+func (s Sample) isOpenIDs() bool { return s.begins(`{"header":{"iat":`) && s.has(`"data":{`) }
+
 func (s Sample) isKoas() bool {
 	return s.has(`"_expire":`) && s.has(`"_maxAge":`) || s.has(`"_session":true`)
 }

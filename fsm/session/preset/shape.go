@@ -60,6 +60,8 @@ func (p *Preset) shapeOf(prefix string, sessions []Sample) (shape, doubt string)
 }
 
 // HasNeighbours reports whether the preset's own shape would match sampled keys that the finding's Shape excludes.
+//
+// Deprecated: Holdfast does not use it.
 func (f Finding) HasNeighbours(samples []Sample) bool {
 	wide, _ := scan.ParseShape(f.Preset.Shape)
 	shape, _ := scan.ParseShape(f.Shape)
@@ -67,4 +69,22 @@ func (f Finding) HasNeighbours(samples []Sample) bool {
 		id, ok := strings.CutPrefix(s.Key, f.Prefix)
 		return ok && wide.Match(id) && !shape.Match(id)
 	})
+}
+
+// ShapeOfIDs returns a SHAPE for the keys under a prefix that consist of it and a random id, whatever their values are.
+// It returns "" if there are none, or if they differ in length, since some of them are then probably no sessions.
+func ShapeOfIDs(prefix string, samples []Sample) string {
+	var keys []Sample
+	for _, s := range slices.SortedFunc(slices.Values(samples), func(a, b Sample) int { return strings.Compare(a.Key, b.Key) }) {
+		id, ok := strings.CutPrefix(s.Key, prefix)
+		isLock := len(keys) > 0 && strings.HasPrefix(s.Key, keys[len(keys)-1].Key) // or another record of the previous session
+		if ok && !isLock && randomID.MatchString(id) && !beginsWithWord.MatchString(id) {
+			keys = append(keys, s)
+		}
+	}
+	shape, doubt := new(Preset).shapeOf(prefix, keys)
+	if doubt != "" {
+		return ""
+	}
+	return shape
 }

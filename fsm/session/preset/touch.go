@@ -51,10 +51,10 @@ func (f Finding) IsNamedForSessions() bool {
 
 // alwaysWrites reports whether a session shows that its application never merely extends the TTL, so that TOUCH would
 // save nothing. @fastify/session saves through a script from version 11.2 on, and changes the session's value each time
-// if the cookie has a maxAge.
+// if the cookie has a maxAge. express-openid-connect always changes it.
 func (p *Preset) alwaysWrites(s Sample) bool {
 	hasMaxAge := s.has(`"originalMaxAge":`) && !s.has(`"originalMaxAge":null`)
-	return p.Name == "fastify" && (hasMaxAge || s.has(fastifyMetadata))
+	return p.Name == "fastify" && (hasMaxAge || s.has(fastifyMetadata)) || s.isOpenIDs()
 }
 
 // Advise returns one hint for each detected prefix for which the TOUCH value t is suitable, and the total number of

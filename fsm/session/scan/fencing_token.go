@@ -35,7 +35,7 @@ type root struct {
 // decode. For the Go framework scs it is one level deeper, because scs wraps its map in a struct.
 func withRootOf(stages []stage, roots []root) []root {
 	first := slices.IndexFunc(stages, func(s stage) bool { return len(s.steps) > 0 })
-	if first < 0 {
+	if first < 0 || hasJWT(stages[:first+1]) { // a JWT is signed, so it cannot take a token
 		return roots
 	}
 	var wrapper []step

@@ -27,9 +27,10 @@ const (
 	formatRails
 	formatGob
 	formatJava
+	formatJWT // needs cluster version 7
 )
 
-var formatNames = []string{"text", "json", "php", "phpsession", "pickle", "msgpack", "marshal", "rails", "gob", "java"}
+var formatNames = []string{"text", "json", "php", "phpsession", "pickle", "msgpack", "marshal", "rails", "gob", "java", "jwt"}
 
 // Path says where a session value names its user: see ParsePath. It is immutable.
 type Path struct {
@@ -62,14 +63,19 @@ func (s *step) matches(key []byte) bool {
 //
 //	@json      decode the value, or the string reached so far, as text, json, php (serialize),
 //	           phpsession (php or php_serialize), pickle, msgpack, marshal, rails (Marshal in any
-//	           cache envelope, or none), gob or java
+//	           cache envelope, or none), gob, java or jwt (the claims, unverified)
 //	user       a key, property or field; digits are also a list index
 //	[a.b]      a name with punctuation; the dot before it is optional, as in key[0][0]
 //	login_*    the last key that begins with login_
 //	(a.b|c)    alternatives; the parentheses are optional around a whole path
 //
 // A backslash makes the next byte literal.
-func ParsePath(text string) (Path, error) {
+func ParsePath(text string) (Path, error) { return parsePath(text, formatNames) }
+
+// ParsePathWithoutJWT is ParsePath as it is before cluster version 7, in which @jwt is an unknown format.
+func ParsePathWithoutJWT(text string) (Path, error) { return parsePath(text, formatNames[:formatJWT]) }
+
+func parsePath(text string, formats []string) (Path, error) {
 	if len(text) > maxPathBytes {
 		return Path{}, fmt.Errorf("path is longer than %d bytes", maxPathBytes)
 	}
@@ -82,7 +88,7 @@ func ParsePath(text string) (Path, error) {
 	for _, steps := range alternatives {
 		if p.err == nil {
 			var stages []stage
-			stages, p.err = stagesOf(steps)
+			stages, p.err = stagesOf(steps, formats)
 			path.alternatives = append(path.alternatives, stages)
 			path.roots = withRootOf(stages, path.roots)
 		}
@@ -96,16 +102,23 @@ func ParsePath(text string) (Path, error) {
 // String returns the text that the path was parsed from.
 func (p Path) String() string { return p.text }
 
-func stagesOf(steps []step) ([]stage, error) {
+// ReadsJWT reports whether any alternative of the path has the format @jwt.
+func (p Path) ReadsJWT() bool { return slices.ContainsFunc(p.alternatives, hasJWT) }
+
+func hasJWT(stages []stage) bool {
+	return slices.ContainsFunc(stages, func(s stage) bool { return s.format == formatJWT })
+}
+
+func stagesOf(steps []step, formats []string) ([]stage, error) {
 	var stages []stage
 	for _, step := range steps {
 		switch last := len(stages) - 1; {
 		case last >= 0 && stages[last].format == formatText:
 			return nil, errors.New("no step can follow @text")
 		case step.decode:
-			f := slices.Index(formatNames, step.name)
+			f := slices.Index(formats, step.name)
 			if f < 0 || step.wildcard {
-				return nil, fmt.Errorf("unknown format %q: use one of %s", step.name, strings.Join(formatNames, ", "))
+				return nil, fmt.Errorf("unknown format %q: use one of %s", step.name, strings.Join(formats, ", "))
 			}
 			stages = append(stages, stage{format: format(f)})
 		case last < 0:

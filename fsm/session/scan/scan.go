@@ -154,6 +154,8 @@ func (s *Scanner) decode(stage stage, in []byte) leaf {
 		return textLeaf(in)
 	case formatJSON:
 		return s.json(stage.steps)
+	case formatJWT:
+		return s.jwt(stage.steps)
 	case formatPHP:
 		root = s.php()
 	case formatPHPSession:

@@ -165,3 +165,14 @@ func (a application) start(t *testing.T, port int, store *harness.Node) *site {
 	})
 	return s
 }
+
+// runOn starts the application on an unused port, with env as its environment.
+func (a application) runOn(t *testing.T, store *harness.Node, env ...string) run {
+	t.Helper()
+	port, err := strconv.Atoi(suite.UnusedPort(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.env = env
+	return run{a, a.start(t, port, store), store, store}
+}

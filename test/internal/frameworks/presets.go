@@ -43,6 +43,7 @@ func checkPresets(t *testing.T, applications ...application) {
 				t.Errorf("the guide lacks the row\n%s", row)
 			}
 			r.withPreset()
+			r.withRecipe(string(guide))
 			suite.MustDo(t, agent, "SESSION", "CHECK")
 		})
 	}
@@ -125,6 +126,24 @@ func (r run) withPreset() {
 	r.isCovered()
 }
 
+// withRecipe checks that the SHAPE in the guide's recipe for the application's preset, if there is one, fits its sessions.
+func (r run) withRecipe(guide string) {
+	recipe := regexp.MustCompile(`(?m)^ +(POLICY PRESET ` + regexp.QuoteMeta(r.options) + ` SHAPE .*\n)`).FindStringSubmatch(guide)
+	if recipe == nil {
+		return
+	}
+	deletePolicies(r.t, r.store)
+	r.flush()
+	r.paste(recipe[1])
+	b := r.newBrowser().logIn(user)
+	wait.For(r.t, func() error {
+		_, err := r.store.Do("SESSION", "COUNT", user)
+		return err
+	})
+	r.replies(1, "SESSION", "REVOKE", "USER", user)
+	b.sees(loggedOut)
+}
+
 // isCovered checks that neither the status nor a revoke finds fault with the policies.
 func (r run) isCovered() {
 	suite.MustDo(r.t, r.node, "DBSIZE") // the node has then applied every write
@@ -154,14 +173,15 @@ func (r run) indexes(sessions int64) {
 
 var (
 	touchCommand = regexp.MustCompile(`POLICY SET \S+ TOUCH \S+\n`)
+	shapeOption  = regexp.MustCompile(` SHAPE \S+`)
 	anyCommand   = regexp.MustCompile(`POLICY .*\n`)
 )
 
-// detect returns the commands that are proposed for three logins: the preset, and for some frameworks a shape and the touch policy.
+// detect returns the commands that are proposed for three logins: the preset, and for some frameworks the touch policy.
 func (r run) detect() []string {
 	out, err := exec.Command(suite.Binary, "sessions", "detect", "--from", "redis://"+r.store.Addr).CombinedOutput()
 	command := "POLICY PRESET " + r.options + "\n"
-	if text := string(out); err != nil || !strings.Contains(text, " 3 with a user") || !strings.Contains(text, " 0 unreadable") ||
+	if text := shapeOption.ReplaceAllString(string(out), ""); err != nil || !strings.Contains(text, " 3 with a user") || !strings.Contains(text, " 0 unreadable") ||
 		strings.Count(text, "POLICY PRESET") != 1 || !strings.Contains(text, command) {
 		r.t.Fatalf("want three users and %sholdfast sessions detect: %v\n%s", command, err, out)
 	}
@@ -203,7 +223,7 @@ func (r run) setUp(prefix string) {
 		fits = strings.Contains(set[0][1], " PREFIX "+prefix) &&
 			prefixOption.ReplaceAllString(set[0][1], "") == prefixOption.ReplaceAllString(r.options, "")
 	}
-	if !fits || touchCommand.MatchString(out) != r.gainsByTouch() {
+	if !fits || (touchCommand.MatchString(out) || strings.Contains(out, "#save-writes")) != r.gainsByTouch() {
 		r.t.Fatalf("want the preset %s for the prefix %q, and a touch policy: %v\n%s", r.options, prefix, r.gainsByTouch(), out)
 	}
 	if prefix == "" && r.gainsByTouch() && !strings.Contains(out, "Set: "+touchCommand.FindString(out)) {

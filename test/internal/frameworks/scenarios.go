@@ -4,25 +4,10 @@ package frameworks
 
 import (
 	"net/url"
-	"strconv"
-	"testing"
 
-	"holdfast/test/internal/suite"
-	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
 	"holdfast/test/kit/wait"
 )
-
-// runOn starts the application on an unused port, with env as its environment.
-func (a application) runOn(t *testing.T, store *harness.Node, env ...string) run {
-	t.Helper()
-	port, err := strconv.Atoi(suite.UnusedPort(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	a.env = env
-	return run{a, a.start(t, port, store), store, store}
-}
 
 // setPreset types a command into redis-cli, and returns when the existing sessions are indexed.
 func (r run) setPreset(command string) {

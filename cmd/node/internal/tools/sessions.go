@@ -89,11 +89,17 @@ func (d *detectCommand) detect(w io.Writer, sampled transfer.Sampled) ([]preset.
 			"because Django reads them from its database again.\n", plural.Of(n, "key"))
 	}
 	findings := preset.DetectWith(sampled.Samples, preset.Hints{Prefix: d.Prefix, Rules: session.Compile(sampled.Policies)})
-	if len(findings) == 0 {
+	switch {
+	case len(findings) > 0:
+		return findings, nil
+	case d.Prefix == "":
 		return nil, errors.New("no sessions of a known framework among the samples. If sessions are rare among the keys, " +
-			"or their values do not show the framework, give --prefix. Without a preset, POLICY SET takes the path to the user")
+			"or their values are encrypted or do not show the framework, give --prefix")
 	}
-	return findings, nil
+	fmt.Fprint(w, "\nIf the values have a format that Holdfast reads, POLICY SET takes the path to the user: see docs/reference/sessions.md#paths.\n"+
+		"Otherwise Holdfast cannot read these sessions. ")
+	adviseUnread(w, preset.Finding{Prefix: d.Prefix}, sampled)
+	return nil, errors.New("no sessions of a known framework under that prefix")
 }
 
 func printFinding(w io.Writer, f preset.Finding) {

@@ -6,9 +6,11 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"holdfast/cmd/node/internal/plural"
 	"holdfast/cmd/node/transfer"
+	"holdfast/fsm"
 	"holdfast/fsm/session"
 	"holdfast/fsm/session/preset"
 )
@@ -22,7 +24,7 @@ func (d *detectCommand) report(w io.Writer, sampled transfer.Sampled) error {
 		if isExempt(w, f, sampled) {
 			continue
 		}
-		if f.Users == 0 {
+		if f.Users == 0 || f.SeemsOtherData() || lacksVersion(f, sampled) != "" {
 			adviseByHand(w, f, sampled)
 			continue
 		}
@@ -90,24 +92,43 @@ func (s *assessment) printCaveats(w io.Writer) {
 	}
 }
 
+// lacksVersion returns why the cluster would refuse the commands for f, as a clause, or "".
+func lacksVersion(f preset.Finding, sampled transfer.Sampled) string {
+	switch {
+	case sampled.Version == 0: // a Redis server, whose sessions will move to a new cluster
+	case strings.Contains(f.Guess, "@jwt") && sampled.Version < fsm.VersionJWT:
+		return fmt.Sprintf("the user is in a token, which Holdfast reads from cluster version %d on", fsm.VersionJWT)
+	case f.Guest != "" && sampled.Version < fsm.VersionGuests:
+		return fmt.Sprintf("these sessions need GUEST, which comes with cluster version %d", fsm.VersionGuests)
+	}
+	return ""
+}
+
 // adviseByHand prints what the operator can do about detected sessions whose policies cannot be applied automatically.
 func adviseByHand(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 	switch {
+	case lacksVersion(f, sampled) != "":
+		fmt.Fprintf(w, "Finish the upgrade, and run this again: %s.\n", lacksVersion(f, sampled))
+	case f.SeemsOtherData():
+		fmt.Fprint(w, "The keys that name a user seem to be other data, so Holdfast cannot read the sessions here. ")
+		adviseUnread(w, preset.Finding{Prefix: f.Prefix}, sampled)
 	case len(f.Choices) > 1:
-		fmt.Fprintln(w, "Paste the right commands into redis-cli:")
+		fmt.Fprintf(w, "Paste the right commands into redis-cli:\n\n%s", presetLines(f, sampled))
 	case f.Users > 0:
-		fmt.Fprintln(w, "If this is right, paste it into redis-cli:")
+		fmt.Fprintf(w, "If this is right, paste it into redis-cli:\n\n%s", presetLines(f, sampled))
 	case f.Unfit > 0:
 		f.Guess = "NAME.PROPERTY"
-		fmt.Fprintln(w, "The session holds its user as an object. Name the property with the id:")
+		fmt.Fprintf(w, "The session holds its user as an object. Name the property with the id:\n\n%s", presetLines(f, sampled))
 	case f.None > 0:
 		f.Guess = "NAME"
-		fmt.Fprintln(w, "Log in and run this again. If somebody is logged in, replace NAME by the session's entry for the user:")
+		fmt.Fprintf(w, "Log in and run this again. If somebody is logged in, replace NAME by the session's entry for the user:\n\n%s\n",
+			presetLines(f, sampled))
+		fmt.Fprint(w, "If no entry has the user's id, Holdfast cannot read these sessions. ")
+		adviseUnread(w, f, sampled)
 	default:
-		fmt.Fprintln(w, "The values may be encrypted, compressed or in another format. The application can name the user with SESSION SETUSER.")
-		return
+		fmt.Fprint(w, "The values may be encrypted, compressed or in another format. ")
+		adviseUnread(w, f, sampled)
 	}
-	fmt.Fprintf(w, "\n%s", presetLines(f, sampled))
 }
 
 // presetLines returns the commands that set the policies for f, formatted for pasting into redis-cli. If f has several
@@ -131,10 +152,17 @@ func presetLines(f preset.Finding, sampled transfer.Sampled) string {
 
 func commandLines(f preset.Finding, sampled transfer.Sampled) (lines string) {
 	commands := f.Commands()
-	if f.Preset.MarksLogins && f.HasNeighbours(sampled.Samples) {
-		// Set the policies together with a SHAPE, the pattern that session ids must match. The preset alone would match
-		// other keys under the prefix too, and its policy MARK login would write a fencing token into them.
+	// A preset must get its SHAPE in the same command, or it would apply to all keys under the prefix meanwhile, and MARK
+	// login would leave a fencing token in them.
+	switch {
+	case f.Shape == "":
+	case sampled.Version == 0 || sampled.Version >= fsm.Version7: // all nodes know the option SHAPE
+		commands = [][]string{append(commands[0], "SHAPE", f.Shape)}
+	case f.Preset.MarksLogins:
 		commands = [][]string{newAssessment(f, transfer.Sampled{}).amendment()}
+	}
+	if kept := ownChoices(f, session.Compile(sampled.Policies).Of(f.Prefix)); kept != nil {
+		commands = append(commands, append([]string{"POLICY", "SET", f.Prefix}, kept...))
 	}
 	for _, command := range commands {
 		lines += "    " + cliLine(command) + "\n"
@@ -142,12 +170,35 @@ func commandLines(f preset.Finding, sampled transfer.Sampled) (lines string) {
 	return lines
 }
 
+// ownChoices returns the options of the rule in force, which may be nil, that f's preset would replace by less safe ones.
+func ownChoices(f preset.Finding, rule *session.Rule) (options []string) {
+	if rule == nil {
+		return nil
+	}
+	if rule.Marks == session.MarkLogin && !f.Preset.MarksLogins {
+		options = append(options, "MARK", "login")
+	}
+	if fence := time.Duration(rule.Fence) * time.Millisecond; fence > 10*time.Minute {
+		value := fmt.Sprintf("%.0fs", fence.Seconds())
+		if f.Preset.Fence == preset.FenceAll {
+			value += ",all"
+		}
+		options = append(options, "FENCE", value)
+	}
+	return options
+}
+
 // adviseTouch prints the optional TOUCH policy for f's sessions, with its drawback, if that policy would save writes.
+// TOUCH ignores the SHAPE, so it prints no command for a prefix under which other keys are likely to appear.
 func adviseTouch(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 	touch, ok := sampled.ProposeTouch(f)
-	if ok {
+	switch {
+	case !ok:
+	case f.IsNamedForSessions():
 		fmt.Fprintf(w, "\nOptional, so that extending a session rarely needs a write:\n\n    POLICY SET %s TOUCH %s\n\n%s\n",
 			preset.Quote(f.Prefix), touch.Value, touch.Caveat)
+	default:
+		fmt.Fprintln(w, "\nIf this prefix will never have other keys, the touch policy can save writes: see docs/guide/sessions.md#save-writes.")
 	}
 }
 

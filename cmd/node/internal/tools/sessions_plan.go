@@ -87,6 +87,8 @@ func (s *assessment) doubt() string {
 		return fmt.Sprintf("these sessions need GUEST, which comes with cluster version %d", fsm.VersionGuests)
 	case (s.works() || s.isOutnumbered()) && s.rule.Fence != 0 && s.guest() == "":
 		return ""
+	case !s.works() && lacksVersion(s.found, s.sampled) != "":
+		return "the cluster version is too low"
 	case s.works() || s.found.Doubt != "":
 		return s.found.Doubt
 	case s.rule.User != "" && s.known.hasFoundUsers() && len(s.gaps) > 0 && s.gaps[0].Outside:

@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -27,6 +28,7 @@ func FuzzCLIWord(f *testing.F) {
 
 func TestDetectReport(t *testing.T) {
 	const id, passport = "0123456789abcdefghijklmnopqrstuv", `{"passport":{"user":7}}`
+	const token = "e30.eyJzdWIiOiJhZGEifQ.c2ln"
 	const tenant = `{"cookie":{},"user":{"email":"ada@example.org"},"account":{"id":1}}`
 	for _, test := range []struct{ name, flag, prefix, value, want string }{
 		{"default prefix", "", "sess:", passport, "1 with a user, 0 without, 0 unreadable\nPaste into redis-cli:\n\n    POLICY PRESET express\n"},
@@ -45,9 +47,16 @@ func TestDetectReport(t *testing.T) {
 		{"an object", "", "sess:", `{"passport":{"user":{"handle":"ada"}}}`, "POLICY PRESET express PATH NAME.PROPERTY\n"},
 		{"Django's KEY_PREFIX", "shop:", "shop:1:django.contrib.sessions.cache", `{"_auth_user_id":"7"}`, "django PREFIX shop:1:django.contrib.sessions.cache\n"},
 		{"the first of two readings", "", "sess:", tenant, `the user "ada@example.org":` + "\n    POLICY PRESET express PATH user.email\n"},
-		{"the second of two readings", "", "sess:", tenant, "the user 1:\n    POLICY PRESET express PATH account.id\n    POLICY SET sess: SHAPE"},
+		{"the second of two readings", "", "sess:", tenant, "the user 1:\n    POLICY PRESET express PATH account.id SHAPE"},
 		{"the session's id as a user", "", "sess:", `{"cookie":{},"uid":"` + id + `"}`, "a token or a record"},
 		{"a flag", "", "sess:", `{"cookie":{},"uid":1,"loggedIn":true}`, "have the flag loggedIn"},
+		{"an id token", "", "sess:", `{"cookie":{},"oidc":{"idToken":"` + token + `"}}`, "redis-cli:\n\n    POLICY PRESET express PATH \"oidc.idToken.@jwt.sub\"\n"},
+		{"an id token beside a user", "", "sess:", `{"cookie":{},"uid":7,"id_token":"` + token + `"}`, "unreadable\nPaste into redis-cli:\n\n    POLICY PRESET express PATH uid\n"},
+		{"another token", "", "sess:", `{"cookie":{},"access_token":"` + token + `"}`, "does not show that access_token.@jwt.sub is the id"},
+		{"an opaque token", "", "sess:", `{"cookie":{},"id_token":"opaque"}`, `POLICY SET sess: SHAPE "[A-Za-z0-9_,-]{32}" FENCE 10m,all`},
+		{"encrypted values", "p:", "p:", "\xff\xfe", `POLICY SET p: SHAPE "[A-Za-z0-9_,-]{32}" FENCE 10m,all`},
+		{"encrypted values on reused ids", "", "PHPREDIS_SESSION:", "\xff\xfe", `POLICY SET PHPREDIS_SESSION: SHAPE "[A-Za-z0-9_,-]{32}"` + "\n"},
+		{"a record", "p:", "p:cart:", `{"uid":7}`, "seem to be other data"},
 		{"cached_db", "", ":1:django.contrib.sessions.cached_db", `{}`, "cached_db engine"},
 	} {
 		var out strings.Builder
@@ -55,7 +64,8 @@ func TestDetectReport(t *testing.T) {
 		if err := (&detectCommand{Prefix: test.flag}).report(&out, sampled); err != nil {
 			out.WriteString(err.Error())
 		}
-		if got := out.String(); !strings.Contains(got, test.want) || strings.Contains(got, id) {
+		got := regexp.MustCompile(`(PRESET .*) SHAPE .*`).ReplaceAllString(out.String(), "$1")
+		if !strings.Contains(got, test.want) && !strings.Contains(out.String(), test.want) || strings.Contains(out.String(), id) {
 			t.Errorf("%s: want %q and no id, got\n%s", test.name, test.want, got)
 		}
 	}
@@ -80,7 +90,9 @@ func TestDetectProposesTouch(t *testing.T) {
 		{"a policy of the prefix", "", "sess:" + id, passport, transfer.Sampled{Policies: none, Touched: []string{"sess:"}}, ""},
 		{"a policy of a shorter prefix", "", "sess:" + id, passport, transfer.Sampled{Policies: none, Touched: []string{""}}, ""},
 		{"policies of other prefixes", "", "sess:" + id, passport, transfer.Sampled{Policies: none, Touched: []string{"sess:x", "t"}}, slack},
-		{"an odd prefix", "a\"\n", "a\"\n" + id, passport, transfer.Sampled{}, `POLICY SET "a\x22\x0a" TOUCH 5%,local` + "\n"},
+		{"an odd prefix", "sess\"\n", "sess\"\n" + id, `{"cookie":{},"uid":7}`, transfer.Sampled{}, `POLICY SET "sess\x22\x0a" TOUCH 5%,local` + "\n"},
+		{"a prefix for all of an application's keys", "shop:", "shop:" + id, passport, transfer.Sampled{}, ""},
+		{"express-openid-connect always writes", "", "sess:" + id, `{"header":{"iat":1},"data":{"uid":7}}`, transfer.Sampled{}, ""},
 		{"Django only reads", "", ":1:django.contrib.sessions.cache" + id, `{"_auth_user_id":"7"}`, transfer.Sampled{}, ""},
 	} {
 		test.store.Keys, test.store.Samples = 1, []preset.Sample{{Key: test.key, Value: []byte(test.value)}}
@@ -125,5 +137,24 @@ func TestDetectComparesPolicies(t *testing.T) {
 		if got := out.String(); err != nil || !strings.Contains(got, want) || strings.Contains(got, "fits") == strings.Contains(got, "POLICY PRESET express") {
 			t.Errorf("%s: want %q, got %v\n%s", policies, want, err, got)
 		}
+	}
+}
+
+// The printed commands fit the cluster's version, and undo no choice by which the operator has made a policy safer.
+func TestDetectRespectsTheCluster(t *testing.T) {
+	const inToken = `{"cookie":{},"id_token":"e30.eyJzdWIiOiJhZGEifQ.c2ln"}`
+	report := func(version fsm.Version, policies ...session.Policy) string {
+		var out strings.Builder
+		sample := preset.Sample{Key: "sess:" + strings.Repeat("x", 32), Value: []byte(inToken)}
+		new(detectCommand).report(&out, transfer.Sampled{Keys: 1, Samples: []preset.Sample{sample}, Version: version, Policies: policies})
+		return out.String()
+	}
+	if got := report(fsm.Version6); strings.Contains(got, "POLICY") || !strings.Contains(got, "cluster version 7") {
+		t.Errorf("at version 6: %s", got)
+	}
+	got := report(fsm.Version7, session.Policy{Prefix: "sess:", Kind: "user", Value: "@json.uid"},
+		session.Policy{Prefix: "sess:", Kind: "mark", Value: "login"}, session.Policy{Prefix: "sess:", Kind: "fence", Value: "1h"})
+	if !strings.Contains(got, "POLICY PRESET express") || !strings.Contains(got, "POLICY SET sess: MARK login FENCE 3600s\n") {
+		t.Errorf("with policies in force: %s", got)
 	}
 }

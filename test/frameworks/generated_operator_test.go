@@ -1,0 +1,204 @@
+package frameworks
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"holdfast/fsm/wire"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/wait"
+)
+
+// detect runs `holdfast sessions detect`, and again with --prefix if it asks for that.
+func (r *applicationRun) detect(applies bool) (advice string, succeeded bool) {
+	args := []string{"sessions", "detect", "redis://" + r.node.Addr + r.urlPath, fmt.Sprint("--apply=", applies)}
+	advice, succeeded = r.holdfast(args...)
+	if prefix := r.early.sessions[0].prefix; strings.Contains(advice, "give --prefix") && prefix != "" && !strings.Contains(r.prefix, "$") {
+		r.note("%s", advice)
+		args = append(args, "--prefix", prefix)
+		advice, succeeded = r.holdfast(args...)
+	}
+	r.note("%q succeeds: %t\n%s", args, succeeded, advice)
+	r.advice += advice
+	return advice, succeeded
+}
+
+var proposal = regexp.MustCompile(`(?m)(^    POLICY .*\n?)+`)
+
+// followDetect pastes each group of commands that detect has printed, none of which may harm a neighbour. The operator
+// knows the application, and takes a group back unless it fits.
+func (r *applicationRun) followDetect(advice string, neighbours []neighbour) {
+	for _, commands := range proposal.FindAllString(advice, -1) {
+		before := suite.Do(r.t, r.ours, "POLICY", "LIST").([]any)
+		known, _ := r.countUsers()
+		r.paste(commands, neighbours)
+		found, wrong := r.countUsers()
+		fits := found > known && wrong == 0
+		switch {
+		case strings.Contains(commands, "TOUCH"):
+			fits = true
+		case r.sealed:
+			fits = !strings.Contains(commands, "PRESET") && !(r.reusesIDs && strings.Contains(commands, "FENCE"))
+		}
+		if !fits {
+			r.note("taken back")
+			r.restorePolicies(before)
+		}
+	}
+	if r.sealed && len(r.protectedPrefixes()) > 0 {
+		r.nameUsers(r.sessions()...)
+	}
+}
+
+// paste sends lines as redis-cli would, and then uses the neighbours.
+func (r *applicationRun) paste(lines string, neighbours []neighbour) {
+	for line := range strings.Lines(lines) {
+		r.note("pasted: %s", strings.TrimSpace(line))
+		words, _ := wire.SplitWords([]byte(strings.TrimSpace(line)), nil)
+		var command []string
+		for _, word := range words {
+			command = append(command, string(word))
+		}
+		if _, err := r.ours.Do(command...); err != nil {
+			r.t.Errorf("%s: %v", line, err)
+		}
+	}
+	wait.For(r.t, func() error {
+		_, err := r.ours.Do("SESSION", "COUNT", "nobody")
+		if err != nil && strings.HasPrefix(err.Error(), "TRYAGAIN") {
+			return err
+		}
+		return nil
+	})
+	r.compareNeighbours("after "+lines, neighbours, neighbour.inspect)
+	r.compareNeighbours("after "+lines, neighbours, neighbour.use)
+}
+
+func (r *applicationRun) restorePolicies(policies []any) {
+	r.deletePolicies()
+	options := map[string][]string{}
+	var prefixes []string
+	for _, row := range policies {
+		policy := row.([]any)
+		prefix := policy[0].(string)
+		prefixes = append(prefixes, prefix)
+		options[prefix] = append(options[prefix], policy[1].(string), policy[2].(string))
+	}
+	for _, prefix := range slices.Compact(prefixes) {
+		suite.Do(r.t, r.ours, append([]string{"POLICY", "SET", prefix}, options[prefix]...)...)
+	}
+	r.paste("", nil)
+}
+
+// countUsers returns in how many sessions the policies find the right person, and something else that is no guest's id.
+func (r *applicationRun) countUsers() (right, wrong int) {
+	for _, s := range r.sessions() {
+		switch user := textField(r.explain(s), "user"); {
+		case s.owner != nil && user != s.owner.name && slices.Contains(s.owner.identifiers(), user):
+			right++
+		case user != "" && !slices.Contains(guestIDs, user) && !slices.Contains(guestIDs, `"`+user+`"`):
+			wrong++
+		}
+	}
+	return right, wrong
+}
+
+func (r *applicationRun) nameUsers(sessions ...storedSession) {
+	for _, s := range sessions {
+		if s.owner != nil {
+			r.pipeline(r.ours, []string{"SELECT", s.db}, []string{"SESSION", "SETUSER", s.key, s.owner.id})
+		}
+	}
+}
+
+// remedies returns the remedies in the status for some causes.
+func (r *applicationRun) remedies(causes ...string) (remedies string) {
+	out, _ := r.holdfast("status", "--json", "--http", r.node.HTTP) // a slow test write makes it fail, but it still has the findings
+	var status struct {
+		Health struct {
+			Findings []struct{ Cause, Remedy string }
+		}
+	}
+	must(r.t, json.NewDecoder(strings.NewReader(out)).Decode(&status))
+	for _, f := range status.Health.Findings {
+		if slices.Contains(causes, f.Cause) {
+			remedies += f.Remedy + "\n"
+		}
+	}
+	r.note("remedies: %s", remedies)
+	return remedies
+}
+
+var (
+	fix    = regexp.MustCompile(`run (POLICY SET .*?)[.,]\s`)
+	optOut = regexp.MustCompile(`FENCE off|GUEST off|\.ignore\.`)
+)
+
+// followStatus applies the fixes for the policies that do not fit, but silences no warning.
+func (r *applicationRun) followStatus(neighbours []neighbour) {
+	remedies := r.remedies("policy_misfit")
+	for _, command := range fix.FindAllStringSubmatch(remedies, -1) {
+		if !optOut.MatchString(command[1]) {
+			r.paste(command[1], neighbours)
+		}
+	}
+	if strings.Contains(remedies, "detect --apply") {
+		r.detect(true)
+		r.paste("", neighbours)
+	}
+}
+
+// checkLogins has three new users log out and in again, and follows the status if they needed a second attempt.
+func (r *applicationRun) checkLogins() {
+	for round := range 2 {
+		dropped := 0
+		for range 3 {
+			if r.logsInTwice(r.newPerson()) {
+				dropped++
+			}
+		}
+		remedy := r.remedies("logins_dropped")
+		if (dropped > 0) != (remedy != "") || dropped > 0 && round > 0 {
+			r.violate(lockedOut, "%d logins were dropped in round %d", dropped, round)
+		}
+		if remedy == "" {
+			return
+		}
+		r.results["dropped logins, and their fix"] = true
+		r.paste(fix.FindStringSubmatch(remedy)[1], nil)
+	}
+}
+
+// logsInTwice logs a person in, out and in again. A logout that deletes the session is followed by a late write.
+func (r *applicationRun) logsInTwice(p *person) bool {
+	logIn := func(s storedSession) bool {
+		r.store([]storedSession{s})
+		if r.sealed {
+			r.nameUsers(s)
+		}
+		return textField(r.explain(s), "state") == "user"
+	}
+	s := r.newSession(p, p, r.login)
+	if !logIn(s) {
+		return false // the policies do not cover this kind of login
+	}
+	if r.clears && !r.sealed {
+		notice := r.newSession(p, nil, `"notice":1`)
+		notice.key = s.key
+		r.store([]storedSession{notice})
+		return !logIn(s) && logIn(r.newSession(p, p, r.login))
+	}
+	late := r.save(s)
+	if r.name != "spring" {
+		late[1][2] = suite.Do(r.t, r.ours, "GET", s.key).(string) // with its mark
+	}
+	suite.Do(r.t, r.ours, "DEL", s.key)
+	r.pipeline(r.ours, late...)
+	if len(r.surviving([]storedSession{s})) > 0 && !strings.Contains(r.advice, "a late write can undo a logout") {
+		r.violate(undone, "%s", s.key)
+	}
+	return !logIn(r.newSession(p, p, r.login))
+}
