@@ -69,7 +69,7 @@ func TestAPI(t *testing.T) {
 	for _, request := range []string{"GET cluster", "GET sessions", "GET sessions/list?user=u", "GET sessions/detect", "GET policies", "GET keys",
 		"GET slowlog", "POST slowlog/reveal", "POST keys/value?ref=" + ref, "POST keys/reveal?ref=" + ref, "POST sessions/revoke?user=u&all=1",
 		"POST policies?prefix=p&kind=cap&value=1", "POST policies/preset?name=express", "POST cluster/leader?id=n2", "POST cluster/forget?id=n2", "POST backup",
-		"GET backups", "POST backups",
+		"GET backups", "POST backups", "POST policies/delete?prefix=p&kind=cap",
 		"GET sessions/stats", "GET sessions/dropped", "POST sessions/explain?key=k", "POST sessions/unfence?user=u",
 	} {
 		for user, want := range map[string]int{"": http.StatusUnauthorized, "nobody": http.StatusForbidden} {

@@ -30,7 +30,7 @@ func TestConsole(t *testing.T) {
 	agent.Password = "secret"
 	suite.Do(t, suite.DialNode(t, agent), "EXISTS", "x") // the agent connects for its first client
 	runScript(t, &stage{t: t, c: c, agent: agent, unload: func() {}}, "console.js")
-	for _, action := range strings.Fields("policies/preset policies sessions/revoke keys/reveal slowlog/reveal backup cluster/leader cluster/forget") {
+	for _, action := range strings.Fields("policies/preset policies policies/delete sessions/revoke keys/reveal slowlog/reveal backup cluster/leader cluster/forget") {
 		suite.WaitLog(t, c.Nodes[0], `"action":"`+action+`","user":"default"`)
 	}
 }

@@ -135,7 +135,7 @@ func logout(r *request) (any, error) {
 func me(r *request) (any, error) {
 	may := []string{}
 	for _, command := range strings.Fields(`info scan slowlog|get sync cluster|failover cluster|forget
-		policy|list policy|set policy|preset session|list session|revoke
+		policy|list policy|set policy|del policy|preset session|list session|revoke
 		session|stats session|dropped session|explain session|unfence`) {
 		if r.may(command) == nil {
 			may = append(may, command)

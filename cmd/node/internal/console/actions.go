@@ -86,6 +86,14 @@ func setPolicy(r *request) (any, error) {
 	return object{}, err
 }
 
+func deletePolicy(r *request) (any, error) {
+	if err := r.need("prefix", "kind"); err != nil {
+		return nil, err
+	}
+	deleted, err := redis.Int(r.do("POLICY", "DEL", r.Form.Get("prefix"), r.Form.Get("kind")))
+	return object{"deleted": deleted}, err
+}
+
 func setPreset(r *request) (any, error) {
 	p, known := preset.Lookup(r.Form.Get("name"))
 	if known && r.Form.Get("shape") != "" {

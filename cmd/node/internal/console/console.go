@@ -104,6 +104,7 @@ func (c *Console) routes() {
 		"POST /api/v1/sessions/explain": explainSession,
 		"POST /api/v1/sessions/unfence": audited(liftFence, "user", "handle"),
 		"POST /api/v1/policies":         audited(setPolicy, "prefix", "kind", "value"),
+		"POST /api/v1/policies/delete":  audited(deletePolicy, "prefix", "kind"),
 		"POST /api/v1/policies/preset":  audited(ifAuthoritative(setPreset), "name", "prefix", "path", "guest", "shape"),
 		"POST /api/v1/cluster/leader":   audited(moveLeader, "id"),
 		"POST /api/v1/cluster/forget":   audited(forgetMember, "id"),

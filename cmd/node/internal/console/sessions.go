@@ -151,7 +151,7 @@ func detectFrameworks(r *request) (any, error) {
 	for _, f := range preset.Detect(sampled.Samples) {
 		framework := object{"name": f.Preset.Name, "prefix": strings.ToValidUTF8(f.Prefix, "?"), "path": f.Guess,
 			"users": f.Users, "anonymous": f.None, "unreadable": f.Unreadable, "guest": f.Guest, "shape": f.Shape, "doubt": f.Doubt,
-			"ambiguous": f.Choices != nil}
+			"ambiguous": f.Choices != nil || f.SeemsOtherData()}
 		touch, ok := sampled.ProposeTouch(f)
 		if ok {
 			framework["touch"] = object{"value": touch.Value, "caveat": touch.Caveat}

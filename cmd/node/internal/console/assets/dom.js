@@ -49,8 +49,11 @@ export const part = (selector) => /** @type {HTMLElement} */ (document.querySele
 /** @type {(title: string, ...children: Child[]) => HTMLElement} */
 export const card = (title, ...children) => h('section.card', { 'aria-label': title }, h('h2', {}, title), children)
 
-/** @type {(title: string, hint?: string) => HTMLElement} */
-export const empty = (title, hint) => h('div.empty', {}, h('strong', {}, title), hint && h('p', {}, hint))
+/** @type {(title: string, detail?: string) => HTMLElement} */
+export const empty = (title, detail) => h('div.empty', {}, h('strong', {}, title), detail && h('p', {}, detail))
+
+/** @param {string} text a line that says what a card or a table shows */
+export const hint = (text) => h('p.meaning', {}, text)
 
 export const loading = () => h('div.empty.loading', {}, 'Loading…')
 

@@ -1,7 +1,7 @@
 // @ts-check
 // What the session policies find in the keys, and what their fences have done.
 import { ask, fill, get, may, post, whyNot } from './api.js'
-import { button, card, code, empty, field, form, h, loading, number, table, time } from './dom.js'
+import { button, card, code, empty, field, form, h, hint, loading, number, table, time } from './dom.js'
 
 /**
  * @typedef {{prefix: string, warning: string | null} & Record<string, number>} Stats
@@ -22,12 +22,14 @@ const causes = {
 
 /** @param {AbortSignal} signal */
 export function evidence(signal) {
-  /** @type {(title: string, command: string, content: () => HTMLElement[]) => HTMLElement} */
-  const permitted = (title, command, content) => card(title, ...may(command) ? content() : [whyNot(command)])
+  /** @type {(title: string, meaning: string, command: string, content: () => HTMLElement[]) => HTMLElement} */
+  const permitted = (title, meaning, command, content) => card(title, hint(meaning), ...may(command) ? content() : [whyNot(command)])
   return [
-    permitted('Prefixes', 'session|stats', () => [polled('sessions/stats', prefixes, signal)]),
-    permitted('Dropped writes', 'session|dropped', () => [polled('sessions/dropped', dropped, signal)]),
-    permitted('Explain a key', 'session|explain', explainer)]
+    permitted('Prefixes', 'What the session policies find under each key prefix.',
+      'session|stats', () => [polled('sessions/stats', prefixes, signal)]),
+    permitted('Dropped writes', 'The latest saves that would have brought an ended session back. The application got its usual reply.',
+      'session|dropped', () => [polled('sessions/dropped', dropped, signal)]),
+    permitted('Explain a key', 'Shows whether a key counts as a session, whose it is, and why.', 'session|explain', explainer)]
 }
 
 /**
@@ -51,15 +53,28 @@ function polled(route, show, signal) {
   return element
 }
 
+/** @type {Record<string, string>} */
+const columnMeanings = {
+  Keys: 'All keys under the policy.',
+  Sessions: 'Keys in which somebody is logged in.',
+  Users: 'Different users in those sessions.',
+  Anonymous: 'Sessions in which nobody is logged in.',
+  Unreadable: 'Values whose user Holdfast cannot tell, so a revoke can miss them.',
+  Other: 'Keys that are not sessions, such as counters.',
+  Dropped: 'Late writes that were dropped.',
+  Observed: 'Late writes that a trial (dry run) has only counted.',
+}
+
 /** @param {{prefixes: Stats[]}} answer */
 function prefixes({ prefixes }) {
   if (!prefixes.length) return empty('No session policy is set')
-  const columns = ['Keys', 'Sessions', 'Users', 'Anonymous', 'Unreadable', 'Other', 'Dropped', 'Observed']
+  const columns = Object.keys(columnMeanings)
   const warnings = prefixes.filter((p) => p.warning).map((p) => h('div.health.warning', {}, h('div', {},
     h('strong', {}, 'Under ', code(p.prefix || '""'), `, ${p.warning}.`),
     h('p', {}, 'A revoke by user can miss them. Explain one of the keys below, or run ', code('holdfast sessions detect'), '.'))))
   return [...warnings, table('Keys by prefix', ['Prefix', ...columns],
-    prefixes.map((p) => [code(p.prefix || '""'), ...columns.map((column) => number(p[column.toLowerCase()]))]))]
+    prefixes.map((p) => [code(p.prefix || '""'), ...columns.map((column) => number(p[column.toLowerCase()]))])),
+  h('dl.glossary', {}, columns.map((column) => h('div', {}, h('dt', {}, column), h('dd', {}, columnMeanings[column]))))]
 }
 
 /** @param {{dropped: Drop[]}} answer */

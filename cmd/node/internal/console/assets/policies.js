@@ -1,0 +1,125 @@
+// @ts-check
+// The policies in force, and the presets that are offered while there is none.
+import { ask, fill, get, may, post } from './api.js'
+import { button, choice, code, count, empty, field, form, h, loading, number } from './dom.js'
+
+/**
+ * @typedef {{prefix: string, kind: string, value: string}} Policy
+ * @typedef {{value: string, caveat: string}} Touch
+ * @typedef {{name: string, prefix: string, path: string, users: number, anonymous: number, unreadable: number,
+ *   guest: string, shape: string, doubt: string, ambiguous: boolean, touch?: Touch}} Framework
+ */
+
+/** @type {Record<string, string>} what each kind of policy means */
+const meanings = {
+  user: 'Where a session\'s value holds the id of the logged-in user.',
+  guest: 'This user id stands for visitors who are not logged in.',
+  fence: 'For this long after a session has ended, a slow request cannot save it again.',
+  mark: 'Holdfast adds an entry to sessions after a logout, or at each login, to tell a new login from a slow request\'s save.',
+  lifetime: 'A session ends this long after its login.',
+  idle: 'A session ends after this long without use.',
+  cap: 'A user has at most this many sessions, and the least recently used one ends.',
+  probation: 'A new session without a user ends after this long, unless it is read.',
+  anonymous: 'Whether sessions without a user are evicted or kept when memory is full.',
+  shape: 'Only keys with such an id after the prefix count as sessions.',
+  field: 'Sessions are hashes, and this field holds the user.',
+  ended: 'A session counts as logged out while this field holds 0.',
+  touch: 'A key may expire this much later than asked, so that extending it rarely needs a write.',
+  evict: 'How early these keys are evicted when memory is full.',
+}
+
+/** @type {(p: Policy) => string} */
+const meaningOf = (p) => p.value.toLowerCase() === 'off' ? 'This policy is turned off for the prefix.' : meanings[p.kind]
+
+/** @type {Record<string, string>} what an operator may not expect of deleting a kind of policy */
+const losses = {
+  user: 'Their users can then be neither found nor revoked.',
+  fence: 'A slow request can then undo a logout.',
+  mark: 'The fence can then drop a new login on the same session id.',
+  shape: 'Other keys under the prefix then count as sessions, and can be revoked or evicted.',
+}
+
+/** @type {(p: Policy) => boolean} */
+const concernsSessions = (p) => p.kind !== 'touch' && p.kind !== 'evict'
+
+/** @type {(prefix: string) => string} */
+const keysOf = (prefix) => prefix ? `Keys under ${prefix}` : 'All keys'
+
+/**
+ * The route takes an empty prefix for the preset's own, which is right only for Koa.
+ * @param {Framework} f
+ */
+const hasPresetRoute = (f) => f.prefix !== '' || f.name === 'koa'
+
+/** @param {Framework} f */
+function nextStep(f) {
+  if (f.users && f.doubt) return `Check them with holdfast sessions detect, because ${f.doubt}.`
+  if (f.users && !hasPresetRoute(f)) return 'holdfast sessions detect --apply sets their preset.'
+  if (f.users) return 'The preset lets you find and revoke them.'
+  if (!f.anonymous) return 'Their values cannot be read: they may be encrypted or compressed. holdfast sessions detect says what works for them.'
+  return 'Log in to the application and reload, so that the user can be located.'
+}
+
+/** @param {HTMLElement} offer for the presets, while there is no session policy */
+export function policies(offer) {
+  const list = h('div', {}, loading())
+
+  /** @type {(path: string, values: Record<string, string>) => Promise<string>} */
+  const change = (path, values) => post(path, values).then(update).then(() => 'The policies were changed.')
+
+  const update = () => fill(list, async () => {
+    /** @type {Policy[]} */
+    const all = (await get('policies')).policies
+    const none = !all.some(concernsSessions)
+    fill(offer, async () => none && detected((await get('sessions/detect')).frameworks))
+    return all.length ? h('ul.policies', {}, all.map(item)) : empty('No policy is set')
+  })
+
+  /** @param {Policy} p */
+  const item = (p) => h('li', {},
+    h('div', {}, code(p.prefix || '""'), ' ', h('strong', {}, p.kind), ' ', code(p.value), h('p.meaning', {}, meaningOf(p))),
+    may('policy|del') && h('button.plain', { type: 'button', 'aria-label': `Delete ${p.kind} of ${p.prefix || 'all keys'}`, onclick: () => remove(p) }, 'Delete'))
+
+  /** @param {Policy} p */
+  const remove = ({ prefix, kind }) => ask({
+    title: 'Delete this policy?', verb: 'Delete the policy', danger: true,
+    effect: `${keysOf(prefix)} lose their ${kind} policy, in all databases. ${losses[kind] ?? ''}`,
+    run: () => change('policies/delete', { prefix, kind }),
+  })
+
+  /** @type {(f: Framework, touch?: Touch) => void} */
+  const usePreset = (f, touch) => ask({
+    title: `Use the ${f.name} preset${touch ? ' and the touch policy' : ''}?`, verb: 'Set the policies',
+    effect: `Keys under ${f.prefix} are indexed by user, and a late write can no longer undo a logout. No session ends.`
+      + (f.guest ? ` The user ${f.guest} counts as a guest.` : '')
+      + (touch ? ` With TOUCH ${touch.value}, extending a session rarely needs a write. ${touch.caveat}` : ''),
+    async run() {
+      const outcome = await change('policies/preset', { name: f.name, prefix: f.prefix, path: f.path, guest: f.guest, shape: f.shape })
+      return touch ? change('policies', { prefix: f.prefix, kind: 'touch', value: touch.value }) : outcome
+    },
+  })
+
+  /** @param {Framework} f */
+  const choices = (f) => [button('Use the preset', () => usePreset(f), 'primary'),
+    f.touch && may('policy|set') && button('Use it with the touch policy', () => usePreset(f, f.touch))]
+
+  /** @param {Framework[]} frameworks */
+  const detected = (frameworks) => frameworks.length ? frameworks.map((f) => h('div.health.info', {},
+    h('div', {}, h('strong', {}, `These look like ${f.name} sessions.`),
+      h('p', {}, `${count(f.users + f.anonymous + f.unreadable, 'sampled key')} under `, code(f.prefix), `, ${number(f.users)} with a user. `,
+        nextStep(f))),
+    f.users > 0 && !f.ambiguous && hasPresetRoute(f) && may('policy|preset') && choices(f)))
+    : h('div.health.info', {}, h('div', {}, h('strong', {}, 'No session policy is set, and no known framework was found.'),
+      h('p', {}, 'Log in to your application and reload, or set the policy "user" below.')))
+
+  /** @param {Record<string, string>} values */
+  const set = (values) => ask({
+    title: 'Set this policy?', verb: 'Change the policy',
+    effect: `${keysOf(values.prefix)} get ${values.kind} ${values.value}, in all databases. ${meanings[values.kind]}`
+      + (['lifetime', 'idle', 'cap'].includes(values.kind) ? ' Existing sessions beyond the limit end.' : ''),
+    run: () => change('policies', values),
+  })
+  update()
+  return [list, may('policy|set') && form('row', set, field('Prefix', 'prefix', { placeholder: 'sess:' }),
+    choice('Kind', 'kind', Object.keys(meanings)), field('Value', 'value', { required: true }), h('button.plain', {}, 'Set policy'))]
+}
