@@ -168,6 +168,7 @@ func (s site) archive(stage string) string {
 // awaitArchive returns the index that db1 has applied, once the archive has it.
 func (s site) awaitArchive() string {
 	index := strings.TrimSpace(s.do("admin", "redis-cli -h db1 INFO raft | sed -n s/^raft_applied_index://p"))
+	s.do("admin", "redis-cli -h db1 DEL no-such-key") // the archive ends at a client's write, and the index may be an internal entry's
 	s.on["db1"].await("holdfast backups verify" + nodeConfig + " --until " + index)
 	return index
 }
