@@ -78,7 +78,7 @@ func (s *sharedCluster) plant() {
 	admin := func(args ...string) any { return suite.MustDo(t, s.leader, args...) }
 	admin("CONFIG", "SET", "notify-keyspace-events", "KEA")
 	for _, prefix := range []string{"blog:sess:", "wiki:sess:"} {
-		admin("POLICY", "SET", prefix, "USER", "@json.user", "FENCE", "10m", "CAP", "3")
+		admin("POLICY", "SET", prefix, "USER", "@json.user", "FENCE", "10m", "CAP", "3", "TOUCH", "5%") // TOUCH opens a way past the log
 	}
 	admin("FUNCTION", "LOAD", "#!lua name=wiki\nredis.register_function{function_name='wiki', flags={'no-writes'}, callback=function() return 'MARKED' end}")
 	admin("SET", "blog:sess:ada", `{"user":"ada"}`)
