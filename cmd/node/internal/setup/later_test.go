@@ -212,3 +212,15 @@ func TestRebuildFromHosts(t *testing.T) {
 		t.Error(said)
 	}
 }
+
+// A host has the operator's edit, so taking that back is a change for the cluster.
+func TestDeletedEditIsApplied(t *testing.T) {
+	out := withBucket(t)
+	path := filepath.Join(out, "a", usersFile)
+	must(t, os.WriteFile(path, []byte("user old on nopass\n"), 0o600))
+	mustRun(t, Command{Out: out})
+	must(t, os.Remove(path))
+	if said := mustRun(t, Command{Out: out}); !strings.Contains(said, "ACL LOAD") {
+		t.Error(said)
+	}
+}

@@ -24,7 +24,8 @@ func (d *detectCommand) report(w io.Writer, sampled transfer.Sampled) error {
 		if isExempt(w, f, sampled) {
 			continue
 		}
-		if f.Users == 0 || f.SeemsOtherData() || lacksVersion(f, sampled) != "" {
+		hasNoPreset := f.SeemsOtherData() || lacksVersion(f, sampled) != ""
+		if f.Users == 0 || hasNoPreset && !newAssessment(f, sampled).works() {
 			adviseByHand(w, f, sampled)
 			continue
 		}
