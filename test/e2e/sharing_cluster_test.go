@@ -157,7 +157,7 @@ func (s *sharedCluster) sendAsBlog(to *harness.Node, commands ...[]string) strin
 	must(s.t, err)
 	defer conn.Close()
 	input := harness.AppendCommand(nil, "HELLO", "3", "AUTH", "blog", s.password("blog"))
-	if !strings.Contains(fmt.Sprint(commands), "BCAST") {
+	if text := fmt.Sprint(commands); !strings.Contains(text, "BCAST") && !strings.Contains(text, "AGENT") { // tracking would mute AGENT
 		input = harness.AppendCommand(input, "CLIENT", "TRACKING", "ON")
 	}
 	for _, command := range commands {

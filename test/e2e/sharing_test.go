@@ -122,10 +122,14 @@ func (s *sharedCluster) sendAgentMessages() {
 		"SESSION LIST ada", "SESSION LIST ada AS wiki"} {
 		calls := []fsm.Call{{Args: byteWords(line)}}
 		read := agentproto.Read{Scope: fsm.ReadScope{Bytes: 1 << 20}, Calls: calls}
-		s.sendAsBlog(s.servers[0],
+		replies := s.sendAsBlog(s.servers[0],
 			[]string{"AGENT", agentproto.NameRead, string(read.Encode())},
 			[]string{"AGENT", agentproto.NameTouch, string(agentproto.EncodeCalls(calls))},
 			[]string{"AGENT", agentproto.NameCall, string(agentproto.EncodeCall(calls[0]))})
+		_, answers, _ := strings.Cut(replies, "modules\r\n*0\r\n") // the end of HELLO's reply
+		if !strings.HasPrefix(answers, "$") {
+			s.t.Errorf("%s: AGENT READ gets %q", line, answers)
+		}
 	}
 }
 

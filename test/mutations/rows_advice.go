@@ -13,7 +13,7 @@ var adviceMutations = []mutation{
 	}, {
 		name: "advice: take a provider's logout for a session",
 		file: "fsm/session/preset/recognize.go", old: `!strings.Contains(afterScheme, "|")`, new: `afterScheme != "|"`,
-		pkg: "test/frameworks", test: "TestOpenIDConnect",
+		pkg: "cmd/node/internal/tools", test: "TestDetectIgnoresProviderLogouts",
 	}, {
 		name: "advice: print no step for a regenerated password",
 		file: "cmd/node/internal/setup/rebuild.go", old: "passwordFile(name))] = checksum(nil)", new: `passwordFile(name))] = ""`,

@@ -158,3 +158,14 @@ func TestDetectRespectsTheCluster(t *testing.T) {
 		t.Errorf("with policies in force: %s", got)
 	}
 }
+
+// express-openid-connect's record of a logout at the provider looks like an anonymous session of another prefix.
+func TestDetectIgnoresProviderLogouts(t *testing.T) {
+	record := preset.Sample{Key: "sess:https://id.example.com/|ada", Value: []byte(`{"cookie":{"expires":2,"maxAge":1}}`)}
+	session := preset.Sample{Key: "sess:" + strings.Repeat("a", 32), Value: []byte(`{"header":{"iat":1},"data":{"uid":7}}`)}
+	var out strings.Builder
+	err := new(detectCommand).report(&out, transfer.Sampled{Keys: 2, Samples: []preset.Sample{record, session}})
+	if err != nil || strings.Count(out.String(), "(prefix ") != 1 {
+		t.Errorf("got %v\n%s", err, out.String())
+	}
+}
