@@ -80,3 +80,21 @@ func TestSessionsGuide(t *testing.T) {
 		}
 	}
 }
+
+// The reference's command for unreadable sessions drops a late write, and leaves other records under the prefix alone.
+func TestFenceForUnreadableSessions(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile(filepath.Join(harness.Root(), "docs", "reference", "sessions.md"))
+	must(t, err)
+	command := regexp.MustCompile(`(?m)^    POLICY SET .*,all$`).FindString(string(page))
+	node := suite.Start(t).Nodes[0]
+	suite.MustDo(t, node, strings.Fields(strings.ReplaceAll(command, `"`, ""))...)
+	for key, want := range map[string]int64{"sess:" + strings.Repeat("a", 32): 0, "sess:https://id.test|ada": 1} {
+		for _, write := range [][]string{{"SET", key, "sealed"}, {"DEL", key}, {"SET", key, "sealed"}} {
+			suite.MustDo(t, node, write...)
+		}
+		if got := suite.MustDo(t, node, "EXISTS", key); got != want {
+			t.Errorf("EXISTS %s: got %v, want %d", key, got, want)
+		}
+	}
+}
