@@ -122,6 +122,7 @@ func (r *applicationRun) remedies(causes ...string) (remedies string) {
 			Findings []struct{ Cause, Remedy string }
 		}
 	}
+	out = out[max(0, strings.Index(out, "{")):] // a warning of HOLDFAST_SEED may come first
 	must(r.t, json.NewDecoder(strings.NewReader(out)).Decode(&status))
 	for _, f := range status.Health.Findings {
 		if slices.Contains(causes, f.Cause) {
@@ -156,7 +157,9 @@ func (r *applicationRun) checkLogins() {
 	for round := range 2 {
 		dropped := 0
 		for range 3 {
-			if r.logsInTwice(r.newPerson()) {
+			p := r.newPerson()
+			p.tenant = "1" // each prefix has its own count
+			if r.logsInTwice(p) {
 				dropped++
 			}
 		}
@@ -181,15 +184,27 @@ func (r *applicationRun) logsInTwice(p *person) bool {
 		}
 		return textField(r.explain(s), "state") == "user"
 	}
-	s := r.newSession(p, p, r.login)
-	if !logIn(s) {
-		return false // the policies do not cover this kind of login
+	// The policies may not cover this kind of login, or only some of its ids.
+	logInAnew := func() (s storedSession, isCovered bool) {
+		for try := 0; try < 30 && !isCovered; try++ {
+			s = r.newSession(p, p, r.login)
+			isCovered = textField(r.explain(s), "state") == "missing" && logIn(s)
+		}
+		return s, isCovered
+	}
+	s, isCovered := logInAnew()
+	if !isCovered {
+		return false
 	}
 	if r.clears && !r.sealed {
 		notice := r.newSession(p, nil, `"notice":1`)
 		notice.key = s.key
 		r.store([]storedSession{notice})
-		return !logIn(s) && logIn(r.newSession(p, p, r.login))
+		isDropped := !logIn(s)
+		if isDropped {
+			logInAnew()
+		}
+		return isDropped
 	}
 	late := r.save(s)
 	if r.name != "spring" {
@@ -200,5 +215,6 @@ func (r *applicationRun) logsInTwice(p *person) bool {
 	if len(r.surviving([]storedSession{s})) > 0 && !strings.Contains(r.advice, "a late write can undo a logout") {
 		r.violate(undone, "%s", s.key)
 	}
-	return !logIn(r.newSession(p, p, r.login))
+	_, isCovered = logInAnew()
+	return !isCovered
 }

@@ -121,6 +121,8 @@ func (r *applicationRun) revokePeople() string {
 		left := r.surviving(alive)
 		wrong := slices.IndexFunc(alive, func(s storedSession) bool { return slices.Contains(left, s) == (s.owner == p) })
 		switch {
+		case wrong >= 0 && strings.Contains(r.advice, "cannot warn you") && textField(r.explain(alive[wrong]), "state") == "other":
+			outcome = warned // by detect, that it would not notice sessions outside the policy
 		case wrong >= 0 && (succeeded || finding == ""):
 			s := alive[wrong]
 			r.violate(silent, "revoking %v %s %s {%s}", *p, map[bool]string{true: "misses", false: "also ends"}[s.owner == p], s.key, s.entries)

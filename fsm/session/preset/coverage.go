@@ -89,7 +89,7 @@ func canContradict(r, read *Reading) bool {
 	switch {
 	case r.meaning <= userName:
 		return true
-	case strings.HasPrefix(r.Path, "account"):
+	case strings.HasPrefix(r.entry, "account"):
 		return false
 	case read.meaning == userName: // the policy may be reading a display name, which is not unique
 		return r.meaning == roleUser || r.meaning <= possibleUser && r.object() == ""
@@ -107,7 +107,7 @@ func (c coverage) problemAt(r, read *Reading, user string) string {
 	}
 	isSpared := func(at int, id string) bool { return isRuled(at) && id == user && c.ids[at] != user }
 	isLogin := r.meaning <= userName || r.meaning == roleUser && r.endsWith("id")
-	mayBeLogin := r.meaning == otherID || r.endsWith("id") || r.Path == "email"
+	mayBeLogin := r.meaning == otherID || r.endsWith("id") || r.entry == "email"
 	switch {
 	case slices.ContainsFunc(c.missedBy(r), isRuled):
 		return "seem logged in at %s, but the policy finds no user in them"

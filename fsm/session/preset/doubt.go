@@ -66,10 +66,16 @@ func (f Finding) IsFaint() bool {
 	return f.Recognized == 0 && f.Doubt != "" && (f.Prefix == "" || !slices.ContainsFunc(f.samples, hasID))
 }
 
-// SeemsOtherData reports whether the keys that name a user have neither the values nor the ids of sessions. No SHAPE would
-// keep a policy from the other keys under the prefix.
+// SeemsOtherData reports whether the keys that name a user have neither the values nor the ids of sessions: no SHAPE fits
+// their ids, or at least half of them begin with a word.
 func (f Finding) SeemsOtherData() bool {
-	return f.Recognized == 0 && f.Guess != "" && f.Shape == "" && f.Preset.Shape == ""
+	named := 0
+	for i, s := range f.samples {
+		if f.ids[i] != "" && beginsWithWord.MatchString(s.Key[len(f.Prefix):]) {
+			named++
+		}
+	}
+	return f.Recognized == 0 && f.Guess != "" && (f.Shape+f.Preset.Shape == "" || 2*named >= f.Users)
 }
 
 func (f Finding) doubtAboutValues() string {

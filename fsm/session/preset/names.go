@@ -72,7 +72,7 @@ func meaningOfToken(name string) (_ meaning, isToken bool) {
 	if strings.HasSuffix(name, "idtoken") {
 		return userID, true
 	}
-	return possibleUser, strings.HasSuffix(name, "token") || strings.HasSuffix(name, "jwt")
+	return sharedUser, strings.HasSuffix(name, "token") || strings.HasSuffix(name, "jwt")
 }
 
 // guards describes the entries in which a framework keeps a separate login for each kind of user: Laravel's guards,

@@ -122,6 +122,10 @@ func (o sorter) addSessions(r *reader, sessions []Sample) {
 	for f, members := range families {
 		length, clear := f.prefixLength(members)
 		for _, s := range members {
+			if !clear && o.hints.Prefix != "" && strings.HasPrefix(s.Key, o.hints.Prefix) { // the operator has answered the doubt
+				o.add(o.hints.Prefix, s)
+				continue
+			}
 			p := o.add(s.Key[:length], s)
 			p.unclear = p.unclear || !clear
 		}

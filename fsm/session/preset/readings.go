@@ -18,6 +18,7 @@ type Reading struct {
 	User     string // the first value found at Path, as an example; "" if it may be a secret
 
 	meaning meaning
+	entry   string         // Path without the envelope in which a library may wrap the application's entries
 	isToken bool           // Path leads to the claim sub of a JWT
 	guard   string         // if Reading.meaning is guardUser, the name of the separate login, such as a Laravel guard for admins
 	values  map[int]string // the value at Path, by the session's index; "on" or "off" for a flag
@@ -90,7 +91,7 @@ func (s *survey) parsed(text string) scan.Path {
 
 func (s *survey) addUser(path string, m meaning) *Reading {
 	if s.readings[path] == nil {
-		s.readings[path] = &Reading{Path: path, meaning: m}
+		s.readings[path] = &Reading{Path: path, entry: path, meaning: m}
 	}
 	found := s.scanner.Find(s.parsed(path), s.valueOf(s.session))
 	s.add(s.readings[path], string(found.User))
@@ -167,7 +168,12 @@ func (s *survey) addEntry(entry string, m scan.Member) {
 		return
 	}
 	if r == nil {
-		r = &Reading{Path: path, meaning: s.meaningOf(entry)}
+		r = &Reading{Path: path, entry: path}
+		if s.session.isOpenIDs() {
+			entry = strings.TrimPrefix(entry, "data.")
+			r.entry = entry
+		}
+		r.meaning = s.meaningOf(entry)
 		s.readings[path] = r
 	}
 	switch {

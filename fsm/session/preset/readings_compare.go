@@ -71,7 +71,7 @@ func (r *Reading) holdsFor(condition func(at int, value string) bool) bool {
 }
 
 // object returns the path of the object within the session that holds the entry r, or "" for a top-level entry.
-func (r *Reading) object() string { return r.Path[:max(0, strings.LastIndex(r.Path, "."))] }
+func (r *Reading) object() string { return r.entry[:max(0, strings.LastIndex(r.entry, "."))] }
 
 func (r *Reading) endsWith(ends ...string) bool {
 	return slices.ContainsFunc(ends, func(end string) bool { return strings.HasSuffix(strings.ToLower(r.Path), end) })
@@ -84,7 +84,7 @@ func (r *Reading) isName() bool {
 
 // isPlain reports whether the name of the session entry r clearly says that the entry holds the user. The name "uid"
 // does not, because it may identify an anonymous visitor.
-func (r *Reading) isPlain() bool { return r.meaning <= userName && r.Path != "uid" }
+func (r *Reading) isPlain() bool { return r.meaning <= userName && r.entry != "uid" }
 
 // areShared reports whether sessions with the same id have different names, as when the id is a company's and the names
 // are its people's. Both maps are keyed by the session's index. A person may also change their name, so the names must
@@ -117,7 +117,7 @@ func rivals(readings []*Reading) (all []*Reading) {
 		isProperty := r.isName() && best.meaning <= userName || r.object() != "" && r.object() == best.object()
 		var contradicts bool
 		switch {
-		case r.Path == "id" && best.meaning == userName:
+		case r.entry == "id" && best.meaning == userName:
 			// The most likely entry for the user is a name, but sessions also have an entry "id", so the name may be
 			// only a display name.
 			contradicts = true
@@ -127,7 +127,7 @@ func rivals(readings []*Reading) (all []*Reading) {
 			contradicts = true
 		case best.meaning <= guardUser: // the framework's own entry for the user is trusted even if an application's entry differs
 		case isProperty:
-			contradicts = areShared(best.values, r.values) || (r.meaning <= userName || r.Path == "email") && areShared(r.values, best.values)
+			contradicts = areShared(best.values, r.values) || (r.meaning <= userName || r.entry == "email") && areShared(r.values, best.values)
 		default:
 			contradicts = u.differFrom(r)
 		}

@@ -108,6 +108,9 @@ func printFinding(w io.Writer, f preset.Finding) {
 	if f.Guests > 0 {
 		fmt.Fprintf(w, "The user %s has %d of these sessions. Applications often store that id for guests.\n", f.Guest, f.Guests)
 	}
+	if f.Recognized == 0 && f.Users > 0 {
+		fmt.Fprintln(w, "Nothing in these values shows that they are sessions, so the status cannot warn you if their prefix or their ids change.")
+	}
 	if f.Flag != "" {
 		fmt.Fprintf(w, "These sessions have the flag %s. A logout is protected only if it also removes the user, or deletes the session.\n", f.Flag)
 	}

@@ -57,6 +57,7 @@ func TestDetectReport(t *testing.T) {
 		{"encrypted values", "p:", "p:", "\xff\xfe", `POLICY SET p: SHAPE "[A-Za-z0-9_,-]{32}" FENCE 10m,all`},
 		{"encrypted values on reused ids", "", "PHPREDIS_SESSION:", "\xff\xfe", `POLICY SET PHPREDIS_SESSION: SHAPE "[A-Za-z0-9_,-]{32}"` + "\n"},
 		{"a record", "p:", "p:cart:", `{"uid":7}`, "seem to be other data"},
+		{"a prefix that the keys do not show", "shop", "shop", `{"_expire":1,"_maxAge":1,"uid":7}`, "koa PREFIX shop PATH uid"},
 		{"cached_db", "", ":1:django.contrib.sessions.cached_db", `{}`, "cached_db engine"},
 	} {
 		var out strings.Builder
