@@ -19,6 +19,7 @@ var namedForSessions = regexp.MustCompile(`(?i)(^|[^a-z])sess`)
 type neighbour struct {
 	db, prefix, key string
 	write, read     []string
+	hasBareID       bool
 }
 
 func (a *generatedApp) addNeighbours(to *phase, count int) {
@@ -45,7 +46,7 @@ func (a *generatedApp) addNeighbours(to *phase, count int) {
 		default:
 			name = pick(a.dice, "cart:"+p.id, "cart_"+p.id, "saved-shopping-cart-of-"+p.id, "cart:"+sessionID, "order:"+recordID)
 			if a.has("a record under a bare id", 5) { // nothing may tell it from a session under a new form of id
-				name = recordID
+				name, n.hasBareID = recordID, true
 			}
 			n.write = []string{"SET", a.record(p.fill(a.cart, "") + `,"items":[3,5]`)}
 		}

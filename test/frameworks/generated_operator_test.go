@@ -31,6 +31,9 @@ var proposal = regexp.MustCompile(`(?m)(^    POLICY .*\n?)+`)
 // followDetect pastes each group of commands that detect has printed, none of which may harm a neighbour. The operator
 // knows the application, and takes a group back unless it fits.
 func (r *applicationRun) followDetect(advice string, neighbours []neighbour) {
+	if strings.Contains(advice, "may be other data") && slices.ContainsFunc(r.early.neighbours, func(n neighbour) bool { return n.hasBareID }) {
+		return // only the operator can tell a record under a random id from a session, and detect has asked for that
+	}
 	for _, commands := range proposal.FindAllString(advice, -1) {
 		before := suite.Do(r.t, r.ours, "POLICY", "LIST").([]any)
 		known, _ := r.countUsers()

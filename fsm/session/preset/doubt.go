@@ -66,8 +66,8 @@ func (f Finding) IsFaint() bool {
 	return f.Recognized == 0 && f.Doubt != "" && (f.Prefix == "" || !slices.ContainsFunc(f.samples, hasID))
 }
 
-// SeemsOtherData reports whether the keys that name a user have neither the values nor the ids of sessions: no SHAPE fits
-// their ids, or at least half of them begin with a word.
+// SeemsOtherData reports whether the keys that name a user have neither the values nor the ids of sessions: they have no
+// prefix, no SHAPE fits their ids, or at least half of those begin with a word.
 func (f Finding) SeemsOtherData() bool {
 	named := 0
 	for i, s := range f.samples {
@@ -75,7 +75,7 @@ func (f Finding) SeemsOtherData() bool {
 			named++
 		}
 	}
-	return f.Recognized == 0 && f.Guess != "" && (f.Shape+f.Preset.Shape == "" || 2*named >= f.Users)
+	return f.Recognized == 0 && f.Guess != "" && (f.Prefix == "" || f.Shape+f.Preset.Shape == "" || 2*named >= f.Users)
 }
 
 func (f Finding) doubtAboutValues() string {
