@@ -178,9 +178,11 @@ func (c *jobCluster) leaveBehind() error {
 		return err
 	}
 	defer conn.Close()
-	const trailing = 5000 // a few more entries than a snapshot leaves in the log
-	for range trailing {
-		if _, err := conn.Do("DEL", "nothing"); err != nil {
+	// The entries must outnumber those that a snapshot leaves in the log. They must also fill a segment, because
+	// raft-wal still serves the removed entries of its newest one.
+	key := strings.Repeat("x", 4000)
+	for range 5000 {
+		if _, err := conn.Do("DEL", key); err != nil {
 			return err
 		}
 	}
@@ -192,11 +194,23 @@ func (c *jobCluster) leaveBehind() error {
 	return nil
 }
 
+// rejoin restarts the victim, and fails unless it catches up with the leader's snapshot.
 func (c *jobCluster) rejoin() error {
+	sent, err := c.lead.Index("raft_last_snapshot_index")
+	if err != nil {
+		return err
+	}
 	if err := c.victim.Start(); err != nil {
 		return err
 	}
-	return catchesUp(c.victim, c.lead)
+	if err := catchesUp(c.victim, c.lead); err != nil {
+		return err
+	}
+	got, err := c.victim.Index("raft_last_snapshot_index")
+	if err == nil && got != sent {
+		err = fmt.Errorf("%s has the snapshot of entry %d, not the leader's of entry %d", c.victim.Name, got, sent)
+	}
+	return err
 }
 
 // scheduleExpiry gives the last third of the sessions one deadline, and returns when that has come.
