@@ -20,7 +20,7 @@ func TestAuditFindsRareSessions(t *testing.T) {
 	m, id := crowded(4000), strings.Repeat("7", 32)
 	for _, step := range []struct{ command, want string }{
 		{"DBSIZE", ""},
-		{"SET|blog:" + id + `|{"cookie":{},"uid":1}`, `sessions under the prefix "blog:" lie outside every session policy`},
+		{"SET|blog:" + id + `|{"cookie":{},"uid":1}`, `sessions under the prefix "blog:" seem to lie outside every session policy`},
 		{"POLICY|SET|blog:|fence|off", ""},
 		{"SET|sess:" + id + `|{"cookie":{},"adminId":1}`, `sessions under the prefix "sess:" seem logged in at adminId, but the policy finds no user in them`},
 		{"SESSION|SETUSER|sess:" + id + "|admin 1", ""},

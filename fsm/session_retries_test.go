@@ -3,6 +3,7 @@ package fsm_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -69,7 +70,8 @@ func TestEvidenceOfDroppedLogins(t *testing.T) {
 		{"a session that ends in a request", readable, `SET s:a# {"u":#};SESSION REVOKE USER #;SET s:a# {"u":#};SET s:b# {"u":#}`, 9, 0, ""},
 		{"a login that keeps the mark", "USER @json.u FENCE 10m MARK login", twice, 9, 0, ""},
 		{"a trial", "USER @json.u FENCE 10m,observe MARK logout", twice, 9, 0, ""},
-		{"a reused id", unreadable, "SET s:# x;DEL s:#;SET s:# y;SESSION SETUSER s:# u#", 3, 3, "FENCE 600s"},
+		{"a reused id", unreadable, "SET s:# x;DEL s:#;SET s:# y;SESSION SETUSER s:# u#", 3, 3, "FENCE off"},
+		{"a reused id of a readable session", "USER @json.u FENCE 10m,all", `SET s:# {"u":#};DEL s:#;SET s:# {"u":#};SESSION SETUSER s:# #`, 3, 3, "FENCE 600s"},
 		{"a replaced id", unreadable, "SET s:a# x;DEL s:a#;SET s:a# x;SET s:b# y;SESSION SETUSER s:b# u#", 9, 0, ""},
 	} {
 		m := newSessionMachine(t, "POLICY SET s: "+c.policy)
@@ -87,7 +89,7 @@ func TestEvidenceOfDroppedLogins(t *testing.T) {
 		if count != c.want || !strings.Contains(remedy, c.remedy) {
 			t.Errorf("%s: got %d and %q, want %d and %q", c.name, count, remedy, c.want, c.remedy)
 		}
-		if c.users == 3 && c.policy == readable {
+		if c.remedy != "" {
 			m.do("POLICY SET s: " + c.remedy)
 		} else {
 			m.pass(3601_000)
@@ -95,6 +97,27 @@ func TestEvidenceOfDroppedLogins(t *testing.T) {
 		}
 		if count, _ := m.droppedLogins(); count != 0 {
 			t.Errorf("%s: the report has not ended", c.name)
+		}
+	}
+}
+
+// The printed fix lets a user log in again on the id of a deleted session that Holdfast cannot read.
+func TestRemedyAdmitsLoginsOnReusedIDs(t *testing.T) {
+	for _, fence := range []string{"10m", "10m,all"} {
+		m := newSessionMachine(t, "POLICY SET s: FENCE "+fence)
+		logsInAgain := func(key string) bool {
+			for _, line := range []string{"SET # x", "SESSION SETUSER # ann", "DEL #", "SET # y", "SESSION SETUSER # ann"} {
+				m.do(strings.ReplaceAll(line, "#", key))
+			}
+			return m.do("SESSION COUNT ann") == ":1"
+		}
+		if logsInAgain("s:before") {
+			t.Fatalf("FENCE %s has not dropped the login", fence)
+		}
+		_, remedy := m.droppedLogins()
+		m.do(regexp.MustCompile(`POLICY SET [^,]*`).FindString(remedy))
+		if !logsInAgain("s:after") {
+			t.Errorf("FENCE %s: the login is still dropped after %q", fence, remedy)
 		}
 	}
 }

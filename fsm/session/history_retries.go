@@ -55,13 +55,13 @@ func (h *History) setDrops(drops []Drop, undo Undo) {
 	undo(func() { h.drops = old })
 }
 
-// forgetRetries resets Drop.Retry under the rules whose MARK or mode of FENCE has changed, which is how an operator
+// forgetRetries resets Drop.Retry under the rules whose MARK or FENCE has changed, which is how an operator
 // stops the loss of logins.
 func (h *History) forgetRetries(before, after *Rules, undo Undo) {
 	drops := slices.Clone(h.drops)
 	for i, d := range drops {
 		old, rule := before.Of(d.Prefix), after.Of(d.Prefix)
-		if old == nil || rule == nil || rule.Marks != old.Marks || rule.FenceAll != old.FenceAll {
+		if old == nil || rule == nil || rule.Marks != old.Marks || rule.Fence != old.Fence || rule.FenceAll != old.FenceAll {
 			drops[i].Retry = NoLogin
 		}
 	}

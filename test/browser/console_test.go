@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"holdfast/test/internal/suite"
@@ -53,8 +54,9 @@ func TestPage(t *testing.T) {
 	need.NodeModules(t, ".")
 	c := startCluster(t)
 	suite.MustDo(t, c.Nodes[0], "SET", "<b>key</b>", "v")
-	suite.MustDo(t, c.Nodes[0], "SET", "sess:1", `{"passport":{"user":"ada"}}`)
-	touches := slices.Repeat([][]string{{"EXPIRE", "sess:1", "86400"}}, 2000)
+	session := "sess:" + strings.Repeat("1", 32)
+	suite.MustDo(t, c.Nodes[0], "SET", session, `{"passport":{"user":"ada"}}`)
+	touches := slices.Repeat([][]string{{"EXPIRE", session, "86400"}}, 2000)
 	if _, err := suite.DialNode(t, c.Nodes[0]).Pipeline(touches...); err != nil {
 		t.Fatal(err)
 	}

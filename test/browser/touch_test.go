@@ -19,7 +19,7 @@ func TestTouchIsProposed(t *testing.T) {
 			info, _ := n.Info("raft")
 			return info["raft_cluster_version"] == version
 		})
-		suite.MustDo(t, n, "SET", "sess:1", `{"passport":{"user":"ada"}}`)
+		suite.MustDo(t, n, "SET", "sess:"+strings.Repeat("1", 32), `{"passport":{"user":"ada"}}`)
 		proposes := func(want bool) {
 			t.Helper()
 			_, body := call(t, n, "default", "GET sessions/detect")

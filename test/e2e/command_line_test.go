@@ -59,7 +59,7 @@ func TestCommandsAtOneKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := c.Nodes[0]
-	suite.MustDo(t, n, "SET", "sess:1", `{"cookie":{"originalMaxAge":null,"path":"/"},"passport":{"user":7}}`)
+	suite.MustDo(t, n, "SET", "sess:"+strings.Repeat("x", 32), `{"cookie":{"originalMaxAge":null,"path":"/"},"passport":{"user":7}}`)
 	wantPrinted(t, true, "sessions detect redis://"+n.Addr, "POLICY PRESET express")
 	wantPrinted(t, true, "backup "+filepath.Join(t.TempDir(), "dump.rdb")+" --from "+n.Addr, " 1 key\n")
 	wantPrinted(t, true, "backups now --http "+n.HTTP, "verified")

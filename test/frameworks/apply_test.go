@@ -89,7 +89,7 @@ func TestApplyToOneDatabase(t *testing.T) {
 	storeSessions(t, node, "sess:", `"uid":7`)
 	storeSessions(t, node, "blog:", `"uid":7`)
 	suite.MustDo(t, node, "SWAPDB", "0", "1")
-	says(t, apply+"/0", false, "the sampled sessions lie outside database 0")
+	says(t, apply+"/0", false, "look like sessions lie outside database 0")
 	storeSessions(t, node, "sess:", `"uid":8`)
 	storeSessions(t, node, "shop:", `"uid":8`)
 	says(t, apply+"/0", false, "keys of this form also lie outside database 0")

@@ -113,6 +113,9 @@ func (a *generatedApp) chooseKeys() {
 	if a.has("its own session ids", 4) {
 		a.ids = pick(a.dice, otherIDs...)
 	}
+	if a.has("short or irregular ids", 16) {
+		a.ids = pick(a.dice, idsOf(hexDigits, 8), idsOf(alphanumeric, 12), idForm{alphanumeric, "xxxxxxxxxxxx~xxxxxxxxxxxx"})
+	}
 	a.db = pick(a.dice, "0", "0", "1", "5")
 	a.urlPath = pick(a.dice, "", "/"+a.db)
 }

@@ -31,7 +31,7 @@ var proposal = regexp.MustCompile(`(?m)(^    POLICY .*\n?)+`)
 // followDetect pastes each group of commands that detect has printed, none of which may harm a neighbour. The operator
 // knows the application, and takes a group back unless it fits.
 func (r *applicationRun) followDetect(advice string, neighbours []neighbour) {
-	if strings.Contains(advice, "may be other data") && slices.ContainsFunc(r.early.neighbours, func(n neighbour) bool { return n.hasBareID }) {
+	if strings.Contains(advice, "may be other data") && hasBareID(r.early.neighbours) {
 		return // only the operator can tell a record under a random id from a session, and detect has asked for that
 	}
 	for _, commands := range proposal.FindAllString(advice, -1) {
@@ -44,10 +44,11 @@ func (r *applicationRun) followDetect(advice string, neighbours []neighbour) {
 		case strings.Contains(commands, "TOUCH"):
 			fits = true
 		case r.sealed:
-			fits = !strings.Contains(commands, "PRESET") && !(r.reusesIDs && strings.Contains(commands, "FENCE"))
+			fits = !strings.Contains(commands, "PRESET") // the operator does not know whether the framework reuses ids
 		}
 		if !fits {
 			r.note("taken back")
+			r.rejected = true
 			r.restorePolicies(before)
 		}
 	}
@@ -117,22 +118,27 @@ func (r *applicationRun) nameUsers(sessions ...storedSession) {
 	}
 }
 
-// remedies returns the remedies in the status for some causes.
-func (r *applicationRun) remedies(causes ...string) (remedies string) {
+type finding struct{ Cause, Summary, Remedy string }
+
+// findings returns the findings in the status that have one of some causes.
+func (r *applicationRun) findings(causes ...string) (found []finding) {
 	out, _ := r.holdfast("status", "--json", "--http", r.node.HTTP) // a slow test write makes it fail, but it still has the findings
-	var status struct {
-		Health struct {
-			Findings []struct{ Cause, Remedy string }
-		}
-	}
+	var status struct{ Health struct{ Findings []finding } }
 	out = out[max(0, strings.Index(out, "{")):] // a warning of HOLDFAST_SEED may come first
 	must(r.t, json.NewDecoder(strings.NewReader(out)).Decode(&status))
 	for _, f := range status.Health.Findings {
 		if slices.Contains(causes, f.Cause) {
-			remedies += f.Remedy + "\n"
+			found = append(found, f)
 		}
 	}
-	r.note("remedies: %s", remedies)
+	r.note("findings: %v", found)
+	return found
+}
+
+func (r *applicationRun) remedies(cause string) (remedies string) {
+	for _, f := range r.findings(cause) {
+		remedies += f.Remedy + "\n"
+	}
 	return remedies
 }
 
@@ -208,6 +214,10 @@ func (r *applicationRun) logsInTwice(p *person) bool {
 			logInAnew()
 		}
 		return isDropped
+	}
+	if r.sealed && r.reusesIDs {
+		suite.Do(r.t, r.ours, "DEL", s.key)
+		return !logIn(s)
 	}
 	late := r.save(s)
 	if r.name != "spring" {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -26,15 +25,14 @@ const (
 	unhelpful = "violation: a plain application is not simply protected"
 	undone    = "violation: a late write has undone a logout"
 	lockedOut = "violation: the status is wrong about dropped logins, or its fix does not work"
+	untrue    = "violation: a warning, or a reason to decline, is not true"
 )
-
-var sessionFinding = regexp.MustCompile(`"cause":\s*"(policy_misfit|sessions_unreadable)"[^}]*`)
 
 // `holdfast sessions detect` sees the first logins of a generated application, and then more users and keys arrive. The operator
 // gives --apply or not, and pastes each command that it prints, and each fix that the status then gives.
 // Other keys must behave as on Redis. A revoke must end exactly one person's sessions, unless no policy was set or both the
-// revoke and the status warn. The status must report dropped logins, and no late writes.
-// A plain application must be protected without a warning, so always declining does not pass.
+// revoke and the status warn. Each warning, and each reason for setting no policy, must be true.
+// The status must report dropped logins, and no late writes. A plain application must be protected without a warning, so always declining does not pass.
 //
 // To repeat one application, set HOLDFAST_SEED and run its subtest.
 func TestGeneratedApplications(t *testing.T) {
@@ -66,6 +64,7 @@ type applicationRun struct {
 	node        *harness.Node
 	ours, redis *harness.Conn
 	advice      string // all output of detect
+	rejected    bool   // the operator has taken back a proposal
 	transcript  []string
 	results     map[string]bool
 }
@@ -87,6 +86,9 @@ func (r *applicationRun) run() {
 		outcome = r.revokePeople()
 	}
 	r.results[outcome] = true
+	if outcome == declined {
+		r.checkReasons()
+	}
 	if r.plain && (outcome != exact || !succeeded) {
 		r.violate(unhelpful, "%s", outcome)
 	}
@@ -111,9 +113,8 @@ func (r *applicationRun) revokePeople() string {
 	if len(alive) != len(r.sessions()) {
 		r.t.Errorf("only %d of %d sessions are stored", len(alive), len(r.sessions()))
 	}
-	status, _ := r.holdfast("status", "--json", "--http", r.node.HTTP) // a slow test write makes it fail, but it still has the findings
-	finding := sessionFinding.FindString(status)
-	r.note("finding: %s", finding)
+	findings := r.findings("policy_misfit", "sessions_unreadable")
+	r.checkWarnings(findings)
 	outcome, scope := exact, r.scope()
 	for _, p := range r.revoked {
 		out, succeeded := r.holdfast(slices.Concat([]string{"sessions", "revoke", identifiers[p], "--http", r.node.HTTP}, scope)...)
@@ -121,15 +122,15 @@ func (r *applicationRun) revokePeople() string {
 		left := r.surviving(alive)
 		wrong := slices.IndexFunc(alive, func(s storedSession) bool { return slices.Contains(left, s) == (s.owner == p) })
 		switch {
-		case wrong >= 0 && strings.Contains(r.advice, "cannot warn you") && textField(r.explain(alive[wrong]), "state") == "other":
-			outcome = warned // by detect, that it would not notice sessions outside the policy
-		case wrong >= 0 && (succeeded || finding == ""):
+		case wrong >= 0 && r.isWarnedEarlier(alive[wrong]):
+			outcome = warned
+		case wrong >= 0 && (succeeded || findings == nil):
 			s := alive[wrong]
 			r.violate(silent, "revoking %v %s %s {%s}", *p, map[bool]string{true: "misses", false: "also ends"}[s.owner == p], s.key, s.entries)
 			return silent
 		case wrong >= 0:
 			outcome = warned
-		case outcome == exact && (!succeeded || finding != ""):
+		case outcome == exact && (!succeeded || findings != nil):
 			outcome = cautious
 		}
 		alive = left

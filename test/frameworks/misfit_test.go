@@ -30,7 +30,7 @@ func TestWrongPreset(t *testing.T) {
 	node, agent := c.Nodes[0], suite.StartAgent(t, c, 1)
 	suite.MustDo(t, agent, "POLICY", "PRESET", "fastify")
 	for i := range 5 {
-		suite.MustDo(t, agent, "SET", fmt.Sprint("sess:", i), `{"passport":{"user":7}}`)
+		suite.MustDo(t, agent, "SET", fmt.Sprintf("sess:%032d", i), `{"passport":{"user":7}}`)
 	}
 	status, revoke, detect := "status --http "+node.HTTP, "sessions revoke 7 --block 10m --http "+node.HTTP, "sessions detect --from redis://"
 	says(t, status, true, `The session policy of the prefix "sess:" cannot read 5 of its 5 sessions.`)
@@ -103,7 +103,7 @@ func TestCoverage(t *testing.T) {
 
 	logIn("sess:", "blog:")
 	says(t, status, true, `POLICY SET blog: FENCE off SHAPE "[A-Za-z0-9_,-]{32}"`)
-	says(t, revoke, false, "Sessions revoked: 1\n"+`Some sessions under the prefix "blog:" lie outside every session policy.`)
+	says(t, revoke, false, "Sessions revoked: 1\n"+`Some sessions under the prefix "blog:" seem to lie outside every session policy.`)
 	says(t, revoke+" --prefix sess:", true, "Sessions revoked: 0")
 	says(t, revoke+" --prefix blog:", false, "prefix")
 	says(t, revoke+" --prefix=", false, "prefix")

@@ -55,6 +55,7 @@ type Finding struct {
 
 	prefixDoubt string     // same as Doubt if the doubt concerns the prefix; otherwise ""
 	surePrefix  bool       // the prefix is a known one or several sessions share it, so it contains no part of a session id
+	fitsNoShape bool       // see FitsNoShape
 	samples     []Sample   // the samples that belong to the prefix
 	ids         []string   // the user id in each element of samples, or ""
 	sessions    []Sample   // the samples that some preset recognizes or, if there are none, all whose ids fit the preset's Shape
@@ -102,9 +103,10 @@ func DetectWith(samples []Sample, hints Hints) (all []Finding) {
 }
 
 // rank returns a sort key for comparing the candidate findings of one prefix. The best candidate has the greatest key.
+// One that has examined more samples goes before one that finds more users, because it may have seen a second kind of login.
 func (f Finding) rank() []int {
 	guessed := min(len(f.Guess), 1)
-	return []int{min(f.Users, 1), min(f.Recognized, 1), -guessed, f.Users, f.Recognized, f.None + f.Unfit}
+	return []int{min(f.Users, 1), min(f.Recognized, 1), -guessed, len(f.sessions), f.Users, f.Recognized, f.None + f.Unfit}
 }
 
 // examine applies the reader's preset to the samples under one prefix. ok reports whether anything suggests that they
@@ -123,21 +125,38 @@ func (r *reader) examine(prefix string, place *place) (_ Finding, ok bool) {
 	if len(readings) > 0 && readings[0].meaning <= possibleUser {
 		best = readings[0]
 	}
-	certain := slices.Clone(recognized) // samples that are surely sessions: those with the framework's signature or with a user
-	for at := range best.values {
-		certain = append(certain, sessions[at])
+	shape, shapeDoubt := r.shapeOf(prefix, slices.Concat(recognized, best.likelySessions(prefix, sessions)))
+	fitsNoShape, p := shape == "" && shapeDoubt != "", r.Preset
+	if fitsNoShape {
+		p.Shape = ""
 	}
-	shape, shapeDoubt := r.shapeOf(prefix, certain)
-	narrowed := r.Preset
-	narrowed.Shape = cmp.Or(shape, r.Shape)
+	narrowed := p
+	narrowed.Shape = cmp.Or(shape, p.Shape)
 	f := narrowed.reader(r.scanner, best.Path).count(prefix, place.samples)
-	f.Preset, f.Guess, f.Shape, f.Recognized = r.Preset, best.Path, shape, len(recognized)
-	f.sessions, f.readings = sessions, readings
+	f.Preset, f.Guess, f.Shape, f.Recognized = p, best.Path, shape, len(recognized)
+	f.sessions, f.readings, f.fitsNoShape = sessions, readings, fitsNoShape
 	f.findGuest()
 	pathDoubt, flagDoubt := f.weighReadings(best), f.weighFlags(best)
 	f.Doubt = cmp.Or(f.doubtAboutValues(), f.doubtAboutRecords(r), pathDoubt, flagDoubt, shapeDoubt, f.doubtAboutGuest(), f.doubtAboutDatabases())
 	// An unreadable value suggests a session only under the framework's own default prefix.
 	return f, f.Recognized+f.Users+f.None > 0 || f.Unreadable > 0 && usual && prefix != ""
+}
+
+// likelySessions returns those of the surveyed samples that have a value at the reading's path. It leaves out keys whose
+// ids begin with a word, as in saved-cart-of-7, unless all do, because such a record would widen the SHAPE.
+func (r *Reading) likelySessions(prefix string, samples []Sample) []Sample {
+	var random, named []Sample
+	for at := range r.values {
+		if s := samples[at]; beginsWithWord.MatchString(s.Key[len(prefix):]) {
+			named = append(named, s)
+		} else {
+			random = append(random, s)
+		}
+	}
+	if len(random) == 0 {
+		return named
+	}
+	return random
 }
 
 func (p *Preset) isDefault(prefix string) bool {

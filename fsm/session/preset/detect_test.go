@@ -210,6 +210,26 @@ func TestRecordsUnderSessionIDs(t *testing.T) {
 	}
 }
 
+// Values without a signature are taken for sessions because they name a user, as other records may too.
+func TestSessionsWithoutSignature(t *testing.T) {
+	detect := func(values map[string]string) Finding {
+		var samples []Sample
+		for id, value := range values {
+			samples = append(samples, Sample{Key: "a:" + id, Value: []byte(value)})
+		}
+		return DetectWith(samples, Hints{Prefix: "a:"})[0]
+	}
+	first, second, third := upper+"012345", upper+"543210", upper+"/12345"
+	f := detect(map[string]string{first: `{"uid":1}`, second: `{"uid":2}`, "saved-shopping-cart-of-1": `{"uid":1}`})
+	if !strings.HasSuffix(f.Shape, "{32}") {
+		t.Errorf("a named record has widened the SHAPE to %s", f.Shape)
+	}
+	f = detect(map[string]string{first: `{"sub":"1"}`, second: `{"sub":"2"}`, third: `{"staff_id":3}`})
+	if len(f.Choices) != 2 {
+		t.Errorf("the preset %s has not seen the second kind of login", f.Preset.Name)
+	}
+}
+
 func FuzzDetect(f *testing.F) {
 	f.Add("sess:"+lower[:32], express(`"userId":0`), "sess:", "")
 	f.Add("", "uid|i:7;", "a", "a")

@@ -78,6 +78,16 @@ func (f Finding) SeemsOtherData() bool {
 	return f.Recognized == 0 && f.Guess != "" && (f.Prefix == "" || f.Shape+f.Preset.Shape == "" || 2*named >= f.Users)
 }
 
+// WithoutUser returns the samples under the finding's prefix in which it has found no user.
+func (f Finding) WithoutUser() (samples []Sample) {
+	for i, s := range f.samples {
+		if f.ids[i] == "" {
+			samples = append(samples, s)
+		}
+	}
+	return samples
+}
+
 func (f Finding) doubtAboutValues() string {
 	switch {
 	case f.Users == 0:

@@ -125,5 +125,6 @@ func (f Finding) outside(rules *session.Rules) []Gap {
 	default:
 		remedy += fmt.Sprintf("run POLICY SET %s FENCE off SHAPE %s.", Quote(f.Prefix), Quote(shape))
 	}
-	return []Gap{{Prefix: f.Prefix, Problem: "lie outside every session policy", Remedy: remedy, Outside: true}}
+	// They may also be other records with a user and a random id, which nothing tells from sessions without a signature.
+	return []Gap{{Prefix: f.Prefix, Problem: "seem to lie outside every session policy", Remedy: remedy, Outside: true}}
 }

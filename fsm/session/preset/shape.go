@@ -59,6 +59,10 @@ func (p *Preset) shapeOf(prefix string, sessions []Sample) (shape, doubt string)
 	return "", "the ids of the sessions are too short or too irregular for a SHAPE, so other keys under the prefix would count as sessions"
 }
 
+// FitsNoShape reports whether the ids of the sampled sessions are too short or too irregular for a SHAPE, so that a
+// preset would apply to every key under the prefix.
+func (f Finding) FitsNoShape() bool { return f.fitsNoShape }
+
 // HasNeighbours reports whether the preset's own shape would match sampled keys that the finding's Shape excludes.
 //
 // Deprecated: Holdfast does not use it.

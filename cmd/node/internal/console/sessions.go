@@ -151,9 +151,9 @@ func detectFrameworks(r *request) (any, error) {
 	for _, f := range preset.Detect(sampled.Samples) {
 		framework := object{"name": f.Preset.Name, "prefix": strings.ToValidUTF8(f.Prefix, "?"), "path": f.Guess,
 			"users": f.Users, "anonymous": f.None, "unreadable": f.Unreadable, "guest": f.Guest, "shape": f.Shape, "doubt": f.Doubt,
-			"ambiguous": f.Choices != nil || f.SeemsOtherData()}
+			"ambiguous": f.Choices != nil || f.SeemsOtherData() || f.FitsNoShape()}
 		touch, ok := sampled.ProposeTouch(f)
-		if ok {
+		if ok && f.IsNamedForSessions() {
 			framework["touch"] = object{"value": touch.Value, "caveat": touch.Caveat}
 		}
 		found = append(found, framework)

@@ -24,8 +24,7 @@ func (d *detectCommand) report(w io.Writer, sampled transfer.Sampled) error {
 		if isExempt(w, f, sampled) {
 			continue
 		}
-		hasNoPreset := f.SeemsOtherData() || lacksVersion(f, sampled) != ""
-		if f.Users == 0 || hasNoPreset && !newAssessment(f, sampled).works() {
+		if f.Users == 0 || hasNoPreset(f, sampled) && !newAssessment(f, sampled).works() {
 			adviseByHand(w, f, sampled)
 			continue
 		}
@@ -34,6 +33,11 @@ func (d *detectCommand) report(w io.Writer, sampled transfer.Sampled) error {
 	}
 	d.reportPolicies(w, sampled, findings)
 	return err
+}
+
+// hasNoPreset reports whether a preset for f would be refused, or could harm other keys.
+func hasNoPreset(f preset.Finding, sampled transfer.Sampled) bool {
+	return f.SeemsOtherData() || f.FitsNoShape() || lacksVersion(f, sampled) != ""
 }
 
 // isExempt reports whether the operator has deliberately left the sessions of f unprotected, with FENCE off. If so, it
@@ -71,6 +75,10 @@ func advise(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 	} else if sampled.Policies != nil {
 		fmt.Fprintln(w, "No policy finds the users under this prefix.")
 	}
+	if hasNoPreset(f, sampled) {
+		adviseByHand(w, f, sampled)
+		return
+	}
 	if f.Doubt == "" && rule.User != "" && !s.works() {
 		f.Doubt = "it replaces the policy in force, whose users may not be in the sample"
 	}
@@ -107,12 +115,22 @@ func lacksVersion(f preset.Finding, sampled transfer.Sampled) string {
 
 // adviseByHand prints what the operator can do about detected sessions whose policies cannot be applied automatically.
 func adviseByHand(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
+	if f.Shape+f.Preset.Shape == "" && !f.FitsNoShape() { // no sample is surely a session, so only the keys can suggest a SHAPE
+		f.Shape = preset.ShapeOfIDs(f.Prefix, sampled.Samples)
+	}
 	switch {
 	case lacksVersion(f, sampled) != "":
 		fmt.Fprintf(w, "Finish the upgrade, and run this again: %s.\n", lacksVersion(f, sampled))
 	case f.SeemsOtherData():
 		fmt.Fprint(w, "The keys that name a user seem to be other data, so Holdfast cannot read the sessions here. ")
+		sampled.Samples = f.WithoutUser()
 		adviseUnread(w, preset.Finding{Prefix: f.Prefix}, sampled)
+	case f.FitsNoShape():
+		fmt.Fprint(w, "No SHAPE tells these session ids from other keys, so a preset could harm those. Use the framework's own ids, "+
+			"or random ones of at least 16 characters, and run this again. If the prefix will never have other keys, "+
+			"the preset works without a SHAPE: see docs/reference/sessions.md#presets.\n")
+	case f.Shape+f.Preset.Shape == "":
+		adviseUnread(w, f, sampled)
 	case len(f.Choices) > 1:
 		fmt.Fprintf(w, "Paste the right commands into redis-cli:\n\n%s", presetLines(f, sampled))
 	case f.Users > 0:
@@ -156,7 +174,7 @@ func commandLines(f preset.Finding, sampled transfer.Sampled) (lines string) {
 	// A preset must get its SHAPE in the same command, or it would apply to all keys under the prefix meanwhile, and MARK
 	// login would leave a fencing token in them.
 	switch {
-	case f.Shape == "":
+	case f.Shape == "": // the preset's own SHAPE fits
 	case sampled.Version == 0 || sampled.Version >= fsm.Version7: // all nodes know the option SHAPE
 		commands = [][]string{append(commands[0], "SHAPE", f.Shape)}
 	case f.Preset.MarksLogins:

@@ -40,7 +40,7 @@ func (d *detectCommand) apply(w io.Writer, conn redis.Conn, sampled transfer.Sam
 	isElsewhere := func(f preset.Finding) bool { return db >= 0 && !slices.Contains(f.Databases(), db) }
 	findings = slices.DeleteFunc(slices.Clone(findings), isElsewhere)
 	if len(findings) == 0 {
-		return fmt.Errorf("nothing was changed: the sampled sessions lie outside database %d", db)
+		return fmt.Errorf("nothing was changed: the keys that look like sessions lie outside database %d", db)
 	}
 	// Drop the detected applications whose only evidence is a preset's default key prefix, unless there are no others.
 	// Their keys are probably not sessions, and must not fail the setup of a real application.

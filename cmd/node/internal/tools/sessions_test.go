@@ -58,6 +58,7 @@ func TestDetectReport(t *testing.T) {
 		{"encrypted values on reused ids", "", "PHPREDIS_SESSION:", "\xff\xfe", `POLICY SET PHPREDIS_SESSION: SHAPE "[A-Za-z0-9_,-]{32}"` + "\n"},
 		{"a record", "p:", "p:cart:", `{"uid":7}`, "seem to be other data"},
 		{"a prefix that the keys do not show", "shop", "shop", `{"_expire":1,"_maxAge":1,"uid":7}`, "koa PREFIX shop PATH uid"},
+		{"no user, and no signature", "p:", "p:", `{"views":7}`, `PREFIX p: PATH NAME SHAPE "[A-Za-z0-9_,-]{32}"`},
 		{"cached_db", "", ":1:django.contrib.sessions.cached_db", `{}`, "cached_db engine"},
 	} {
 		var out strings.Builder
@@ -69,6 +70,36 @@ func TestDetectReport(t *testing.T) {
 		if !strings.Contains(got, test.want) && !strings.Contains(out.String(), test.want) || strings.Contains(out.String(), id) {
 			t.Errorf("%s: want %q and no id, got\n%s", test.name, test.want, got)
 		}
+	}
+}
+
+// A preset without a SHAPE would apply to every key under the prefix.
+func TestDetectPrintsNoPresetWithoutShape(t *testing.T) {
+	working := []session.Policy{{Prefix: "sess:", Kind: "user", Value: "@json.passport.user"}}
+	for _, id := range []string{"1", "0a1b2c3d", "0123456789abcdef~0123456789!abcd"} {
+		for _, value := range []string{`{"cookie":{},"passport":{"user":7}}`, `{"cookie":{},"uid":7,"sub":"x"}`, `{"cookie":{}}`} {
+			for _, policies := range [][]session.Policy{nil, working} {
+				var out strings.Builder
+				sample := preset.Sample{Key: "sess:" + id, Value: []byte(value)}
+				new(detectCommand).report(&out, transfer.Sampled{Keys: 1, Samples: []preset.Sample{sample}, Policies: policies})
+				if got := out.String(); strings.Contains(got, "POLICY PRESET") || !strings.Contains(got, "at least 16 characters") {
+					t.Errorf("%s with %s under %v:\n%s", id, value, policies, got)
+				}
+			}
+		}
+	}
+}
+
+// A fence for unreadable sessions must not take its SHAPE from a key that detect has just called other data.
+func TestDetectFencesNoRecord(t *testing.T) {
+	var samples []preset.Sample
+	for _, id := range []string{"7", strings.Repeat("A", 24)} {
+		samples = append(samples, preset.Sample{Key: "p:" + id, Value: []byte(`{"uid":7}`)})
+	}
+	var out strings.Builder
+	(&detectCommand{Prefix: "p:"}).report(&out, transfer.Sampled{Keys: 2, Samples: samples})
+	if got := out.String(); strings.Contains(got, "POLICY") || !strings.Contains(got, "other data") {
+		t.Error(got)
 	}
 }
 
@@ -128,7 +159,8 @@ func TestDetectComparesPolicies(t *testing.T) {
 		"sess: user @json.uid":                                        `finds 0 of these 1 users, with USER "@json.uid", and has no fence.`,
 		"session: user @json.passport.user":                           "for the prefix session: matches no sampled session.",
 	} {
-		sampled := transfer.Sampled{Keys: 1, Samples: []preset.Sample{{Key: "sess:1", Value: []byte(`{"passport":{"user":7}}`)}}}
+		sample := preset.Sample{Key: "sess:" + strings.Repeat("x", 32), Value: []byte(`{"passport":{"user":7}}`)}
+		sampled := transfer.Sampled{Keys: 1, Samples: []preset.Sample{sample}, Partial: true} // so that a missing SHAPE is no fault
 		words := strings.Fields(policies)
 		for pair := range slices.Chunk(words[1:], 2) {
 			sampled.Policies = append(sampled.Policies, session.Policy{Prefix: words[0], Kind: pair[0], Value: pair[1]})
