@@ -58,10 +58,11 @@ func (r *applicationRun) checkReasons() {
 	lacksSignature := r.sealed || isShort || r.is("its own session ids", "an odd prefix")
 	hasOtherNames := r.is("its own login", "a variant of the framework's login", "entries beside the login", "typed input", "a second kind of user")
 	isElsewhere := func(n neighbour) bool { return n.db != r.early.sessions[0].db }
+	sharesPrefix := func(n neighbour) bool { return strings.HasPrefix(n.key, r.early.sessions[0].prefix) }
 	claims := map[string]bool{
 		"no sessions of a known framework":              lacksSignature,
 		"other data":                                    lacksSignature,
-		"The keys do not tell sessions from other data": isShort || r.is("an odd prefix") || hasBareID(r.early.neighbours),
+		"The keys do not tell sessions from other data": isShort || r.is("an odd prefix") || slices.ContainsFunc(r.early.neighbours, sharesPrefix),
 		"No SHAPE tells":                                isShort,
 		"too short or too irregular":                    isShort,
 		"no sampled session names a user":               r.sealed || hasOtherNames,
