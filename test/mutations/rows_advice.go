@@ -15,6 +15,14 @@ var adviceMutations = []mutation{
 		file: "fsm/session/preset/recognize.go", old: `!strings.Contains(afterScheme, "|")`, new: `afterScheme != "|"`,
 		pkg: "cmd/node/internal/tools", test: "TestDetectIgnoresProviderLogouts",
 	}, {
+		name: "advice: keep a fence for logins that SESSION SETUSER reports",
+		file: "fsm/session/preset/logins.go", old: `rule.Fence != 0 && rule.User == ""`, new: "false",
+		pkg: "fsm", test: "TestRemedyAdmitsLoginsOnReusedIDs",
+	}, {
+		name: "advice: print a preset that has no SHAPE",
+		file: "cmd/node/internal/tools/sessions_advice.go", old: " || f.FitsNoShape() || ", new: " || ",
+		pkg: "cmd/node/internal/tools", test: "TestDetectPrintsNoPresetWithoutShape",
+	}, {
 		name: "advice: print no step for a regenerated password",
 		file: "cmd/node/internal/setup/rebuild.go", old: "passwordFile(name))] = checksum(nil)", new: `passwordFile(name))] = ""`,
 		pkg: "cmd/node/internal/setup", test: "TestRebuildFromHosts",
