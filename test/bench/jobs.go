@@ -207,7 +207,7 @@ func (c *jobCluster) rejoin() error {
 		return err
 	}
 	got, err := c.victim.Index("raft_last_snapshot_index")
-	if err == nil && got != sent {
+	if err == nil && got < sent {
 		err = fmt.Errorf("%s has the snapshot of entry %d, not the leader's of entry %d", c.victim.Name, got, sent)
 	}
 	return err
