@@ -31,7 +31,7 @@ func TestDetectInRedis(t *testing.T) {
 	suite.Do(t, conn, "RPUSH", "sess:"+id+"list", "x")
 	suite.Do(t, conn, "HSET", "sess:"+id+"hash", "x", "y")
 	detect(false, "no sessions of a known framework", "", "")
-	suite.Do(t, conn, "SET", prefix+id, session)
+	suite.Do(t, conn, "SET", prefix+id+strings.Repeat("0", 25), session)
 	detect(false, "--apply needs a Holdfast cluster", "", "", "--apply")
 	suite.Do(t, conn, "SELECT", "3")
 	for i := range 100 {
