@@ -53,7 +53,11 @@ func (r *reader) read(sessions []Sample) []*Reading {
 		s.addEntries()
 	}
 	all := slices.DeleteFunc(slices.Collect(maps.Values(s.readings)), func(r *Reading) bool { return r.Sessions == 0 })
-	all = withoutSpareTokens(all)
+	plain := userName
+	if slices.ContainsFunc(sessions, Sample.isOpenIDs) { // every login has an id token, and a name beside it may be for display
+		plain = userID
+	}
+	all = withoutSpareTokens(all, plain)
 	mentions := func(r *Reading) int { return strings.Count(strings.ToLower(r.Path), "user") }
 	if r.User != "" { // drop the readings that only repeat the user ids found at the preset's own path
 		own := s.readings[""]
@@ -69,11 +73,12 @@ func (r *reader) read(sessions []Sample) []*Reading {
 }
 
 // withoutSpareTokens drops the readings of JWTs that lie beside a plain user entry. Their subject is the identity
-// provider's name for the same person, whereas the application revokes by its own.
-func withoutSpareTokens(all []*Reading) []*Reading {
+// provider's name for the same person, whereas the application revokes by its own. An entry is plain if its meaning is
+// at most the given one.
+func withoutSpareTokens(all []*Reading, plain meaning) []*Reading {
 	return slices.DeleteFunc(slices.Clone(all), func(token *Reading) bool {
 		return token.isToken && slices.ContainsFunc(all, func(r *Reading) bool {
-			return !r.isToken && r.meaning <= userName && users{ids: r.values}.coOccurWith(token)
+			return !r.isToken && r.meaning <= plain && users{ids: r.values}.coOccurWith(token)
 		})
 	})
 }

@@ -144,12 +144,13 @@ func (r run) withRecipe(guide string) {
 	b.sees(loggedOut)
 }
 
-// isCovered checks that neither the status nor a revoke finds fault with the policies.
+// isCovered checks that neither the status nor a revoke says that the policies miss sessions. The status may suspect
+// dropped logins, because the user of these tests logs in again right after every late write.
 func (r run) isCovered() {
 	suite.MustDo(r.t, r.node, "DBSIZE") // the node has then applied every write
 	status, _ := exec.Command(suite.Binary, "status", "--http", r.node.HTTP).CombinedOutput()
 	revoke, err := exec.Command(suite.Binary, "sessions", "revoke", user, "--http", r.node.HTTP).CombinedOutput()
-	if err != nil || strings.Contains(string(status), "the prefix") {
+	if err != nil || strings.Contains(string(status), "under the prefix") || strings.Contains(string(status), "policy of the prefix") {
 		r.t.Errorf("the sessions do not seem covered: %v\n%s%s", err, status, revoke)
 	}
 }

@@ -52,6 +52,8 @@ func TestDetectReport(t *testing.T) {
 		{"a flag", "", "sess:", `{"cookie":{},"uid":1,"loggedIn":true}`, "have the flag loggedIn"},
 		{"an id token", "", "sess:", `{"cookie":{},"oidc":{"idToken":"` + token + `"}}`, "redis-cli:\n\n    POLICY PRESET express PATH \"oidc.idToken.@jwt.sub\"\n"},
 		{"an id token beside a user", "", "sess:", `{"cookie":{},"uid":7,"id_token":"` + token + `"}`, "unreadable\nPaste into redis-cli:\n\n    POLICY PRESET express PATH uid\n"},
+		{"a name beside the login of express-openid-connect", "", "sess:", `{"header":{"iat":1},"data":{"username":"Bob","id_token":"` + token + `"}}`,
+			"unreadable\nPaste into redis-cli:\n\n    POLICY PRESET express PATH \"data.id_token.@jwt.sub\"\n"},
 		{"another token", "", "sess:", `{"cookie":{},"access_token":"` + token + `"}`, "does not show that access_token.@jwt.sub is the id"},
 		{"an opaque token", "", "sess:", `{"cookie":{},"id_token":"opaque"}`, `POLICY SET sess: SHAPE "[A-Za-z0-9_,-]{32}" FENCE 10m,all`},
 		{"encrypted values", "p:", "p:", "\xff\xfe", `POLICY SET p: SHAPE "[A-Za-z0-9_,-]{32}" FENCE 10m,all`},
