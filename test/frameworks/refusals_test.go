@@ -84,10 +84,12 @@ func (s site) refuse(t *testing.T, d *deployment, r refusal, store string) {
 	outcomes := make([][]outcome, len(s))
 	var browsers sync.WaitGroup
 	for i := range s {
-		outcomes[i] = make([]outcome, len(requests))
-		for j, send := range sends[i] {
-			browsers.Go(func() { outcomes[i][j] = send() })
-		}
+		// One request at a time, because a worker of php -S may accept several connections, whose waits then add up.
+		browsers.Go(func() {
+			for _, send := range sends[i] {
+				outcomes[i] = append(outcomes[i], send())
+			}
+		})
 	}
 	browsers.Wait()
 	r.end()
