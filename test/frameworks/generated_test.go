@@ -32,7 +32,8 @@ const (
 // gives --apply or not, and pastes each command that it prints, and each fix that the status then gives.
 // Other keys must behave as on Redis. A revoke must end exactly one person's sessions, unless no policy was set or both the
 // revoke and the status warn. Each warning, and each reason for setting no policy, must be true.
-// The status must report dropped logins, and no late writes. A plain application must be protected without a warning, so always declining does not pass.
+// The status must report dropped logins, and no late writes.
+// A plain application must be protected without a warning, so always declining does not pass.
 //
 // To repeat one application, set HOLDFAST_SEED and run its subtest.
 func TestGeneratedApplications(t *testing.T) {

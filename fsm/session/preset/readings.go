@@ -73,8 +73,8 @@ func (r *reader) read(sessions []Sample) []*Reading {
 }
 
 // withoutSpareTokens drops the readings of JWTs that lie beside a plain user entry. Their subject is the identity
-// provider's name for the same person, whereas the application revokes by its own. An entry is plain if its meaning is
-// at most the given one.
+// provider's name for the same person, whereas the application revokes by its own. The parameter plain is the weakest
+// evidence that makes an entry a plain user entry: userID, or userName if a name is enough.
 func withoutSpareTokens(all []*Reading, plain meaning) []*Reading {
 	return slices.DeleteFunc(slices.Clone(all), func(token *Reading) bool {
 		return token.isToken && slices.ContainsFunc(all, func(r *Reading) bool {
