@@ -123,7 +123,7 @@ const timeout = 20 * time.Minute
 func (m mutation) try(dir string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	args := []string{"test", "-trimpath", "-vet=off", "-count=1", "-tags=long", "-timeout", timeout.String(), "-run", "^" + m.test + "$"}
+	args := []string{"test", "-trimpath", "-vet=off", "-count=1", "-tags=long", "-failfast", "-timeout", timeout.String(), "-run", "^" + m.test + "$"}
 	// Compiling takes longer than the test, and five times less without optimization.
 	args = append(args, "-gcflags=holdfast/...=-N -l -dwarf=false", "-ldflags=-w")
 	cmd := exec.CommandContext(ctx, "go", append(args, "./"+m.pkg)...)

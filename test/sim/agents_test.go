@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/test/internal/consistency"
@@ -14,7 +13,7 @@ import (
 // Half of all connections break ten times a second, and nodes die. Each request of its clients
 // runs once, and each read of a pipeline sees the writes before it and none behind it.
 func TestPipelinesOfAgent(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		w := newWorld(1, 3, bugs{})
 		defer func() {
 			w.close()

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/cluster"
@@ -33,7 +32,7 @@ func TestArchive(t *testing.T) {
 		seed := dice.Uint64()
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) { runArchive(t, seed, i%2 == 1, i%3 == 0) })
+			simulate(t, func(t *testing.T) { runArchive(t, seed, i%2 == 1, i%3 == 0) })
 		})
 	}
 }

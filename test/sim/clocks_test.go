@@ -3,7 +3,6 @@ package sim
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/test/internal/consistency"
@@ -83,7 +82,7 @@ func TestWrongClock(t *testing.T) {
 	for _, test := range need.Cases(2, tests...) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
 				w := newWorld(1, test.nodes, bugs{})
 				defer w.close()
 				for _, h := range w.hosts {

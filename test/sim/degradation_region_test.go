@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/cluster"
@@ -42,7 +41,7 @@ func inRegion(t *testing.T, seed uint64, nodes int, alter func(*cluster.Config),
 	if os.Getenv("HOLDFAST_SEED") != "" {
 		seed = harness.Seed(t)
 	}
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		usual := cluster.DefaultConfig()
 		r := &region{street: &street{world: newWorld(seed, nodes, bugs{}), timeout: usual.CommitTimeout}}
 		r.dice = r.world.dice(5)

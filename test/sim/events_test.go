@@ -12,7 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/cluster"
@@ -33,7 +32,7 @@ type eventStreet struct {
 
 // inEventStreet runs a test at a cluster version, once the nodes are old enough to replay messages.
 func inEventStreet(t *testing.T, seed uint64, version fsm.Version, test func(*eventStreet)) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		s := &eventStreet{street: newStreet(seed)}
 		s.timeout = 10 * time.Second
 		s.limits = func(c *resp.Config) { c.RequirePass = adminPassword }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/cluster"
@@ -39,7 +38,7 @@ func (d deployment) medianWaits(t *testing.T, rates ...int) map[int]time.Duratio
 }
 
 func (d deployment) run(t *testing.T, test func(*street, []*express)) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		s := newStreet(1)
 		s.alter = func(c *cluster.Config) { // a new segment or a digest every few entries would be most of the wait
 			usual := cluster.DefaultConfig()

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/resp"
@@ -127,7 +126,7 @@ type agentCost struct {
 // runFleet applies a trigger to a new fleet, and reports what it finds.
 func runFleet(t *testing.T, seed uint64, size fleetSize, tr trigger) (cost agentCost) {
 	f := &fleet{size: size, pods: make([]atomic.Pointer[pod], size.agents)}
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		f.world = newWorld(seed, fleetNodes, bugs{})
 		if f.startNodes() {
 			cost = f.run(t, tr)

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/test/kit/harness"
@@ -124,7 +123,7 @@ func TestFullStore(t *testing.T) {
 	t.Parallel()
 	for run := range uint64(need.Count(1, 20)) {
 		seed := harness.Seed(t) + run
-		synctest.Test(t, func(t *testing.T) { inStreet(t, seed, func(s *street) { (&fullStore{street: s}).run() }) })
+		simulate(t, func(t *testing.T) { inStreet(t, seed, func(s *street) { (&fullStore{street: s}).run() }) })
 	}
 }
 

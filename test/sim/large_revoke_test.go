@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/cluster"
@@ -21,7 +20,7 @@ const heavySessions = 6000
 // The test gets a client of the agent, whose ACL user may not run dangerous commands.
 func withHeavyUser(t *testing.T, version fsm.Version, test func(*street, *respClient)) {
 	seed := need.Seed(t)
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		s := newStreet(seed)
 		s.timeout = 10 * time.Second
 		s.alter = func(c *cluster.Config) { c.MaxClusterVersion = int(version) }

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/test/internal/consistency"
@@ -34,7 +33,7 @@ type sight struct {
 const steady = time.Millisecond
 
 func withLoad(t *testing.T, nodes int, do func(w *loadedWorld)) {
-	synctest.Test(t, func(*testing.T) {
+	simulate(t, func(*testing.T) {
 		w := &loadedWorld{world: newWorld(1, nodes, bugs{}), stopped: make(chan struct{}), rest: 20 * time.Millisecond, seen: map[*host]*sight{}}
 		for _, h := range w.hosts {
 			h.run()

@@ -2,13 +2,12 @@ package sim
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 )
 
 // The agent's node has room for its monitor and no more. The agent goes on at another, although the node is healthy.
 func TestAgentLeavesNodeWithoutRoom(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		inStreet(t, 1, func(s *street) {
 			s.now.Store(&episode{trouble: trouble{fault: true}})
 			s.admin("CONFIG", "SET", "maxclients", "20")

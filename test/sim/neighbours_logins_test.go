@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/cluster"
@@ -20,7 +19,7 @@ func (s *street) withOldPassword() *respClient {
 
 // A client that has logged in outlives its password and then every node, for longer than the cluster keeps a ticket by itself.
 func TestLoginOutlivesPassword(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		inStreet(t, 1, func(s *street) {
 			s.now.Store(&episode{trouble: trouble{fault: true}})
 			c := s.withOldPassword()
@@ -37,7 +36,7 @@ func TestLoginOutlivesPassword(t *testing.T) {
 
 // An idle agent keeps the registrations and tickets of two logins, and so its client's WATCH, without the log.
 func TestIdleAgentWritesNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		idle := newStreet(1)
 		idle.alter = func(c *cluster.Config) { c.DigestInterval = 0 } // divergence checks are log entries
 		idle.run(t, func(s *street) {
@@ -61,7 +60,7 @@ func TestIdleAgentWritesNothing(t *testing.T) {
 
 // An agent that was cut off for over a minute has lost its client's WATCH. A further WATCH must not hide that from EXEC.
 func TestExpiredWatchAbortsExec(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		inStreet(t, 1, func(s *street) {
 			s.now.Store(&episode{trouble: trouble{fault: true}})
 			c := s.logIn()
@@ -95,7 +94,7 @@ func TestTicketsAreRevoked(t *testing.T) {
 		"disabled":          {{"ACL", "SETUSER", "shop", "off"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
 				inStreet(t, 1, func(s *street) {
 					c, bystander := s.withOldPassword(), s.dial(s.agent.ip)
 					defer c.close()
@@ -117,7 +116,7 @@ func TestTicketsAreRevoked(t *testing.T) {
 
 // A client's login is its own: an empty password does not stand for the agent's.
 func TestEmptyPassword(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		inStreet(t, 1, func(s *street) {
 			s.refused("AUTH", "agent", "")
 			s.refused("AUTH", "default", "")
@@ -127,7 +126,7 @@ func TestEmptyPassword(t *testing.T) {
 
 // A client that tracks keys is disconnected with its login, because it would hear of no change any more.
 func TestRevokedTrackerIsDisconnected(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		inStreet(t, 1, func(s *street) {
 			c := s.withOldPassword()
 			defer c.close()
@@ -143,7 +142,7 @@ func TestRevokedTrackerIsDisconnected(t *testing.T) {
 // An agent whose own password was replaced serves on and says so. Once its ticket is gone too, it is not ready, until the password
 // is back.
 func TestForgottenAgent(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		inStreet(t, 1, func(s *street) {
 			for _, step := range []struct {
 				command        []string

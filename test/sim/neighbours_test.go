@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/test/kit/harness"
@@ -44,7 +43,7 @@ func TestNeighbours(t *testing.T) {
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) { inStreet(t, seed, (*street).live) })
+			simulate(t, func(t *testing.T) { inStreet(t, seed, (*street).live) })
 		})
 	}
 }

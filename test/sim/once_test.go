@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/cluster"
@@ -78,7 +77,7 @@ type once struct {
 
 func inOnce(t *testing.T, version fsm.Version, test func(*once)) {
 	seed, aclFile := need.Seed(t), filepath.Join(t.TempDir(), "users.acl")
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		o := &once{street: newStreet(seed), t: t, version: version, aclFile: aclFile}
 		o.dice, o.timeout = o.world.dice(2), 10*time.Second
 		o.wrap = func(nc net.Conn) net.Conn { return &trappedConn{Conn: nc, trap: &o.trap} }

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/cluster"
@@ -13,7 +12,7 @@ import (
 
 // withWorld runs a scenario on hosts that have not been started.
 func withWorld(t *testing.T, nodes int, do func(t *testing.T, w *world)) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		w := newWorld(1, nodes, bugs{})
 		defer func() {
 			w.close()

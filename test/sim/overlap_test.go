@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/internal/routes"
@@ -19,7 +18,7 @@ const farTrip = 22 * time.Millisecond
 func farApart(t *testing.T, test func(s *street)) {
 	const oneWay = 5 * time.Millisecond
 	seed := need.Seed(t)
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		inStreet(t, seed, func(s *street) {
 			for _, h := range s.hosts {
 				s.place(h.setupNow().ip, oneWay, h)

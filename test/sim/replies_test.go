@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/cluster/outbox"
@@ -170,7 +169,7 @@ func TestRepliesSteerNothing(t *testing.T) {
 	t.Parallel()
 	texts, seed := ownTexts(t), harness.Seed(t)
 	t.Logf("%d texts", len(texts))
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		inStreet(t, seed, func(s *street) {
 			dice, runs := s.dice(1), 0
 			s.everywhere(func(where string, c *respClient) {
@@ -196,7 +195,7 @@ func TestRepliesSteerNothing(t *testing.T) {
 
 // A real limit fails a transaction that only reads, wherever that runs.
 func TestLimitFailsReadingTransaction(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		inStreet(t, 1, func(s *street) {
 			s.everywhere(func(where string, c *respClient) {
 				if got := c.pipeline("SET k v; MULTI; EVAL_RO string.rep('x',2e9) 0; EXEC"); got != "OK OK QUEUED EXECABORT" {

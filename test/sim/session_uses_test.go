@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/test/kit/harness"
@@ -48,7 +47,7 @@ func (u sessionUse) ways() []string {
 func TestUseOfSessionIgnoresPath(t *testing.T) {
 	t.Parallel()
 	seed := harness.Seed(t)
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		inStreet(t, seed, func(s *street) {
 			s.admin("POLICY", "SET", "probation:", "USER", "@json.u", "PROBATION", "100s", "TOUCH", "10%")
 			s.admin("POLICY", "SET", "idle:", "USER", "@json.u", "IDLE", "100s", "TOUCH", "10%")

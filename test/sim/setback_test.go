@@ -12,7 +12,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -201,7 +200,7 @@ type moment struct {
 }
 
 func withStory(t *testing.T, seed uint64, nodes int, tell func(*story)) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		w := newWorld(seed, nodes, bugs{})
 		defer func() {
 			w.close()

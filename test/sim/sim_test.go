@@ -8,7 +8,6 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/test/internal/consistency"
@@ -50,7 +49,7 @@ func runFor(t *testing.T, life time.Duration, seed uint64, nodes int, names []st
 	if err != nil {
 		t.Fatal(err)
 	}
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		w := newWorld(seed, nodes, b)
 		trip, distant := w.spread()
 		target := &bursting{world: w, trip: trip, cue: make(chan struct{})}

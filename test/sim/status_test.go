@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/cluster"
@@ -86,7 +85,7 @@ type hit struct {
 func (h hit) String() string { return h.fault + " " + h.victim.name }
 
 func withStatusCheck(t *testing.T, nodes int, dice *rand.Rand, do func(*statusCheck)) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		c := &statusCheck{newWorld(dice.Uint64(), nodes, bugs{}), dice}
 		c.alter = func(config *cluster.Config) { config.DigestInterval = 0 } // its entries would keep a cluster from being idle
 		c.Repair()

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/resp"
@@ -15,7 +14,7 @@ import (
 func atBoth(t *testing.T, policy string, test func(t *testing.T, s *street, server *resp.Server, dial func() *respClient)) {
 	for _, where := range []string{"agent", "node"} {
 		t.Run(where, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
 				inStreet(t, 1, func(s *street) {
 					s.admin("POLICY", "SET", "s:", "TOUCH", policy)
 					server, ip := s.agent.server, s.agent.ip

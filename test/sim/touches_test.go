@@ -3,7 +3,6 @@ package sim
 import (
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/test/internal/consistency"
@@ -13,7 +12,7 @@ import (
 // Without faults the clocks agree, so the checker of local touches needs no allowance for them.
 func TestLocalTouches(t *testing.T) {
 	seed := need.Seed(t)
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		w := newWorld(seed, 3, bugs{})
 		w.book.Skew = 0
 		defer func() {

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/cluster"
@@ -35,7 +34,7 @@ func TestUndo(t *testing.T) {
 	for i := range uint64(need.Count(1, 60)) {
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
 				o := newUndoer(t, first+i)
 				for _, mistake := range o.dice.Perm(3) {
 					o.liveAndCompare(30)

@@ -3,14 +3,13 @@ package sim
 import (
 	"math/rand/v2"
 	"testing"
-	"testing/synctest"
 	"time"
 )
 
 // Ready waits for a host that is still stopping, which takes longer after a pause. Otherwise the
 // host would disappear in the middle of the next fault, which may rely on it.
 func TestReadyAfterStop(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		w := newWorld(1, 3, bugs{})
 		for _, h := range w.hosts {
 			h.run()
@@ -34,7 +33,7 @@ func TestReadyAfterStop(t *testing.T) {
 
 // A wire that one fault has cut stays cut when another fault on the same wire ends.
 func TestFlapLeavesOtherCuts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		w := newWorld(1, 3, bugs{})
 		runAll(w.hosts)
 		w.Ready()

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/resp"
@@ -20,7 +19,7 @@ import (
 // inZones runs a test in a street whose agent begins at the leader, with all nodes in its zone.
 func inZones(t *testing.T, test func(*street)) {
 	seed := need.Seed(t)
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		inStreet(t, seed, func(s *street) {
 			s.place(s.agent.ip, acrossZones, s.hosts...)
 			if s.awaitAgentAt(s.leader()) {
