@@ -40,7 +40,7 @@ type settings struct {
 	MaxClusterVersion int           `group:"Cluster" help:"Keep the cluster version from rising above N, so that a rollback stays possible. Set it before the first upgraded start. Default: no limit." placeholder:"N"`
 	LogStore          string        `group:"Cluster" hidden:"" help:"Ignored: the log is a WAL, and a Bolt log is migrated at the first start." placeholder:"wal|bolt"`
 	CommitTimeout     time.Duration `group:"Cluster" help:"Fail a command with CLUSTERDOWN or UNCERTAIN when it has waited this long for its outcome." default:"${commitTimeout}"`
-	ElectionTimeout   time.Duration `group:"Cluster" help:"Elect another leader when the current one has been silent for this long." default:"${electionTimeout}"`
+	ElectionTimeout   time.Duration `group:"Cluster" help:"Elect another leader when the current one has been silent for this long at most. If its heartbeats were regular, three quarters of this suffice." default:"${electionTimeout}"`
 	MaxClockSkew      time.Duration `group:"Cluster" help:"Let clock skew make a key expire at most this much early or late. A leader whose clock is off by more than half of it transfers leadership." default:"${maxClockSkew}"`
 	SnapshotBytes     cli.Size      `group:"Cluster" help:"Take a snapshot when the log has grown by this much. The node raises the value when its snapshots are large." default:"${snapshotBytes}"`
 	SnapshotRetain    int           `group:"Cluster" help:"Keep this many snapshots on the disk." default:"${snapshotRetain}"`

@@ -1,5 +1,6 @@
 // A login that survives the death of any node. README.md says how to try it.
 import { randomBytes } from 'node:crypto'
+import { setTimeout } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { RedisStore } from 'connect-redis'
 import express from 'express'
@@ -42,6 +43,15 @@ const call = (req, method) => promisify(req.session[method]).call(req.session)
 app.get('/', (req, res) => {
   const { user } = req.session
   if (!user) return res.send(loginForm())
+  req.session.visits++
+  res.send(home(user, req.session.visits))
+})
+
+// A slow page saves its session when it ends, even if the user has logged out in the meantime.
+app.get('/slow', async (req, res) => {
+  const { user } = req.session
+  if (!user) return res.redirect('/')
+  await setTimeout(10_000)
   req.session.visits++
   res.send(home(user, req.session.visits))
 })

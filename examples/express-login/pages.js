@@ -27,4 +27,5 @@ export const loginForm = (wrong = '') => page(`<h1>Log in</h1>
 export const home = (user, visits) => page(`<h1>Hello ${user}</h1>
 <p>Visits since you logged in: <b>${visits}</b></p>
 <p><a href="/devices">Your devices</a></p>
+<p><a href="/slow" target="_blank">A slow page</a> (10 s, in a new tab)</p>
 <form method="post" action="/logout"><button>Log out</button></form>`)

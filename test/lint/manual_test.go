@@ -27,7 +27,7 @@ func TestPagesNamedInSource(t *testing.T) {
 
 // Only the pages about upgrades and formats name another release than this one.
 func TestEarlierReleasesKeepToTheirPages(t *testing.T) {
-	histories := []string{"docs/CHANGELOG.md", "docs/operate/upgrade.md", "docs/internals/formats.md"}
+	histories := []string{"docs/CHANGELOG.md", "docs/operate/upgrade.md", "docs/operate/upgrade-older.md", "docs/internals/formats.md"}
 	release := regexp.MustCompile(`[^\d.](0\.[1-9]\d*\.\d+)`)
 	this := release.FindStringSubmatch(files(t, "main.go")["cmd/node/main.go"])[1]
 	for page, text := range files(t, ".md") {

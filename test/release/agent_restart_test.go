@@ -27,7 +27,7 @@ const (
 
 // testAgentRestart checks docs/operate/agents.md#restart-an-agent under systemd, at the cluster of the deployment guide.
 func testAgentRestart(t *testing.T, shared string) {
-	buildPreviousPackage(t, shared)
+	socketless := buildPackage(t, shared, "0.3.0", harness.Format5Release)
 	s := bootSite(t, shared)
 	s.deploy(s.page("operate/deploy.md"))
 	app := s.on["app1"]
@@ -42,7 +42,7 @@ func testAgentRestart(t *testing.T, shared string) {
 	s.testPauses()
 	testAgentFailures(app)
 	testProtectedMode(app, s.on["admin"])
-	testAgentRollback(app)
+	testAgentRollback(app, socketless)
 }
 
 // dialAgent connects from the machine to an agent, without waiting for it to answer.
@@ -168,9 +168,9 @@ func testProtectedMode(m, other machine) {
 }
 
 // testAgentRollback installs a release that takes no sockets: with its own unit, and then the binary alone.
-func testAgentRollback(m machine) {
+func testAgentRollback(m machine, deb string) {
 	for _, script := range []string{
-		"dpkg --force-confold --install /shared/" + previousPackage + "; cp /usr/bin/holdfast /root/previous",
+		"dpkg --force-confold --install /shared/" + deb + "; cp /usr/bin/holdfast /root/previous",
 		"systemctl stop holdfast-agent; install /root/previous /usr/bin/holdfast; systemctl start holdfast-agent",
 	} {
 		c := m.useAgent()

@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	releaseVersion = "0.4.0"
+	releaseVersion = "0.5.0"
 	nextVersion    = "99.0.0"
 	releaseName    = "holdfast_" + releaseVersion + "_linux_" + runtime.GOARCH
 )
@@ -48,6 +48,7 @@ func TestRelease(t *testing.T) {
 		testCompletion(t, filepath.Join(stage, "opt/hf/bin"))
 	})
 	t.Run("clone", func(t *testing.T) { testFirstSteps(t, clone, "$PATH", firstSteps(t, clone)) })
+	t.Run("tutorial", func(t *testing.T) { testTutorial(t, clone, tutorialSteps(t, clone)) })
 	t.Run("archive", func(t *testing.T) {
 		dir := t.TempDir()
 		mustRun(t, dir, "tar", "--extract", "--strip-components", "1", "--file", filepath.Join(old, releaseName+".tar.gz"))
@@ -56,6 +57,7 @@ func TestRelease(t *testing.T) {
 		testInstalled(t, filepath.Join(dir, "holdfast"))
 		testManPage(t, filepath.Join(dir, "holdfast.1"))
 		testArchiveSteps(t, dir)
+		testTutorial(t, dir, forArchive(tutorialSteps(t, dir)))
 	})
 	t.Run("chart", func(t *testing.T) {
 		cache, err := os.UserCacheDir()
@@ -98,8 +100,12 @@ func testArchiveSteps(t *testing.T, dir string) {
 	client, err := exec.LookPath("redis-cli")
 	noError(t, err)
 	noError(t, os.Symlink(client, filepath.Join(dir, "redis-cli")))
-	steps := replaced("bin/holdfast", "./holdfast", firstSteps(t, dir)...)
-	testFirstSteps(t, dir, "$PWD", replaced("make ", "./holdfast local ", steps...))
+	testFirstSteps(t, dir, "$PWD", forArchive(firstSteps(t, dir)))
+}
+
+// forArchive turns the steps for a clone into those for an unpacked archive.
+func forArchive(steps []step) []step {
+	return replaced("make ", "./holdfast local ", replaced("bin/holdfast", "./holdfast", steps...)...)
 }
 
 // testFirstSteps runs the README's commands with a search path. A network of its own has their ports free.

@@ -17,11 +17,13 @@ import (
 )
 
 const (
-	previousVersion = "0.3.0"
-	previousPackage = "holdfast_" + previousVersion + "_linux_" + runtime.GOARCH + ".deb"
+	previousVersion = "0.4.0"
 	bobsKey         = "sess:bob0Y3hbmHLWqxybPxIz3Nf538b8pUF1" // has the SHAPE of Express
 	bobsSession     = bobsKey + ` '{"cookie":{},"user":"bob"}' EX 86400`
+	gracesKey       = "blog:sess:graceY3hbmHLWqxybPxIz3Nf538b8pUF"
+	gracesSession   = gracesKey + ` '{"cookie":{},"user":"grace"}' EX 86400`
 	listPolicies    = "redis-cli -h db1 POLICY LIST"
+	asBlog          = "REDISCLI_AUTH=$(cat shop/private/blog.password) redis-cli --user blog -h db1 "
 )
 
 // takeUpgrade repeats each step on db1 for the other nodes, as the page tells its reader to.
@@ -42,52 +44,54 @@ func takeUpgrade(t *testing.T, g *guide) (upgrade, rollback, finish, after []ste
 // restorePoint is a stage of the upgrade in the archive.
 type restorePoint struct{ stage, index, policies string }
 
-// testUpgrade follows docs/operate/upgrade.md at a cluster that the previous release has set up, with policies, agents and an archive:
-// an upgrade that is held back, its rollback, and the upgrade for good. A drill runs throughout at the agent on db4, which is never
-// upgraded, and another at the upgraded agent on app1 while the nodes roll back and while the cluster version rises.
+// testUpgrade follows docs/operate/upgrade.md at a cluster that the previous release has set up, with policies, two applications, agents
+// and an archive: an upgrade that is held back, its rollback, and the upgrade for good. A drill runs throughout at each application's
+// agent. The one on app1 is upgraded and rolled back with the nodes, and the one on db4 is never upgraded.
 func testUpgrade(t *testing.T, shared string) {
 	t.Parallel()
-	buildPreviousPackage(t, shared)
+	previousPackage := buildPackage(t, shared, previousVersion, harness.Format6Release)
 	s := bootSite(t, shared)
 	upgrade, rollback, finish, after := takeUpgrade(t, s.page("operate/upgrade.md"))
-	s.deployPrevious()
+	s.deployPrevious(previousPackage)
 	policies := s.do("admin", listPolicies)
 	first := regexp.MustCompile(`holdfast-\S+\.age`).FindString(s.do("db1", "holdfast backups now"+nodeConfig))
-	endOldAgentsDrill := s.startDrill("db4", "throughout")
+	endShopsDrill := s.startDrill("app1", "shop")
+	endBlogsDrill := s.startDrill("db4", "blog")
 
 	var points []restorePoint
 	reach := func(stage, release, version string) (index string) {
 		s.wantRelease(release, version)
 		s.wantSessions("redis-cli -h db1", policies)
+		s.do("db4", "redis-cli GET "+gracesKey, "grace")
 		index = s.archive(stage)
 		points = append(points, restorePoint{stage, index, policies})
 		return index
 	}
-	reach("before", previousVersion, "5")
+	reach("before", previousVersion, "6")
 	s.follow(upgrade)
-	heldBack := reach("held-back", releaseVersion, "5")
+	heldBack := reach("held-back", releaseVersion, "6")
 
-	endDrill := s.startDrill("app1", "rollback")
-	s.follow(rollback[:len(rollback)-1])
-	endDrill()
-	s.follow(rollback[len(rollback)-1:]) // the agent
-	reach("rolled-back", previousVersion, "5")
+	s.follow(rollback)
+	reach("rolled-back", previousVersion, "6")
 	s.do("db1", "holdfast backups verify"+nodeConfig+" --until "+heldBack) // the old binary reads the new one's archive
-	s.do("db1", "sh db1/install.sh; cat /etc/holdfast/holdfast.conf", "Changed files: none", "max-cluster-version 5")
+	s.do("db1", "sh db1/install.sh; cat /etc/holdfast/holdfast.conf", "Changed files: none", "max-cluster-version 6")
 
 	s.follow(upgrade)
-	endDrill = s.startDrill("app1", "finish")
 	s.follow(finish[:len(nodeHosts)])
 	latest := fmt.Sprint(storage.LatestVersion)
 	s.do("admin", "for n in db1 db2 db3; do until redis-cli -h $n INFO raft | grep cluster_version:"+latest+"; do sleep 1; done; done")
 	s.follow(finish[len(nodeHosts):], "raft_members_holding_version:0")
 	reach("upgraded", releaseVersion, latest)
 
-	s.follow(after, "holdfast keeps running. Changed files: none", "holdfast-agent keeps running. Changed files: none", "Set: POLICY SET sess: SHAPE")
-	policies = s.do("admin", listPolicies, "{32}", "5%,local", "idle")
+	s.do("admin", "! "+asBlog+"SCAN 0", "NOPERM")
+	s.follow(after, "holdfast keeps running. Changed files: users.acl.", "Set: POLICY SET sess: ANONYMOUS evict")
+	if keys := s.do("admin", asBlog+"--scan", gracesKey); strings.Count(keys, "sess:") != 1 {
+		t.Errorf("the blog sees other sessions than its own:\n%s", keys)
+	}
+	policies = s.do("admin", listPolicies, "{32}", "5%,local", "idle", "anonymous")
 	reach("detected", releaseVersion, latest)
-	endDrill()
-	endOldAgentsDrill()
+	endShopsDrill()
+	endBlogsDrill()
 	s.wantNewInstallers()
 
 	for _, point := range points {
@@ -95,39 +99,40 @@ func testUpgrade(t *testing.T, shared string) {
 	}
 }
 
-// buildPreviousPackage does nothing if an earlier test has built the package. At most one of its callers may be a parallel test.
-func buildPreviousPackage(t *testing.T, dir string) {
-	path := filepath.Join(dir, previousPackage)
-	if _, err := os.Stat(path); err == nil {
-		return
-	}
+// buildPackage builds the Debian package of an earlier release into a directory, and returns the file's name.
+func buildPackage(t *testing.T, dir, version, commit string) string {
+	name := "holdfast_" + version + "_linux_" + runtime.GOARCH + ".deb"
 	source := t.TempDir()
-	noError(t, harness.UnpackRelease(harness.Format5Release, source))
+	noError(t, harness.UnpackRelease(commit, source))
 	mustRun(t, source, "make", "dist", "PLATFORMS=linux/"+runtime.GOARCH)
-	noError(t, os.Rename(filepath.Join(source, "dist", previousPackage), path))
+	noError(t, os.Rename(filepath.Join(source, "dist", name), filepath.Join(dir, name)))
+	return name
 }
 
-// deployPrevious follows the previous release's own deployment guide with its own tools, and adds an agent on db4. It leaves ada
-// logged in, and bob logged out.
-func (s site) deployPrevious() {
-	s.do("admin", "dpkg --purge holdfast; cp /shared/"+previousPackage+" .; dpkg --install "+previousPackage)
+// deployPrevious follows the previous release's own manual with its own tools, and adds the application blog with an agent on db4. It
+// leaves ada logged in at the shop, grace logged in at the blog, and bob logged out.
+func (s site) deployPrevious(deb string) {
+	s.do("admin", "dpkg --purge holdfast; cp /shared/"+deb+" .; dpkg --install "+deb)
 	s.do("admin", "holdfast version", "holdfast "+previousVersion)
 	s.deploy(s.page("operate/deploy.md"))
+	s.follow(s.page("operate/security.md").take(s.t, "Passwords and users"))
 	g := s.page("operate/deploy.md")
-	s.follow(replaced("app1", "db4", g.take(s.t, "Agents")...))
+	s.follow(replaced("application", "blog", replaced("app1", "db4", g.take(s.t, "Agents")...)...))
 	s.logIn()
-	s.follow(g.take(s.t, "The session preset"), "Set: POLICY PRESET express", "TOUCH 5%,local")
+	s.do("db4", "redis-cli SET "+gracesSession)
+	s.follow(g.take(s.t, "The session policies"), "Set: POLICY PRESET express", "blog:sess:", "TOUCH 5%,local")
 	s.do("admin", "redis-cli -h db1 POLICY SET sess: IDLE 1h FENCE 1h; redis-cli -h db1 SET "+bobsSession+"; redis-cli -h db1 DEL "+bobsKey)
 }
 
-// startDrill puts load on a host's agent. The function that it returns ends the drill, which must pass.
-func (s site) startDrill(host, unit string) (end func()) {
-	prefix := "holdfast:drill:" + unit + ":"
-	s.do(host, "systemd-run --unit "+unit+" holdfast drill --nodes 127.0.0.1 --for 1h --prefix "+prefix)
-	s.on[host].await("redis-cli --scan", prefix)
+// startDrill puts load on a host's agent, with keys that begin with an application's name. The function that it returns ends the
+// drill, which must pass.
+func (s site) startDrill(host, application string) (end func()) {
+	prefix := application + ":drill:"
+	s.do(host, "systemd-run --unit drill holdfast drill --nodes 127.0.0.1 --for 1h --prefix "+prefix)
+	s.do("admin", "until redis-cli -h db1 --scan | grep "+prefix+" > /dev/null; do sleep 1; done")
 	return func() {
 		s.wantServing()
-		s.do(host, "systemctl stop "+unit+"; journalctl --sync; journalctl --output cat --unit "+unit, "PASS.")
+		s.do(host, "systemctl stop drill; journalctl --sync; journalctl --output cat --unit drill", "PASS.")
 	}
 }
 
@@ -142,21 +147,23 @@ func (s site) wantRelease(release, clusterVersion string) {
 	s.wantServing()
 }
 
-// wantNewInstallers checks that they refuse the previous release and an outdated folder, and that the hold-back has left no edit behind.
+// wantNewInstallers checks that they work with the previous release and refuse an outdated folder, and that the hold-back has left
+// no edit behind.
 func (s site) wantNewInstallers() {
 	s.do("db1", "mv db1 outdated")
-	s.do("admin", "holdfast init --out shop --backup-s3-addressing path; scp -r shop/db1 db1:; scp -r shop/application db4:")
-	s.do("db4", "! sh application/install.sh", "upgrade the package first")
+	s.do("admin", "holdfast init --out shop --backup-s3-addressing path; scp -r shop/db1 db1:; scp -r shop/blog db4:")
+	s.do("db4", "sh blog/install.sh", "Changed files: none")
 	s.do("db1", "sh db1/install.sh", "Changed files: holdfast.conf.")
 	s.do("db1", "! sh outdated/install.sh", "older")
 }
 
-// wantSessions checks that the policies stand, that ada's session is known, and that bob's logout holds.
+// wantSessions checks that the policies stand, that the sessions of ada and grace are known, and that bob's logout holds.
 func (s site) wantSessions(client, policies string) {
 	s.t.Helper()
 	s.do("admin", client+" POLICY LIST", policies)
 	s.do("admin", client+" SET "+bobsSession+"; "+client+" GET "+bobsKey, "(nil)")
 	s.do("admin", "until "+client+" SESSION COUNT ada; do sleep 1; done", "(integer) 1") // a new cluster version may index anew
+	s.do("admin", client+" SESSION COUNT grace", "(integer) 1")
 }
 
 // archive writes the name of a stage into a key, and returns an index after that write once the archive has it.

@@ -124,7 +124,7 @@ func formerSecrets(former, present []byte) []string {
 // Warn logs each setting that is still read by the rules of an earlier release.
 func (u Upgrade) Warn(log *slog.Logger) {
 	for _, origin := range u.differing {
-		log.Warn("the release that wrote this data read a setting differently, and its reading stays in force; see docs/operate/upgrade.md",
+		log.Warn("the release that wrote this data read a setting differently, and its reading stays in force; see docs/operate/upgrade-older.md",
 			"setting", origin)
 	}
 }
