@@ -26,7 +26,7 @@ func (p *process) serve(node *cluster.Node) *resp.Server {
 		h.world.limits(&config)
 	}
 	server := resp.New(config, node, h.world.log.logger())
-	node.Listen(server)
+	node.Listen(notedServer{server, h})
 	alive := func() bool { return !p.dead.Load() }
 	l, err := h.world.network.Listen(p.setup.ip, p.setup.ip+clientPort, alive)
 	if err == nil {
@@ -38,6 +38,17 @@ func (p *process) serve(node *cluster.Node) *resp.Server {
 		h.world.find("%s does not serve: %v", h.name, err)
 	}
 	return server
+}
+
+// notedServer is a node's listener, which also tells the journal when the node has installed a snapshot.
+type notedServer struct {
+	*resp.Server
+	host *host
+}
+
+func (s notedServer) Skipped(index uint64) {
+	s.host.world.log.noteSnapshot(s.host.name, index)
+	s.Server.Skipped(index)
 }
 
 // agentHost is a host with an agent. Faults break its wires, but not its process.

@@ -23,9 +23,13 @@ type journal struct {
 	mayFork       atomic.Bool // old copies may hold a term again
 	unrecorded    atomic.Bool // a leader has made a backup that the cluster could not record
 
-	mu    sync.Mutex
-	lines []string
-	terms map[string]string // term -> its leader
+	mu        sync.Mutex
+	lines     []string
+	terms     map[string]string // term -> its leader
+	installed time.Time         // when a node last installed a snapshot
+
+	// snapshotFailovers counts the failovers of agents from a node that may have skipped their subscribers' messages with a snapshot.
+	snapshotFailovers atomic.Int64
 }
 
 const journalLines = 3000
@@ -67,6 +71,23 @@ func (j *journal) lead(term, leader string) {
 	}
 }
 
+func (j *journal) noteSnapshot(node string, index uint64) {
+	j.add(node, fmt.Sprint("has installed the snapshot at index ", index))
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.installed = time.Now()
+}
+
+// noteMissedReplay notes that an agent has left a node that cannot replay messages. A node remembers for a minute that a snapshot has
+// made it skip some.
+func (j *journal) noteMissedReplay() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if time.Since(j.installed) <= time.Minute {
+		j.snapshotFailovers.Add(1)
+	}
+}
+
 func (j *journal) logger() *slog.Logger { return slog.New(&handler{journal: j}) }
 
 // handler passes on what a node logs.
@@ -94,6 +115,9 @@ func (h *handler) Handle(_ context.Context, r slog.Record) error {
 	}
 	if r.Message == "the cluster cannot commit the record of this backup; making it anyway" {
 		h.journal.unrecorded.Store(true)
+	}
+	if r.Message == "disconnecting from node" && strings.Contains(values["reason"], "lacks messages") {
+		h.journal.noteMissedReplay()
 	}
 	h.journal.add(h.node, b.String())
 	unexplainedFork := r.Message == "two histories" && !h.journal.mayFork.Load()

@@ -92,7 +92,7 @@ const settleTime = 22 * time.Second
 // episode runs some neighbours beside a trouble.
 func (s *street) episode(name string, beside []string) {
 	s.Note("episode %s, beside %v", name, beside)
-	t, failovers := troubles[name], s.agent.nodes.Health().Failovers
+	t, failovers := troubles[name], s.unexplainedFailovers()
 	s.now.Store(&episode{name: fmt.Sprint(name, " beside ", beside), trouble: t})
 	bad := &crowd{}
 	for i, name := range beside {
@@ -107,13 +107,17 @@ func (s *street) episode(name string, beside []string) {
 	t.do(s, s.dice(uint64(time.Since(s.start))))
 	time.Sleep(3 * time.Second)
 	bad.stop()
-	health := s.agent.nodes.Health()
-	if more := health.Failovers - failovers; more > 0 && !t.fault {
+	if more := s.unexplainedFailovers() - failovers; more > 0 && !t.fault {
 		s.fail(kindFailover, "%d failovers", more)
 	}
-	if health.Err != nil {
-		s.fail(kindReady, "%v", health.Err)
+	if err := s.agent.nodes.Health().Err; err != nil {
+		s.fail(kindReady, "%v", err)
 	}
+}
+
+// unexplainedFailovers counts the agent's failovers, except those that TestMoveAfterSnapshot describes.
+func (s *street) unexplainedFailovers() int64 {
+	return int64(s.agent.nodes.Health().Failovers) - s.log.snapshotFailovers.Load()
 }
 
 // mostConns is more than the clients that are at the agent at any one time, and far less than their logins.
