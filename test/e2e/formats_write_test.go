@@ -83,6 +83,10 @@ func (f fixture) write(t *testing.T) {
 			for line := range strings.Lines(strings.ReplaceAll(claimOfGreatestID+savesAtLimit+confinedUser+retriedLogin, "%", part)) {
 				run(strings.Fields(line)...)
 			}
+			suite.Do(t, conn, "POLICY", "SET", part+":many:", "USER", "@json.user")
+			suite.Do(t, conn, "EVAL", manySessions, "0", part+":many:")
+			suite.Do(t, conn, "SESSION", "REVOKE", "USER", "many")
+			suite.Do(t, conn, "EVAL", slowScript, "0") // last, because the next entry clears its record
 		}
 		if part == "snapshot" {
 			suite.Do(t, conn, "SAVE")
@@ -128,6 +132,12 @@ EXEC`
 
 // portableMath stores numbers whose bits format 7 has changed.
 const portableMath = `redis.call('RPUSH', KEYS[1], math.sin(math.pi), math.acos(0.99999999), math.log10(1e15), 10^308, bit.tobit(tonumber('nan')))`
+
+// manySessions gives one user so many sessions that format 7 revokes them in steps.
+const manySessions = `for i = 1, 6000 do redis.call('SET', ARGV[1] .. i, '{"user":"many"}') end`
+
+// slowScript is slow enough for format 7 to record it in the state.
+const slowScript = `for i = 1, 2000000 do end`
 
 // claimOfGreatestID leaves a delivery count of 2 by the rules of format 7, and a higher one by earlier rules.
 const claimOfGreatestID = `XADD %:full 18446744073709551615-18446744073709551615 a 1
