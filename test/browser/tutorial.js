@@ -71,7 +71,7 @@ const actions = {
     await page.goto(`http://127.0.0.1:${node === '1' ? 8002 : 8001}`)
     await sees(page, `n${node} is down`)
     await sees(page, 'writes waited')
-    await screenshot(page, 'failover', 1280, 960)
+    await screenshot(page, 'failover', 1280, 850)
   },
   'race': async (page) => assert.equal(await raceLogout(page), 'Hello ada'),
   'race-with-policy': async (page) => {
@@ -79,7 +79,7 @@ const actions = {
     await page.goto('http://127.0.0.1:8001')
     await page.getByRole('link', { name: 'Sessions', exact: true }).click()
     await sees(page, /^Late writes dropped[1-9]/)
-    await screenshot(page, 'sessions', 1280, 720)
+    await screenshot(page, 'sessions', 1280, 545)
   },
   'log-in-twice': async (page) => {
     await logIn(page)
