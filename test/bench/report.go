@@ -83,7 +83,7 @@ func pages(results map[benchmark][]sample) string {
 		return ""
 	}
 	return fmt.Sprintf("**An Express application** serves %.0f pages per second through an agent at a follower, and %.0f on a default Redis.\n"+
-		"The ratio is %s.\n\n", median(mine, sample.getRate), median(theirs, sample.getRate), withRange(compare(mine, theirs)))
+		"The median of the rounds' ratios is %s.\n\n", median(mine, sample.getRate), median(theirs, sample.getRate), withRange(compare(mine, theirs)))
 }
 
 // rates returns the rate and the latency of each load on each target.

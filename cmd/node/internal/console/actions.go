@@ -35,7 +35,7 @@ func moveLeader(r *request) (any, error) {
 	id, node := r.Form.Get("id"), r.console.Node
 	canLead := func(m status.Member) bool { return m.ID == id && m.Voter && m.Reachable }
 	if !slices.ContainsFunc(node.Membership().Members, canLead) {
-		return nil, badRequest("%q is not a reachable voter", clip(id, 256))
+		return nil, badRequest("%q is not a reachable voter; holdfast member list shows the ids", clip(id, 256))
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), leadTimeout)
 	defer cancel()

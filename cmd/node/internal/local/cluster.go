@@ -149,7 +149,7 @@ func (c *cluster) printLeader() error {
 				return nil
 			}
 		}
-		return errors.New("no leader")
+		return fmt.Errorf("no leader, which takes two running nodes: see %s status", invocation())
 	})
 }
 

@@ -52,7 +52,8 @@ The directory remembers base, flags and password; an empty variable clears the l
 name other files, addresses or secrets are ignored, because they may be those of production.
 
 A tool such as holdfast status uses this cluster if it is given no address and nothing listens at its
-default one. It has to run in the same directory, or with the same HOLDFAST_DIR.`
+default one. It has to run in the same directory, or with the same HOLDFAST_DIR. Only health,
+may-stop and pre-stop never do so.`
 }
 
 var clusterVerbs = map[string]func(*cluster) error{
@@ -105,7 +106,7 @@ func (Command) Run(ctx *kong.Context) error {
 	s.base = cmp.Or(base, s.base)
 	c := newCluster(s)
 	if slices.Contains([]string{"agent", "wait", "leader"}, verb.Name) && len(running(c.nodes...)) == 0 {
-		return fmt.Errorf("no node runs in %s", c.dir)
+		return fmt.Errorf("no node runs in %s; start them with %s up", c.dir, invocation())
 	}
 	if starts {
 		return c.runOrUndo(verb, base == 0)

@@ -72,7 +72,8 @@ func start(processes ...*process) error {
 			return fmt.Errorf("%s runs already", p.title)
 		}
 		if err := checkPorts(strings.Join(p.args, " ")); err != nil {
-			return fmt.Errorf("start %s: %w; to use other ports, run %s down, and then up with another HOLDFAST_BASE", p.title, err, invocation())
+			return fmt.Errorf("start %s: %w; lsof -i :PORT finds its process, which may be a node whose directory was deleted; "+
+				"to use other ports, run %s down, and then up with another HOLDFAST_BASE", p.title, err, invocation())
 		}
 	}
 	for _, p := range processes {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 )
 
@@ -36,7 +37,7 @@ func (c *mayStopCommand) Run() error {
 		return errors.New("with several nodes to ask, name the one that is to stop: holdfast may-stop ID")
 	}
 	deadline := time.Now().Add(c.Wait)
-	for {
+	for attempt := 1; ; attempt++ {
 		why, err := c.mayStop(context.Background(), c.ID)
 		if err == nil {
 			fmt.Println(why)
@@ -44,6 +45,9 @@ func (c *mayStopCommand) Run() error {
 		}
 		if time.Until(deadline) <= 0 {
 			return err
+		}
+		if attempt == 1 {
+			fmt.Fprintf(os.Stderr, "holdfast: asking again for up to %v; the answer so far: %v\n", c.Wait, err)
 		}
 		time.Sleep(min(mayStopInterval, time.Until(deadline)))
 	}

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"slices"
+	"strings"
 )
 
 // memberCommand is "holdfast member", which lists and changes the membership without a Redis client, since the
@@ -44,7 +45,11 @@ type memberRemove struct {
 }
 
 func (r *memberRemove) Run(m *memberCommand) error {
-	if err := m.post(context.Background(), "cluster/forget", url.Values{"id": {r.ID}}, &struct{}{}); err != nil {
+	err := m.post(context.Background(), "cluster/forget", url.Values{"id": {r.ID}}, &struct{}{})
+	if strings.Contains(fmt.Sprint(err), "can't forget myself") { // Redis's reply, which does not say what to do
+		return fmt.Errorf("%s is the node that was asked: stop it first, and ask another", terminalSafe(r.ID))
+	}
+	if err != nil {
 		return err
 	}
 	fmt.Println(terminalSafe(r.ID), "is removed; drop it from --join of the other nodes")

@@ -48,6 +48,9 @@ func (r *revokeCommand) Run() error {
 	if r.Prefix != nil && strings.Contains(fmt.Sprint(err), "either handle or all=1") {
 		return fmt.Errorf("nothing was revoked: the node at %s is of an earlier release, which does not know --prefix", r.at.base.Host)
 	}
+	if strings.Contains(fmt.Sprint(err), "no session policy is set") {
+		return fmt.Errorf("%w, or run holdfast sessions detect --apply", err)
+	}
 	if err != nil {
 		return err
 	}
