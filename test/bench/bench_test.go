@@ -69,7 +69,6 @@ func TestReport(t *testing.T) {
 	for row, want := range map[string]int{
 		`serves \d+ pages .* and \d+ on .*\nThe median .* ratios is \d`: 1,
 		`(?m)^\| web[^|]*( \| \d+, \d+\.\d\d ms){5} \|$`:                4,
-		`(?m)^\| web[^|]*( \| \d+\.\d\d \(\S+ to \S+\)){3} \|$`:         4,
 	} {
 		if rows := regexp.MustCompile(row).FindAll(text, -1); len(rows) != want {
 			t.Errorf("%d rows like %s, want %d:\n%s", len(rows), row, want, text)

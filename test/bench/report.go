@@ -67,8 +67,6 @@ func (p page) write(o options, results map[benchmark][]sample) error {
 	text.WriteString(pages(results))
 	text.WriteString("**Requests per second at the store alone,** with the median latency.\n\n")
 	text.WriteString(markdown(rates(results)))
-	text.WriteString("\n**Ratios of the rates,** where higher is better.\n\n")
-	text.WriteString(markdown(shares(results)))
 	fmt.Fprintf(&text, "\n![Requests per second and latency, by the number of concurrent requests](%s)\n", filepath.Base(drawing))
 	text.WriteString(method(o))
 	fmt.Fprintf(&text, "Other processes took at most %.2f CPUs in a round. Machine: %s.\n", worstDisturbance(results), harness.Machine())
@@ -99,21 +97,6 @@ func rates(results map[benchmark][]sample) [][]string {
 			row = append(row, fmt.Sprintf("%.0f, %.2f ms", median(samples, sample.getRate), median(samples, sample.getP50)))
 		}
 		rows = append(rows, row)
-	}
-	return rows
-}
-
-// shares returns what each load gets of the rate that it has on a redis-server.
-func shares(results map[benchmark][]sample) [][]string {
-	rows := [][]string{{"Load", "Leader ÷ Redis with fsync", "Agent at the leader ÷ Redis with fsync", "Agent at the leader ÷ default Redis"}}
-	for _, l := range reportLoads {
-		if !complete(l, results) {
-			continue
-		}
-		share := func(mine, theirs target) string {
-			return withRange(compare(results[benchmark{l, mine}], results[benchmark{l, theirs}]))
-		}
-		rows = append(rows, []string{title(l), share(leader, always), share(leaderAgent, always), share(leaderAgent, stock)})
 	}
 	return rows
 }

@@ -37,11 +37,11 @@ func reportZones(binary, dir string, o options, p page, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprint(out, results.markdown(o, results.acrossZones))
+	fmt.Fprint(out, results.markdown(o))
 	if o.report == "" {
 		return nil
 	}
-	text := results.markdown(o, results.waits)
+	text := results.bySetting(o, results.waits)
 	return os.WriteFile(p.path, []byte(p.before+zonesMark+text+endMark+p.after), 0o644)
 }
 

@@ -49,13 +49,16 @@ func (r *zoneResults) ratioTo(t zoneTrial, mine figure, other zoneTrial, theirs 
 	return withRange(ratios)
 }
 
-// markdown returns the results: Express on one connection, the main ratios of other loads, then a table for each setting,
-// which is acrossZones or waits.
-func (r *zoneResults) markdown(o options, table func(options, setting) [][]string) string {
-	var text strings.Builder
+// markdown returns all results: Express on one connection, the main ratios of other loads, and then each setting in full.
+func (r *zoneResults) markdown(o options) string {
 	summaries := []string{compact(r.express()), compact(r.expressByPrevious()), compact(r.headlines(o))}
 	summaries = slices.DeleteFunc(summaries, func(table string) bool { return table == "" })
-	text.WriteString(strings.Join(summaries, "\n"))
+	return strings.Join(summaries, "\n") + r.bySetting(o, r.acrossZones)
+}
+
+// bySetting returns a table for each setting, which is acrossZones or waits, and then the method.
+func (r *zoneResults) bySetting(o options, table func(options, setting) [][]string) string {
+	var text strings.Builder
 	for _, at := range zonedSettings {
 		if r.conditions[at] != "" {
 			fmt.Fprintf(&text, "\n**Round trips of %s.** %s\n\n%s", at.title(), r.conditions[at], compact(table(o, at)))

@@ -35,7 +35,7 @@ func TestZones(t *testing.T) {
 		t.Fatal(err)
 	}
 	text, err := os.ReadFile(page)
-	if err != nil || !strings.HasPrefix(string(text), "before\n"+zonesMark+"| Round trip") || !strings.HasSuffix(string(text), rest) {
+	if err != nil || !strings.HasPrefix(string(text), "before\n"+zonesMark+"\n**Round trips of") || !strings.HasSuffix(string(text), rest) {
 		t.Errorf("the page: %v\n%s", err, text)
 	}
 	const ratio = ` \| \d+\.\d\d \(\S+ to \S+\)`
@@ -87,7 +87,7 @@ func TestZoneRatios(t *testing.T) {
 		}
 	}
 	o := options{only: regexp.MustCompile("django|express")}
-	text := r.markdown(o, r.acrossZones) + r.markdown(o, r.waits)
+	text := r.markdown(o) + r.bySetting(o, r.waits)
 	for _, want := range []string{
 		"a read from the worst zone ÷ Redis in another zone | 2.00 (2.00 to 2.00) | 0.95 (0.75 to 1.15) † | unsupported |",
 		"mean of the zones ÷ Redis in another zone | 1.50 (1.50 to 1.50) | 0.82 (0.75 to 0.88) |",
@@ -141,7 +141,7 @@ func TestExpressTables(t *testing.T) {
 	add(localTouches, 1, 2, 3, 3)
 	add(noPolicy.previous(), 10, 30, 20, 12)
 	add(localTouches.previous(), 5, 5, 5, 15)
-	text := r.markdown(options{}, r.waits)
+	text := r.markdown(options{})
 	for _, want := range []string{
 		"| 0.4 ms | 2000 | 4.00; 5.0 | 6.00; 8.0 | 1.50 (1.50 to 1.50) | 2.00; 3.0 | 0.50 (0.50 to 0.50) | 0.33 / 2.00 / 1.00 |\n\n",
 		"| 0.4 ms | 2000 | No policy | 20.00; 30.0 | 5.00 (5.00 to 5.00) | 0.30 (0.30 to 0.30) | 0.50 (0.50 to 0.50) |\n",
