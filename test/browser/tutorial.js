@@ -42,7 +42,7 @@ async function logIn(page) {
 
 // Logs out while the slow page loads, and returns the heading of the first tab afterwards.
 async function raceLogout(page) {
-  for (;;) {
+  for (let attempt = 1; ; attempt++) {
     let loaded = false
     const opened = page.context().waitForEvent('page').finally(() => { loaded = true })
     await page.getByRole('link', { name: 'A slow page' }).click()
@@ -52,6 +52,7 @@ async function raceLogout(page) {
     const inTime = !loaded
     const slow = await opened
     if (await heading(slow) === 'Hello ada' && inTime) break
+    assert.ok(attempt < 20, 'no logout came while the slow page was loading')
     await logIn(page) // on a slow machine, the logout can come before or after the slow page
   }
   await page.reload()

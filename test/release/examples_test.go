@@ -48,24 +48,28 @@ func TestExamplesFromArchive(t *testing.T) {
 			page, err := os.ReadFile(filepath.Join(dir, "README.md"))
 			noError(t, err)
 			script := exampleScript(string(page), logins[example.Name()])
-			out, err := runIn(top, nil, "unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-exc", script)
+			out, err := runIsolated(top, script)
 			noError(t, containsAll(out, err, "\nthe login has survived\n"))
 		})
 	}
 }
 
+// startExample returns a script that runs an example's command in the background, and waits until the example serves.
+func startExample(command string) string {
+	command = strings.Replace(command, "npm install && ", "", 1)
+	const probe = "curl --silent --show-error --output /dev/null --retry-connrefused --retry-delay 1 http://127.0.0.1:3000"
+	return fmt.Sprintf("(%s) &\n%s --retry %.0f", command, probe, wait.Timeout.Seconds())
+}
+
 // exampleScript returns the commands of a README. It logs in once the application serves, and reloads the page after each kill.
 func exampleScript(page string, login [2]string) string {
 	const browser = "curl --silent --show-error --fail --cookie jar --cookie-jar jar http://127.0.0.1:3000/"
-	script := []string{"PATH=$PATH:/usr/sbin ip link set lo up"}
+	script := []string{"set -x"}
 	for line := range strings.SplitSeq(page, "\n") {
 		switch command, isCommand := strings.CutPrefix(line, "    "); {
 		case !isCommand:
 		case strings.HasPrefix(command, "cd "): // the second terminal
-			script = append(script,
-				"("+strings.Replace(command, "npm install && ", "", 1)+") &",
-				fmt.Sprintf("%s --retry-connrefused --retry-delay 1 --retry %.0f", browser, wait.Timeout.Seconds()),
-				fmt.Sprintf("%s%s --data '%s'", browser, login[0], login[1]))
+			script = append(script, startExample(command), browser, fmt.Sprintf("%s%s --data '%s'", browser, login[0], login[1]))
 		case strings.Contains(command, "local kill"):
 			script = append(script, command, browser+" | grep -w ada", "echo the login has survived")
 		default:

@@ -108,14 +108,20 @@ func forArchive(steps []step) []step {
 	return replaced("make ", "./holdfast local ", replaced("bin/holdfast", "./holdfast", steps...)...)
 }
 
-// testFirstSteps runs the README's commands with a search path. A network of its own has their ports free.
+// runIsolated runs a script in its own namespaces, where the manual's ports are free and no process outlives it.
+func runIsolated(dir, script string) (string, error) {
+	const loopback = "PATH=$PATH:/usr/sbin ip link set lo up\n"
+	return runIn(dir, nil, "unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-ec", loopback+script)
+}
+
+// testFirstSteps runs the README's commands with a search path.
 func testFirstSteps(t *testing.T, dir, path string, steps []step) {
 	need.Root(t)
-	script := "PATH=$PATH:/usr/sbin ip link set lo up; unset HOLDFAST_BIN; PATH=" + path
+	script := "unset HOLDFAST_BIN; PATH=" + path
 	for _, s := range replaced("redis-cli", "redis-cli --no-raw", steps...) {
 		script += "\n" + s.command
 	}
-	out, err := runIn(dir, nil, "unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-ec", script+"\ntrue")
+	out, err := runIsolated(dir, script+"\ntrue")
 	t.Log(out)
 	noError(t, containsAll(out, err, `"ada"`, "leader killed", "PASS"))
 	for _, s := range steps {

@@ -12,7 +12,6 @@ import (
 
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
-	"holdfast/test/kit/wait"
 )
 
 const stepSeparator = "--- next step ---"
@@ -43,7 +42,7 @@ func testTutorial(t *testing.T, dir string, steps []step) {
 	defer os.Remove(modules)
 	noError(t, os.RemoveAll(filepath.Join(dir, "data")))
 
-	out, err := runIn(dir, nil, "unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-ec", tutorialScript(t, steps))
+	out, err := runIsolated(dir, tutorialScript(t, steps))
 	t.Log(out)
 	noError(t, err)
 	outputs := strings.Split(out, stepSeparator)
@@ -57,14 +56,12 @@ func tutorialScript(t *testing.T, steps []step) string {
 	chromium, err := exec.LookPath("chromium")
 	noError(t, err)
 	reader := fmt.Sprintf("node %q %q %q", filepath.Join(harness.Root(), "test/browser/tutorial.js"), chromium, t.TempDir())
-	script := []string{"PATH=$PATH:/usr/sbin ip link set lo up"}
+	var script []string
 	pending := readerActions
 	for _, s := range steps {
 		switch {
 		case strings.HasSuffix(s.command, "npm start"): // the second terminal
-			script = append(script,
-				"("+strings.Replace(s.command, "npm install && ", "", 1)+") &",
-				fmt.Sprintf("curl -so /dev/null --retry-connrefused --retry-delay 1 --retry %.0f http://127.0.0.1:3000", wait.Timeout.Seconds()))
+			script = append(script, startExample(s.command))
 		case strings.HasSuffix(s.command, "local leader"):
 			script = append(script, "leader=$("+s.command+")")
 		default:

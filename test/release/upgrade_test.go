@@ -14,6 +14,7 @@ import (
 
 	"holdfast/cluster/storage"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 const (
@@ -129,7 +130,10 @@ func (s site) deployPrevious(deb string) {
 func (s site) startDrill(host, application string) (end func()) {
 	prefix := application + ":drill:"
 	s.do(host, "systemd-run --unit drill holdfast drill --nodes 127.0.0.1 --for 1h --prefix "+prefix)
-	s.do("admin", "until redis-cli -h db1 --scan | grep "+prefix+" > /dev/null; do sleep 1; done")
+	wait.For(s.t, func() error {
+		keys, err := s.try(at("admin", "redis-cli -h db1 --scan"))
+		return containsAll(keys, err, prefix)
+	})
 	return func() {
 		s.wantServing()
 		s.do(host, "systemctl stop drill; journalctl --sync; journalctl --output cat --unit drill", "PASS.")
