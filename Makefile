@@ -79,7 +79,8 @@ lint: fmt
 # Nobody runs these binaries, and they compile faster without optimization.
 quick = -gcflags 'all=-N -l -dwarf=false' -ldflags -w
 
-platforms: # the binary cross-compiles for every developer's platform
+platforms: # the binary cross-compiles for every developer's platform, and fsm rounds alike on each
+	$(go) test -vet off -count 1 -tags long -run '^TestNoImplicitFusedMultiplyAdd$$' ./fsm
 	@for platform in $(CROSS); do \
 		export GOOS=$${platform%/*} GOARCH=$${platform#*/}; \
 		echo "build and vet for $$platform"; \

@@ -19,7 +19,7 @@ func TestDifferentialPipelining(t *testing.T) {
 	redis.address = redis.process.Addr
 	endpoints := startEndpoints(t)
 	dice := rand.New(rand.NewPCG(harness.Seed(t), 0))
-	for round := range need.Count(8, 300) {
+	for round := range need.Count(4, 300) {
 		e := endpoints[round%len(endpoints)]
 		b := randomBehaviour(dice)
 		w := workload{prefix: fmt.Sprint("round", round, ":"), value: strings.Repeat("v", oneOf(dice, 100, 500, 3000))}

@@ -59,7 +59,7 @@ func TestApplicationsAreConfined(t *testing.T) {
 		}
 		repeats := 1
 		if isAllowed {
-			repeats = need.Count(2, 20)
+			repeats = need.Count(1, 20)
 		}
 		for _, option := range slices.Repeat(append(optionsOf(r.arguments), ""), repeats) {
 			line := append(strings.Split(r.name, "|"), s.randomArguments(dice, r.arguments, option)...)

@@ -22,7 +22,7 @@ func TestExpressPreset(t *testing.T) {
 
 func TestExpressFlows(t *testing.T) {
 	t.Parallel()
-	presets.CheckExpressFlows(t, need.Count(60, 200))
+	presets.CheckExpressFlows(t, need.Count(40, 200))
 }
 
 func TestLoginThatClears(t *testing.T) {

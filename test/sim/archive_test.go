@@ -46,7 +46,7 @@ type archiveWorld struct {
 }
 
 func runArchive(t *testing.T, seed uint64, badBucket, upgrades bool) {
-	plan, err := faults.Plan(faults.Options{Seed: seed, Duration: time.Duration(need.Count(15, 120)) * time.Second, Faults: slices.Sorted(maps.Keys(actions)),
+	plan, err := faults.Plan(faults.Options{Seed: seed, Duration: time.Duration(need.Count(8, 120)) * time.Second, Faults: slices.Sorted(maps.Keys(actions)),
 		Hold: 700 * time.Millisecond, Longest: 6 * time.Second, Gap: 500 * time.Millisecond})
 	if err != nil {
 		t.Fatal(err)

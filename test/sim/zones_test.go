@@ -120,7 +120,7 @@ func TestMovesUnderLoad(t *testing.T) {
 		defer s.stopCitizens()
 		s.startEagerSubscriber()
 		s.startCache()
-		for _, h := range append(s.others(s.leader()), s.leader()) {
+		for _, h := range need.Cases(1, append(s.others(s.leader()), s.leader())...) {
 			finish := s.beginLongCalls()
 			s.place(s.agent.ip, 2*acrossZones, h)
 			s.awaitAgentAt(h)

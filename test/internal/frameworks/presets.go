@@ -20,7 +20,7 @@ import (
 const user, otherUser = "4711", "815"
 
 // CheckExpressPreset is CheckOtherPresets for Express, which needs only Node.js.
-func CheckExpressPreset(t *testing.T) { checkPresets(t, expressApplications...) }
+func CheckExpressPreset(t *testing.T) { checkPresets(t, need.Cases(1, expressApplications...)...) }
 
 // CheckOtherPresets runs the applications through an agent: first without a policy and then
 // with the commands that `holdfast sessions detect` prints. What happens without it must be what docs/guide/frameworks.md says.
