@@ -16,7 +16,7 @@ var consistencyMutations = []mutation{
 		pkg: "fsm", test: "TestDedup",
 	}, {
 		name: "take a request of a replaced incarnation",
-		file: "fsm/machine_apply.go", old: "return ErrorReply(errReplaced), FateReplaced", new: "sender = &registration{total: new(int)}",
+		file: "fsm/machine_apply.go", old: "return ErrorReply(errReplaced), FateReplaced", new: "return tx.runRequest(seq, request)",
 		pkg: "fsm", test: "TestRequestCountsOnce",
 	}, {
 		name: "forget the low-water mark",
@@ -60,6 +60,7 @@ var consistencyMutations = []mutation{
 		name: "read at a follower without waiting for the index",
 		file: "cluster/internal/read/follower.go", old: "if r.Machine.Index() >= point.Index && !r.Replica.Quarantined() {\n\t\treplies", new: "if true {\n\t\treplies",
 		pkg: "cluster", test: "TestWriteAnywhereReadEverywhere",
+		more: []edit{{"cluster/internal/read/follower.go", "if due == 0 && index >= point.Index {", "if due == 0 {"}},
 	}, {
 		name: "backup: answer local reads during a restore",
 		file: "cluster/internal/read/reader.go", old: "if r.awaitsSeed() {", new: "if false {",
