@@ -120,8 +120,9 @@ var scenarios = []scenario{
 		prepare: func(c *testCluster) {
 			c.form(n2)
 			c.save(n1)
+			c.stop(n3) // otherwise n1 may lack the last writes, and need space to catch up
 			c.write(n2, 11)
-			c.stop(n3, n1, n2)
+			c.stop(n1, n2)
 		},
 		run: func(c *testCluster) {
 			c.start(n1, n2)
