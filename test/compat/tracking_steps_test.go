@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/fsm"
 	"holdfast/test/kit/random"
 	"holdfast/test/kit/wait"
 )
@@ -176,12 +177,28 @@ func (r *trackingRound) command() [][]string {
 		args := r.Command()
 		usesClock := args[0] == "xadd" && slices.Contains(args, "*")
 		mayExpireLate := args[0] == "set" && (slices.Contains(args, "EXAT") || slices.Contains(args, "PXAT")) // Redis stores an expired key
-		if hasNewOption(args) || breaksProtocol(args) || usesClock || mayExpireLate {
+		if hasNewOption(args) || breaksProtocol(args) || usesClock || mayExpireLate || hasMalformedKeyCount(args) {
 			continue
 		}
 		r.recent = append(r.recent, args[1:min(3, len(args))]...)
 		return [][]string{args}
 	}
+}
+
+// hasMalformedKeyCount reports whether a command's number of keys is no integer. Redis refuses such a command too, but reads " 1" as 1
+// when it looks for keys to track. The error does not depend on those keys, so a cache needs no invalidation for them.
+func hasMalformedKeyCount(args []string) bool {
+	for _, c := range keyedCalls([][]string{args}) {
+		for _, keys := range c.KeyRanges() {
+			if keys.NumKeys == 0 {
+				continue
+			}
+			if _, ok := fsm.ParseInt(c.args[keys.NumKeys]); !ok {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // trackedScripts get one key that is declared, and one in ARGV that is not.
