@@ -37,7 +37,8 @@ type fakeCluster struct {
 	origin  uint64
 	leader  string
 	term    uint64
-	refusal error // of every write
+	refusal error         // of every write
+	delay   time.Duration // of the next write
 	config  Config
 
 	onGet    func(err error) error                                                   // replaces the store's error
@@ -150,7 +151,12 @@ func (n fakeNode) Read(context.Context, []fsm.Call, int) ([]fsm.Reply, error) { 
 
 func (n fakeNode) Write(_ context.Context, group []fsm.Request, _ int) ([]fsm.Reply, error) {
 	var refusal error
-	n.change(func() { refusal = n.refusal })
+	var delay time.Duration
+	n.change(func() {
+		refusal = n.refusal
+		delay, n.delay = n.delay, 0
+	})
+	time.Sleep(delay)
 	if refusal != nil {
 		return nil, refusal
 	}

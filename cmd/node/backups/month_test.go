@@ -76,7 +76,7 @@ func (m *month) run(intervals int) {
 	for time.Now().Before(end) && !m.t.Failed() {
 		for _, i := range m.dice.Perm(len(events)) {
 			m.idle = m.dice.IntN(3) == 0
-			m.pass(m.upTo(every / 2))
+			m.pass(m.manual.LogEvery + m.upTo(every/2)) // a new leader archives only from its next poll on
 			events[i]()
 			m.check()
 		}

@@ -27,6 +27,8 @@ type term struct {
 
 	mayWrite atomic.Bool // this cluster may write to the backup destination, as term.survey or term.takeOver has last found
 
+	saving chan struct{} // holds a token during term.save, so that a slow save cannot overwrite a later one
+
 	mu            sync.Mutex
 	record        Record
 	completeUntil time.Time // latest time up to which the archive is known to contain every write
@@ -37,7 +39,7 @@ type term struct {
 // lead makes backups, archives the log and replicates the backup Record while this node is the leader in the given Raft
 // term. It returns when that leadership or ctx ends.
 func (s *Schedule) lead(ctx context.Context, number uint64) {
-	t := &term{Schedule: s, number: number, completeUntil: time.Now()}
+	t := &term{Schedule: s, number: number, saving: make(chan struct{}, 1), completeUntil: time.Now()}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -122,6 +124,12 @@ var errDeposed = errors.New("this node has lost the leadership")
 
 // save writes the in-memory backup Record to the replicated setting fsm.BackupRecordSetting, if the two differ.
 func (t *term) save(ctx context.Context) error {
+	select {
+	case t.saving <- struct{}{}:
+		defer func() { <-t.saving }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	if !t.leads() {
 		return errDeposed
 	}

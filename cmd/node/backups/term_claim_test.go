@@ -201,3 +201,31 @@ func TestLogOfTheKeptBackupStaysWhole(t *testing.T) {
 		wantState(t, glob(dir, "holdfast-*")[0], last, Access{}, lost.digest())
 	})
 }
+
+// A save of the record that is slow to commit must not replace a later one. If the leader changed then, its successor would take the
+// newest backup for another cluster's.
+func TestSlowSaveDoesNotUndoALaterOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s, _, _ := archiving(t, Access{})
+		c.change(func() { c.delay = 2*time.Second + s.poll/2 })
+		c.do("SET k w") // archiving it changes the record
+		for isPending := true; isPending; time.Sleep(s.poll) {
+			c.change(func() { isPending = c.delay > 0 })
+		}
+		before := s.Record().Name
+		if _, err := s.Ask(t.Context(), false); err != nil {
+			t.Fatal(err)
+		}
+		for range 5 * time.Second / (s.poll / 4) {
+			time.Sleep(s.poll / 4)
+			synctest.Wait()
+			made, replicated := s.Record().Name, RecordOf(c.machine)
+			if made != replicated.Name && made != replicated.Pending {
+				t.Fatalf("the replicated record does not know of %s: %+v", made, replicated)
+			}
+		}
+		if s.Record().Name == before {
+			t.Error("no backup was made")
+		}
+	})
+}
