@@ -45,6 +45,20 @@ func (s *site) restoreAgain(hosts string) {
 	s.await("ssh h9 redis-cli GET sess:1", "ada")
 }
 
+// A node that waits for its cluster with the wrong backup gets the right one, also if the operator has to put that into an edited file.
+func TestRestoreIsCorrectedInAnEditedFile(t *testing.T) {
+	s := newSite(t)
+	s.deploy("")
+	s.run("holdfast backup --full right.rdb --config shop/operator/cluster.conf; cp right.rdb wrong.rdb; chmod 644 *.rdb")
+	s.run("for host in h1 h2 h3; do ssh $host 'systemctl stop holdfast; rm -r /var/lib/holdfast' & done; wait")
+	s.run("holdfast init --out shop --restore-from /mnt/wrong.rdb")
+	s.run(install("shop/h2", "h2"))
+	s.await("ssh h2 ls /var/lib/holdfast/node.json")
+	s.run("sed -i 's/wrong.rdb/right.rdb/; $a max-clients 100' " + etc("h2", "holdfast.conf"))
+	s.follow("--out shop --restore-from /mnt/right.rdb", "h9")
+	s.wantSession()
+}
+
 func TestSecondApplication(t *testing.T) {
 	s := newSite(t)
 	s.deploy("")

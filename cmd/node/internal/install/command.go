@@ -69,7 +69,7 @@ func (c *Command) Run() error {
 	if err := files.commit(i.gid); err != nil {
 		return fmt.Errorf("%w; the service can still start, so fix that error and run this again", err)
 	}
-	if i.awaitsCluster() && slices.ContainsFunc(files.changed(), isSettings) {
+	if i.awaitsCluster() && files.mayHaveNewSettings() {
 		// The node serves nobody, and could wait forever with its previous settings, such as a mistyped restore-from.
 		systemctl("stop", i.name) // the error is ignored, because the service then counts as running
 	}

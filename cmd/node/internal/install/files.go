@@ -84,6 +84,12 @@ func (files fileSet) changed() (names []string) {
 	return names
 }
 
+// mayHaveNewSettings reports whether the settings may differ from those with which the service has started. That includes a file that
+// was edited on the host, because the edit may be more recent than the start.
+func (files fileSet) mayHaveNewSettings() bool {
+	return slices.ContainsFunc(files, func(f file) bool { return isSettings(f.name) && (f.changes() || f.isEdited) })
+}
+
 // source returns the path of the contents that the file name will have after the installation: in the folder if it gets
 // replaced, and otherwise on the host. It is a fileLocator.
 func (files fileSet) source(name string) string {
