@@ -31,7 +31,8 @@ var proposal = regexp.MustCompile(`(?m)(^    POLICY .*\n?)+`)
 // followDetect pastes each group of commands that detect has printed, none of which may harm a neighbour. The operator
 // knows the application, and takes a group back unless it fits.
 func (r *applicationRun) followDetect(advice string, neighbours []neighbour) {
-	if strings.Contains(advice, "may be other data") && hasBareID(r.early.neighbours) {
+	guessesShape := strings.Contains(advice, "only if all keys with this SHAPE are sessions") && r.is("short or irregular ids")
+	if (strings.Contains(advice, "may be other data") || guessesShape) && hasBareID(r.early.neighbours) {
 		return // only the operator can tell a record under a random id from a session, and detect has asked for that
 	}
 	for _, commands := range proposal.FindAllString(advice, -1) {

@@ -2,6 +2,7 @@ package preset
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -75,14 +76,17 @@ func (f Finding) HasNeighbours(samples []Sample) bool {
 	})
 }
 
+// lockSuffix matches the key of a session's lock, whose session may be missing from the samples.
+var lockSuffix = regexp.MustCompile(`(?i)[_.-]lock$`)
+
 // ShapeOfIDs returns a SHAPE for the keys under a prefix that consist of it and a random id, whatever their values are.
 // It returns "" if there are none, or if they differ in length, since some of them are then probably no sessions.
 func ShapeOfIDs(prefix string, samples []Sample) string {
 	var keys []Sample
 	for _, s := range slices.SortedFunc(slices.Values(samples), func(a, b Sample) int { return strings.Compare(a.Key, b.Key) }) {
 		id, ok := strings.CutPrefix(s.Key, prefix)
-		isLock := len(keys) > 0 && strings.HasPrefix(s.Key, keys[len(keys)-1].Key) // or another record of the previous session
-		if ok && !isLock && randomID.MatchString(id) && !beginsWithWord.MatchString(id) {
+		isOfPrevious := len(keys) > 0 && strings.HasPrefix(s.Key, keys[len(keys)-1].Key) // another record of the previous session
+		if ok && !isOfPrevious && !lockSuffix.MatchString(id) && randomID.MatchString(id) && !beginsWithWord.MatchString(id) {
 			keys = append(keys, s)
 		}
 	}

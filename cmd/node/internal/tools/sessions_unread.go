@@ -28,8 +28,9 @@ func adviseUnread(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 		fmt.Fprintf(w, "This framework reuses the ids of deleted sessions, so a fence would drop logins, and a late write can undo a logout. "+
 			"%s First paste into redis-cli:\n\n    %s\n", setUser, cliLine(command))
 	default:
-		fmt.Fprintf(w, "This fence keeps a late write from recreating a deleted session. Use it only if the application replaces a session id "+
-			"that the store does not know, because otherwise it drops logins for 10 minutes:\n\n    %s\n\n%s\n",
+		fmt.Fprintf(w, "This fence keeps a late write from recreating a deleted session. Use it only if all keys with this SHAPE are sessions, "+
+			"and if the application replaces a session id that the store does not know. Otherwise it drops writes or logins for 10 minutes:"+
+			"\n\n    %s\n\n%s\n",
 			cliLine(append(command, "FENCE", "10m,all")), setUser)
 	}
 }
