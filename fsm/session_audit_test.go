@@ -33,6 +33,23 @@ func TestAuditFindsRareSessions(t *testing.T) {
 	}
 }
 
+// An id token beside the user's entry is no second login, but in a session without that entry it may be the only one.
+func TestAuditFindsLoneIDTokens(t *testing.T) {
+	const subject = `"e30.eyJzdWIiOiJhZGEifQ.c2ln"`
+	m := crowded(1)
+	for i, step := range []struct{ entries, want string }{
+		{`"userId":2,"id_token":` + subject + `,"access_token":` + subject, ""},
+		{`"access_token":` + subject, ""},
+		{`"id_token":` + subject, `sessions under the prefix "sess:" seem logged in at id_token.@jwt.sub, but the policy finds no user in them`},
+	} {
+		m.do(fmt.Sprintf(`SET|sess:%032d|{"cookie":{},%s}`, i+2, step.entries))
+		got := fmt.Sprint(m.AuditSessions("").Gaps)
+		if got != "["+step.want+"]" {
+			t.Errorf("with %s: got %s, want [%s]", step.entries, got, step.want)
+		}
+	}
+}
+
 func BenchmarkAuditSessions(b *testing.B) {
 	m := crowded(500_000)
 	b.Run("whole", func(b *testing.B) {

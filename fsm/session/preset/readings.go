@@ -76,10 +76,15 @@ func (r *reader) read(sessions []Sample) []*Reading {
 // provider's name for the same person, whereas the application revokes by its own. The parameter plain is the weakest
 // evidence that makes an entry a plain user entry: userID, or userName if a name is enough.
 func withoutSpareTokens(all []*Reading, plain meaning) []*Reading {
+	hasUser := func(at int, _ string) bool {
+		return slices.ContainsFunc(all, func(r *Reading) bool { return !r.isToken && r.meaning <= plain && r.values[at] != "" })
+	}
+	lacksUser := func(at int, subject string) bool { return !hasUser(at, subject) }
 	return slices.DeleteFunc(slices.Clone(all), func(token *Reading) bool {
-		return token.isToken && slices.ContainsFunc(all, func(r *Reading) bool {
-			return !r.isToken && r.meaning <= plain && users{ids: r.values}.coOccurWith(token)
-		})
+		if token.isToken && token.meaning == userID {
+			return !token.holdsFor(lacksUser) // an id token shows a login, so keep it if any session has nothing else
+		}
+		return token.isToken && token.holdsFor(hasUser)
 	})
 }
 
