@@ -97,6 +97,10 @@ func TestApplyToOneDatabase(t *testing.T) {
 	if got != "[[shop: anonymous evict] [shop: fence 10m] [shop: mark logout] [shop: shape [A-Za-z0-9_,-]{32}] [shop: user @json.uid]]" {
 		t.Errorf("got the policies %s, want a preset on shop: alone, without TOUCH", got)
 	}
+
+	// The operator may paste the command in spite of the other database, and must know of any further doubt.
+	storeSessions(t, node, "sess:", `"uid":8`, `"adminId":1`)
+	says(t, apply+"/0", false, "outside database 0.\nAlso, the user may be at uid or at adminId")
 }
 
 // A SHAPE could take sessions from a policy that works, so only a sample of all its keys justifies one.

@@ -78,6 +78,9 @@ func (d *detectCommand) protect(w io.Writer, conn redis.Conn, s *assessment, obj
 	undecided := fmt.Errorf("the sessions under the prefix %s need your decision", prefix)
 	if objection != "" {
 		fmt.Fprintf(w, "Nothing was changed here, because %s.\n", objection)
+		if doubt != "" {
+			fmt.Fprintf(w, "Also, %s.\n", doubt)
+		}
 		adviseByHand(w, s.found, s.sampled)
 		return undecided
 	}
