@@ -50,13 +50,15 @@ func startEndpoints(t *testing.T) []endpoint {
 	}
 }
 
-// dial connects with socket buffers of so many bytes, or with the system's if that is 0.
-func (e endpoint) dial(buffers int) (net.Conn, error) {
+// dial connects with a send buffer of so many bytes, or with the system's if that is 0.
+//
+// It leaves the receive buffer alone. Once small segments overfill one of a fixed size, Linux 6.18 drops all that the server sends,
+// including its acknowledgements, so a client that is still writing can never finish.
+func (e endpoint) dial(sendBuffer int) (net.Conn, error) {
 	dialer := net.Dialer{Control: func(_, _ string, raw syscall.RawConn) error {
 		return raw.Control(func(fd uintptr) {
-			if buffers > 0 {
-				syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, buffers)
-				syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_SNDBUF, buffers)
+			if sendBuffer > 0 {
+				syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_SNDBUF, sendBuffer)
 			}
 		})
 	}}
@@ -68,7 +70,7 @@ func (e endpoint) dial(buffers int) (net.Conn, error) {
 
 // behaviour is how a client uses its connection, whatever its commands are.
 type behaviour struct {
-	Buffers    int  // the size of its socket buffers in bytes; 0 for the system's
+	SendBuffer int  // bytes; 0 for the system's
 	WriteSize  int  // bytes
 	ReadSize   int  // bytes
 	PauseEvery int  // it pauses after so many reads; 0 for never
@@ -79,7 +81,7 @@ type behaviour struct {
 
 func randomBehaviour(dice *rand.Rand) behaviour {
 	return behaviour{
-		Buffers:    oneOf(dice, 0, 0, 16<<10, 128<<10),
+		SendBuffer: oneOf(dice, 0, 0, 16<<10, 128<<10),
 		WriteSize:  oneOf(dice, 100, 6000, 1<<30),
 		ReadSize:   oneOf(dice, 1000, 64<<10),
 		PauseEvery: oneOf(dice, 0, 50),
@@ -114,7 +116,7 @@ func (t transcript) String() string {
 
 // converse sends pipelines, ends with QUIT or a half-close, and reads until the server closes the connection.
 func (b behaviour) converse(e endpoint, pipelines ...pipeline) (transcript, error) {
-	nc, err := e.dial(b.Buffers)
+	nc, err := e.dial(b.SendBuffer)
 	if err != nil {
 		return transcript{}, err
 	}
