@@ -103,6 +103,23 @@ func TestApplyToOneDatabase(t *testing.T) {
 	says(t, apply+"/0", false, "outside database 0.\nAlso, the user may be at uid or at adminId")
 }
 
+// Records that look like sessions must not take the fence from encrypted sessions, which no sample can recognize.
+func TestApplyKeepsFenceOfUnreadableSessions(t *testing.T) {
+	t.Parallel()
+	node := suite.Start(t).Nodes[0]
+	suite.MustDo(t, node, "POLICY", "SET", "sess:", "SHAPE", "[a-z]{20}", "FENCE", "10m,all", "TOUCH", "0%")
+	suite.MustDo(t, node, "SET", "sess:"+strings.Repeat("x", 20), "encrypted")
+	storeSessions(t, node, "sess:", `"uid":7`)
+	before := fmt.Sprint(suite.MustDo(t, node, "POLICY", "LIST"))
+
+	says(t, "status --http "+node.HTTP, true, "widen it, or give them another prefix")
+	says(t, "sessions detect --nodes "+node.Addr, true, "first, because the policy in force has another SHAPE")
+	says(t, "sessions detect --apply --nodes "+node.Addr, false, "here, because the policy in force has another SHAPE")
+	if after := fmt.Sprint(suite.MustDo(t, node, "POLICY", "LIST")); after != before {
+		t.Errorf("got the policies %s, want %s", after, before)
+	}
+}
+
 // A SHAPE could take sessions from a policy that works, so only a sample of all its keys justifies one.
 func TestApplyKeepsProtection(t *testing.T) {
 	t.Parallel()

@@ -109,6 +109,7 @@ func names(path, steps string) bool {
 
 // outside returns the gap for sessions that are under no policy, or nil if the operator has accepted that gap.
 func (f Finding) outside(rules *session.Rules) []Gap {
+	const widen = "Their ids lack the SHAPE of that prefix: widen it, or give them another prefix."
 	remedy := "To protect them, log in there and run holdfast sessions detect --apply. To leave them unprotected, "
 	rule, shape := rules.Of(f.Prefix), cmp.Or(f.Shape, f.Preset.Shape)
 	switch {
@@ -117,7 +118,9 @@ func (f Finding) outside(rules *session.Rules) []Gap {
 		if accepted {
 			return nil
 		}
-		remedy = "Their ids lack the SHAPE of that prefix: widen it, or give them another prefix. " + how
+		remedy = widen + " " + how
+	case rule != nil && rule.Shape.String() != "" && !rule.Exempt:
+		remedy = widen // FENCE off or a preset would end the protection of the sessions that have the SHAPE
 	case f.prefixDoubt != "" || f.Prefix+shape == "":
 		// Do not name the detected prefix in the advice if it is uncertain or empty: FENCE off on it would exempt other
 		// applications too.

@@ -82,8 +82,8 @@ func advise(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 	if f.Doubt == "" && rule.User != "" && !s.works() {
 		f.Doubt = "it replaces the policy in force, whose users may not be in the sample"
 	}
-	if f.Doubt != "" {
-		fmt.Fprintf(w, "Check the command first, because %s.\n", f.Doubt)
+	if doubt := cmp.Or(f.Doubt, s.doubtAboutShape()); doubt != "" {
+		fmt.Fprintf(w, "Check the command first, because %s.\n", doubt)
 	}
 	fmt.Fprintf(w, "Paste into redis-cli:\n\n%s", presetLines(f, sampled))
 }

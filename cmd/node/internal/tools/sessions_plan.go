@@ -91,6 +91,8 @@ func (s *assessment) doubt() string {
 		return "the cluster version is too low"
 	case s.works() || s.found.Doubt != "":
 		return s.found.Doubt
+	case s.doubtAboutShape() != "":
+		return s.doubtAboutShape()
 	case s.rule.User != "" && s.known.hasFoundUsers() && len(s.gaps) > 0 && s.gaps[0].Outside:
 		return "the policy in force has found users under ids of another SHAPE, whom the new one might miss"
 	case s.rule.User != "" && s.known.hasFoundUsers():
@@ -99,6 +101,15 @@ func (s *assessment) doubt() string {
 		return fmt.Sprintf("a preset of their own would exempt these sessions from the limits of the prefix %s", preset.Quote(outer.Prefix))
 	}
 	return ""
+}
+
+// doubtAboutShape returns a clause that follows "because" if the detected sessions lack the SHAPE of a rule without USER,
+// and otherwise "". Such a rule is for sessions that Holdfast cannot read, so no sample shows that it is wrong.
+func (s *assessment) doubtAboutShape() string {
+	if s.rule.User != "" || s.rule.Shape.String() == "" || s.rule.Exempt || len(s.gaps) == 0 || !s.gaps[0].Outside {
+		return ""
+	}
+	return "the policy in force has another SHAPE, whose sessions would lose their protection"
 }
 
 // change returns the Redis command that sets the session policies, or nil if none is needed. shown has the equivalent
