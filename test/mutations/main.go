@@ -80,7 +80,7 @@ func (m mutation) named(words []string) bool {
 // evaluate makes the change, runs the test and undoes the change.
 func (m mutation) evaluate(dir string, before error) (verdict string, caught bool) {
 	if before != nil {
-		return fmt.Sprintf("the test fails without it: %v", before), false
+		return fmt.Sprintf("the test fails without it: %.5000v", before), false
 	}
 	for _, e := range m.edits() {
 		path := filepath.Join(dir, e.file)
