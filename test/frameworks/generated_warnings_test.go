@@ -65,7 +65,7 @@ func (r *applicationRun) checkReasons() {
 		"The keys do not tell sessions from other data": isShort || r.is("an odd prefix") || slices.ContainsFunc(r.early.neighbours, sharesPrefix),
 		"No SHAPE tells":                                isShort,
 		"too short or too irregular":                    isShort,
-		"no sampled session names a user":               r.sealed || hasOtherNames || isShort && strings.Contains(r.advice, "do not tell sessions"),
+		"no sampled session names a user":               r.sealed || hasOtherNames || isShort && !strings.Contains(r.advice, " 0 unreadable"),
 		"Choose the PATH":                               hasOtherNames,
 		"the sample does not show that":                 hasOtherNames,
 		"look like sessions lie outside database":       slices.ContainsFunc(r.early.neighbours, isElsewhere),
