@@ -90,6 +90,7 @@ func generate(seed uint64, number int) *generatedApp {
 	a.logIn(&a.late, 6+a.IntN(20))
 	a.addNeighbours(&a.late, 12)
 	a.change()
+	a.dropLookalikes()
 	a.revoked = slices.Compact([]*person{a.people[0], pick(a.dice, a.people...), a.people[len(a.people)-1]})
 	a.Shuffle(len(a.revoked), func(i, j int) { a.revoked[i], a.revoked[j] = a.revoked[j], a.revoked[i] })
 	return a

@@ -52,10 +52,17 @@ func (a *generatedApp) addNeighbours(to *phase, count int) {
 		}
 		n.key = n.prefix + name
 		usual := storedSession{prefix: base + a.infix, key: base + a.infix + a.usualIDs.pattern}
-		if !slices.ContainsFunc(a.sessions(), n.resembles) && !n.resembles(usual) {
+		if !n.resembles(usual) {
 			to.neighbours = append(to.neighbours, n)
 		}
 	}
+}
+
+// dropLookalikes removes the neighbours that resemble a session. It needs all sessions, since later ones may have other ids.
+func (a *generatedApp) dropLookalikes() {
+	isLookalike := func(n neighbour) bool { return slices.ContainsFunc(a.sessions(), n.resembles) }
+	a.early.neighbours = slices.DeleteFunc(a.early.neighbours, isLookalike)
+	a.late.neighbours = slices.DeleteFunc(a.late.neighbours, isLookalike)
 }
 
 // resembles reports whether the name has the form of a session's, in which case no policy could tell the two apart.
