@@ -138,6 +138,9 @@ func (r *reader) examine(prefix string, place *place) (_ Finding, ok bool) {
 	f.findGuest()
 	pathDoubt, flagDoubt := f.weighReadings(best), f.weighFlags(best)
 	f.Doubt = cmp.Or(f.doubtAboutValues(), f.doubtAboutRecords(r), pathDoubt, flagDoubt, shapeDoubt, f.doubtAboutGuest(), f.doubtAboutDatabases())
+	if !fitsNoShape && shapeDoubt != "" && shapeDoubt != f.Doubt { // whoever settles the other doubt would still harm other keys
+		f.Doubt += ". Also, " + shapeDoubt
+	}
 	// An unreadable value suggests a session only under the framework's own default prefix.
 	return f, f.Recognized+f.Users+f.None > 0 || f.Unreadable > 0 && usual && prefix != ""
 }

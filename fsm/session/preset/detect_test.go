@@ -193,6 +193,7 @@ func TestDoubts(t *testing.T) {
 		{under("a:12345678", laravel("web"), laravel("admin")), "at login_web_* or at login_admin_*"},
 		{[]Sample{{Key: "sess:1", Value: []byte(ann)}}, "too short"},
 		{append(under("sess:", ann), under("sess:0000", ann)...), "differ in length"},
+		{append(under("sess:", ann), under("sess:0000", express(`"adminId":1`))...), "between them. Also, the ids of the sessions differ in length"},
 		{append(under("sess:", ann), Sample{Key: "sess:" + lower[:32], Value: []byte(ann), DB: 2}), "the databases 0 and 2"},
 	} {
 		found := Detect(test.samples)
