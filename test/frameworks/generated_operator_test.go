@@ -32,7 +32,8 @@ var proposal = regexp.MustCompile(`(?m)(^    POLICY .*\n?)+`)
 // knows the application, and takes a group back unless it fits.
 func (r *applicationRun) followDetect(advice string, neighbours []neighbour) {
 	guessesShape := strings.Contains(advice, "only if all keys with this SHAPE are sessions") && r.is("short or irregular ids")
-	if (strings.Contains(advice, "may be other data") || guessesShape) && hasBareID(r.early.neighbours) {
+	fearsOtherKeys := strings.Contains(advice, "may be other data") || strings.Contains(advice, "may also fit other keys")
+	if (fearsOtherKeys || guessesShape) && hasBareID(r.early.neighbours) {
 		return // only the operator can tell a record under a random id from a session, and detect has asked for that
 	}
 	for _, commands := range proposal.FindAllString(advice, -1) {

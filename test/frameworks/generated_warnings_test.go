@@ -56,7 +56,9 @@ func (r *applicationRun) isWarnedEarlier(s storedSession) bool {
 func (r *applicationRun) checkReasons() {
 	isShort := r.is("short or irregular ids")
 	lacksSignature := r.sealed || isShort || r.is("its own session ids", "an odd prefix")
+	isUnread := lacksSignature && !strings.Contains(r.advice, " 0 unreadable")
 	hasOtherNames := r.is("its own login", "a variant of the framework's login", "entries beside the login", "typed input", "a second kind of user")
+	hasOtherLengths := hasBareID(r.early.neighbours) || hasBareID(r.late.neighbours) || r.is("an odd prefix", "session ids that change", "a prefix that changes")
 	isElsewhere := func(n neighbour) bool { return n.db != r.early.sessions[0].db }
 	sharesPrefix := func(n neighbour) bool { return strings.HasPrefix(n.key, r.early.sessions[0].prefix) }
 	claims := map[string]bool{
@@ -64,8 +66,10 @@ func (r *applicationRun) checkReasons() {
 		"other data":                                    lacksSignature,
 		"The keys do not tell sessions from other data": isShort || r.is("an odd prefix") || slices.ContainsFunc(r.early.neighbours, sharesPrefix),
 		"No SHAPE tells":                                isShort,
+		"may also fit other keys":                       hasOtherLengths,
 		"too short or too irregular":                    isShort,
-		"no sampled session names a user":               r.sealed || hasOtherNames || isShort && !strings.Contains(r.advice, " 0 unreadable"),
+		"no sampled session names a user":               r.sealed || hasOtherNames || isUnread,
+		"If no entry has the user's id":                 r.sealed || hasOtherNames || isUnread,
 		"Choose the PATH":                               hasOtherNames,
 		"the sample does not show that":                 hasOtherNames,
 		"look like sessions lie outside database":       slices.ContainsFunc(r.early.neighbours, isElsewhere),
