@@ -47,9 +47,10 @@ var typical = []struct {
 		"local all=redis.call('zrange','z',0,-1) redis.call('del','z') for i=1,n-99,100 do redis.call('rpush','l',unpack(all,i,i+99)) end return all"},
 }
 
-// The default limits admit what redis-server runs in a quarter of a second. Each script runs on both with one size; its
-// instructions and time are then scaled to that quarter.
+// The default limits admit what redis-server runs in about a quarter of a second. They are the same on every machine, whereas Redis
+// does more on a fast processor, so the test asks for a fifth. It times each script on Redis, and then scales it to that span.
 func TestDefaultLimitsAgainstRedis(t *testing.T) {
+	const span = 200 * time.Millisecond
 	need.Programs(t, "redis-server")
 	redis, err := harness.StartRedis(t.TempDir())
 	if err != nil {
@@ -75,7 +76,7 @@ func TestDefaultLimitsAgainstRedis(t *testing.T) {
 			}
 			theirs = redisCPU() - began
 		}
-		n := int(float64(test.n) * float64(250*time.Millisecond) / float64(theirs))
+		n := int(float64(test.n) * float64(span) / float64(theirs))
 		m := newVersioned(LatestVersion)
 		m.do("CONFIG|SET|node-memory|4000000000|script-max-instructions|2000000000;EVAL|" + source(test.prepare, n) + "|0")
 		m.do(fmt.Sprint("CONFIG|SET|script-max-instructions|", scriptWorkLimit.Default))
@@ -83,7 +84,7 @@ func TestDefaultLimitsAgainstRedis(t *testing.T) {
 		began := processCPU()
 		reply := m.do("EVAL|" + source(test.script, n) + "|0")
 		ours := processCPU() - began
-		t.Logf("%-16s n=%-9d %4d million instructions, %5d ms: %4.1f times redis-server", test.name, n, m.work/1e6, ours.Milliseconds(), ours.Seconds()*4)
+		t.Logf("%-16s n=%-9d %4d million instructions, %5d ms: %4.1f times redis-server", test.name, n, m.work/1e6, ours.Milliseconds(), float64(ours)/float64(span))
 		if strings.HasPrefix(reply, "-") {
 			need.TooSlow(t, "%s: %s", test.name, reply)
 		}
