@@ -22,7 +22,7 @@ const (
 	// Version6 adds ids for administrative requests, makes Machine.Authors exact, seeds math.random, and sends no
 	// events for unchanged bits.
 	Version6
-	Version7 // not final yet: every change to the results of log entries goes into this version until the next release
+	Version7 // large fleets of agents; large revokes in steps; the policy ANONYMOUS; ACL rules for databases
 
 	// LatestVersion is the highest cluster version that this release can run.
 	LatestVersion = Version7

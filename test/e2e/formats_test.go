@@ -36,7 +36,7 @@ var fixtures = []fixture{
 	{"format4", 4, harness.Format4Release, "wal"},
 	{"format5", 5, harness.Format5Release, "wal"},
 	{"format6", 6, harness.Format6Release, "wal"},
-	{"format7", 7, "", "wal"},
+	{"format7", 7, harness.Format7Release, "wal"},
 }
 
 func (f fixture) path(suffix string) string {

@@ -34,9 +34,10 @@ var (
 	format3     = release{harness.Format3Release, 3}
 	format4     = release{harness.Format4Release, 4}
 	format5     = release{harness.Format5Release, 5}
-	lastRelease = release{harness.Format6Release, 6}
+	format6     = release{harness.Format6Release, 6}
+	lastRelease = release{harness.Format7Release, 7}
 
-	olderReleases = []release{format2, format3, format4, format5}
+	olderReleases = []release{format2, format3, format4, format5, format6}
 )
 
 func (r release) binary(t *testing.T) string {

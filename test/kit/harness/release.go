@@ -16,6 +16,7 @@ const (
 	Format4Release = "f8d75051149c53357c4f2a0a2da1e86524824400"
 	Format5Release = "b01ad56a1771a96cec35ef36b2d533f3ae4f53eb"
 	Format6Release = "62670d8e4211718c66fff850618cf8c8a3f1d72a"
+	Format7Release = "7b68bbebb28d2996c99ffcdb9772c85d724f1bd5"
 )
 
 // ErrNoHistory means that this copy of the source lacks a release's commit, as an archive or a shallow clone does.
