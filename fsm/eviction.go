@@ -1,10 +1,6 @@
 package fsm
 
-import (
-	"math"
-
-	"holdfast/fsm/session"
-)
+import "math"
 
 const (
 	maxEvictions = 4096 // keys that one entry evicts at most; if that is not enough, the following entries continue
@@ -46,8 +42,7 @@ func (tx *Tx) makeRoom() bool {
 func (tx *Tx) admit(request *Request) Reply {
 	tx.full, tx.freed = !tx.makeRoom(), 0
 	if tx.full || tx.m.memory.eviction.first == noKeys {
-		tx.freed = tx.makeRoomForSessions(request)
-		tx.full = tx.full && (tx.freed == 0 || tx.m.usedMemory() > tx.m.memory.limit)
+		tx.makeRoomForSessions(request)
 	}
 	if !tx.full {
 		return nil
@@ -55,22 +50,18 @@ func (tx *Tx) admit(request *Request) Reply {
 	return request.refuse(errOOM, func(c *Command, args [][]byte) bool { return c.Flags&DenyOOM != 0 && !tx.runsAtLimit(c, args) })
 }
 
-// evict evicts one key under the maxmemory-policy. If that chooses a session, an anonymous one goes in its place where
-// the policy ANONYMOUS allows it. evict returns false if no key may be evicted.
+// evict evicts one key under the maxmemory-policy, or frees other memory in its place: see Machine.evictUnderRule. It
+// returns false if no key may be evicted.
 func (m *Machine) evict(rng *Rand) bool {
 	db, s := m.victim(rng)
-	if s.missing() {
+	switch {
+	case s.missing():
 		return false
+	case m.sessions.on && m.ruleOf(s.key()) != nil:
+		m.evictUnderRule(db, s)
+	default:
+		m.evictKey(db, s)
 	}
-	if m.sessions.on && m.ruleOf(s.key()) != nil {
-		chosen, _ := m.dbs[db].sessions.Get(idOf(&s))
-		if db, r, ok := m.leastRecentAnonymous(); ok && !chosen.Has(session.Foreign) {
-			m.evictAnonymous(db, r)
-			return true
-		}
-		m.sessionEvicted = m.clock
-	}
-	m.evictKey(db, s)
 	return true
 }
 

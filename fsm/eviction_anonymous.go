@@ -2,162 +2,170 @@ package fsm
 
 import "holdfast/fsm/session"
 
-// This file implements the policy ANONYMOUS evict, which keeps a crawler's sessions from crowding out those of users.
-// The session index orders the anonymous sessions under that policy by their last use (session.Record.Used), so the
-// least recently used one is found exactly, however rare such sessions are among the keys. The rules are:
+// This file implements the policy ANONYMOUS, which keeps a crawler's sessions from crowding out those of users. A session
+// without a user may still belong to somebody: to a visitor in the middle of a login, or to a login that the policy cannot
+// see. The only firm trace of a crawler is a session that has never been read. The rules are:
 //
-//  1. Only a request that saves a session evicts anonymous ones; a cache's write gets OOM instead. The exception is an
-//     eviction policy of Redis, under which they go in place of any other session: see Machine.evict.
-//  2. Such a request evicts in proportion to its own size. It thus never waits for much work, and memory still
-//     converges on a limit that was lowered far below it. Meanwhile the request may use the bytes that it has freed:
-//     see Tx.runAtLimit.
-//  3. Eviction begins slightly below the limit. A crawler would otherwise hold the memory at the limit for ever, and
-//     the application's caches, locks and rate limiters would get OOM. The price is that a cache which keeps
-//     growing takes this room again and again, at the expense of idle anonymous sessions.
-//  4. A policy that has never found a user evicts nothing, because a wrong path makes every session look anonymous.
+//  1. Under ANONYMOUS unread, only unread sessions are evicted (see session.Record.Unread). Under ANONYMOUS evict, any
+//     anonymous session can be.
+//  2. A policy evicts only where it has found a user, because a wrong path makes every session look anonymous.
+//  3. Idle unread sessions go first, then other idle ones, then the fences of deleted sessions that could have been
+//     evicted, and young sessions last. Within each class, the least recently used goes first. The session index has that
+//     order, so the next victim is found exactly, however rare such sessions are among the keys.
+//  4. When an eviction policy of Redis chooses a session, anything but a young session goes in its place. A young one
+//     would not have gone on Redis, and evicting one for each old session would leave room for no login.
+//
+// eviction_room.go says which requests evict, and how much.
+
+// anonymousSession is a session that the policy ANONYMOUS allows evicting.
+type anonymousSession struct {
+	session.Record
+	db    int
+	class anonymousClass
+}
+
+// anonymousClass orders anonymous sessions for eviction. The lowest goes first.
+type anonymousClass uint8
 
 const (
-	headroomDivisor = 100      // session writes keep limit/headroomDivisor bytes free, by evicting idle anonymous sessions
-	minFreedBytes   = 16 << 10 // a request may always free this much, however small it is
-	newKeyBytes     = 256      // upper bound on what a new session counts for, apart from its key and value
-	evictionWork    = 5 * sessionWork
+	idleUnread anonymousClass = iota
+	idleSession
+	youngSession
+	noSession // there is no session to evict
 )
 
-// makeRoomForSessions evicts anonymous sessions if a request saves a session and memory is nearly full. It returns the
-// bytes that it has freed.
-func (tx *Tx) makeRoomForSessions(request *Request) (freed int) {
-	m, limit := tx.m, tx.m.memory.limit
-	if limit == 0 || !m.sessionRules().EvictsAnonymous() {
-		return 0
-	}
-	used, target := m.usedMemory(), limit-limit/headroomDivisor
-	if used <= target {
-		return 0
-	}
-	saved, bytes := m.sessionsSavedBy(request)
-	if bytes == 0 {
-		return 0
-	}
-	now := int64(m.steady(tx.now))
-	for steps := 0; steps < maxEvictions && used-freed > target && freed < max(2*bytes, minFreedBytes); steps++ {
-		db, r, ok := m.leastRecentAnonymous()
-		isOwn := saved[keyHash{db, r.Hash}]
-		switch {
-		case !ok, used-freed <= limit && r.Used > now, isOwn && r.Used >= now+session.UseSlack:
-			return freed
-		case isOwn: // evicting the session that the request is about to change would leave only the changed part of it
-			r.Used = now + session.UseSlack
-			m.dbs[db].sessions.Put(r, m.rollback.add)
-		default:
-			m.evictAnonymous(db, r)
-		}
-		freed = max(0, used-m.usedMemory()) // reindexing a key can add bytes
-		tx.work += evictionWork
-		tx.workBefore += evictionWork // evictions count against the entry's work limit, but not against the request's
-	}
-	return freed
+func (a *anonymousSession) precedes(b *anonymousSession) bool {
+	return a.class < b.class || a.class == b.class && a.Used < b.Used
 }
 
-// keyHash identifies a key by its database and its hash.
-type keyHash struct {
-	db   int
-	hash uint64
+// isYoung reports whether a session with the given last use, on the steady clock, may belong to a login in progress.
+func (m *Machine) isYoung(used int64) bool {
+	return used+session.YoungMillis > int64(m.steady(m.clock))
 }
 
-// sessionsSavedBy returns the sessions and their companion keys that a request writes, and an
-// estimate of the bytes that it may add to them.
-func (m *Machine) sessionsSavedBy(request *Request) (saved map[keyHash]bool, bytes int) {
-	saved = map[keyHash]bool{}
-	for _, call := range request.Calls {
-		cmd, err := Lookup(call.Args)
-		if err != nil || !cmd.Accepts(len(call.Args)) || !mayGrow(call) || cmd.Group != "scripting" && !cmd.maySaveSessions() {
-			continue
-		}
-		keys := 0
-		cmd.KeysIn(call.Args, func(key []byte, _ KeyRange) {
-			if m.belongsToSession(key) {
-				saved[keyHash{int(call.DB), hashOf(key)}] = true
-				keys++
-			}
-		})
-		if keys > 0 && !m.overwritesLonger(cmd, call) {
-			bytes += lineBytes(call.Args) + keys*newKeyBytes
-		}
+func (m *Machine) classOf(r *session.Record) anonymousClass {
+	switch {
+	case !m.since(VersionUnread):
+		return idleSession
+	case m.isYoung(r.Used):
+		return youngSession
+	case r.Unread:
+		return idleUnread
 	}
-	return saved, bytes
+	return idleSession
 }
 
-// overwritesLonger reports whether a call replaces a string by one that is no longer, as most saves and logouts do.
-// Tx.runAtLimit admits that without eviction, unless memory is far above the limit.
-func (m *Machine) overwritesLonger(cmd *Command, call Call) bool {
-	if cmd.Name != "SET" && cmd.Name != "SETEX" && cmd.Name != "PSETEX" || m.room() < 0 {
-		return false
-	}
-	value := call.Args[2]
-	if cmd.Name != "SET" {
-		value = call.Args[3]
-	}
-	s := m.lookInto(int(call.DB)).keys.get(hashOf(call.Args[1]), call.Args[1])
-	return !s.missing() && (s.deadline == 0 || s.deadline > m.clock) && len(value) <= valueSize(&s)
-}
-
-// leastRecentAnonymous returns the database and the record of the anonymous session to evict next, or false if the
-// policies allow evicting none.
-func (m *Machine) leastRecentAnonymous() (db int, oldest session.Record, found bool) {
-	for i, d := range m.dbs {
+// nextAnonymous returns the anonymous session to evict next. Its class is noSession if the policies allow evicting none.
+func (m *Machine) nextAnonymous() anonymousSession {
+	next := anonymousSession{class: noSession}
+	for db, d := range m.dbs {
 		if !d.sessions.HasEvictable() {
 			continue
 		}
-		for _, rule := range m.sessionRules().All() {
-			if !m.evictsAnonymous(rule) {
-				continue
+		consider := func(r session.Record, found bool) {
+			if candidate := (anonymousSession{r, db, m.classOf(&r)}); found && candidate.precedes(&next) {
+				next = candidate
 			}
-			if r, ok := d.sessions.LeastRecent(rule.Group); ok && (!found || r.Used < oldest.Used) {
-				db, oldest, found = i, r, true
+		}
+		for _, rule := range m.sessionRules().All() {
+			if m.evictsAnonymous(db, rule) {
+				consider(d.sessions.LeastRecent(rule.Group))
+				consider(d.sessions.LeastRecentUnread(rule.Group))
 			}
 		}
 	}
-	return db, oldest, found
+	return next
 }
 
-// evictsAnonymous reports whether the anonymous sessions under a rule are evicted at the limit.
-func (m *Machine) evictsAnonymous(rule *session.Rule) bool {
-	return rule.EvictsAnonymous && m.sessions.history.Tally(rule.Prefix).HadUser
+// evictsAnonymous reports whether a rule evicts anonymous sessions from a database. ANONYMOUS unread needs a user in that
+// very database, because another one may hold another application with the same prefix.
+func (m *Machine) evictsAnonymous(db int, rule *session.Rule) bool {
+	tally := m.sessions.history.Tally(rule.Prefix)
+	if rule.EvictsAnonymous {
+		return tally.HadUser
+	}
+	return rule.EvictsUnread && (tally.HadUserIn(db) || m.dbs[db].sessions.Census(rule.Group).Sessions > 0)
 }
 
-// evictAnonymous evicts the session that leastRecentAnonymous has returned. If its record dates from before a change of
-// the policies, it reindexes the key first, and evicts it only if it still comes next.
-func (m *Machine) evictAnonymous(db int, r session.Record) {
-	s := m.dbs[db].slotOf(r.ID)
-	if s.missing() { // only a damaged snapshot has a record without a key
-		m.dbs[db].sessions.Delete(r.ID, m.rollback.add)
+// evictUnderRule handles a key under a session rule that the maxmemory-policy has chosen. If the key is a session, an
+// idle anonymous session or an evictable fence goes in its place, provided that there is one.
+func (m *Machine) evictUnderRule(db int, s slot) {
+	chosen, _ := m.dbs[db].sessions.Get(idOf(&s))
+	if chosen.Has(session.Foreign) {
+		m.evictKey(db, s)
 		return
 	}
-	if m.dbs[db].sessions.Pass.Pending(r.Hash) {
-		m.reindexKey(db, s)
-		if nextDB, next, _ := m.leastRecentAnonymous(); nextDB != db || next.ID != r.ID {
-			return
-		}
-		s = m.dbs[db].slotOf(r.ID)
+	if next := m.nextAnonymous(); next.class < youngSession {
+		m.evictAnonymous(next)
+		return
+	}
+	if m.sessions.fences.Evict(m.rollback.add) {
+		return
 	}
 	m.evictKey(db, s)
-	m.anonymousEvicted++
-	m.anonymousEvictedAt = m.clock
+	m.sessionEvictions.noteAge(m.clock, m.isYoung(int64(s.used)*1000))
+	if !chosen.Unread {
+		m.sessionEvictions.otherAt = m.clock
+	} else if m.since(evictedCompanions) {
+		m.evictSpringCompanions(db, m.ruleOf(s.key()), s)
+	}
+}
+
+// evictAnonymous evicts the session that nextAnonymous has returned. If its record dates from before a change of the
+// policies, it reindexes the key first, and evicts it only if it still comes next.
+func (m *Machine) evictAnonymous(victim anonymousSession) {
+	db, index := victim.db, &m.dbs[victim.db].sessions
+	s := m.dbs[db].slotOf(victim.ID)
+	if s.missing() { // only a damaged snapshot has a record without a key
+		index.Delete(victim.ID, m.rollback.add)
+		return
+	}
+	if index.Pass.Pending(victim.Hash) {
+		m.reindexKey(db, s)
+		next := m.nextAnonymous()
+		if next.db != db || next.ID != victim.ID {
+			return
+		}
+		victim, s = next, m.dbs[db].slotOf(victim.ID)
+	}
+	m.evictKey(db, s)
+	m.sessionEvictions.noteAnonymous(m.clock, m.isYoung(victim.Used))
+	rule := m.ruleOf(s.key())
+	if rule == nil || !m.since(evictedCompanions) { // again, only a damaged snapshot has a record without a rule
+		return
+	}
+	m.evictSpringCompanions(db, rule, s)
+	if !victim.Unread {
+		m.sessions.history.EvictedRead(rule.Prefix, int64(m.clock), m.rollback.add)
+	}
+}
+
+// useOf returns the time that the current use of a session counts for in session.Record.Used. It lies ahead only if
+// further reads may go unrecorded: see session.UseSlack.
+func (tx *Tx) useOf(k *sessionKey) int64 {
+	now, countsAhead := int64(tx.m.steady(tx.now)), !k.next.Unread
+	if !tx.m.since(VersionUnread) {
+		countsAhead = k.indexed
+	}
+	if countsAhead {
+		return now + session.UseSlack
+	}
+	return now
 }
 
 // isDueForSeen reports whether a read of a session must be replicated to keep its place in the order of eviction. now
 // is a time of the steady clock. While sessions are being evicted, the place may lag only briefly, because the sessions
-// that some frameworks write twice for a crawler count ahead too.
+// of a crawler that keeps its cookie count ahead too.
 func (m *Machine) isDueForSeen(d *database, s *slot, now Millis) bool {
 	if !d.sessions.HasEvictable() {
 		return false
 	}
 	lag := Millis(session.UseSlack / 2)
-	if m.anonymousEvictedAt+session.UseSlack > m.clock {
+	if m.sessionEvictions.anonymousAt+session.UseSlack > m.clock {
 		lag = busyReadLag
 	}
 	r, _ := d.sessions.Get(idOf(s))
-	return r.Used != 0 && r.Used < int64(now+session.UseSlack-lag)
+	return r.Used != 0 && (r.Unread || r.Used < int64(now+session.UseSlack-lag))
 }
 
 // busyReadLag is for how many milliseconds the reads of an anonymous session go unrecorded while others are being

@@ -67,10 +67,7 @@ type Machine struct {
 	reads     readNotes
 	sample    writeSample
 
-	sessionEvicted Millis // when a key under a session policy was last evicted, by the log's clock; 0 if never
-
-	anonymousEvicted   uint64 // sessions that the policy ANONYMOUS has evicted; they do not set sessionEvicted
-	anonymousEvictedAt Millis // when the last of them was evicted, by the log's clock; 0 if never
+	sessionEvictions sessionEvictions
 
 	requestLimits requestLimits  // parsed settings that limit one request; set by applySettings
 	migration     migrationRules // what the phase of a migration from Redis allows; set by applySettings

@@ -26,20 +26,25 @@ type Memory struct {
 	Policy  string
 	Evicted uint64 // keys evicted since this node started
 
-	// SessionEvicted is when a key under a session policy was last evicted other than by the policy ANONYMOUS, by the
-	// log's clock; 0 if never.
+	// SessionEvicted is when the maxmemory-policy last evicted a session that may have had a user, by the log's clock; 0 if
+	// never.
 	SessionEvicted Millis
 
 	AnonymousEvicted   uint64 // those of the evicted keys that the policy ANONYMOUS has chosen
 	AnonymousEvictedAt Millis // when the last of them was evicted, by the log's clock; 0 if never
+
+	// YoungEvictedAt is when a young session (see session.YoungMillis) was last evicted for lack of older ones, by the
+	// log's clock. It is 0 if that has not happened, or if older sessions are being evicted again.
+	YoungEvictedAt Millis
 }
 
 // Memory returns the current memory use and limit.
 func (m *Machine) Memory() Memory {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
+	e := &m.sessionEvictions
 	return Memory{Used: int64(m.usedMemory()), Limit: int64(m.memory.limit), Policy: m.memory.eviction.String(), Evicted: m.evicted,
-		SessionEvicted: m.sessionEvicted, AnonymousEvicted: m.anonymousEvicted, AnonymousEvictedAt: m.anonymousEvictedAt}
+		SessionEvicted: e.otherAt, AnonymousEvicted: e.anonymous, AnonymousEvictedAt: e.anonymousAt, YoungEvictedAt: e.youngAt}
 }
 
 func (m *Machine) usedMemory() (bytes int) {

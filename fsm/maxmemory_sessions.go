@@ -35,8 +35,8 @@ func (m *Machine) belongsToSession(key []byte) bool {
 		return true
 	}
 	return slices.ContainsFunc(m.sessionRules().All(), func(rule *session.Rule) bool {
-		namespace, isSpring := strings.CutSuffix(rule.App, springSessions)
-		return isSpring && rule.Ended != "" && namespace != "" && strings.HasPrefix(name, namespace)
+		namespace, isSpring := springNamespace(rule)
+		return isSpring && namespace != "" && strings.HasPrefix(name, namespace)
 	})
 }
 

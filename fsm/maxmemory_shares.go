@@ -16,7 +16,8 @@ const (
 	AnonymousSessions MemoryKind = "anonymous" // anonymous sessions that stay at the limit
 	EvictableSessions MemoryKind = "evictable" // anonymous sessions that the policy ANONYMOUS evicts at the limit
 	OtherKeys         MemoryKind = "other"     // keys that are no sessions
-	UnsampledMemory   MemoryKind = "unsampled" // what the sample does not explain: a few large keys, fences or libraries
+	SessionFences     MemoryKind = "fences"    // the fences of ended sessions, which are no keys
+	UnsampledMemory   MemoryKind = "unsampled" // what the sample does not explain: a few large keys, or libraries
 )
 
 // MemoryShare is an estimate of the memory that one kind of keys with a common prefix uses.
@@ -37,8 +38,11 @@ func (m *Machine) MemoryShares() []MemoryShare {
 	}
 	weight := max(1, float64(keys)/visitedKeys) // how many keys each sampled one stands for
 	bytes := map[MemoryShare]float64{}
-	for _, d := range m.dbs {
-		m.sampleMemory(d, weight, bytes)
+	for db := range m.dbs {
+		m.sampleMemory(db, weight, bytes)
+	}
+	if fences := m.sessions.fences.Bytes(); fences > 0 {
+		bytes[MemoryShare{Kind: SessionFences}] = float64(fences)
 	}
 	used, explained := float64(m.usedMemory()), 0.0
 	for _, n := range bytes {
@@ -58,13 +62,14 @@ func (m *Machine) MemoryShares() []MemoryShare {
 
 // sampleMemory adds the estimates for one database to bytes, from its first keys in hash order. A key that
 // is far larger than the others stands only for itself.
-func (m *Machine) sampleMemory(d *database, weight float64, bytes map[MemoryShare]float64) {
+func (m *Machine) sampleMemory(db int, weight float64, bytes map[MemoryShare]float64) {
+	d := m.dbs[db]
 	sampled := max(1, int(float64(d.keys.keys)/weight))
 	weight = float64(d.keys.keys) / float64(sampled)
 	visits := sampled
 	records, _, _, _ := d.sessions.Counts()
 	d.keys.walk(0, func(s *slot) bool {
-		share, size := m.shareOf(d, s), float64(s.object.memory())
+		share, size := m.shareOf(db, s), float64(s.object.memory())
 		if share.Kind != OtherKeys {
 			size += float64(d.sessions.Bytes() / records)
 		}
@@ -78,11 +83,11 @@ func (m *Machine) sampleMemory(d *database, weight float64, bytes map[MemoryShar
 }
 
 // shareOf returns the kind and the prefix under which a key's memory counts.
-func (m *Machine) shareOf(d *database, s *slot) MemoryShare {
+func (m *Machine) shareOf(db int, s *slot) MemoryShare {
 	if rule := m.ruleOf(s.key()); rule != nil {
-		switch r, indexed := d.sessions.Get(idOf(s)); {
+		switch r, indexed := m.dbs[db].sessions.Get(idOf(s)); {
 		case !indexed || r.Has(session.Foreign):
-		case r.Used != 0 && m.evictsAnonymous(rule):
+		case r.Used != 0 && m.evictsAnonymous(db, rule):
 			return MemoryShare{Kind: EvictableSessions, Prefix: rule.App}
 		case r.IsAnonymous() && rule.User != "":
 			return MemoryShare{Kind: AnonymousSessions, Prefix: rule.App}

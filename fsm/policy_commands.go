@@ -51,6 +51,9 @@ func policySetVersion(args [][]byte) (v Version) {
 		if is(args[i], "USER") && readsJWT(string(args[i+1])) {
 			v = max(v, VersionJWT)
 		}
+		if is(args[i], "ANONYMOUS") && is(args[i+1], "unread") {
+			v = max(v, VersionUnread)
+		}
 	}
 	return v
 }
@@ -89,6 +92,8 @@ func (tx *Tx) checkPolicy(prefix, kind, value string) error {
 			"a prefix is not a pattern, so %q would match only keys with that asterisk: use the prefix %q", prefix, start))
 	case kind == touchPolicy && strings.Contains(rest, "%,"):
 		return errTouchOption
+	case kind == anonymousPolicy && !tx.since(VersionUnread):
+		return checkAnonymousV7(value)
 	}
 	return nil
 }

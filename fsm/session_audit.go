@@ -19,6 +19,8 @@ type PolicyAudit struct {
 	Guest  string
 	Guests int
 
+	Rule *session.Rule // the audited policies, which the caller must not modify
+
 	Exempt bool // the operator leaves these sessions unprotected on purpose: see session.Rule.Exempt
 
 	// DroppedLogins is the number of real logins that the fence seems to have dropped in the last hour, and LoginRemedy
@@ -67,7 +69,7 @@ func (m *Machine) gatherAudits() (audits []PolicyAudit, rules *session.Rules, sa
 	rules = m.sessionRules()
 	for _, stats := range m.prefixStats() {
 		rule := rules.Of(stats.Prefix)
-		audit := PolicyAudit{PrefixStats: stats, Exempt: rule.Exempt}
+		audit := PolicyAudit{PrefixStats: stats, Rule: rule, Exempt: rule.Exempt}
 		audit.DroppedLogins = m.sessions.history.DroppedLogins(rule.Prefix, int64(m.clock))
 		audit.LoginRemedy = preset.LoginRemedy(rule)
 		if rule.Guest == "" && !stats.Indexing && m.since(VersionGuests) {

@@ -9,7 +9,7 @@ import (
 type keyUse uint8
 
 const (
-	readsKey        keyUse = 1 << iota // reads the value, which lifts the limit that the policy PROBATION sets on unread sessions
+	readsKey        keyUse = 1 << iota // reads the value, which shows that a browser has come back: see session.Record.Unread
 	changesKey                         // changes the value, which must then be scanned for its user
 	movesKey                           // moves the first key to the second, with its index record
 	copiesKey                          // copies the first key to the second

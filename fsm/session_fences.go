@@ -43,6 +43,7 @@ func (m *Machine) fence(db int, rule *session.Rule, r session.Record, duration i
 	}
 	f := m.newFence(db, r, duration)
 	f.Blind = blind
+	f.Evictable = m.since(evictedCompanions) && rule.MayEvict(&r) && m.evictsAnonymous(db, rule)
 	if all {
 		f.User = session.Nobody
 	}
@@ -86,7 +87,7 @@ func (m *Machine) admitLogin(k *sessionKey) {
 	if !m.since(dormantFences) {
 		return
 	}
-	m.sessions.history.SawUser(k.rule.Prefix, m.rollback.add)
+	m.sawUser(k.db, k.rule)
 	for _, f := range m.fencesOf(k.db, k.id) {
 		if f.User == k.next.User {
 			m.sessions.fences.Lift(f, m.rollback.add)

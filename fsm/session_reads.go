@@ -11,7 +11,7 @@ import (
 // ways:
 //
 //   - A read that postpones the end of a session waits until its SEEN is committed, so that no crash loses it: see
-//     Machine.Unseen.
+//     Machine.Unseen. That includes the first read of an anonymous session under PROBATION or ANONYMOUS.
 //   - Any other read only updates the time of last use, which SESSION LIST shows and by which CAP and ANONYMOUS choose
 //     the sessions to end. Such a read is noted and sent later, as for eviction: see Machine.TakeReads.
 
@@ -32,24 +32,28 @@ func (m *Machine) recordLastUse(d *database, s slot) {
 	d.setUse(&s, m.epoch)
 }
 
-// needsSeen reports whether a session would end too early unless a read at the time now is recorded in the log.
+// needsSeen reports whether a session could end too early unless a read at the time now is recorded in the log.
 func (d *database) needsSeen(rule *session.Rule, s *slot, now Millis) bool {
-	if rule.Probation == 0 && (rule.Idle == 0 || s.deadline >= now+Millis(rule.Idle)) {
+	if !d.mayHaveUnread(rule) && (rule.Idle == 0 || s.deadline >= now+Millis(rule.Idle)) {
 		return false
 	}
 	record, _ := d.sessions.Get(idOf(s))
 	return rule.NeedsRead(record, int64(s.deadline), int64(now))
 }
 
-// touchNeedsLog reports whether a command line extends a session's TTL without reading it, as EXPIRE does, while the
-// session is still unread under the policy PROBATION. Such a command must go through the log: recording it with SEEN
-// would count as a read, and lift the PROBATION limit.
+// mayHaveUnread returns false only if no session under a rule is unread, which saves a lookup in the index.
+func (d *database) mayHaveUnread(rule *session.Rule) bool {
+	return rule.Probation != 0 || rule.EvictsUnread && d.sessions.HasEvictable()
+}
+
+// touchNeedsLog reports whether a command line extends an unread session's TTL without reading it, as EXPIRE does. Such
+// a command must go through the log, because recording it with SEEN would count as a read.
 func (m *Machine) touchNeedsLog(c *Command, db int, args [][]byte) bool {
-	if c.Touch == nil || !m.CountsReads() {
+	if c.Touch == nil || !m.sessionRules().TracksUnread() {
 		return false
 	}
 	key := args[c.Keys.First]
-	if rule := m.ruleOf(view(key)); rule == nil || rule.Probation == 0 || c.reads(args) {
+	if rule := m.ruleOf(view(key)); rule == nil || !m.lookInto(db).mayHaveUnread(rule) || c.reads(args) {
 		return false
 	}
 	d := m.lookInto(db)
@@ -83,7 +87,7 @@ func (tx *Tx) noteSessionRead(key []byte) {
 // last use is recent anyway, which most are, because frameworks extend a session after reading it. If any rule has IDLE
 // or PROBATION, it keeps all reads.
 func (m *Machine) stillUnseen(noted keyHashes) keyHashes {
-	if m.CountsReads() {
+	if m.sessionRules().CountsReads() {
 		return noted
 	}
 	read := m.sessions.lastRead.Load()
@@ -104,13 +108,19 @@ func (m *Machine) stillUnseen(noted keyHashes) keyHashes {
 	return noted
 }
 
-// CountsReads reports whether any session rule has the policy IDLE or PROBATION, under which a read can postpone a
-// session's end. It takes no lock.
-func (m *Machine) CountsReads() bool { return m.sessionRules().CountsReads() }
+// CountsReads reports whether any session rule has a policy under which a read can postpone a session's end: IDLE,
+// PROBATION or ANONYMOUS. It takes no lock.
+func (m *Machine) CountsReads() bool {
+	rules := m.sessionRules()
+	return rules.CountsReads() || rules.TracksUnread()
+}
 
 // Unseen returns the SEEN requests (see session_reads.go) that must be committed before the given calls are answered
-// without the log, because those calls postpone the end of sessions. stale means that this copy of the state is too far
-// behind to tell which calls do, so every key under a policy IDLE or PROBATION is included.
+// without the log, because those calls postpone the end of sessions.
+//
+// stale means that this copy of the state is too far behind to tell which calls do, so every key under a policy IDLE or
+// PROBATION is included. ANONYMOUS alone does not justify turning all reads of a lagging node into writes, because the
+// node that runs a read also notes it for TakeReads.
 func (m *Machine) Unseen(now Millis, calls []Call, stale bool) (requests []Request) {
 	if !stale {
 		m.mu.RLock()
@@ -131,7 +141,7 @@ func (m *Machine) Unseen(now Millis, calls []Call, stale bool) (requests []Reque
 		}
 		cmd.KeysIn(call.Args, func(key []byte, _ KeyRange) {
 			rule := m.ruleOf(view(key))
-			if rule == nil || !rule.CountsReads() {
+			if rule == nil || !rule.CountsReads() && (stale || !rule.EvictsUnread) {
 				return
 			}
 			hash := hashOf(key)

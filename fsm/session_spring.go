@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"encoding/binary"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -15,10 +16,19 @@ import (
 const (
 	springSessions = "sessions:"
 	springExpires  = "expires:"
-	springIndex    = "index:org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME:"
+	// The repository also lists each session by its deadline: "expires:ID" in the set NS:expirations:MINUTE or, if it is
+	// configured so, ID in the sorted set NS:sessions:expirations.
+	springExpirations = "expirations"
+	springIndex       = "index:org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME:"
 
 	springGrace Millis = 5 * 60_000 // how long Spring keeps a session after it has ended
 )
+
+// springNamespace returns the "NS:" of a rule for the sessions of Spring Session, or false for any other rule.
+func springNamespace(rule *session.Rule) (namespace string, ok bool) {
+	namespace, ok = strings.CutSuffix(rule.App, springSessions)
+	return namespace, ok && rule.Ended != ""
+}
 
 // plainKey returns the slot of the named key, or an empty slot if the key is missing or under a session policy.
 func (m *Machine) plainKey(db int, name string) slot {
@@ -35,7 +45,7 @@ func (m *Machine) springExpiresKey(db int, rule *session.Rule, s slot) slot {
 // isIndexedBySpring reports whether a session belongs to Spring Session's indexed repository, that is, whether it has a
 // companion key NS:sessions:expires:ID.
 func (m *Machine) isIndexedBySpring(db int, rule *session.Rule, s slot) bool {
-	if !m.since(springIndexes) || rule.Ended == "" || !strings.HasSuffix(rule.App, springSessions) {
+	if _, isSpring := springNamespace(rule); !isSpring || !m.since(springIndexes) {
 		return false
 	}
 	expiresKey := m.springExpiresKey(db, rule, s)
@@ -45,7 +55,7 @@ func (m *Machine) isIndexedBySpring(db int, rule *session.Rule, s slot) bool {
 // leaveSpringIndex deletes a Spring session's expires: key, and removes the session's id from the index set of its
 // user. This works even if no application is listening for keyspace events.
 func (m *Machine) leaveSpringIndex(db int, rule *session.Rule, s slot) {
-	d, expiresKey := m.dbs[db], m.springExpiresKey(db, rule, s)
+	expiresKey := m.springExpiresKey(db, rule, s)
 	m.deleteKey(db, idOf(&expiresKey), expiresKey)
 
 	user := findUser(&m.sessions.scanner, rule, &s).User
@@ -53,21 +63,77 @@ func (m *Machine) leaveSpringIndex(db int, rule *session.Rule, s slot) {
 	if index.missing() {
 		return
 	}
+	if _, isSet := index.value().(*set); isSet {
+		m.removeJavaString(db, index, strings.TrimPrefix(s.key(), rule.App))
+	}
+}
+
+// evictSpringCompanions removes what Spring's indexed repository keeps beside an anonymous session that has been evicted.
+// A crawler would otherwise fill the memory with those keys and members. The expires: key is evicted rather than
+// deleted, because a deletion would make the application look for the session.
+func (m *Machine) evictSpringCompanions(db int, rule *session.Rule, s slot) {
+	h, isHash := s.value().(*hash)
+	namespace, isSpring := springNamespace(rule)
+	if !isHash || !isSpring {
+		return
+	}
+	if expiresKey := m.springExpiresKey(db, rule, s); !expiresKey.missing() {
+		m.evictKey(db, expiresKey)
+	}
 	id := strings.TrimPrefix(s.key(), rule.App)
-	javaString := append(binary.BigEndian.AppendUint16([]byte("\xac\xed\x00\x05t"), uint16(len(id))), id...)
-	ids, ok := index.value().(*set)
-	if !ok || !ids.has(javaString) {
+	m.removeJavaString(db, m.plainKey(db, rule.App+springExpirations), id)
+
+	accessed, _ := h.get([]byte("lastAccessedTime"))
+	timeout, _ := h.get([]byte(rule.Ended))
+	deadline := javaNumber(accessed.value, 8) + 1000*javaNumber(timeout.value, 4)
+	nextMinute := (deadline/60_000 + 1) * 60_000
+	expirations := m.plainKey(db, fmt.Sprint(namespace, springExpirations, ":", nextMinute))
+	m.removeJavaString(db, expirations, springExpires+id)
+}
+
+// javaNumber returns the value of a serialized Java Long or Integer, which is in its last size bytes.
+func javaNumber(serialized []byte, size int) (n uint64) {
+	for _, b := range serialized[max(0, len(serialized)-size):] {
+		n = n<<8 | uint64(b)
+	}
+	return n
+}
+
+// removeJavaString removes a serialized Java string from the set or sorted set in s, if it is there. s may be empty.
+func (m *Machine) removeJavaString(db int, s slot, text string) {
+	member := append(binary.BigEndian.AppendUint16([]byte("\xac\xed\x00\x05t"), uint16(len(text))), text...)
+	if s.missing() || !hasMember(s.value(), member) {
 		return
 	}
-	if ids.n == 1 {
-		m.deleteKey(db, idOf(&index), index)
+	if elements(s.value()) == 1 {
+		m.deleteKey(db, idOf(&s), s)
 		return
 	}
-	index = *d.own(index.hash, index.keyBytes(), m.epoch)
-	index.value().(*set).remove(javaString)
-	d.keys.recount(index.object)
-	m.signalModifiedByStore(db, index.keyBytes())
-	m.emit(db, setEvent, "srem", index.key())
+	d := m.dbs[db]
+	s = *d.own(s.hash, s.keyBytes(), m.epoch)
+	class, event := setEvent, "srem"
+	switch v := s.value().(type) {
+	case *set:
+		v.remove(member)
+	case *zset:
+		score, _ := v.score(string(member))
+		v.remove(string(member), score)
+		class, event = zsetEvent, "zrem"
+	}
+	d.keys.recount(s.object)
+	m.signalModifiedByStore(db, s.keyBytes())
+	m.emit(db, class, event, s.key())
+}
+
+// hasMember reports whether a value is a set or a sorted set with the given member.
+func hasMember(v value, member []byte) (found bool) {
+	switch v := v.(type) {
+	case *set:
+		found = v.has(member)
+	case *zset:
+		_, found = v.score(string(member))
+	}
+	return found
 }
 
 // endAsSpringDoes ends a Spring session by setting its inactivity timeout to 0 and keeping it for up to springGrace, so

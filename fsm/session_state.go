@@ -45,6 +45,14 @@ var noRules = session.Compile(nil)
 // sessionRules returns the current session rules, never nil. It takes no lock.
 func (m *Machine) sessionRules() *session.Rules { return cmp.Or(m.sessions.rules.Load(), noRules) }
 
+// compileRules compiles the session policies among all, by the rules of the state's cluster version.
+func (s *state) compileRules(all policies) *session.Rules {
+	if s.version < VersionUnread {
+		return session.CompileV7(all.ofSessions())
+	}
+	return session.Compile(all.ofSessions())
+}
+
 // SessionTotals count events since the process started.
 type SessionTotals struct {
 	Logins  uint64 // how often a user was logged in on a key
@@ -98,15 +106,16 @@ func (m *Machine) sessionBytes() (bytes int) {
 const sessionsAux = "holdfast-sessions:"
 
 // sessionsPart is the element of the package-level table named parts that snapshots and restores sessionState and the
-// session indexes. Its AUX fields have the suffixes "tick", "mark" (the last fencing token), "history", "fences",
-// "blocks", and the number of each database that has an index. Fences, blocks and indexes are written in pieces, so
-// their fields can repeat.
+// session indexes. Its AUX fields have the suffixes "tick", "mark" (the last fencing token), "history", "eviction",
+// "fences", "blocks", and the number of each database that has an index. Fences, blocks and indexes are written in
+// pieces, so their fields can repeat.
 var sessionsPart = part{
 	aux: sessionsAux,
 	freeze: func(s *state) frozenPart {
 		tick := s.sessions.tick
 		token := s.sessions.lastFencingToken
 		history := s.sessions.history.Encode()
+		eviction := s.sessions.history.EncodeEviction()
 		fences := s.sessions.fences.Freeze()
 		blocks := s.sessions.blocks.Freeze()
 		indexes := make([]func(func([]byte)), len(s.dbs))
@@ -124,6 +133,9 @@ var sessionsPart = part{
 			}
 			if history != nil {
 				write("history", string(history))
+			}
+			if eviction != nil {
+				write("eviction", string(eviction))
 			}
 			fences(func(piece []byte) { write("fences", string(piece)) })
 			blocks(func(piece []byte) { write("blocks", string(piece)) })
@@ -144,6 +156,8 @@ var sessionsPart = part{
 			return err
 		case "history":
 			return r.sessions.history.Decode(data)
+		case "eviction":
+			return r.sessions.history.DecodeEviction(data)
 		case "blocks":
 			return r.sessions.blocks.Decode(data)
 		case "fences":
@@ -159,7 +173,7 @@ var sessionsPart = part{
 		return r.dbs[db].sessions.Decode(data)
 	},
 	adopt: func(to *Machine, from *state) {
-		rules := session.Compile(from.policyList.Load().ofSessions())
+		rules := from.compileRules(*from.policyList.Load())
 		to.sessions.tick = from.sessions.tick
 		to.sessions.lastFencingToken = from.sessions.lastFencingToken
 		to.sessions.history = from.sessions.history

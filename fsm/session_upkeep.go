@@ -41,7 +41,7 @@ func (tx *Tx) setPolicies(changed policies) {
 	if same {
 		return
 	}
-	rules := session.Compile(changed.ofSessions())
+	rules := m.compileRules(changed)
 	m.startPass(!rules.SameSources(m.sessionRules()))
 	m.sessions.history.Follow(m.sessionRules(), rules, m.rollback.add)
 	m.sessions.rules.set(&m.rollback, rules)
@@ -120,9 +120,10 @@ func (m *Machine) reindexKey(db int, s slot) (work int) {
 		if !indexed {
 			record = session.Record{ID: id, Began: now, Adopted: true}
 		}
+		m.recoverUnreadV7(&record, rule)
 		m.reindexRecord(&record, rule, found, now)
 		if m.since(sessionDiagnostics) && (found.Outcome == scan.User || record.Named) {
-			m.sessions.history.SawUser(rule.Prefix, m.rollback.add)
+			m.sawUser(db, rule)
 		}
 		deadline = int64(s.deadline)
 		if s.deadline == 0 || s.deadline > m.clock {
@@ -143,6 +144,15 @@ func (m *Machine) reindexKey(db int, s slot) (work int) {
 		d.setDeadline(s.hash, s.keyBytes(), Millis(deadline), m.epoch)
 	}
 	return work + sessionWork
+}
+
+// sawUser records that a rule has found a session with a user in a database.
+func (m *Machine) sawUser(db int, rule *session.Rule) {
+	if m.since(VersionUnread) {
+		m.sessions.history.SawUserIn(rule.Prefix, db, m.rollback.add)
+	} else {
+		m.sessions.history.SawUser(rule.Prefix, m.rollback.add)
+	}
 }
 
 // reindexRecord is updateRecord for a record that was made under other rules. If the current rules find a different

@@ -105,7 +105,7 @@ func (tx *Tx) settleSessions(use keyUse) {
 	for i := range keys {
 		k := &keys[i]
 		k.now = m.dbs[k.db].keys.get(k.hash, k.key)
-		if k.rule != nil && (use&changesKey != 0 || k.rule.Limits() || k.rule.EvictsAnonymous || k.now.missing()) {
+		if k.rule != nil && (use&changesKey != 0 || k.rule.Limits() || k.rule.Evicts() || k.now.missing()) {
 			tx.charge(sessionWork)
 			k.old, k.indexed = m.dbs[k.db].sessions.Get(k.identify())
 		}
@@ -162,7 +162,8 @@ func (tx *Tx) nextRecord(k, source *sessionKey, use keyUse) {
 	if k.now.deadline != was.deadline {
 		k.next.Asked = int64(k.now.deadline)
 	}
-	if use&readsKey != 0 {
+	isImported := tx.since(roomForImports) && (!use.mayLogIn() || tx.isStale())
+	if use&readsKey != 0 || isImported { // a value that comes from elsewhere may have been read there
 		k.next.Unread = false
 	}
 	if use&changesKey != 0 {
@@ -227,11 +228,7 @@ func (tx *Tx) sessionUsed(k *sessionKey, use keyUse) {
 		m.noteEdit(k.key)
 		d.setDeadline(k.hash, k.key, deadline, m.epoch)
 	}
-	used := int64(m.steady(tx.now))
-	if k.indexed {
-		used += session.UseSlack
-	}
-	k.rule.NoteUse(&k.next, used)
+	k.rule.NoteUse(&k.next, tx.useOf(k))
 	if !k.indexed || k.next != k.old {
 		d.sessions.Put(k.next, m.rollback.add)
 	}

@@ -137,7 +137,7 @@ func (u *Undo) newShadow() *Machine {
 	s.sessions.fences = m.sessions.fences.Clone()
 	s.sessions.blocks = m.sessions.blocks.Clone()
 	s.policyList.set(nil, u.policies)
-	s.sessions.rules.set(nil, session.Compile(u.policies.ofSessions()))
+	s.sessions.rules.set(nil, s.compileRules(*u.policies))
 	s.jobs, _ = decodeSessionJobs(u.jobs)
 	s.finishJobs() // the flush has left a running revoke nothing to end
 	tx := Tx{m: s, now: s.clock}

@@ -23,9 +23,11 @@ const (
 	// events for unchanged bits.
 	Version6
 	Version7 // large fleets of agents; large revokes in steps; the policy ANONYMOUS; ACL rules for databases
+	Version8 // ANONYMOUS unread, and the protection of young sessions from eviction
 
-	// LatestVersion is the highest cluster version that this release can run.
-	LatestVersion = Version7
+	// LatestVersion is the highest cluster version that this release can run. A version never changes once it is
+	// released: see docs/internals/formats.md#adding-a-version.
+	LatestVersion = Version8
 )
 
 // ErrUnsupported is wrapped by errors about an entry or a snapshot that a later release has written. A node must stop
@@ -111,9 +113,14 @@ func (m *Machine) raiseVersion(v Version) {
 	if v >= classifiedSessions && !m.since(classifiedSessions) && !m.sessionRules().Empty() {
 		m.startPass(false) // reindex the sessions, so that each record gets its rule's session.Group and says whether its key is a session
 	}
+	beginsTracking := v >= VersionUnread && !m.since(VersionUnread) && m.sessionRules().EvictsAnonymous()
 	if v > m.version {
 		m.version = v
 		m.resize(m.wantedDatabases())
+	}
+	if beginsTracking {
+		m.sessions.rules.set(nil, m.compileRules(m.policies()))
+		m.startPass(false) // find the unread sessions, and the databases that have users
 	}
 }
 

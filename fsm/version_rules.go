@@ -123,4 +123,10 @@ const (
 	VersionJWT    = Version7 // a policy's path can have the format @jwt
 	retriedLogins = Version7 // the history of dropped writes records which of them seem to have been logins: see session.Retry
 	shownAdoption = Version7 // SESSION LIST says which sessions are older than their policy
+
+	// From VersionUnread on, ANONYMOUS has the value unread, and under both that and evict the index tracks which
+	// sessions have been read. Idle unread sessions are evicted first, and young ones last.
+	VersionUnread     = Version8
+	evictedCompanions = Version8 // evicting an anonymous session also frees its Spring keys, and its fence can be evicted
+	roomForImports    = Version8 // imports evict anonymous sessions as logins do, and their sessions never count as unread
 )

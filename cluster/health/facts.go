@@ -173,6 +173,23 @@ type Sessions struct {
 	LastAnonymousEvicted time.Time // when the policy ANONYMOUS last evicted a session; zero if it never did
 	Prefixes             []string  // the prefixes that have a session policy
 	DroppedLogins        []DroppedLogins
+
+	LastYoungEvicted time.Time // when a recently used session was last evicted for lack of older ones; zero if that has ended
+	Policies         []SessionPolicy
+	LacksUnread      bool // the cluster version is too low for ANONYMOUS unread, and does not record which sessions were read
+}
+
+// SessionPolicy describes the session policies of one prefix, as far as they decide what takes memory.
+type SessionPolicy struct {
+	Prefix          string
+	Argument        string    // Prefix as an argument for redis-cli
+	FoundUsers      bool      // the policy has found a session with a user, without which it evicts nothing
+	EvictsUnread    bool      // ANONYMOUS unread or evict is in force
+	EvictsAnonymous bool      // ANONYMOUS evict is in force
+	LastReadEvicted time.Time // when ANONYMOUS evict last removed a session that may have been read; zero if it never did
+
+	Fence     time.Duration // 0 if the prefix has no fence
+	FenceMode string        // what follows the duration in the policy FENCE, such as ",all"
 }
 
 // DroppedLogins says that the fence of Prefix seems to have dropped Count real logins in the last hour.

@@ -21,6 +21,7 @@ const (
 	anonymousSessions MemoryKind = "anonymous"
 	evictableSessions MemoryKind = "evictable"
 	otherKeys         MemoryKind = "other"
+	sessionFences     MemoryKind = "fences"
 	unsampledMemory   MemoryKind = "unsampled"
 )
 
@@ -42,17 +43,58 @@ func (e *examination) checkMemory() {
 		e.critical(MemoryFull, "", e.memoryRemedy(), "Memory is full and no key may be evicted, so writes fail with OOM.%s", e.memoryContents())
 	case m.Refuses:
 		e.critical(MemoryFull, "", e.memoryRemedy(), "Memory is full, so writes fail with OOM.%s", e.memoryContents())
+	case e.evictsYoung():
+		e.critical(MemoryFull, "", e.memoryRemedy(), "Memory is so full that sessions are evicted within minutes of their last use, "+
+			"so logins in progress can fail.%s", e.memoryContents())
 	case m.Limit > 0 && !m.Evicts && kept >= fullMemory*float64(m.Limit):
 		e.warn(MemoryNearlyFull, "", "Writes fail with OOM at the limit. "+e.memoryRemedy(),
 			"Memory is %d%% full.%s", 100*m.Used/m.Limit, e.memoryContents())
+	case m.Limit > 0 && 2*e.bytesOf(sessionFences) >= m.Limit:
+		e.warn(MemoryNearlyFull, "", e.memoryRemedy(), "Fences fill the memory, so keys are evicted early.%s", e.memoryContents())
 	}
-	if e.Sessions.LastAnonymousEvicted.After(e.Now.Add(-evictionTime)) {
-		remedy := "Sessions with a user stay, but idle visitors lose their carts. Add memory, or keep crawlers from creating sessions."
-		if len(e.Sessions.Gaps) > 0 {
-			remedy = "Logins that a session policy misses look anonymous, so fix the gaps in the coverage now."
+	e.checkAnonymousEvictions()
+}
+
+// evictsYoung reports whether sessions that may belong to logins in progress are being evicted. That ends as soon as the
+// operator has made room.
+func (e *examination) evictsYoung() bool {
+	m := e.Memory
+	return e.Sessions.LastYoungEvicted.After(e.Now.Add(-evictionTime)) && m.Limit > 0 && m.Used >= m.Limit-m.Limit/20
+}
+
+// checkAnonymousEvictions says what the policy ANONYMOUS has removed. A possible logout stays in the status for a day
+// unless the operator narrows the policy, because nothing else shows it afterwards.
+func (e *examination) checkAnonymousEvictions() {
+	s, reported := e.Sessions, false
+	for _, p := range s.Policies {
+		last, shownFor := p.LastReadEvicted, evictionTime
+		if p.EvictsAnonymous {
+			shownFor = day
 		}
-		e.warn(AnonymousEvicted, "", remedy, "Anonymous sessions were evicted in the last 10 minutes, to make room for other sessions.%s", e.memoryContents())
+		if p.EvictsAnonymous && s.LacksUnread {
+			last = s.LastAnonymousEvicted
+		}
+		if last.After(e.Now.Add(-shownFor)) {
+			reported = true
+			e.warn(AnonymousEvicted, "", e.narrowingRemedy(p), "People may have been logged out: ANONYMOUS evict has removed sessions under %q "+
+				"that browsers may have come back to, last at %s. They can hold carts, or logins that the policy cannot see.",
+				p.Prefix, last.UTC().Format("15:04 MST"))
+		}
 	}
+	if !reported && s.LastAnonymousEvicted.After(e.Now.Add(-evictionTime)) {
+		e.warn(AnonymousEvicted, "", "They are usually a crawler's. Add memory, or keep crawlers from creating sessions.",
+			"Anonymous sessions were evicted in the last 10 minutes, but only those that no browser had come back to.%s", e.memoryContents())
+	}
+}
+
+func (e *examination) narrowingRemedy(p SessionPolicy) string {
+	switch {
+	case !p.EvictsAnonymous:
+		return "That policy has since been changed."
+	case e.Sessions.LacksUnread:
+		return "Add memory. Or finish the upgrade to cluster version 8, and then run holdfast sessions detect, which says how to narrow the policy."
+	}
+	return fmt.Sprintf("Add memory. Or evict only sessions that were never read: run POLICY SET %s ANONYMOUS unread.", p.Argument)
 }
 
 // bytesOf returns the sum of the shares of the given kinds.
@@ -89,42 +131,12 @@ func (s MemoryShare) describe() string {
 		return fmt.Sprintf("users' sessions under %q", s.Prefix)
 	case s.Kind == anonymousSessions || s.Kind == evictableSessions:
 		return fmt.Sprintf("anonymous sessions under %q", s.Prefix)
+	case s.Kind == sessionFences:
+		return "fences of ended sessions"
 	case s.Kind == unsampledMemory:
-		return "a few large keys or fences"
+		return "a few large keys"
 	case s.Prefix == "":
 		return "keys without a common prefix"
 	}
 	return fmt.Sprintf("keys under %q", s.Prefix)
-}
-
-// memoryRemedy returns advice for full memory that logs nobody out. It proposes eviction only if every known session
-// can be protected from it first.
-func (e *examination) memoryRemedy() string {
-	m, prefixes := e.Memory, e.Sessions.Prefixes
-	remedies := []string{"Add memory."}
-	if m.isNotable(e.bytesOf(anonymousSessions)) {
-		remedies = append(remedies, "Or run holdfast sessions detect --apply, so that anonymous sessions make room for users.")
-	}
-	if !m.isNotable(e.bytesOf(otherKeys, unsampledMemory)) {
-		return strings.Join(remedies, " ")
-	}
-	remedies = append(remedies, "Or delete keys that are no sessions; redis-cli --memkeys finds large ones.")
-	switch {
-	case len(prefixes) == 0 || len(e.Sessions.Gaps) > 0:
-		remedies = append(remedies, "If sessions fill the memory, run holdfast sessions detect --apply, so that anonymous ones make room for users.")
-	case !m.Evicts && len(prefixes) <= namedShares && !slices.ContainsFunc(prefixes, isUnsafePrefix):
-		var commands []string
-		for _, prefix := range prefixes {
-			commands = append(commands, fmt.Sprintf("POLICY SET %q EVICT never", prefix))
-		}
-		remedies = append(remedies, fmt.Sprintf("If all other keys are a cache, run %s, and then CONFIG SET maxmemory-policy allkeys-lru.",
-			strings.Join(commands, ", ")))
-	}
-	return strings.Join(remedies, " ")
-}
-
-// isUnsafePrefix reports whether advice must not name a prefix: the empty one would protect all keys from eviction, and
-// redis-cli would misread Go's escapes for other than printable ASCII.
-func isUnsafePrefix(prefix string) bool {
-	return prefix == "" || strings.ContainsFunc(prefix, func(r rune) bool { return r < ' ' || r > '~' })
 }

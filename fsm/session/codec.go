@@ -17,7 +17,7 @@ import (
 //	        'E' | the same as 'R' | used
 //	check   'c' | at | user
 //	fence   id | user | until | database
-//	        id | user | until | database + extended | dormant + blind | readable | marked | since
+//	        id | user | until | database + extended | dormant + blind + evictable | readable | marked | since
 //
 // A fence's database is one byte: its number, or anyDatabase. A number of wideDatabase or more is written as the byte
 // wideDatabase, followed by a byte with the number.
@@ -27,8 +27,9 @@ const (
 	anyDatabase  = 0x7f
 	wideDatabase = 0x7e
 
-	dormantBit = 1
-	blindBit   = 2
+	dormantBit   = 1
+	blindBit     = 2
+	evictableBit = 4
 )
 
 type encoder struct {
@@ -85,6 +86,9 @@ func (e *encoder) fence(f Fence) {
 	}
 	if f.Blind {
 		bits |= blindBit
+	}
+	if f.Evictable {
+		bits |= evictableBit
 	}
 	e.Byte(bits)
 	e.flags(f.Readable, f.Marked)
@@ -158,10 +162,11 @@ func (d *decoder) fence() Fence {
 	}
 	if db&extended != 0 {
 		bits := d.Byte()
-		if bits > dormantBit|blindBit {
+		if bits > dormantBit|blindBit|evictableBit {
 			d.Fail()
 		}
 		f.Dormant, f.Blind = bits&dormantBit != 0, bits&blindBit != 0
+		f.Evictable = bits&evictableBit != 0
 		f.Readable, f.Marked, f.Since = d.Bool(), d.Bool(), d.Uint()
 	}
 	return f

@@ -10,20 +10,41 @@ import (
 // reads in that time then need no log entry to keep it ahead of the sessions that a crawler creates meanwhile.
 const UseSlack = 30_000
 
-// setAnonymous parses the policy ANONYMOUS, which says whether sessions without a user are evicted at maxmemory.
+// YoungMillis is for how long after its last use a session counts as young: its visitor may still be filling in a form,
+// or be away at an identity or payment provider. Changing it needs a new cluster version.
+const YoungMillis = 15 * 60_000
+
+// setAnonymous parses the policy ANONYMOUS, which says which sessions without a user are evicted at maxmemory.
 func setAnonymous(r *Rule, value string) error {
 	r.EvictsAnonymous = strings.EqualFold(value, "evict")
-	if !r.EvictsAnonymous && !strings.EqualFold(value, "keep") {
-		return errors.New("the value is neither evict nor keep")
+	r.EvictsUnread = r.EvictsAnonymous || strings.EqualFold(value, "unread")
+	if !r.EvictsUnread && !strings.EqualFold(value, "keep") {
+		return errors.New("the value is none of unread, evict and keep")
 	}
 	return nil
+}
+
+// CompileV7 is Compile before cluster version 8, under which ANONYMOUS evict does not track whether sessions are unread.
+func CompileV7(policies []Policy) *Rules {
+	rules := Compile(policies)
+	rules.tracksReads = false
+	for _, rule := range rules.all {
+		rule.EvictsUnread = false
+		rules.tracksReads = rules.tracksReads || rule.TracksUnread()
+	}
+	return rules
 }
 
 // IsAnonymous reports whether the record is that of a session whose value can be decoded and names nobody.
 func (r *Record) IsAnonymous() bool { return r.User == Nobody && !r.Unreadable && !r.Has(Foreign) }
 
+// Evicts reports whether the rule has ANONYMOUS unread or evict.
+func (r *Rule) Evicts() bool { return r.EvictsUnread || r.EvictsAnonymous }
+
 // MayEvict reports whether the policy ANONYMOUS allows evicting the session with the given record.
-func (r *Rule) MayEvict(record *Record) bool { return r.EvictsAnonymous && record.IsAnonymous() }
+func (r *Rule) MayEvict(record *Record) bool {
+	return record.IsAnonymous() && (r.EvictsAnonymous || r.EvictsUnread && record.Unread)
+}
 
 // NoteUse raises record.Used to the time at if the rule allows evicting the session, and otherwise clears it.
 func (r *Rule) NoteUse(record *Record, at int64) {
@@ -36,14 +57,25 @@ func (r *Rule) NoteUse(record *Record, at int64) {
 
 // evictable is an entry of the index by last use, which lists the records whose Used is set.
 type evictable struct {
-	order uint64 // the record's Group, followed by usedBits bits of its Used
+	order uint64 // the record's Group, then readBit unless it is Unread, then usedBits bits of its Used
 	id    ID
 }
 
-const usedBits = 54
+const (
+	usedBits = 53
+	readBit  = 1 << usedBits
+)
+
+// firstOrder returns the lowest evictable.order of a group's unread sessions, or of its other ones.
+func firstOrder(g Group, unread bool) uint64 {
+	if unread {
+		return uint64(g) << (usedBits + 1)
+	}
+	return uint64(g)<<(usedBits+1) | readBit
+}
 
 func (r Record) evictable() evictable {
-	return evictable{uint64(r.Group)<<usedBits | uint64(min(r.Used, 1<<usedBits-1)), r.ID}
+	return evictable{firstOrder(r.Group, r.Unread) | uint64(min(r.Used, readBit-1)), r.ID}
 }
 
 func (e evictable) lead() uint64 { return e.order }
@@ -56,8 +88,21 @@ func (e evictable) compare(b evictable) int {
 
 // LeastRecent returns the least recently used of a group's evictable sessions, or false if it has none.
 func (x *Index) LeastRecent(g Group) (Record, bool) {
-	for e := range asSet(&x.evictables).from(evictable{order: uint64(g) << usedBits}) {
-		if Group(e.order>>usedBits) == g {
+	unread, hasUnread := x.LeastRecentUnread(g)
+	read, hasRead := x.firstFrom(firstOrder(g, false))
+	if hasUnread && (!hasRead || cmp.Or(cmp.Compare(unread.Used, read.Used), unread.compare(read)) < 0) {
+		return unread, true
+	}
+	return read, hasRead
+}
+
+// LeastRecentUnread is like LeastRecent, but only for the sessions that are Unread.
+func (x *Index) LeastRecentUnread(g Group) (Record, bool) { return x.firstFrom(firstOrder(g, true)) }
+
+// firstFrom returns the least recently used of the sessions for which firstOrder gives order.
+func (x *Index) firstFrom(order uint64) (Record, bool) {
+	for e := range asSet(&x.evictables).from(evictable{order: order}) {
+		if e.order>>usedBits == order>>usedBits {
 			return x.Get(e.id)
 		}
 		break
@@ -66,12 +111,15 @@ func (x *Index) LeastRecent(g Group) (Record, bool) {
 }
 
 // HasEvictable reports whether any record has a time in Used.
-func (x *Index) HasEvictable() bool { return x.evictables.len > 0 }
+func (x *Index) HasEvictable() bool { return x.Evictables() > 0 }
+
+// Evictables returns the number of records that have a time in Used.
+func (x *Index) Evictables() int { return x.evictables.len }
 
 // reorder updates the index by last use after a record has changed from old to now. The zero Record stands for no
 // record.
 func (x *Index) reorder(old, now Record) {
-	if old.Used == now.Used && old.Group == now.Group {
+	if old.Used == now.Used && old.Group == now.Group && old.Unread == now.Unread {
 		return
 	}
 	if old.Used != 0 {

@@ -63,6 +63,10 @@ type Fence struct {
 	Marked   bool   // the session's value had a fencing token, so a late write carries one too
 	Blind    bool   // the fence never drops a write, because a trial (dry run) withheld the fencing tokens that it needs
 	Since    uint64 // the fence's own fencing token; tokens from this one on were issued after the session ended
+
+	// Evictable means that the policy ANONYMOUS could have evicted the session, which would have left no fence. The fence
+	// may therefore be evicted too. It is false before cluster version 8.
+	Evictable bool
 }
 
 // AnyDatabase is the DB of a Fence that applies in all databases.
@@ -137,8 +141,10 @@ func (f timedFence) compare(b timedFence) int {
 // Fences holds the fences of all databases. A fence belongs to a database number, which is what a late write addresses,
 // and so outlasts FLUSHDB and SWAPDB. The zero value is empty.
 type Fences struct {
-	byKey  setData[Fence]
-	byTime setData[timedFence] // the same fences as byKey, ordered by Until
+	byKey setData[Fence]
+
+	// Each fence of byKey is in one of these two sets, which are ordered by Until.
+	kept, evictable setData[timedFence]
 
 	dormant, extended int // number of dormant fences, and of fences with a Since
 }
@@ -172,18 +178,25 @@ func (f *Fences) Lift(old Fence, undo Undo) {
 func (f *Fences) put(added Fence) (old Fence, replaced bool) {
 	old, replaced = asSet(&f.byKey).put(added)
 	if replaced {
-		asSet(&f.byTime).delete(timedFence(old))
+		asSet(f.byTime(old)).delete(timedFence(old))
 		f.count(old, -1)
 	}
-	asSet(&f.byTime).put(timedFence(added))
+	asSet(f.byTime(added)).put(timedFence(added))
 	f.count(added, 1)
 	return old, replaced
 }
 
 func (f *Fences) delete(old Fence) {
 	asSet(&f.byKey).delete(old)
-	asSet(&f.byTime).delete(timedFence(old))
+	asSet(f.byTime(old)).delete(timedFence(old))
 	f.count(old, -1)
+}
+
+func (f *Fences) byTime(one Fence) *setData[timedFence] {
+	if one.Evictable {
+		return &f.evictable
+	}
+	return &f.kept
 }
 
 func (f *Fences) count(one Fence, n int) {
@@ -230,17 +243,36 @@ func (f *Fences) Holds(db int, id ID, user User, now int64) bool {
 
 // Next returns the earliest Until of all fences, or false if there are none.
 func (f *Fences) Next() (at int64, ok bool) {
-	first, ok := asSet(&f.byTime).first()
+	first, ok := f.first()
 	return first.Until, ok
+}
+
+// first returns the fence that expires first, or false if there are none.
+func (f *Fences) first() (Fence, bool) {
+	kept, hasKept := asSet(&f.kept).first()
+	evictable, hasEvictable := asSet(&f.evictable).first()
+	if hasEvictable && (!hasKept || evictable.compare(kept) < 0) {
+		return Fence(evictable), true
+	}
+	return Fence(kept), hasKept
+}
+
+// Evict removes the Evictable fence that would expire first, and reports whether there was one.
+func (f *Fences) Evict(undo Undo) bool {
+	first, ok := asSet(&f.evictable).first()
+	if ok {
+		f.Lift(Fence(first), undo)
+	}
+	return ok
 }
 
 // Reap removes up to limit fences that have expired at now. It cannot be rolled back.
 func (f *Fences) Reap(now int64, limit int) {
 	for range limit {
-		first, ok := asSet(&f.byTime).first()
+		first, ok := f.first()
 		if !ok || first.Until > now {
 			return
 		}
-		f.delete(Fence(first))
+		f.delete(first)
 	}
 }

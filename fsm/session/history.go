@@ -35,6 +35,12 @@ type Drop struct {
 type Tally struct {
 	Dropped, Observed uint64
 	HadUser           bool // some key has had a user since the rule's Source was last changed
+
+	// ReadEvictedAt is when ANONYMOUS evict last removed a session that a browser may have come back to, in Unix
+	// milliseconds, or 0. It is not recorded before cluster version 8.
+	ReadEvictedAt int64
+
+	userDatabases [AnyDatabase / 64]uint64 // a bit for each database in which HadUser holds; none before cluster version 8
 }
 
 // Drops returns the latest drops, oldest first. The caller must not modify them.
@@ -90,6 +96,7 @@ func (h *History) Follow(before, after *Rules, undo Undo) {
 			t = Tally{}
 		} else if rule.Source != old.Source {
 			t.HadUser = false
+			clear(t.userDatabases[:])
 		}
 		h.set(old.Prefix, t, undo)
 	}
@@ -134,7 +141,7 @@ func (h *History) Encode() []byte {
 func (h *History) Decode(data []byte) error {
 	d := decoder{wire.Decoder{Buf: data}}
 	for range d.Count() {
-		h.put(d.String(), Tally{d.Uint(), d.Uint(), d.Bool()})
+		h.put(d.String(), Tally{Dropped: d.Uint(), Observed: d.Uint(), HadUser: d.Bool()})
 	}
 	for d.Left() > 0 && d.Err == nil {
 		drop := Drop{d.time(), Handle(d.hash()), d.Byte(), d.String(), d.String(), d.String(), Cause(d.Byte()), d.Bool(), NoLogin}

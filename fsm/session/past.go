@@ -11,6 +11,7 @@ type Past struct {
 // Encode serializes p as record | seen, with the record encoded as in an Index.
 func (p Past) Encode() []byte {
 	p.ID, p.Group, p.Used = ID{}, 0, 0
+	p.Set(predatesProbation, false) // Decode refuses that trait, as earlier releases do
 	var e encoder
 	e.record(p.Record)
 	e.Uint(uint64(p.Seen))

@@ -94,7 +94,7 @@ type Record struct {
 	Named      bool // User was set by SESSION SETUSER rather than found in the value
 	Unreadable bool // the value cannot be decoded, and User is the last known user
 	Adopted    bool // User was found by reindexing after a policy change, so the real login may be earlier than Began
-	Unread     bool // the session has not been read since it was created, so the policy PROBATION limits it
+	Unread     bool // the anonymous session is known not to have been read since its creation: see Rule.TracksUnread
 
 	Traits Traits
 	Group  Group
@@ -107,6 +107,8 @@ const (
 	Foreign  Traits = 1 << iota // the key is not a session, so limits and revokes ignore it
 	Marked                      // the value has a fencing token, as it should under MarkLogin
 	Unmarked                    // the login on this fenced key had no fencing token, so the next login would lack one too
+
+	predatesProbation // the session was Unread before its rule had the policy PROBATION, which therefore spares it
 )
 
 // Has reports whether the record has a trait.
@@ -132,7 +134,7 @@ func (r *Record) See(found scan.Result, now int64) {
 		r.Named = false
 		r.become(UserOf(found.User), now)
 	case r.Unreadable:
-		r.Unread = false // lift the PROBATION limit, because somebody may be logged in
+		r.Unread = false // somebody may be logged in
 	case !r.Named:
 		r.become(Nobody, now)
 	}
@@ -150,7 +152,7 @@ func (r *Record) Classify(rule *Rule, found scan.Result, now int64) {
 		r.Name(Nobody, now) // the record's user id has since been declared anonymous by the policy GUEST
 	}
 	if rule.User == "" {
-		r.Unread = false // lift the PROBATION limit: without the policy USER, nobody can tell whether somebody is logged in
+		r.Unread = false // without the policy USER, nobody can tell whether somebody is logged in
 	} else if rule.Prefix == "" && found.Reason != scan.Unfit {
 		foreign = true // under the empty prefix, only a value that names a user shows that a key is a session
 	}

@@ -35,7 +35,10 @@ type Rule struct {
 	Lifetime, Idle, Probation int64
 	Cap                       int
 
-	EvictsAnonymous bool // ANONYMOUS evict: sessions without a user are evicted at maxmemory; false without a path in User
+	// The policy ANONYMOUS says which sessions without a user are evicted at maxmemory. Both fields are false without a
+	// path in User.
+	EvictsAnonymous bool // ANONYMOUS evict: all of them
+	EvictsUnread    bool // ANONYMOUS unread or evict: those that have not been read since their creation
 
 	Path  scan.Path
 	Group Group // the number under which the index counts the rule's keys
@@ -97,22 +100,23 @@ var kinds = map[string]func(r *Rule, value string) error{
 // IsKind reports whether a kind of policy, in lower case, concerns sessions.
 func IsKind(kind string) bool { return kinds[kind] != nil }
 
-const maxValueBytes = 1024
+// MaxValueBytes limits the length of a session policy's value.
+const MaxValueBytes = 1024
 
 // CheckValue returns an error if value is invalid for a kind of policy. IsKind must be true for the kind.
 func CheckValue(kind, value string) error {
-	if len(value) > maxValueBytes {
+	if len(value) > MaxValueBytes {
 		return errLongValue
 	}
 	return kinds[kind](new(Rule), value)
 }
 
-var errLongValue = fmt.Errorf("the value is longer than %d bytes", maxValueBytes)
+var errLongValue = fmt.Errorf("the value is longer than %d bytes", MaxValueBytes)
 
 // CheckPathWithoutJWT is CheckValue for the policy USER before cluster version 7, with the same error texts, because
 // replies are replicated state.
 func CheckPathWithoutJWT(value string) error {
-	if len(value) > maxValueBytes {
+	if len(value) > MaxValueBytes {
 		return errLongValue
 	}
 	_, err := scan.ParsePathWithoutJWT(value)
@@ -157,6 +161,17 @@ func setFence(r *Rule, value string) (err error) {
 	// r.User and r.Field are already set, because Compile applies USER and FIELD before FENCE
 	r.Exempt = r.Fence == 0 && r.User == "" && r.Field == ""
 	return err
+}
+
+// FenceMode returns the options that follow the duration in the rule's policy FENCE, such as ",all", or "".
+func (r *Rule) FenceMode() (mode string) {
+	switch {
+	case r.FenceAll:
+		mode = ",all"
+	case r.Deletes:
+		mode = ",delete"
+	}
+	return WithObserve(mode, r.Observes)
 }
 
 func setMarks(r *Rule, value string) error {
@@ -209,6 +224,7 @@ type Rules struct {
 	byFirstByte [256][]*Rule // the rules that can match a key with this first byte, longest prefix first
 	countsReads bool
 	evicts      bool
+	tracksReads bool
 }
 
 // Compile combines policies, whose values must have passed CheckValue, into one rule per prefix. A rule inherits from
@@ -237,8 +253,10 @@ func Compile(policies []Policy) *Rules {
 			_ = kinds["user"](rule, "@text")
 		}
 		rule.EvictsAnonymous = rule.EvictsAnonymous && rule.User != ""
+		rule.EvictsUnread = rule.EvictsUnread && rule.User != ""
 		rules.countsReads = rules.countsReads || rule.CountsReads()
-		rules.evicts = rules.evicts || rule.EvictsAnonymous
+		rules.evicts = rules.evicts || rule.Evicts()
+		rules.tracksReads = rules.tracksReads || rule.TracksUnread()
 		for first := range rules.byFirstByte {
 			if rule.Prefix == "" || int(rule.Prefix[0]) == first {
 				rules.byFirstByte[first] = append(rules.byFirstByte[first], rule)
@@ -292,7 +310,10 @@ func (r *Rules) Of(prefix string) *Rule {
 // CountsReads reports whether Rule.CountsReads holds for any rule.
 func (r *Rules) CountsReads() bool { return r.countsReads }
 
-// EvictsAnonymous reports whether Rule.EvictsAnonymous holds for any rule.
+// TracksUnread reports whether Rule.TracksUnread holds for any rule.
+func (r *Rules) TracksUnread() bool { return r.tracksReads }
+
+// EvictsAnonymous reports whether any rule has ANONYMOUS unread or evict.
 func (r *Rules) EvictsAnonymous() bool { return r.evicts }
 
 // SameSources reports whether both sets of rules have the same prefixes and Sources, and so find the same users in the
@@ -303,6 +324,10 @@ func (r *Rules) SameSources(other *Rules) bool {
 
 // CountsReads reports whether the rule has IDLE or PROBATION, under which a read can postpone the end of a session.
 func (r *Rule) CountsReads() bool { return r.Idle != 0 || r.Probation != 0 }
+
+// TracksUnread reports whether the rule has a policy that depends on Record.Unread, so that the first read of each
+// session must be recorded.
+func (r *Rule) TracksUnread() bool { return r.Probation != 0 || r.EvictsUnread }
 
 // Limits reports whether the rule has LIFETIME, IDLE or PROBATION, which can make a key's deadline earlier.
 func (r *Rule) Limits() bool { return r.Lifetime != 0 || r.CountsReads() }
@@ -317,7 +342,8 @@ func (r *Rule) IdleEnd(used int64) int64 { return used + r.Idle + max(r.Idle/16,
 func (r *Rule) Deadline(record *Record, asked, idleEnd int64) int64 {
 	deadline := asked
 	record.Limit, record.Asked = NoLimit, 0
-	record.Unread = record.Unread && r.Probation != 0
+	record.Unread = record.Unread && (r.Probation != 0 || r.EvictsUnread && !record.Has(Foreign))
+	record.Set(predatesProbation, record.Unread && (r.Probation == 0 || record.Has(predatesProbation)))
 	limit := func(applies bool, by Limit, end int64) {
 		if applies && !record.Has(Foreign) && (deadline == 0 || end < deadline) {
 			deadline, record.Limit, record.Asked = end, by, asked
@@ -325,7 +351,7 @@ func (r *Rule) Deadline(record *Record, asked, idleEnd int64) int64 {
 	}
 	limit(r.Lifetime != 0, Lifetime, record.Began+r.Lifetime)
 	limit(r.Idle != 0, Idle, idleEnd)
-	limit(record.Unread, Probation, record.Began+r.Probation)
+	limit(record.Unread && !record.Has(predatesProbation), Probation, record.Began+r.Probation)
 	return deadline
 }
 
@@ -339,7 +365,7 @@ func (r *Rule) AdoptedDeadline(record *Record, deadline, now int64) int64 {
 	return r.Deadline(record, record.Wanted(deadline), idleEnd)
 }
 
-// NeedsRead reports whether a session with the given deadline would end too early unless a read at the time now is
+// NeedsRead reports whether a session with the given deadline could end too early unless a read at the time now is
 // recorded in the log.
 func (r *Rule) NeedsRead(record Record, deadline, now int64) bool {
 	return now >= r.NeedsReadFrom(record, deadline)
@@ -348,7 +374,7 @@ func (r *Rule) NeedsRead(record Record, deadline, now int64) bool {
 // NeedsReadFrom returns the earliest time at which NeedsRead is true, or math.MaxInt64 if it never is.
 func (r *Rule) NeedsReadFrom(record Record, deadline int64) int64 {
 	switch {
-	case record.Unread && r.Probation != 0:
+	case record.Unread && r.TracksUnread():
 		return 0
 	case record.Limit == Idle:
 		return deadline - r.Idle + 1

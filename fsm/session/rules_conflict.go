@@ -43,7 +43,7 @@ func (r *Rules) objection(p Policy) string {
 	if r.Of(p.Prefix).User != "" {
 		return ""
 	}
-	if p.Kind == "anonymous" && strings.EqualFold(p.Value, "evict") {
+	if p.Kind == "anonymous" && !strings.EqualFold(p.Value, "keep") {
 		return "needs USER, without which Holdfast cannot tell which sessions are anonymous: it belongs on the prefix of a preset"
 	}
 	const fix = "it belongs on that prefix"

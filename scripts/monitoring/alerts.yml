@@ -84,7 +84,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }} is at maxmemory and evicts nothing, so writes fail."
+          summary: "{{ $labels.job }} is at maxmemory, so writes or logins in progress fail."
           runbook: docs/operate/sizing.md#at-the-limit
 
       - alert: HoldfastDiskNearlyFull
@@ -216,7 +216,7 @@ groups:
         expr: max by (job, namespace) (holdfast_health{cause="anonymous_sessions_evicted"})
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }} is at maxmemory, and evicts anonymous sessions so that logins go on."
+          summary: "{{ $labels.job }} is at maxmemory, and evicts anonymous sessions. holdfast status says whether people may have been logged out."
           runbook: docs/operate/sizing.md#at-the-limit
 
       - alert: HoldfastAgentDown

@@ -140,7 +140,7 @@ tests:
         eval_time: 30m
         exp_alerts:
           - exp_labels: {job: holdfast, namespace: ns, severity: critical}
-            exp_annotations: {summary: "holdfast is at maxmemory and evicts nothing, so writes fail.", runbook: "docs/operate/sizing.md#at-the-limit"}
+            exp_annotations: {summary: "holdfast is at maxmemory, so writes or logins in progress fail.", runbook: "docs/operate/sizing.md#at-the-limit"}
 
   - name: DiskNearlyFull
     interval: 1m
@@ -344,7 +344,7 @@ tests:
         eval_time: 30m
         exp_alerts:
           - exp_labels: {job: holdfast, namespace: ns, severity: warning}
-            exp_annotations: {summary: "holdfast is at maxmemory, and evicts anonymous sessions so that logins go on.", runbook: "docs/operate/sizing.md#at-the-limit"}
+            exp_annotations: {summary: "holdfast is at maxmemory, and evicts anonymous sessions. holdfast status says whether people may have been logged out.", runbook: "docs/operate/sizing.md#at-the-limit"}
 
   - name: AgentDown
     interval: 1m

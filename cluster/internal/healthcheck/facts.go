@@ -14,6 +14,7 @@ import (
 	"holdfast/cluster/status"
 	"holdfast/cluster/storage"
 	"holdfast/fsm"
+	"holdfast/fsm/session/preset"
 	"holdfast/fsm/wire"
 )
 
@@ -64,12 +65,10 @@ func (c *Checker) describeKeyspace(f *health.Facts, s *status.Status) {
 		Evicts: s.Memory.Policy != "noeviction", Refuses: c.testWrites.refuses(s.Memory),
 	}
 	f.Sessions.Unreadable = s.Counts.Sessions.Unreadable
-	if at := s.Memory.SessionEvicted; at != 0 {
-		f.Sessions.LastEvicted = time.UnixMilli(int64(at))
-	}
-	if at := s.Memory.AnonymousEvictedAt; at != 0 {
-		f.Sessions.LastAnonymousEvicted = time.UnixMilli(int64(at))
-	}
+	f.Sessions.LastEvicted = timeOf(s.Memory.SessionEvicted)
+	f.Sessions.LastAnonymousEvicted = timeOf(s.Memory.AnonymousEvictedAt)
+	f.Sessions.LastYoungEvicted = timeOf(s.Memory.YoungEvictedAt)
+	f.Sessions.LacksUnread = s.Version < fsm.VersionUnread
 	if f.Memory.IsTight() {
 		for _, share := range c.Machine.MemoryShares() {
 			f.MemoryShares = append(f.MemoryShares, health.MemoryShare{Kind: health.MemoryKind(share.Kind), Prefix: share.Prefix, Bytes: share.Bytes})
@@ -90,7 +89,21 @@ func (c *Checker) describeKeyspace(f *health.Facts, s *status.Status) {
 	}
 }
 
+// timeOf converts a time of the log's clock, in which 0 means never.
+func timeOf(at fsm.Millis) time.Time {
+	if at == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(int64(at))
+}
+
 func describePolicy(s *health.Sessions, audit fsm.PolicyAudit) {
+	rule := audit.Rule
+	s.Policies = append(s.Policies, health.SessionPolicy{
+		Prefix: rule.Prefix, Argument: preset.Quote(rule.Prefix), FoundUsers: audit.HadUser,
+		EvictsUnread: rule.Evicts(), EvictsAnonymous: rule.EvictsAnonymous, LastReadEvicted: timeOf(fsm.Millis(audit.ReadEvictedAt)),
+		Fence: time.Duration(rule.Fence) * time.Millisecond, FenceMode: rule.FenceMode(),
+	})
 	if len(audit.Missed) > 0 {
 		audit.Warning = fmt.Sprintf("matches no session, while sessions without a policy lie under %q", audit.Missed[0])
 	}

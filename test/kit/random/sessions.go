@@ -28,7 +28,7 @@ func (s *Source) SessionPolicy() []string {
 		args = append(args, kind, s.pick("", "", "", "400ms", "3s", "9s"))
 	}
 	if s.IntN(3) == 0 {
-		args = append(args, "ANONYMOUS", s.pick("evict", "evict", "keep", ""))
+		args = append(args, "ANONYMOUS", s.pick("evict", "unread", "unread", "keep", ""))
 	}
 	return append(args, "CAP", s.pick("", "1", "2"), "SHAPE", s.pick("", "", "", "", "[0-2]{1}"))
 }

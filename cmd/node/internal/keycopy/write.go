@@ -10,11 +10,12 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/fsm"
 	"holdfast/internal/hashslot"
 )
 
 const (
-	temporaryTag = "holdfast-import:" // part of the name of every temporary key
+	temporaryTag = fsm.ImportTag // part of the name of every temporary key
 	// temporaryTTL makes a temporary key expire if the copier dies. It is renewed with each piece of the value.
 	temporaryTTL = 10 * time.Minute
 )

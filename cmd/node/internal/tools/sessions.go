@@ -28,7 +28,7 @@ type detectCommand struct {
 	URL string `arg:"" optional:"" name:"url" help:"Sample this store, instead of the one in --from."`
 	cli.ClusterFlags
 	From    string        `help:"Sample this node, agent or Redis server, instead of one of --nodes. Write rediss:// for TLS. Without DB, all databases are sampled. Default: ${default}." default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
-	Apply   bool          `env:"-" help:"Set the preset, the eviction of anonymous sessions at maxmemory, and the touch policy where it saves writes. Where the samples leave doubt, no preset is set."`
+	Apply   bool          `env:"-" help:"Set the preset, the eviction at maxmemory of sessions that have no user and were never read, and the touch policy where it saves writes. Where the samples leave doubt, no preset is set."`
 	Prefix  string        `env:"-" help:"Sample only the keys under this prefix, and treat it as the session prefix. Give it if sessions are rare among the keys."`
 	Samples int           `env:"-" help:"Read at most this many keys." default:"2000"`
 	Timeout time.Duration `env:"-" help:"Give up when the store sends nothing for this long." default:"1m"`

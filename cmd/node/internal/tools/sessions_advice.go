@@ -247,7 +247,7 @@ func (s *assessment) shortcomings() (faults []string) {
 }
 
 // reportPolicies describes the session policies in force that match none of the findings, which is how a policy with a
-// wrong prefix gets noticed.
+// wrong prefix gets noticed. It also warns of each policy ANONYMOUS evict.
 func (d *detectCommand) reportPolicies(w io.Writer, sampled transfer.Sampled, findings []preset.Finding) {
 	for _, rule := range session.Compile(sampled.Policies).All() {
 		advised := slices.ContainsFunc(findings, func(f preset.Finding) bool { return f.Prefix == rule.Prefix && f.Users > 0 })
@@ -261,4 +261,5 @@ func (d *detectCommand) reportPolicies(w io.Writer, sampled transfer.Sampled, fi
 			fmt.Fprintf(w, "finds %d with a user, %d without, %d unreadable.\n", f.Users, f.None, f.Unreadable)
 		}
 	}
+	reportEvict(w, sampled, d.Prefix)
 }

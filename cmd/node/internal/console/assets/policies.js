@@ -20,7 +20,7 @@ const meanings = {
   idle: 'A session ends after this long without use.',
   cap: 'A user has at most this many sessions, and the least recently used one ends.',
   probation: 'A new session without a user ends after this long, unless it is read.',
-  anonymous: 'Whether sessions without a user are evicted or kept when memory is full.',
+  anonymous: 'Which sessions without a user are evicted when memory is full: those never read (unread), any (evict), or none (keep).',
   shape: 'Only keys with such an id after the prefix count as sessions.',
   field: 'Sessions are hashes, and this field holds the user.',
   ended: 'A session counts as logged out while this field holds 0.',

@@ -1,0 +1,94 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// memoryRemedy returns advice for full memory. Only its last resort can log anybody out, and says so.
+func (e *examination) memoryRemedy() string {
+	return strings.Join(slices.Concat([]string{"Add memory."}, e.fenceRemedies(), e.otherKeysRemedies(), e.anonymousRemedies()), " ")
+}
+
+func (e *examination) fenceRemedies() []string {
+	if !e.Memory.isNotable(e.bytesOf(sessionFences)) {
+		return nil
+	}
+	remedies := []string{"Only that helps at once, because fences are no keys, and each lasts until its FENCE has passed."}
+	var commands []string
+	for _, p := range e.Sessions.Policies {
+		if p.Fence > time.Minute && len(commands) < namedShares {
+			commands = append(commands, fmt.Sprintf("POLICY SET %s FENCE 1m%s", p.Argument, p.FenceMode))
+		}
+	}
+	if commands == nil {
+		return remedies
+	}
+	return append(remedies, fmt.Sprintf("If no request takes over a minute, shorten new fences with %s.", strings.Join(commands, ", ")))
+}
+
+// otherKeysRemedies proposes eviction only if every known session can be protected from it first.
+func (e *examination) otherKeysRemedies() []string {
+	m, prefixes := e.Memory, e.Sessions.Prefixes
+	if !m.isNotable(e.bytesOf(otherKeys, unsampledMemory)) {
+		return nil
+	}
+	remedies := []string{"Or delete keys that are no sessions; redis-cli --memkeys finds large ones."}
+	switch {
+	case len(prefixes) == 0 || len(e.Sessions.Gaps) > 0:
+		return append(remedies, "If sessions fill the memory, run holdfast sessions detect --apply, and then ask for the status again.")
+	case m.Evicts || len(prefixes) > namedShares || slices.ContainsFunc(prefixes, isUnsafePrefix):
+		return remedies
+	}
+	var commands []string
+	for _, prefix := range prefixes {
+		commands = append(commands, fmt.Sprintf("POLICY SET %q EVICT never", prefix))
+	}
+	return append(remedies, fmt.Sprintf("If all other keys are a cache, run %s, and then CONFIG SET maxmemory-policy allkeys-lru.",
+		strings.Join(commands, ", ")))
+}
+
+// anonymousRemedies concerns the largest share of anonymous sessions that no policy evicts.
+func (e *examination) anonymousRemedies() (remedies []string) {
+	share, policy, found := e.largestAnonymousShare()
+	if !found {
+		return nil
+	}
+	if !policy.EvictsUnread && e.Memory.isNotable(share.Bytes) {
+		remedies = append(remedies, "Run holdfast sessions detect --apply, so that the sessions which a crawler creates from then on can be evicted.")
+	}
+	if e.isLastResort(share) {
+		remedies = append(remedies, fmt.Sprintf("If nothing else makes room, run POLICY SET %s ANONYMOUS evict. That also removes sessions which "+
+			"browsers have come back to, so it empties carts, and logs out people whose login the policy cannot see.", policy.Argument))
+	}
+	return remedies
+}
+
+// largestAnonymousShare returns the largest share of anonymous sessions that ANONYMOUS evict would free, with its policy.
+func (e *examination) largestAnonymousShare() (MemoryShare, SessionPolicy, bool) {
+	for _, share := range e.MemoryShares {
+		for _, p := range e.Sessions.Policies {
+			if share.Kind == anonymousSessions && p.Prefix == share.Prefix && p.FoundUsers && !p.EvictsAnonymous {
+				return share, p, true
+			}
+		}
+	}
+	return MemoryShare{}, SessionPolicy{}, false
+}
+
+// isLastResort reports whether logins already suffer, and evicting a share would free more than any harmless step.
+func (e *examination) isLastResort(share MemoryShare) bool {
+	harmless := e.bytesOf(evictableSessions)
+	if others := e.bytesOf(otherKeys, unsampledMemory); e.Memory.isNotable(others) {
+		harmless += others
+	}
+	return (e.Memory.Refuses || e.evictsYoung()) && share.Bytes > max(harmless, e.Memory.Used/100)
+}
+
+// isUnsafePrefix reports whether advice must not name a prefix: the empty one would protect all keys from eviction, and
+// redis-cli would misread Go's escapes for other than printable ASCII.
+func isUnsafePrefix(prefix string) bool {
+	return prefix == "" || strings.ContainsFunc(prefix, func(r rune) bool { return r < ' ' || r > '~' })
+}

@@ -1,0 +1,30 @@
+package fsm
+
+import (
+	"strings"
+
+	"holdfast/fsm/session"
+)
+
+// checkAnonymousV7 validates the policy ANONYMOUS before VersionUnread, with the error text of version 7.
+func checkAnonymousV7(value string) error {
+	switch {
+	case strings.EqualFold(value, "evict"), strings.EqualFold(value, "keep"):
+		return nil
+	case len(value) > session.MaxValueBytes:
+		return nil // newPolicy refuses the value, as in every version
+	}
+	return NewError("ERR", "ANONYMOUS: the value is neither evict nor keep")
+}
+
+// recoverUnreadV7 sets Unread in the record of a session that ANONYMOUS evict of version 7 has never seen used again. A
+// store that a crawler keeps full thus still has room for logins when its policy becomes ANONYMOUS unread.
+//
+// Version 7 set Used to the time of a session's creation, and moved it ahead at every later read or write. A whole second
+// proves nothing, because reindexing and SESSION RESTORE derive Used from slot.used. Later versions leave Used at the
+// creation only in records that are Unread anyway.
+func (m *Machine) recoverUnreadV7(r *session.Record, rule *session.Rule) {
+	if rule.EvictsUnread && rule.Probation == 0 && !r.Adopted && r.Used%1000 != 0 && r.Used == int64(m.steady(Millis(r.Began))) {
+		r.Unread = true
+	}
+}
