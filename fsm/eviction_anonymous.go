@@ -12,7 +12,9 @@ import "holdfast/fsm/session"
 //  3. Idle unread sessions go first, then other idle ones, then the fences of deleted sessions that could have been
 //     evicted, and young sessions last. Within each class, the least recently used goes first. The session index has that
 //     order, so the next victim is found exactly, however rare such sessions are among the keys.
-//  4. When an eviction policy of Redis chooses a session, anything but a young session goes in its place. A young one
+//  4. Among young sessions, the unread ones go first only while they are the majority. A crawler without cookies then
+//     ends no cart, and one with cookies cannot take all the room from new sessions, which begin unread.
+//  5. When an eviction policy of Redis chooses a session, anything but a young session goes in its place. A young one
 //     would not have gone on Redis, and evicting one for each old session would leave room for no login.
 //
 // eviction_room.go says which requests evict, and how much.
@@ -20,8 +22,9 @@ import "holdfast/fsm/session"
 // anonymousSession is a session that the policy ANONYMOUS allows evicting.
 type anonymousSession struct {
 	session.Record
-	db    int
-	class anonymousClass
+	db      int
+	class   anonymousClass
+	lastUse int64 // orders the sessions of one class
 }
 
 // anonymousClass orders anonymous sessions for eviction. The lowest goes first.
@@ -30,12 +33,15 @@ type anonymousClass uint8
 const (
 	idleUnread anonymousClass = iota
 	idleSession
+	youngUnread // only while most evictable sessions are unread
 	youngSession
 	noSession // there is no session to evict
 )
 
+func (a *anonymousSession) isIdle() bool { return a.class <= idleSession }
+
 func (a *anonymousSession) precedes(b *anonymousSession) bool {
-	return a.class < b.class || a.class == b.class && a.Used < b.Used
+	return a.class < b.class || a.class == b.class && a.lastUse < b.lastUse
 }
 
 // isYoung reports whether a session with the given last use, on the steady clock, may belong to a login in progress.
@@ -43,16 +49,35 @@ func (m *Machine) isYoung(used int64) bool {
 	return used+session.YoungMillis > int64(m.steady(m.clock))
 }
 
-func (m *Machine) classOf(r *session.Record) anonymousClass {
-	switch {
-	case !m.since(VersionUnread):
-		return idleSession
-	case m.isYoung(r.Used):
-		return youngSession
-	case r.Unread:
-		return idleUnread
+// evictables returns how many sessions are in the order of eviction in all databases, and how many of them are unread.
+func (m *Machine) evictables() (all, unread int) {
+	for _, d := range m.dbs {
+		allHere, unreadHere := d.sessions.Evictables()
+		all += allHere
+		unread += unreadHere
 	}
-	return idleSession
+	return all, unread
+}
+
+// ranked gives an evictable session its place in the order of eviction.
+func (m *Machine) ranked(db int, r session.Record) anonymousSession {
+	a := anonymousSession{Record: r, db: db, class: idleSession, lastUse: r.Used}
+	if !m.since(VersionUnread) {
+		return a
+	}
+	if !r.Unread {
+		a.lastUse -= session.UseSlack
+	}
+	all, unread := m.evictables()
+	switch young := m.isYoung(r.Used); {
+	case young && r.Unread && 2*unread > all:
+		a.class = youngUnread
+	case young:
+		a.class = youngSession
+	case r.Unread:
+		a.class = idleUnread
+	}
+	return a
 }
 
 // nextAnonymous returns the anonymous session to evict next. Its class is noSession if the policies allow evicting none.
@@ -63,14 +88,18 @@ func (m *Machine) nextAnonymous() anonymousSession {
 			continue
 		}
 		consider := func(r session.Record, found bool) {
-			if candidate := (anonymousSession{r, db, m.classOf(&r)}); found && candidate.precedes(&next) {
+			if candidate := m.ranked(db, r); found && candidate.precedes(&next) {
 				next = candidate
 			}
 		}
 		for _, rule := range m.sessionRules().All() {
-			if m.evictsAnonymous(db, rule) {
+			switch {
+			case !m.evictsAnonymous(db, rule):
+			case m.since(VersionUnread):
+				consider(d.sessions.LeastRecentOf(rule.Group, true))
+				consider(d.sessions.LeastRecentOf(rule.Group, false))
+			default:
 				consider(d.sessions.LeastRecent(rule.Group))
-				consider(d.sessions.LeastRecentUnread(rule.Group))
 			}
 		}
 	}
@@ -95,7 +124,7 @@ func (m *Machine) evictUnderRule(db int, s slot) {
 		m.evictKey(db, s)
 		return
 	}
-	if next := m.nextAnonymous(); next.class < youngSession {
+	if next := m.nextAnonymous(); next.isIdle() {
 		m.evictAnonymous(next)
 		return
 	}
@@ -153,8 +182,10 @@ func (tx *Tx) useOf(k *sessionKey) int64 {
 	return now
 }
 
-// isDueForSeen reports whether a read of a session must be replicated to keep its place in the order of eviction. now
-// is a time of the steady clock. While sessions are being evicted, the place may lag only briefly, because the sessions
+// isDueForSeen reports whether a read of a session must be replicated because it is the first, or to keep the
+// session's place in the order of eviction. now is a time of the steady clock.
+//
+// While sessions are being evicted, the place may lag only briefly, because the sessions
 // of a crawler that keeps its cookie count ahead too.
 func (m *Machine) isDueForSeen(d *database, s *slot, now Millis) bool {
 	if !d.sessions.HasEvictable() {

@@ -55,7 +55,7 @@ func (tx *Tx) evictFor(need *memoryNeed) (freed int) {
 		next := m.nextAnonymous()
 		isOwn := need.keys[keyHash{next.db, next.Hash}]
 		switch {
-		case next.class >= youngSession && m.sessions.fences.Evict(m.rollback.add):
+		case !next.isIdle() && m.sessions.fences.Evict(m.rollback.add):
 		case next.class == noSession, m.hasHeadroomToSpare(&next, used-freed), isOwn && next.Used >= now+session.UseSlack:
 			return freed
 		case isOwn: // evicting the session that the request is about to change would leave only the changed part of it
@@ -76,11 +76,8 @@ func (m *Machine) hasHeadroomToSpare(next *anonymousSession, used int) bool {
 	if !m.since(VersionUnread) {
 		return used <= m.memory.limit && next.Used > int64(m.steady(m.clock))
 	}
-	evictables := 0
-	for _, d := range m.dbs {
-		evictables += d.sessions.Evictables()
-	}
-	return next.class == youngSession && used <= m.memory.limit-evictables*youngHeadroom
+	evictables, _ := m.evictables()
+	return !next.isIdle() && used <= m.memory.limit-evictables*youngHeadroom
 }
 
 // memoryNeed describes the writes of a request for which anonymous sessions are evicted.

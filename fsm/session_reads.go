@@ -77,7 +77,8 @@ func (tx *Tx) noteSessionRead(key []byte) {
 	if s.missing() {
 		return
 	}
-	if s.used+seenSeconds <= tx.useTime() || d.needsSeen(rule, &s, tx.now) || tx.m.isDueForSeen(d, &s, tx.m.steady(tx.now)) {
+	isDue := s.used+seenSeconds <= tx.useTime() || tx.m.isDueForSeen(d, &s, tx.m.steady(tx.now))
+	if isDue || rule.CountsReads() && d.needsSeen(rule, &s, tx.now) {
 		tx.m.sessions.lastRead.Store(tx.useTime())
 		tx.m.sessions.reads.add(tx.db, s.hash, tx.m.reads.noted)
 	}

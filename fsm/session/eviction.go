@@ -88,19 +88,17 @@ func (e evictable) compare(b evictable) int {
 
 // LeastRecent returns the least recently used of a group's evictable sessions, or false if it has none.
 func (x *Index) LeastRecent(g Group) (Record, bool) {
-	unread, hasUnread := x.LeastRecentUnread(g)
-	read, hasRead := x.firstFrom(firstOrder(g, false))
+	unread, hasUnread := x.LeastRecentOf(g, true)
+	read, hasRead := x.LeastRecentOf(g, false)
 	if hasUnread && (!hasRead || cmp.Or(cmp.Compare(unread.Used, read.Used), unread.compare(read)) < 0) {
 		return unread, true
 	}
 	return read, hasRead
 }
 
-// LeastRecentUnread is like LeastRecent, but only for the sessions that are Unread.
-func (x *Index) LeastRecentUnread(g Group) (Record, bool) { return x.firstFrom(firstOrder(g, true)) }
-
-// firstFrom returns the least recently used of the sessions for which firstOrder gives order.
-func (x *Index) firstFrom(order uint64) (Record, bool) {
+// LeastRecentOf is like LeastRecent, but only for the sessions whose Record.Unread has the given value.
+func (x *Index) LeastRecentOf(g Group, unread bool) (Record, bool) {
+	order := firstOrder(g, unread)
 	for e := range asSet(&x.evictables).from(evictable{order: order}) {
 		if e.order>>usedBits == order>>usedBits {
 			return x.Get(e.id)
@@ -111,10 +109,10 @@ func (x *Index) firstFrom(order uint64) (Record, bool) {
 }
 
 // HasEvictable reports whether any record has a time in Used.
-func (x *Index) HasEvictable() bool { return x.Evictables() > 0 }
+func (x *Index) HasEvictable() bool { return x.evictables.len > 0 }
 
-// Evictables returns the number of records that have a time in Used.
-func (x *Index) Evictables() int { return x.evictables.len }
+// Evictables returns the number of records that have a time in Used, and how many of them are Unread.
+func (x *Index) Evictables() (all, unread int) { return x.evictables.len, x.unreadEvictables }
 
 // reorder updates the index by last use after a record has changed from old to now. The zero Record stands for no
 // record.
@@ -127,5 +125,11 @@ func (x *Index) reorder(old, now Record) {
 	}
 	if now.Used != 0 {
 		asSet(&x.evictables).put(now.evictable())
+	}
+	if old.Used != 0 && old.Unread {
+		x.unreadEvictables--
+	}
+	if now.Used != 0 && now.Unread {
+		x.unreadEvictables++
 	}
 }

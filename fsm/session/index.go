@@ -18,7 +18,8 @@ type Index struct {
 	members setData[member] // the index by user, derived from the records that have a user
 	checks  setData[Check]
 
-	evictables setData[evictable] // the index by last use, derived from the records that have a time in Used
+	evictables       setData[evictable] // the index by last use, derived from the records that have a time in Used
+	unreadEvictables int                // how many of those records are Unread
 
 	all    Census
 	groups map[Group]*Census
@@ -256,7 +257,7 @@ func (x *Index) Equal(other *Index) bool {
 			return false
 		}
 	}
-	return x.all == other.all &&
+	return x.all == other.all && x.unreadEvictables == other.unreadEvictables &&
 		slices.Equal(slices.Collect(x.From(0)), slices.Collect(other.From(0))) &&
 		slices.Equal(slices.Collect(asSet(&x.members).from(member{})), slices.Collect(asSet(&other.members).from(member{}))) &&
 		slices.Equal(slices.Collect(asSet(&x.evictables).from(evictable{})), slices.Collect(asSet(&other.evictables).from(evictable{})))

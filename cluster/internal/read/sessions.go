@@ -8,9 +8,9 @@ import (
 	"holdfast/fsm"
 )
 
-// commitSessionReads commits a log entry for those calls that, by reading a session, extend its lifetime under a
-// session policy. It runs before the calls are answered, so once a client has the reply to a read, a crash cannot lose
-// that read's extension. Most reads need no entry: see fsm.Machine.Unseen.
+// commitSessionReads commits a log entry for those calls that, by reading a session, postpone its end or its
+// eviction under a session policy. It runs before the calls are answered, so once a client has the reply to a read, a
+// crash cannot lose that read's effect. Most reads need no entry: see fsm.Machine.Unseen.
 func (r *Reader) commitSessionReads(ctx context.Context, calls []fsm.Call) error {
 	if !r.Machine.CountsReads() {
 		return nil
