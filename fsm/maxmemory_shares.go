@@ -12,12 +12,14 @@ import (
 type MemoryKind string
 
 const (
-	UserSessions      MemoryKind = "user"      // sessions that have a user, or are unreadable and so may have one
-	AnonymousSessions MemoryKind = "anonymous" // anonymous sessions that stay at the limit
-	EvictableSessions MemoryKind = "evictable" // anonymous sessions that the policy ANONYMOUS evicts at the limit
-	OtherKeys         MemoryKind = "other"     // keys that are no sessions
-	SessionFences     MemoryKind = "fences"    // the fences of ended sessions, which are no keys
-	UnsampledMemory   MemoryKind = "unsampled" // what the sample does not explain: a few large keys, or libraries
+	UserSessions      MemoryKind = "user"             // sessions that have a user, or are unreadable and so may have one
+	AnonymousSessions MemoryKind = "anonymous"        // anonymous sessions that stay at the limit
+	EvictableSessions MemoryKind = "evictable"        // anonymous sessions that the policy ANONYMOUS evicts at the limit
+	OtherKeys         MemoryKind = "other"            // keys that are no sessions
+	CompanionKeys     MemoryKind = "companion"        // keys that a framework needs beside its sessions
+	SessionFences     MemoryKind = "fences"           // the fences of ended sessions, which are no keys, and stay at the limit
+	EvictableFences   MemoryKind = "evictable-fences" // the fences that the policy ANONYMOUS evicts at the limit
+	UnsampledMemory   MemoryKind = "unsampled"        // what the sample does not explain: a few large keys, or libraries
 )
 
 // MemoryShare is an estimate of the memory that one kind of keys with a common prefix uses.
@@ -41,8 +43,12 @@ func (m *Machine) MemoryShares() []MemoryShare {
 	for db := range m.dbs {
 		m.sampleMemory(db, weight, bytes)
 	}
-	if fences := m.sessions.fences.Bytes(); fences > 0 {
-		bytes[MemoryShare{Kind: SessionFences}] = float64(fences)
+	all, evictable := m.sessions.fences.Bytes(), m.sessions.fences.EvictableBytes()
+	if all > evictable {
+		bytes[MemoryShare{Kind: SessionFences}] = float64(all - evictable)
+	}
+	if evictable > 0 {
+		bytes[MemoryShare{Kind: EvictableFences}] = float64(evictable)
 	}
 	used, explained := float64(m.usedMemory()), 0.0
 	for _, n := range bytes {
@@ -70,7 +76,7 @@ func (m *Machine) sampleMemory(db int, weight float64, bytes map[MemoryShare]flo
 	records, _, _, _ := d.sessions.Counts()
 	d.keys.walk(0, func(s *slot) bool {
 		share, size := m.shareOf(db, s), float64(s.object.memory())
-		if share.Kind != OtherKeys {
+		if share.Kind != OtherKeys && share.Kind != CompanionKeys {
 			size += float64(d.sessions.Bytes() / records)
 		}
 		if isOutlier := sampled > 100 && size*weight > float64(d.keys.bytes)/20; !isOutlier {
@@ -94,6 +100,8 @@ func (m *Machine) shareOf(db int, s *slot) MemoryShare {
 		default:
 			return MemoryShare{Kind: UserSessions, Prefix: rule.App}
 		}
+	} else if m.belongsToSession(s.keyBytes()) {
+		return MemoryShare{Kind: CompanionKeys}
 	}
 	return MemoryShare{Kind: OtherKeys, Prefix: namespaceOf(s.key())}
 }

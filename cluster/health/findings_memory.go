@@ -21,6 +21,8 @@ const (
 	anonymousSessions MemoryKind = "anonymous"
 	evictableSessions MemoryKind = "evictable"
 	otherKeys         MemoryKind = "other"
+	companionKeys     MemoryKind = "companion"
+	evictableFences   MemoryKind = "evictable-fences"
 	sessionFences     MemoryKind = "fences"
 	unsampledMemory   MemoryKind = "unsampled"
 )
@@ -37,7 +39,7 @@ func (m Memory) IsTight() bool {
 
 func (e *examination) checkMemory() {
 	m := e.Memory
-	kept := float64(m.Used - e.bytesOf(evictableSessions))
+	kept := float64(m.Used - e.bytesOf(evictableSessions, evictableFences))
 	switch {
 	case m.Refuses && m.Evicts:
 		e.critical(MemoryFull, "", e.memoryRemedy(), "Memory is full and no key may be evicted, so writes fail with OOM.%s", e.memoryContents())
@@ -131,7 +133,9 @@ func (s MemoryShare) describe() string {
 		return fmt.Sprintf("users' sessions under %q", s.Prefix)
 	case s.Kind == anonymousSessions || s.Kind == evictableSessions:
 		return fmt.Sprintf("anonymous sessions under %q", s.Prefix)
-	case s.Kind == sessionFences:
+	case s.Kind == companionKeys:
+		return "companion keys of sessions"
+	case s.Kind == sessionFences || s.Kind == evictableFences:
 		return "fences of ended sessions"
 	case s.Kind == unsampledMemory:
 		return "a few large keys"

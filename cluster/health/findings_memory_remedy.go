@@ -50,11 +50,13 @@ func (e *examination) otherKeysRemedies() []string {
 		strings.Join(commands, ", ")))
 }
 
-// anonymousRemedies concerns the largest share of anonymous sessions that no policy evicts.
 func (e *examination) anonymousRemedies() (remedies []string) {
+	if e.evictsYoung() && e.Memory.isNotable(e.bytesOf(evictableSessions)) {
+		remedies = append(remedies, "Or limit the rate at which crawlers create sessions.")
+	}
 	share, policy, found := e.largestAnonymousShare()
 	if !found {
-		return nil
+		return remedies
 	}
 	if !policy.EvictsUnread && e.Memory.isNotable(share.Bytes) {
 		remedies = append(remedies, "Run holdfast sessions detect --apply, so that the sessions which a crawler creates from then on can be evicted.")

@@ -158,6 +158,9 @@ func (f *Fences) Active() int { return f.Len() - f.dormant }
 // Bytes returns the memory that the fences count for against maxmemory.
 func (f *Fences) Bytes() int { return f.Len()*fenceBytes + f.extended*extensionBytes }
 
+// EvictableBytes returns the part of Bytes that is due to Evictable fences.
+func (f *Fences) EvictableBytes() int { return f.evictable.len * (fenceBytes + extensionBytes) }
+
 // Add sets a fence. It replaces any fence with the same key, database and user.
 func (f *Fences) Add(added Fence, undo Undo) {
 	old, replaced := f.put(added)
