@@ -34,3 +34,26 @@ func testReadsThatPostponeAreCommitted(t *testing.T) {
 		}
 	}
 }
+
+// The first read of a session is in the log when it is answered, so no node's death makes it look like a crawler's again.
+func TestFirstReadIsCommitted(t *testing.T) { synctest.Test(t, testFirstReadIsCommitted) }
+
+func testFirstReadIsCommitted(t *testing.T) {
+	c := newCluster(t, 3, nil)
+	c.runs(fsm.LatestVersion)
+	c.write(0, "POLICY SET s USER @json.user ANONYMOUS unread")
+	c.write(0, `MSET s-user {"user":1} s0 {} s1 {} s2 {} s-unread {}`)
+	c.caughtUp()
+	for node := range c.nodes {
+		before := c.nodes[c.leader()].Status().Memory.Used
+		c.read(node, "GET s"+strconv.Itoa(node))
+		if c.nodes[c.leader()].Status().Memory.Used >= before {
+			t.Errorf("after a read at n%d, the session is still in the order of eviction", node+1)
+		}
+	}
+	c.write(0, "CONFIG SET maxmemory 1")
+	c.write(0, "SET s-new {}")
+	if got := c.read(0, "EXISTS s0 s1 s2") + c.read(0, "EXISTS s-unread"); got != string(fsm.Int(3))+string(fsm.Int(0)) {
+		t.Errorf("got %q", got)
+	}
+}

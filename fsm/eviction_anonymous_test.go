@@ -1,11 +1,8 @@
 package fsm
 
 import (
-	"bytes"
 	"fmt"
-	"maps"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 
@@ -32,8 +29,14 @@ func (m *versioned) crawl(from, count int) string {
 }
 
 // visit reads a key outside the log, and replicates the read as a node does.
-func (m *versioned) visit(key string) {
-	m.Read(m.now, 1, requestOf("GET|"+key).Calls)
+func (m *versioned) visit(key string) { m.visitIn(0, key) }
+
+func (m *versioned) visitIn(db uint8, key string) {
+	calls := []Call{{DB: db, Args: requestOf("GET|" + key).Calls[0].Args}}
+	for _, seen := range m.Unseen(m.now, calls, false) {
+		m.in(db, seen)
+	}
+	m.Read(m.now, 1, calls)
 	for _, call := range m.TakeReads() {
 		m.in(call.DB, Request{Calls: []Call{call}})
 	}
@@ -42,9 +45,11 @@ func (m *versioned) visit(key string) {
 func (m *versioned) exists(key string) bool { return m.do("EXISTS|"+key) == ":1" }
 
 // crawledStore returns a machine with one user, in which the sessions s:0 and following have filled the memory.
-func crawledStore(t *testing.T) *versioned {
-	m := newVersioned(LatestVersion)
-	m.do("POLICY|SET|s:|USER|@json.u|SHAPE|[0-9a-z]{1,9}|FENCE|1m|ANONYMOUS|evict")
+func crawledStore(t *testing.T) *versioned { return crawledUnder(t, LatestVersion, "evict") }
+
+func crawledUnder(t *testing.T, v Version, anonymous string) *versioned {
+	m := newVersioned(v)
+	m.do("POLICY|SET|s:|USER|@json.u|SHAPE|[0-9a-z]{1,9}|FENCE|1m|ANONYMOUS|" + anonymous)
 	m.limitTo(100_000)
 	m.save("s:ada", "ada")
 	if refusal := m.crawl(0, 400); refusal != "" || m.exists("s:0") || !m.exists("s:399") {
@@ -53,63 +58,106 @@ func crawledStore(t *testing.T) *versioned {
 	return m
 }
 
-// Whatever is written, read and logged out, exactly the least recently used anonymous sessions are evicted, in any
-// database and also at a node that has restored a snapshot.
+// modelSession is what TestAnonymousEvictionOrder knows about a session without a user.
+type modelSession struct {
+	used   Millis
+	unread bool
+}
+
+// rank orders sessions for eviction at the time now: idle unread ones, other idle ones, young unread ones if most sessions
+// are unread, and other young ones.
+func (s modelSession) rank(now Millis, mostAreUnread bool) Millis {
+	const class = 1 << 50
+	young, lastUse := s.used+session.YoungMillis > now, s.used
+	if !s.unread {
+		lastUse -= session.UseSlack
+	}
+	switch {
+	case young && s.unread && mostAreUnread:
+		return 2*class + lastUse
+	case young:
+		return 3*class + lastUse
+	case s.unread:
+		return lastUse
+	}
+	return class + lastUse
+}
+
+// Whatever is written, read and logged out, sessions are evicted in exactly the documented order, in any database and also at
+// a node that has restored a snapshot. Under ANONYMOUS unread, no session goes that has been read or has had a user.
 func TestAnonymousEvictionOrder(t *testing.T) {
 	for run := range uint64(need.Count(2, 40)) {
 		seed := need.Seed(t) + run
 		dice, m := rand.New(rand.NewPCG(seed, 1)), newVersioned(LatestVersion)
-		m.do("POLICY|SET|s:|USER|@json.u|ANONYMOUS|evict;POLICY|SET|t:|USER|@json.u|ANONYMOUS|evict;POLICY|SET|keep:|USER|@json.u")
-		m.do(`CONFIG|SET|notify-keyspace-events|Ee;SET|s:first|{"u":1};SET|t:first|{"u":1}`)
-		m.limitTo(60_000)
-		used, evicted := map[string]Millis{}, 0 // the evictable sessions, by database and key
+		m.do("POLICY|SET|s:|USER|@json.u|ANONYMOUS|evict;POLICY|SET|t:|USER|@json.u|ANONYMOUS|unread;POLICY|SET|keep:|USER|@json.u")
+		m.do(`CONFIG|SET|notify-keyspace-events|Ee;SET|s:first|{"u":1};SET|t:first|{"u":1};MOVE|t:first|1;SET|t:second|{"u":1}`)
+		m.limitTo(90_000)
+		evictable, evicted := map[string]modelSession{}, 0 // by database and key
+		pace := []int{400, 15_000}[run%2]                  // the second makes most sessions idle
 		for step := range 3000 {
-			m.now += Millis(1 + dice.IntN(400))
+			m.now += Millis(1 + dice.IntN(pace))
 			db, key := uint8(dice.IntN(2)), fmt.Sprint([]string{"s:", "t:"}[dice.IntN(2)], dice.IntN(150))
 			place, user := fmt.Sprint(db, key), ""
+			known, isEvictable := evictable[place]
+			note := func(unread bool) {
+				delete(evictable, place)
+				switch {
+				case unread:
+					evictable[place] = modelSession{max(known.used, m.now), true}
+				case key[0] == 's':
+					evictable[place] = modelSession{m.now + session.UseSlack, false}
+				}
+			}
 			switch dice.IntN(20) {
 			case 0:
 				user = "ada"
 			case 1:
-				key, place = fmt.Sprint("keep:", dice.IntN(5)), ""
-			case 2, 3, 4:
-				if at, ok := used[place]; ok && at < m.now+session.UseSlack/2 {
-					used[place] = m.now + session.UseSlack
-					m.Read(m.now, 1, []Call{{DB: db, Args: requestOf("GET|" + key).Calls[0].Args}})
-					m.in(db, Request{Calls: m.TakeReads()})
+				key, place, isEvictable = fmt.Sprint("keep:", dice.IntN(5)), "", false
+			case 2, 3:
+				if isEvictable && known.used < m.now+session.UseSlack/2 {
+					m.visitIn(db, key)
+					note(false)
 				}
+				continue
+			case 4, 5, 6:
+				m.in(db, requestOf("DEL|"+key))
+				delete(evictable, place)
 				continue
 			}
 			existed := strings.HasPrefix(m.in(db, requestOf("EXISTS|"+key)), ":1")
 			reply := m.in(db, requestOf(fmt.Sprintf(`SET|%s|{"u":%q,"data":"%s"}`, key, user, strings.Repeat("x", dice.IntN(400)))))
-			delete(used, place)
 			for _, event := range m.Events() {
-				victim := fmt.Sprint(event.DB, event.Key)
-				if at, ok := used[victim]; !ok || at != slices.Min(slices.Collect(maps.Values(used))) {
-					t.Fatalf("seed %d: the write of %s has evicted %s, last used at %d, and not at %d",
-						seed, place, victim, at, slices.Min(slices.Collect(maps.Values(used))))
+				victim, unread := fmt.Sprint(event.DB, event.Key), 0
+				for _, s := range evictable {
+					if s.unread {
+						unread++
+					}
 				}
-				delete(used, victim)
+				chosen, ok := evictable[victim]
+				most := 2*unread > len(evictable)
+				if isEvictable && known.rank(m.now, most) < chosen.rank(m.now, most) { // a write spares its own session
+					known.used = m.now + session.UseSlack
+				}
+				for other, s := range evictable {
+					if !ok || other != place && s.rank(m.now, most) < chosen.rank(m.now, most) {
+						t.Fatalf("seed %d: at %d, the write of %s has evicted %s %+v, and not %s %+v", seed, m.now, place, victim, chosen, other, s)
+					}
+				}
+				delete(evictable, victim)
 				evicted++
 			}
+			delete(evictable, place)
 			if place != "" && user == "" {
-				used[place] = m.now
-				if existed {
-					used[place] += session.UseSlack
-				}
+				note(!existed || isEvictable && known.unread)
 			}
 			if memory := m.Memory(); !strings.HasPrefix(reply, "+OK") || memory.Used > memory.Limit+1000 {
 				t.Fatalf("seed %d: got %q, with %+v", seed, reply, memory)
 			}
 			if step%500 == 499 {
-				snapshot := snapshotOf(t, m.Machine)
-				m.Machine = New()
-				if err := m.Restore(bytes.NewReader(snapshot)); err != nil {
-					t.Fatal(err)
-				}
+				m.Machine = restoredFrom(t, m.Machine)
 			}
 		}
-		if checked := m.do("SESSION|CHECK"); checked[0] != ':' || evicted < 500 {
+		if checked := m.do("SESSION|CHECK"); checked[0] != ':' || evicted < 300 {
 			t.Errorf("seed %d: %s, after %d evictions", seed, checked, evicted)
 		}
 	}
@@ -129,8 +177,8 @@ func TestCartSurvivesFastCrawler(t *testing.T) {
 	}
 }
 
-// The same holds if the framework writes each of the crawler's sessions twice, so that they count as used again.
-func TestCartSurvivesSessionsWrittenTwice(t *testing.T) {
+// The same holds if the crawler keeps its cookie, so that its sessions count as used again.
+func TestCartSurvivesCrawlerWithCookie(t *testing.T) {
 	m := crawledStore(t)
 	m.save("s:cart", "")
 	for i := range 1000 {
@@ -138,10 +186,31 @@ func TestCartSurvivesSessionsWrittenTwice(t *testing.T) {
 			m.visit("s:cart")
 		}
 		m.crawl(1000+i, 1)
-		m.crawl(1000+i, 1)
+		m.visit(fmt.Sprint("s:", 1000+i))
 	}
 	if !m.exists("s:cart") || m.exists("s:1000") {
 		t.Errorf("the cart exists: %v; the crawler's first session: %v", m.exists("s:cart"), m.exists("s:1000"))
+	}
+}
+
+// However fast a crawler with cookies is, a new session lasts until the crawler has replaced the older ones. That includes
+// the first moments of version 8, when the sessions of version 7 count as read.
+func TestFormSurvivesCrawlerWithCookie(t *testing.T) {
+	m := crawledUnder(t, Version7, "evict")
+	crawl := func(from, count int) {
+		for i := range count {
+			m.crawl(from+i, 1)
+			m.visit(fmt.Sprint("s:", from+i))
+		}
+	}
+	crawl(1000, 400)
+	m.v = Version8
+	for round := range 5 {
+		form := fmt.Sprint("s:form", round)
+		m.save(form, "")
+		if crawl(2000+150*round, 150); !m.exists(form) {
+			t.Errorf("%s is gone", form)
+		}
 	}
 }
 
@@ -249,34 +318,107 @@ func TestPolicyCoversExistingSessions(t *testing.T) {
 	if refusal := m.crawl(2000, 400); refusal != "" || m.exists("s:399") || m.do("SESSION|CHECK")[0] != ':' {
 		t.Errorf("the crawler got %q, or an old session is left", refusal)
 	}
-	for line, want := range map[string]string{"POLICY|SET|s:|ANONYMOUS|on": "neither evict nor keep", "POLICY|SET|x:|ANONYMOUS|evict": "needs USER"} {
+	for line, want := range map[string]string{"POLICY|SET|s:|ANONYMOUS|on": "none of unread, evict and keep",
+		"POLICY|SET|x:|ANONYMOUS|evict": "needs USER", "POLICY|SET|x:|ANONYMOUS|unread": "needs USER"} {
 		if got := m.do(line); !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", line, got, want)
 		}
 	}
 }
 
-func TestAnonymousGoBeforeUsers(t *testing.T) {
-	for _, policy := range []string{"allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-ttl", "volatile-lru|POLICY|SET|s:|EVICT|never"} {
-		m := crawledStore(t)
-		m.do("CONFIG|SET|maxmemory-policy|" + strings.Replace(policy, "|", ";", 1))
-		for i := range 100 {
+var evictionPolicies = []string{"allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-ttl"}
+
+func TestIdleAnonymousGoBeforeUsers(t *testing.T) {
+	for _, policy := range append(evictionPolicies, "volatile-lru;POLICY|SET|s:|EVICT|never") {
+		for _, anonymous := range []string{"unread", "evict"} {
+			m := crawledUnder(t, LatestVersion, anonymous)
+			m.do("CONFIG|SET|maxmemory-policy|" + policy)
+			m.now += session.YoungMillis
+			for i := range 100 {
+				m.save(fmt.Sprint("s:u", i), "bob")
+			}
+			refusal := ""
+			for i := range 20 {
+				m.now += session.YoungMillis
+				refusal += m.crawl(1000+50*i, 50)
+			}
+			if users, memory := m.do("SESSION|COUNT|bob"), m.Memory(); users != ":100" || refusal != "" || memory.SessionEvicted+memory.YoungEvictedAt != 0 {
+				t.Errorf("%s, %s: %s of 100 users are left, and the crawler got %q: %+v", policy, anonymous, users, refusal, memory)
+			}
+		}
+	}
+}
+
+// When the maxmemory-policy chooses an old session, the session of a login form does not go in its place.
+func TestYoungSessionsReplaceNoVictim(t *testing.T) {
+	for _, anonymous := range []string{"unread", "evict"} {
+		m := newVersioned(LatestVersion)
+		m.do("CONFIG|SET|maxmemory-samples|64") // every entry has the same seed, and so samples the same keys
+		m.do("CONFIG|SET|maxmemory-policy|volatile-lru;POLICY|SET|s:|USER|@json.u|ANONYMOUS|" + anonymous)
+		for i := range 1000 {
 			m.save(fmt.Sprint("s:u", i), "bob")
 		}
-		m.now += 60_000
-		refusal := m.crawl(1000, 1000)
-		for i := range 20 {
-			m.do(fmt.Sprint("SET|cache:", i, "|", strings.Repeat("x", 300), "|EX|999999"))
+		m.limitTo(m.usedMemory())
+		m.now += 2 * session.YoungMillis
+		m.save("s:form", "")
+		for i := range 140 {
+			m.now += 6000
+			m.crawl(i, 1)
 		}
-		if users := m.do("SESSION|COUNT|bob"); users != ":100" || refusal != "" || m.Memory().SessionEvicted != 0 {
-			t.Errorf("%s: %s of 100 users are left, and the crawler got %q", policy, users, refusal)
+		if memory := m.Memory(); !m.exists("s:form") || memory.SessionEvicted == 0 || memory.YoungEvictedAt != 0 {
+			t.Errorf("%s: the form's session exists: %v; %+v", anonymous, m.exists("s:form"), memory)
 		}
+	}
+}
+
+// Sessions that fit below the limit do not evict each other for the sake of the headroom.
+func TestYoungSessionsUseTheHeadroom(t *testing.T) {
+	m := newVersioned(LatestVersion)
+	m.do("POLICY|SET|s:|USER|@json.u|ANONYMOUS|unread")
+	m.save("s:ada", "ada")
+	m.do("SETRANGE|large|9950000|x")
+	m.limitTo(m.usedMemory() + 50_000)
+	if refusal := m.crawl(0, 60); refusal != "" || m.Memory().Evicted != 0 {
+		t.Errorf("got %q, and %+v", refusal, m.Memory())
+	}
+	if refusal := m.crawl(100, 600); refusal != "" || m.do("SET|cache|x") != "+OK" || !m.exists("s:640") {
+		t.Errorf("got %q, and %+v", refusal, m.Memory())
+	}
+}
+
+func TestYoungEvictionsAreReported(t *testing.T) {
+	for _, policy := range append(evictionPolicies, "noeviction") {
+		m := crawledUnder(t, LatestVersion, "unread")
+		m.do("CONFIG|SET|maxmemory-policy|" + policy)
+		m.crawl(1000, 400)
+		if at := m.Memory().YoungEvictedAt; at < m.now-10 {
+			t.Errorf("%s: young sessions evict each other at %d, but the last report is of %d", policy, m.now, at)
+		}
+		m.now += session.YoungMillis
+		m.crawl(2000, 60)
+		if at := m.Memory().YoungEvictedAt; at != 0 {
+			t.Errorf("%s: idle sessions are evicted, but the report of %d stays", policy, at)
+		}
+	}
+}
+
+func TestEvictionOfReadSessionIsRecorded(t *testing.T) {
+	m := crawledStore(t)
+	m.visit("s:399")
+	if m.crawl(1000, 100); m.PrefixStats()[0].ReadEvictedAt != 0 {
+		t.Fatalf("only unread sessions were evicted: %+v", m.PrefixStats())
+	}
+	m.now += 2 * session.YoungMillis
+	m.crawl(2000, 400)
+	if stats := restoredFrom(t, m.Machine).PrefixStats()[0]; m.exists("s:399") || stats.ReadEvictedAt == 0 {
+		t.Errorf("got %+v", stats)
 	}
 }
 
 func TestMemoryShares(t *testing.T) {
 	m := newVersioned(LatestVersion)
 	m.do("POLICY|SET|s:|USER|@json.u;POLICY|SET|t:|USER|@json.u|ANONYMOUS|evict")
+	m.do("POLICY|SET|f:|USER|@json.u|FENCE|1h;POLICY|SET|n:sessions:|FIELD|user|ENDED|timeout")
 	want := map[MemoryShare]int{}
 	add := func(kind MemoryKind, prefix string, keys int, write func(i int)) {
 		before := m.usedMemory()
@@ -288,6 +430,8 @@ func TestMemoryShares(t *testing.T) {
 	add(UserSessions, "t:", 2000, func(i int) { m.save(fmt.Sprint("t:u", i), "ada") })
 	add(EvictableSessions, "t:", 4000, func(i int) { m.save(fmt.Sprint("t:", i), "") })
 	add(AnonymousSessions, "s:", 9000, func(i int) { m.save(fmt.Sprint("s:", i), "") })
+	add(SessionFences, "", 9000, func(i int) { m.do(fmt.Sprintf(`SET|f:%d|{"u":1};DEL|f:%[1]d`, i)) })
+	add(CompanionKeys, "", 9000, func(i int) { m.save(fmt.Sprint("n:expirations:", i), "") })
 	add(OtherKeys, ":1:", 3000, func(i int) { m.save(fmt.Sprint(":1:page:", i), "") })
 	add(OtherKeys, "", 3000, func(i int) { m.save(fmt.Sprintf("%032d:data", i), "") })
 	add(UnsampledMemory, "", 1, func(int) { m.do("SET|jobs:3|" + strings.Repeat("x", 3<<20)) })

@@ -21,7 +21,7 @@ func BenchmarkSessions(b *testing.B) {
 	const preset = " USER @json.passport.user FENCE 10m"
 	for _, test := range []struct{ name, policy string }{
 		{"none", "sess: EVICT normal"}, {"elsewhere", "other:" + preset}, {"preset", "sess:" + preset}, {"limits", "sess:" + preset + " LIFETIME 12h IDLE 30m"},
-		{"anonymous", "sess:" + preset + " ANONYMOUS evict"},
+		{"anonymous", "sess:" + preset + " ANONYMOUS unread"},
 	} {
 		var before, after runtime.MemStats
 		runtime.GC()
@@ -31,6 +31,7 @@ func BenchmarkSessions(b *testing.B) {
 		for i := range sessions {
 			m.Run(0, []string{"SET", key(i), value(i), "EX", "86400"})
 		}
+		m.Run(0, []string{"SET", "sess:guest", "{}"}) // without any unread session, reads would skip the index
 		runtime.GC()
 		runtime.ReadMemStats(&after)
 		for _, command := range []string{"GET", "EXPIRE", "SET"} {
@@ -45,6 +46,9 @@ func BenchmarkSessions(b *testing.B) {
 					}
 					m.Clock++
 					if b.StartTimer(); command == "GET" {
+						if m.CountsReads() {
+							m.Unseen(m.Clock, r.Calls, false)
+						}
 						m.Read(m.Clock, 0, r.Calls)
 					} else {
 						m.Write(r)

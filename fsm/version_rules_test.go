@@ -268,6 +268,33 @@ func casesOfVersion7() []ruleCase {
 	}
 }
 
+func casesOfVersion8() []ruleCase {
+	const guests = `POLICY|SET|s|USER|@json.u|FENCE|1m,all|ANONYMOUS|evict;SET|s0|{"u":1};SET|s1|{};SET|s2|{};`
+	atLimit := func(before, after string) trial {
+		return func(m *versioned) string {
+			m.do(before)
+			m.limitTo(m.usedMemory() - 1)
+			return m.do(after)
+		}
+	}
+	return []ruleCase{
+		{"VersionUnread", replyTo("POLICY|SET|s|USER|@text|ANONYMOUS|unread"), "-ERR ANONYMOUS: the value is neither evict nor keep", "+OK"},
+		{"VersionUnread", admits(requestOf("POLICY|SET|s|ANONYMOUS|Unread")), "false", "true"},
+		{"VersionUnread", func(m *versioned) string {
+			m.do(`CONFIG|SET|maxmemory-policy|allkeys-lru;POLICY|SET|s|USER|@json.u|ANONYMOUS|evict;SET|s0|{"u":1}`)
+			m.now += 60_000
+			return atLimit("SET|s1|{}", "EXISTS|s1")(m)
+		}, ":0", ":1"},
+		{"evictedCompanions", atLimit(guests+"DEL|s1|s2", `SET|s3|{"u":2}`), "-OOM", "+OK"},
+		{"evictedCompanions", atLimit("POLICY|SET|n:sessions:|FIELD|user|ENDED|timeout|SHAPE|[123]{1}|ANONYMOUS|evict;HSET|n:sessions:1|user|ann;"+
+			"HSET|n:sessions:2|cart|1;SET|n:sessions:expires:2|", "HSET|n:sessions:3|user|bob;EXISTS|n:sessions:expires:2"), ":1", ":0"},
+		{"roomForImports", atLimit(guests+"DBSIZE", `SESSION|RESTORE|s3|0|{"u":2}|`), "-OOM", "+OK"},
+		{"roomForImports", atLimit(guests+"DBSIZE", "SET|"+ImportTag+"1|v"), "-OOM", "+OK"},
+		{"roomForImports", atLimit(guests+"SETMIGRATION||me copying", "FENCED|me|SET|k|v"), "-OOM", "+OK"},
+		{"roomForImports", replyTo("POLICY|SET|s|USER|@json.u|PROBATION|1h;SET|k|{};RENAME|k|s1;TTL|s1"), ":3600", ":-1"},
+	}
+}
+
 // rulesOfNodes decide only what a node proposes or sends, so no Machine can show them. Their tests are in and below package cluster.
 var rulesOfNodes = []string{
 	"VersionMaxMemory",    // TestNoMemoryLimitAtVersion1
@@ -283,7 +310,7 @@ var rulesOfNodes = []string{
 func ruleCases() map[Version][]ruleCase {
 	return map[Version][]ruleCase{
 		Version2: casesOfVersion2(), Version3: casesOfVersion3(), Version4: casesOfVersion4(), Version5: casesOfVersion5(), Version6: casesOfVersion6(),
-		Version7: append(casesOfVersion7(), fleetCases()...),
+		Version7: append(casesOfVersion7(), fleetCases()...), Version8: casesOfVersion8(),
 	}
 }
 

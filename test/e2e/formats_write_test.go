@@ -80,7 +80,11 @@ func (f fixture) write(t *testing.T) {
 		}
 		if f.format >= 7 {
 			run("EVAL", portableMath, "1", part+":math")
-			for line := range strings.Lines(strings.ReplaceAll(claimOfGreatestID+savesAtLimit+confinedUser+retriedLogin, "%", part)) {
+			lines := claimOfGreatestID + savesAtLimit + confinedUser + retriedLogin
+			if f.format >= 8 {
+				lines += unreadSessions
+			}
+			for line := range strings.Lines(strings.ReplaceAll(lines, "%", part)) {
 				run(strings.Fields(line)...)
 			}
 			suite.Do(t, conn, "POLICY", "SET", part+":many:", "USER", "@json.user")
@@ -154,6 +158,22 @@ CONFIG SET maxmemory 1
 SET %:a:login {"user":9}
 SET %:a:left {}
 CONFIG SET maxmemory 0`
+
+// unreadSessions evicts, by the rules of format 8, a guest's fence and the sessions that were never read, but not the
+// session of database 1. It leaves an unread session and an evictable fence for the snapshot.
+const unreadSessions = `POLICY SET u: USER @json.user FENCE 3650d,all ANONYMOUS unread
+MSET u:%:user {"user":8} u:%:read {} u:%:evicted {} u:%:deleted {}
+GETEX u:%:read
+DEL u:%:deleted
+SELECT 1
+SET u:%:elsewhere {}
+SELECT 0
+CONFIG SET maxmemory 1
+SET u:%:login {"user":9}
+CONFIG SET maxmemory 0
+MSET u:%:deleted {"again":1} u:%:unread {} u:%:fenced {}
+DEL u:%:fenced
+`
 
 // loadedScript returns the name of the script that write loads in a part of the fixture.
 func loadedScript(part string) string {

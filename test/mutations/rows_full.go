@@ -8,12 +8,36 @@ var fullStoreMutations = []mutation{
 		pkg: "test/sim", test: "TestFullStore",
 	}, {
 		name: "full store: a record of earlier policies is trusted",
-		file: "fsm/eviction_anonymous.go", old: "if m.dbs[db].sessions.Pass.Pending(r.Hash) {", new: "if false {",
+		file: "fsm/eviction_anonymous.go", old: "if index.Pass.Pending(victim.Hash) {", new: "if false {",
 		pkg: "fsm", test: "TestChangedPathEvictsNoUser",
 	}, {
 		name: "full store: reads do not keep a cart",
-		file: "fsm/eviction_anonymous.go", old: "return r.Used != 0 && r.Used <", new: "return false && r.Used <",
+		file: "fsm/eviction_anonymous.go", old: "r.Unread || r.Used < int64(now", new: "r.Unread || false && r.Used < int64(now",
 		pkg: "fsm", test: "TestCartSurvivesFastCrawler",
+	}, {
+		name: "full store: ANONYMOUS unread evicts sessions that were read",
+		file: "fsm/session/eviction.go", old: "r.EvictsUnread && record.Unread)", new: "r.EvictsUnread)",
+		pkg: "test/sim", test: "TestApplyHarmsNobody",
+	}, {
+		name: "full store: a young session goes in place of an old one",
+		file: "fsm/eviction_anonymous.go", old: "m.nextAnonymous(); next.isIdle() {", new: "m.nextAnonymous(); next.class < noSession {",
+		pkg: "test/sim", test: "TestApplyHarmsNobody",
+	}, {
+		name: "full store: the first read of a session is replicated late",
+		file: "fsm/session_reads.go", old: "(stale || !rule.EvictsUnread)", new: "true",
+		pkg: "cluster", test: "TestFirstReadIsCommitted",
+	}, {
+		name: "full store: imported sessions count as unread",
+		file: "fsm/session_writes.go", old: "use&readsKey != 0 || isImported {", new: "use&readsKey != 0 || isImported && false {",
+		pkg: "fsm", test: "TestUnreadKeepsSessionsInDoubt",
+	}, {
+		name: "full store: the fence of a user is evicted",
+		file: "fsm/session_fences.go", old: " && rule.MayEvict(&r) && ", new: " && ",
+		pkg: "fsm", test: "TestFencesOfGuestsAreEvicted",
+	}, {
+		name: "full store: a rule of version 8 applies to the entries of version 7",
+		file: "fsm/session_state.go", old: "if s.version < VersionUnread {", new: "if false {",
+		pkg: "fsm", test: "TestReleasedVersionsAreClosed",
 	}, {
 		name: "full store: a refused write is not reverted",
 		file: "fsm/maxmemory_sessions.go", old: "d.putBack(k.hash, k.key, k.was, m.epoch)", new: "_ = k",

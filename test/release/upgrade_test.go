@@ -85,7 +85,7 @@ func testUpgrade(t *testing.T, shared string) {
 	reach("upgraded", releaseVersion, latest)
 
 	s.do("admin", "! "+asBlog+"SCAN 0", "NOPERM")
-	s.follow(after, "holdfast keeps running. Changed files: users.acl.", "Set: POLICY SET sess: ANONYMOUS evict")
+	s.follow(after, "holdfast keeps running. Changed files: users.acl.", "Set: POLICY SET sess: ANONYMOUS unread")
 	if keys := s.do("admin", asBlog+"--scan", gracesKey); strings.Count(keys, "sess:") != 1 {
 		t.Errorf("the blog sees other sessions than its own:\n%s", keys)
 	}

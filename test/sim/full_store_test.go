@@ -129,7 +129,7 @@ func TestFullStore(t *testing.T) {
 
 func (f *fullStore) run() {
 	f.admin("POLICY", "SET", "s:", "USER", "@json.u", "FENCE", "2s", "MARK", "logout")
-	f.admin("POLICY", "SET", "cache:", "EVICT", "never")
+	f.admin("POLICY", "SET", "", "EVICT", "never") // a maxmemory-policy would evict users, since all the crawler's sessions are young
 	f.admin("MSET", "s:cart", sessionOf("", 50), "s:idle", sessionOf("idle", 50), "s:sealed", "not JSON")
 	f.admin("CONFIG", "SET", "maxmemory", "160000")
 	dice := f.dice(1)

@@ -20,6 +20,7 @@
 //   - status_test.go: whether what the nodes say about the cluster's health is true
 //   - archive_test.go, bucket_test.go: backups and the archive of the log, in a store that fails
 //   - undo_test.go, undo_twins_test.go: a cluster whose mistakes are undone, beside one that has none
+//   - eviction*_test.go: the same visitors at a full store, with and without session policies
 //   - clocks_test.go: wrong clocks. bugs_test.go: planted bugs that must be found.
 //
 // Everything runs in a bubble of testing/synctest. Its clock moves only when every goroutine waits
