@@ -68,9 +68,9 @@ func TestApply(t *testing.T) {
 			out, err := exec.Command(suite.Binary, "sessions", "detect", "--apply", "--nodes", agent.Addr).CombinedOutput()
 			policies := strings.NewReplacer("[sess: ", "", "] ", " ").Replace(fmt.Sprint(suite.MustDo(t, agent, "POLICY", "LIST")))
 			policies = strings.Trim(policies, "[]")
-			policies, evicts := strings.CutPrefix(policies, "anonymous evict ")
+			policies, evicts := strings.CutPrefix(policies, "anonymous unread ")
 			if wantsEviction := test.succeeds && strings.Contains(policies, "shape") && !strings.Contains(policies, "keep"); evicts != wantsEviction {
-				t.Errorf("%s: ANONYMOUS evict is set: %v\n%s", test.name, evicts, out)
+				t.Errorf("%s: ANONYMOUS unread is set: %v\n%s", test.name, evicts, out)
 			}
 			if (err == nil) != test.succeeds || !strings.Contains(string(out), says) || policies != test.policies {
 				t.Errorf("%s: got the policies %q, want %q and the text %q: %v\n%s", test.name, policies, test.policies, says, err, out)
@@ -79,6 +79,26 @@ func TestApply(t *testing.T) {
 	}
 	suite.MustDo(t, agent, "ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all", "-@dangerous", "+info")
 	says(t, "sessions detect --apply redis://app:secret@"+agent.Addr, false, "nothing was changed: --apply needs an ACL user")
+}
+
+// ANONYMOUS evict is the operator's choice, so --apply leaves it. It says what that risks and how to narrow it, also where it declines
+// everything else.
+func TestApplyLeavesEvict(t *testing.T) {
+	t.Parallel()
+	for name, data := range map[string]string{"succeeds": `"uid":7`, "declines": `"adminId":1`} {
+		t.Run(name, func(t *testing.T) {
+			s := startSmallStore(t)
+			s.paste("POLICY SET sess: ANONYMOUS evict")
+			suite.Do(t, s.conn, "SET", s.newKey("sess:"), sessionStart+data+"}")
+			out, err := exec.Command(suite.Binary, "sessions", "detect", "--apply", "--nodes", s.node.Addr).CombinedOutput()
+			if (err == nil) != (name == "succeeds") || !strings.Contains(string(out), evictRisk) {
+				t.Fatalf("want the risk of ANONYMOUS evict: %v\n%s", err, out)
+			}
+			s.hasPolicy("anonymous evict")
+			s.follow(string(out), `never read, paste into redis-cli:\s+(.*)`)
+			s.hasPolicy("anonymous unread")
+		})
+	}
 }
 
 // The database in a URL selects applications, but a policy reaches the other databases too.
@@ -94,7 +114,7 @@ func TestApplyToOneDatabase(t *testing.T) {
 	storeSessions(t, node, "shop:", `"uid":8`)
 	says(t, apply+"/0", false, "keys of this form also lie outside database 0")
 	got := fmt.Sprint(suite.MustDo(t, node, "POLICY", "LIST"))
-	if got != "[[shop: anonymous evict] [shop: fence 10m] [shop: mark logout] [shop: shape [A-Za-z0-9_,-]{32}] [shop: user @json.uid]]" {
+	if got != "[[shop: anonymous unread] [shop: fence 10m] [shop: mark logout] [shop: shape [A-Za-z0-9_,-]{32}] [shop: user @json.uid]]" {
 		t.Errorf("got the policies %s, want a preset on shop: alone, without TOUCH", got)
 	}
 

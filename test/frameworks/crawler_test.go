@@ -1,79 +1,253 @@
 package frameworks
 
 import (
+	"errors"
 	"fmt"
 	"os/exec"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
+	"holdfast/fsm/wire"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 	"holdfast/test/kit/wait"
 )
 
-// fillWith stores keys of about 1 kB, whose names are the prefix and a number from first on, until one gets OOM.
-func fillWith(t *testing.T, node *harness.Node, prefix string, first int, entries string) {
-	conn := suite.DialNode(t, node)
-	for i := first; i < first+5000; i += 100 {
-		pairs := []string{"MSET"}
-		for j := range 100 {
-			pairs = append(pairs, fmt.Sprintf("%s%032d", prefix, i+j), "{"+entries+`"data":"`+strings.Repeat("x", 900)+`"}`)
-		}
-		if reply, err := conn.Do(pairs...); strings.Contains(fmt.Sprint(reply, err), "OOM") {
-			return
-		}
-	}
-	t.Fatal("memory never became full")
+// Phrases of `holdfast status`, and its exit statuses.
+const (
+	evictRisk      = "so it empties carts, and logs out people whose login the policy cannot see"
+	maybeLoggedOut = "People may have been logged out"
+	youngEvicted   = "logins in progress can fail"
+
+	working, critical = 0, 1
+)
+
+// smallStore is a cluster whose maxmemory holds about 400 of a crawler's sessions, which have the format of Express.
+type smallStore struct {
+	t      *testing.T
+	node   *harness.Node
+	conn   *harness.Conn
+	ids    int // how many key names are taken
+	logins int // how many sessions the user 7 has
 }
 
-// Following what status advises at the limit lets users log in again, and logs nobody out.
-func TestAdviceAtMemoryLimit(t *testing.T) {
-	t.Parallel()
+// startSmallStore returns a store with one login, and with the policies of Express apart from ANONYMOUS.
+func startSmallStore(t *testing.T) *smallStore {
 	node := suite.Start(t).Nodes[0]
-	const cookie = `"cookie":{"originalMaxAge":null},`
-	advice := func(want ...string) string {
-		t.Helper()
-		var out []byte
-		wait.For(t, func() error {
-			out, _ = exec.Command(suite.Binary, "status", "--http", node.HTTP).CombinedOutput()
-			out = []byte(strings.Join(strings.Fields(string(out)), " "))
-			for _, text := range want {
-				if !strings.Contains(string(out), text) {
-					return fmt.Errorf("%q is missing in %s", text, out)
-				}
-			}
-			return nil
-		})
-		return string(out)
+	s := &smallStore{t: t, node: node, conn: suite.DialNode(t, node)}
+	s.paste("CONFIG SET maxmemory 500000")
+	s.paste("POLICY SET sess: USER @json.uid FENCE 10m MARK logout SHAPE [0-9]{32}")
+	s.logIn()
+	return s
+}
+
+// Under ANONYMOUS unread, the sessions from before the policy stay. The status then offers ANONYMOUS evict, which lets users log
+// in again, and later says how to narrow it.
+func TestAdviceForSessionsFromBeforeThePolicy(t *testing.T) {
+	t.Parallel()
+	s := startSmallStore(t)
+	s.fill("sess:", guestSession)
+	s.status(critical, `anonymous sessions under "sess:"`, "holdfast sessions detect --apply")
+	says(t, "sessions detect --apply --samples 3 --nodes "+s.node.Addr, true, "Set: POLICY SET sess: ANONYMOUS unread") // a sample without the user
+	if !s.refuses("sess:", guestSession, 1) {
+		t.Fatal("ANONYMOUS unread has made room among sessions that may have been read")
 	}
-	logins := 0
-	logIn := func() {
-		t.Helper()
-		logins++
-		suite.MustDo(t, node, "SET", fmt.Sprintf("sess:%032d", 100_000+logins), "{"+cookie+`"uid":7}`)
-		if got := fmt.Sprint(suite.MustDo(t, node, "SESSION", "COUNT", "7")); got != fmt.Sprint(logins) {
-			t.Fatalf("%s of %d sessions are left", got, logins)
+
+	s.follow(s.status(critical, evictRisk), `If nothing else makes room, run (POLICY SET .*?)\. `)
+	s.logIn()
+	s.crawl(1000)
+	s.logIn()
+
+	s.follow(s.status(critical, maybeLoggedOut), `never read: run (POLICY SET .*?)\.`)
+	s.hasPolicy("anonymous unread")
+	s.crawl(1000)
+	s.logIn()
+	s.lacks(s.status(critical, maybeLoggedOut, "That policy has since been changed"), "POLICY SET")
+}
+
+// While ANONYMOUS unread makes room, the status offers no wider policy. It is critical for as long as young sessions evict each other.
+func TestAdviceWhileUnreadSessionsMakeRoom(t *testing.T) {
+	t.Parallel()
+	s := startSmallStore(t)
+	says(t, "sessions detect --apply --nodes "+s.node.Addr, true, "Set: POLICY SET sess: ANONYMOUS unread")
+	var guests []string
+	for range 80 { // enough for the status to name their share
+		key := s.newKey("sess:")
+		suite.Do(t, s.conn, "SET", key, guestSession)
+		suite.Do(t, s.conn, "GET", key)
+		guests = append(guests, key)
+	}
+	s.crawl(1000)
+	s.logIn()
+	if left := suite.Do(t, s.conn, append([]string{"EXISTS"}, guests...)...); left != int64(len(guests)) {
+		t.Errorf("%d of %d guests who had come back are left", left, len(guests))
+	}
+	s.lacks(s.status(critical, youngEvicted, "Add memory"), "ANONYMOUS evict", maybeLoggedOut)
+
+	s.paste("CONFIG SET maxmemory 1000000")
+	s.lacks(s.status(working, "only those that no browser had come back to"), youngEvicted, "ANONYMOUS evict", maybeLoggedOut)
+}
+
+// Following what the status advises for a cache that fills the memory lets users log in again, and logs nobody out.
+func TestAdviceForFullCache(t *testing.T) {
+	t.Parallel()
+	s := startSmallStore(t)
+	says(t, "sessions detect --apply --nodes "+s.node.Addr, true, "Set: POLICY SET sess: ANONYMOUS unread")
+	s.fill("cache:", strings.Repeat("x", 1000))
+	s.follow(s.status(critical, `keys under "cache:"`, "EVICT never"), `run (POLICY SET .*), and then (CONFIG SET [^.]*)\.`)
+	for i := range 10 {
+		suite.Do(t, s.conn, "SET", fmt.Sprint("cache:large", i), strings.Repeat("x", 50_000))
+	}
+	s.logIn()
+}
+
+// Neither deleting nor evicting keys frees the fences of users' logouts, so the status advises only what does.
+func TestAdviceForFences(t *testing.T) {
+	t.Parallel()
+	for _, mode := range need.Cases(1, ",delete", ",all", "") {
+		s := startSmallStore(t)
+		s.paste("CONFIG SET maxmemory 100000")
+		s.paste("POLICY SET sess: ANONYMOUS unread FENCE 10m" + mode)
+		s.logOutUntilFull()
+		advice := s.status(critical, "fences of ended sessions", "Add memory")
+		s.lacks(advice, "delete keys", "maxmemory-policy", "EVICT", "ANONYMOUS")
+		s.follow(advice, `shorten new fences with (POLICY SET .*?)\.`)
+		s.hasPolicy("fence 1m" + mode)
+
+		s.paste("CONFIG SET maxmemory 1000000")
+		s.logIn()
+		s.lacks(s.status(working), "fences of ended sessions")
+	}
+}
+
+const sessionStart = `{"cookie":{"originalMaxAge":null},`
+
+var guestSession = sessionStart + `"data":"` + strings.Repeat("x", 900) + `"}`
+
+func (s *smallStore) newKey(prefix string) string {
+	s.ids++
+	return fmt.Sprintf("%s%032d", prefix, s.ids)
+}
+
+// logIn stores a user's session, which is larger than a guest's, and checks that all earlier ones are left.
+func (s *smallStore) logIn() {
+	s.t.Helper()
+	s.logins++
+	suite.Do(s.t, s.conn, "SET", s.newKey("sess:"), strings.Replace(guestSession, sessionStart, sessionStart+`"uid":7,`, 1))
+	if got := suite.Do(s.t, s.conn, "SESSION", "COUNT", "7"); got != int64(s.logins) {
+		s.t.Fatalf("%d of %d sessions are left", got, s.logins)
+	}
+}
+
+// crawl stores guests' sessions, none of which may be refused.
+func (s *smallStore) crawl(sessions int) {
+	s.t.Helper()
+	if s.refuses("sess:", guestSession, sessions) {
+		s.t.Fatal("a new session got OOM")
+	}
+}
+
+// fill stores more keys with a value of about 1 kB than fit.
+func (s *smallStore) fill(prefix, value string) {
+	s.t.Helper()
+	if !s.refuses(prefix, value, 1000) {
+		s.t.Fatal("memory never became full")
+	}
+}
+
+// refuses stores new keys, and reports whether any got OOM.
+func (s *smallStore) refuses(prefix, value string, keys int) bool {
+	var commands [][]string
+	for range keys {
+		commands = append(commands, []string{"SET", s.newKey(prefix), value})
+	}
+	return s.getsOOM(commands)
+}
+
+func (s *smallStore) logOutUntilFull() {
+	var commands [][]string
+	for i := range 3000 {
+		key := s.newKey("sess:")
+		commands = append(commands, []string{"SET", key, sessionStart + `"uid":` + strconv.Itoa(100+i) + "}"}, []string{"DEL", key})
+	}
+	if !s.getsOOM(commands) {
+		s.t.Fatal("fences never filled the memory")
+	}
+}
+
+// getsOOM sends a pipeline, and reports whether any command got OOM. No other error may occur.
+func (s *smallStore) getsOOM(commands [][]string) (refused bool) {
+	replies, err := s.conn.Pipeline(commands...)
+	must(s.t, err)
+	for _, reply := range replies {
+		if failure, failed := reply.(harness.Error); failed {
+			if !strings.HasPrefix(failure.Error(), "OOM") {
+				s.t.Fatal(failure)
+			}
+			refused = true
 		}
 	}
-	suite.MustDo(t, node, "CONFIG", "SET", "maxmemory", "2000000")
-	suite.MustDo(t, node, "POLICY", "SET", "sess:", "USER", "@json.uid", "FENCE", "10m", "MARK", "logout", "SHAPE", "[0-9]{32}")
-	logIn()
-	fillWith(t, node, "sess:", 0, cookie)
-	advice(`anonymous sessions under "sess:"`, "holdfast sessions detect --apply")
-	says(t, "sessions detect --apply --samples 3 --nodes "+node.Addr, true, "raise --samples") // a sample without the user
-	says(t, "sessions detect --apply --samples 9999 --nodes "+node.Addr, true, "Set: POLICY SET sess: ANONYMOUS evict")
-	logIn()
-	advice("Anonymous sessions were evicted")
+	return refused
+}
 
-	suite.MustDo(t, node, "CONFIG", "SET", "maxmemory", "4000000")
-	fillWith(t, node, "cache:", 0, "")
-	commands := regexp.MustCompile(`run (POLICY SET .*), and then (CONFIG SET [^.]*)\.`).FindStringSubmatch(advice(`keys under "cache:"`, "EVICT never"))
-	for _, line := range commands[1:] {
-		suite.MustDo(t, node, strings.Fields(strings.ReplaceAll(line, `"`, ""))...)
+// status waits until `holdfast status` has an exit status and prints some texts, and returns its output on one line.
+func (s *smallStore) status(exitStatus int, texts ...string) (printed string) {
+	s.t.Helper()
+	wait.For(s.t, func() error {
+		command := exec.Command(suite.Binary, "status", "--http", s.node.HTTP)
+		out, err := command.CombinedOutput()
+		printed = strings.Join(strings.Fields(string(out)), " ")
+		if command.ProcessState.ExitCode() != exitStatus {
+			return errors.Join(fmt.Errorf("want the exit status %d after\n%s", exitStatus, out), err)
+		}
+		for _, text := range texts {
+			if !strings.Contains(printed, text) {
+				return fmt.Errorf("%q is missing in\n%s", text, out)
+			}
+		}
+		return nil
+	})
+	return printed
+}
+
+func (s *smallStore) lacks(printed string, texts ...string) {
+	s.t.Helper()
+	for _, text := range texts {
+		if strings.Contains(printed, text) {
+			s.t.Errorf("the status says %q: %s", text, printed)
+		}
 	}
-	for i := range 10 {
-		suite.MustDo(t, node, "SET", fmt.Sprint("cache:large", i), strings.Repeat("x", 200_000))
+}
+
+// follow runs the commands that the groups of a pattern find in some advice.
+func (s *smallStore) follow(advice, pattern string) {
+	s.t.Helper()
+	match := regexp.MustCompile(pattern).FindStringSubmatch(advice)
+	if match == nil {
+		s.t.Fatalf("there is nothing like %s in: %s", pattern, advice)
 	}
-	logIn()
+	for _, line := range match[1:] {
+		s.paste(line)
+	}
+}
+
+// paste splits a line as redis-cli does, and runs it.
+func (s *smallStore) paste(line string) {
+	s.t.Helper()
+	words, _ := wire.SplitWords([]byte(line), nil)
+	var command []string
+	for _, word := range words {
+		command = append(command, string(word))
+	}
+	suite.Do(s.t, s.conn, command...)
+}
+
+func (s *smallStore) hasPolicy(policy string) {
+	s.t.Helper()
+	if policies := fmt.Sprint(suite.Do(s.t, s.conn, "POLICY", "LIST")); !strings.Contains(policies, "[sess: "+policy+"]") {
+		s.t.Errorf("got the policies %s, want %s", policies, policy)
+	}
 }
