@@ -56,7 +56,8 @@ func meetLimit(t *testing.T, recipes []recipe) {
 	t.Run("with nothing to evict", func(t *testing.T) { s.logOutAtLimit(t, d) })
 }
 
-// crawl stores anonymous sessions under the prefix of Express until one of them has evicted another.
+// crawl stores unread sessions under the prefix of Express until one of them has evicted another. Every application must make room
+// among them, whatever its own prefix. TestCrawlers has the sessions that each framework creates itself.
 func (d *deployment) crawl(t *testing.T) {
 	evicted := func() string {
 		info, err := d.operator.Info("stats")

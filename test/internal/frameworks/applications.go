@@ -17,6 +17,8 @@
 //	unset       a logout removes only the user
 //	destroy     it deletes the session; cookie deletes the cookie too, and revoke is Better Auth's word
 //
+// At /note, way names a call with which some applications save a new session early: see crawlTargets.
+//
 // They listen on $PORT and use the store at $REDIS_PORT. $KEY_PREFIX, if set, goes into the framework's setting for the
 // prefix or namespace of its keys. The other directories hold the applications of docs/guide/frameworks.md.
 package frameworks
@@ -156,14 +158,18 @@ func (a application) start(t *testing.T, port int, store *harness.Node) *site {
 	_, storePort, _ := net.SplitHostPort(store.Addr)
 	env := []string{"PORT=" + strconv.Itoa(port), "REDIS_PORT=" + storePort, "GATE=" + s.gate, "TMPDIR=" + t.TempDir(), "no_proxy=127.0.0.1"}
 	suite.StartServer(t, a.name, filepath.Join(root(), "sessions", a.dir), a.command(t), append(env, a.env...)...)
-	wait.For(t, func() error {
+	s.awaitListener()
+	return s
+}
+
+func (s *site) awaitListener() {
+	wait.For(s.t, func() error {
 		conn, err := net.Dial("tcp", s.url.Host)
 		if err != nil {
 			return err
 		}
 		return conn.Close()
 	})
-	return s
 }
 
 // runOn starts the application on an unused port, with env as its environment.

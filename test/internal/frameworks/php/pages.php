@@ -13,6 +13,11 @@ if ($_SERVER['REQUEST_URI'] === '/logout') {
         throw new RuntimeException('The logout was not saved.');
     }
     echo 'goodbye';
+} elseif ($_SERVER['REQUEST_URI'] === '/note') {
+    $_SESSION['notes'][$_POST['name']] = $_POST['word'];
+    echo 'noted';
+} elseif ($_SERVER['REQUEST_URI'] === '/page') {
+    echo $_SESSION['user'] ?? '', ';', $_SESSION['notes']['cart'] ?? '', ';', $_SESSION['notes']['message'] ?? '';
 } elseif ($_SERVER['REQUEST_METHOD'] === 'POST') {
     session_regenerate_id(true);
     $_SESSION = ['user' => $_POST['user'], 'visits' => 0, 'cart' => new Shop\Cart()];

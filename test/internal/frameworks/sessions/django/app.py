@@ -35,6 +35,8 @@ def page(request):
 
 
 def note(request):
+    if request.POST.get('way') in ('create', 'save', 'cycle_key'):
+        getattr(request.session, request.POST['way'])()
     name = request.POST['name']
     before = request.session.get(name, '')
     if 'slow' in request.POST:

@@ -11,6 +11,10 @@ const client = await createClient({ url }).on('error', console.error).connect()
 export const sessions = session({ store: new RedisStore({ client, prefix }), secret, resave: false, saveUninitialized: false })
 export const app = express()
 app.use(express.urlencoded(), sessions)
-app.post('/note', async (req, res) => res.send(await note(req.session, req.body)))
+app.post('/note', async (req, res) => {
+  const answer = await note(req.session, req.body)
+  if (req.body.way === 'save') await call(req, 'save')
+  res.send(answer)
+})
 
 export const call = (req, method) => promisify(req.session[method]).call(req.session)

@@ -33,6 +33,13 @@ if ($route === '/logout') {
     echo $_SESSION['user_id'] ?? '', ';', $_SESSION['cart'] ?? '', ';', $_SESSION['message'] ?? '', $_SESSION ? '' : ';empty';
     unset($_SESSION['message']);
 } elseif ($route === '/note') {
+    if ($way === 'regenerate') {
+        session_regenerate_id(true);
+    } elseif ($way === 'reopen') {
+        $_SESSION['visits'] = 0;
+        session_write_close();
+        session_start();
+    }
     $_SESSION[$_POST['name']] = ($_POST['name'] === 'cart' ? $_SESSION['cart'] ?? '' : '') . $_POST['word'];
     echo 'noted';
 } elseif ($route === '/switch') {

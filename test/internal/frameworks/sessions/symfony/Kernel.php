@@ -94,6 +94,10 @@ class Kernel extends HttpKernel\Kernel
     public function note(Request $request): Response
     {
         $session = $request->getSession();
+        if ($request->get('way') === 'save') {
+            $session->set('visits', 0);
+            $session->save();
+        }
         $cart = $session->get('cart', '');
         if ($request->request->has('slow')) {
             file_get_contents(getenv('GATE'));
