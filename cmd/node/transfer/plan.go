@@ -2,7 +2,9 @@ package transfer
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 
@@ -50,7 +52,8 @@ func (p *plan) add(item Item) {
 }
 
 // check refuses an import that would fail halfway, or that would write to or read from the stale side of a migration.
-func (r *run) check(ctx context.Context, server keycopy.Server, p plan) (err error) {
+func (r *run) check(ctx context.Context, server keycopy.Server, source Source) (err error) {
+	p := r.plan
 	databases := slices.Sorted(maps.Keys(p.databases))
 	if r.DB >= 0 {
 		databases = []int{r.DB}
@@ -70,14 +73,37 @@ func (r *run) check(ctx context.Context, server keycopy.Server, p plan) (err err
 			p.longestKey, tooLong, errTooLong(p.longest, r.longest))
 	}
 	capacity, err := r.target.Capacity(ctx)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case capacity > 0 && p.bytes > capacity && p.longest <= r.longest:
-		return fmt.Errorf("the keys need more than %d bytes, and the target's maxmemory is %d; nothing was written", p.bytes, capacity)
+	}
+	if keys, ok := source.(*redisKeys); ok && capacity > 0 && p.bytes > capacity && p.longest <= r.longest {
+		if err := r.checkWithoutGuests(keys, capacity); err != nil {
+			return err
+		}
 	}
 	_, err = migrate.Import{Target: server, Gate: p.gate, AllowStale: r.AllowStale, RetryTimeout: r.Patience}.Check(ctx)
 	return err
+}
+
+// checkWithoutGuests handles keys that exceed the target's maxmemory, which is given in bytes. It refuses them unless
+// the excess consists of guests, which the import can leave out.
+func (r *run) checkWithoutGuests(keys *redisKeys, capacity int64) error {
+	var needed int64
+	for {
+		item, err := keys.Next()
+		switch {
+		case errors.As(err, new(*Skip)):
+		case errors.Is(err, io.EOF) && needed > capacity:
+			return fmt.Errorf("the keys need more than %d bytes, and the target's maxmemory is %d; nothing was written", needed, capacity)
+		case errors.Is(err, io.EOF):
+			r.exceedsLimit = true
+			return keys.rewind()
+		case err != nil:
+			return err
+		case !item.Library && !item.isExpired() && !r.target.IsExpendable(r.targetOf(item.DB), item.value()):
+			needed += int64(len(item.Key) + len(item.Value))
+		}
+	}
 }
 
 func errTooLong(length, longest int) error {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"strings"
 	"time"
@@ -27,7 +28,9 @@ type Options struct {
 	Patience   time.Duration // retry timeout: how long to wait for a cluster that does not answer
 	AllowStale bool          // import a file of the old Redis even though a migration has made that Redis stale
 	Messages   io.Writer     // receives a line for each item that was left out unexpectedly; may be nil
-	Progress   func(done, total int64)
+
+	// Progress, if set, receives Source.Progress after each item. It starts over for each further pass that guests take.
+	Progress func(done, total int64)
 
 	// Dial, if set, opens connections in place of the built-in TCP and TLS dialer.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
@@ -61,7 +64,8 @@ func (s Summary) Failed() int {
 }
 
 // Run imports the items of a source into a cluster. If it fails, the summary counts what was done up to then, and it is
-// safe to repeat the import.
+// safe to repeat the import. If the cluster has session policies, Run writes the sessions of guests last. It fails if
+// some do not fit, unless a backup knows that they were never read.
 func Run(source Source, options Options) (Summary, error) {
 	ctx := context.Background()
 	r := run{Options: options, summary: Summary{Skipped: map[string]int{}}}
@@ -69,15 +73,22 @@ func Run(source Source, options Options) (Summary, error) {
 		return r.summary, err
 	}
 	defer r.target.Close()
-	err := r.copy(ctx, source)
+	err := r.copyAll(ctx, source)
 	r.addNotes(source, err == nil)
+	if err != nil {
+		return r.summary, keycopy.ExplainOOM(err)
+	}
+	guests, err := r.target.LeftOut(ctx)
 	if err != nil {
 		return r.summary, err
 	}
+	r.summary.Taken -= guests.Evicted
+	maps.Copy(r.summary.Skipped, guests.Reasons())
+	r.summary.Notes = append(r.summary.Notes, guests.Notes...)
 	if r.plan.hasRecords {
 		r.shortfall.refusal = r.target.RecordsRefused()
 	}
-	return r.summary, r.shortfall.err()
+	return r.summary, errors.Join(r.shortfall.err(), guests.Err())
 }
 
 type run struct {
@@ -91,6 +102,29 @@ type run struct {
 	summary   Summary
 	merger    *merger
 	shortfall shortfall
+
+	exceedsLimit bool       // the keys are larger than the target's maxmemory, although those that matter are not
+	isRepeating  bool       // the current pass reads items that the first pass has counted or postponed
+	postponed    *heldItems // the items for a later pass; nil if the source can be read again
+}
+
+// copyAll copies the items of a source, in as many passes as it takes to write guests last: see keycopy.Copier.Turn.
+func (r *run) copyAll(ctx context.Context, source Source) error {
+	keys, canRewind := source.(*redisKeys)
+	for {
+		if !canRewind {
+			r.postponed = &heldItems{}
+		}
+		if err := r.copy(ctx, source); err != nil || !r.target.NextPass() {
+			return err
+		}
+		r.isRepeating = true
+		if !canRewind {
+			source = r.postponed
+		} else if err := keys.rewind(); err != nil {
+			return err
+		}
+	}
 }
 
 func (r *run) copy(ctx context.Context, source Source) error {
@@ -102,7 +136,9 @@ func (r *run) copy(ctx context.Context, source Source) error {
 		var skip *Skip
 		switch {
 		case errors.As(err, &skip):
-			r.skip(*skip)
+			if !r.isRepeating {
+				r.skip(*skip)
+			}
 			continue
 		case errors.Is(err, io.EOF):
 			return r.flush(ctx)
@@ -125,6 +161,13 @@ func (r *run) addNotes(source Source, whole bool) {
 	if r.target.MissesFences() {
 		r.summary.Notes = append(r.summary.Notes, "the user may not use temporary keys, so sessions that a fence has dropped are counted as imported")
 	}
+	if r.target.LeavesUnread() {
+		r.summary.Notes = append(r.summary.Notes, "the target has refused SET with GET, so ANONYMOUS unread and PROBATION may remove "+
+			"imported guests as if they had never come back. To avoid that, import with --replace as a user who may use temporary keys")
+	}
+	if r.exceedsLimit && r.DryRun {
+		r.summary.Notes = append(r.summary.Notes, "the keys exceed the target's maxmemory, so the import may leave out guests")
+	}
 	r.summary.Notes = append(r.summary.Notes, r.merger.notes()...)
 }
 
@@ -137,12 +180,12 @@ func (r *run) open(ctx context.Context, source Source) (err error) {
 	}
 	r.plan = planOf(source)
 	r.merger = newMerger(r.Options, r.plan)
-	r.target, err = keycopy.Open(ctx, keycopy.Options{Target: server, Prefix: r.Prefix, Replace: r.Replace, DryRun: r.DryRun,
+	r.target, err = keycopy.Open(ctx, keycopy.Options{Target: server, Prefix: r.Prefix, Replace: r.Replace, DryRun: r.DryRun, Imports: true,
 		Records: r.plan.undo != nil, NeedsRecords: r.plan.hasRecords, Batch: r.BatchKeys, RetryTimeout: r.Patience, Report: r.count})
 	if err != nil {
 		return err
 	}
-	err = r.check(ctx, server, r.plan)
+	err = r.check(ctx, server, source)
 	if err != nil {
 		r.target.Close()
 	}
@@ -175,7 +218,13 @@ func ParseTargets(to []string, db int) (nodes []flagvalue.URL, _ int, _ error) {
 }
 
 func (r *run) add(ctx context.Context, item Item) error {
-	switch {
+	value := item.value()
+	switch turn := r.turnOf(item, value); {
+	case turn > 0 && r.postponed != nil:
+		r.postponed.add(item)
+		return nil
+	case turn != 0:
+		return nil
 	case item.isExpired():
 		r.skip(Skip{Reason: Expired})
 		return nil
@@ -195,24 +244,43 @@ func (r *run) add(ctx context.Context, item Item) error {
 		r.skip(Skip{Reason: present})
 		return nil
 	}
-	value := keycopy.Value{Key: string(item.Key), Content: item.Value, Dump: item.Dump, Record: item.Record}
-	if item.Deadline != 0 {
-		value.Deadline = time.UnixMilli(item.Deadline)
-	}
 	r.batch = append(r.batch, value)
 	r.batchDB = item.DB
 	r.bytes += size
 	return nil
 }
 
+// turnOf is keycopy.Copier.Turn for any item. Function libraries belong to the first pass.
+func (r *run) turnOf(item Item, value keycopy.Value) int {
+	switch {
+	case !item.Library:
+		return r.target.Turn(r.targetOf(item.DB), value)
+	case r.isRepeating:
+		return -1
+	}
+	return 0
+}
+
+func (i Item) value() keycopy.Value {
+	value := keycopy.Value{Key: string(i.Key), Content: i.Value, Dump: i.Dump, Record: i.Record}
+	if i.Deadline != 0 {
+		value.Deadline = time.UnixMilli(i.Deadline)
+	}
+	return value
+}
+
 func (i Item) isExpired() bool { return i.Deadline != 0 && i.Deadline <= time.Now().UnixMilli() }
 
-func (r *run) flush(ctx context.Context) error {
-	db := r.batchDB
+// targetOf returns the target's database for the keys of a source database.
+func (r *run) targetOf(db int) int {
 	if r.DB >= 0 {
-		db = r.DB
+		return r.DB
 	}
-	err := r.target.Store(ctx, db, r.batch)
+	return db
+}
+
+func (r *run) flush(ctx context.Context) error {
+	err := r.target.Store(ctx, r.targetOf(r.batchDB), r.batch)
 	r.batch, r.bytes = r.batch[:0], 0
 	return err
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"holdfast/cmd/node/internal/keycopy"
 )
 
 // Item is one thing to import: a key with its value, or a function library.
@@ -78,5 +80,5 @@ const (
 // expected reports whether an import leaves out items for this Skip.Reason by design. Items skipped for any other
 // reason need the user's attention.
 func expected(reason string) bool {
-	return slices.Contains([]string{Expired, present, Fenced, blocked, Foreign, Superseded}, reason)
+	return slices.Contains([]string{Expired, present, Fenced, blocked, Foreign, Superseded, keycopy.NoRoomForUnread}, reason)
 }

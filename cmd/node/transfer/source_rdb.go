@@ -19,6 +19,7 @@ const Foreign = "of an unsupported type"
 // redisKeys is the Source for the RDB and append-only files of Redis and Valkey, and for Holdfast's backups.
 type redisKeys struct {
 	name      string
+	keys      iter.Seq2[fsm.DumpedKey, error] // all keys, from the start
 	next      func() (fsm.DumpedKey, error, bool)
 	stop      func()
 	file      *input // the RDB file from which keys are streamed; nil if the keys are in memory
@@ -85,7 +86,7 @@ func openRedisFile(in *input, skipForeign bool) (Source, error) {
 	}
 	if !commands {
 		r := &redisKeys{name: in.name, file: in, plan: p}
-		r.next, r.stop = iter.Pull2(fsm.ReadDump(in.Reader))
+		r.begin(func(yield func(fsm.DumpedKey, error) bool) { fsm.ReadDump(in.Reader)(yield) })
 		return r, nil
 	}
 	a := newAOF(skipForeign)
@@ -178,7 +179,7 @@ func replayed(name string, a *aof) (Source, error) {
 			r.plan.add(item)
 		}
 	}
-	r.next, r.stop = iter.Pull2(func(yield func(fsm.DumpedKey, error) bool) {
+	r.begin(func(yield func(fsm.DumpedKey, error) bool) {
 		for _, key := range slices.Sorted(maps.Keys(a.foreign)) {
 			if !yield(fsm.DumpedKey{Key: []byte(key), Type: a.foreign[key]}, nil) {
 				return
@@ -212,10 +213,27 @@ func openState(keys iter.Seq[fsm.DumpedKey], superseded func(db int, key []byte)
 	if empty {
 		r.remarks = append(r.remarks, "the cluster had no keys at that time: see holdfast backups list")
 	}
-	r.next, r.stop = iter.Pull2(func(yield func(fsm.DumpedKey, error) bool) {
+	r.begin(func(yield func(fsm.DumpedKey, error) bool) {
 		keys(func(key fsm.DumpedKey) bool { return yield(key, nil) })
 	})
 	return r
+}
+
+func (r *redisKeys) begin(keys iter.Seq2[fsm.DumpedKey, error]) {
+	r.keys, r.read = keys, 0
+	r.next, r.stop = iter.Pull2(keys)
+}
+
+// rewind makes Next return all items again.
+func (r *redisKeys) rewind() error {
+	r.stop()
+	if r.file != nil {
+		if err := r.file.rewind(); err != nil {
+			return fmt.Errorf("%s: %w", r.name, err)
+		}
+	}
+	r.begin(r.keys)
+	return nil
 }
 
 func (r *redisKeys) Progress() (done, total int64) {
@@ -261,7 +279,7 @@ func (r *redisKeys) Next() (Item, error) {
 		return r.Next()
 	case key.Library == nil && r.superseded != nil && r.superseded(int(key.DB), key.Key):
 		return Item{}, &Skip{Reason: Superseded}
-	case key.Recounted:
+	case key.Recounted && !slices.Contains(r.recounted, string(key.Key)):
 		r.recounted = append(r.recounted, string(key.Key))
 	}
 	return itemOf(key)

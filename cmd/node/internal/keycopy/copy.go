@@ -11,18 +11,21 @@ import (
 	"holdfast/cmd/node/internal/retry"
 )
 
-// Copy copies the source's keys that match Options.Match to the target, and reports the outcome for each key.
+// Copy copies the source's keys that match Options.Match to the target, and reports the outcome for each key. Under
+// Options.Imports, it leaves the sessions of guests to CopyPostponed.
 func (c *Copier) Copy(ctx context.Context, db DB) error {
 	if err := c.retryCall(ctx, func() error { return c.checkDistinct(ctx, db) }); err != nil {
 		return err
 	}
-	return c.scanSource(ctx, db, func(ctx context.Context, db DB, items []*item) error {
-		err := c.copy(ctx, db, items)
-		for _, it := range where(items, absent) {
-			it.outcome = Gone
-		}
-		return err
-	})
+	return c.scanSource(ctx, db, c.copyOrReportGone)
+}
+
+func (c *Copier) copyOrReportGone(ctx context.Context, db DB, items []*item) error {
+	err := c.copy(ctx, db, items)
+	for _, it := range where(items, absent) {
+		it.outcome = Gone
+	}
+	return err
 }
 
 // CopyKeys copies the given keys, and removes from the target those that the source does not have. It does nothing if
@@ -147,6 +150,9 @@ func (c *Copier) remove(ctx context.Context, db DB, items []*item) error {
 // copy copies a batch of items and sets their outcomes. Items that do not exist at the source are left without an
 // outcome, for the caller to handle.
 func (c *Copier) copy(ctx context.Context, db DB, items []*item) error {
+	if err := c.target.noticePolicies(ctx); err != nil {
+		return err
+	}
 	if !c.options.Replace {
 		if err := c.onTarget(ctx, db, items, "EXISTS", Present, ""); err != nil {
 			return err
@@ -218,7 +224,7 @@ var plainHashes = []byte{4, 9, 13, 16}
 // large when they are read, are left without an outcome, for the caller to copy in pieces.
 func (c *Copier) copyGroup(ctx context.Context, from reader, db DB, items []*item) error {
 	refused := func(it *item, err error) {
-		if it.foreign() {
+		if it.foreign() || Code(err) == "OOM" {
 			it.fail(err)
 		} else if !strings.Contains(err.Error(), "proto-max-bulk-len") {
 			c.refusedDumps[it.kind] = true
@@ -234,7 +240,7 @@ func (c *Copier) copyGroup(ctx context.Context, from reader, db DB, items []*ite
 			it.dump = nil
 		}
 	}
-	if err := c.writer.store(ctx, db.To, dumped, refused); err != nil {
+	if err := c.storeDue(ctx, db, dumped, refused); err != nil {
 		return err
 	}
 	typed := where(items, func(it *item) bool { return it.exists() && it.kind != "stream" })
@@ -250,11 +256,20 @@ func (c *Copier) copyGroup(ctx context.Context, from reader, db DB, items []*ite
 			it.elements = nil
 		}
 	}
-	err := c.writer.store(ctx, db.To, undecided(typed), (*item).fail)
+	err := c.storeDue(ctx, db, undecided(typed), (*item).fail)
 	for _, it := range items {
 		it.dump, it.elements = nil, nil
 	}
 	return err
+}
+
+// storeDue is writer.store for those items that belong to the current pass and have room.
+func (c *Copier) storeDue(ctx context.Context, db DB, items []*item, refused func(*item, error)) error {
+	c.postpone(db, items)
+	if err := c.admit(ctx, db, items); err != nil {
+		return err
+	}
+	return c.writer.store(ctx, db.To, undecided(items), refused)
 }
 
 // CopyFunctions copies the function libraries. A source without the FUNCTION command has none to copy; any other

@@ -7,5 +7,5 @@
 //
 // The Copier in keycopy.go batches, rate-limits and retries. For each batch, copy.go reads the values with read.go and
 // writes them with write.go, which builds a value under a temporary key if it takes several commands. The files
-// compare*.go verify the result.
+// compare*.go verify the result, and guests*.go make an import write the sessions of guests last.
 package keycopy

@@ -31,6 +31,10 @@ type Options struct {
 	// or a server that has restarted without its data.
 	DistrustEmpty bool
 
+	// Imports says that the Copier runs holdfast import. If the target has session policies, the sessions of guests are
+	// then written in later passes, as far as they fit: see Copier.CopyPostponed, Copier.Turn and Copier.LeftOut.
+	Imports bool
+
 	// Records says that the values passed to Store come from an earlier state of a cluster, so sessions are restored
 	// with their entries in the session index (Value.Record) instead of counting as new logins. NeedsRecords makes
 	// Store fail if the user may not run SESSION RESTORE, instead of writing the sessions without those entries.
@@ -89,6 +93,7 @@ const (
 	Differs Outcome = "differs"
 
 	ignored Outcome = "ignored" // the key needs no action, and no Event is reported for it
+	noRoom  Outcome = "no room" // an import's target is full; no Event is reported: see Copier.settleRoom
 )
 
 // Copier copies keys from one source to one target. It is not safe for concurrent use. A method returns an error only
@@ -99,6 +104,8 @@ type Copier struct {
 	refusedDumps   map[string]bool // types that are copied element by element, because DUMP or RESTORE was refused
 	recordsRefused error
 	writer         writer
+	passes         passes
+	room           room
 	due            time.Time // earliest time at which Options.Rate allows more work
 }
 
@@ -114,6 +121,9 @@ func Open(ctx context.Context, o Options) (*Copier, error) {
 	c.writer = writer{side: c.target, prefix: o.Prefix, replace: o.Replace, leftovers: map[string]bool{}}
 	c.target.onConnect, c.target.guard = o.OnTarget, o.Guard
 	c.source.tracked, c.target.tracked = o.Tracked, o.Tracked
+	c.target.imports = o.Imports
+	c.passes = passes{rules: rulesOf(nil), seen: map[sessionName]rank{}, names: map[DB][]string{}}
+	c.room.evictable = map[int][]copiedGuest{}
 	err := c.retryCall(ctx, func() error {
 		err := c.discover(ctx)
 		reply, _ := errors.AsType[redis.Error](err)
@@ -129,13 +139,20 @@ func Open(ctx context.Context, o Options) (*Copier, error) {
 	return c, nil
 }
 
-func (c *Copier) discover(ctx context.Context) error {
+func (c *Copier) discover(ctx context.Context) (err error) {
 	if len(c.options.Source.URLs) > 0 {
 		if err := c.source.discover(ctx); err != nil {
 			return err
 		}
 	}
-	return c.target.discover(ctx)
+	if err := c.target.discover(ctx); err != nil || !c.options.Imports {
+		return err
+	}
+	c.passes.rules = rulesOf(c.target.policyList)
+	if c.ordersWrites() {
+		c.room.before, err = c.target.memory(ctx)
+	}
+	return err
 }
 
 // Close closes all connections. The Copier remains usable, and reconnects when another method is called.
@@ -150,11 +167,19 @@ type item struct {
 	outcome Outcome // "" until the key has been dealt with; such an item is called undecided
 	detail  string
 	until   time.Time
-	sent    bool // a SET of the value was sent and may have run
+	rank    rank
+	refusal error // why the key has failed or has no room
+	sets    int   // how often a SET of the value was sent and may have run
+	blind   bool  // the target has refused to return the key's old value from a SET
 	value
 }
 
-func (it *item) fail(cause error) { it.outcome, it.detail = Failed, cause.Error() }
+func (it *item) fail(cause error) {
+	it.outcome, it.detail, it.refusal = Failed, cause.Error(), cause
+	if Code(cause) == "OOM" { // only under Options.Imports is that the failure of a single key
+		it.outcome, it.detail = noRoom, ""
+	}
+}
 
 // where returns the items that have no outcome yet and satisfy condition.
 func where(items []*item, condition func(*item) bool) (found []*item) {
@@ -192,13 +217,14 @@ func (c *Copier) eachItem(ctx context.Context, db DB, all []*item, run step) err
 			for _, it := range open {
 				it.value = value{} // make a retry read the value again, so that it never writes a stale value
 			}
-			err = run(ctx, db, open)
+			err = c.settleRoom(open, run(ctx, db, open))
 			before := left
 			left = len(undecided(items))
 			return left < before, err
 		})
 		c.writer.sweep(ctx, db.To)
 		for _, it := range items {
+			c.noteRoom(db, it)
 			c.report(Event{db.From, it.key, it.outcome, it.detail, it.until})
 		}
 		if err != nil {
@@ -209,7 +235,7 @@ func (c *Copier) eachItem(ctx context.Context, db DB, all []*item, run step) err
 }
 
 func (c *Copier) report(e Event) {
-	if c.options.Report != nil && e.Outcome != "" && e.Outcome != ignored {
+	if c.options.Report != nil && e.Outcome != "" && e.Outcome != ignored && e.Outcome != noRoom {
 		c.options.Report(e)
 	}
 }

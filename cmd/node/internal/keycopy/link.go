@@ -16,6 +16,7 @@ type call struct {
 	commands      []command
 	writes        bool
 	noTransaction bool  // send the commands without MULTI and EXEC
+	mayLackRoom   bool  // an OOM reply fails only this call, so that the outcomes of the others are known
 	replies       []any // set when the call has run; at least one reply per command
 	atomic        bool  // the commands ran inside a successful EXEC
 	refusal       error // first error reply; it fails only this call, not the pipeline
@@ -78,7 +79,7 @@ func (l *link) receive(c *call) error {
 	for i := range replies {
 		reply, err := l.conn.Receive()
 		if refusal, ok := err.(redis.Error); ok {
-			reply, err = refusal, severity(refusal)
+			reply, err = refusal, c.severity(refusal)
 		}
 		if err != nil {
 			return err
@@ -104,10 +105,18 @@ func (c *call) findRefusal() error {
 	for _, reply := range c.replies {
 		if refusal, ok := reply.(redis.Error); ok {
 			c.refusal = withoutArguments(refusal)
-			return severity(refusal)
+			return c.severity(refusal)
 		}
 	}
 	return nil
+}
+
+// severity is the function severity for a reply to this call.
+func (c *call) severity(refusal redis.Error) error {
+	if c.mayLackRoom && Code(refusal) == "OOM" {
+		return nil
+	}
+	return severity(refusal)
 }
 
 // text converts a string or integer reply to a string. It returns "" for any other reply.

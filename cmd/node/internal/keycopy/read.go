@@ -26,6 +26,7 @@ type value struct {
 	slack    time.Duration // time that the read took; the true deadline may be earlier by this much
 	dump     []byte        // payload for RESTORE; if nil, the content is in elements
 	elements []element
+	record   []byte // the session's index record in a backup: see Value.Record
 
 	temporary string // name of the temporary key under which the value is being built at the target
 }
@@ -65,6 +66,9 @@ var kinds = map[string]struct {
 
 func (v *value) exists() bool  { return v.kind != "none" }
 func (v *value) foreign() bool { return v.exists() && kinds[v.kind].length == "" }
+
+// isRead reports whether the whole content of the value is in memory.
+func (v *value) isRead() bool { return v.exists() && (v.dump != nil || v.elements != nil) }
 
 // large reports whether reading the value in one command would stall a server, so that it has to be copied in pieces.
 func (v *value) large() bool {

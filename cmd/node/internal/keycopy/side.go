@@ -17,8 +17,10 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"holdfast/cmd/node/internal/flagvalue"
+	"holdfast/cmd/node/internal/policylist"
 	"holdfast/cmd/node/internal/retry"
 	"holdfast/fsm"
+	"holdfast/fsm/session"
 	"holdfast/internal/hashslot"
 )
 
@@ -36,6 +38,8 @@ type side struct {
 	onConnect  func(redis.Conn) error      // runs on each new connection; may be nil
 	guard      func(redis.Conn, int) error // runs before each pipeline of writes; may be nil: see Options.Guard
 	tracked    bool                        // read values and deadlines without transactions: see Options.Tracked
+	imports    bool                        // the server is the target of an import: see Options.Imports
+	policyList []session.Policy            // the server's key policies, if the user may list them
 
 	major       int  // major version that HELLO reports; 0 before Redis 6
 	modules     bool // HELLO lists at least one module
@@ -85,6 +89,7 @@ func (s *side) discover(ctx context.Context) error {
 	denied := refusedWith(policies.refusal, "NOPERM")
 	s.holdfast = denied || policies.refusal == nil
 	s.policies = denied || len(list(policies.replies[0])) > 0
+	s.policyList, _ = policylist.Parse(policies.replies[0], policies.refusal)
 	major, _, _ := strings.Cut(text(field(hello.replies[0], "version")), ".")
 	s.major, _ = strconv.Atoi(major)
 	s.modules = len(list(field(hello.replies[0], "modules"))) > 0
@@ -111,6 +116,20 @@ func (s *side) discover(ctx context.Context) error {
 	s.owners = owners
 	s.primaries = slices.Compact(slices.Sorted(slices.Values(owners)))
 	s.discovered = true
+	return nil
+}
+
+// noticePolicies learns whether an import's target has got its first policy since it was discovered. Values that are
+// written directly would escape that policy's fences, and would count as sessions that nobody has read.
+func (s *side) noticePolicies(ctx context.Context) error {
+	if !s.imports || !s.holdfast || s.policies {
+		return nil
+	}
+	policies := newCall("", command{"POLICY", "LIST"})
+	if err := s.run(ctx, anyDB, policies); err != nil {
+		return err
+	}
+	s.policies = len(list(policies.replies[0])) > 0
 	return nil
 }
 
@@ -172,6 +191,7 @@ func (s *side) try(ctx context.Context, db int, items []*item, build func(*item)
 	calls := make([]*call, len(items))
 	for i, it := range items {
 		calls[i] = build(it)
+		calls[i].mayLackRoom = s.imports && calls[i].writes
 	}
 	if err := s.run(ctx, db, calls...); err != nil {
 		return err
@@ -184,6 +204,8 @@ func (s *side) try(ctx context.Context, db int, items []*item, build func(*item)
 
 // keyError wraps a server's refusal that fails one key, but does not stop the copy.
 type keyError struct{ error }
+
+func (e keyError) Unwrap() error { return e.error }
 
 func (s *side) asKeyError(refusal error) error {
 	return keyError{fmt.Errorf("%s: %w", s.name, refusal)}

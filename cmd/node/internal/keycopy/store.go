@@ -15,14 +15,22 @@ type Value struct {
 	Record   []byte    // the key's session index record (see fsm.DumpedKey); used only with Options.Records
 }
 
-// Store writes values to a database of the target, and passes each outcome to Options.Report.
+// Store writes values to a database of the target, and passes each outcome to Options.Report. Under Options.Imports,
+// it must get only the values that belong to the current pass: see Turn.
 func (c *Copier) Store(ctx context.Context, db int, values []Value) error {
 	items, given := make([]*item, len(values)), map[*item]Value{}
 	for i, v := range values {
-		items[i] = &item{key: v.Key}
+		items[i] = &item{key: v.Key, rank: c.passes.current}
 		given[items[i]] = v
 	}
 	return c.eachItem(ctx, DB{db, db}, items, func(ctx context.Context, db DB, items []*item) error {
+		for _, it := range items {
+			it.value = given[it].value()
+		}
+		if err := c.screen(ctx, db, items); err != nil {
+			return err
+		}
+		items = undecided(items)
 		if c.restoresSessions() {
 			if err := c.restoreSessions(ctx, db.To, items, given); err != nil {
 				return err
@@ -34,18 +42,37 @@ func (c *Copier) Store(ctx context.Context, db int, values []Value) error {
 		if c.options.DryRun {
 			return c.dryRunStore(ctx, db, items)
 		}
-		for _, it := range items {
-			it.value = given[it].value()
-		}
 		return c.writer.store(ctx, db.To, items, (*item).fail)
 	})
 }
 
-func (v Value) value() value {
-	if v.Dump {
-		return value{kind: "dump", dump: v.Content, deadline: v.Deadline, exact: true}
+// screen sets the outcome of the items that Store need not or must not write.
+func (c *Copier) screen(ctx context.Context, db DB, items []*item) error {
+	if err := c.target.noticePolicies(ctx); err != nil {
+		return err
 	}
-	return value{kind: "string", elements: []element{{verb: "SET", args: []any{v.Content}}}, deadline: v.Deadline, exact: true}
+	if c.target.policies && !c.options.Replace && !c.options.DryRun {
+		// A full target would evict sessions for the write of an existing key, or refuse it.
+		err := c.target.try(ctx, db.To, where(items, func(it *item) bool { return it.sets == 0 }),
+			func(it *item) *call { return newCall("", command{"EXISTS", c.options.Prefix + it.key}) },
+			func(it *item, exists *call) {
+				if exists.replies[0] == int64(1) {
+					it.outcome = Present
+				}
+			})
+		if err != nil {
+			return err
+		}
+	}
+	return c.admit(ctx, db, items)
+}
+
+func (v Value) value() value {
+	read := value{kind: "dump", dump: v.Content, deadline: v.Deadline, exact: true, record: v.Record}
+	if !v.Dump {
+		read.kind, read.dump, read.elements = "string", nil, []element{{verb: "SET", args: []any{v.Content}}}
+	}
+	return read
 }
 
 func (c *Copier) dryRunStore(ctx context.Context, db DB, items []*item) error {
@@ -69,3 +96,7 @@ func (c *Copier) StoreLibrary(ctx context.Context, name string, code []byte) err
 // them. Store detects such drops by writing through a temporary key, which is impossible if the ACL denies one of the
 // commands for that.
 func (c *Copier) MissesFences() bool { return c.writer.unstaged }
+
+// LeavesUnread reports whether Store has written values that the target takes for sessions that nobody has read,
+// because it has refused both temporary keys and SET with the option GET.
+func (c *Copier) LeavesUnread() bool { return c.writer.leavesUnread }

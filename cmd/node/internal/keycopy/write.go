@@ -35,8 +35,9 @@ type writer struct {
 	tagAsSuffix bool
 	// unstaged means that the target's ACL denies a command needed for temporary keys, so Copier.Store writes directly
 	// to the real key, and cannot detect writes that a fence drops.
-	unstaged  bool
-	leftovers map[string]bool // temporary keys that may still exist at the target, for sweep to delete
+	unstaged     bool
+	leavesUnread bool            // see Copier.LeavesUnread
+	leftovers    map[string]bool // temporary keys that may still exist at the target, for sweep to delete
 }
 
 // store writes items whose values have been read completely, and sets their outcomes. If the target refuses a value,
@@ -50,19 +51,23 @@ func (w *writer) store(ctx context.Context, db int, items []*item, refused func(
 			return err
 		}
 	}
-	items = where(items, func(it *item) bool { return it.exists() && (it.dump != nil || it.elements != nil) })
+	items = where(items, (*item).isRead)
 	direct := func(it *item) bool {
 		return (!w.policies || w.unstaged && it.exact) && (it.dump != nil || it.kind == "string" && len(it.elements) == 1)
 	}
 	staged := where(items, func(it *item) bool { return !direct(it) })
+	again := false
 	err := w.try(ctx, db, where(items, direct), w.put, func(it *item, c *call) {
 		switch {
+		case w.marksAsRead(it) && c.refusal != nil && Code(c.refusal) != "OOM": // the option GET may be what was refused
+			it.blind, again = true, true
 		case refusedWith(c.refusal, "BUSYKEY"), refusedWith(c.refusal, "WRONGTYPE"):
 			it.outcome = Present
 		case c.refusal != nil:
 			refused(it, w.asKeyError(c.refusal))
-		case hasWritten(c):
+		case w.hasWritten(it, c):
 			it.outcome = Copied
+			w.leavesUnread = w.leavesUnread || it.blind
 		default:
 			it.outcome = Present
 		}
@@ -71,7 +76,6 @@ func (w *writer) store(ctx context.Context, db int, items []*item, refused func(
 		return err
 	}
 	var filled []*item
-	again := false
 	err = w.try(ctx, db, staged, func(it *item) *call {
 		if it.dump != nil {
 			return w.fill(it, func(key string) []command { return []command{{"RESTORE", key, 0, it.dump}} })
@@ -122,19 +126,23 @@ func (w *writer) put(it *item) *call {
 	if !w.replace {
 		set = append(set, "NX")
 	}
-	if it.sent && !w.replace && w.major >= 7 {
+	if w.marksAsRead(it) || it.sets > 0 && !it.blind && !w.replace && w.major >= 7 {
 		set = append(set, "GET")
 	}
-	it.sent = true
+	it.sets++
 	return newWrite(key, set)
 }
 
+// marksAsRead reports whether put adds the option GET to make its write count as a read. A plain SET creates a session
+// that nobody has read, which ANONYMOUS unread would evict although the old store may have served it.
+func (w *writer) marksAsRead(it *item) bool { return w.policies && it.dump == nil && !it.blind }
+
 // hasWritten reports whether a completed call from writer.put has stored its value, as opposed to finding that the key
 // already had another value. The call must not have been refused.
-func hasWritten(put *call) bool {
+func (w *writer) hasWritten(it *item, put *call) bool {
 	words, reply := put.commands[0], put.replies[0]
 	if last, _ := words[len(words)-1].(string); last == "GET" {
-		return reply == nil || text(reply) == text(words[2])
+		return w.replace || reply == nil || it.sets > 1 && text(reply) == text(words[2])
 	}
 	return reply != nil
 }

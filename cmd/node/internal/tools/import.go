@@ -73,7 +73,14 @@ func (f *importFlags) run(source transfer.Source) error {
 	if isatty.IsTerminal(os.Stderr.Fd()) {
 		_, total := source.Progress()
 		bar := newBar(total, asCount)
-		options.Progress = bar.show
+		var shown int64
+		options.Progress = func(done, total int64) {
+			if done < shown { // another pass has begun, and a bar that has reached its end would stay hidden
+				bar.Reset()
+			}
+			shown = done
+			bar.show(done, total)
+		}
 		options.Messages = bar
 		finish = bar.Clear
 	}

@@ -68,7 +68,7 @@ func (i *importRedis) options() (o keycopy.Options, db keycopy.DB, err error) {
 	if err != nil {
 		return o, db, fmt.Errorf("the source is no URL: %w", err)
 	}
-	o = keycopy.Options{Match: i.Match, Prefix: i.Prefix, Replace: i.Replace || i.Mirror, DryRun: i.DryRun, DistrustEmpty: true,
+	o = keycopy.Options{Match: i.Match, Prefix: i.Prefix, Replace: i.Replace || i.Mirror, DryRun: i.DryRun, DistrustEmpty: true, Imports: true,
 		Batch: i.Batch, Rate: i.Rate, RetryTimeout: i.Timeout, Skip: migrate.IsOwnKey}
 	o.Source.URLs = []flagvalue.URL{source}
 	db.From = source.DB
@@ -233,14 +233,24 @@ func (r *liveImport) chooseDatabases(ctx context.Context, named keycopy.DB) erro
 // phase runs one phase of the import, such as the copy or the comparison, by calling method for each database. It shows
 // a progress bar; total is the expected number of keys, or -1 if that is unknown.
 func (r *liveImport) phase(ctx context.Context, total int64, method func(context.Context, keycopy.DB) error) error {
+	defer r.showProgress(total)()
+	return r.eachDatabase(ctx, method)
+}
+
+// showProgress shows a progress bar on a terminal, until the returned function is called.
+func (r *liveImport) showProgress(total int64) (end func()) {
 	r.done, r.end = 0, total
-	if r.terminal {
-		r.bar = new(newBar(total, asCount))
-		defer func() {
-			r.bar.Clear()
-			r.bar = nil
-		}()
+	if !r.terminal {
+		return func() {}
 	}
+	r.bar = new(newBar(total, asCount))
+	return func() {
+		r.bar.Clear()
+		r.bar = nil
+	}
+}
+
+func (r *liveImport) eachDatabase(ctx context.Context, method func(context.Context, keycopy.DB) error) error {
 	for _, db := range r.databases {
 		if err := method(ctx, db); err != nil {
 			return err
@@ -252,14 +262,13 @@ func (r *liveImport) phase(ctx context.Context, total int64, method func(context
 func (r *liveImport) copy(ctx context.Context) error {
 	r.counts = map[keycopy.Outcome]int{}
 	begun := time.Now()
-	err := r.phase(ctx, r.total, r.copier.Copy)
-	if err == nil && r.Match == "" {
-		err = r.copier.CopyFunctions(ctx)
-	}
-	s := transfer.Summary{Taken: r.counts[keycopy.Copied], Skipped: map[string]int{
+	guests, err := r.copyGuestsLast(ctx)
+	err = keycopy.ExplainOOM(err)
+	s := transfer.Summary{Taken: r.counts[keycopy.Copied] - guests.Evicted, Skipped: map[string]int{
 		"there already": r.counts[keycopy.Present], "expired or deleted meanwhile": r.counts[keycopy.Gone],
 		transfer.Fenced: r.counts[keycopy.Fenced], "failed": r.counts[keycopy.Failed]}}
 	maps.DeleteFunc(s.Skipped, func(_ string, n int) bool { return n == 0 })
+	maps.Copy(s.Skipped, guests.Reasons())
 	if err != nil && s.Read() == 0 {
 		return err
 	}
@@ -267,6 +276,9 @@ func (r *liveImport) copy(ctx context.Context) error {
 		r.say("note: no key matches %q", r.Match)
 	}
 	r.report(r.out, s, time.Since(begun))
+	for _, note := range guests.Notes {
+		r.say("note: %s", note)
+	}
 	if err == nil && r.Mirror {
 		err = r.phase(ctx, -1, r.copier.Prune)
 		verb := "removed"
@@ -278,7 +290,23 @@ func (r *liveImport) copy(ctx context.Context) error {
 	if failed := r.counts[keycopy.Failed]; err == nil && failed > 0 {
 		err = fmt.Errorf("import incomplete: %s failed", plural.Of(failed, "key"))
 	}
-	return err
+	return errors.Join(err, guests.Err())
+}
+
+// copyGuestsLast copies the keys of all databases and the function libraries, and then as many guests as fit.
+func (r *liveImport) copyGuestsLast(ctx context.Context) (keycopy.LeftOut, error) {
+	defer r.showProgress(r.total)()
+	err := r.eachDatabase(ctx, r.copier.Copy)
+	if err == nil && r.Match == "" {
+		err = r.copier.CopyFunctions(ctx)
+	}
+	if err == nil {
+		err = r.copier.CopyPostponed(ctx)
+	}
+	if err != nil {
+		return keycopy.LeftOut{}, err
+	}
+	return r.copier.LeftOut(ctx)
 }
 
 func (r *liveImport) verify(ctx context.Context) error {
@@ -315,7 +343,7 @@ var outcomeLabels = map[keycopy.Outcome]string{
 func (r *liveImport) count(e keycopy.Event) {
 	r.counts[e.Outcome]++
 	r.done++
-	if r.bar != nil {
+	if r.bar != nil && e.DB >= 0 {
 		if r.end >= 0 && r.done > r.end { // the source has gained keys since they were counted
 			r.end = r.done + r.done/100
 			r.bar.ChangeMax64(r.end)
