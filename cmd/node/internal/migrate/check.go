@@ -356,7 +356,8 @@ func (m *Migrator) inspectCluster(ctx context.Context) (f finding, err error) {
 		f.fine = "a copy, which start brings up to date"
 	case keys+libraries > 0:
 		return f, refuse("the cluster has keys or functions: a migration needs an empty one, because it removes what the source lacks. " +
-			"Keep them if the application has used this cluster, or one from whose backup it was restored: they may be newer")
+			"Keep them if the application has used this cluster, or one from whose backup it was restored: they may be newer. " +
+			"holdfast import redis adds the source's keys to them")
 	}
 	version, err := m.version(ctx)
 	if err != nil {

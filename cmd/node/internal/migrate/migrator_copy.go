@@ -15,7 +15,6 @@ import (
 	"holdfast/cluster/status"
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/plural"
-	"holdfast/cmd/node/internal/retry"
 )
 
 // copying is the keycopy.Copier of one attempt of holdfast migrate, together with the results that the Copier has
@@ -158,7 +157,8 @@ func (c *copying) do(ctx context.Context, method func(context.Context) error) er
 	defer c.stop()
 	err := method(ctx)
 	if keycopy.Code(err) == "OOM" {
-		err = retry.Final(err)
+		err = refuse("%w The copy must have every key, those of guests too: raise the maxmemory of the full side, "+
+			"or delete keys from the authoritative one, and run this command again", err)
 	}
 	return cmp.Or(c.failure, err)
 }
