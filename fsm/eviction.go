@@ -88,7 +88,7 @@ func (m *Machine) victim(rng *Rand) (db int, best slot) {
 		if d.keys.keys == 0 || m.memory.eviction.timed && d.keys.expires == 0 {
 			continue
 		}
-		if s, priority := m.victimIn(i, rng); !s.missing() && (best.missing() || highest.less(priority)) {
+		if s, priority := m.victimIn(i, rng); !s.missing() && m.goesBefore(&s, priority, &best, highest) {
 			db, best, highest = i, s, priority
 		}
 	}
@@ -128,6 +128,32 @@ func (u evictionPriority) less(other evictionPriority) bool {
 	return u.class < other.class || u.class == other.class && u.rank < other.rank
 }
 
+// goesBefore reports whether the key in s is a better victim than the best one so far, which may be empty.
+func (m *Machine) goesBefore(s *slot, priority evictionPriority, best *slot, highest evictionPriority) bool {
+	switch {
+	case best.missing():
+		return true
+	case m.memory.eviction.first == nextToExpire && priority.class == highest.class && m.differBySlack(s, best):
+		return s.used < best.used
+	}
+	return highest.less(priority)
+}
+
+// differBySlack reports whether two keys are sessions whose deadlines may differ only by the slack of a touch policy. The
+// deadlines then do not show which of them the application wants to expire first: a new session has no slack yet, so
+// volatile-ttl would evict it before those that were last used long ago.
+func (m *Machine) differBySlack(a, b *slot) bool {
+	if !m.since(slacklessEviction) || m.ruleOf(a.key()) == nil || m.ruleOf(b.key()) == nil {
+		return false
+	}
+	if a.deadline > b.deadline {
+		a, b = b, a
+	}
+	touch := m.policies().find(touchPolicy, b.keyBytes())
+	used := min(a.deadline, Millis(a.used)*1000-m.setBack)
+	return touch != nil && b.deadline <= withSlack(a.deadline, used, touch.number)
+}
+
 // victimIn samples the keys of a database that follow a random hash, and returns the best candidate for eviction with
 // its priority. The choice depends only on the keys, and not on how the table stores them.
 func (m *Machine) victimIn(db int, rng *Rand) (best slot, highest evictionPriority) {
@@ -141,7 +167,7 @@ func (m *Machine) victimIn(db int, rng *Rand) (best slot, highest evictionPriori
 		}
 		if priority.class != neverClass && (priority.class == firstClass || left > 0) {
 			left--
-			if best.missing() || highest.less(priority) {
+			if m.goesBefore(s, priority, &best, highest) {
 				best, highest = *s, priority
 			}
 		}

@@ -386,6 +386,28 @@ func TestYoungSessionsUseTheHeadroom(t *testing.T) {
 	}
 }
 
+// When other sessions fill the store, the few unread ones are logins in progress. They go only for an import, or once idle.
+func TestFewYoungSessionsStay(t *testing.T) {
+	m := newVersioned(LatestVersion)
+	m.do("POLICY|SET|s:|USER|@json.u|ANONYMOUS|unread")
+	m.crawl(0, 10)
+	for i := range 300 {
+		m.save(fmt.Sprint("s:u", i), "bob")
+	}
+	m.limitTo(m.usedMemory() - 1)
+	if got := m.save("s:new", ""); !strings.HasPrefix(got, "-OOM") || m.Memory().Evicted != 0 {
+		t.Errorf("a new session got %q, with %+v", got, m.Memory())
+	}
+	if got := m.do(`SESSION|RESTORE|s:ada|0|{"u":"ada"}|`); got != "+OK" {
+		t.Errorf("an import got %q", got)
+	}
+	m.limitTo(m.usedMemory() - 1)
+	m.now += session.YoungMillis
+	if got := m.save("s:new", ""); got != "+OK" {
+		t.Errorf("beside idle sessions, a new one got %q", got)
+	}
+}
+
 func TestYoungEvictionsAreReported(t *testing.T) {
 	for _, policy := range append(evictionPolicies, "noeviction") {
 		m := crawledUnder(t, LatestVersion, "unread")

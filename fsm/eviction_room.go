@@ -17,10 +17,13 @@ import (
 //     growing takes this room again and again, at the expense of anonymous sessions.
 //  4. Young sessions give up only a small part of their memory for that headroom. If other keys filled all but the
 //     headroom, each new session would otherwise evict the previous one, although both fit.
+//  5. A save evicts young sessions only if the evictable ones are numerous enough to be a crawler's. A few are probably
+//     logins in progress. Those would complete on Redis, where the newcomer gets OOM instead.
 
 const (
 	headroomDivisor = 100      // session writes keep limit/headroomDivisor bytes free, by evicting anonymous sessions
 	youngHeadroom   = 32       // the bytes of headroom, per evictable session, for which young sessions are evicted
+	crawlerDivisor  = 20       // a save evicts young sessions only if at least one session in this many is evictable
 	minFreedBytes   = 16 << 10 // a request may always free this much, however small it is
 	newKeyBytes     = 256      // upper bound on what a new session counts for, apart from its key and value
 	evictionWork    = 5 * sessionWork
@@ -56,7 +59,7 @@ func (tx *Tx) evictFor(need *memoryNeed) (freed int) {
 		isOwn := need.keys[keyHash{next.db, next.Hash}]
 		switch {
 		case !next.isIdle() && m.sessions.fences.Evict(m.rollback.add):
-		case next.class == noSession, m.hasHeadroomToSpare(&next, used-freed), isOwn && next.Used >= now+session.UseSlack:
+		case next.class == noSession, m.spares(&next, need, used-freed), isOwn && next.Used >= now+session.UseSlack:
 			return freed
 		case isOwn: // evicting the session that the request is about to change would leave only the changed part of it
 			next.Used = now + session.UseSlack
@@ -71,13 +74,17 @@ func (tx *Tx) evictFor(need *memoryNeed) (freed int) {
 	return freed
 }
 
-// hasHeadroomToSpare reports whether a session stays although the used bytes leave less than the full headroom.
-func (m *Machine) hasHeadroomToSpare(next *anonymousSession, used int) bool {
+// spares reports whether the next victim stays although the used bytes leave less than the full headroom.
+func (m *Machine) spares(next *anonymousSession, need *memoryNeed, used int) bool {
 	if !m.since(VersionUnread) {
 		return used <= m.memory.limit && next.Used > int64(m.steady(m.clock))
 	}
+	if next.isIdle() {
+		return false
+	}
 	evictables, _ := m.evictables()
-	return !next.isIdle() && used <= m.memory.limit-evictables*youngHeadroom
+	areFew := evictables*crawlerDivisor < m.sessionCounts().Keys
+	return areFew && !need.imports || used <= m.memory.limit-evictables*youngHeadroom
 }
 
 // memoryNeed describes the writes of a request for which anonymous sessions are evicted.

@@ -176,3 +176,23 @@ func TestFencesOfGuestsAreEvicted(t *testing.T) {
 		}
 	}
 }
+
+// Version 7 cannot tell a second write from a read. After the wait that the upgrade advises, the unread sessions suffice anyway.
+func TestNarrowingAfterTheAdvisedWait(t *testing.T) {
+	m := crawledUnder(t, Version7, "evict")
+	crawl := func(from int, duration Millis) {
+		for i := range int(duration / 6000) {
+			m.now += 6000
+			m.crawl(from+i, 1)
+			m.do(fmt.Sprint("EXPIRE|s:", from+i, "|86400"))
+		}
+	}
+	crawl(1000, 2*session.YoungMillis)
+	m.v = Version8
+	crawl(2000, session.YoungMillis)
+	m.do("POLICY|SET|s:|ANONYMOUS|unread")
+	m.save("s:form", "")
+	if crawl(3000, session.YoungMillis*9/10); !m.exists("s:form") {
+		t.Errorf("the form's session is gone: %+v", m.PrefixStats())
+	}
+}

@@ -288,6 +288,11 @@ func casesOfVersion8() []ruleCase {
 		{"evictedCompanions", atLimit(guests+"DEL|s1|s2", `SET|s3|{"u":2}`), "-OOM", "+OK"},
 		{"evictedCompanions", atLimit("POLICY|SET|n:sessions:|FIELD|user|ENDED|timeout|SHAPE|[123]{1}|ANONYMOUS|evict;HSET|n:sessions:1|user|ann;"+
 			"HSET|n:sessions:2|cart|1;SET|n:sessions:expires:2|", "HSET|n:sessions:3|user|bob;EXISTS|n:sessions:expires:2"), ":1", ":0"},
+		{"slacklessEviction", func(m *versioned) string {
+			m.do("CONFIG|SET|maxmemory-policy|volatile-ttl;POLICY|SET|s|USER|@text|TOUCH|5%;SET|s-old|ann|EX|1;EXPIRE|s-old|86400")
+			m.now += 3600_000
+			return atLimit("SET|s-new|bob|EX|86400", "EXISTS|s-new")(m)
+		}, ":0", ":1"},
 		{"roomForImports", atLimit(guests+"DBSIZE", `SESSION|RESTORE|s3|0|{"u":2}|`), "-OOM", "+OK"},
 		{"roomForImports", atLimit(guests+"DBSIZE", "SET|"+ImportTag+"1|v"), "-OOM", "+OK"},
 		{"roomForImports", atLimit(guests+"SETMIGRATION||me copying", "FENCED|me|SET|k|v"), "-OOM", "+OK"},
