@@ -41,7 +41,7 @@ func (tx *Tx) makeRoom() bool {
 // An eviction policy of Redis acts first, so that its order decides between a cache and the sessions.
 func (tx *Tx) admit(request *Request) Reply {
 	tx.full, tx.freed = !tx.makeRoom(), 0
-	if tx.full || tx.m.memory.eviction.first == noKeys {
+	if tx.full || tx.m.memory.eviction.first == noKeys || tx.restoresSession(request) {
 		tx.makeRoomForSessions(request)
 	}
 	if !tx.full {

@@ -158,7 +158,7 @@ func (m *Machine) evictAnonymous(victim anonymousSession) {
 		victim, s = next, m.dbs[db].slotOf(victim.ID)
 	}
 	m.evictKey(db, s)
-	m.sessionEvictions.noteAnonymous(m.clock, m.isYoung(victim.Used))
+	m.sessionEvictions.noteAnonymous(m.clock, m.isYoung(victim.Used), victim.Unread)
 	rule := m.ruleOf(s.key())
 	if rule == nil || !m.since(evictedCompanions) { // again, only a damaged snapshot has a record without a rule
 		return

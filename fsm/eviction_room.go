@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"slices"
 
 	"holdfast/fsm/session"
 )
@@ -104,17 +105,13 @@ func (tx *Tx) needOf(request *Request) memoryNeed {
 	m, need := tx.m, memoryNeed{keys: map[keyHash]bool{}}
 	countsImports := tx.since(roomForImports)
 	for _, call := range request.Calls {
-		migrates := countsImports && len(call.Args) > 2 && is(call.Args[0], "FENCED")
-		if migrates {
-			call.Args = call.Args[2:]
-		}
 		cmd, err := Lookup(call.Args)
 		if err != nil || !cmd.Accepts(len(call.Args)) || !mayGrow(call) {
 			continue
 		}
 		keys := 0
 		cmd.KeysIn(call.Args, func(key []byte, _ KeyRange) {
-			imported := countsImports && (migrates || cmd.Name == "RESTORE" || bytes.Contains(key, []byte(ImportTag)))
+			imported := countsImports && (cmd.Name == "RESTORE" || m.isImportsTemporary(key))
 			if imported || (cmd.Group == "scripting" || cmd.maySaveSessions()) && m.belongsToSession(key) {
 				need.keys[keyHash{int(call.DB), hashOf(key)}] = true
 				need.imports = need.imports || imported
@@ -126,6 +123,21 @@ func (tx *Tx) needOf(request *Request) memoryNeed {
 		}
 	}
 	return need
+}
+
+// isImportsTemporary reports whether a key has ImportTag at its start, or after the name of a session or a companion key.
+// Elsewhere the tag could be part of a URL that a visitor has chosen, in the key of a cache.
+func (m *Machine) isImportsTemporary(key []byte) bool {
+	name, _, found := bytes.Cut(key, []byte(":"+ImportTag))
+	return bytes.HasPrefix(key, []byte(ImportTag)) || found && m.belongsToSession(name)
+}
+
+// restoresSession reports whether a request has a SESSION RESTORE. A restored session keeps its last use, so a
+// maxmemory-policy would evict it before the sessions that a crawler has created since.
+func (tx *Tx) restoresSession(request *Request) bool {
+	return tx.since(roomForImports) && slices.ContainsFunc(request.Calls, func(call Call) bool {
+		return len(call.Args) > 1 && is(call.Args[0], "SESSION") && is(call.Args[1], "RESTORE")
+	})
 }
 
 // overwritesLonger reports whether a call replaces a string by one that is no longer, as most saves and logouts do.

@@ -5,6 +5,7 @@ package fsm
 type sessionEvictions struct {
 	anonymous   uint64 // sessions that the policy ANONYMOUS has evicted
 	anonymousAt Millis // when the last of them was evicted
+	readAt      Millis // when the last of them was evicted that was not known to be unread
 	otherAt     Millis // when the maxmemory-policy last evicted a session that may have had a user
 	youngAt     Millis // see Memory.YoungEvictedAt
 
@@ -16,9 +17,12 @@ type sessionEvictions struct {
 const crowdedLead = 32
 
 // noteAnonymous records an eviction by the policy ANONYMOUS, which takes a young session only if it has no older one.
-func (e *sessionEvictions) noteAnonymous(at Millis, young bool) {
+func (e *sessionEvictions) noteAnonymous(at Millis, young, unread bool) {
 	e.anonymous++
 	e.anonymousAt = at
+	if !unread {
+		e.readAt = at
+	}
 	if young {
 		e.youngLead = crowdedLead
 	}

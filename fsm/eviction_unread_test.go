@@ -14,22 +14,21 @@ func TestUnreadKeepsSessionsInDoubt(t *testing.T) {
 	const policy = "POLICY|SET|s:|ANONYMOUS|unread;"
 	for lines, stays := range map[string]bool{
 		policy + "SET|s:k|{}": false,
-		policy + "SET|s:k|{};EXPIRE|s:k|99999;SET|s:k|{ };EXISTS|s:k;TTL|s:k":     false,
-		policy + "SET|s:k|{};GET|s:k":                                             true,
-		policy + "SET|s:k|{};GETEX|s:k|EX|99999":                                  true,
-		policy + "SET|s:k|{};SET|s:k|{ }|GET":                                     true,
-		policy + "SET|s:k|{};EVAL|return redis.call('GET', KEYS[1])|1|s:k":        true,
-		policy + `SET|s:k|{"u":7};SET|s:k|{}`:                                     true,
-		policy + "SET|s:k|encrypted;SET|s:k|{}":                                   true,
-		policy + "SET|s:k|17;SET|s:k|{}":                                          true,
-		policy + "SET|other|{};RENAME|other|s:k":                                  true,
-		policy + "SET|s:k|{};SET|other|{};RENAME|other|s:k":                       true,
-		policy + "SET|other|{};COPY|other|s:k":                                    true,
-		policy + "SESSION|RESTORE|s:k|0|{}|":                                      true,
-		policy + restoringAs("s:k", "{}"):                                         true,
-		policy + "SETMIGRATION||me copying;FENCED|me|SET|s:k|{};SETMIGRATION|me|": true,
-		"SET|s:k|{};" + policy + "EXPIRE|s:k|99999":                               true,
-		policy + "SET|s:k|{};POLICY|SET|s:|ANONYMOUS|keep;" + policy + "DBSIZE":   true,
+		policy + "SET|s:k|{};EXPIRE|s:k|99999;SET|s:k|{ };EXISTS|s:k;TTL|s:k":   false,
+		policy + "SET|s:k|{};GET|s:k":                                           true,
+		policy + "SET|s:k|{};GETEX|s:k|EX|99999":                                true,
+		policy + "SET|s:k|{};SET|s:k|{ }|GET":                                   true,
+		policy + "SET|s:k|{};EVAL|return redis.call('GET', KEYS[1])|1|s:k":      true,
+		policy + `SET|s:k|{"u":7};SET|s:k|{}`:                                   true,
+		policy + "SET|s:k|encrypted;SET|s:k|{}":                                 true,
+		policy + "SET|s:k|17;SET|s:k|{}":                                        true,
+		policy + "SET|other|{};RENAME|other|s:k":                                true,
+		policy + "SET|s:k|{};SET|other|{};RENAME|other|s:k":                     true,
+		policy + "SET|other|{};COPY|other|s:k":                                  true,
+		policy + "SESSION|RESTORE|s:k|0|{}|":                                    true,
+		policy + restoringAs("s:k", "{}"):                                       true,
+		"SET|s:k|{};" + policy + "EXPIRE|s:k|99999":                             true,
+		policy + "SET|s:k|{};POLICY|SET|s:|ANONYMOUS|keep;" + policy + "DBSIZE": true,
 	} {
 		m := newVersioned(LatestVersion)
 		m.do("POLICY|SET|s:|USER|@json.u")
@@ -59,9 +58,42 @@ func TestUnreadNeedsUserInDatabase(t *testing.T) {
 	if refusal := m.crawl(1000, 400); refusal != "" || !strings.HasPrefix(m.in(1, requestOf("EXISTS|s:other")), ":1") {
 		t.Errorf("the crawler got %q, or the other application has lost its session", refusal)
 	}
+	m.do("SWAPDB|0|1")
+	if m.crawl(5000, 50); !m.exists("s:other") {
+		t.Error("the other application has lost its session after a swap")
+	}
+	m.do("FLUSHDB;SET|s:other|{};SWAPDB|0|1")
 	m.in(1, requestOf(`SET|s:bob|{"u":"bob"}`))
 	if m.crawl(2000, 400); !strings.HasPrefix(m.in(1, requestOf("EXISTS|s:other")), ":0") {
 		t.Error("an unread session stays beside a user")
+	}
+}
+
+// A visitor may choose the end of a cache's key.
+func TestOnlyTemporaryKeysOfImportsEvict(t *testing.T) {
+	for key, evicts := range map[string]bool{ImportTag: true, "s:k:" + ImportTag: true, "cache:/?q=:" + ImportTag: false} {
+		m := crawledUnder(t, LatestVersion, "unread")
+		before := m.Memory().Evicted
+		if m.save(key+"1", ""); m.Memory().Evicted > before != evicts {
+			t.Errorf("%s has evicted %d sessions", key, m.Memory().Evicted-before)
+		}
+	}
+}
+
+// Restored sessions keep their last use, which is older than that of all the crawler's sessions.
+func TestUndoOutranksYoungSessions(t *testing.T) {
+	for _, policy := range evictionPolicies {
+		m := crawledUnder(t, LatestVersion, "unread")
+		m.do("CONFIG|SET|maxmemory-policy|" + policy)
+		past := session.Past{Record: session.Record{Began: 1000}, Seen: 1000}
+		for i := range 100 {
+			request := requestOf(fmt.Sprintf(`SESSION|RESTORE|s:u%d|%d|{"u":"bob"}`, i, m.now+60_000))
+			request.Calls[0].Args = append(request.Calls[0].Args, past.Encode())
+			m.in(0, request)
+		}
+		if users := m.do("SESSION|COUNT|bob"); users != ":100" {
+			t.Errorf("%s: %s of 100 sessions are back", policy, users)
+		}
 	}
 }
 
@@ -78,7 +110,9 @@ func TestProbationSparesEarlierUnreadSessions(t *testing.T) {
 func TestUnreadSessionsOfVersion7(t *testing.T) {
 	m := crawledUnder(t, Version7, "evict")
 	m.visit("s:390")
+	m.now++
 	m.do("SET|s:391|{};SESSION|RESTORE|s:restored|0|{}|")
+	m.do(fmt.Sprint("SET|temporary|{}|PXAT|", m.now+86_400_123, ";RENAME|temporary|s:imported"))
 	m.v = Version8
 	m.do("POLICY|SET|s:|ANONYMOUS|unread")
 	m.save("s:form", "")
@@ -86,8 +120,8 @@ func TestUnreadSessionsOfVersion7(t *testing.T) {
 		t.Errorf("the crawler got %q, or has evicted a new session", refusal)
 	}
 	m.crawl(2000, 1000)
-	if left := m.do("EXISTS|s:390|s:391|s:restored|s:392"); left != ":3" || m.exists("s:392") {
-		t.Errorf("%s sessions are left of the three that may have been read", left)
+	if left := m.do("EXISTS|s:390|s:391|s:restored|s:imported"); left != ":4" || m.exists("s:392") {
+		t.Errorf("%s sessions are left of the four that may have been read", left)
 	}
 }
 

@@ -20,11 +20,13 @@ func checkAnonymousV7(value string) error {
 // recoverUnreadV7 sets Unread in the record of a session that ANONYMOUS evict of version 7 has never seen used again. A
 // store that a crawler keeps full thus still has room for logins when its policy becomes ANONYMOUS unread.
 //
-// Version 7 set Used to the time of a session's creation, and moved it ahead at every later read or write. A whole second
-// proves nothing, because reindexing and SESSION RESTORE derive Used from slot.used. Later versions leave Used at the
-// creation only in records that are Unread anyway.
-func (m *Machine) recoverUnreadV7(r *session.Record, rule *session.Rule) {
-	if rule.EvictsUnread && rule.Probation == 0 && !r.Adopted && r.Used%1000 != 0 && r.Used == int64(m.steady(Millis(r.Began))) {
+// Version 7 set Used to the time of a session's creation, and moved it ahead at every later read or write. Later versions
+// leave Used at the creation only in records that are Unread anyway. deadline is the one that the application asked for.
+func (m *Machine) recoverUnreadV7(r *session.Record, rule *session.Rule, deadline int64) {
+	isUnused := r.Used == int64(m.steady(Millis(r.Began)))
+	isReindexed := r.Adopted || r.Used%1000 == 0                   // reindexing and SESSION RESTORE derive Used from slot.used, in seconds
+	mayBeImported := deadline == 0 || (deadline-r.Began)%1000 != 0 // frameworks give a TTL in seconds, imports its remainder
+	if rule.EvictsUnread && rule.Probation == 0 && isUnused && !isReindexed && !mayBeImported {
 		r.Unread = true
 	}
 }

@@ -32,6 +32,7 @@ type Memory struct {
 
 	AnonymousEvicted   uint64 // those of the evicted keys that the policy ANONYMOUS has chosen
 	AnonymousEvictedAt Millis // when the last of them was evicted, by the log's clock; 0 if never
+	ReadEvictedAt      Millis // the same for those that a browser may have come back to: see also session.Tally
 
 	// YoungEvictedAt is when a young session (see session.YoungMillis) was last evicted for lack of older ones, by the
 	// log's clock. It is 0 if that has not happened, or if older sessions are being evicted again.
@@ -44,7 +45,8 @@ func (m *Machine) Memory() Memory {
 	defer m.mu.RUnlock()
 	e := &m.sessionEvictions
 	return Memory{Used: int64(m.usedMemory()), Limit: int64(m.memory.limit), Policy: m.memory.eviction.String(), Evicted: m.evicted,
-		SessionEvicted: e.otherAt, AnonymousEvicted: e.anonymous, AnonymousEvictedAt: e.anonymousAt, YoungEvictedAt: e.youngAt}
+		SessionEvicted: e.otherAt, AnonymousEvicted: e.anonymous, AnonymousEvictedAt: e.anonymousAt,
+		ReadEvictedAt: e.readAt, YoungEvictedAt: e.youngAt}
 }
 
 func (m *Machine) usedMemory() (bytes int) {

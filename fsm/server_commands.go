@@ -95,5 +95,6 @@ func swapdbCommand(tx *Tx, args [][]byte) (Reply, error) {
 		}
 	}
 	tx.swap(int(dbs[0]), int(dbs[1]))
+	tx.m.sessions.history.SwapDatabases(int(dbs[0]), int(dbs[1]), tx.m.rollback.add)
 	return OK, nil
 }

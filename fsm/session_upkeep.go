@@ -120,7 +120,7 @@ func (m *Machine) reindexKey(db int, s slot) (work int) {
 		if !indexed {
 			record = session.Record{ID: id, Began: now, Adopted: true}
 		}
-		m.recoverUnreadV7(&record, rule)
+		m.recoverUnreadV7(&record, rule, deadline)
 		m.reindexRecord(&record, rule, found, now)
 		if m.since(sessionDiagnostics) && (found.Outcome == scan.User || record.Named) {
 			m.sawUser(db, rule)

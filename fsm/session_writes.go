@@ -162,7 +162,7 @@ func (tx *Tx) nextRecord(k, source *sessionKey, use keyUse) {
 	if k.now.deadline != was.deadline {
 		k.next.Asked = int64(k.now.deadline)
 	}
-	isImported := tx.since(roomForImports) && (!use.mayLogIn() || tx.isStale())
+	isImported := tx.since(roomForImports) && !use.mayLogIn()
 	if use&readsKey != 0 || isImported { // a value that comes from elsewhere may have been read there
 		k.next.Unread = false
 	}

@@ -295,7 +295,6 @@ func casesOfVersion8() []ruleCase {
 		}, ":0", ":1"},
 		{"roomForImports", atLimit(guests+"DBSIZE", `SESSION|RESTORE|s3|0|{"u":2}|`), "-OOM", "+OK"},
 		{"roomForImports", atLimit(guests+"DBSIZE", "SET|"+ImportTag+"1|v"), "-OOM", "+OK"},
-		{"roomForImports", atLimit(guests+"SETMIGRATION||me copying", "FENCED|me|SET|k|v"), "-OOM", "+OK"},
 		{"roomForImports", replyTo("POLICY|SET|s|USER|@json.u|PROBATION|1h;SET|k|{};RENAME|k|s1;TTL|s1"), ":3600", ":-1"},
 	}
 }

@@ -175,18 +175,19 @@ type Sessions struct {
 	DroppedLogins        []DroppedLogins
 
 	LastYoungEvicted time.Time // when a recently used session was last evicted for lack of older ones; zero if that has ended
+	LastReadEvicted  time.Time // when ANONYMOUS evict last removed a session that may have been read; zero if it never did
 	Policies         []SessionPolicy
-	LacksUnread      bool // the cluster version is too low for ANONYMOUS unread, and does not record which sessions were read
+	LacksUnread      bool // the cluster version is too low for ANONYMOUS unread
 }
 
 // SessionPolicy describes the session policies of one prefix, as far as they decide what takes memory.
 type SessionPolicy struct {
 	Prefix          string
-	Argument        string    // Prefix as an argument for redis-cli
-	FoundUsers      bool      // the policy has found a session with a user, without which it evicts nothing
-	EvictsUnread    bool      // ANONYMOUS unread or evict is in force
-	EvictsAnonymous bool      // ANONYMOUS evict is in force
-	LastReadEvicted time.Time // when ANONYMOUS evict last removed a session that may have been read; zero if it never did
+	Argument        string // Prefix as an argument for redis-cli
+	FoundUsers      bool   // the policy has found a session with a user, without which it evicts nothing
+	HasShape        bool   // without a SHAPE, the policy takes other records under the prefix for sessions
+	EvictsUnread    bool   // ANONYMOUS unread or evict is in force
+	EvictsAnonymous bool   // ANONYMOUS evict is in force
 
 	Fence     time.Duration // 0 if the prefix has no fence
 	FenceMode string        // what follows the duration in the policy FENCE, such as ",all"

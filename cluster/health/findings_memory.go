@@ -67,36 +67,34 @@ func (e *examination) evictsYoung() bool {
 // checkAnonymousEvictions says what the policy ANONYMOUS has removed. A possible logout stays in the status for a day
 // unless the operator narrows the policy, because nothing else shows it afterwards.
 func (e *examination) checkAnonymousEvictions() {
-	s, reported := e.Sessions, false
+	s, shownFor := e.Sessions, evictionTime
+	var narrowings []string
 	for _, p := range s.Policies {
-		last, shownFor := p.LastReadEvicted, evictionTime
 		if p.EvictsAnonymous {
 			shownFor = day
-		}
-		if p.EvictsAnonymous && s.LacksUnread {
-			last = s.LastAnonymousEvicted
-		}
-		if last.After(e.Now.Add(-shownFor)) {
-			reported = true
-			e.warn(AnonymousEvicted, "", e.narrowingRemedy(p), "People may have been logged out: ANONYMOUS evict has removed sessions under %q "+
-				"that browsers may have come back to, last at %s. They can hold carts, or logins that the policy cannot see.",
-				p.Prefix, last.UTC().Format("15:04 MST"))
+			narrowings = append(narrowings, fmt.Sprintf("POLICY SET %s ANONYMOUS unread", p.Argument))
 		}
 	}
-	if !reported && s.LastAnonymousEvicted.After(e.Now.Add(-evictionTime)) {
+	switch {
+	case s.LastReadEvicted.After(e.Now.Add(-shownFor)):
+		e.warn(AnonymousEvicted, "", e.narrowingRemedy(narrowings), "People may have been logged out: ANONYMOUS evict has removed sessions "+
+			"that browsers may have come back to, last at %s. They can hold carts, or logins that the policy cannot see.",
+			s.LastReadEvicted.UTC().Format("15:04 MST"))
+	case s.LastAnonymousEvicted.After(e.Now.Add(-evictionTime)):
 		e.warn(AnonymousEvicted, "", "They are usually a crawler's. Add memory, or keep crawlers from creating sessions.",
 			"Anonymous sessions were evicted in the last 10 minutes, but only those that no browser had come back to.%s", e.memoryContents())
 	}
 }
 
-func (e *examination) narrowingRemedy(p SessionPolicy) string {
+// narrowingRemedy takes a command for each prefix that has ANONYMOUS evict.
+func (e *examination) narrowingRemedy(commands []string) string {
 	switch {
-	case !p.EvictsAnonymous:
+	case commands == nil:
 		return "That policy has since been changed."
 	case e.Sessions.LacksUnread:
 		return "Add memory. Or finish the upgrade to cluster version 8, and then run holdfast sessions detect, which says how to narrow the policy."
 	}
-	return fmt.Sprintf("Add memory. Or evict only sessions that were never read: run POLICY SET %s ANONYMOUS unread.", p.Argument)
+	return fmt.Sprintf("Add memory. Or evict only sessions that were never read: run %s.", strings.Join(commands[:min(len(commands), namedShares)], ", "))
 }
 
 // bytesOf returns the sum of the shares of the given kinds.

@@ -16,7 +16,7 @@ func (e *examination) fenceRemedies() []string {
 	if !e.Memory.isNotable(e.bytesOf(sessionFences)) {
 		return nil
 	}
-	remedies := []string{"Only that helps at once, because fences are no keys, and each lasts until its FENCE has passed."}
+	remedies := []string{"Fences are no keys, and each takes its memory until its FENCE has passed."}
 	var commands []string
 	for _, p := range e.Sessions.Policies {
 		if p.Fence > time.Minute && len(commands) < namedShares {
@@ -59,13 +59,26 @@ func (e *examination) anonymousRemedies() (remedies []string) {
 		return remedies
 	}
 	if !policy.EvictsUnread && e.Memory.isNotable(share.Bytes) {
-		remedies = append(remedies, "Run holdfast sessions detect --apply, so that the sessions which a crawler creates from then on can be evicted.")
+		remedies = append(remedies, e.unreadRemedy())
 	}
-	if e.isLastResort(share) {
-		remedies = append(remedies, fmt.Sprintf("If nothing else makes room, run POLICY SET %s ANONYMOUS evict. That also removes sessions which "+
-			"browsers have come back to, so it empties carts, and logs out people whose login the policy cannot see.", policy.Argument))
+	if !e.isLastResort(share) {
+		return remedies
+	}
+	remedies = append(remedies, fmt.Sprintf("If nothing else makes room, run POLICY SET %s ANONYMOUS evict. That also removes sessions which "+
+		"browsers have come back to, so it empties carts, and logs out people whose login the policy cannot see.", policy.Argument))
+	if !policy.HasShape {
+		remedies = append(remedies, "Give the policy a SHAPE first, or it also removes other records under the prefix.")
 	}
 	return remedies
+}
+
+func (e *examination) unreadRemedy() string {
+	const apply = "holdfast sessions detect --apply, so that the sessions which a crawler creates from then on can be evicted. " +
+		"It leaves a policy ANONYMOUS keep in place."
+	if e.Sessions.LacksUnread {
+		return "Finish the upgrade to cluster version 8, and run " + apply
+	}
+	return "Run " + apply
 }
 
 // largestAnonymousShare returns the largest share of anonymous sessions that ANONYMOUS evict would free, with its policy.

@@ -37,6 +37,17 @@ func TestMemoryFindings(t *testing.T) {
 		{"read sessions fill the memory, but logins still work", func(f *Facts, p *SessionPolicy) {
 			holds(f, anonymousSessions, 60)
 		}, Warning, "99% full", offer},
+		{"the policy has no shape", func(f *Facts, p *SessionPolicy) {
+			holds(f, anonymousSessions, 60)
+			p.HasShape, f.Memory.Refuses = false, true
+		}, Critical, "also removes other records", "--apply"},
+		{"the cluster version is held back", func(f *Facts, p *SessionPolicy) {
+			holds(f, anonymousSessions, 60)
+			p.EvictsUnread, f.Sessions.LacksUnread = false, true
+		}, Warning, "Finish the upgrade", offer},
+		{"the policy was changed a moment ago", func(f *Facts, p *SessionPolicy) {
+			f.Sessions.LastAnonymousEvicted, f.Sessions.LastReadEvicted = f.Now, f.Now
+		}, Warning, loggedOut, "only those"},
 		{"a cache fills more than they do", func(f *Facts, p *SessionPolicy) {
 			f.MemoryShares, f.Memory.Refuses = []MemoryShare{{otherKeys, "c:", 700}, {anonymousSessions, "s:", 300}}, true
 		}, Critical, "EVICT never", offer},
@@ -57,21 +68,21 @@ func TestMemoryFindings(t *testing.T) {
 			f.Memory.Evicts = true
 		}, Warning, "Fences fill the memory", "delete keys"},
 		{"evict has removed a read session last night", func(f *Facts, p *SessionPolicy) {
-			p.EvictsAnonymous, p.LastReadEvicted = true, f.Now.Add(-12*time.Hour)
+			p.EvictsAnonymous, f.Sessions.LastReadEvicted = true, f.Now.Add(-12*time.Hour)
 		}, Warning, narrowing, "only those"},
 		{"the policy was narrowed since", func(f *Facts, p *SessionPolicy) {
-			p.LastReadEvicted = f.Now.Add(-12 * time.Hour)
+			f.Sessions.LastReadEvicted = f.Now.Add(-12 * time.Hour)
 		}, Warning, "99% full", loggedOut},
 		{"evict has removed only unread sessions", func(f *Facts, p *SessionPolicy) {
 			p.EvictsAnonymous, f.Sessions.LastAnonymousEvicted = true, f.Now
 		}, Warning, "only those", loggedOut},
 		{"the cluster version cannot tell", func(f *Facts, p *SessionPolicy) {
-			p.EvictsAnonymous, f.Sessions.LastAnonymousEvicted, f.Sessions.LacksUnread = true, f.Now, true
+			p.EvictsAnonymous, f.Sessions.LastReadEvicted, f.Sessions.LacksUnread = true, f.Now, true
 		}, Warning, loggedOut, narrowing},
 	} {
 		f := well(3)
 		f.Memory, f.Sessions.Prefixes = Memory{Used: 1000, Limit: 1010}, []string{"s:"}
-		f.Sessions.Policies = []SessionPolicy{{Prefix: "s:", Argument: "s:", FoundUsers: true, EvictsUnread: true, Fence: time.Hour, FenceMode: ",all"}}
+		f.Sessions.Policies = []SessionPolicy{{Prefix: "s:", Argument: "s:", FoundUsers: true, HasShape: true, EvictsUnread: true, Fence: time.Hour, FenceMode: ",all"}}
 		test.change(f, &f.Sessions.Policies[0])
 		verdict, said := f.Judge(), ""
 		for _, found := range verdict.Findings {

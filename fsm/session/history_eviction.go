@@ -21,6 +21,17 @@ func (t Tally) HadUserIn(db int) bool {
 	return t.HadUser && (t.userDatabases == Tally{}.userDatabases || t.userDatabases[db/64]&(1<<(db%64)) != 0)
 }
 
+// SwapDatabases follows a SWAPDB, which moves the sessions for which HadUserIn speaks.
+func (h *History) SwapDatabases(a, b int, undo Undo) {
+	for _, prefix := range slices.Sorted(maps.Keys(h.tallies)) {
+		if t := h.tallies[prefix]; t.HadUserIn(a) != t.HadUserIn(b) {
+			t.userDatabases[a/64] ^= 1 << (a % 64)
+			t.userDatabases[b/64] ^= 1 << (b % 64)
+			h.set(prefix, t, undo)
+		}
+	}
+}
+
 // EvictedRead sets Tally.ReadEvictedAt for the rule with the given prefix.
 func (h *History) EvictedRead(prefix string, at int64, undo Undo) {
 	t := h.tallies[prefix]

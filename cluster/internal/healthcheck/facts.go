@@ -75,10 +75,13 @@ func (c *Checker) describeKeyspace(f *health.Facts, s *status.Status) {
 		}
 	}
 	audit := c.Machine.AuditSessions("")
+	readEvicted := s.Memory.ReadEvictedAt // the policies remember it through restarts, and the node through their changes
 	for _, policy := range audit.Policies {
+		readEvicted = max(readEvicted, fsm.Millis(policy.ReadEvictedAt))
 		f.Sessions.Prefixes = append(f.Sessions.Prefixes, policy.Prefix)
 		describePolicy(&f.Sessions, policy)
 	}
+	f.Sessions.LastReadEvicted = timeOf(readEvicted)
 	for _, gap := range audit.Gaps {
 		f.Sessions.Gaps = append(f.Sessions.Gaps, health.Gap{Problem: gap.String(), Remedy: gap.Remedy})
 	}
@@ -100,8 +103,8 @@ func timeOf(at fsm.Millis) time.Time {
 func describePolicy(s *health.Sessions, audit fsm.PolicyAudit) {
 	rule := audit.Rule
 	s.Policies = append(s.Policies, health.SessionPolicy{
-		Prefix: rule.Prefix, Argument: preset.Quote(rule.Prefix), FoundUsers: audit.HadUser,
-		EvictsUnread: rule.Evicts(), EvictsAnonymous: rule.EvictsAnonymous, LastReadEvicted: timeOf(fsm.Millis(audit.ReadEvictedAt)),
+		Prefix: rule.Prefix, Argument: preset.Quote(rule.Prefix), FoundUsers: audit.HadUser, HasShape: rule.Shape.String() != "",
+		EvictsUnread: rule.Evicts(), EvictsAnonymous: rule.EvictsAnonymous,
 		Fence: time.Duration(rule.Fence) * time.Millisecond, FenceMode: rule.FenceMode(),
 	})
 	if len(audit.Missed) > 0 {

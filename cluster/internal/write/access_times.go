@@ -28,7 +28,7 @@ func (w *Writer) writeAccessTimes() {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(w.Ctx, w.CommitTimeout)
-		w.Outbox.Write(ctx, requests, 0) // errors are ignored: some keys then merely look less used than they are
+		w.Outbox.Write(ctx, requests, 0) // errors are ignored: some keys then look less used than they are, until their next read
 		cancel()
 	}
 }

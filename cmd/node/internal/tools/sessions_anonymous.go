@@ -76,15 +76,19 @@ func (s *assessment) anonymousDoubt(rules *session.Rules, rule *session.Rule) st
 	return ""
 }
 
-// reportEvict says, for each policy ANONYMOUS evict under a prefix, what it risks and how to narrow it.
+// reportEvict says, for each policy ANONYMOUS evict that concerns keys with a prefix, what it risks and how to narrow it.
 func reportEvict(w io.Writer, sampled transfer.Sampled, prefix string) {
 	for _, p := range sampled.Policies {
-		if p.Kind != "anonymous" || !strings.EqualFold(p.Value, "evict") || !strings.HasPrefix(p.Prefix, prefix) {
+		overlaps := strings.HasPrefix(p.Prefix, prefix) || strings.HasPrefix(prefix, p.Prefix)
+		if p.Kind != "anonymous" || !strings.EqualFold(p.Value, "evict") || !overlaps {
 			continue
 		}
 		fmt.Fprintf(w, "\nThe prefix %s has ANONYMOUS evict. When memory is full, that also removes sessions which browsers have come back to,\n"+
 			"so it empties carts, and logs out people whose login the policy cannot see. Only a crawler that keeps its cookie needs it.\n",
 			preset.Quote(p.Prefix))
+		if session.Compile(sampled.Policies).Of(p.Prefix).Shape.String() == "" {
+			fmt.Fprintln(w, "The policy has no SHAPE, so it can also remove other records under the prefix, even after it is narrowed.")
+		}
 		if sampled.Version < fsm.VersionUnread {
 			fmt.Fprintf(w, "To narrow it, finish the upgrade to cluster version %d, and run this again.\n", fsm.VersionUnread)
 			continue
