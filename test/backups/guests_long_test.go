@@ -27,3 +27,14 @@ func TestUndoIntoLessMemoryPrefersUsers(t *testing.T) {
 	}
 	shoppers.wantAll(t, s.Node)
 }
+
+// Under LRU, a full store is normal. The restored sessions are older than all that the crawler has created since the flush.
+func TestUndoUnderLRU(t *testing.T) {
+	s := flushFullShop(t, "unread")
+	suite.MustDo(t, s.Node, "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+	undo := s.undo(t)
+	crawler2.arrive(t, s.Node)
+	wantOutput(t, true, undo, "600 taken")
+	users.wantAll(t, s.Node)
+	shoppers.wantAll(t, s.Node)
+}

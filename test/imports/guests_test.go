@@ -263,3 +263,17 @@ func TestImportNoticesAPolicyThatIsSetMeanwhile(t *testing.T) {
 	s.crawl("crawler")
 	s.wantCount("sess:late*", 300)
 }
+
+// Under LRU, a full store is normal, and has room for whatever is new.
+func TestImportUnderLRUMakesRoomForGuests(t *testing.T) {
+	node := startTarget(t).Node
+	for name, source := range oldStores(t) {
+		t.Run(name, func(t *testing.T) {
+			s := target{node, t}
+			s.reset("6mb", "unread")
+			s.do("CONFIG SET maxmemory-policy allkeys-lru")
+			s.crawl("before")
+			s.imports(0, source, fmt.Sprint(oldSessions, " taken"))
+		})
+	}
+}

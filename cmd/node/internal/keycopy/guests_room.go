@@ -17,8 +17,9 @@ import (
 // This file handles an import's target that is full. The rules are:
 //
 //  1. If the target refuses any key but a guest's, the import stops. If it refuses guests, the import counts the rest.
-//  2. Guests evict only what the policy ANONYMOUS allows. Under an eviction policy of Redis they take only free memory,
-//     because that policy would evict the users who were written before them.
+//  2. Guests make room as logins do. Under an eviction policy of Redis, they do so only until the import has written
+//     three quarters of maxmemory, because that policy would then begin to evict the users who were written before them.
+//     If some keys were there already, as in a repeated import, it would evict those first, so guests take only free memory.
 //  3. Unread guests take only free memory, because they are worth no more than any session that they would evict.
 //  4. Under ANONYMOUS evict, imported guests can evict each other, so the import finally checks that they still exist.
 
@@ -31,6 +32,7 @@ const (
 type room struct {
 	isFull    bool                  // the target has had no room for a guest, so no further ones are tried
 	hadKeys   bool                  // the target already had some of the import's keys
+	bytes     int64                 // an estimate of the memory of the keys that the import has tried to write
 	before    memory                // the target's memory before the first write
 	evictable map[int][]copiedGuest // the copied guests that ANONYMOUS evict may have taken, by target database
 	left      LeftOut
@@ -61,6 +63,10 @@ func (s *side) memory(ctx context.Context) (memory, error) {
 
 // admit sets the outcome of the guests that must not be written, among the items whose values have been read.
 func (c *Copier) admit(ctx context.Context, db DB, items []*item) (err error) {
+	written := c.room.bytes
+	for _, it := range where(items, (*item).isRead) {
+		c.room.bytes += it.memory()
+	}
 	items = where(items, func(it *item) bool { return it.isRead() && it.rank >= guest })
 	if len(items) == 0 {
 		return nil
@@ -69,12 +75,15 @@ func (c *Copier) admit(ctx context.Context, db DB, items []*item) (err error) {
 	if !c.room.isFull && (c.passes.current == unreadGuest || c.room.before.evictsAny) {
 		m, err = c.target.memory(ctx)
 	}
+	if c.passes.current == guest && !c.room.hadKeys {
+		m.free = max(m.free, m.limit*3/4-written)
+	}
 	for _, it := range items {
 		if c.passes.isOutranked(db.To, c.options.Prefix+it.key) {
 			it.outcome = Present
 			continue
 		}
-		m.free -= int64(len(it.key) + it.bytes() + keyOverhead)
+		m.free -= it.memory()
 		if c.room.isFull || m.limit > 0 && m.free < 0 {
 			it.outcome = noRoom
 		}
@@ -82,13 +91,13 @@ func (c *Copier) admit(ctx context.Context, db DB, items []*item) (err error) {
 	return err
 }
 
-// bytes estimates the memory of a value that has been read.
-func (v *value) bytes() int {
-	n := 2 * len(v.dump) // a payload is compressed
-	for _, e := range v.elements {
+// memory estimates the bytes that an item, whose value has been read, takes at the target.
+func (it *item) memory() int64 {
+	n := len(it.key) + keyOverhead + 2*len(it.dump) // a payload is compressed
+	for _, e := range it.elements {
 		n += e.size()
 	}
-	return n
+	return int64(n)
 }
 
 // settleRoom takes the items and the error of an attempt, and returns the error that the attempt has once the items
