@@ -132,7 +132,9 @@ func (m *Machine) evictUnderRule(db int, s slot) {
 		return
 	}
 	m.evictKey(db, s)
-	m.sessionEvictions.noteAge(m.clock, m.isYoung(int64(s.used)*1000))
+	if young := m.isYoung(int64(s.used) * 1000); !young || chosen.IsAnonymous() {
+		m.sessionEvictions.noteAge(m.clock, young)
+	}
 	if !chosen.Unread {
 		m.sessionEvictions.otherAt = m.clock
 	} else if m.since(evictedCompanions) {
@@ -185,8 +187,8 @@ func (tx *Tx) useOf(k *sessionKey) int64 {
 // isDueForSeen reports whether a read of a session must be replicated because it is the first, or to keep the
 // session's place in the order of eviction. now is a time of the steady clock.
 //
-// While sessions are being evicted, the place may lag only briefly, because the sessions
-// of a crawler that keeps its cookie count ahead too.
+// While sessions are being evicted, the place may lag only briefly, because the sessions of a crawler that keeps its
+// cookie count ahead too.
 func (m *Machine) isDueForSeen(d *database, s *slot, now Millis) bool {
 	if !d.sessions.HasEvictable() {
 		return false

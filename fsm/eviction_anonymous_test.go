@@ -315,6 +315,7 @@ func TestPolicyCoversExistingSessions(t *testing.T) {
 		t.Errorf("under ANONYMOUS keep, the crawler got %q", refusal)
 	}
 	m.do("POLICY|SET|s:|ANONYMOUS|evict")
+	m.now += session.YoungMillis
 	if refusal := m.crawl(2000, 400); refusal != "" || m.exists("s:399") || m.do("SESSION|CHECK")[0] != ':' {
 		t.Errorf("the crawler got %q, or an old session is left", refusal)
 	}

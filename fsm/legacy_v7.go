@@ -24,8 +24,10 @@ func checkAnonymousV7(value string) error {
 // leave Used at the creation only in records that are Unread anyway. deadline is the one that the application asked for.
 func (m *Machine) recoverUnreadV7(r *session.Record, rule *session.Rule, deadline int64) {
 	isUnused := r.Used == int64(m.steady(Millis(r.Began)))
-	isReindexed := r.Adopted || r.Used%1000 == 0                   // reindexing and SESSION RESTORE derive Used from slot.used, in seconds
-	mayBeImported := deadline == 0 || (deadline-r.Began)%1000 != 0 // frameworks give a TTL in seconds, imports its remainder
+	// Reindexing and SESSION RESTORE derive Used from slot.used, which is in seconds.
+	isReindexed := r.Adopted || r.Used%1000 == 0
+	// Frameworks give a TTL in seconds, whereas an import gives what is left of one.
+	mayBeImported := deadline == 0 || (deadline-r.Began)%1000 != 0
 	if rule.EvictsUnread && rule.Probation == 0 && isUnused && !isReindexed && !mayBeImported {
 		r.Unread = true
 	}

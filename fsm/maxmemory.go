@@ -34,8 +34,8 @@ type Memory struct {
 	AnonymousEvictedAt Millis // when the last of them was evicted, by the log's clock; 0 if never
 	ReadEvictedAt      Millis // the same for those that a browser may have come back to: see also session.Tally
 
-	// YoungEvictedAt is when a young session (see session.YoungMillis) was last evicted for lack of older ones, by the
-	// log's clock. It is 0 if that has not happened, or if older sessions are being evicted again.
+	// YoungEvictedAt is when a young session without a user (see session.YoungMillis) was last evicted for lack of older
+	// ones, by the log's clock. It is 0 if that has not happened, or if older sessions are being evicted again.
 	YoungEvictedAt Millis
 }
 
