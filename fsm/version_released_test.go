@@ -163,8 +163,7 @@ func isLaterOption(v fsm.Version, command, option string) bool {
 // history is a random log, with what the release made of it.
 type history struct {
 	Entries  [][]byte
-	Outcomes []uint32 // a checksum of each entry's replies and effects
-	Digest   string   // of the state after the last entry
+	Outcomes []uint32 // a checksum of each entry's replies and effects, and for every tenth entry of the snapshot that nodes compare
 }
 
 func outcomeOf(m *fsm.Machine, entry []byte) uint32 {
@@ -176,6 +175,11 @@ func outcomeOf(m *fsm.Machine, entry []byte) uint32 {
 		fmt.Fprintln(sum, event.DB, event.Name, event.Key)
 	}
 	fmt.Fprintln(sum, m.Effort(), m.Memory().Used)
+	if m.Index()%10 == 0 {
+		snapshot := m.Snapshot()
+		defer snapshot.Release()
+		snapshot.WriteTo(sum) // writing to a hash cannot fail
+	}
 	return sum.Sum32()
 }
 
@@ -186,9 +190,6 @@ func replay(histories []history) error {
 			if outcomeOf(m, entry) != h.Outcomes[j] {
 				return fmt.Errorf("entry %d of history %d has another outcome: %.2000q", j+1, i, entry)
 			}
-		}
-		if digest(m) != h.Digest {
-			return fmt.Errorf("history %d ends in another state", i)
 		}
 	}
 	return nil
@@ -219,7 +220,6 @@ func newHistory(seed uint64) (h history) {
 		h.Entries = append(h.Entries, entry)
 		h.Outcomes = append(h.Outcomes, outcomeOf(m, entry))
 	}
-	h.Digest = digest(m)
 	return h
 }
 

@@ -13,15 +13,15 @@ var fullStoreMutations = []mutation{
 	}, {
 		name: "full store: reads do not keep a cart",
 		file: "fsm/eviction_anonymous.go", old: "r.Unread || r.Used < int64(now", new: "r.Unread || false && r.Used < int64(now",
-		pkg: "fsm", test: "TestCartSurvivesFastCrawler",
+		pkg: "fsm", test: "TestCartSurvivesCrawlerWithCookie",
 	}, {
 		name: "full store: ANONYMOUS unread evicts sessions that were read",
 		file: "fsm/session/eviction.go", old: "r.EvictsUnread && record.Unread)", new: "r.EvictsUnread)",
-		pkg: "test/sim", test: "TestApplyHarmsNobody",
+		pkg: "fsm", test: "TestUnreadKeepsSessionsInDoubt",
 	}, {
 		name: "full store: a young session goes in place of an old one",
 		file: "fsm/eviction_anonymous.go", old: "m.nextAnonymous(); next.isIdle() {", new: "m.nextAnonymous(); next.class < noSession {",
-		pkg: "test/sim", test: "TestApplyHarmsNobody",
+		pkg: "fsm", test: "TestYoungSessionsReplaceNoVictim",
 	}, {
 		name: "full store: the first read of a session is replicated late",
 		file: "fsm/session_reads.go", old: "(stale || !rule.EvictsUnread)", new: "true",
