@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -59,13 +60,17 @@ func TestApplyHarmsNobody(t *testing.T) {
 
 // appliedPolicies returns the kinds and values that the real command sets for the sessions of Express.
 func appliedPolicies(t *testing.T) (words []string) {
+	// A node is killed when the thread that has started it ends, and the simulated nodes of parallel tests end any thread on
+	// which they have run background work.
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
 	binary, err := harness.Build(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
 	c, err := harness.New(harness.Config{Binary: binary, Dir: t.TempDir(), Nodes: 1})
 	if err == nil {
-		suite.EndsWith(t, c)
+		defer c.Close()
 		err = c.Start()
 	}
 	if err != nil {
