@@ -5,15 +5,18 @@ declare(strict_types=1);
 namespace Holdfast;
 
 use Closure;
+use LogicException;
 use Redis;
 use RedisException;
+use Throwable;
 
 /**
  * Stores PHP's sessions in Holdfast or Redis, with two round trips for a page: one locks and reads the session, and the
- * other saves and unlocks it.
+ * other saves and unlocks it. While the store works, an application behaves as it does with PHP's file handler.
  *
  * The keys and the lock are those of phpredis's own handler, so both can serve the same users. Any failure of the store
- * throws a RedisException, and leaves the session's cookie alone. See docs/guide/frameworks.md#php in Holdfast's source.
+ * is logged, throws a RedisException, and leaves the session's cookie alone. See docs/guide/frameworks.md#php in
+ * Holdfast's source.
  */
 final class SessionHandler implements
     \SessionHandlerInterface,
@@ -22,34 +25,54 @@ final class SessionHandler implements
 {
     /**
      * Runs the command in ARGV[2] and later arguments on the session, if there is one, and then deletes the lock, even
-     * if the command has failed. Does nothing and returns -1 unless the lock holds the token in ARGV[1].
+     * if the command has failed. Does nothing and returns -1 unless the lock holds the token in ARGV[1]. It never
+     * returns nil, which phpredis would report in the same way as a failed send.
      */
     private const UNLOCK = <<<'LUA'
         if redis.call('GET', KEYS[1]) ~= ARGV[1] then return -1 end
         local reply = ARGV[2] and redis.pcall(ARGV[2], KEYS[2], unpack(ARGV, 3))
         redis.call('DEL', KEYS[1])
-        return reply
+        return reply or 0
         LUA;
     private const LOCK_EXPIRED = -1;
     private const LOCK_RETRY_MICROSECONDS = 20_000;
+    private const NO_EXPIRY = -1;
+
+    /** A page that has held its session for this long checks the store before its output begins. */
+    private const SLOW_PAGE_SECONDS = 0.1;
+
+    /** Whether this page has opened a session with any instance of the class. */
+    private static bool $isUsed = false;
 
     private ?Redis $redis = null;
     private string $token;
 
-    /** @var array<string, true> The keys of the sessions that this page has locked. */
-    private array $locked = [];
-
-    /** @var array<string, string|null> What was read from each since open(), or null if it does not exist. */
-    private array $data = [];
-
     /** The first failure since open(). Later calls throw it again instead of waiting for the store once more. */
     private ?RedisException $failure = null;
+
+    /** The id that create_sid() has returned last, until PHP reads its session. */
+    private ?string $unusedId = null;
+
+    /** The id of the session that this page has locked, or null. The next four properties describe that session. */
+    private ?string $id = null;
+
+    /** The session's data as it was read, or null if it did not exist. */
+    private ?string $data = null;
+
+    /** Whether PHP has read the session, and not only validated its id. */
+    private bool $isRead = false;
+
+    /** Whether the session has been deleted since this page asked for it, so that a save must not bring it back. */
+    private bool $isDeleted = false;
+
+    /** When the session was locked, by the clock of seconds(). */
+    private float $lockedAt = 0;
 
     /**
      * @param string $host A host name, an IP address, or the path of a Unix socket.
      * @param string|list<string>|null $auth The password, or the user and the password. An agent needs neither.
      * @param float $timeout The seconds to wait for a connection, and for each reply.
-     * @param int $lockSeconds How long a page may hold the lock, and how long another page waits for it.
+     * @param int $lockSeconds How long a page may keep other pages from its session.
      */
     public function __construct(
         private string $host = '127.0.0.1',
@@ -66,10 +89,54 @@ final class SessionHandler implements
         $this->token = bin2hex(random_bytes(16));
     }
 
-    /** Keeps the locks, because session_reset() opens the session again without closing it. */
+    /**
+     * Makes this the handler of the page's sessions, without starting one or connecting to the store. If the page then
+     * uses another handler, that is logged.
+     *
+     * @throws LogicException If PHP's configuration forbids this handler.
+     */
+    public function register(): void
+    {
+        // Without false, PHP would save the session before destructors and output callbacks have run.
+        $isSet = session_set_save_handler($this, false);
+        if ($isSet && session_module_name() !== 'user') {
+            throw new LogicException('php_admin_value[session.save_handler] keeps Holdfast\'s handler from working.');
+        }
+        register_shutdown_function(fn () => $this->shutDown());
+    }
+
+    /**
+     * A callback for header_register_callback(), which gives a page the status 500 if its session cannot be saved. PHP
+     * would otherwise find that out only after it has sent the page.
+     */
+    public function beforeHeaders(): void
+    {
+        if ($this->id === null || session_status() !== PHP_SESSION_ACTIVE) {
+            return;
+        }
+        // Apart from displayed errors, the only output without a caller is that of the buffers, after the page's end.
+        $callers = debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 2);
+        $hasCaller = count($callers) > 1 || isset($callers[0]['file']);
+        $hasEnded = !$hasCaller && ob_get_level() === 0 && !ini_get('display_errors');
+        try {
+            if ($hasEnded) {
+                ob_start(); // Any output of __sleep() would send the headers twice.
+                session_write_close();
+            } elseif (self::seconds() > $this->lockedAt + self::SLOW_PAGE_SECONDS) {
+                $this->ask(fn (Redis $redis) => $redis->exists("$this->prefix{$this->id}_LOCK"));
+            }
+        } catch (RedisException) {
+            self::failPage();
+        } catch (Throwable $error) {
+            self::log("The session was not saved: {$error->getMessage()}");
+            $this->releaseAbandoned();
+        }
+    }
+
+    /** Keeps the lock, because session_reset() opens the session again without closing it. */
     public function open(string $path, string $name): bool
     {
-        $this->data = [];
+        self::$isUsed = true;
         $this->failure = null;
         return true;
     }
@@ -77,51 +144,77 @@ final class SessionHandler implements
     // phpcs:ignore PSR1.Methods.CamelCapsMethodName -- PHP has chosen this name.
     public function create_sid(): string
     {
-        return (string) session_create_id();
+        $this->unusedId = (string) session_create_id();
+        return $this->unusedId;
     }
 
     public function validateId(string $id): bool
     {
-        if (str_ends_with($id, '_LOCK')) {
-            return false; // This cookie names the lock of another session.
+        if ($id === $this->unusedId || self::namesLock($id)) {
+            return false;
         }
         try {
-            return $this->lock($this->prefix . $id) !== null;
+            $this->lock($id);
         } catch (RedisException) {
             return true; // PHP would replace the cookie after an exception here, so read() throws it instead.
         }
+        return $this->data !== null || $this->isRead;
     }
 
-    public function read(string $id): string
+    public function read(string $id): string|false
     {
-        return $this->lock($this->prefix . $id) ?? '';
+        if (self::namesLock($id)) {
+            return false;
+        }
+        $this->lock($id);
+        $this->isRead = true;
+        $this->unusedId = null;
+        return $this->data ?? '';
     }
 
     public function write(string $id, string $data): bool
     {
-        $this->save($this->prefix . $id, 'SETEX', $this->lifetime(), $data);
-        return true;
+        $loaded = $this->data;
+        try {
+            if ($this->unlock($id, 'SETEX', $this->lifetime(), $data)) {
+                return true;
+            }
+            // The lock has expired, which does no harm unless another page has changed the session since.
+            $this->lock($id);
+            if ($this->data === $loaded && $this->unlock($id, 'SETEX', $this->lifetime(), $data)) {
+                return true;
+            }
+            $this->close();
+            $cause = "its lock expired after $this->lockSeconds s, and it was changed or deleted meanwhile";
+            throw $this->fail(new RedisException("The session was not saved, because $cause."));
+        } catch (RedisException $failure) {
+            self::failPage();
+            throw $failure;
+        }
     }
 
     public function updateTimestamp(string $id, string $data): bool
     {
-        if (!isset($this->data[$this->prefix . $id])) {
-            return $this->write($id, $data); // A new session has to exist, or strict mode would reject its id.
+        try {
+            $this->unlock($id, ...$this->data === null ? $this->creation() : ['EXPIRE', $this->lifetime()]);
+            return true; // A page without changes loses nothing if its lock has expired.
+        } catch (RedisException $failure) {
+            self::failPage();
+            throw $failure;
         }
-        $this->save($this->prefix . $id, 'EXPIRE', $this->lifetime());
-        return true;
     }
 
     public function destroy(string $id): bool
     {
         $this->ask(fn (Redis $redis) => $redis->del($this->prefix . $id));
+        $this->isDeleted = $this->isDeleted || $id === $this->id;
         return true;
     }
 
     public function close(): bool
     {
-        foreach (array_keys($this->locked) as $key) {
-            $this->unlock((string) $key);
+        if ($this->id !== null) {
+            $this->unlock($this->id, ...$this->isRead && $this->data === null ? $this->creation() : []);
         }
         return true;
     }
@@ -131,57 +224,80 @@ final class SessionHandler implements
         return 0; // The store deletes expired sessions itself.
     }
 
-    /** Waits for the lock of a session, unless this page holds it, and returns the data, or null if there is none. */
-    private function lock(string $key): ?string
+    private function shutDown(): void
     {
-        if (array_key_exists($key, $this->data)) {
-            return $this->data[$key];
+        if (!self::$isUsed && session_id() !== '' && isset($_SESSION)) {
+            self::log('This handler is not in force: the page has started its session with another one.');
         }
-        $options = ['NX', 'EX' => $this->lockSeconds];
-        $deadline = hrtime(true) + $this->lockSeconds * 1e9;
-        while (true) {
-            $isLastTry = hrtime(true) > $deadline;
-            [$isLocked, $data] = $this->ask(
-                fn (Redis $redis) => $redis->pipeline()->set("{$key}_LOCK", $this->token, $options)->get($key)->exec()
-            );
-            if ($isLocked || isset($this->locked[$key])) {
-                $this->locked[$key] = true;
-                $this->data[$key] = $data === false ? null : $data;
-                return $this->data[$key];
-            }
-            if ($isLastTry) {
-                $this->failure = new RedisException("Other pages have locked the session for $this->lockSeconds s.");
-                throw $this->failure;
-            }
-            usleep(self::LOCK_RETRY_MICROSECONDS);
+        $this->releaseAbandoned();
+    }
+
+    /**
+     * Unlocks a session whose encoding or decoding has thrown an exception, during which PHP calls no handler. PHP
+     * forgets the id of a session that it cannot decode, and means to delete it, or every later page would fail too.
+     */
+    private function releaseAbandoned(): void
+    {
+        if ($this->id === null || session_status() === PHP_SESSION_ACTIVE) {
+            return;
+        }
+        try {
+            $this->unlock($this->id, ...session_id() === '' ? ['DEL'] : []);
+        } catch (RedisException) {
+            // The failure is in the log, and the application's shutdown functions must still run.
         }
     }
 
     /**
-     * Runs a command on a session and unlocks it. The page has usually ended by then, so a failure also sets the status,
-     * and withdraws any new cookie, whose session was not saved.
+     * Waits for the lock of a session, unless this page holds it, and reads the session. If it is deleted meanwhile,
+     * as by a login's new id, the page gets its last data and saves nothing, like a page that waits for a deleted file.
      */
-    private function save(string $key, string $command, string ...$arguments): void
+    private function lock(string $id): void
     {
-        try {
-            $reply = $this->unlock($key, $command, ...$arguments);
-            if ($reply === self::LOCK_EXPIRED && $command !== 'EXPIRE') { // A page without changes has lost nothing.
-                throw new RedisException("The session was not saved, because the page took over $this->lockSeconds s.");
+        if ($id === $this->id) {
+            return;
+        }
+        $this->close();
+        $key = $this->prefix . $id;
+        $options = ['NX', 'EX' => $this->lockSeconds];
+        $checkAt = self::seconds() + $this->lockSeconds;
+        $lastData = null;
+        while (true) {
+            [$isLocked, $data] = $this->ask(
+                fn (Redis $redis) => $redis->pipeline()->set("{$key}_LOCK", $this->token, $options)->get($key)->exec()
+            );
+            $lastData = $data === false ? $lastData : $data;
+            if ($isLocked) {
+                break;
             }
-        } catch (RedisException $failure) {
-            if (!headers_sent()) {
-                header_remove('Set-Cookie');
-                header('Cache-Control: no-store', true, 500); // http_response_code() would not replace a status line.
+            if (self::seconds() > $checkAt) {
+                $this->requireExpiry("{$key}_LOCK");
+                $checkAt += $this->lockSeconds;
             }
-            throw $failure;
+            usleep(self::LOCK_RETRY_MICROSECONDS);
+        }
+        $this->id = $id;
+        $this->data = $lastData;
+        $this->isDeleted = $data === false && $lastData !== null;
+        $this->lockedAt = self::seconds();
+    }
+
+    /** Fails if a lock could last forever, as those of phpredis's handler can without redis.session.lock_expire. */
+    private function requireExpiry(string $lock): void
+    {
+        if ($this->ask(fn (Redis $redis) => $redis->pttl($lock)) === self::NO_EXPIRY) {
+            throw $this->fail(new RedisException('Another handler has locked the session without an expiry.'));
         }
     }
 
-    private function unlock(string $key, string ...$command): mixed
+    /** Runs a command on a session and unlocks it. Does neither and returns false if the lock has expired. */
+    private function unlock(string $id, string ...$command): bool
     {
-        unset($this->locked[$key], $this->data[$key]);
-        $arguments = ["{$key}_LOCK", $key, $this->token, ...$command];
-        return $this->ask(function (Redis $redis) use ($arguments): mixed {
+        $key = $this->prefix . $id;
+        $arguments = ["{$key}_LOCK", $key, $this->token, ...$this->isDeleted ? [] : $command];
+        $isDeleted = $this->isDeleted;
+        $this->forgetSession();
+        $reply = $this->ask(function (Redis $redis) use ($arguments): mixed {
             $reply = $redis->evalSha(sha1(self::UNLOCK), $arguments, 2);
             if (!str_starts_with($redis->getLastError() ?? '', 'NOSCRIPT')) {
                 return $reply;
@@ -189,6 +305,25 @@ final class SessionHandler implements
             $redis->clearLastError();
             return $redis->eval(self::UNLOCK, $arguments, 2);
         });
+        return $isDeleted || $reply !== self::LOCK_EXPIRED;
+    }
+
+    private function forgetSession(): void
+    {
+        $this->id = null;
+        $this->data = null;
+        $this->isRead = false;
+        $this->isDeleted = false;
+    }
+
+    /**
+     * Returns the command that stores an empty session. A new session has to exist, or strict mode would reject its id.
+     *
+     * @return list<string>
+     */
+    private function creation(): array
+    {
+        return ['SETEX', $this->lifetime(), ''];
     }
 
     /** Returns the TTL of a session in seconds. As in phpredis, an invalid setting stands for PHP's default. */
@@ -198,19 +333,21 @@ final class SessionHandler implements
         return (string) ($seconds > 0 ? min($seconds, 2 ** 31 - 1) : 1440);
     }
 
-    /** Calls $commands with the connection. After a failure it drops the connection, on which a reply may follow. */
+    /** Calls $commands with the connection, and returns their reply, which must not be nil. */
     private function ask(Closure $commands): mixed
     {
         if ($this->failure !== null) {
             throw $this->failure;
         }
+        // phpredis also reports some failures as notices, which the application could display or turn into exceptions.
+        set_error_handler(fn () => true, E_NOTICE | E_WARNING);
         try {
             $this->redis ??= $this->connect();
             return self::checked($this->redis, $commands($this->redis));
         } catch (RedisException $failure) {
-            $this->redis = null;
-            $this->failure = $failure;
-            throw $failure;
+            throw $this->fail($failure);
+        } finally {
+            restore_error_handler();
         }
     }
 
@@ -218,7 +355,7 @@ final class SessionHandler implements
     {
         $redis = new Redis();
         $port = str_starts_with($this->host, '/') ? -1 : $this->port;
-        $redis->connect($this->host, $port, $this->timeout, null, 0, $this->timeout);
+        self::checked($redis, $redis->connect($this->host, $port, $this->timeout, null, 0, $this->timeout));
         if ($this->auth !== null) {
             self::checked($redis, $redis->auth($this->auth));
         }
@@ -228,10 +365,45 @@ final class SessionHandler implements
         return $redis;
     }
 
-    /** Returns a reply, or throws the error that phpredis has only recorded, as it does for the code ERR. */
+    /** Returns a reply, or throws where phpredis only returns false: for the code ERR, and for a failed send. */
     private static function checked(Redis $redis, mixed $reply): mixed
     {
-        $error = $redis->getLastError();
+        $error = $redis->getLastError() ?? ($reply === false ? 'The connection to the store has failed.' : null);
         return $error === null ? $reply : throw new RedisException($error);
+    }
+
+    /** Logs a failure, because the application may catch it, and drops the connection, on which a reply may follow. */
+    private function fail(RedisException $failure): RedisException
+    {
+        self::log($failure->getMessage());
+        $this->redis = null;
+        $this->failure = $failure;
+        $this->forgetSession();
+        return $failure;
+    }
+
+    /** Sets the status 500 unless it is too late, and withdraws any new cookie, whose session was not saved. */
+    private static function failPage(): void
+    {
+        if (!headers_sent()) {
+            header_remove('Set-Cookie');
+            header('Cache-Control: no-store', true, 500); // http_response_code() would not replace a status line.
+        }
+    }
+
+    /** Reports whether an id, which a browser may choose, would have the key of another session's lock. */
+    private static function namesLock(string $id): bool
+    {
+        return str_ends_with($id, '_LOCK');
+    }
+
+    private static function log(string $message): void
+    {
+        error_log(self::class . ": $message");
+    }
+
+    private static function seconds(): float
+    {
+        return hrtime(true) / 1e9;
     }
 }

@@ -4,9 +4,11 @@
 
 spl_autoload_register(fn () => require __DIR__ . '/Cart.php');
 
-require __DIR__ . '/SessionHandler.php';
+require_once __DIR__ . '/SessionHandler.php';
 
-session_set_save_handler(new Holdfast\SessionHandler('127.0.0.1', 6379));
+$holdfast = new Holdfast\SessionHandler('127.0.0.1', 6379);
+$holdfast->register();
+header_register_callback([$holdfast, 'beforeHeaders']);
 session_start();
 
 require __DIR__ . '/pages.php';
