@@ -226,7 +226,7 @@ final class SessionHandler implements
 
     private function shutDown(): void
     {
-        if (!self::$isUsed && session_id() !== '' && isset($_SESSION)) {
+        if (!self::$isUsed && defined('SID')) { // PHP defines that constant when a session starts.
             self::log('This handler is not in force: the page has started its session with another one.');
         }
         $this->releaseAbandoned();
@@ -242,7 +242,7 @@ final class SessionHandler implements
             return;
         }
         try {
-            $this->unlock($this->id, ...session_id() === '' ? ['DEL'] : []);
+            session_id() === '' ? $this->unlock($this->id, 'DEL') : $this->close();
         } catch (RedisException) {
             // The failure is in the log, and the application's shutdown functions must still run.
         }

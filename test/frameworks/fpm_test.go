@@ -9,7 +9,6 @@ import (
 	"net/http/cookiejar"
 	"net/url"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,14 +19,9 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
-	"holdfast/test/kit/need"
-	"holdfast/test/kit/wait"
 )
 
-const (
-	fpmWorkers  = 8
-	fpmPassword = "the-password"
-)
+const fpmPassword = "the-password"
 
 // PHP-FPM connects for every page, and with phpredis's handler here also logs in. Through an agent it sees no error while the agent's
 // node is killed again and again, and neither the nodes' connections nor the agent's files and memory grow. HOLDFAST_FPM says for
@@ -45,13 +39,13 @@ func TestPHPFPM(t *testing.T) {
 	agent := suite.StartAgent(t, c, 1, append(agentTLS, "--password", fpmPassword)...)
 	redis := suite.StartRedis(t)
 	pools := []fpmPool{
-		{name: "phpredis-on-redis", store: redis.Addr},
-		{name: "handler-on-redis", store: redis.Addr, handler: true},
-		{name: "phpredis-on-holdfast", store: agent.Addr},
-		{name: "handler-on-holdfast", store: agent.Addr, handler: true},
-		{name: "auth-on-holdfast", store: agent.Addr, options: "&auth=" + fpmPassword},
+		recipePool(t, "phpredis-on-redis", "phpredis.php", "phpredis.ini", redis, ""),
+		recipePool(t, "handler-on-redis", "index.php", "php.ini", redis, ""),
+		recipePool(t, "phpredis-on-holdfast", "phpredis.php", "phpredis.ini", agent, ""),
+		recipePool(t, "handler-on-holdfast", "index.php", "php.ini", agent, ""),
+		recipePool(t, "auth-on-holdfast", "phpredis.php", "phpredis.ini", agent, "&auth="+fpmPassword),
 	}
-	site := startFPM(t, pools)
+	site := startFPM(t, t.TempDir(), pools, "")
 	var all []*browsers
 	for _, pool := range pools {
 		all = append(all, logInAll(t, site+"/"+pool.name))
@@ -125,79 +119,13 @@ func footprintOf(t *testing.T, c *harness.Cluster, agent *harness.Node) (f footp
 	return f
 }
 
-// fpmPool runs one of the guide's two recipes for PHP.
-type fpmPool struct {
-	name, store string
-	handler     bool   // Holdfast's, in place of phpredis's
-	options     string // are appended to phpredis's save_path
-}
-
-// install adds the pool's page to the files, and returns the pool's lines of php.ini as settings of FPM.
-func (p fpmPool) install(files map[string]string) (settings string) {
-	page, ini := files["phpredis.php"], files["phpredis.ini"]
-	if p.handler {
-		page, ini = files["index.php"], files["php.ini"]
-	}
-	_, port, _ := strings.Cut(p.store, ":")
-	edit := strings.NewReplacer(suite.AgentPort, port, "read_timeout=12", "read_timeout=12"+p.options)
-	files[p.name+".php"] = edit.Replace(page)
-	for line := range strings.Lines(edit.Replace(ini)) {
-		name, value, _ := strings.Cut(line, " = ")
-		settings += "php_value[" + name + "] = " + value
-	}
-	return settings
-}
-
-// startFPM serves the PHP application behind nginx, with each pool at /NAME. It returns the site's URL.
-func startFPM(t *testing.T, pools []fpmPool) string {
-	need.Programs(t, "nginx")
-	need.Success(t, "php", "--ri", "redis")
-	programs, _ := filepath.Glob("/usr/sbin/php-fpm*")
-	need.Programs(t, append(programs, "php-fpm")[0])
-	dir, address := t.TempDir(), "127.0.0.1:"+suite.UnusedPort(t)
+// recipePool returns a pool that runs the application of a recipe for PHP, which is a page and a php.ini among its files.
+// Options are appended to phpredis's save_path.
+func recipePool(t *testing.T, name, page, ini string, store *harness.Node, options string) fpmPool {
 	files := suite.FrameworkFiles(t, "PHP")
-	files["fpm.conf"] = "[global]\nerror_log = " + dir + "/fpm.log\n"
-	locations := ""
-	for _, pool := range pools {
-		settings := pool.install(files)
-		files["fpm.conf"] += fmt.Sprintf(`[%[1]s]
-listen = %[2]s/%[1]s.sock
-pm = static
-pm.max_children = %[3]d
-php_flag[display_errors] = on
-%[4]s`, pool.name, dir, fpmWorkers, settings)
-		locations += fmt.Sprintf(`location /%[1]s {
-	fastcgi_pass unix:%[2]s/%[1]s.sock;
-	fastcgi_param SCRIPT_FILENAME %[2]s/%[1]s.php;
-	fastcgi_param REQUEST_METHOD $request_method;
-	fastcgi_param REQUEST_URI $request_uri;
-	fastcgi_param CONTENT_TYPE $content_type;
-	fastcgi_param CONTENT_LENGTH $content_length;
-}
-`, pool.name, dir)
-	}
-	files["nginx.conf"] = fmt.Sprintf(`daemon off; master_process off; pid nginx.pid; events {}
-http {
-	access_log off;
-	client_body_temp_path tmp; fastcgi_temp_path tmp; proxy_temp_path tmp; scgi_temp_path tmp; uwsgi_temp_path tmp;
-	server { listen %s; %s }
-}
-`, address, locations)
-	for name, text := range files {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	suite.StartServer(t, "PHP-FPM", dir, programs[0]+` --nodaemonize --allow-to-run-as-root --define opcache.file_update_protection=0 --fpm-config fpm.conf --prefix "$PWD" & fpm=$!
-		trap 'kill $fpm; wait' TERM; wait`) // it leaves the process group
-	suite.StartServer(t, "nginx", dir, `nginx -e stderr -p "$PWD" -c nginx.conf`)
-	for _, pool := range pools {
-		wait.For(t, func() error {
-			_, err := suite.Fetch("http://"+address+"/"+pool.name, http.StatusOK)
-			return err
-		})
-	}
-	return "http://" + address
+	_, port, _ := strings.Cut(store.Addr, ":")
+	edit := strings.NewReplacer(suite.AgentPort, port, "read_timeout=12", "read_timeout=12"+options)
+	return fpmPool{name, edit.Replace(files[page]), edit.Replace(files[ini]) + "display_errors = 1\n"}
 }
 
 // browsers are logged in at a page, which counts the visits of each in its session.

@@ -6,11 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -18,7 +16,6 @@ import (
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
-	"holdfast/test/kit/wait"
 )
 
 // phpPage runs some code as a page of PHP in strict mode, after it has set up Holdfast's handler with further arguments. The
@@ -26,12 +23,20 @@ import (
 // exception, and a status that is not 200.
 type phpPage func(arguments, code string) string
 
+// phpredisVersions returns the file of each version of the extension, which is empty for the one that Debian's PHP loads itself.
+func phpredisVersions(t *testing.T) map[string]string {
+	return map[string]string{"5": "", "6": filepath.Join(suite.Installed(t, "phpredis"), "redis.so")}
+}
+
 // withEachPHPRedis runs a test with each version of the extension, on a cluster and on redis-server.
 func withEachPHPRedis(t *testing.T, test func(t *testing.T, store *harness.Node, pageAt func(addr string) phpPage)) {
 	need.Success(t, "php", "--ri", "redis")
-	versions := map[string][]string{"5": nil, "6": {"-n", "-d", "extension=" + filepath.Join(suite.Installed(t, "phpredis"), "redis.so")}}
 	stores := map[string]*harness.Node{"Holdfast": suite.StartAgent(t, suite.Start(t), 1), "Redis": suite.StartRedis(t)}
-	for version, flags := range versions {
+	for version, extension := range phpredisVersions(t) {
+		var flags []string
+		if extension != "" {
+			flags = []string{"-n", "-d", "extension=" + extension}
+		}
 		for name, store := range stores {
 			t.Run("phpredis "+version+" on "+name, func(t *testing.T) {
 				test(t, store, func(addr string) phpPage { return pageOf(t, flags, addr) })
@@ -42,17 +47,19 @@ func withEachPHPRedis(t *testing.T, test func(t *testing.T, store *harness.Node,
 
 func pageOf(t *testing.T, flags []string, addr string) phpPage {
 	_, port, _ := strings.Cut(addr, ":")
+	flags = append([]string{"-d", "session.use_strict_mode=1", "-d", "error_log=" + filepath.Join(t.TempDir(), "log")}, flags...)
 	return func(arguments, code string) string {
 		script := fmt.Sprintf(`require %q;
 			ob_start();
+			$port = %[2]s;
 			$store = fn (...$command) => (function () use ($command) { $r = new Redis(); $r->connect('127.0.0.1', %[2]s); return $r->rawCommand(...$command); })();
 			$handler = new Holdfast\SessionHandler(...[%[3]s] + ['port' => %[2]s]);
-			session_set_save_handler($handler);
+			$handler->register();
 			$_COOKIE['PHPSESSID'] = 'known';
 			try { %[4]s; session_write_close(); } catch (RedisException $e) { echo 'failed: ', $e->getMessage(); }
 			if (http_response_code()) { echo ' status ', http_response_code(); }`,
 			filepath.Join(harness.Root(), "examples", "php", "SessionHandler.php"), port, arguments, code)
-		command := exec.CommandContext(t.Context(), "php", slices.Concat(flags, []string{"-d", "session.use_strict_mode=1", "-r", script})...)
+		command := exec.CommandContext(t.Context(), "php", slices.Concat(flags, []string{"-r", script})...)
 		out, err := command.CombinedOutput()
 		if err != nil {
 			t.Errorf("%s: %v", code, err)
@@ -65,6 +72,9 @@ const (
 	knownKey  = "PHPREDIS_SESSION:known"
 	knownLock = knownKey + "_LOCK"
 	count     = "session_start(); echo ++$_SESSION['n']"
+
+	expireLock = "$store('DEL', '" + knownLock + "')"
+	overtaken  = "failed: The session was not saved, because its lock expired after 20 s, and it was changed or deleted meanwhile. status 500"
 )
 
 func TestPHPHandler(t *testing.T) {
@@ -93,13 +103,24 @@ func TestPHPHandler(t *testing.T) {
 		{name: "a new id keeps the old session", code: count + "; session_regenerate_id(); echo ++$_SESSION['n']", want: "23", session: "n|i:2;"},
 		{name: "a logout needs no lock", code: "session_start(); $store('DEL', '" + knownLock + "'); echo session_destroy()", want: "1"},
 		{name: "an unknown script is sent", before: "SCRIPT FLUSH", code: count, want: "2", session: "n|i:2;"},
-		{name: "the wait for the lock ends", before: "SET " + knownLock + " other", arguments: "'lockSeconds' => 1", code: count,
-			want: "failed: Other pages have locked the session for 1 s.", session: "n|i:1;", locked: true},
-		{name: "a page without its lock saves nothing", code: count + "; $store('SET', '" + knownLock + "', 'other')", session: "n|i:1;", locked: true,
-			want: "2failed: The session was not saved, because the page took over 20 s. status 500"},
+		{name: "the wait for a lock without an expiry ends", before: "SET " + knownLock + " other", arguments: "'lockSeconds' => 1", code: count,
+			want: "failed: Another handler has locked the session without an expiry.", session: "n|i:1;", locked: true},
+		{name: "a page waits for longer than its own lock would last", before: "SET " + knownLock + " other PX 2500", arguments: "'lockSeconds' => 1",
+			code: count, want: "2", session: "n|i:2;"},
+		{name: "a page that has outlasted its lock saves an untouched session", code: count + "; " + expireLock, want: "2", session: "n|i:2;"},
+		{name: "a page that has outlasted its lock keeps another's change", session: "n|i:7;", want: "2" + overtaken,
+			code: count + "; " + expireLock + "; $store('SET', '" + knownKey + "', 'n|i:7;')"},
+		{name: "a page that has outlasted its lock undoes no logout", want: "2" + overtaken,
+			code: count + "; " + expireLock + "; $store('DEL', '" + knownKey + "')"},
+		{name: "a value that cannot be encoded leaves the session and no lock", session: "n|i:1;", want: "2caught",
+			code: count + "; $_SESSION['f'] = fn () => 1; try { session_write_close(); } catch (Exception) { echo 'caught'; }"},
+		{name: "the call of earlier recipes works", code: "session_set_save_handler(new Holdfast\\SessionHandler(port: $port)); " + count,
+			want: "2", session: "n|i:2;"},
 		{name: "a page without changes needs no lock", code: "session_start(); echo $store('DEL', '" + knownLock + "')", want: "1", session: "n|i:1;"},
 		{name: "a lock is no session", before: "SET " + knownLock + " other", want: "new", session: "n|i:1;", locked: true,
 			code: "$_COOKIE['PHPSESSID'] = 'known_LOCK'; session_start(); echo session_id() === 'known_LOCK' ? 'same' : 'new'"},
+		{name: "a lock is no session without strict mode either", before: "SET " + knownLock + " other", want: "refused", session: "n|i:1;", locked: true,
+			code: "ini_set('session.use_strict_mode', 0); $_COOKIE['PHPSESSID'] = 'known_LOCK'; echo @session_start() ? 'started' : 'refused'"},
 		{name: "a wrong password fails the page", arguments: "'auth' => ['nobody', 'wrong']", code: count, want: "failed: WRONGPASS", session: "n|i:1;"},
 		{name: "a wrong database fails the page", arguments: "'database' => 99", code: count, want: "failed: ERR DB index", session: "n|i:1;"},
 		{name: "another database and prefix have other sessions", arguments: "'database' => 1, 'prefix' => 'shop:'", session: "n|i:1;", want: "1",
@@ -151,33 +172,6 @@ func TestPHPHandlerRoundTrips(t *testing.T) {
 			t.Errorf("without replies, the page shows %q", got)
 		}
 	})
-}
-
-// A page whose save fails has the status 500, whatever it had set, and leaves the browser its old cookie.
-func TestPHPHandlerFailsUnsavedPage(t *testing.T) {
-	need.Success(t, "php", "--ri", "redis")
-	store := suite.StartRedis(t)
-	suite.MustDo(t, store, "SET", knownKey, "n|i:1;")
-	_, storePort, _ := strings.Cut(store.Addr, ":")
-	files := suite.FrameworkFiles(t, "PHP")
-	files["index.php"] = strings.ReplaceAll(files["index.php"], suite.AgentPort, storePort)
-	files["pages.php"] = `<?php header('HTTP/1.1 302 Found'); session_regenerate_id(); $_SESSION['n']++; echo str_repeat('x', 100000);
-		$store = new Redis(); $store->connect('127.0.0.1', ` + storePort + `); $store->del('PHPREDIS_SESSION:' . session_id() . '_LOCK');`
-	port, err := strconv.Atoi(suite.UnusedPort(t))
-	must(t, err)
-	suite.StartFrameworkFrom(t, "PHP", php+"-c php.ini index.php", port, files)
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d/", port), nil)
-	must(t, err)
-	request.Header.Set("Cookie", "PHPSESSID=known")
-	var response *http.Response
-	wait.For(t, func() error {
-		response, err = new(http.Transport).RoundTrip(request)
-		return err
-	})
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusInternalServerError || len(response.Cookies()) > 0 {
-		t.Errorf("got %s with the cookies %v", response.Status, response.Cookies())
-	}
 }
 
 // Hosts can switch one at a time: pages with either handler count in one session, and lose nothing.
