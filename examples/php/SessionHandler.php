@@ -37,6 +37,7 @@ final class SessionHandler implements
     private const LOCK_EXPIRED = -1;
     private const LOCK_RETRY_MICROSECONDS = 20_000;
     private const NO_EXPIRY = -1;
+    private const RESERVE_BYTES = 65_536;
 
     /** A page that has held its session for this long checks the store before its output begins. */
     private const SLOW_PAGE_SECONDS = 0.1;
@@ -46,6 +47,9 @@ final class SessionHandler implements
 
     private ?Redis $redis = null;
     private string $token;
+
+    /** Memory that is freed when the page ends, so that the handler can still run if the page has used up all else. */
+    private string $reserve = '';
 
     /** The first failure since open(). Later calls throw it again instead of waiting for the store once more. */
     private ?RedisException $failure = null;
@@ -102,6 +106,7 @@ final class SessionHandler implements
         if ($isSet && session_module_name() !== 'user') {
             throw new LogicException('php_admin_value[session.save_handler] keeps Holdfast\'s handler from working.');
         }
+        $this->reserve = str_repeat(' ', self::RESERVE_BYTES);
         register_shutdown_function(fn () => $this->shutDown());
     }
 
@@ -226,6 +231,10 @@ final class SessionHandler implements
 
     private function shutDown(): void
     {
+        $this->reserve = '';
+        if ($this->id !== null && str_starts_with(error_get_last()['message'] ?? '', 'Allowed memory size')) {
+            ini_set('memory_limit', '-1'); // PHP saves the session of a page that has run out of memory too.
+        }
         if (!self::$isUsed && defined('SID')) { // PHP defines that constant when a session starts.
             self::log('This handler is not in force: the page has started its session with another one.');
         }

@@ -126,7 +126,7 @@ func TestPHPHandlerNotInForce(t *testing.T) {
 func TestPHPHandlerQueue(t *testing.T) {
 	store := suite.StartAgent(t, suite.Start(t), 1)
 	site := startScripted(t, store.Addr, ", lockSeconds: 2", map[string]string{"usual": "memory_limit = 8M\n"})
-	for _, end := range []string{"usleep(400000);", "for ($list = null; ; $list = [$list, str_repeat('x', 40)]);"} {
+	for _, end := range []string{"usleep(400000);", "mt_srand($_SESSION['n']); for ($l = []; ; $l = [$l, str_repeat('x', mt_rand(1, 3000))]);"} {
 		suite.MustDo(t, store, "SET", knownKey, "n|i:0;")
 		var pages sync.WaitGroup
 		for range fpmWorkers {
