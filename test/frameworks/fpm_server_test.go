@@ -5,7 +5,6 @@ package frameworks
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -39,10 +38,6 @@ func (p fpmPool) settings() (settings string) {
 // startFPM serves each pool at /NAME behind nginx, from a directory into which it also copies the PHP application. If extension
 // is not empty, PHP loads that build of phpredis in place of Debian's extensions. It returns the site's URL.
 func startFPM(t *testing.T, dir string, pools []fpmPool, extension string) string {
-	need.Programs(t, "nginx")
-	need.Success(t, "php", "--ri", "redis")
-	programs, _ := filepath.Glob("/usr/sbin/php-fpm*")
-	need.Programs(t, append(programs, "php-fpm")[0])
 	address := "127.0.0.1:" + suite.UnusedPort(t)
 	files := suite.FrameworkFiles(t, "PHP")
 	files["fpm.conf"] = "[global]\nerror_log = " + dir + "/fpm.log\n"
@@ -72,19 +67,26 @@ http {
 	server { listen %s; %s }
 }
 `, address, locations)
-	for name, text := range files {
-		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	writeTree(t, dir, files)
+	if extension == "" {
+		runFPM(t, dir, "")
+	} else {
+		runFPM(t, dir, "--define extension="+extension, "PHP_INI_SCAN_DIR=")
 	}
-	fpm := programs[0] + ` --nodaemonize --allow-to-run-as-root --define opcache.file_update_protection=0 --fpm-config fpm.conf --prefix "$PWD"`
-	if extension != "" {
-		fpm = "PHP_INI_SCAN_DIR= " + fpm + " --define extension=" + extension
-	}
-	suite.StartServer(t, "PHP-FPM", dir, fpm+` & fpm=$!
-		trap 'kill $fpm; wait' TERM; wait`) // it leaves the process group
-	suite.StartServer(t, "nginx", dir, `nginx -e stderr -p "$PWD" -c nginx.conf`)
 	wait.For(t, func() error {
 		_, err := suite.Fetch("http://"+address+"/ready", http.StatusOK)
 		return err
 	})
 	return "http://" + address
+}
+
+// runFPM starts PHP-FPM, with further flags and environment variables, and nginx from a directory with fpm.conf and nginx.conf.
+func runFPM(t *testing.T, dir, flags string, env ...string) {
+	need.Success(t, "php", "--ri", "redis")
+	programs, _ := filepath.Glob("/usr/sbin/php-fpm*")
+	fpm := append(programs, "php-fpm")[0]
+	need.Programs(t, "nginx", fpm)
+	fpm += ` --nodaemonize --allow-to-run-as-root --define opcache.file_update_protection=0 --fpm-config fpm.conf --prefix "$PWD" ` + flags
+	suite.StartServer(t, "PHP-FPM", dir, fpm+` & fpm=$!; trap 'kill $fpm; wait' TERM; wait`, env...) // it leaves the process group
+	suite.StartServer(t, "nginx", dir, `nginx -e stderr -p "$PWD" -c nginx.conf`)
 }

@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"holdfast/test/internal/suite"
-	"holdfast/test/kit/need"
 	"holdfast/test/kit/wait"
 )
 
@@ -37,11 +36,6 @@ func phpSetups(t *testing.T, agent string) []phpSetup {
 
 // installPHP configures an application in a directory of its own, and serves it with PHP-FPM behind nginx.
 func installPHP(t *testing.T, application phpApplication, setup phpSetup) *phpInstallation {
-	need.Programs(t, "nginx")
-	need.Success(t, "php", "--ri", "redis")
-	programs, _ := filepath.Glob("/usr/sbin/php-fpm*")
-	fpm := append(programs, "php-fpm")[0]
-	need.Programs(t, fpm)
 	unpacked := suite.Installed(t, "php-applications")
 
 	dir := t.TempDir()
@@ -52,10 +46,7 @@ func installPHP(t *testing.T, application phpApplication, setup phpSetup) *phpIn
 		"fpm.conf":     fmt.Sprintf(applicationPool, dir, strings.ToUpper(application.name)),
 		"nginx.conf":   fmt.Sprintf(applicationServer, dir, filepath.Join(unpacked, "usr", "share", application.root)),
 	})
-	// FPM leaves the process group. The empty entry of PHP_INI_SCAN_DIR stands for the machine's own directory.
-	run := fpm + ` --nodaemonize --allow-to-run-as-root --fpm-config fpm.conf --prefix "$PWD" & fpm=$!; trap 'kill $fpm; wait' TERM; wait`
-	suite.StartServer(t, "PHP-FPM", dir, run, "PHP_INI_SCAN_DIR=:"+dir)
-	suite.StartServer(t, "nginx", dir, `nginx -e stderr -p "$PWD" -c nginx.conf`)
+	runFPM(t, dir, "", "PHP_INI_SCAN_DIR=:"+dir) // The empty entry stands for the machine's own directory.
 	awaitSocket(t, filepath.Join(dir, "fpm.sock"))
 	socket := filepath.Join(dir, "nginx.sock")
 	awaitSocket(t, socket)

@@ -64,7 +64,7 @@ func newPHPSite(t *testing.T) *phpSite {
 // run makes a visit, and returns what it has shown. Each session id is replaced by the order of its appearance.
 func (h phpHandler) run(v visit) []observation {
 	h.clear()
-	b := phpBrowser{phpHandler: h, visit: v, cookies: map[string]string{}}
+	b := pageBrowser{phpHandler: h, visit: v, cookies: map[string]string{}}
 	if v.cookie != "" {
 		b.cookies["PHPSESSID"], b.cookies["shop"] = v.cookie, v.cookie
 	}
@@ -109,14 +109,15 @@ func abridge(text string) string {
 	return fmt.Sprintf("%.100s… %d bytes with the checksum %x", text, len(text), crc32.ChecksumIEEE([]byte(text)))
 }
 
-type phpBrowser struct {
+// pageBrowser makes a visit with a handler.
+type pageBrowser struct {
 	phpHandler
 	visit   visit
 	cookies map[string]string
 }
 
 // take runs a step. The parallel page has the last word on the cookies, as a page that waited usually does.
-func (b phpBrowser) take(s step) []observation {
+func (b pageBrowser) take(s step) []observation {
 	t := b.site.t
 	first := b.request("first", s.page)
 	var paused pausedPage
@@ -155,7 +156,7 @@ type phpRequest struct {
 	err         error
 }
 
-func (b phpBrowser) request(name string, statements []string) *phpRequest {
+func (b pageBrowser) request(name string, statements []string) *phpRequest {
 	t := b.site.t
 	r := &phpRequest{name: name, begun: make(chan struct{}), done: make(chan struct{})}
 	r.file = filepath.Join(b.site.dir, name)
@@ -185,13 +186,13 @@ func (b phpBrowser) request(name string, statements []string) *phpRequest {
 	return r
 }
 
-func (b phpBrowser) accept(r *phpRequest) {
+func (b pageBrowser) accept(r *phpRequest) {
 	for _, cookie := range r.response.Cookies() {
 		b.cookies[cookie.Name] = cookie.Value
 	}
 }
 
-func (b phpBrowser) finish(r *phpRequest) []observation {
+func (b pageBrowser) finish(r *phpRequest) []observation {
 	t := b.site.t
 	wait.Until(t, "the end of a page", func() bool { return isClosed(r.done) })
 	must(t, r.err)

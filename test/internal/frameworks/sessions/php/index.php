@@ -5,7 +5,9 @@
 $prefix = getenv('KEY_PREFIX') ?: 'PHPREDIS_SESSION:';
 if (getenv('HANDLER')) {
     require __DIR__ . '/../../../../../examples/php/SessionHandler.php';
-    session_set_save_handler(new Holdfast\SessionHandler(port: (int) getenv('REDIS_PORT'), prefix: $prefix));
+    $holdfast = new Holdfast\SessionHandler(port: (int) getenv('REDIS_PORT'), prefix: $prefix);
+    $holdfast->register();
+    header_register_callback([$holdfast, 'beforeHeaders']);
 } else {
     ini_set('session.save_handler', 'redis');
     ini_set('session.save_path', 'tcp://127.0.0.1:' . getenv('REDIS_PORT') . "?prefix=$prefix");
