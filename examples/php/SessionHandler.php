@@ -54,22 +54,18 @@ final class SessionHandler implements
     /** The first failure since open(). Later calls throw it again instead of waiting for the store once more. */
     private ?RedisException $failure = null;
 
-    /** The id that create_sid() has returned last, until PHP reads its session. */
-    private ?string $unusedId = null;
+    /**
+     * The sessions that this page has locked, by their keys. Each has these properties:
+     *
+     * - data: what was read, or null if the session did not exist.
+     * - isOpen: whether it is PHP's session, and not one whose id was only validated or that the application has read.
+     * - isDeleted: whether it was deleted while the page waited for the lock, so that a save must not bring it back.
+     *
+     * @var array<string, object{data: ?string, isOpen: bool, isDeleted: bool}>
+     */
+    private array $locked = [];
 
-    /** The id of the session that this page has locked, or null. The next four properties describe that session. */
-    private ?string $id = null;
-
-    /** The session's data as it was read, or null if it did not exist. */
-    private ?string $data = null;
-
-    /** Whether PHP has read the session, and not only validated its id. */
-    private bool $isRead = false;
-
-    /** Whether the session has been deleted since this page asked for it, so that a save must not bring it back. */
-    private bool $isDeleted = false;
-
-    /** When the session was locked, by the clock of seconds(). */
+    /** When the page last took a lock, by the clock of seconds(). */
     private float $lockedAt = 0;
 
     /**
@@ -116,19 +112,15 @@ final class SessionHandler implements
      */
     public function beforeHeaders(): void
     {
-        if ($this->id === null || session_status() !== PHP_SESSION_ACTIVE) {
+        if ($this->locked === [] || session_status() !== PHP_SESSION_ACTIVE) {
             return;
         }
-        // Apart from displayed errors, the only output without a caller is that of the buffers, after the page's end.
-        $callers = debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 2);
-        $hasCaller = count($callers) > 1 || isset($callers[0]['file']);
-        $hasEnded = !$hasCaller && ob_get_level() === 0 && !ini_get('display_errors');
         try {
-            if ($hasEnded) {
+            if (self::hasPageEnded()) {
                 ob_start(); // Any output of __sleep() would send the headers twice.
                 session_write_close();
             } elseif (self::seconds() > $this->lockedAt + self::SLOW_PAGE_SECONDS) {
-                $this->ask(fn (Redis $redis) => $redis->exists("$this->prefix{$this->id}_LOCK"));
+                $this->ask(fn (Redis $redis) => $redis->exists($this->prefix . session_id() . '_LOCK'));
             }
         } catch (RedisException) {
             self::failPage();
@@ -138,7 +130,7 @@ final class SessionHandler implements
         }
     }
 
-    /** Keeps the lock, because session_reset() opens the session again without closing it. */
+    /** Keeps the locks, because session_reset() opens the session again without closing it. */
     public function open(string $path, string $name): bool
     {
         self::$isUsed = true;
@@ -149,21 +141,20 @@ final class SessionHandler implements
     // phpcs:ignore PSR1.Methods.CamelCapsMethodName -- PHP has chosen this name.
     public function create_sid(): string
     {
-        $this->unusedId = (string) session_create_id();
-        return $this->unusedId;
+        return (string) session_create_id();
     }
 
     public function validateId(string $id): bool
     {
-        if ($id === $this->unusedId || self::namesLock($id)) {
+        if (self::namesLock($id)) {
             return false;
         }
         try {
-            $this->lock($id);
+            $session = $this->lock($this->prefix . $id);
         } catch (RedisException) {
             return true; // PHP would replace the cookie after an exception here, so read() throws it instead.
         }
-        return $this->data !== null || $this->isRead;
+        return $session->data !== null || $session->isOpen;
     }
 
     public function read(string $id): string|false
@@ -171,56 +162,39 @@ final class SessionHandler implements
         if (self::namesLock($id)) {
             return false;
         }
-        $this->lock($id);
-        $this->isRead = true;
-        $this->unusedId = null;
-        return $this->data ?? '';
+        $key = $this->prefix . $id;
+        $session = $this->lock($key);
+        if (session_status() === PHP_SESSION_ACTIVE && session_id() === $id) {
+            $session->isOpen = true;
+            $this->release(array_diff_key($this->locked, [$key => true])); // Other pages may have the rejected id too.
+        }
+        return $session->data ?? '';
     }
 
     public function write(string $id, string $data): bool
     {
-        $loaded = $this->data;
-        try {
-            if ($this->unlock($id, 'SETEX', $this->lifetime(), $data)) {
-                return true;
-            }
-            // The lock has expired, which does no harm unless another page has changed the session since.
-            $this->lock($id);
-            if ($this->data === $loaded && $this->unlock($id, 'SETEX', $this->lifetime(), $data)) {
-                return true;
-            }
-            $this->close();
-            $cause = "its lock expired after $this->lockSeconds s, and it was changed or deleted meanwhile";
-            throw $this->fail(new RedisException("The session was not saved, because $cause."));
-        } catch (RedisException $failure) {
-            self::failPage();
-            throw $failure;
-        }
+        return self::orFailPage(fn () => $this->change($this->prefix . $id, ['SETEX', $this->lifetime(), $data]));
     }
 
     public function updateTimestamp(string $id, string $data): bool
     {
-        try {
-            $this->unlock($id, ...$this->data === null ? $this->creation() : ['EXPIRE', $this->lifetime()]);
-            return true; // A page without changes loses nothing if its lock has expired.
-        } catch (RedisException $failure) {
-            self::failPage();
-            throw $failure;
-        }
+        $key = $this->prefix . $id;
+        return self::orFailPage(function () use ($key): void {
+            $command = $this->lock($key)->data === null ? $this->creation() : ['EXPIRE', $this->lifetime()];
+            $this->unlock($key, $command); // A page without changes loses nothing if its lock has expired.
+        });
     }
 
+    /** Deletes a session under its lock, so that no other page is about to save it again. */
     public function destroy(string $id): bool
     {
-        $this->ask(fn (Redis $redis) => $redis->del($this->prefix . $id));
-        $this->isDeleted = $this->isDeleted || $id === $this->id;
+        $this->change($this->prefix . $id, ['DEL']);
         return true;
     }
 
     public function close(): bool
     {
-        if ($this->id !== null) {
-            $this->unlock($this->id, ...$this->isRead && $this->data === null ? $this->creation() : []);
-        }
+        $this->release($this->locked);
         return true;
     }
 
@@ -232,7 +206,7 @@ final class SessionHandler implements
     private function shutDown(): void
     {
         $this->reserve = '';
-        if ($this->id !== null && str_starts_with(error_get_last()['message'] ?? '', 'Allowed memory size')) {
+        if ($this->locked !== [] && str_starts_with(error_get_last()['message'] ?? '', 'Allowed memory size')) {
             ini_set('memory_limit', '-1'); // PHP saves the session of a page that has run out of memory too.
         }
         if (!self::$isUsed && defined('SID')) { // PHP defines that constant when a session starts.
@@ -247,27 +221,30 @@ final class SessionHandler implements
      */
     private function releaseAbandoned(): void
     {
-        if ($this->id === null || session_status() === PHP_SESSION_ACTIVE) {
+        if (session_status() === PHP_SESSION_ACTIVE) {
             return;
         }
         try {
-            session_id() === '' ? $this->unlock($this->id, 'DEL') : $this->close();
+            foreach ($this->locked as $key => $session) {
+                if ($session->isOpen && session_id() === '') {
+                    $this->unlock((string) $key, ['DEL']);
+                }
+            }
+            $this->close();
         } catch (RedisException) {
             // The failure is in the log, and the application's shutdown functions must still run.
         }
     }
 
     /**
-     * Waits for the lock of a session, unless this page holds it, and reads the session. If it is deleted meanwhile,
-     * as by a login's new id, the page gets its last data and saves nothing, like a page that waits for a deleted file.
+     * Waits for the lock of a session, unless this page holds it, and returns the session's entry in $locked. If it is
+     * deleted meanwhile, as by a login's new id, the page gets its last data, like a page that waits for a file.
      */
-    private function lock(string $id): void
+    private function lock(string $key): object
     {
-        if ($id === $this->id) {
-            return;
+        if (isset($this->locked[$key])) {
+            return $this->locked[$key];
         }
-        $this->close();
-        $key = $this->prefix . $id;
         $options = ['NX', 'EX' => $this->lockSeconds];
         $checkAt = self::seconds() + $this->lockSeconds;
         $lastData = null;
@@ -285,10 +262,10 @@ final class SessionHandler implements
             }
             usleep(self::LOCK_RETRY_MICROSECONDS);
         }
-        $this->id = $id;
-        $this->data = $lastData;
-        $this->isDeleted = $data === false && $lastData !== null;
+        $isDeleted = $data === false && $lastData !== null;
         $this->lockedAt = self::seconds();
+        $this->locked[$key] = (object) ['data' => $lastData, 'isOpen' => false, 'isDeleted' => $isDeleted];
+        return $this->locked[$key];
     }
 
     /** Fails if a lock could last forever, as those of phpredis's handler can without redis.session.lock_expire. */
@@ -299,13 +276,52 @@ final class SessionHandler implements
         }
     }
 
-    /** Runs a command on a session and unlocks it. Does neither and returns false if the lock has expired. */
-    private function unlock(string $id, string ...$command): bool
+    /**
+     * Saves or deletes a session, and unlocks it. If the lock has expired, the page takes it again, and saves only if
+     * no other page has changed the session meanwhile.
+     *
+     * @param list<string> $command As for unlock().
+     */
+    private function change(string $key, array $command): void
     {
-        $key = $this->prefix . $id;
-        $arguments = ["{$key}_LOCK", $key, $this->token, ...$this->isDeleted ? [] : $command];
-        $isDeleted = $this->isDeleted;
-        $this->forgetSession();
+        $loaded = $this->lock($key)->data;
+        if ($this->unlock($key, $command)) {
+            return;
+        }
+        $session = $this->lock($key);
+        $isUnchanged = !$session->isDeleted && $session->data === $loaded;
+        if (($isUnchanged || $command === ['DEL']) && $this->unlock($key, $command)) {
+            return;
+        }
+        $this->close();
+        $cause = "its lock expired after $this->lockSeconds s, and it was changed or deleted meanwhile";
+        throw $this->fail(new RedisException("The session was not saved, because $cause."));
+    }
+
+    /**
+     * Unlocks sessions without saving their data.
+     *
+     * @param array<string, object> $sessions Entries of $locked.
+     */
+    private function release(array $sessions): void
+    {
+        foreach ($sessions as $key => $session) {
+            $isNew = $session->isOpen && $session->data === null;
+            $this->unlock((string) $key, $isNew ? $this->creation() : []);
+        }
+    }
+
+    /**
+     * Runs a command on a locked session and unlocks it. A deleted session only gets unlocked. Returns false if the
+     * command has not run because the lock has expired.
+     *
+     * @param list<string> $command Its name and its arguments after the key, or nothing.
+     */
+    private function unlock(string $key, array $command): bool
+    {
+        $isDeleted = $this->locked[$key]->isDeleted;
+        unset($this->locked[$key]);
+        $arguments = array_merge(["{$key}_LOCK", $key, $this->token], $isDeleted ? [] : $command);
         $reply = $this->ask(function (Redis $redis) use ($arguments): mixed {
             $reply = $redis->evalSha(sha1(self::UNLOCK), $arguments, 2);
             if (!str_starts_with($redis->getLastError() ?? '', 'NOSCRIPT')) {
@@ -315,14 +331,6 @@ final class SessionHandler implements
             return $redis->eval(self::UNLOCK, $arguments, 2);
         });
         return $isDeleted || $reply !== self::LOCK_EXPIRED;
-    }
-
-    private function forgetSession(): void
-    {
-        $this->id = null;
-        $this->data = null;
-        $this->isRead = false;
-        $this->isDeleted = false;
     }
 
     /**
@@ -387,17 +395,41 @@ final class SessionHandler implements
         self::log($failure->getMessage());
         $this->redis = null;
         $this->failure = $failure;
-        $this->forgetSession();
+        $this->locked = [];
         return $failure;
     }
 
-    /** Sets the status 500 unless it is too late, and withdraws any new cookie, whose session was not saved. */
+    /** Runs a save. The page has usually ended by then, so that an exception alone would not change its response. */
+    private static function orFailPage(Closure $save): bool
+    {
+        try {
+            $save();
+            return true;
+        } catch (RedisException $failure) {
+            self::failPage();
+            throw $failure;
+        }
+    }
+
+    /** Sets the status 500 unless it is too late, and withdraws the page's cookies, which may need the lost data. */
     private static function failPage(): void
     {
         if (!headers_sent()) {
             header_remove('Set-Cookie');
             header('Cache-Control: no-store', true, 500); // http_response_code() would not replace a status line.
         }
+    }
+
+    /**
+     * Reports whether PHP has called beforeHeaders() as it sends the last output buffer, after all of the page's code.
+     * The only other output that has no caller is a displayed error.
+     */
+    private static function hasPageEnded(): bool
+    {
+        $frames = debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 3);
+        $hasCaller = count($frames) > 2 || isset($frames[1]['file']);
+        $hidesErrors = in_array(strtolower((string) ini_get('display_errors')), ['', '0', 'off', 'no', 'false'], true);
+        return !$hasCaller && $hidesErrors && ob_get_level() === 0;
     }
 
     /** Reports whether an id, which a browser may choose, would have the key of another session's lock. */

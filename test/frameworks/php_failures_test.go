@@ -17,6 +17,7 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 // scriptedSite runs the code that each request names after the lines of the PHP recipe, under PHP-FPM.
@@ -76,6 +77,7 @@ func TestPHPHandlerFailsUnsavedPage(t *testing.T) {
 	}{
 		{"a redirect", "unbuffered", "header('HTTP/1.1 302 Found');", true},
 		{"a page that fits the buffer", "buffered", "echo 'saved';", true},
+		{"a page that turns the display of errors off", "buffered", "ini_set('display_errors', 'Off'); echo 'saved';", true},
 		{"a page that closes its session first", "unbuffered", "session_write_close(); echo 'saved';", true},
 		{"a page that catches the failure", "unbuffered", "try { session_write_close(); } catch (Exception) { } echo 'saved';", true},
 		{"a slow page", "unbuffered", "usleep(110000); echo 'saved';", true},
@@ -122,25 +124,71 @@ func TestPHPHandlerNotInForce(t *testing.T) {
 	}
 }
 
-// Pages that queue for longer than a lock lasts all succeed, also if each runs out of memory after its change.
+// Pages that queue for longer than a lock lasts all succeed.
 func TestPHPHandlerQueue(t *testing.T) {
 	store := suite.StartAgent(t, suite.Start(t), 1)
-	site := startScripted(t, store.Addr, ", lockSeconds: 2", map[string]string{"usual": "memory_limit = 8M\n"})
-	for _, end := range []string{"usleep(400000);", "mt_srand($_SESSION['n']); for ($l = []; ; $l = [$l, str_repeat('x', mt_rand(1, 3000))]);"} {
-		suite.MustDo(t, store, "SET", knownKey, "n|i:0;")
-		var pages sync.WaitGroup
-		for range fpmWorkers {
-			pages.Go(func() {
-				page := site.get("usual", "session_start(); $_SESSION['n']++; "+end)
-				if strings.Contains(page.log, "Holdfast") {
-					t.Errorf("%s: %+v", end, page)
-				}
-			})
+	site := startScripted(t, store.Addr, ", lockSeconds: 10", map[string]string{"usual": ""})
+	var pages sync.WaitGroup
+	for range fpmWorkers {
+		pages.Go(func() {
+			if page := site.get("usual", "session_start(); @$_SESSION['n']++; usleep(1500000);"); page.status != 200 || page.log != "" {
+				t.Errorf("a page has failed: %+v", page)
+			}
+		})
+	}
+	pages.Wait()
+	if got, want := suite.MustDo(t, store, "GET", knownKey), fmt.Sprintf("n|i:%d;", fpmWorkers); got != want {
+		t.Errorf("the session is %v, want %s", got, want)
+	}
+}
+
+// As with the file handler, a page that runs out of memory saves its session. Each page leaves other gaps in the heap.
+func TestPHPHandlerOutOfMemory(t *testing.T) {
+	store := suite.StartRedis(t)
+	site := startScripted(t, store.Addr, "", map[string]string{"usual": "memory_limit = 8M\n"})
+	for i := 1; i <= 100; i++ {
+		suite.MustDo(t, store, "FLUSHALL")
+		page := site.get("usual", fmt.Sprintf(`session_start(); $_SESSION['text'] = str_repeat('x', %[1]d * %[1]d * 20); mt_srand(%[1]d);
+			for ($list = []; ; $list = [$list, str_repeat('x', mt_rand(1, 3000))]);`, i))
+		if keys := fmt.Sprint(suite.MustDo(t, store, "KEYS", "*")); keys != "["+knownKey+"]" || suite.MustDo(t, store, "GET", knownKey) == "" {
+			t.Fatalf("page %d has left the keys %s: %+v", i, keys, page)
 		}
-		pages.Wait()
-		if got, want := suite.MustDo(t, store, "GET", knownKey), fmt.Sprintf("n|i:%d;", fpmWorkers); got != want {
-			t.Errorf("%s: the session is %v, want %s", end, got, want)
+	}
+}
+
+// A page that outlasts its lock meets another page that holds it.
+func TestPHPHandlerSlowPage(t *testing.T) {
+	store := suite.StartRedis(t)
+	dial := func() (net.Conn, error) { return net.Dial("tcp", store.Addr) }
+	var attempts atomic.Int64
+	addr := relay(t, dial, func(command []string) []string {
+		if command[0] == "GET" {
+			attempts.Add(1)
 		}
+		return command
+	})
+	site := startScripted(t, addr, "", map[string]string{"usual": ""})
+	_, port, _ := strings.Cut(store.Addr, ":")
+	overtake := fmt.Sprintf("session_start(); $r = new Redis(); $r->connect('127.0.0.1', %s); $r->setex('%s', 100, 'other'); ", port, knownLock)
+	cases := []struct {
+		name, code string
+		other      []string // the last command of the other page
+		status     int
+	}{
+		{"a logout is not undone", "session_destroy();", []string{"SET", knownKey, "n|i:7;"}, 200},
+		{"a save after the other's logout fails", "$_SESSION['n']++;", []string{"DEL", knownKey}, 500},
+	}
+	for _, c := range cases {
+		suite.MustDo(t, store, "SET", knownKey, "n|i:1;")
+		done := make(chan scriptedPage)
+		go func() { done <- site.get("usual", overtake+c.code) }()
+		wait.Until(t, "the page to wait for the lock", func() bool { return attempts.Load() >= 3 })
+		suite.MustDo(t, store, c.other...)
+		suite.MustDo(t, store, "DEL", knownLock)
+		if page := <-done; page.status != c.status || suite.MustDo(t, store, "DBSIZE") != int64(0) {
+			t.Errorf("%s: %+v with the keys %v", c.name, page, suite.MustDo(t, store, "KEYS", "*"))
+		}
+		attempts.Store(0)
 	}
 }
 

@@ -57,7 +57,7 @@ var phpStatements = []struct {
 	{1, createID}, {1, "session_register_shutdown()"}, {1, "register_shutdown_function('session_write_close')"},
 
 	{10, "append('count')"}, {4, "$_SESSION['user'] = 'ada'"}, {1, "$_SESSION = []"}, {1, "$_SESSION['large'] = str_repeat('x', 60000)"},
-	{1, "$_SESSION['object'] = new Sleeper()"}, {1, "$_SESSION['outdated'] = new Outdated()"}, {1, "$_SESSION[7] = 'numeric'"},
+	{4, "$_SESSION['object'] = new Sleeper()"}, {2, "$_SESSION['outdated'] = new Outdated()"}, {1, "$_SESSION[7] = 'numeric'"},
 
 	{4, "$saver = new Saver()"}, {2, "register_shutdown_function(fn () => append('shutdown'))"}, {1, "register_shutdown_function(fn () => print 'bye')"},
 	{2, `ob_start('Pages\filter')`}, {1, `ob_start('Pages\filter', 100)`}, {1, "header_register_callback(fn () => append('headers'))"},

@@ -77,12 +77,13 @@ func (s sessionFiles) hasWaiter() bool {
 	return false
 }
 
-// sessionKeys is a store behind a relay that counts the attempts to take a lock.
+// sessionKeys is a store behind a relay that notices when a page asks for the same lock twice in a row.
 type sessionKeys struct {
 	t        *testing.T
 	store    *harness.Node
 	port     string       // of the relay
-	attempts atomic.Int64 // since the last unlock
+	lastLock atomic.Value // the key that was last asked for since an unlock
+	isRetry  atomic.Bool
 }
 
 func newSessionKeys(t *testing.T, store *harness.Node) *sessionKeys {
@@ -91,9 +92,9 @@ func newSessionKeys(t *testing.T, store *harness.Node) *sessionKeys {
 	addr := relay(t, dial, func(command []string) []string {
 		switch command[0] {
 		case "SET":
-			s.attempts.Add(1)
+			s.isRetry.Store(s.lastLock.Swap(command[1]) == command[1])
 		case "EVALSHA":
-			s.attempts.Store(0)
+			s.watchWaits()
 		}
 		return command
 	})
@@ -116,10 +117,12 @@ func (s *sessionKeys) takeStock() map[string]string {
 	return sessions
 }
 
-func (s *sessionKeys) watchWaits() { s.attempts.Store(0) }
+func (s *sessionKeys) watchWaits() {
+	s.lastLock.Store("")
+	s.isRetry.Store(false)
+}
 
-// hasWaiter asks for three attempts, because a page that does not wait may lock an unknown id and then a new one.
-func (s *sessionKeys) hasWaiter() bool { return s.attempts.Load() >= 3 }
+func (s *sessionKeys) hasWaiter() bool { return s.isRetry.Load() }
 
 // storingNoEmpty hides a handler's empty sessions, which only strict mode can tell from missing ones.
 func storingNoEmpty(h phpHandler) phpHandler {

@@ -4,13 +4,13 @@
 
 if ($_SERVER['REQUEST_URI'] === '/logout') {
     if (!session_destroy()) {
-        throw new RuntimeException('The logout was not saved.');
+        throw new \RuntimeException('The logout was not saved.');
     }
     echo 'goodbye';
 } elseif ($_SERVER['REQUEST_URI'] === '/unset') {
     unset($_SESSION['user']);
     if (!session_regenerate_id(true)) {
-        throw new RuntimeException('The logout was not saved.');
+        throw new \RuntimeException('The logout was not saved.');
     }
     echo 'goodbye';
 } elseif ($_SERVER['REQUEST_URI'] === '/note') {

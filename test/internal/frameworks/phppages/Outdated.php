@@ -5,8 +5,10 @@ namespace Pages;
 /** An object that can be saved in a session but not loaded, as after a change of its class. */
 class Outdated
 {
-    public function __wakeup(): void
+    public int $number;
+
+    public function __serialize(): array
     {
-        throw new \UnexpectedValueException('outdated');
+        return ['number' => 'text'];
     }
 }
