@@ -30,6 +30,25 @@ func TestManualHasWhatItLinks(t *testing.T) {
 	}
 }
 
+// An example without a README is a directory of files for users to copy, so the guide must say what each is for.
+func TestGuideLinksFilesToCopy(t *testing.T) {
+	files, err := readManual("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	texts := map[string]string{}
+	for _, f := range files {
+		texts[f.name] = string(f.data)
+	}
+	for name := range texts {
+		isExample, _ := path.Match("examples/*/*", name)
+		isToCopy := isExample && texts[path.Dir(name)+"/README.md"] == ""
+		if isToCopy && !strings.Contains(texts["docs/guide/frameworks.md"], "](../../"+name+")") {
+			t.Errorf("the frameworks guide does not link %s", name)
+		}
+	}
+}
+
 // The archive has neither the Makefile nor the scripts. TestExamplesFromArchive, in the part release, runs the commands.
 func TestExamplesNeedNoClone(t *testing.T) {
 	files, err := readManual("../..")

@@ -17,25 +17,40 @@ import (
 // The manual's recipes work on a cluster from `holdfast init`, no failure of the store logs their users out, and none lets an
 // unsaved logout pass for a success. HOLDFAST_SENTINEL=1 adds the comparison for docs/measurements.md.
 func TestFrameworks(t *testing.T) {
+	t.Run("required lines", checkRequiredLines)
 	t.Run("without policies", func(t *testing.T) { checkRecipes(t, false) })
 	t.Run("with policies", func(t *testing.T) { checkRecipes(t, true) })
 	t.Run("refusals", refuseEachRequest)
 	t.Run("each command fails", failEachCommand)
+	t.Run("without the optional files", showWhatFilesPrevent)
 	t.Run("full store", useFullStore)
 	if harness.Setting(t, "HOLDFAST_SENTINEL", false, strconv.ParseBool) {
 		t.Run("Redis with Sentinel", func(t *testing.T) {
 			s := startSentinels(t)
-			startSite(t, relay(t, s.dialPrimary, nil)).endure(t, s.faults())
+			startSite(t, relay(t, s.dialPrimary, nil), recipes).endure(t, s.faults())
 		})
 	}
+}
+
+// checkRequiredLines has the applications without their optional files meet the faults that no user may notice.
+func checkRequiredLines(t *testing.T) {
+	d := deploy(t)
+	d.enableSpringEvents()
+	unnoticed := slices.DeleteFunc(d.faults(), func(f fault) bool { return !f.unnoticed })
+	s := startSite(t, d.agent.Addr, requiredRecipes)
+	s.endure(t, unnoticed)
+}
+
+func (d *deployment) enableSpringEvents() {
+	command := inGuide(d.t, "Spring Boot", `(?m)^    (CONFIG SET .*)`)[0]
+	suite.MustDo(d.t, d.operator, strings.Fields(command)...)
 }
 
 func checkRecipes(t *testing.T, policies bool) {
 	t.Parallel()
 	d := deploy(t)
-	events := inGuide(t, "Spring Boot", `(?m)^    (CONFIG SET .*)`)[0]
-	suite.MustDo(t, d.operator, strings.Fields(events)...)
-	s := startSite(t, d.agent.Addr)
+	d.enableSpringEvents()
+	s := startSite(t, d.agent.Addr, recipes)
 	if policies {
 		d.shell("holdfast sessions detect --apply --config shop/operator/cluster.conf")
 		checkPolicies(t, d, s)

@@ -17,6 +17,8 @@ import (
 func TestSocketFlows(t *testing.T) {
 	hasCode(t, "node/express-socket.js", inGuide(t, "Socket.IO", "(?s)```js\n(.*?)\n```"))
 	t.Run("without the recipe", presets.CheckStaleSocket)
+	t.Run("guest without the recipe", func(t *testing.T) { presets.CheckGuestSocket(t, "REQUIRED_ONLY=1") })
+	t.Run("guest", func(t *testing.T) { presets.CheckGuestSocket(t) })
 	for _, transport := range []string{"websocket", "polling"} {
 		t.Run(transport, func(t *testing.T) { presets.CheckReloadingSocket(t, transport) })
 	}

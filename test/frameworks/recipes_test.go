@@ -3,8 +3,10 @@
 package frameworks
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,6 +26,7 @@ import (
 //	POST /unset         removes only the user from the session
 //	GET /cached?word=x  shows the word in the framework's cache, which is x if there was none
 //	GET /clear          clears that cache: "cleared"
+//	GET /act            runs generated steps: see actPage
 type recipe struct {
 	name   string // its section, and after a comma its variant
 	run    string // starts it at 127.0.0.1:$PORT
@@ -31,13 +34,16 @@ type recipe struct {
 	prefix string // of its session keys; a recipe that changed it would log out the users of those who adopt it
 	logout string // the path that it has in place of /logout, if any
 	locks  bool   // its sessions, so that two tabs lose no count
-	caches bool
-	shared bool // it is an application of the presets' tests, which takes the form's way=unset at /logout in place of /unset
+	caches bool   // in the store; the application then gets $SHARED_CACHE
+	shared bool   // it is an application of the presets' tests, which takes the form's way=unset at /logout in place of /unset
+
+	requiredOnly bool // it leaves out the lines that wire in its section's optional file
 }
 
 const (
 	php          = "PHP_CLI_SERVER_WORKERS=8 php -q -d display_errors=0 -d log_errors=1 -d error_log=/dev/stderr -S 127.0.0.1:$PORT "
 	django       = "PYTHONPATH=$INSTALLED python3 -m django runserver --noreload --settings settings $PORT"
+	symfony      = "export $(cat settings.env); " + php + "index.php"
 	djangoPrefix = ":1:django.contrib.sessions.cache"
 	indexed      = "Spring Boot, indexed"
 	phpredis     = "PHP with phpredis's handler"
@@ -55,7 +61,7 @@ var recipes = []recipe{
 	{name: "Django", run: django, needs: "django", prefix: djangoPrefix, caches: true},
 	{name: "Django, async", run: "ASYNC=1 " + django, needs: "django", prefix: djangoPrefix},
 	{name: "Flask", run: "PYTHONPATH=$INSTALLED python3 -m flask run --port $PORT", needs: "flask", prefix: "session:", caches: true},
-	{name: "Rails", run: "rackup --quiet --env production --host 127.0.0.1 --port $PORT", prefix: "_session_id:2::", caches: true},
+	{name: "Rails", run: "rackup --include . --quiet --env production --host 127.0.0.1 --port $PORT", prefix: "_session_id:2::", caches: true},
 	{name: "Spring Boot", prefix: "spring:session:sessions:", caches: true},
 	{name: indexed, run: "--spring.profiles.active=indexed", prefix: "indexed:session:sessions:"},
 	{name: "Go", run: "./app", prefix: "scs:session:"},
@@ -64,7 +70,7 @@ var recipes = []recipe{
 // allRecipes adds those that meet only refusals and failed commands, and not the faults of TestFrameworks.
 var allRecipes = append(slices.Clone(recipes),
 	recipe{name: "Spring Boot, logout in a controller", logout: "leave"},
-	recipe{name: "Symfony", run: php + "index.php"},
+	recipe{name: "Symfony", run: symfony},
 	recipe{name: "ASP.NET Core", run: "--urls http://127.0.0.1:$PORT"},
 	recipe{name: "Fastify", shared: true},
 	recipe{name: "Koa", shared: true},
@@ -73,9 +79,69 @@ var allRecipes = append(slices.Clone(recipes),
 	recipe{name: "gorilla", shared: true},
 )
 
+// requiredRecipes have only the lines that their sections require.
+var requiredRecipes = []recipe{
+	required("Express"),
+	required("Laravel"),
+	required("Symfony"),
+	required("Django"),
+	required("Flask"),
+	required("Rails"),
+	required("Spring Boot"),
+	required(indexed),
+	required("Go"),
+	required("ASP.NET Core"),
+	required("Fastify"),
+	required("Koa"),
+	required("Better Auth"),
+	required("Auth.js"),
+	required("gorilla"),
+}
+
+func recipeNamed(name string) recipe {
+	return allRecipes[slices.IndexFunc(allRecipes, func(r recipe) bool { return r.name == name })]
+}
+
+func required(name string) recipe {
+	r := recipeNamed(name)
+	r.requiredOnly = true
+	return r
+}
+
 func (r recipe) section() string {
 	section, _, _ := strings.Cut(r.name, ",")
 	return section
+}
+
+// codeInGuide returns the blocks of code of a section before and after its offer of an optional file.
+func codeInGuide(t *testing.T, section string) (required, wiring []string) {
+	t.Helper()
+	blocks := func(text string) (found []string) {
+		for _, match := range regexp.MustCompile("(?s)```\\w+\n(.*?)\n```").FindAllStringSubmatch(text, -1) {
+			found = append(found, match[1])
+		}
+		return found
+	}
+	before, after, _ := strings.Cut(inGuide(t, section, `(?s)(.+)`)[0], "**Optional: copy ")
+	return blocks(before), blocks(after)
+}
+
+// files returns the texts of the files of an application that is not shared.
+func (r recipe) files(t *testing.T) map[string]string {
+	t.Helper()
+	files := suite.FrameworkFiles(t, r.section())
+	if !r.requiredOnly {
+		return files
+	}
+	_, wiring := codeInGuide(t, r.section())
+	wiringLines := strings.Split(strings.Join(wiring, "\n"), "\n")
+	isWiring := func(line string) bool {
+		return strings.TrimSpace(line) != "" && slices.Contains(wiringLines, strings.TrimSpace(line))
+	}
+	for name, text := range files {
+		files[name] = strings.Join(slices.DeleteFunc(strings.Split(text, "\n"), isWiring), "\n")
+	}
+	return files
 }
 
 // application is a recipe that runs.
@@ -95,12 +161,20 @@ func (r recipe) start(t *testing.T, store string, users int) *application {
 	if r.needs != "" {
 		run = strings.ReplaceAll(run, "$INSTALLED", suite.Installed(t, r.needs))
 	}
+	if r.caches && r.run != "" {
+		run = "export SHARED_CACHE=1; " + run
+	}
 	port, err := strconv.Atoi(suite.UnusedPort(t))
 	must(t, err)
-	if r.shared {
+	switch {
+	case r.shared && r.requiredOnly:
+		presets.Start(t, r.name, port, store, "REQUIRED_ONLY=1")
+	case r.shared:
 		presets.Start(t, r.name, port, store)
-	} else {
-		suite.StartFramework(t, r.section(), run, port, store)
+	default:
+		files := r.files(t)
+		suite.UseAgent(files, store)
+		suite.StartFrameworkFrom(t, r.section(), run, port, files)
 	}
 	a := &application{recipe: r, port: port}
 	for range users {
@@ -124,20 +198,28 @@ func TestReadmeLines(t *testing.T) {
 	}
 }
 
+// sharedSources has the file in test/internal/frameworks/sessions of each shared application.
+var sharedSources = map[string]string{
+	"Fastify": "node/fastify.js", "Koa": "node/koa.js", "Better Auth": "node/better-auth.js", "Auth.js": "node/authjs.js", "gorilla": "go/main.go",
+}
+
 // Each block of code in a recipe is in a file of its application, so that TestFrameworks runs what users copy.
 func TestFrameworkLines(t *testing.T) {
-	hasCode(t, "node/better-auth.js", inGuide(t, "Better Auth", "(?s)```js\n(.*?)\n```"))
-	hasCode(t, "node/authjs.js", inGuide(t, "Auth.js", "(?s)```js\n(.*?)\n```"))
-	for _, r := range allRecipes {
+	for _, r := range slices.Concat(allRecipes, requiredRecipes) {
+		blocks, wiring := codeInGuide(t, r.section())
+		if len(blocks) == 0 {
+			t.Errorf("%s: the section does not begin with required lines", r.name)
+		}
+		if !r.requiredOnly {
+			blocks = append(blocks, wiring...)
+		}
 		if r.shared {
+			hasCode(t, sharedSources[r.name], blocks)
 			continue
 		}
-		for _, block := range inGuide(t, r.section(), "(?s)```\\w+\n(.*?)\n```") {
-			found := false
-			for _, file := range suite.FrameworkFiles(t, r.section()) {
-				found = found || hasLines(file, block)
-			}
-			if !found {
+		files := slices.Collect(maps.Values(r.files(t)))
+		for _, block := range blocks {
+			if !slices.ContainsFunc(files, func(file string) bool { return hasLines(file, block) }) {
 				t.Errorf("%s: no file of the application has these lines in this order:\n%s", r.name, block)
 			}
 		}

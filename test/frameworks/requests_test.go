@@ -27,6 +27,14 @@ type outcome struct {
 	check func() error // runs when the store works again
 }
 
+// The violations that a failure of the store can lead to.
+var (
+	errLoggedOut    = errors.New("the user was logged out")
+	errShownAsGuest = errors.New("the page asked the user to log in")
+	errFalseLogout  = errors.New("the logout looked like a success, but was not saved")
+	errCookieLost   = errors.New("the logout was not saved, but the browser has lost its cookie")
+)
+
 var requests = []request{
 	{"page", preparePage},
 	{"login", prepareLogin},
@@ -62,12 +70,12 @@ func preparePage(t *testing.T, a *application) func() outcome {
 	return func() outcome {
 		page, err := user.Load()
 		return outcome{err, func() error {
-			if isGuestPage(page) {
-				return errors.New("the page asked the user to log in")
-			}
 			loggedIn, err := isLoggedIn(user)
-			if err == nil && !loggedIn {
-				return errors.New("the user was logged out")
+			switch {
+			case err == nil && !loggedIn:
+				return errLoggedOut
+			case isGuestPage(page):
+				return errShownAsGuest
 			}
 			return err
 		}}
@@ -99,9 +107,9 @@ func (send logout) prepare(t *testing.T, a *application) func() outcome {
 			case err != nil:
 				return err
 			case failure == nil && (inStore || inBrowser):
-				return errors.New("the logout looked like a success, but was not saved")
+				return errFalseLogout
 			case inStore && !inBrowser:
-				return errors.New("the logout was not saved, but the browser has lost its cookie")
+				return errCookieLost
 			}
 			return nil
 		}}

@@ -25,7 +25,7 @@ type fault struct {
 	run       func(served func()) // served returns when every user gets pages again
 }
 
-func startSite(t *testing.T, store string) (s site) {
+func startSite(t *testing.T, store string, recipes []recipe) (s site) {
 	const users = 3
 	for _, r := range recipes {
 		s = append(s, r.start(t, store, users))

@@ -27,7 +27,7 @@ var logins = map[string][2]string{
 // free, so the npm packages come from the checkout.
 func TestExamplesFromArchive(t *testing.T) {
 	need.Root(t)
-	need.Programs(t, "tar", "curl", "redis-cli", "npm")
+	need.Programs(t, "tar", "diff", "curl", "redis-cli", "npm")
 	dist := t.TempDir()
 	mustRun(t, harness.Root(), "go", "run", "./scripts/packaging", "-out", dist, "-platforms", "linux/"+runtime.GOARCH, "archive")
 	examples, err := os.ReadDir(filepath.Join(harness.Root(), "examples"))
@@ -37,8 +37,8 @@ func TestExamplesFromArchive(t *testing.T) {
 			top := t.TempDir()
 			mustRun(t, top, "tar", "--extract", "--strip-components", "1", "--file", filepath.Join(dist, releaseName+".tar.gz"))
 			dir, original := filepath.Join(top, "examples", example.Name()), filepath.Join(harness.Root(), "examples", example.Name())
-			if example.Name() == "php" { // no application, but a file for users to copy
-				mustRun(t, dir, "cmp", "SessionHandler.php", filepath.Join(original, "SessionHandler.php"))
+			if _, err := os.Stat(filepath.Join(original, "README.md")); err != nil { // no application, but files for users to copy
+				mustRun(t, top, "diff", "--recursive", dir, original)
 				return
 			}
 			if _, err := os.Stat(filepath.Join(dir, "package.json")); err == nil {

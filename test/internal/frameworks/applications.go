@@ -1,5 +1,5 @@
 // Package frameworks checks the session presets against real web frameworks. The applications in the directory sessions,
-// and that in spring, know nothing of Holdfast and have the same routes:
+// and that in spring, have the same routes:
 //
 //	POST /        logs in user 4711 or 815 with the password "secret": "welcome"
 //	GET /         counts the visit in the session: "4711 7", or "please log in"
@@ -20,7 +20,8 @@
 // At /note, way names a call with which some applications save a new session early: see crawlTargets.
 //
 // They listen on $PORT and use the store at $REDIS_PORT. $KEY_PREFIX, if set, goes into the framework's setting for the
-// prefix or namespace of its keys. The other directories hold the applications of docs/guide/frameworks.md.
+// prefix or namespace of its keys. With $REQUIRED_ONLY, they leave out the optional files of docs/guide/frameworks.md. The
+// other directories hold the applications of that guide.
 package frameworks
 
 import (
@@ -140,15 +141,16 @@ func goRun(library string) func(*testing.T) string {
 }
 
 func spring(t *testing.T) string {
-	return strings.Join(suite.Java(t, "spring", filepath.Join(root(), "spring")), " ") +
+	return strings.Join(suite.Java(t, "spring", filepath.Join(root(), "spring"), filepath.Join(harness.Root(), "examples", "spring")), " ") +
 		" --spring.data.redis.port=$REDIS_PORT ${KEY_PREFIX:+--spring.session.data.redis.namespace=$KEY_PREFIX}"
 }
 
 // Start runs the application of a row of the guide's table, and returns when it listens. It ends with the test.
-func Start(t *testing.T, name string, port int, store string) {
+func Start(t *testing.T, name string, port int, store string, env ...string) {
 	t.Helper()
-	i := slices.IndexFunc(applications, func(a application) bool { return a.name == name })
-	applications[i].start(t, port, &harness.Node{Addr: store})
+	a := applications[slices.IndexFunc(applications, func(a application) bool { return a.name == name })]
+	a.env = slices.Concat(a.env, env)
+	a.start(t, port, &harness.Node{Addr: store})
 }
 
 // start returns when the application listens. It ends with the test.

@@ -25,7 +25,7 @@ var expressSocket = application{name: "Express, Socket.IO", dir: "node", command
 
 // CheckStaleSocket shows what goes wrong if a socket keeps the session of its handshake.
 func CheckStaleSocket(t *testing.T) {
-	r := expressSocket.runOn(t, suite.Start(t).Nodes[0], "STALE=1")
+	r := expressSocket.runOn(t, suite.Start(t).Nodes[0], "REQUIRED_ONLY=1")
 	logInAgain := func() *browser {
 		b := r.newBrowser().logIn(user)
 		s := b.connect("websocket")
@@ -40,6 +40,17 @@ func CheckStaleSocket(t *testing.T) {
 	s := r.newBrowser().logIn(otherUser).connect("websocket")
 	r.replies(1, "SESSION", "REVOKE", "USER", otherUser)
 	s.emit("visit", otherUser+" 1")
+}
+
+// CheckGuestSocket shows that a guest without a cookie can send events, in the form of the application that env selects.
+func CheckGuestSocket(t *testing.T, env ...string) {
+	r := expressSocket.runOn(t, suite.Start(t).Nodes[0], env...)
+	for _, transport := range []string{"websocket", "polling"} {
+		s := r.newBrowser().connect(transport)
+		s.emit("visit", loggedOut)
+		s.emit("login "+user, "welcome")
+		s.emit("visit", user+" 1")
+	}
 }
 
 // CheckReloadingSocket pairs each way to log in with each way to end the session, after which the same user logs in again.
@@ -77,7 +88,7 @@ func CheckReloadingSocket(t *testing.T, transport string) {
 			b.sees(loggedOut)
 			if ending.deletes {
 				s.emit("visit", "closed")
-				s.emit("login "+user, "closed") // Reconnecting has created no session.
+				s.emit("visit", loggedOut) // after the reconnection
 				s.close()
 				s = logIn(b)
 			} else {
@@ -98,7 +109,7 @@ func (r run) broadcastsAfterRevoke(transport string) {
 	r.replies(1, "SESSION", "REVOKE", "USER", otherUser)
 	s.post("/broadcast", url.Values{"user": {otherUser}}, "1 received")
 	s.emit("visit", "closed")
-	s.emit("visit", "closed") // This waits for the reconnection.
+	s.emit("visit", loggedOut) // This waits for the reconnection.
 	s.post("/broadcast", url.Values{"user": {otherUser}}, "0 received")
 }
 
@@ -129,8 +140,11 @@ func (b *browser) connect(transport string) *socket {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.t.Context(), 5*time.Minute)
 	b.t.Cleanup(cancel)
-	cookie := b.client.Jar.Cookies(b.url)[0]
-	client := exec.CommandContext(ctx, "node", "socket-client.js", b.url.String(), transport, cookie.String())
+	var cookie string
+	for _, c := range b.client.Jar.Cookies(b.url) { // the session's, if there is one
+		cookie = c.String()
+	}
+	client := exec.CommandContext(ctx, "node", "socket-client.js", b.url.String(), transport, cookie)
 	client.Dir = filepath.Join(root(), "sessions", "node")
 	client.Stderr = os.Stderr
 	client.SysProcAttr = harness.EndWith(syscall.SIGKILL)

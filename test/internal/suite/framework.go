@@ -19,12 +19,17 @@ const AgentPort = "6379"
 // run is the shell command that starts it at 127.0.0.1:$PORT; for Spring Boot and ASP.NET Core, it has only the arguments.
 func StartFramework(t *testing.T, name, run string, port int, agent string) {
 	t.Helper()
-	_, agentPort, _ := strings.Cut(agent, ":")
 	files := FrameworkFiles(t, name)
+	UseAgent(files, agent)
+	StartFrameworkFrom(t, name, run, port, files)
+}
+
+// UseAgent edits FrameworkFiles so that they use the agent at another address.
+func UseAgent(files map[string]string, agent string) {
+	_, agentPort, _ := strings.Cut(agent, ":")
 	for file, text := range files {
 		files[file] = strings.ReplaceAll(text, AgentPort, agentPort)
 	}
-	StartFrameworkFrom(t, name, run, port, files)
 }
 
 // StartFrameworkFrom is like StartFramework with FrameworkFiles that the caller has configured.
@@ -90,7 +95,7 @@ func StartServer(t *testing.T, name, dir, run string, env ...string) {
 	})
 }
 
-// FrameworkFiles returns the texts of the files of an application.
+// FrameworkFiles returns the texts of the files of an application, and of those that its framework has in examples/ for users to copy.
 func FrameworkFiles(t *testing.T, name string) map[string]string {
 	t.Helper()
 	dir := strings.ToLower(strings.ReplaceAll(strings.Fields(name)[0], ".", ""))
@@ -98,11 +103,9 @@ func FrameworkFiles(t *testing.T, name string) map[string]string {
 	if err != nil || len(paths) == 0 {
 		t.Fatalf("no application for %s: %v", name, err)
 	}
-	if dir == "php" {
-		paths = append(paths, filepath.Join(harness.Root(), "examples", "php", "SessionHandler.php"))
-	}
+	examples, _ := filepath.Glob(filepath.Join(harness.Root(), "examples", dir, "*.*")) // The pattern is valid.
 	files := map[string]string{}
-	for _, path := range paths {
+	for _, path := range append(paths, examples...) {
 		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)

@@ -8,20 +8,22 @@ import (
 	"holdfast/test/kit/need"
 )
 
-// Java compiles the sources in a directory against installed libraries, and returns the command that runs their App. A
+// Java compiles the sources in some directories against installed libraries, and returns the command that runs their App. A
 // compiler warning fails the test.
-func Java(t *testing.T, libraries, dir string) []string {
+func Java(t *testing.T, libraries string, dirs ...string) []string {
 	t.Helper()
 	need.Programs(t, "javac", "java")
 	const quickStart = "-XX:TieredStopAtLevel=1"
 	classes := t.TempDir()
 	path := classes + ":" + filepath.Join(Installed(t, libraries), "*")
-	sources, err := filepath.Glob(filepath.Join(dir, "*.java"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	compile := exec.Command("javac", "-J"+quickStart, "-Xlint:all", "-Werror", "-proc:none", "-cp", path, "-d", classes)
-	compile.Args = append(compile.Args, sources...)
+	for _, dir := range dirs {
+		sources, err := filepath.Glob(filepath.Join(dir, "*.java"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		compile.Args = append(compile.Args, sources...)
+	}
 	if out, err := compile.CombinedOutput(); err != nil {
 		t.Fatalf("javac: %v\n%s", err, out)
 	}

@@ -5,16 +5,11 @@ builder.Logging.SetMinimumLevel(LogLevel.Warning);
 builder.Services.AddStackExchangeRedisCache(options =>
     options.Configuration = "127.0.0.1:6379,syncTimeout=12000,asyncTimeout=12000");
 builder.Services.AddSession();
+builder.Services.AddHttpContextAccessor();
+builder.Services.AddTransient<Microsoft.AspNetCore.Session.ISessionStore, Holdfast.StrictSessionStore>();
 
 var app = builder.Build();
 app.UseSession();
-app.Use(async (context, next) =>
-{
-    var session = context.Session;
-    await session.LoadAsync();
-    context.Response.OnStarting(() => session.CommitAsync());
-    await next(context);
-});
 
 app.MapPost("/", (HttpContext context) =>
 {
@@ -47,4 +42,37 @@ app.MapPost("/unset", (HttpContext context) =>
     return Results.Redirect("/");
 });
 
+app.MapGet("/act", async (HttpContext context, string before, string after, int status) =>
+{
+    string Run(string steps) => string.Concat(steps.Split(',').Select(step => Step(context, step)));
+    var text = Run(before);
+    context.Response.StatusCode = status;
+    await context.Response.WriteAsync(text);
+    if (after != "")
+    {
+        await context.Response.Body.FlushAsync();
+        await context.Response.WriteAsync(Run(after));
+    }
+});
+
 app.Run();
+
+static string Step(HttpContext context, string step)
+{
+    switch (step)
+    {
+        case "read":
+            return context.Session.GetString("note") ?? "";
+        case "write":
+            context.Session.SetString("note", context.Session.GetString("note") + "x");
+            break;
+        case "cookie":
+            context.Response.Cookies.Append("theme", "dark");
+            break;
+        case "large":
+            return new string('.', 300_000);
+        case "throw" or "database" or "redis":
+            throw new IOException(step);
+    }
+    return "";
+}

@@ -35,9 +35,9 @@ sealed class StandInCache : IDistributedCache
 
     public Task RemoveAsync(string key, CancellationToken token) => SendAsync("DEL", key);
 
-    // With the recipe, the session middleware calls none of the blocking methods.
-    public byte[] Get(string key) => throw new NotSupportedException();
+    public byte[]? Get(string key) => GetAsync(key, default).GetAwaiter().GetResult();
 
+    // A session calls none of the other blocking methods.
     public void Set(string key, byte[] value, DistributedCacheEntryOptions options) => throw new NotSupportedException();
 
     public void Refresh(string key) => throw new NotSupportedException();

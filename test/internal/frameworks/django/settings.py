@@ -1,4 +1,6 @@
 """The settings of a login with Django."""
+import os
+
 SECRET_KEY = 'of the tests'
 ALLOWED_HOSTS = ['127.0.0.1']
 ROOT_URLCONF = 'urls'
@@ -11,8 +13,13 @@ LOGGING = {
 
 AGENT = 'redis://127.0.0.1:6379?socket_timeout=12'
 CACHES = {
-    'default': {'BACKEND': 'stores.PrefixCache', 'LOCATION': AGENT, 'KEY_PREFIX': 'cache'},
+    'default': {'BACKEND': 'django.core.cache.backends.locmem.LocMemCache'},
     'sessions': {'BACKEND': 'django.core.cache.backends.redis.RedisCache', 'LOCATION': AGENT},
 }
-SESSION_ENGINE = 'stores'
+SESSION_ENGINE = 'django.contrib.sessions.backends.cache'
 SESSION_CACHE_ALIAS = 'sessions'
+
+if 'SHARED_CACHE' in os.environ:
+    CACHES['default'] = {'BACKEND': 'prefix_cache.PrefixCache', 'LOCATION': AGENT, 'KEY_PREFIX': 'cache'}
+
+SESSION_ENGINE = 'strict_sessions'

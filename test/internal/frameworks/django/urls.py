@@ -4,8 +4,10 @@ import os
 from asgiref.sync import sync_to_async
 from django.contrib.auth import SESSION_KEY
 from django.core.cache import cache
-from django.http import HttpResponse
+from django.db import DatabaseError
+from django.http import HttpResponse, StreamingHttpResponse
 from django.urls import path
+from redis import RedisError
 
 
 def home(request):
@@ -44,5 +46,38 @@ def clear(request):
     return HttpResponse('cleared')
 
 
-urlpatterns = [path(view.__name__, view) for view in (logout, unset, cached, clear)]
+def act(request):
+    def run(steps):
+        return ''.join(step(request, name) for name in steps.split(','))
+
+    def stream():
+        yield text
+        yield run(request.GET['after'])
+
+    text = run(request.GET['before'])
+    response = StreamingHttpResponse(stream()) if request.GET['after'] else HttpResponse(text)
+    response.status_code = int(request.GET['status'])
+    if 'cookie' in request.GET['before']:
+        response.set_cookie('theme', 'dark')
+    return response
+
+
+def step(request, name):
+    match name:
+        case 'read':
+            return request.session.get('note', '')
+        case 'write':
+            request.session['note'] = request.session.get('note', '') + 'x'
+        case 'large':
+            return '.' * 300_000
+        case 'throw':
+            raise RuntimeError(name)
+        case 'database':
+            raise DatabaseError(name)
+        case 'redis':
+            raise RedisError(name)
+    return ''
+
+
+urlpatterns = [path(view.__name__, view) for view in (logout, unset, cached, clear, act)]
 urlpatterns.append(path('', async_home if 'ASYNC' in os.environ else home))

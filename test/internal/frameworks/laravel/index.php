@@ -8,6 +8,7 @@ use Illuminate\Support\Facades\Cache;
 use Illuminate\Support\Facades\Route;
 
 require 'Illuminate/autoload.php';
+require __DIR__ . '/StrictSessionHandler.php';
 
 $_ENV['APP_CONFIG_CACHE'] = 'config.php';
 $_ENV['APP_PACKAGES_CACHE'] = 'packages.php';
@@ -19,16 +20,20 @@ $app->instance('request', $request);
 $kernel = $app->make(Foundation\Http\Kernel::class);
 $kernel->bootstrap();
 
-app('redis')->enableEvents();
-app('events')->listen(function (\Illuminate\Redis\Events\CommandExecuted $event) {
-    $error = $event->connection->client()->getLastError();
-    $event->connection->client()->clearLastError();
-    if (str_starts_with($error ?? '', 'ERR') && in_array($event->command, ['get', 'setex', 'del'])) {
-        throw new \RedisException($error);
-    }
-});
+app('session')->extend('redis', fn ($app) => new \App\StrictSessionHandler($app));
 
-Route::middleware(Illuminate\Session\Middleware\StartSession::class)->group(function () {
+$run = fn (?string $steps) => implode(array_map(fn (string $step) => match ($step) {
+    'read' => session('note'),
+    'write' => session()->put('note', session('note') . 'x'),
+    'cookie' => setcookie('theme', 'dark'),
+    'large' => str_repeat('.', 300_000),
+    'throw' => throw new RuntimeException($step),
+    'database' => throw new PDOException($step),
+    'redis' => var_export(app('redis')->setex('own', 0, 'x'), true), // The store refuses this TTL.
+    '' => '',
+}, explode(',', $steps ?? '')));
+
+Route::middleware(Illuminate\Session\Middleware\StartSession::class)->group(function () use ($run) {
     $user = 'login_web_' . sha1(Illuminate\Auth\SessionGuard::class); // The guard keeps its user under this name.
     Route::post('/', function () use ($user) {
         session()->regenerate();
@@ -46,6 +51,17 @@ Route::middleware(Illuminate\Session\Middleware\StartSession::class)->group(func
     });
     Route::get('/cached', fn () => Cache::rememberForever('word', fn () => request('word')));
     Route::get('/clear', fn () => Cache::flush() ? 'cleared' : 'refused');
+    Route::get('/act', function () use ($run) {
+        $text = $run(request('before'));
+        if (!request('after')) {
+            return new Illuminate\Http\Response($text, request('status'));
+        }
+        return new Symfony\Component\HttpFoundation\StreamedResponse(function () use ($run, $text) {
+            echo $text;
+            flush();
+            echo $run(request('after'));
+        }, request('status'));
+    });
 });
 
 $kernel->terminate($request, $kernel->handle($request)->send());

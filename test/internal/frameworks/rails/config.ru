@@ -9,10 +9,16 @@ class App < Rails::Application
   config.logger = Logger.new($stderr, level: :warn)
 
   agent = { url: 'redis://127.0.0.1:6379', read_timeout: 12, reconnect_attempts: 0 }
-  fail_page = ->(exception:, **) { raise Exception, exception.message }
-  sessions = ActiveSupport::Cache.lookup_store(:redis_cache_store, **agent, error_handler: fail_page)
-  config.session_store :cache_store, cache: sessions, expire_after: 1.day
-  config.cache_store = :redis_cache_store, { **agent, namespace: 'cache' }
+  sessions = ActiveSupport::Cache.lookup_store(:redis_cache_store, **agent)
+  config.session_store :cache_store, cache: sessions
+
+  config.cache_store = :memory_store
+  if ENV['SHARED_CACHE']
+    config.cache_store = :redis_cache_store, { **agent, namespace: 'cache' }
+  end
+
+  require 'raise_store_errors'
+  sessions.extend(RaiseStoreErrors)
 end
 
 class HomeController < ActionController::Base
@@ -47,6 +53,34 @@ class HomeController < ActionController::Base
     Rails.cache.clear
     render plain: 'cleared'
   end
+
+  def act
+    text = run(params[:before])
+    self.status = params[:status].to_i
+    return self.response_body = text if params[:after].empty?
+
+    self.response_body = Enumerator.new do |body|
+      body << text
+      body << run(params[:after])
+    end
+  end
+
+  private
+
+  def run(steps)
+    steps.split(',').map { |name| step(name) }.join
+  end
+
+  def step(name)
+    case name
+    when 'read' then session[:note]
+    when 'write' then session[:note] = "#{session[:note]}x"
+    when 'cookie' then cookies[:theme] = 'dark'
+    when 'large' then '.' * 300_000
+    when 'redis' then raise Redis::CommandError, name
+    else raise name
+    end
+  end
 end
 
 App.initialize!
@@ -57,5 +91,6 @@ App.routes.draw do
   post '/unset' => 'home#unset'
   get '/cached' => 'home#cached'
   get '/clear' => 'home#clear'
+  get '/act' => 'home#act'
 end
 run App

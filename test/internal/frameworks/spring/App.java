@@ -12,6 +12,7 @@ import java.util.Objects;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Import;
 import org.springframework.security.authentication.UsernamePasswordAuthenticationToken;
 import org.springframework.security.config.annotation.web.builders.HttpSecurity;
 import org.springframework.security.core.GrantedAuthority;
@@ -29,6 +30,7 @@ import org.springframework.web.bind.annotation.RestController;
 
 /** A login with Spring Boot: Spring Security's form login, and Spring Session. */
 @SpringBootApplication
+@Import(holdfast.KeepCookie.class)
 @RestController
 public class App {
     public static void main(String[] args) {

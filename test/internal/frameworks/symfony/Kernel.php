@@ -8,6 +8,7 @@ use Symfony\Bundle\SecurityBundle\SecurityBundle;
 use Symfony\Component\DependencyInjection\Loader\Configurator\ContainerConfigurator;
 use Symfony\Component\HttpFoundation\Request;
 use Symfony\Component\HttpFoundation\Response;
+use Symfony\Component\HttpFoundation\StreamedResponse;
 use Symfony\Component\HttpKernel;
 use Symfony\Component\Routing\Loader\Configurator\RoutingConfigurator;
 use Symfony\Component\Security\Core\Authentication\Token\Storage\TokenStorageInterface;
@@ -41,6 +42,7 @@ class Kernel extends HttpKernel\Kernel
         $routes->add('welcome', '/welcome')->controller([$this, 'welcome']);
         $routes->add('logout', '/logout');
         $routes->add('unset', '/unset')->controller([$this, 'unset']);
+        $routes->add('act', '/act')->controller([$this, 'act']);
     }
 
     public function visit(Request $request, TokenStorageInterface $tokens): Response
@@ -65,5 +67,32 @@ class Kernel extends HttpKernel\Kernel
         $tokens->setToken(null);
         $request->getSession()->getFlashBag()->set('message', $request->request->get('word'));
         return new Response('goodbye');
+    }
+
+    public function act(Request $request): Response
+    {
+        $text = $this->run($request, 'before');
+        if (!$request->query->get('after')) {
+            return new Response($text, $request->query->getInt('status'));
+        }
+        return new StreamedResponse(function () use ($request, $text) {
+            echo $text;
+            flush();
+            echo $this->run($request, 'after');
+        }, $request->query->getInt('status'));
+    }
+
+    private function run(Request $request, string $parameter): string
+    {
+        return implode(array_map(fn (string $step) => match ($step) {
+            'read' => $request->getSession()->get('note'),
+            'write' => $request->getSession()->set('note', $request->getSession()->get('note') . 'x'),
+            'cookie' => setcookie('theme', 'dark'),
+            'large' => str_repeat('.', 300_000),
+            'throw' => throw new \RuntimeException($step),
+            'database' => throw new \PDOException($step),
+            'redis' => throw new \RedisException($step),
+            '' => '',
+        }, explode(',', $request->query->get($parameter))));
     }
 }

@@ -8,11 +8,7 @@ require 'Symfony/Component/Yaml/autoload.php';
 require __DIR__ . '/Kernel.php';
 require __DIR__ . '/SessionStore.php';
 
-header_register_callback(function () {
-    if (http_response_code() >= 500) {
-        header_remove('Set-Cookie');
-    }
-});
+header_register_callback(fn () => header('X-Application: its own callback'));
 
 $kernel = new App\Kernel('prod', false);
 $request = Request::createFromGlobals();

@@ -3,12 +3,15 @@ framework:
     router:
         utf8: true
     session:
-        handler_id: App\SessionStore
+        handler_id: '%env(SESSION_URL)%'
         storage_factory_id: session.storage.factory.native
 
 services:
-    App\SessionStore:
+    _defaults:
         autoconfigure: true
+        autowire: true
+    App\SessionStore: ~ # Symfony's skeleton registers each class in src/.
+    session.handler: { class: App\SessionStore, arguments: ['%env(SESSION_URL)%'] }
 
 security:
     password_hashers:

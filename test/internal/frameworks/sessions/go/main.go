@@ -12,6 +12,8 @@ import (
 	"github.com/boj/redistore"
 	"github.com/gorilla/sessions"
 	"github.com/redis/go-redis/v9"
+
+	"holdfast/examples/gorilla"
 )
 
 func main() {
@@ -64,14 +66,21 @@ func withSCS(address string) http.Handler {
 }
 
 func withGorilla(address string) http.Handler {
-	store, err := redistore.NewRediStore(4, "tcp", address, "", "", []byte("of the tests"))
+	key := []byte("of the tests")
+	store, err := redistore.NewRediStore(10, "tcp", address, "", "", key)
 	check(err)
 	if prefix := os.Getenv("KEY_PREFIX"); prefix != "" {
 		store.SetKeyPrefix(prefix)
 	}
+	_, isRequiredOnly := os.LookupEnv("REQUIRED_ONLY")
+	if !isRequiredOnly {
+		store.SetSerializer(gorilla.Serializer{SessionSerializer: redistore.GobSerializer{}})
+	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		session, err := store.Get(r, "session")
-		check(err)
+		if !isRequiredOnly && gorilla.StoreFailed(err) {
+			panic(err)
+		}
 		var page string
 		text := func(name string) string {
 			value, _ := session.Values[name].(string)

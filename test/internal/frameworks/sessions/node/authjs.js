@@ -3,10 +3,16 @@ import { Auth, skipCSRFCheck } from '@auth/core'
 import { UnstorageAdapter } from '@auth/unstorage-adapter'
 import express from 'express'
 import { createStorage } from 'unstorage'
-import redis from 'unstorage/drivers/redis'
-import { page, pause, prefix, secret, url, visit } from './users.js'
+import redisDriver from 'unstorage/drivers/redis'
+import { throwStoreErrors } from '../../../../../examples/authjs/throw-store-errors.mjs'
+import { optional, page, pause, prefix, secret, url, visit } from './users.js'
 
-const storage = createStorage({ driver: redis({ url, base: prefix, commandTimeout: 12_000 }) })
+const driver = redisDriver({
+  url,
+  commandTimeout: 12_000,
+  base: prefix,
+})
+const storage = createStorage({ driver })
 const adapter = UnstorageAdapter(storage)
 let link
 
@@ -18,17 +24,18 @@ const config = {
   basePath: '/auth',
   providers: [{ id: 'mail', type: 'email', name: 'Mail', sendVerificationRequest: (request) => { link = request.url } }],
   callbacks: { session: ({ session }) => session },
-  logger: {
-    error (error) {
-      console.error(error)
-      if (['SessionTokenError', 'SignOutError'].includes(error.type)) throw error
-    },
-  },
+  ...optional({
+    logger: { error: throwStoreErrors(console.error) },
+  }),
 }
+
+// With the parameter "throw", the application's own code inside Auth.js fails.
+const fail = () => { throw new Error('of the application') }
+const configOf = (req) => ('throw' in req.query ? { ...config, callbacks: { session: fail }, events: { signOut: fail } } : config)
 
 async function auth (req, res, address, form) {
   const options = { headers: { cookie: req.headers.cookie ?? '' }, ...form && { method: 'POST', body: new URLSearchParams(form) } }
-  const response = await Auth(new Request(new URL(address, `http://${req.headers.host}/auth/`), options), config)
+  const response = await Auth(new Request(new URL(address, `http://${req.headers.host}/auth/`), options), configOf(req))
   res.append('Set-Cookie', response.headers.getSetCookie())
   return response
 }

@@ -6,13 +6,15 @@ import { createAuthMiddleware } from 'better-auth/api'
 import { fromNodeHeaders } from 'better-auth/node'
 import express from 'express'
 import Redis from 'ioredis'
-import { note, page, pause, prefix, secret, url } from './users.js'
+import { confirmSignOut } from '../../../../../examples/better-auth/confirm-sign-out.mjs'
+import { note, optional, page, pause, prefix, secret, url } from './users.js'
 
 const users = ['4711', '815', 'ada']
 const email = (id) => `${id}@example.com`
 
 const text = { type: 'string', defaultValue: '' }
 
+const client = new Redis(url, { commandTimeout: 12_000 })
 const auth = betterAuth({
   secret,
   baseURL: `http://127.0.0.1:${process.env.PORT}`,
@@ -21,16 +23,12 @@ const auth = betterAuth({
     user: users.map((id) => ({ id, name: id, email: email(id), createdAt: new Date(), updatedAt: new Date() })),
     account: users.map((id) => ({ id, userId: id, accountId: id, providerId: 'credential', password: 'secret' })),
   }),
-  secondaryStorage: redisStorage({ client: new Redis(url, { commandTimeout: 12_000 }), keyPrefix: prefix }),
+  secondaryStorage: redisStorage({ client, keyPrefix: prefix }),
   session: { additionalFields: { visits: { type: 'number', defaultValue: 0 }, cart: text, message: text } },
   emailAndPassword: { enabled: true, password: { verify: async ({ hash, password }) => hash === password } },
-  hooks: {
-    after: createAuthMiddleware(async (ctx) => {
-      if (ctx.path !== '/sign-out') return
-      const token = await ctx.getSignedCookie(ctx.context.authCookies.sessionToken.name, ctx.context.secret)
-      if (token) await ctx.context.secondaryStorage.delete(token)
-    }),
-  },
+  ...optional({
+    hooks: { after: createAuthMiddleware(confirmSignOut) },
+  }),
 })
 
 const reply = (res, { headers }, text) => res.set('Set-Cookie', headers.getSetCookie()).send(text)

@@ -1,19 +1,15 @@
-// express-own.js with Socket.IO, whose events login, logout and visit answer like the routes. With $STALE, a socket keeps the
-// session of its handshake.
+// express-own.js with Socket.IO, whose events login, logout and visit answer like the routes. With $REQUIRED_ONLY, a socket keeps
+// the session of its handshake.
 import { Server } from 'socket.io'
+import { reloadSession } from '../../../../../examples/socket.io/reload-session.mjs'
 import { app, call, sessions } from './express-base.js'
 import { server } from './express-own.js'
-import { visit } from './users.js'
+import { isRequiredOnly, visit } from './users.js'
 
 const io = new Server(server)
 io.engine.use(sessions)
-if (!process.env.STALE) {
-  io.on('connection', (socket) => {
-    socket.use((event, next) => {
-      if (!socket.request.session) return socket.conn.close()
-      socket.request.session.reload((err) => (err ? socket.conn.close() : next()))
-    })
-  })
+if (!isRequiredOnly) {
+  io.on('connection', reloadSession)
 }
 
 const events = {

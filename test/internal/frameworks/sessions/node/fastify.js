@@ -2,9 +2,10 @@
 import cookie from '@fastify/cookie'
 import formbody from '@fastify/formbody'
 import { Authenticator } from '@fastify/passport'
+import { RedisStore } from 'connect-redis'
 import fastify from 'fastify'
 import { createClient } from 'redis'
-import { FastifyStore } from './fastify-store.js'
+import { withCompareAndSet } from '../../../../../examples/fastify/compare-and-set.mjs'
 import { goodbye, note, page, passwords, prefix, secret, url, visit } from './users.js'
 
 const { default: session } = await import(process.env.FASTIFY_SESSION ?? '@fastify/session')
@@ -15,9 +16,11 @@ passport.registerUserSerializer(async (user) => user.id)
 passport.registerUserDeserializer(async (id) => ({ id }))
 
 const client = await createClient({ url, commandOptions: { timeout: 12_000 } }).on('error', console.error).connect()
+const store = withCompareAndSet(new RedisStore({ client }))
+store.prefix = prefix ?? store.prefix
 const app = fastify()
 app.register(formbody).register(cookie)
-app.register(session, { store: new FastifyStore({ client, prefix }), secret, cookie: { secure: false } })
+app.register(session, { store, secret, cookie: { secure: false } })
 app.register(passport.initialize()).register(passport.secureSession())
 
 const authenticate = passport.authenticate('local', { authInfo: false })
@@ -29,6 +32,10 @@ app.post('/', async function (request, reply) {
 app.get('/', (request) => visit(request.user, request.session, request.query))
 app.get('/page', async (request) => page(request.user?.id, request.session))
 app.post('/note', (request) => note(request.session, request.body))
+app.post('/cut', async (request) => {
+  request.session.message = '😀'.slice(0, 1) // as in a text that is shortened to some length
+  return 'noted'
+})
 app.post('/switch', async (request) => {
   request.session.set('passport', request.body.user)
   return 'switched'

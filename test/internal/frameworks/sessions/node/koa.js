@@ -10,8 +10,9 @@ passport.use(passwords)
 passport.serializeUser((user, done) => done(null, user.id))
 passport.deserializeUser((id, done) => done(null, { id }))
 
+const store = redisStore({ url, commandTimeout: 12_000 })
 const app = new Koa({ keys: [secret] })
-app.use(bodyParser()).use(session({ store: redisStore({ url, commandTimeout: 12_000 }), prefix }, app))
+app.use(bodyParser()).use(session({ store, prefix }, app))
 app.use(passport.initialize()).use(passport.session())
 
 const routes = {

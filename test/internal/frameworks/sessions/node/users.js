@@ -5,6 +5,9 @@ export const secret = 'of the tests, and of at least 32 characters'
 export const url = `redis://127.0.0.1:${process.env.REDIS_PORT}`
 export const prefix = process.env.KEY_PREFIX
 
+export const isRequiredOnly = 'REQUIRED_ONLY' in process.env
+export const optional = (options) => (isRequiredOnly ? {} : options)
+
 export const passwords = new Strategy({ usernameField: 'user' }, (id, password, done) => done(null, password === 'secret' && { id }))
 
 export async function pause (query) {

@@ -6,12 +6,6 @@ require 'Symfony/Bundle/FrameworkBundle/autoload.php';
 require 'Symfony/Bundle/SecurityBundle/autoload.php';
 require __DIR__ . '/Kernel.php';
 
-header_register_callback(function () {
-    if (http_response_code() >= 500) {
-        header_remove('Set-Cookie');
-    }
-});
-
 $kernel = new App\Kernel('prod', false);
 $request = Request::createFromGlobals();
 $kernel->terminate($request, $kernel->handle($request)->send());

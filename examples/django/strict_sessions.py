@@ -1,13 +1,16 @@
-from itertools import islice
+"""Django's session engine for caches, except that a failed read fails the request instead of deleting the cookie.
+
+See docs/guide/frameworks.md#django in Holdfast's source.
+"""
+from typing import Any
 
 from asgiref.sync import sync_to_async
 from django.contrib.sessions.backends import cache
-from django.core.cache.backends.redis import RedisCache
 from redis import RedisError
 
 
 class SessionStore(cache.SessionStore):
-    def load(self):
+    def load(self) -> dict[str, Any]:
         try:
             data = self._cache.get(self.cache_key)
         except RedisError:
@@ -16,15 +19,8 @@ class SessionStore(cache.SessionStore):
             data = None
         if data is None:
             self._session_key = None
-        return data or {}
+            return {}
+        return data
 
-    async def aload(self):
+    async def aload(self) -> dict[str, Any]:
         return await sync_to_async(self.load)()
-
-
-class PrefixCache(RedisCache):
-    def clear(self):
-        client = self._cache.get_client(write=True)
-        keys = client.scan_iter(f'{self.key_prefix}:*', count=1000)
-        while batch := list(islice(keys, 1000)):
-            client.delete(*batch)
