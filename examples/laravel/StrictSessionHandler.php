@@ -12,7 +12,7 @@ use RedisException;
 
 /**
  * Laravel's session handler for Redis, except that it also throws for the replies that begin with ERR, for which
- * phpredis only returns false. See docs/guide/frameworks.md#laravel in Holdfast's source.
+ * phpredis only returns false. It needs phpredis. See docs/guide/frameworks.md#laravel in Holdfast's source.
  */
 final class StrictSessionHandler extends CacheBasedSessionHandler
 {

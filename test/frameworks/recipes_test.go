@@ -34,8 +34,8 @@ type recipe struct {
 	prefix string // of its session keys; a recipe that changed it would log out the users of those who adopt it
 	logout string // the path that it has in place of /logout, if any
 	locks  bool   // its sessions, so that two tabs lose no count
-	caches bool   // in the store; the application then gets $SHARED_CACHE
-	shared bool   // it is an application of the presets' tests, which takes the form's way=unset at /logout in place of /unset
+	caches bool
+	shared bool // it is an application of the presets' tests, which takes the form's way=unset at /logout in place of /unset
 
 	requiredOnly bool // it leaves out the lines that wire in its section's optional file
 }
@@ -43,7 +43,6 @@ type recipe struct {
 const (
 	php          = "PHP_CLI_SERVER_WORKERS=8 php -q -d display_errors=0 -d log_errors=1 -d error_log=/dev/stderr -S 127.0.0.1:$PORT "
 	django       = "PYTHONPATH=$INSTALLED python3 -m django runserver --noreload --settings settings $PORT"
-	symfony      = "export $(cat settings.env); " + php + "index.php"
 	djangoPrefix = ":1:django.contrib.sessions.cache"
 	indexed      = "Spring Boot, indexed"
 	phpredis     = "PHP with phpredis's handler"
@@ -70,7 +69,7 @@ var recipes = []recipe{
 // allRecipes adds those that meet only refusals and failed commands, and not the faults of TestFrameworks.
 var allRecipes = append(slices.Clone(recipes),
 	recipe{name: "Spring Boot, logout in a controller", logout: "leave"},
-	recipe{name: "Symfony", run: symfony},
+	recipe{name: "Symfony", run: "env $(cat settings.env) " + php + "index.php"},
 	recipe{name: "ASP.NET Core", run: "--urls http://127.0.0.1:$PORT"},
 	recipe{name: "Fastify", shared: true},
 	recipe{name: "Koa", shared: true},
@@ -160,9 +159,6 @@ func (r recipe) start(t *testing.T, store string, users int) *application {
 	run := r.run
 	if r.needs != "" {
 		run = strings.ReplaceAll(run, "$INSTALLED", suite.Installed(t, r.needs))
-	}
-	if r.caches && r.run != "" {
-		run = "export SHARED_CACHE=1; " + run
 	}
 	port, err := strconv.Atoi(suite.UnusedPort(t))
 	must(t, err)

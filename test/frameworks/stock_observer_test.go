@@ -120,7 +120,7 @@ func (o *observer) accept(cookie *http.Cookie) string {
 	return fmt.Sprintf("cookie %v, lifetime %s", &attributes, durationClass(int64(lifetime.Seconds())))
 }
 
-// durationClass rounds seconds up to a power of two. The applications' lifetimes are minutes above the next lower one.
+// durationClass rounds seconds up to a power of two. A lifetime of the applications needs 44 s or more to fall into the next class.
 func durationClass(seconds int64) string {
 	if seconds <= 0 {
 		return fmt.Sprint(max(seconds, -1))

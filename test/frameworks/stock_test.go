@@ -24,16 +24,16 @@ type comparison struct {
 
 func comparisons() []comparison {
 	cached := []move{get("/cached?word=x")}
-	symfonyOptions := recipe{name: "Symfony, prefix and ttl", run: strings.Replace(symfony, "; ", `; SESSION_URL="$SESSION_URL&prefix=shop:&ttl=900"; `, 1)}
-	all := []comparison{
+	symfonyWithOptions := `SESSION_URL="$(cut -d= -f2- settings.env)&prefix=shop:&ttl=900" ` + php + "index.php"
+	return []comparison{
 		{recipe: recipeNamed("Express")},
 		{recipe: recipeNamed("Laravel"), acts: true, pages: cached},
 		{recipe: recipeNamed("Symfony"), acts: true},
-		{recipe: symfonyOptions},
-		{recipe: recipeNamed("Django"), acts: true, pages: cached},
+		{recipe: recipe{name: "Symfony, prefix and ttl", run: symfonyWithOptions}},
+		{recipe: withLocalCache("Django"), acts: true, pages: cached},
 		{recipe: recipeNamed("Django, async")},
 		{recipe: recipeNamed("Flask"), pages: cached},
-		{recipe: recipeNamed("Rails"), acts: true, pages: cached},
+		{recipe: withLocalCache("Rails"), acts: true, pages: cached},
 		{recipe: recipeNamed("Spring Boot"), acts: true, pages: cached},
 		{recipe: recipeNamed("Go")},
 		{recipe: recipeNamed("ASP.NET Core"), acts: true},
@@ -43,10 +43,13 @@ func comparisons() []comparison {
 		{recipe: recipeNamed("Auth.js"), pages: []move{get("/?throw"), post("/logout?throw", nil)}},
 		{recipe: recipeNamed("gorilla")},
 	}
-	for i := range all {
-		all[i].caches = false // A recipe must leave a cache in the application's memory there.
-	}
-	return all
+}
+
+// withLocalCache returns an application whose cache is in its own memory, where the recipe must leave it.
+func withLocalCache(name string) recipe {
+	r := recipeNamed(name)
+	r.run = "LOCAL_CACHE=1 " + r.run
+	return r
 }
 
 // stockForm returns the application with its framework's own store.

@@ -1,4 +1,4 @@
-"""The settings of a login with Django."""
+"""The settings of a login with Django. With $LOCAL_CACHE, its cache stays in its own memory."""
 import os
 
 SECRET_KEY = 'of the tests'
@@ -19,7 +19,7 @@ CACHES = {
 SESSION_ENGINE = 'django.contrib.sessions.backends.cache'
 SESSION_CACHE_ALIAS = 'sessions'
 
-if 'SHARED_CACHE' in os.environ:
+if 'LOCAL_CACHE' not in os.environ:
     CACHES['default'] = {'BACKEND': 'prefix_cache.PrefixCache', 'LOCATION': AGENT, 'KEY_PREFIX': 'cache'}
 
 SESSION_ENGINE = 'strict_sessions'

@@ -1,4 +1,4 @@
-# A login with Ruby on Rails.
+# A login with Ruby on Rails. With $LOCAL_CACHE, its cache stays in its own memory.
 require 'active_support/all'
 require 'action_controller/railtie'
 
@@ -13,7 +13,7 @@ class App < Rails::Application
   config.session_store :cache_store, cache: sessions
 
   config.cache_store = :memory_store
-  if ENV['SHARED_CACHE']
+  unless ENV['LOCAL_CACHE']
     config.cache_store = :redis_cache_store, { **agent, namespace: 'cache' }
   end
 
