@@ -32,10 +32,12 @@ type observer struct {
 	store   *harness.Conn
 	cookies map[string]string // by name
 	values  []string          // of all cookies so far; a description has the index in place of the value
+
+	hasTimedCookies bool // their values contain the current second, so a new value says nothing about the id
 }
 
 func newObserver(t *testing.T, a *application, store *harness.Node) *observer {
-	return &observer{t: t, address: fmt.Sprintf("127.0.0.1:%d", a.port), store: suite.DialNode(t, store)}
+	return &observer{t: t, address: fmt.Sprintf("127.0.0.1:%d", a.port), store: suite.DialNode(t, store), hasTimedCookies: a.name == "gorilla"}
 }
 
 func (o *observer) reset() {
@@ -102,8 +104,12 @@ func (o *observer) exchange(method, path string, form url.Values) *http.Response
 
 // accept stores or deletes a cookie, and describes it.
 func (o *observer) accept(cookie *http.Cookie) string {
-	if !slices.Contains(o.values, cookie.Value) {
-		o.values = append(o.values, cookie.Value)
+	value := cookie.Value
+	if o.hasTimedCookies && value != "" {
+		value = "timed"
+	}
+	if !slices.Contains(o.values, value) {
+		o.values = append(o.values, value)
 	}
 	lifetime := time.Duration(cookie.MaxAge) * time.Second
 	if cookie.MaxAge == 0 && !cookie.Expires.IsZero() {
@@ -114,7 +120,7 @@ func (o *observer) accept(cookie *http.Cookie) string {
 		delete(o.cookies, cookie.Name)
 	}
 	attributes := *cookie
-	attributes.Value = fmt.Sprint(slices.Index(o.values, cookie.Value))
+	attributes.Value = fmt.Sprint(slices.Index(o.values, value))
 	attributes.MaxAge = 0
 	attributes.Expires = time.Time{}
 	return fmt.Sprintf("cookie %v, lifetime %s", &attributes, durationClass(int64(lifetime.Seconds())))
