@@ -57,7 +57,8 @@ final class SessionStore extends RedisSessionHandler implements ResetInterface
         try {
             $this->client->clearLastError();
             $result = $command();
-            $error = $this->client->getLastError(); // For a reply that begins with ERR, phpredis only returns false.
+            // For a reply that begins with ERR, and for a failed send, phpredis only returns false.
+            $error = $this->client->getLastError() ?? ($result === false ? 'The connection has failed.' : null);
             return $error ? throw new RedisException($error) : $result;
         } catch (\Exception $failure) {
             $this->failed = true;

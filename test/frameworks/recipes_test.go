@@ -53,9 +53,9 @@ var recipes = []recipe{
 	{name: "PHP", run: php + "-c php.ini index.php", prefix: "PHPREDIS_SESSION:", locks: true},
 	{name: "PHP, phpredis 6", needs: "phpredis", prefix: "PHPREDIS_SESSION:", locks: true,
 		run: "PHP_INI_SCAN_DIR= " + php + "-c php.ini -d extension=$INSTALLED/redis.so index.php"},
-	{name: phpredis, run: php + "-c phpredis.ini phpredis.php", prefix: "PHPREDIS_SESSION:", locks: true},
+	{name: phpredis, run: php + "-c phpredis.ini -d auto_prepend_file=prepend.php phpredis.php", prefix: "PHPREDIS_SESSION:", locks: true},
 	{name: phpredis + ", version 6", needs: "phpredis", prefix: "PHPREDIS_SESSION:", locks: true,
-		run: "PHP_INI_SCAN_DIR= " + php + "-c phpredis.ini -d extension=$INSTALLED/redis.so phpredis.php"},
+		run: "PHP_INI_SCAN_DIR= " + php + "-c phpredis.ini -d extension=$INSTALLED/redis.so -d auto_prepend_file=prepend.php phpredis.php"},
 	{name: "Laravel", run: "env $(cat settings.env) " + php + "index.php", prefix: "laravel_database_laravel_cache:", caches: true},
 	{name: "Django", run: django, needs: "django", prefix: djangoPrefix, caches: true},
 	{name: "Django, async", run: "ASYNC=1 " + django, needs: "django", prefix: djangoPrefix},
@@ -81,6 +81,9 @@ var allRecipes = append(slices.Clone(recipes),
 // requiredRecipes have only the lines that their sections require.
 var requiredRecipes = []recipe{
 	required("Express"),
+	required("PHP"),
+	required(phpredis),
+	required(phpredis + ", version 6"),
 	required("Laravel"),
 	required("Symfony"),
 	required("Django"),
@@ -201,6 +204,10 @@ var sharedSources = map[string]string{
 
 // Each block of code in a recipe is in a file of its application, so that TestFrameworks runs what users copy.
 func TestFrameworkLines(t *testing.T) {
+	phpLogout, _ := codeInGuide(t, "When the store fails")
+	if !hasLines(suite.FrameworkFiles(t, "PHP")["pages.php"], phpLogout[0]) {
+		t.Errorf("PHP's application lacks these lines:\n%s", phpLogout[0])
+	}
 	for _, r := range slices.Concat(allRecipes, requiredRecipes) {
 		blocks, wiring := codeInGuide(t, r.section())
 		if len(blocks) == 0 {
