@@ -79,7 +79,7 @@ func (h phpHandler) run(v visit) []observation {
 	for i, s := range v.steps {
 		for _, o := range b.take(s) {
 			o.step = i + 1
-			o.value = sessionID.ReplaceAllStringFunc(o.value, number)
+			o.value = phpID.ReplaceAllStringFunc(o.value, number)
 			all = append(all, o)
 		}
 		var stored []string
@@ -93,7 +93,7 @@ func (h phpHandler) run(v visit) []observation {
 }
 
 var (
-	sessionID     = regexp.MustCompile(`\b[0-9a-f]{32}\b`)
+	phpID         = regexp.MustCompile(`\b[0-9a-f]{32}\b`)
 	downloadPiece = strings.Repeat("d", 1<<16)
 
 	// incidental matches what must differ between runs: times, amounts of memory, and the places in messages where the pool's

@@ -46,6 +46,10 @@ const (
 	djangoPrefix = ":1:django.contrib.sessions.cache"
 	indexed      = "Spring Boot, indexed"
 	phpredis     = "PHP with phpredis's handler"
+
+	// php -S prepends no file to a router script, so that application has to be the site's index.
+	unchangedPHP = "mv phpredis.php index.php && "
+	prepended    = "-c phpredis.ini -d auto_prepend_file=prepend.php"
 )
 
 var recipes = []recipe{
@@ -53,9 +57,9 @@ var recipes = []recipe{
 	{name: "PHP", run: php + "-c php.ini index.php", prefix: "PHPREDIS_SESSION:", locks: true},
 	{name: "PHP, phpredis 6", needs: "phpredis", prefix: "PHPREDIS_SESSION:", locks: true,
 		run: "PHP_INI_SCAN_DIR= " + php + "-c php.ini -d extension=$INSTALLED/redis.so index.php"},
-	{name: phpredis, run: php + "-c phpredis.ini -d auto_prepend_file=prepend.php phpredis.php", prefix: "PHPREDIS_SESSION:", locks: true},
+	{name: phpredis, run: unchangedPHP + php + prepended, prefix: "PHPREDIS_SESSION:", locks: true},
 	{name: phpredis + ", version 6", needs: "phpredis", prefix: "PHPREDIS_SESSION:", locks: true,
-		run: "PHP_INI_SCAN_DIR= " + php + "-c phpredis.ini -d extension=$INSTALLED/redis.so -d auto_prepend_file=prepend.php phpredis.php"},
+		run: unchangedPHP + "PHP_INI_SCAN_DIR= " + php + prepended + " -d extension=$INSTALLED/redis.so"},
 	{name: "Laravel", run: "env $(cat settings.env) " + php + "index.php", prefix: "laravel_database_laravel_cache:", caches: true},
 	{name: "Django", run: django, needs: "django", prefix: djangoPrefix, caches: true},
 	{name: "Django, async", run: "ASYNC=1 " + django, needs: "django", prefix: djangoPrefix},
