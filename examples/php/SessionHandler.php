@@ -35,7 +35,8 @@ final class SessionHandler implements
         return reply or 0
         LUA;
     private const LOCK_EXPIRED = -1;
-    private const LOCK_RETRY_MICROSECONDS = 20_000;
+    private const MIN_RETRY_SECONDS = 0.02;
+    private const MAX_RETRY_SECONDS = 0.25;
     private const NO_EXPIRY = -1;
     private const RESERVE_BYTES = 65_536;
 
@@ -246,7 +247,8 @@ final class SessionHandler implements
             return $this->locked[$key];
         }
         $options = ['NX', 'EX' => $this->lockSeconds];
-        $checkAt = self::seconds() + $this->lockSeconds;
+        $began = self::seconds();
+        $checkAt = $began + $this->lockSeconds;
         $lastData = null;
         while (true) {
             [$isLocked, $data] = $this->ask(
@@ -260,12 +262,19 @@ final class SessionHandler implements
                 $this->requireExpiry("{$key}_LOCK");
                 $checkAt += $this->lockSeconds;
             }
-            usleep(self::LOCK_RETRY_MICROSECONDS);
+            self::backOff(self::seconds() - $began);
         }
         $isDeleted = $data === false && $lastData !== null;
         $this->lockedAt = self::seconds();
         $this->locked[$key] = (object) ['data' => $lastData, 'isOpen' => false, 'isDeleted' => $isDeleted];
         return $this->locked[$key];
+    }
+
+    /** Sleeps for a tenth of the time that the page has waited for a lock, because each attempt is a write. */
+    private static function backOff(float $waited): void
+    {
+        $seconds = min(max($waited / 10, self::MIN_RETRY_SECONDS), self::MAX_RETRY_SECONDS);
+        usleep((int) ($seconds * 1e6));
     }
 
     /** Fails if a lock could last forever, as those of phpredis's handler can without redis.session.lock_expire. */

@@ -19,11 +19,8 @@ type phpSetup struct{ name, ini string }
 
 // phpSetups returns the guide's recipes for an application whose code cannot change.
 func phpSetups(t *testing.T, agent string) []phpSetup {
-	_, port, _ := strings.Cut(agent, ":")
 	files := suite.FrameworkFiles(t, "PHP")
-	for name, text := range files {
-		files[name] = strings.ReplaceAll(text, suite.AgentPort, port)
-	}
+	suite.UseAgent(files, agent)
 	dir := t.TempDir()
 	writeTree(t, dir, files)
 	prepend := fmt.Sprintf("auto_prepend_file = %q\n", filepath.Join(dir, "prepend.php"))

@@ -210,24 +210,15 @@ func TestPHPHandlerBrokenConnection(t *testing.T) {
 
 // breakAfter returns the address of a proxy that resets each connection once the client has sent some bytes.
 func breakAfter(t *testing.T, store string, bytes int64) string {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	t.Cleanup(func() { listener.Close() })
-	go func() {
-		for {
-			client, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			server, err := net.Dial("tcp", store)
-			if err == nil {
-				go io.Copy(client, server)
-				io.CopyN(server, client, bytes)
-				server.Close()
-			}
-			client.(*net.TCPConn).SetLinger(0)
-			client.Close()
+	return listen(t, func(client *net.TCPConn) {
+		defer client.Close()
+		client.SetLinger(0)
+		server, err := net.Dial("tcp", store)
+		if err != nil {
+			return
 		}
-	}()
-	return listener.Addr().String()
+		defer server.Close()
+		go io.Copy(client, server)
+		io.CopyN(server, client, bytes)
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"holdfast/test/internal/suite"
@@ -174,6 +175,23 @@ func TestPHPHandlerRoundTrips(t *testing.T) {
 			t.Errorf("without replies, the page shows %q", got)
 		}
 	})
+}
+
+// A page that waits for a lock asks less and less often. At its first pace, it would ask 150 times in 3 s.
+func TestPHPHandlerBacksOff(t *testing.T) {
+	store := suite.StartRedis(t)
+	var attempts atomic.Int64
+	counter := relay(t, func() (net.Conn, error) { return net.Dial("tcp", store.Addr) }, func(command []string) []string {
+		if command[0] == "SET" {
+			attempts.Add(1)
+		}
+		return command
+	})
+	suite.MustDo(t, store, "SET", knownKey, "n|i:1;")
+	suite.MustDo(t, store, "SET", knownLock, "other", "EX", "3")
+	if got := pageOf(t, nil, counter)("", count); got != "2" || attempts.Load() > 50 {
+		t.Errorf("the page shows %q after %d attempts", got, attempts.Load())
+	}
 }
 
 // Hosts can switch one at a time: pages with either handler count in one session, and lose nothing.

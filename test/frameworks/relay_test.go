@@ -13,6 +13,11 @@ import (
 // relay passes each connection on to one from dial, and returns its own address. If edit is not nil, it replaces each command,
 // or resets the connection by returning nil.
 func relay(t *testing.T, dial func() (net.Conn, error), edit func(command []string) []string) string {
+	return listen(t, func(client *net.TCPConn) { passOn(client, dial, edit) })
+}
+
+// listen serves each connection to the address that it returns, until the test ends.
+func listen(t *testing.T, serve func(client *net.TCPConn)) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	t.Cleanup(func() { listener.Close() })
@@ -22,7 +27,7 @@ func relay(t *testing.T, dial func() (net.Conn, error), edit func(command []stri
 			if err != nil {
 				return
 			}
-			go passOn(client.(*net.TCPConn), dial, edit)
+			go serve(client.(*net.TCPConn))
 		}
 	}()
 	return listener.Addr().String()
