@@ -36,7 +36,7 @@ const (
 // backupParts lists, by AUX field name, the parts of the state that a full backup contains. It is an allowlist, so that
 // a part added later, which may hold a secret, stays out of backups by default.
 var backupParts = []string{"holdfast-version", "holdfast-index", "holdfast-clock", "holdfast-clock-set-back", "holdfast-cluster",
-	settingAux, "holdfast-scripts", "holdfast-user", "holdfast-policies", "holdfast-functions", sessionsAux}
+	settingAux, "holdfast-scripts", "holdfast-user", "holdfast-policies", "holdfast-functions", sessionsAux, jobsAux}
 
 // clusterSettings are the settings that describe the cluster rather than its data, so a full backup omits them.
 var clusterSettings = []string{NodeMemorySetting, BackupRecordSetting, BackupRequestSetting, RestoreNoteSetting, MigrationSetting}

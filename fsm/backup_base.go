@@ -32,9 +32,12 @@ func LoadBase(r io.Reader) (m *Machine, isBase bool, err error) {
 	return m, isBase, err
 }
 
-// Detach prepares the state for bootstrapping a new cluster, by dropping everything that a full backup omits. A
-// non-empty note becomes the value of RestoreNoteSetting.
+// Detach prepares the state for bootstrapping a new cluster, by dropping everything that a full backup omits. It
+// first finishes the large revokes, so that the cluster has their whole effect. A non-empty note becomes the value of
+// RestoreNoteSetting.
 func (m *Machine) Detach(note string) {
+	m.finishJobs()
+	m.jobs = sessionJobs{}
 	empty := New()
 	for _, p := range parts {
 		if !inBackup(p.aux, "") {

@@ -67,6 +67,9 @@ func (m *Machine) evict(rng *Rand) bool {
 
 // evictKey deletes a key to free its memory, and notifies clients of the eviction.
 func (m *Machine) evictKey(db int, s slot) {
+	if m.endIfRevoked(db, s) {
+		return
+	}
 	m.dbs[db].delete(s.hash, s.keyBytes(), m.epoch)
 	m.sessionLost(db, s)
 	m.evicted++

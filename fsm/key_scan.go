@@ -147,7 +147,7 @@ func (tx *Tx) scan(cursor uint64, count int, visit func(*slot)) (next uint64) {
 			next = position
 			return false
 		}
-		if tx.alive(s) {
+		if tx.alive(tx.db, s) {
 			visit(s)
 		}
 		visited++
@@ -171,7 +171,7 @@ func (tx *Tx) scanFor(user *User, cursor uint64, count int, visit func(*slot)) (
 			return false
 		}
 		tx.visits(1)
-		if user.seesKeyIn(tx.db, s.keyBytes()) && tx.alive(s) {
+		if user.seesKeyIn(tx.db, s.keyBytes()) && tx.alive(tx.db, s) {
 			visit(s)
 		}
 		return true

@@ -82,8 +82,10 @@ func (m *Machine) reap(limit int) {
 			return
 		case next == m.dbs[db].nextKey():
 			first := m.dbs[db].keys.first()
-			m.dbs[db].delete(first.hash, first.keyBytes(), m.epoch)
-			m.reportExpiredKey(db, first)
+			if !m.endIfRevoked(db, first) {
+				m.dbs[db].delete(first.hash, first.keyBytes(), m.epoch)
+				m.reportExpiredKey(db, first)
+			}
 			budget--
 		default:
 			first, _ := m.dbs[db].timedHashes.First()
@@ -127,6 +129,9 @@ func (d *database) nextField() Millis {
 // left.
 func (m *Machine) reapFields(db int, first timedHash, limit int) int {
 	d := m.dbs[db]
+	if m.endIfRevoked(db, d.keys.get(first.hash, first.object.keyBytes())) {
+		return 1
+	}
 	s := *d.own(first.hash, first.object.keyBytes(), m.epoch)
 	h := s.value().(*hash)
 	reaped := h.deleteExpired(m.clock, limit)

@@ -49,7 +49,7 @@ type rdbVisitor struct {
 	library func(source []byte) error // receives the source of each function library; may be nil
 
 	// lenient accepts two defects that Redis has written: empty collections, which are passed with a nil value, and
-	// streams whose stored length is wrong.
+	// streams whose stored length is wrong. It also obeys revokedMark, as Redis does.
 	lenient bool
 }
 
@@ -88,7 +88,11 @@ func (r *rdbReader) file(visit rdbVisitor) error {
 		case rdbenc.OpExpireMillis:
 			k.deadline, err = r.deadline(8)
 		case rdbenc.OpExpire:
-			k.deadline, err = r.deadline(4)
+			var deadline Millis
+			deadline, err = r.deadline(4)
+			if visit.lenient || deadline != revokedMark*1000 {
+				k.deadline = deadline
+			}
 		case rdbenc.OpResizeDB:
 			err = r.SkipLengths(2)
 		case rdbenc.OpSlotInfo:

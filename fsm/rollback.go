@@ -134,6 +134,13 @@ func (u *rollbackLog) add(rollback func()) {
 	}
 }
 
+// without runs change without recording it. The caller must have recorded its inverse.
+func (u *rollbackLog) without(change func()) {
+	defer func(recording bool) { u.recording = recording }(u.recording)
+	u.recording = false
+	change()
+}
+
 // Record implements container.UndoLog.
 func (u *rollbackLog) Record(undo func()) { u.add(undo) }
 

@@ -168,11 +168,15 @@ func (tx *Tx) answerable(f *sessionFilter) error {
 	}
 	for db, d := range tx.m.dbs {
 		if pass := d.sessions.Pass; pass.Incomplete && (f.db < 0 || f.db == db) {
-			return NewError("TRYAGAIN", fmt.Sprintf("existing sessions are being indexed (database %d: %d%%); the command did not run",
-				db, pass.Cursor/(math.MaxUint64/100+1)))
+			return errIndexing(db, pass)
 		}
 	}
 	return nil
+}
+
+func errIndexing(db int, pass session.Pass) error {
+	return NewError("TRYAGAIN", fmt.Sprintf("existing sessions are being indexed (database %d: %d%%); the command did not run",
+		db, pass.Cursor/(math.MaxUint64/100+1)))
 }
 
 // mayUse reports whether the client's ACL rules let the current command use a key of a database in the given ways,

@@ -15,18 +15,24 @@ const fallbackFenceMillis = 60_000
 func (m *Machine) endSession(db int, rule *session.Rule, r session.Record, s slot) {
 	duration := cmp.Or(rule.Fence, fallbackFenceMillis)
 	m.fence(db, rule, r, duration, true)
+	if kept := m.removeSession(db, rule, r, s); kept {
+		m.fence(db, rule, r, duration, false)
+	}
+}
+
+// removeSession is endSession without the fence. It reports whether the key is kept, which Spring Session needs.
+func (m *Machine) removeSession(db int, rule *session.Rule, r session.Record, s slot) (kept bool) {
 	if r.User != session.Nobody {
 		m.tally(&m.sessions.totals.Endings)
 	}
 	if m.isIndexedBySpring(db, rule, s) {
 		m.leaveSpringIndex(db, rule, s)
-		kept := m.endAsSpringDoes(db, rule, s)
-		if kept {
-			m.fence(db, rule, r, duration, false)
-			return
-		}
+		kept = m.endAsSpringDoes(db, rule, s)
 	}
-	m.deleteKey(db, r.ID, s)
+	if !kept {
+		m.deleteKey(db, r.ID, s)
+	}
+	return kept
 }
 
 // deleteKey deletes a key and its index record, and notifies clients as DEL does. It sets no fence.

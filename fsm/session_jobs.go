@@ -21,17 +21,12 @@ import (
 //     failovers and snapshots, even if its client, agent or node is gone.
 //  2. A command without the option JOB is atomic at any size. That covers transactions, scripts, and agents of earlier
 //     releases. So is a command that has at most maxAtomicSessions records to visit.
-//  3. A revoke repeats its walk until one finds nothing or fits into a single step, because a RENAME or a new session
-//     id can move a session behind the cursor. REVOKE thus also ends the user's sessions that begin while it runs, as
-//     if it had run at its end; after maxOpenWalks it spares further logins, so that it ends. REVOKEALL spares all
-//     logins after its start. Until maxOpenWalks, a walk during which a session has moved is repeated even if it found
-//     nothing: see noteMove.
-//  4. A revoke has the permissions that its client had at the start. If those may not cover all sessions, a first walk
-//     only checks them, so that a refused revoke ends none.
+//  3. A revoke ends its sessions in its first entry, and its job only removes their keys: see session_revoked.go.
+//  4. A revoke has the permissions that its client had at the start, and a refused one ends no session.
 //  5. The jobs take turns, so a long one does not hold up the others. Jobs for the same user run in order.
 //  6. The replies of the last maxJobs revokes are retained, so asking for one is safe to repeat.
 //
-// TestLargeRevokeModel and TestLargeCap guard these rules, and TestLargeRevokeThroughFailures in test/sim guards
+// TestLargeRevokeIsAtomic and TestLargeCap guard these rules, and TestLargeRevokeThroughFailures in test/sim guards
 // rule 1. See docs/internals/keyspace.md#large-jobs.
 type sessionJobs struct {
 	lastID  uint64
@@ -47,13 +42,12 @@ type sessionJob struct {
 
 	kept []session.Handle // for the policy CAP: the sessions before the cursor that are within the limit so far
 
-	args     [][]byte // the revoke's command line; nil for the policy CAP
-	client   *User    // the revoke's Tx.user
-	checking bool     // the current walk only checks the client's permissions
-	before   int64    // if not 0, sessions that began at this time or later are spared
-	walks    uint64   // number of complete walks
-	found    bool     // the current walk has ended a session, or may have missed one
-	ended    uint64   // number of sessions ended so far
+	args   [][]byte // the revoke's command line; nil for the policy CAP
+	client *User    // the revoke's Tx.user
+	ended  uint64   // number of sessions ended so far
+
+	inForce bool // the revoke began under the rule atomicRevokes; otherwise it uses revokeV7
+	revokeV7
 }
 
 // jobResult is the reply to the revoke that has started the job with the given id.
@@ -66,7 +60,6 @@ type jobResult struct {
 const (
 	maxAtomicSessions = 5000 // index records that a SESSION command may visit while other clients wait
 	maxJobs           = 1024 // limit on the running revokes, on the running jobs for CAP, and on the retained replies
-	maxOpenWalks      = 8    // walks of a SESSION REVOKE that also end the sessions which began after its start
 )
 
 var (
@@ -148,22 +141,17 @@ func (j *sessionJob) owner() string {
 	return j.client.Name
 }
 
-// noteMove makes each revoke that may have to end the session of record r walk again, because that session has moved to
-// another key, which the current walk may have passed.
-func (m *Machine) noteMove(r session.Record) {
-	if r.User == session.Nobody && !r.Unreadable {
-		return
-	}
-	for _, j := range m.jobs.running {
-		isCovered := (j.user == session.Nobody || j.user == r.User) && (j.before == 0 || r.BeganBefore(j.before, int64(m.clock)))
-		if isCovered && !j.isCap() && !j.found && j.walks < maxOpenWalks {
-			j.found = true
-			m.rollback.add(func() { j.found = false })
+// countEnded adds n to the number of sessions that a revoke has ended.
+func (all *sessionJobs) countEnded(id, n uint64, rollback *rollbackLog) {
+	for _, j := range all.running {
+		if j.id == id {
+			j.ended += n
+			rollback.add(func() { j.ended -= n })
 		}
 	}
 }
 
-// takeTurn removes and returns the first running job that waits for no earlier job of its user.
+// takeTurn returns the first running job that waits for no earlier job of its user, and moves it to the end.
 func (all *sessionJobs) takeTurn() *sessionJob {
 	oldest := map[session.User]uint64{}
 	for _, j := range all.running {
@@ -173,7 +161,7 @@ func (all *sessionJobs) takeTurn() *sessionJob {
 	}
 	i := slices.IndexFunc(all.running, func(j *sessionJob) bool { return j.id == oldest[j.user] })
 	j := all.running[i]
-	all.running = slices.Delete(all.running, i, i+1)
+	all.running = append(slices.Delete(all.running, i, i+1), j)
 	return j
 }
 
@@ -185,17 +173,18 @@ func (m *Machine) stepJobs() {
 	}
 	j := all.takeTurn()
 	tx := Tx{m: m, now: m.clock, user: j.client}
+	finish := func() { all.running = all.running[:len(all.running)-1] }
 	if j.isCap() {
-		if done := tx.stepCap(j); !done {
-			all.running = append(all.running, j)
+		if done := tx.stepCap(j); done {
+			finish()
 		}
 		return
 	}
 	reply := tx.stepRevoke(j)
 	if reply == nil {
-		all.running = append(all.running, j)
 		return
 	}
+	finish()
 	if reply.IsError() {
 		reply = append(Reply("+"+jobFailed), reply[1:]...)
 	}

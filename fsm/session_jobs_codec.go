@@ -7,9 +7,11 @@ import (
 	"holdfast/fsm/wire"
 )
 
+const jobsAux = "holdfast-session-jobs"
+
 // jobsPart is the element of the package-level table named parts that snapshots and restores sessionJobs.
 var jobsPart = part{
-	aux: "holdfast-session-jobs",
+	aux: jobsAux,
 	freeze: func(s *state) frozenPart {
 		data := s.jobs.encode()
 		return oneField(s.jobs.lastID != 0, func() []byte { return data })
@@ -23,7 +25,7 @@ var jobsPart = part{
 
 // encode serializes the jobs:
 //
-//	last id | count | { job } | count | { id | owner | reply }
+//	last id | count | { job } | count | { id | owner | reply } | { the position of a job that has inForce }
 //	job: id | user | group | handle | count | { kept handle } | count | { argument } | ACL user | checking | before |
 //	     walks | found | ended
 func (all *sessionJobs) encode() []byte {
@@ -38,6 +40,11 @@ func (all *sessionJobs) encode() []byte {
 		e.Uint(r.id)
 		e.String(r.owner)
 		e.Bytes(r.reply)
+	}
+	for i, j := range all.running {
+		if j.inForce {
+			e.Uint(uint64(i))
+		}
 	}
 	return e.Buf
 }
@@ -74,6 +81,13 @@ func decodeSessionJobs(data []byte) (all sessionJobs, err error) {
 	}
 	for range d.Count() {
 		all.results = append(all.results, jobResult{d.Uint(), d.String(), bytes.Clone(d.Bytes())})
+	}
+	for d.Left() > 0 && d.Err == nil {
+		if i := d.Uint(); i < uint64(len(all.running)) {
+			all.running[i].inForce = true
+		} else {
+			d.Fail()
+		}
 	}
 	return all, d.Err
 }

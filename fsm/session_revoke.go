@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 
 	"holdfast/fsm/session"
 )
@@ -86,14 +87,19 @@ func (tx *Tx) needsJob(f *sessionFilter) bool {
 	return f.allowsJob && f.handle == nil && tx.limited && tx.m.hasManySessions(f.user)
 }
 
-// startRevoke starts the job of a large revoke. It ends no session itself, but sets the block.
+// startRevoke ends the sessions of a large revoke, sets its block, and starts the job that removes their keys.
 func (tx *Tx) startRevoke(f *sessionFilter, args [][]byte) (Reply, error) {
 	if err := tx.answerable(f); err != nil {
 		return nil, err
 	}
-	j := &sessionJob{user: f.user, client: tx.user, before: f.before, checking: !tx.mayDeleteAll(f, args)}
+	j := &sessionJob{user: f.user, client: tx.user, inForce: tx.since(atomicRevokes)}
 	for _, arg := range args {
 		j.args = append(j.args, bytes.Clone(arg))
+	}
+	if !j.inForce {
+		j.revokeV7 = revokeV7{before: f.before, checking: !tx.mayDeleteAll(f, args)}
+	} else if err := tx.checkLargeRevoke(f, args); err != nil {
+		return nil, err
 	}
 	earlier := tx.m.jobs
 	if !tx.m.jobs.start(j) {
@@ -101,22 +107,87 @@ func (tx *Tx) startRevoke(f *sessionFilter, args [][]byte) (Reply, error) {
 	}
 	tx.m.rollback.add(func() { tx.m.jobs = earlier })
 	tx.charge(maxAtomicSessions) // for counting the sessions
+	if j.inForce {
+		tx.putInForce(j.id, f, args)
+	}
 	tx.m.block(f)
 	return tx.m.jobs.replyOf(j.id, tx.user)
 }
 
-// stepRevoke takes one step of a revoke's job. It returns the revoke's reply, or nil if the job is not complete.
-func (tx *Tx) stepRevoke(j *sessionJob) Reply {
-	done, err := tx.revokeNext(j)
-	switch {
-	case err != nil && j.ended > 0:
-		return ErrorReply(ErrPartlyRevoked(int64(j.ended), ErrorReply(err)))
-	case err != nil:
-		return ErrorReply(err)
-	case done:
-		return Int(int64(j.ended))
+// checkLargeRevoke returns an error if a large revoke must end no session. It walks the index only for a client that may
+// read some keys without being allowed to delete them.
+func (tx *Tx) checkLargeRevoke(f *sessionFilter, args [][]byte) error {
+	for db, d := range tx.m.dbs {
+		// An unreadable key that was indexed before classifiedSessions may turn out not to be a session.
+		if f.user == session.Nobody && d.sessions.Census(0).Unreadable > 0 && d.sessions.Pass.Running {
+			return errIndexing(db, d.sessions.Pass)
+		}
+	}
+	if tx.mayDeleteAll(f, args) || !slices.ContainsFunc(tx.user.Selectors, hasReadOnlyKeys) {
+		return nil
+	}
+	for next := new(session.Position); next != nil; {
+		var found []liveSession
+		found, next = tx.findNext(f, args, *next, revokeStep)
+		if err := tx.checkRevoke(found, args); err != nil {
+			return err
+		}
 	}
 	return nil
+}
+
+func hasReadOnlyKeys(s Selector) bool {
+	return slices.ContainsFunc(s.Keys, func(k KeyPattern) bool { return !k.Write })
+}
+
+// putInForce ends the sessions of a large revoke, which the job with the given id will remove.
+func (tx *Tx) putInForce(job uint64, f *sessionFilter, args [][]byte) {
+	v := session.Revoke{Job: job, At: int64(tx.now), Policies: tx.m.policies().ofSessions(),
+		User: f.user, Before: f.before, Except: f.except, Prefix: f.prefix}
+	for db, d := range tx.m.dbs {
+		if f.db >= 0 && f.db != db || d.sessions.Size(f.user, 0) == 0 {
+			continue
+		}
+		v.Patterns = tx.deletablePatterns(args, db)
+		d.sessions.BeginRevoke(v, tx.m.rollback.add)
+	}
+	tx.m.allChanged = true // client-side caches must drop the sessions, whose keys are not known yet
+}
+
+// deletablePatterns returns the glob patterns of the keys in a database that the client's ACL rules let the current
+// command read and delete.
+func (tx *Tx) deletablePatterns(args [][]byte, db int) (patterns []string) {
+	if tx.user == nil {
+		return []string{"*"}
+	}
+	for _, s := range tx.user.Selectors {
+		if !s.AllowsDatabase(db) || !allowsCommand(&s, tx.command, args) {
+			continue
+		}
+		if s.AllKeys {
+			return []string{"*"}
+		}
+		for _, k := range s.Keys {
+			if k.Read && k.Write {
+				patterns = append(patterns, k.Pattern)
+			}
+		}
+	}
+	return patterns
+}
+
+// stepRevoke takes one step of a revoke's job. It returns the revoke's reply, or nil if the job is not complete.
+func (tx *Tx) stepRevoke(j *sessionJob) Reply {
+	if !j.inForce {
+		return tx.stepRevokeV7(j)
+	}
+	if f, err := tx.parseRevoke(j.args); err == nil { // it fails only if the option DB names a dropped database
+		tx.m.block(&f) // renew the block, so that its duration counts from the end of the job
+	}
+	if done := tx.removeRevoked(j); !done {
+		return nil
+	}
+	return Int(int64(j.ended))
 }
 
 // ErrPartlyRevoked returns the error for a revoke that has failed with the error reply cause after it had ended some
@@ -124,54 +195,6 @@ func (tx *Tx) stepRevoke(j *sessionJob) Reply {
 func ErrPartlyRevoked(ended int64, cause Reply) error {
 	return NewError("UNCERTAIN", fmt.Sprintf("%d sessions were revoked and others may remain; run the command again: %s",
 		ended, bytes.TrimSpace(cause[1:])))
-}
-
-// revokeNext ends the next sessions of a revoke's job, and reports whether the job is complete. It checks the command
-// line again, because a policy or a database may have changed since the last step.
-func (tx *Tx) revokeNext(j *sessionJob) (done bool, err error) {
-	tx.command, err = tx.m.lookupCommand(j.args)
-	if err != nil {
-		return false, err
-	}
-	f, err := tx.parseRevoke(j.args)
-	if err == nil {
-		err = tx.answerable(&f)
-	}
-	if err != nil {
-		return false, err
-	}
-	if j.user == session.Nobody || j.walks >= maxOpenWalks {
-		j.before = tx.notAfterNow(j.before) // at every step, because the clock may have been set back
-	}
-	f.before = j.before
-	found, next := tx.findNext(&f, j.args, j.cursor, revokeStep)
-	if j.checking {
-		err, found = tx.checkRevoke(found, j.args), nil
-	}
-	if err == nil {
-		err = tx.revoke(found, j.args)
-	}
-	if err != nil {
-		return false, err
-	}
-	tx.m.block(&f) // renew the block, so that its duration counts from the end of the revoke
-	return j.advance(len(found), next), nil
-}
-
-// advance records a step of a revoke that has ended the given number of sessions and stopped at next, which is nil at
-// the end of a walk. It reports whether the job is complete.
-func (j *sessionJob) advance(ended int, next *session.Position) (done bool) {
-	j.ended += uint64(ended)
-	j.found = j.found || ended > 0
-	if next != nil {
-		j.cursor = *next
-		return false
-	}
-	wasOneStep := j.cursor == session.Position{}
-	done = !j.checking && (wasOneStep || !j.found)
-	j.cursor, j.found, j.checking = session.Position{}, false, false
-	j.walks++
-	return done
 }
 
 // notAfterNow returns the value for the option BEFORE that spares all later logins, and those that the given value

@@ -91,6 +91,10 @@ func (m *Machine) stepPass() (work int) {
 				return true
 			})
 			for _, s := range slots {
+				if m.endIfRevoked(db, s) {
+					work += 4 * sessionWork
+					continue
+				}
 				work += m.reindexKey(db, s)
 				if rule := m.ruleOf(s.key()); rule != nil && rule.Marks == session.MarkLogin {
 					work += m.backfillFencingToken(db, rule, d.keys.get(s.hash, s.keyBytes()))
@@ -183,12 +187,12 @@ type liveSession struct {
 	rule *session.Rule
 }
 
-// live looks up the key and the rule of an index record. It returns false if the key is missing, has expired, or is
+// live looks up the key and the rule of an index record. It returns false if the key is missing, is not alive, or is
 // under no rule.
 func (tx *Tx) live(db int, r session.Record) (liveSession, bool) {
 	tx.charge(sessionWork)
 	s := tx.m.dbs[db].slotOf(r.ID)
-	if s.missing() || !tx.alive(&s) {
+	if s.missing() || !tx.alive(db, &s) {
 		return liveSession{}, false
 	}
 	rule := tx.m.ruleOf(s.key())

@@ -49,9 +49,9 @@ func (t *sessionTools) endCommand() {
 }
 
 // trackSession registers a key of the current command before its handler runs, and reports whether the key is under a
-// session rule. It first deletes the key if it has expired, so that a late write hits the fence of a session whose
-// lifetime has just ended. It also reindexes a key that the reindexing pass has not reached yet, so that a logout finds
-// the user.
+// session rule. It first removes the key if it is revoked or has expired, so that a late write hits the fence of a
+// session that has just ended. It also reindexes a key that the reindexing pass has not reached yet, so that a logout
+// finds the user.
 func (tx *Tx) trackSession(db int, key []byte, use keyUse) bool {
 	m, d := tx.m, tx.m.dbs[db]
 	rule := m.ruleOf(view(key))
@@ -60,11 +60,16 @@ func (tx *Tx) trackSession(db int, key []byte, use keyUse) bool {
 	}
 	hash := hashOf(key)
 	s := d.keys.get(hash, key)
+	tx.chargeRevokes(d)
+	if m.endIfRevoked(db, s) {
+		tx.charge(3 * sessionWork)
+		s = d.keys.get(hash, key)
+	}
 	if !s.missing() && d.sessions.Pass.Pending(hash) {
 		tx.charge(m.reindexKey(db, s))
 		s = d.keys.get(hash, key)
 	}
-	if !s.missing() && !tx.alive(&s) {
+	if !s.missing() && tx.expired(&s) {
 		tx.remove(db, key)
 		s = slot{}
 	}
@@ -151,7 +156,7 @@ func (tx *Tx) nextRecord(k, source *sessionKey, use keyUse) {
 		k.next = source.old
 		was = source.was
 		k.carried, source.carried = true, true
-		tx.m.noteMove(source.old)
+		tx.m.noteMoveV7(source.old)
 	case k.indexed:
 		k.next = k.old
 	default:

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"holdfast/fsm/internal/rdbenc"
+	"holdfast/fsm/session"
 )
 
 // Snapshot is an immutable view of the state after one entry.
@@ -37,6 +38,7 @@ import (
 // TestAgreement, TestKeyspace and TestParts guard these rules. See docs/internals/keyspace.md#data-structures.
 type Snapshot struct {
 	dbs       []*keyspace
+	revoking  []session.Index // the session index of each database in which a revoke is in force; empty for the others
 	index     uint64
 	clock     Millis
 	steady    Millis       // the snapshot's time on the clock that is never set back (state.steady), by which slot.used is measured
@@ -54,7 +56,7 @@ func (s *Snapshot) Clock() Millis { return s.clock }
 
 // Release drops the snapshot's references to the state, so that their memory can be freed. The snapshot must not be
 // used again.
-func (s *Snapshot) Release() { s.dbs, s.parts = nil, nil }
+func (s *Snapshot) Release() { s.dbs, s.revoking, s.parts = nil, nil, nil }
 
 // Digest returns a SHA-1, as 40 hexadecimal digits, of every key, value and deadline. It is all zeros if there are no
 // keys, as after WriteTo. It is not the digest that nodes compare to detect divergence, which hashes the output of
@@ -89,8 +91,12 @@ func (m *Machine) Snapshot() *Snapshot {
 		s.parts = append(s.parts, p.freeze(&m.state))
 	}
 	s.dbs = make([]*keyspace, len(m.dbs))
+	s.revoking = make([]session.Index, len(m.dbs))
 	for i, d := range m.dbs {
 		s.dbs[i] = d.keys.snapshot()
+		if d.sessions.Revokes() > 0 {
+			s.revoking[i] = d.sessions.Frozen()
+		}
 		s.hasFieldDeadlines = s.hasFieldDeadlines || len(d.timedHashes.Items()) > 0
 	}
 	m.epoch++

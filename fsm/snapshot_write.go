@@ -49,7 +49,7 @@ func (s *Snapshot) write(w io.Writer, forget bool, fields func(*rdbenc.Writer)) 
 	writeFunctions(out, s.functions)
 	for db, keys := range s.dbs {
 		if keys.keys > 0 {
-			writeDatabase(out, db, keys, s.steady, forget)
+			s.writeDatabase(out, db, forget)
 		}
 	}
 	out.FinishFile()
@@ -59,13 +59,22 @@ func (s *Snapshot) write(w io.Writer, forget bool, fields func(*rdbenc.Writer)) 
 	return out.Written(), buffered.Flush()
 }
 
-func writeDatabase(w *rdbenc.Writer, db int, keys *keyspace, clock Millis, forget bool) {
+// revokedMark is a deadline in 1970, in seconds, which follows the real deadline of a revoked session whose key has yet to
+// be removed. Redis and imports obey a key's last deadline, and so drop the key. A node ignores the mark, because it
+// needs the exact state.
+const revokedMark = 86_400
+
+func (s *Snapshot) writeDatabase(w *rdbenc.Writer, db int, forget bool) {
+	keys, index, clock := s.dbs[db], &s.revoking[db], s.steady
 	w.Buf = rdbenc.AppendLength(append(w.Buf, rdbenc.OpSelectDB), uint64(db))
 	w.Buf = rdbenc.AppendLength(append(w.Buf, rdbenc.OpResizeDB), uint64(keys.keys))
 	w.Buf = rdbenc.AppendLength(w.Buf, uint64(keys.expires))
 	keys.all(forget, func(s *slot) bool {
 		if s.deadline != 0 {
 			w.Buf = binary.LittleEndian.AppendUint64(append(w.Buf, rdbenc.OpExpireMillis), uint64(s.deadline))
+		}
+		if isRevoked(index, s) {
+			w.Buf = binary.LittleEndian.AppendUint32(append(w.Buf, rdbenc.OpExpire), revokedMark)
 		}
 		if s.used != 0 { // 0 means that the access time is unknown
 			w.Buf = rdbenc.AppendLength(append(w.Buf, rdbenc.OpIdle), uint64(clock.seconds()-s.used))

@@ -38,7 +38,7 @@ const stringSlackBytes = 16
 func (tx *Tx) overwrite(key, b []byte, deadline Millis) bool {
 	d := tx.m.dbs[tx.db]
 	bucket, s := d.keys.inPlace(hashOf(key), key, tx.m.epoch)
-	if s == nil || !tx.alive(s) {
+	if s == nil || tx.expired(s) {
 		return false
 	}
 	fits := func(room int) bool { return len(b) <= room && len(b)+stringSlackBytes >= room/2 }

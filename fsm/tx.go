@@ -135,7 +135,7 @@ func (tx *Tx) copyValue(key []byte) value {
 	return original.clone()
 }
 
-// lookup returns the slot of a key, or an empty slot if the key does not exist or has expired. The lookup counts
+// lookup returns the slot of a key, or an empty slot if the key does not exist or is not alive. The lookup counts
 // towards the work limits, and as an access to the key. The slot's object must not be changed.
 func (tx *Tx) lookup(key []byte) slot { return tx.lookupIn(tx.db, key) }
 
@@ -143,8 +143,10 @@ func (tx *Tx) exists(key []byte) bool { s := tx.lookup(key); return !s.missing()
 
 // lookupIn is like lookup, in another database.
 func (tx *Tx) lookupIn(db int, key []byte) slot {
-	s := tx.m.dbs[db].keys.get(hashOf(key), key)
-	if s.missing() || !tx.alive(&s) {
+	d := tx.m.dbs[db]
+	tx.chargeRevokes(d)
+	s := d.keys.get(hashOf(key), key)
+	if s.missing() || !tx.alive(db, &s) {
 		tx.misses++
 		return slot{}
 	}
@@ -162,7 +164,7 @@ func (tx *Tx) lookupIn(db int, key []byte) slot {
 
 // peek is like lookupIn, but counts neither towards the work limits nor as an access to the key.
 func (tx *Tx) peek(db int, key []byte) slot {
-	if s := tx.m.dbs[db].keys.get(hashOf(key), key); !s.missing() && tx.alive(&s) {
+	if s := tx.m.dbs[db].keys.get(hashOf(key), key); !s.missing() && tx.alive(db, &s) {
 		return s
 	}
 	return slot{}
@@ -170,8 +172,13 @@ func (tx *Tx) peek(db int, key []byte) slot {
 
 func (tx *Tx) existsIn(db int, key []byte) bool { s := tx.peek(db, key); return !s.missing() }
 
-// alive reports whether a key has not expired.
-func (tx *Tx) alive(s *slot) bool { return !tx.passed(s.expiry()) }
+// alive reports whether commands see a key of a database: it has neither expired nor been revoked.
+func (tx *Tx) alive(db int, s *slot) bool {
+	index := &tx.m.dbs[db].sessions
+	return !tx.expired(s) && (index.Revokes() == 0 || !isRevoked(index, s))
+}
+
+func (tx *Tx) expired(s *slot) bool { return tx.passed(s.expiry()) }
 
 // passed reports whether a deadline has passed; 0 never passes. If, in a read, the deadline has passed at tx.now but
 // not yet by the log's clock, passed records it in tx.due: see Machine.Read.
@@ -208,7 +215,7 @@ func (tx *Tx) putObject(db int, o *object, deadline Millis) {
 	}
 	switch {
 	case old.missing():
-	case tx.alive(&old):
+	case !tx.expired(&old):
 		return
 	default:
 		tx.m.reportExpiredKey(db, old)
@@ -229,7 +236,7 @@ func (tx *Tx) remove(db int, key []byte) bool {
 	switch {
 	case old.missing():
 		return false
-	case tx.alive(&old):
+	case !tx.expired(&old):
 		return true
 	}
 	tx.m.reportExpiredKey(db, old)
@@ -249,14 +256,14 @@ func (tx *Tx) expire(key []byte, deadline Millis) {
 	tx.m.dbs[tx.db].setDeadline(hashOf(key), key, deadline, tx.m.epoch)
 }
 
-// size returns the number of keys of the database, including those that have expired but are
-// not reaped yet.
+// size returns the number of keys of the database, including those that have expired or been revoked but are not
+// removed yet.
 func (tx *Tx) size() int { return tx.m.dbs[tx.db].keys.keys }
 
 // random returns a random key, or an empty slot if there is none.
 func (tx *Tx) random() slot {
 	visited := 0
-	found := tx.m.dbs[tx.db].keys.random(&tx.rand, func(s *slot) bool { visited++; return tx.alive(s) })
+	found := tx.m.dbs[tx.db].keys.random(&tx.rand, func(s *slot) bool { visited++; return tx.alive(tx.db, s) })
 	tx.visits(visited)
 	return found
 }
@@ -268,6 +275,7 @@ func (tx *Tx) flush(db int) {
 	tx.m.watches.keysModified(db, func(key string) bool { return tx.existsIn(db, []byte(key)) })
 	tx.m.allChanged = true
 	tx.m.waiters.signalAllReady(db)
+	tx.m.fenceRevoked(db, true)
 	tx.m.noteFlush(db)
 	old := tx.m.dbs[db]
 	tx.m.dbs[db] = newDatabase(&tx.m.rollback)
@@ -288,6 +296,8 @@ func (tx *Tx) swap(a, b int) {
 	tx.m.allChanged = true
 	tx.m.waiters.signalAllReady(a)
 	tx.m.waiters.signalAllReady(b)
+	tx.m.fenceRevoked(a, false)
+	tx.m.fenceRevoked(b, false)
 	tx.m.dbs[a], tx.m.dbs[b] = tx.m.dbs[b], tx.m.dbs[a]
 	tx.m.rollback.add(func() { tx.m.dbs[a], tx.m.dbs[b] = tx.m.dbs[b], tx.m.dbs[a] })
 }

@@ -223,9 +223,9 @@ func (u *Undo) slots(db int, key []byte) (was, is slot) {
 	return was, u.shadow.dbs[db].keys.get(hash, key)
 }
 
-// All iterates over the function libraries and the keys of the state at BeginUndo, including superseded keys. Each key
-// is as it would be without the flush, and a session comes with its index record. Call All and Superseded only after
-// the replay has ended.
+// All iterates over the function libraries and the keys of the state at BeginUndo, including superseded keys but not
+// sessions that were revoked by then. Each key is as it would be without the flush, and a session comes with its index
+// record. Call All and Superseded only after the replay has ended.
 func (u *Undo) All() iter.Seq[DumpedKey] {
 	return func(yield func(DumpedKey) bool) {
 		more := u.snapshot.libraries(yield)
@@ -234,7 +234,7 @@ func (u *Undo) All() iter.Seq[DumpedKey] {
 		}
 		for db, keys := range u.snapshot.dbs {
 			keys.walk(0, func(s *slot) bool {
-				more = more && yield(u.latest(db, s))
+				more = more && (isRevoked(&u.indexes[db], s) || yield(u.latest(db, s)))
 				return more
 			})
 		}

@@ -293,6 +293,11 @@ func casesOfVersion8() []ruleCase {
 			m.now += 3600_000
 			return atLimit("SET|s-new|bob|EX|86400", "EXISTS|s-new")(m)
 		}, ":0", ":1"},
+		{"atomicRevokes", func(m *versioned) string {
+			m.do("POLICY|SET|s|USER|@text")
+			m.logIn(0, "s", manySessions, "ann")
+			return m.do("SESSION|REVOKEALL|JOB|0;EXISTS|s1")
+		}, ":1", ":0"},
 		{"roomForImports", atLimit(guests+"DBSIZE", `SESSION|RESTORE|s3|0|{"u":2}|`), "-OOM", "+OK"},
 		{"roomForImports", atLimit(guests+"DBSIZE", "SET|"+ImportTag+"1|v"), "-OOM", "+OK"},
 		{"roomForImports", replyTo("POLICY|SET|s|USER|@json.u|PROBATION|1h;SET|k|{};RENAME|k|s1;TTL|s1"), ":3600", ":-1"},

@@ -10,12 +10,16 @@ import (
 // writer nor the reader needs a copy of the whole. Equal content gives equal pieces, and empty content gives none.
 // Hashes take 8 bytes each.
 //
-//	piece   { pass | record | check }, or { fence }
+//	piece   { pass | record | check | revoke | fenced | spared }, or { fence }
 //	pass    'p' | incomplete | cursor
 //	record  'r' | id | user | began | asked | limit | named | unreadable | adopted | unread
 //	        'R' | the same | traits | group
 //	        'E' | the same as 'R' | used
 //	check   'c' | at | user
+//	revoke  'v' | job | at | count | { prefix | kind | value } | count | { pattern } | user | before |
+//	        has exception | [ handle ] | has prefix | [ prefix ]
+//	fenced  'f' | job
+//	spared  's' | id | job
 //	fence   id | user | until | database
 //	        id | user | until | database + extended | dormant + blind + evictable | readable | marked | since
 //
@@ -69,6 +73,32 @@ func (e *encoder) record(r Record) {
 	}
 	if tag == 'E' {
 		e.Uint(uint64(r.Used))
+	}
+}
+
+func (e *encoder) revoke(v *Revoke) {
+	e.Byte('v')
+	e.Uint(v.Job)
+	e.Uint(uint64(v.At))
+	e.Uint(uint64(len(v.Policies)))
+	for _, p := range v.Policies {
+		e.String(p.Prefix)
+		e.String(p.Kind)
+		e.String(p.Value)
+	}
+	e.Uint(uint64(len(v.Patterns)))
+	for _, pattern := range v.Patterns {
+		e.String(pattern)
+	}
+	e.hashes(v.User[:]...)
+	e.Uint(uint64(v.Before))
+	e.Bool(v.Except != nil)
+	if v.Except != nil {
+		e.hashes(uint64(*v.Except))
+	}
+	e.Bool(v.Prefix != nil)
+	if v.Prefix != nil {
+		e.String(*v.Prefix)
 	}
 }
 
@@ -150,6 +180,29 @@ func (d *decoder) record(tag byte) Record {
 	return r
 }
 
+func (d *decoder) revoke() Revoke {
+	v := Revoke{Job: d.Uint(), At: d.time()}
+	for range d.Count() {
+		p := Policy{Prefix: d.String(), Kind: d.String(), Value: d.String()}
+		if !IsKind(p.Kind) || CheckValue(p.Kind, p.Value) != nil {
+			d.Fail()
+			return Revoke{}
+		}
+		v.Policies = append(v.Policies, p)
+	}
+	for range d.Count() {
+		v.Patterns = append(v.Patterns, d.String())
+	}
+	v.User, v.Before = d.user(), d.time()
+	if d.Bool() {
+		v.Except = new(Handle(d.hash()))
+	}
+	if d.Bool() {
+		v.Prefix = new(d.String())
+	}
+	return v
+}
+
 func (d *decoder) fence() Fence {
 	f := Fence{ID: d.id(), User: d.user(), Until: d.time()}
 	db := d.Byte()
@@ -176,6 +229,7 @@ func (d *decoder) fence() Fence {
 // at any later time, concurrently with changes to the index. Each piece is valid only during the call of write.
 func (x *Index) Freeze() func(write func(piece []byte)) {
 	pass, records, checks := x.Pass, asSet(&x.records).frozen(), asSet(&x.checks).frozen()
+	revokes, fencedUpTo, exemptions := x.revokes, x.fencedUpTo, asSet(&x.spared).frozen()
 	return func(write func([]byte)) {
 		e := encoder{write: write}
 		if pass.Running {
@@ -193,6 +247,20 @@ func (x *Index) Freeze() func(write func(piece []byte)) {
 			e.hashes(c.User[:]...)
 			e.flush(pieceBytes)
 		}
+		for _, v := range revokes {
+			e.revoke(v)
+			e.flush(pieceBytes)
+		}
+		if fencedUpTo != 0 {
+			e.Byte('f')
+			e.Uint(fencedUpTo)
+		}
+		for s := range exemptions.from(spared{}) {
+			e.Byte('s')
+			e.hashes(uint64(s.Handle), s.Hash)
+			e.Uint(s.job)
+			e.flush(pieceBytes)
+		}
 		e.flush(0)
 	}
 }
@@ -208,6 +276,12 @@ func (x *Index) Decode(piece []byte) error {
 			x.put(d.record(tag))
 		case 'c':
 			asSet(&x.checks).put(Check{d.time(), d.user()})
+		case 'v':
+			x.BeginRevoke(d.revoke(), func(func()) {})
+		case 'f':
+			x.fencedUpTo = d.Uint()
+		case 's':
+			asSet(&x.spared).put(spared{d.id(), d.Uint()})
 		default:
 			d.Fail()
 		}

@@ -172,6 +172,15 @@ func (f *Fences) Add(added Fence, undo Undo) {
 	})
 }
 
+// Save passes undo a single inverse for all later changes of the fences.
+func (f *Fences) Save(undo Undo) {
+	saved := *f
+	saved.byKey = asSet(&f.byKey).saved()
+	saved.kept = asSet(&f.kept).saved()
+	saved.evictable = asSet(&f.evictable).saved()
+	undo(func() { *f = saved })
+}
+
 // Lift removes a fence that Of or From has returned.
 func (f *Fences) Lift(old Fence, undo Undo) {
 	f.delete(old)

@@ -21,6 +21,10 @@ type Index struct {
 	evictables       setData[evictable] // the index by last use, derived from the records that have a time in Used
 	unreadEvictables int                // how many of those records are Unread
 
+	revokes    []*Revoke       // the revokes in force, oldest first; never changed in place
+	spared     setData[spared] // the records that those revokes would select, had they not been stored later
+	fencedUpTo uint64          // the sessions of the revokes up to this job have their fences: see SetFenced
+
 	all    Census
 	groups map[Group]*Census
 }
@@ -134,8 +138,9 @@ func (x *Index) recordsOf(m member) iter.Seq[Record] {
 	}
 }
 
-// Put adds or replaces a record.
+// Put adds or replaces a record. The revokes in force spare it.
 func (x *Index) Put(r Record, undo Undo) {
+	x.spare(&r, undo)
 	old, replaced := x.put(r)
 	if !replaced {
 		undo(func() { x.delete(r.ID) })
@@ -148,6 +153,7 @@ func (x *Index) Put(r Record, undo Undo) {
 func (x *Index) Delete(id ID, undo Undo) (Record, bool) {
 	old, found := x.delete(id)
 	if found {
+		x.unspare(id, undo)
 		undo(func() { x.put(old) })
 	}
 	return old, found

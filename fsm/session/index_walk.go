@@ -68,6 +68,11 @@ func (x *Index) Size(user User, limit int) (n int) {
 // Frozen returns a read-only copy of the index for lookups, which later changes of x do not affect. The two share
 // their records, so it is quick. The copy has no counts.
 func (x *Index) Frozen() Index {
-	records, members := asSet(&x.records).frozen(), asSet(&x.members).frozen()
-	return Index{Pass: x.Pass, records: setData[Record](records), members: setData[member](members)}
+	return Index{
+		Pass:    x.Pass,
+		records: setData[Record](asSet(&x.records).frozen()),
+		members: setData[member](asSet(&x.members).frozen()),
+		revokes: x.revokes,
+		spared:  setData[spared](asSet(&x.spared).frozen()),
+	}
 }

@@ -170,3 +170,10 @@ func (s *set[T]) frozen() set[T] {
 	s.epoch++
 	return set[T]{chunks: slices.Clone(s.chunks), len: s.len}
 }
+
+// saved returns a copy of the set that can later replace it. The two share their chunks, so it is quick.
+func (s *set[T]) saved() setData[T] {
+	saved := s.frozen()
+	saved.epoch = s.epoch
+	return setData[T](saved)
+}

@@ -51,12 +51,12 @@ var logoutMutations = []mutation{
 		file: "fsm/session_commands.go", old: "pass.Incomplete && (", new: "pass.Incomplete && f.handle != nil && (",
 		pkg: "fsm", test: "TestBackgroundIndexing",
 	}, {
-		name: "large revoke: answer after the first walk",
-		file: "fsm/session_revoke.go", old: "!j.checking && (wasOneStep || !j.found)", new: "!j.checking && (wasOneStep || j.walks == 0)",
+		name: "large revoke of version 7: answer after the first walk",
+		file: "fsm/legacy_v7_revoke.go", old: "!j.checking && (wasOneStep || !j.found)", new: "!j.checking && (wasOneStep || j.walks == 0)",
 		pkg: "fsm", test: "TestLargeRevokeModel",
 	}, {
-		name: "large revoke: miss a renamed session",
-		file: "fsm/session_writes.go", old: "tx.m.noteMove(source.old)", new: "",
+		name: "large revoke of version 7: miss a renamed session",
+		file: "fsm/session_writes.go", old: "tx.m.noteMoveV7(source.old)", new: "",
 		pkg: "fsm", test: "TestLargeRevokeFollowsRename",
 	}, {
 		name: "large revoke: let the connection's next command overtake it",
