@@ -111,7 +111,7 @@ func LoadBackup(r io.Reader, sessions bool) (*Machine, error) {
 			if rules == nil { // all AUX fields precede the first key, so the policies are complete
 				rules = session.Compile(s.policies().ofSessions())
 			}
-			if rule := rules.Match(string(k.key)); rule != nil && !isStray(&s.sessions.scanner, rule, k) {
+			if rule := rules.Match(string(k.key)); k.revoked || rule != nil && !isStray(&s.sessions.scanner, rule, k) {
 				return nil
 			}
 			return s.key(k)

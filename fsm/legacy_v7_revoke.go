@@ -10,10 +10,9 @@ import "holdfast/fsm/session"
 // maxOpenWalks it spares further logins, so that it ends. REVOKEALL spares all logins after its start. If the client's
 // permissions may not cover all sessions, a first walk only checks them.
 type revokeV7 struct {
-	checking bool   // the current walk only checks the client's permissions
-	before   int64  // if not 0, sessions that began at this time or later are spared
-	walks    uint64 // number of complete walks
-	found    bool   // the current walk has ended a session, or may have missed one
+	before int64  // if not 0, sessions that began at this time or later are spared
+	walks  uint64 // number of complete walks
+	found  bool   // the current walk has ended a session, or may have missed one
 }
 
 // maxOpenWalks is how many walks of a revokeV7 also end the user's sessions that began after its start.
@@ -89,7 +88,7 @@ func (m *Machine) noteMoveV7(r session.Record) {
 	}
 	for _, j := range m.jobs.running {
 		isCovered := (j.user == session.Nobody || j.user == r.User) && (j.before == 0 || r.BeganBefore(j.before, int64(m.clock)))
-		if isCovered && !j.isCap() && !j.inForce && !j.found && j.walks < maxOpenWalks {
+		if isCovered && !j.isCap() && j.stage == stageV7 && !j.found && j.walks < maxOpenWalks {
 			j.found = true
 			m.rollback.add(func() { j.found = false })
 		}

@@ -82,7 +82,7 @@ func (m *Machine) reap(limit int) {
 			return
 		case next == m.dbs[db].nextKey():
 			first := m.dbs[db].keys.first()
-			if !m.endIfRevoked(db, first) {
+			if !m.endBeforeExpiry(db, first) {
 				m.dbs[db].delete(first.hash, first.keyBytes(), m.epoch)
 				m.reportExpiredKey(db, first)
 			}

@@ -39,6 +39,7 @@ type rdbKey struct {
 	foreign  string // name of the value's type if Holdfast does not support it; otherwise ""
 
 	recounted bool // the value is a stream whose stored length was wrong: see DumpedKey.Recounted
+	revoked   bool // the key has the revokedMark
 }
 
 // rdbVisitor holds the callbacks that receive the contents of an RDB file. An error from a callback aborts the reading.
@@ -90,7 +91,8 @@ func (r *rdbReader) file(visit rdbVisitor) error {
 		case rdbenc.OpExpire:
 			var deadline Millis
 			deadline, err = r.deadline(4)
-			if visit.lenient || deadline != revokedMark*1000 {
+			k.revoked = deadline == revokedMark*1000
+			if visit.lenient || !k.revoked {
 				k.deadline = deadline
 			}
 		case rdbenc.OpResizeDB:
@@ -120,7 +122,7 @@ func (r *rdbReader) file(visit rdbVisitor) error {
 			err = r.aux(visit)
 		default:
 			err = r.key(op, &k, visit)
-			k.deadline, k.idle, k.uses = 0, -1, 0
+			k.deadline, k.idle, k.uses, k.revoked = 0, -1, 0, false
 		}
 		if err != nil {
 			return err

@@ -79,13 +79,14 @@ func ReadDump(r io.Reader) iter.Seq2[DumpedKey, error] {
 	}
 }
 
-// All iterates over the snapshot's function libraries and then its keys, including keys that have expired.
+// All iterates over the snapshot's function libraries and then its keys, including keys that have expired but not
+// revoked sessions.
 func (s *Snapshot) All() iter.Seq[DumpedKey] {
 	return func(yield func(DumpedKey) bool) {
 		more := s.libraries(yield)
 		for db, keys := range s.dbs {
 			keys.walk(0, func(k *slot) bool {
-				more = more && yield(dumpSlot(db, k))
+				more = more && (isRevoked(&s.revoking[db], k) || yield(dumpSlot(db, k)))
 				return more
 			})
 		}

@@ -166,17 +166,21 @@ func (tx *Tx) answerable(f *sessionFilter) error {
 	case f.prefix != nil && !rules.Has(*f.prefix):
 		return errSessionPrefix
 	}
-	for db, d := range tx.m.dbs {
-		if pass := d.sessions.Pass; pass.Incomplete && (f.db < 0 || f.db == db) {
-			return errIndexing(db, pass)
-		}
+	if db := tx.incompleteIndex(f); db >= 0 {
+		return NewError("TRYAGAIN", fmt.Sprintf("existing sessions are being indexed (database %d: %d%%); the command did not run",
+			db, tx.m.dbs[db].sessions.Pass.Cursor/(math.MaxUint64/100+1)))
 	}
 	return nil
 }
 
-func errIndexing(db int, pass session.Pass) error {
-	return NewError("TRYAGAIN", fmt.Sprintf("existing sessions are being indexed (database %d: %d%%); the command did not run",
-		db, pass.Cursor/(math.MaxUint64/100+1)))
+// incompleteIndex returns the first of the filter's databases whose index can miss sessions, or -1.
+func (tx *Tx) incompleteIndex(f *sessionFilter) int {
+	for db, d := range tx.m.dbs {
+		if d.sessions.Pass.Incomplete && (f.db < 0 || f.db == db) {
+			return db
+		}
+	}
+	return -1
 }
 
 // mayUse reports whether the client's ACL rules let the current command use a key of a database in the given ways,
@@ -187,7 +191,7 @@ func (tx *Tx) mayUse(args [][]byte, db int, key []byte, use ...string) bool {
 	})
 }
 
-// appendIfSelected appends the session of record r to found if the session has not expired, passes the filter, and has a key
+// appendIfSelected appends the session of record r to found if the session is alive, passes the filter, and has a key
 // that the client may read.
 func (tx *Tx) appendIfSelected(found []liveSession, f *sessionFilter, args [][]byte, db int, r session.Record) []liveSession {
 	switch {

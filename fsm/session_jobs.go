@@ -21,7 +21,8 @@ import (
 //     failovers and snapshots, even if its client, agent or node is gone.
 //  2. A command without the option JOB is atomic at any size. That covers transactions, scripts, and agents of earlier
 //     releases. So is a command that has at most maxAtomicSessions records to visit.
-//  3. A revoke ends its sessions in its first entry, and its job only removes their keys: see session_revoked.go.
+//  3. A revoke ends all its sessions in one entry, and its job only removes their keys: see session_revoked.go. That is
+//     its first entry, unless it has to wait: see Tx.mayBeginRevoke.
 //  4. A revoke has the permissions that its client had at the start, and a refused one ends no session.
 //  5. The jobs take turns, so a long one does not hold up the others. Jobs for the same user run in order.
 //  6. The replies of the last maxJobs revokes are retained, so asking for one is safe to repeat.
@@ -42,13 +43,23 @@ type sessionJob struct {
 
 	kept []session.Handle // for the policy CAP: the sessions before the cursor that are within the limit so far
 
-	args   [][]byte // the revoke's command line; nil for the policy CAP
-	client *User    // the revoke's Tx.user
-	ended  uint64   // number of sessions ended so far
+	args     [][]byte // the revoke's command line; nil for the policy CAP
+	client   *User    // the revoke's Tx.user
+	stage    revokeStage
+	checking bool   // the current walk only checks the client's permissions
+	ended    uint64 // number of sessions ended so far
 
-	inForce bool // the revoke began under the rule atomicRevokes; otherwise it uses revokeV7
 	revokeV7
 }
+
+// revokeStage is how far a revoke's job has come.
+type revokeStage uint8
+
+const (
+	stageV7      revokeStage = iota // the revoke began before atomicRevokes: see revokeV7
+	stageWaiting                    // the revoke has ended no session yet: see Tx.prepareRevoke
+	stageInForce                    // the revoke has ended its sessions, and the job removes their keys
+)
 
 // jobResult is the reply to the revoke that has started the job with the given id.
 type jobResult struct {
@@ -60,6 +71,9 @@ type jobResult struct {
 const (
 	maxAtomicSessions = 5000 // index records that a SESSION command may visit while other clients wait
 	maxJobs           = 1024 // limit on the running revokes, on the running jobs for CAP, and on the retained replies
+	// maxInForce is how many revokes of one user, or of all users, may be running for another to begin at once. Each
+	// revoke in force adds to the cost of looking up the sessions that it might select.
+	maxInForce = 8
 )
 
 var (
@@ -141,6 +155,16 @@ func (j *sessionJob) owner() string {
 	return j.client.Name
 }
 
+// countOf returns the number of running jobs for a user.
+func (all *sessionJobs) countOf(user session.User) (n int) {
+	for _, j := range all.running {
+		if j.user == user {
+			n++
+		}
+	}
+	return n
+}
+
 // countEnded adds n to the number of sessions that a revoke has ended.
 func (all *sessionJobs) countEnded(id, n uint64, rollback *rollbackLog) {
 	for _, j := range all.running {
@@ -194,6 +218,9 @@ func (m *Machine) stepJobs() {
 // finishJobs runs all jobs to their end.
 func (m *Machine) finishJobs() {
 	for len(m.jobs.running) > 0 {
+		if m.passRuns() { // a revoke may be waiting for the pass
+			m.stepPass()
+		}
 		m.stepJobs()
 	}
 }

@@ -25,9 +25,11 @@ var jobsPart = part{
 
 // encode serializes the jobs:
 //
-//	last id | count | { job } | count | { id | owner | reply } | { the position of a job that has inForce }
+//	last id | count | { job } | count | { id | owner | reply } | { position | stage }
 //	job: id | user | group | handle | count | { kept handle } | count | { argument } | ACL user | checking | before |
 //	     walks | found | ended
+//
+// The list of stages leaves out the jobs with stageV7.
 func (all *sessionJobs) encode() []byte {
 	var e wire.Encoder
 	e.Uint(all.lastID)
@@ -42,8 +44,9 @@ func (all *sessionJobs) encode() []byte {
 		e.Bytes(r.reply)
 	}
 	for i, j := range all.running {
-		if j.inForce {
+		if j.stage != stageV7 {
 			e.Uint(uint64(i))
+			e.Byte(byte(j.stage))
 		}
 	}
 	return e.Buf
@@ -83,8 +86,8 @@ func decodeSessionJobs(data []byte) (all sessionJobs, err error) {
 		all.results = append(all.results, jobResult{d.Uint(), d.String(), bytes.Clone(d.Bytes())})
 	}
 	for d.Left() > 0 && d.Err == nil {
-		if i := d.Uint(); i < uint64(len(all.running)) {
-			all.running[i].inForce = true
+		if i, stage := d.Uint(), revokeStage(d.Byte()); i < uint64(len(all.running)) && stage <= stageInForce {
+			all.running[i].stage = stage
 		} else {
 			d.Fail()
 		}

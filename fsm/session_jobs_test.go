@@ -95,12 +95,12 @@ func TestLargeRevokePermissions(t *testing.T) {
 	m := withHeavyUser()
 	m.do("ACL|SETUSER|app|on|~a*|%R~b*|+@all")
 	before := m.sessionCounts().Sessions
-	refused := m.doAs("app", "SESSION|REVOKE|JOB|0|USER|ann")
+	m.doAs("app", "SESSION|REVOKE|JOB|0|USER|ann")
 	m.doAs("app", "SESSION|REVOKE|JOB|0|USER|ann|DB|3")
 	m.do("ACL|DELUSER|app")
 	m = m.restored(t)
 	m.reapAll()
-	allowed := m.resultOf(1)
+	refused, allowed := m.resultOf(1), m.resultOf(2)
 	if ended := before - m.sessionCounts().Sessions; !strings.HasPrefix(refused, "-NOPERM") || allowed != ":1500" || ended != 1500 {
 		t.Errorf("got %q and %q, and %d sessions were ended", refused, allowed, ended)
 	}

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"slices"
 
 	"holdfast/fsm/session"
 )
@@ -85,109 +84,6 @@ func sessionRevokeCommand(tx *Tx, args [][]byte) (Reply, error) {
 // from before the flush.
 func (tx *Tx) needsJob(f *sessionFilter) bool {
 	return f.allowsJob && f.handle == nil && tx.limited && tx.m.hasManySessions(f.user)
-}
-
-// startRevoke ends the sessions of a large revoke, sets its block, and starts the job that removes their keys.
-func (tx *Tx) startRevoke(f *sessionFilter, args [][]byte) (Reply, error) {
-	if err := tx.answerable(f); err != nil {
-		return nil, err
-	}
-	j := &sessionJob{user: f.user, client: tx.user, inForce: tx.since(atomicRevokes)}
-	for _, arg := range args {
-		j.args = append(j.args, bytes.Clone(arg))
-	}
-	if !j.inForce {
-		j.revokeV7 = revokeV7{before: f.before, checking: !tx.mayDeleteAll(f, args)}
-	} else if err := tx.checkLargeRevoke(f, args); err != nil {
-		return nil, err
-	}
-	earlier := tx.m.jobs
-	if !tx.m.jobs.start(j) {
-		return nil, errTooManyJobs
-	}
-	tx.m.rollback.add(func() { tx.m.jobs = earlier })
-	tx.charge(maxAtomicSessions) // for counting the sessions
-	if j.inForce {
-		tx.putInForce(j.id, f, args)
-	}
-	tx.m.block(f)
-	return tx.m.jobs.replyOf(j.id, tx.user)
-}
-
-// checkLargeRevoke returns an error if a large revoke must end no session. It walks the index only for a client that may
-// read some keys without being allowed to delete them.
-func (tx *Tx) checkLargeRevoke(f *sessionFilter, args [][]byte) error {
-	for db, d := range tx.m.dbs {
-		// An unreadable key that was indexed before classifiedSessions may turn out not to be a session.
-		if f.user == session.Nobody && d.sessions.Census(0).Unreadable > 0 && d.sessions.Pass.Running {
-			return errIndexing(db, d.sessions.Pass)
-		}
-	}
-	if tx.mayDeleteAll(f, args) || !slices.ContainsFunc(tx.user.Selectors, hasReadOnlyKeys) {
-		return nil
-	}
-	for next := new(session.Position); next != nil; {
-		var found []liveSession
-		found, next = tx.findNext(f, args, *next, revokeStep)
-		if err := tx.checkRevoke(found, args); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func hasReadOnlyKeys(s Selector) bool {
-	return slices.ContainsFunc(s.Keys, func(k KeyPattern) bool { return !k.Write })
-}
-
-// putInForce ends the sessions of a large revoke, which the job with the given id will remove.
-func (tx *Tx) putInForce(job uint64, f *sessionFilter, args [][]byte) {
-	v := session.Revoke{Job: job, At: int64(tx.now), Policies: tx.m.policies().ofSessions(),
-		User: f.user, Before: f.before, Except: f.except, Prefix: f.prefix}
-	for db, d := range tx.m.dbs {
-		if f.db >= 0 && f.db != db || d.sessions.Size(f.user, 0) == 0 {
-			continue
-		}
-		v.Patterns = tx.deletablePatterns(args, db)
-		d.sessions.BeginRevoke(v, tx.m.rollback.add)
-	}
-	tx.m.allChanged = true // client-side caches must drop the sessions, whose keys are not known yet
-}
-
-// deletablePatterns returns the glob patterns of the keys in a database that the client's ACL rules let the current
-// command read and delete.
-func (tx *Tx) deletablePatterns(args [][]byte, db int) (patterns []string) {
-	if tx.user == nil {
-		return []string{"*"}
-	}
-	for _, s := range tx.user.Selectors {
-		if !s.AllowsDatabase(db) || !allowsCommand(&s, tx.command, args) {
-			continue
-		}
-		if s.AllKeys {
-			return []string{"*"}
-		}
-		for _, k := range s.Keys {
-			if k.Read && k.Write {
-				patterns = append(patterns, k.Pattern)
-			}
-		}
-	}
-	return patterns
-}
-
-// stepRevoke takes one step of a revoke's job. It returns the revoke's reply, or nil if the job is not complete.
-func (tx *Tx) stepRevoke(j *sessionJob) Reply {
-	if !j.inForce {
-		return tx.stepRevokeV7(j)
-	}
-	if f, err := tx.parseRevoke(j.args); err == nil { // it fails only if the option DB names a dropped database
-		tx.m.block(&f) // renew the block, so that its duration counts from the end of the job
-	}
-	if done := tx.removeRevoked(j); !done {
-		return nil
-	}
-	return Int(int64(j.ended))
 }
 
 // ErrPartlyRevoked returns the error for a revoke that has failed with the error reply cause after it had ended some

@@ -6,7 +6,7 @@ import (
 	"holdfast/fsm/session"
 )
 
-// This file makes a large revoke atomic. Its first entry ends all its sessions by putting a session.Revoke in force in
+// This file makes a large revoke atomic. One entry ends all its sessions by putting a session.Revoke in force in
 // the session indexes, and its job then removes their keys in steps. Until then, such a key is treated like one that has
 // expired but is not reaped yet. The rules are:
 //
@@ -58,21 +58,27 @@ func (tx *Tx) chargeRevokes(d *database) {
 }
 
 // endIfRevoked ends the session in s if a revoke in force has selected it, and reports whether it did. The key is then
-// deleted or changed. It does the same for the Spring session whose expires: key is in s, because the application could
-// not load a revoked session to remove it from Spring's index.
+// deleted or changed.
 func (m *Machine) endIfRevoked(db int, s slot) bool {
-	d := m.dbs[db]
-	if d.sessions.Revokes() == 0 || s.missing() {
-		return false
-	}
-	if key, isCompanion := SessionOfCompanion(m.sessionRules(), s.key()); isCompanion && m.ruleOf(s.key()) == nil {
-		s = d.keys.get(hashOf([]byte(key)), []byte(key))
-	}
-	r, revoked := revokedIn(&d.sessions, &s)
+	r, revoked := revokedIn(&m.dbs[db].sessions, &s)
 	if revoked {
 		m.endRevoked(db, r, s)
 	}
 	return revoked
+}
+
+// endBeforeExpiry is endIfRevoked for a key that is about to expire. If that is the expires: key of a Spring session, it
+// ends that session, because the application could not load a revoked one to remove it from Spring's index.
+func (m *Machine) endBeforeExpiry(db int, s slot) bool {
+	d := m.dbs[db]
+	if d.sessions.Revokes() == 0 {
+		return false
+	}
+	if m.endIfRevoked(db, s) {
+		return true
+	}
+	key, isCompanion := SessionOfCompanion(m.sessionRules(), s.key())
+	return isCompanion && m.endIfRevoked(db, d.keys.get(hashOf([]byte(key)), []byte(key)))
 }
 
 // endRevoked removes a revoked session, and counts it for its revoke's reply.

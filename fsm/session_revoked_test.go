@@ -29,7 +29,7 @@ const hotKeys = 40
 func newRevokeTwins(t *testing.T, seed uint64) *revokeTwins {
 	w := &revokeTwins{T: t, dice: rand.New(rand.NewPCG(seed, 1)), stepped: withHeavyUser("fence|10m")}
 	m := w.stepped
-	m.do("POLICY|SET|c|field|user|fence|10m;ACL|SETUSER|app|on|~a*1|~c*|%R~x*|+@all|db=0,1;CONFIG|SET|script-max-instructions|1000000")
+	m.do("POLICY|SET|c|field|user|fence|10m;ACL|SETUSER|app|on|~a*1|~c*|+@all|db=0,1;CONFIG|SET|script-max-instructions|1000000")
 	m.finishPass()
 	for i := range hotKeys {
 		m.do(fmt.Sprintf("HSET|c%d|user|%s|n|1", i, []string{"ann", "ann", "bob"}[i%3]))
@@ -79,7 +79,8 @@ func (w *revokeTwins) do(line string) {
 func (w *revokeTwins) isIndexing() bool { return w.stepped.passRuns() || w.atOnce.passRuns() }
 
 func (w *revokeTwins) revoke() {
-	if w.isIndexing() { // the twins' passes end at different times, and refuse revokes until then
+	// The twins' passes end at different times, and refuse revokes until then. A revoke that waits takes effect later.
+	if w.isIndexing() || len(w.stepped.jobs.running) >= maxInForce {
 		return
 	}
 	options := w.pick("REVOKEALL|JOB|0", "REVOKE|JOB|0|USER|ann") + w.pick("", "", "|PREFIX|a", "|PREFIX|c") + w.pick("", "", "|DB|0", "|DB|3") +
@@ -208,6 +209,58 @@ func TestLargeRevokeIsAtomic(t *testing.T) {
 		if got := w.stepped.do("SESSION|CHECK"); got[0] != ':' {
 			t.Error(got)
 		}
+	}
+}
+
+// A revoke that has to wait ends no session at first, and then all in one entry, also through a change of policies.
+func TestWaitingRevokeIsAtomic(t *testing.T) {
+	t.Parallel()
+	for name, start := range map[string]func(m *versioned){
+		"for the check of its permissions": func(m *versioned) {
+			m.do("ACL|SETUSER|app|on|~a*|~b*|%R~x*|+@all")
+			m.doAs("app", "SESSION|REVOKEALL|JOB|0")
+		},
+		"behind other revokes": func(m *versioned) {
+			m.do(strings.Repeat("SESSION|REVOKEALL|JOB|0|BEFORE|1600000000000;", maxInForce) + "SESSION|REVOKEALL|JOB|0")
+			if n := m.dbs[0].sessions.Revokes(); n != maxInForce {
+				t.Errorf("%d revokes are in force", n)
+			}
+		},
+	} {
+		m := withHeavyUser()
+		start(m)
+		m.reapEntry()
+		m.do("POLICY|SET|other|user|@text")
+		if got := fromBackup(t, m).do("DBSIZE"); got != ":0" {
+			t.Errorf("%s: a restore has %s keys", name, got)
+		}
+		m = m.restored(t)
+		var seen []string
+		for m.HasBacklog() {
+			seen = append(seen, m.do("EXISTS|a1|a2|a3|b1|b2|b3|a-bob1|a-bob2"))
+			m.now += passTick
+			m.reapEntry()
+		}
+		if got := m.resultOf(m.jobs.lastID); got != fmt.Sprint(":", manySessions+3050) || !slices.Equal(slices.Compact(seen), []string{":8", ":0"}) {
+			t.Errorf("%s: the reply is %s, and a client has seen %q", name, got, slices.Compact(seen))
+		}
+	}
+}
+
+// The deletion of all policies during a revoke leaves no block, and no session to a restore without sessions.
+func TestRevokeOutlastsPolicies(t *testing.T) {
+	t.Parallel()
+	m := withHeavyUser()
+	m.do("SESSION|REVOKE|JOB|0|USER|ann|BLOCK|10m;POLICY|DEL|a")
+	var file bytes.Buffer
+	m.Snapshot().WriteBackup(&file)
+	if loaded, err := LoadBackup(&file, false); err != nil || loaded.Snapshot().Keys() != 50 {
+		t.Errorf("a restore without sessions has more than the other user's keys: %v", err)
+	}
+	m.do("POLICY|DEL|b")
+	m.reapAll()
+	if n := m.sessions.blocks.Len(); n > 0 {
+		t.Errorf("%d blocks are left", n)
 	}
 }
 

@@ -10,16 +10,16 @@ import (
 // writer nor the reader needs a copy of the whole. Equal content gives equal pieces, and empty content gives none.
 // Hashes take 8 bytes each.
 //
-//	piece   { pass | record | check | revoke | fenced | spared }, or { fence }
+//	piece   { pass | record | check | revoke | numbers | spared }, or { fence }
 //	pass    'p' | incomplete | cursor
 //	record  'r' | id | user | began | asked | limit | named | unreadable | adopted | unread
 //	        'R' | the same | traits | group
 //	        'E' | the same as 'R' | used
 //	check   'c' | at | user
-//	revoke  'v' | job | at | count | { prefix | kind | value } | count | { pattern } | user | before |
+//	revoke  'v' | job | number | at | count | { prefix | kind | value } | count | { pattern } | user | before |
 //	        has exception | [ handle ] | has prefix | [ prefix ]
-//	fenced  'f' | job
-//	spared  's' | id | job
+//	numbers 'n' | the last revoke | the last fenced revoke
+//	spared  's' | id | number
 //	fence   id | user | until | database
 //	        id | user | until | database + extended | dormant + blind + evictable | readable | marked | since
 //
@@ -79,6 +79,7 @@ func (e *encoder) record(r Record) {
 func (e *encoder) revoke(v *Revoke) {
 	e.Byte('v')
 	e.Uint(v.Job)
+	e.Uint(v.number)
 	e.Uint(uint64(v.At))
 	e.Uint(uint64(len(v.Policies)))
 	for _, p := range v.Policies {
@@ -181,7 +182,7 @@ func (d *decoder) record(tag byte) Record {
 }
 
 func (d *decoder) revoke() Revoke {
-	v := Revoke{Job: d.Uint(), At: d.time()}
+	v := Revoke{Job: d.Uint(), number: d.Uint(), At: d.time()}
 	for range d.Count() {
 		p := Policy{Prefix: d.String(), Kind: d.String(), Value: d.String()}
 		if !IsKind(p.Kind) || CheckValue(p.Kind, p.Value) != nil {
@@ -229,7 +230,8 @@ func (d *decoder) fence() Fence {
 // at any later time, concurrently with changes to the index. Each piece is valid only during the call of write.
 func (x *Index) Freeze() func(write func(piece []byte)) {
 	pass, records, checks := x.Pass, asSet(&x.records).frozen(), asSet(&x.checks).frozen()
-	revokes, fencedUpTo, exemptions := x.revokes, x.fencedUpTo, asSet(&x.spared).frozen()
+	revokes, exemptions := x.revokes, asSet(&x.spared).frozen()
+	lastRevoke, fencedUpTo := x.lastRevoke, x.fencedUpTo
 	return func(write func([]byte)) {
 		e := encoder{write: write}
 		if pass.Running {
@@ -251,14 +253,15 @@ func (x *Index) Freeze() func(write func(piece []byte)) {
 			e.revoke(v)
 			e.flush(pieceBytes)
 		}
-		if fencedUpTo != 0 {
-			e.Byte('f')
+		if lastRevoke != 0 {
+			e.Byte('n')
+			e.Uint(lastRevoke)
 			e.Uint(fencedUpTo)
 		}
 		for s := range exemptions.from(spared{}) {
 			e.Byte('s')
 			e.hashes(uint64(s.Handle), s.Hash)
-			e.Uint(s.job)
+			e.Uint(s.upTo)
 			e.flush(pieceBytes)
 		}
 		e.flush(0)
@@ -277,9 +280,9 @@ func (x *Index) Decode(piece []byte) error {
 		case 'c':
 			asSet(&x.checks).put(Check{d.time(), d.user()})
 		case 'v':
-			x.BeginRevoke(d.revoke(), func(func()) {})
-		case 'f':
-			x.fencedUpTo = d.Uint()
+			x.addRevoke(d.revoke())
+		case 'n':
+			x.lastRevoke, x.fencedUpTo = d.Uint(), d.Uint()
 		case 's':
 			asSet(&x.spared).put(spared{d.id(), d.Uint()})
 		default:

@@ -23,7 +23,8 @@ type Index struct {
 
 	revokes    []*Revoke       // the revokes in force, oldest first; never changed in place
 	spared     setData[spared] // the records that those revokes would select, had they not been stored later
-	fencedUpTo uint64          // the sessions of the revokes up to this job have their fences: see SetFenced
+	lastRevoke uint64          // the number of the latest revoke; 0 while none is in force
+	fencedUpTo uint64          // the sessions of the revokes up to this number have their fences: see SetFenced
 
 	all    Census
 	groups map[Group]*Census

@@ -10,7 +10,7 @@ import (
 // until the revoke's job has removed their keys. Its fields never change, so it selects the same sessions whatever
 // happens to policies and ACL users meanwhile.
 type Revoke struct {
-	Job      uint64   // the id of the job that removes the keys; a later revoke has a higher one
+	Job      uint64   // the id of the job that removes the keys
 	At       int64    // when the revoke began
 	Policies []Policy // the session policies at that time
 	Patterns []string // glob patterns of the keys that the revoke's client may delete
@@ -20,7 +20,8 @@ type Revoke struct {
 	Except *Handle // if not nil, this session is spared
 	Prefix *string // if not nil, only sessions whose rule has this Prefix or App are selected
 
-	rules *Rules // compiled from Policies
+	number uint64 // counts the index's revokes in the order in which they began
+	rules  *Rules // compiled from Policies
 }
 
 // selects reports whether the revoke's options select a record, as far as that does not depend on the key.
@@ -48,10 +49,10 @@ func (v *Revoke) ruleOf(key string) *Rule {
 	return rule
 }
 
-// spared exempts a record from the revokes up to the given job, because the record was stored after they began.
+// spared exempts a record from the revokes up to the given number, because the record was stored after they began.
 type spared struct {
 	ID
-	job uint64
+	upTo uint64
 }
 
 func (s spared) lead() uint64         { return uint64(s.Handle) }
@@ -68,17 +69,23 @@ type Revoked struct {
 // BeginRevoke puts a revoke in force. The caller must then remove a Revoked session before it stores a record for the
 // same key, because a revoke spares every record that is stored after its start.
 func (x *Index) BeginRevoke(v Revoke, undo Undo) {
-	earlier := x.revokes
+	earlier, last := x.revokes, x.lastRevoke
+	x.lastRevoke++
+	v.number = x.lastRevoke
+	x.addRevoke(v)
+	undo(func() { x.revokes, x.lastRevoke = earlier, last })
+}
+
+func (x *Index) addRevoke(v Revoke) {
 	v.rules = Compile(v.Policies)
-	x.revokes = append(slices.Clip(earlier), &v)
-	undo(func() { x.revokes = earlier })
+	x.revokes = append(slices.Clip(x.revokes), &v)
 }
 
 // EndRevoke forgets the revoke of a job that has removed all its sessions. It cannot be rolled back.
 func (x *Index) EndRevoke(job uint64) {
 	x.revokes = slices.DeleteFunc(slices.Clone(x.revokes), func(v *Revoke) bool { return v.Job == job })
 	if len(x.revokes) == 0 {
-		x.spared, x.fencedUpTo = setData[spared]{}, 0
+		x.spared, x.lastRevoke, x.fencedUpTo = setData[spared]{}, 0, 0
 	}
 }
 
@@ -90,11 +97,11 @@ func (x *Index) Revokes() int { return len(x.revokes) }
 func (x *Index) Revoked(r Record, key string, expiry int64) (Revoked, bool) {
 	exemption, _ := asSet(&x.spared).get(spared{ID: r.ID})
 	for _, v := range x.revokes {
-		if v.Job <= exemption.job || !v.selects(&r) || expiry != 0 && expiry <= v.At {
+		if v.number <= exemption.upTo || !v.selects(&r) || expiry != 0 && expiry <= v.At {
 			continue
 		}
 		if rule := v.ruleOf(key); rule != nil {
-			return Revoked{r, v.Job, rule, v.Job <= x.fencedUpTo}, true
+			return Revoked{r, v.Job, rule, v.number <= x.fencedUpTo}, true
 		}
 	}
 	return Revoked{}, false
@@ -106,23 +113,21 @@ func (x *Index) MayBeRevoked(r *Record) bool {
 }
 
 // Fenced reports whether SetFenced was called after the start of every revoke in force.
-func (x *Index) Fenced() bool { return len(x.revokes) == 0 || x.lastRevoke() <= x.fencedUpTo }
+func (x *Index) Fenced() bool { return x.fencedUpTo == x.lastRevoke }
 
-// SetFenced records that the caller has set the fences of all Revoked sessions. There must be a revoke in force.
+// SetFenced records that the caller has set the fences of all Revoked sessions.
 func (x *Index) SetFenced(undo Undo) {
 	old := x.fencedUpTo
-	x.fencedUpTo = x.lastRevoke()
+	x.fencedUpTo = x.lastRevoke
 	undo(func() { x.fencedUpTo = old })
 }
-
-func (x *Index) lastRevoke() uint64 { return x.revokes[len(x.revokes)-1].Job }
 
 // spare exempts a record that has just been stored from the revokes in force.
 func (x *Index) spare(r *Record, undo Undo) {
 	if !x.MayBeRevoked(r) {
 		return
 	}
-	added := spared{r.ID, x.lastRevoke()}
+	added := spared{r.ID, x.lastRevoke}
 	old, replaced := asSet(&x.spared).put(added)
 	undo(func() {
 		asSet(&x.spared).delete(added)

@@ -48,7 +48,7 @@ var logoutMutations = []mutation{
 		pkg: "fsm", test: "TestFence",
 	}, {
 		name: "session index: revoke before all keys are indexed",
-		file: "fsm/session_commands.go", old: "pass.Incomplete && (", new: "pass.Incomplete && f.handle != nil && (",
+		file: "fsm/session_commands.go", old: "Pass.Incomplete && (", new: "Pass.Incomplete && f.handle != nil && (",
 		pkg: "fsm", test: "TestBackgroundIndexing",
 	}, {
 		name: "large revoke of version 7: answer after the first walk",

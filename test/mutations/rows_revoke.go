@@ -4,7 +4,7 @@ package main
 var revokeMutations = []mutation{
 	{
 		name: "atomic revoke: leave sessions readable until the job reaches them",
-		file: "fsm/session_revoke.go", old: "inForce: tx.since(atomicRevokes)}", new: "inForce: false}",
+		file: "fsm/session_revoke_job.go", old: "if tx.since(atomicRevokes) {", new: "if false {",
 		pkg: "test/sim", test: "TestRevokeHistories",
 	}, {
 		name: "atomic revoke: keep half of it in a restore",

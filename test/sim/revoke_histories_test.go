@@ -83,7 +83,7 @@ func (h *revokeHistory) backUp(host *host) {
 	if err != nil {
 		return
 	}
-	if keys := snapshot.Keys(); keys > revokeStepKeys && keys < heavySessions {
+	if keys := snapshot.Keys(); keys > survivingKeys && keys < heavySessions {
 		h.backups.Add(1)
 	}
 	var plain, full bytes.Buffer
@@ -95,10 +95,10 @@ func (h *revokeHistory) backUp(host *host) {
 		return
 	}
 	isHeavy := func(k fsm.DumpedKey) bool { return !strings.HasPrefix(string(k.Key), "s-") && string(k.Key) != "s0" }
-	counts := map[string]int{}
+	counts := map[string]int{"a restore": restored.Snapshot().Keys()}
 	for k := range restored.Snapshot().All() {
-		if isHeavy(k) {
-			counts["a restore"]++
+		if !isHeavy(k) {
+			counts["a restore"]--
 		}
 	}
 	for k := range fsm.ReadDump(&plain) {
@@ -107,14 +107,14 @@ func (h *revokeHistory) backUp(host *host) {
 		}
 	}
 	for what, n := range counts {
-		if n != heavySessions || seen {
+		if n != 0 && (n != heavySessions || seen) {
 			h.fail(what, "%s has %d of the %d revoked sessions", what, n, heavySessions)
 		}
 	}
 }
 
-// revokeStepKeys is more keys than are left after the revoke.
-const revokeStepKeys = 100
+// survivingKeys is more keys than are left after the revoke.
+const survivingKeys = 100
 
 func TestRevokeHistories(t *testing.T) {
 	revokes := [][]string{{"SESSION", "REVOKEALL"}, {"SESSION", "REVOKE", "USER", "ann"}}
