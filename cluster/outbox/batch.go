@@ -1,6 +1,7 @@
 package outbox
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 	"time"
@@ -19,6 +20,7 @@ type Batch struct {
 	QuickScripts bool              // whether Room counts scripts as quick: see fsm.BehindScripts
 	numbers      []span            // sequence numbers of the requests: one span per group, in batch order
 	senders      int
+	resubmits    bool // whether the batch has a group that was deferred before
 }
 
 // Groups returns the number of groups in a batch from Take. A group is the requests that one connection submitted
@@ -84,7 +86,7 @@ func (o *Outbox) Take(max int, memory *[]byte) (b Batch) {
 	o.minWaiting = 1
 	o.waiting = slices.DeleteFunc(o.waiting, func(g *group) bool { return g.ended })
 	ready := o.sendable()
-	if o.incarnation == 0 || len(ready) == 0 {
+	if o.incarnation == 0 || len(ready) == 0 || o.resubmitting > 0 {
 		return Batch{}
 	}
 	taken, size, total := 0, 0, 0
@@ -111,6 +113,7 @@ func (o *Outbox) Take(max int, memory *[]byte) (b Batch) {
 		}
 		g.batch = o.lastBatch
 		b.Again = b.Again || g.sent > 0
+		b.resubmits = b.resubmits || g.resubmitted
 		g.sent++
 		if g.onSend != nil {
 			g.onSend(fsm.RequestID{Incarnation: o.incarnation, Seq: g.first}, g.count)
@@ -131,7 +134,7 @@ func (o *Outbox) sendable() []*group {
 	if o.lowWater() >= o.timedOut {
 		return o.waiting
 	}
-	o.collectWaiting()
+	slices.SortFunc(o.waiting, func(a, b *group) int { return cmp.Compare(a.first, b.first) })
 	older := sort.Search(len(o.waiting), func(i int) bool { return o.waiting[i].first > o.timedOut })
 	return o.waiting[:older]
 }
@@ -150,8 +153,8 @@ func (o *Outbox) Resend(id uint64) {
 	o.wake()
 }
 
-// collectWaiting rebuilds the send queue from all groups that are encoded, not ended and not in flight, in the order of
-// their sequence numbers. The caller holds mu.
+// collectWaiting rebuilds the send queue from all groups that are encoded, not ended and not in flight, oldest
+// first. The caller holds mu.
 func (o *Outbox) collectWaiting() {
 	o.waiting = o.waiting[:0]
 	for _, g := range o.groups {
@@ -159,6 +162,7 @@ func (o *Outbox) collectWaiting() {
 			o.waiting = append(o.waiting, g)
 		}
 	}
+	slices.SortStableFunc(o.waiting, func(a, b *group) int { return a.since.Compare(b.since) })
 }
 
 // Answered distributes an Answer's replies to the groups of batch b. If there are fewer replies than requests, the

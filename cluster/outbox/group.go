@@ -18,12 +18,13 @@ type group struct {
 	outcomes []*fsm.Fate // where to store each request's outcome (fsm.Request.Fate); nil if no request wants it
 	missing  int         // number of replies that have not arrived yet
 
-	batch      uint64          // id of the in-flight batch that carries the group; 0 while it waits to be sent
-	sent       int             // number of batches that carried the group and may have been applied
-	since      time.Time       // when the client first submitted the requests; the timeout counts from here
-	clientDone <-chan struct{} // Done channel of the client's context
-	done       func(error)     // completion callback; called once, and must not block
-	ended      bool            // whether the completion callback has been called
+	batch       uint64          // id of the in-flight batch that carries the group; 0 while it waits to be sent
+	sent        int             // number of batches that carried the group and may have been applied
+	since       time.Time       // when the client first submitted the requests; the timeout counts from here
+	clientDone  <-chan struct{} // Done channel of the client's context
+	done        func(error)     // completion callback; called once, and must not block
+	resubmitted bool            // whether the requests have been deferred under earlier sequence numbers
+	ended       bool            // whether the completion callback has been called
 
 	chain  *Chain                   // the chain that the group belongs to; nil if there is none
 	onSend func(fsm.RequestID, int) // the first request's fsm.Request.OnSend callback; may be nil
