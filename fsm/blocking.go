@@ -33,8 +33,8 @@ import (
 //     Dropped and ask again. The end of an incarnation (one registration of a node or agent: see dedupTable) removes
 //     its clients too.
 //  5. One entry does a bounded amount of serving (hasBudget). The keys that are left over stay in the queue changed,
-//     which is replicated state, and Machine.NextDeadline asks for another entry at once. Until a leftover waiter is
-//     served, a new command can take its element, and its timeout can expire.
+//     which is replicated state, and Machine.NextDeadline asks for another entry at once. No command overtakes the leftover
+//     waiters: see servingBacklog.
 //  6. Waiters do not count against maxmemory, so holderQuota bounds their memory.
 //
 // XREAD consumes nothing, so its clients wait at their own node and not here. TestBlockingThroughFailover (test/e2e)
@@ -45,6 +45,7 @@ type waiters struct {
 	byKey         map[awaitedKey]container.Sorted[*waiter] // each key's waiters, by consumer group and then by arrival
 	byIncarnation clientIndex                              // the keys of waiting
 	deadlines     container.Heap[*waiter]
+	names         map[string]int // how many waiters' commands name a key, in any database
 	arrivals      uint64
 	quota         holderQuota
 
@@ -62,8 +63,11 @@ type waiters struct {
 	changed      []awaitedKey // queue of changed keys; only keys with a waiter are added
 	changedSet   map[awaitedKey]struct{}
 	changedDBs   []int // databases in which any key may have changed, as after a flush or swap
-	entryBytes   int   // bytes of the answers that the current entry has given to waiters
-	entryLookups int   // lookups by the current entry that served nobody: consumer groups, and keys after a flush or swap
+	backlog      servingBacklog
+	entryBytes   int // bytes of the answers that the current entry has given to waiters
+	entryLookups int // lookups by the current entry that served nobody: consumer groups, and keys after a flush or swap
+
+	maxBytes, maxLookups int // the limits on entryBytes and entryLookups, which only tests change
 
 	rollback *rollbackLog // the machine's rollback log
 }
@@ -156,6 +160,9 @@ func newWaiters(rollback *rollbackLog) *waiters {
 		servedTo:      clientIndex{},
 		served:        map[clientID]ServedWaiter{},
 		changedSet:    map[awaitedKey]struct{}{},
+		names:         map[string]int{},
+		maxBytes:      maxServeBytes,
+		maxLookups:    maxServeLookups,
 		rollback:      rollback,
 	}
 }
@@ -193,16 +200,23 @@ func (w *waiters) signalAllReady(db int) {
 
 // hasBudget reports whether the current entry may serve more blocked clients: see maxServeBytes.
 func (w *waiters) hasBudget() bool {
-	return w.entryBytes < maxServeBytes && w.entryLookups < maxServeLookups
+	return w.entryBytes < w.maxBytes && w.entryLookups < w.maxLookups
 }
 
 // hasBacklog reports whether there are changed keys whose waiters have yet to be examined. Between entries, it means
 // that the last entry ran out of budget.
-func (w *waiters) hasBacklog() bool { return len(w.changed)+len(w.changedDBs) > 0 }
+func (w *waiters) hasBacklog() bool {
+	return len(w.changed)+len(w.changedDBs) > 0 || w.backlog.interrupted != nil
+}
 
 // nextChanged removes the next key from the queue of changed keys and returns it; ok is false if there is none. It
-// first expands changedDBs into their awaited keys, in sorted order.
+// first expands changedDBs into their awaited keys, in sorted order. A key whose serving was interrupted precedes them
+// all.
 func (w *waiters) nextChanged() (k awaitedKey, ok bool) {
+	if interrupted := w.backlog.interrupted; interrupted != nil {
+		w.backlog.interrupted = nil
+		return *interrupted, true
+	}
 	if len(w.changedDBs) > 0 {
 		w.entryLookups += len(w.byKey)
 		var keys []watchedKey
@@ -229,6 +243,7 @@ func (w *waiters) add(x *waiter) {
 	w.waiting[x.id] = x
 	w.byIncarnation.add(x.id)
 	w.quota.add(x.holder, x.bytes())
+	w.countNames(x, 1)
 	for _, k := range x.keys {
 		if w.byKey[k] == nil {
 			w.byKey[k] = container.NewTree[*waiter]()
@@ -246,6 +261,7 @@ func (w *waiters) remove(x *waiter) {
 	delete(w.waiting, x.id)
 	w.byIncarnation.remove(x.id)
 	w.quota.add(x.holder, -x.bytes())
+	w.countNames(x, -1)
 	for _, k := range x.keys {
 		w.byKey[k].Delete(x)
 		if w.byKey[k].Len() == 0 {
@@ -262,7 +278,6 @@ func (w *waiters) answer(x *waiter, reply Reply, now Millis) ServedWaiter {
 	w.remove(x)
 	s := ServedWaiter{x.id.incarnation, x.id.number, reply, now}
 	w.retain(s)
-	w.entryBytes += len(reply)
 	return s
 }
 
@@ -343,16 +358,18 @@ func (w *waiters) deadline() Millis {
 // can be long and never change.
 func (w *waiters) frozen() *waiters {
 	return &waiters{waiting: maps.Clone(w.waiting), servedOrder: slices.Clone(w.servedOrder),
-		changed: slices.Clone(w.changed), changedDBs: slices.Clone(w.changedDBs)}
+		changed: slices.Clone(w.changed), changedDBs: slices.Clone(w.changedDBs), backlog: w.backlog}
 }
 
 // encode serializes the waiters for an AUX field of the snapshot:
 //
 //	count | { incarnation | number | deadline | call } | count | { incarnation | number | at | reply }
 //	[ count | { db | key | kind } | count | { db } ]
+//	[ since | [ db | key | kind ] ]
 //
 // The first line has the waiters in order of arrival, and the retained answers. The second has the changed keys and
-// databases, and is present only if the last entry could not serve all clients.
+// databases, and is present only if the last entry could not serve all clients. The third is the servingBacklog, if
+// there is one.
 func (w *waiters) encode() []byte {
 	var e wire.Encoder
 	e.Uint(uint64(len(w.waiting)))
@@ -374,15 +391,29 @@ func (w *waiters) encode() []byte {
 	}
 	e.Uint(uint64(len(w.changed)))
 	for _, k := range w.changed {
-		e.Uint(uint64(k.db))
-		e.String(k.key)
-		e.Uint(uint64(k.kind))
+		k.encode(&e)
 	}
 	e.Uint(uint64(len(w.changedDBs)))
 	for _, db := range w.changedDBs {
 		e.Uint(uint64(db))
 	}
+	if w.isServing() {
+		e.Uint(uint64(w.backlog.since))
+	}
+	if k := w.backlog.interrupted; k != nil {
+		k.encode(&e)
+	}
 	return e.Buf
+}
+
+func (k awaitedKey) encode(e *wire.Encoder) {
+	e.Uint(uint64(k.db))
+	e.String(k.key)
+	e.Uint(uint64(k.kind))
+}
+
+func decodeAwaitedKey(d *wire.Decoder) awaitedKey {
+	return awaitedKey{watchedKey{int(d.Uint()), d.String()}, awaitedKind(d.Uint())}
 }
 
 func decodeWaiters(data []byte) (*waiters, error) {
@@ -416,12 +447,18 @@ func decodeWaiters(data []byte) (*waiters, error) {
 		return w, d.Err
 	}
 	for range d.Count() {
-		k := awaitedKey{watchedKey{int(d.Uint()), d.String()}, awaitedKind(d.Uint())}
+		k := decodeAwaitedKey(&d)
 		w.changed = append(w.changed, k)
 		w.changedSet[k] = struct{}{}
 	}
 	for range d.Count() {
 		w.changedDBs = append(w.changedDBs, int(d.Uint()))
+	}
+	if d.Left() > 0 {
+		w.backlog.since = Millis(d.Uint())
+	}
+	if d.Left() > 0 {
+		w.backlog.interrupted = new(decodeAwaitedKey(&d))
 	}
 	return w, d.Err
 }
@@ -456,28 +493,37 @@ func moves(args [][]byte) bool { return is(args[0], "BLMOVE") || is(args[0], "BR
 // serveWaiters serves the clients that are blocked on changed keys, as far as the entry's budget allows.
 func (m *Machine) serveWaiters(tx *Tx) {
 	for w := m.waiters; w.hasBacklog() && w.hasBudget(); {
-		k, ok := w.nextChanged()
-		if !ok {
-			return
-		}
-		if k.kind == awaitedStream {
+		switch k, ok := w.nextChanged(); {
+		case !ok:
+		case k.kind == awaitedStream:
 			m.serveGroups(tx, k)
-			continue
-		}
-		for w.byKey[k] != nil && tx.holdsAwaited(k) {
-			if !w.hasBudget() {
-				w.enqueueChanged(k)
-				return
-			}
-			x := w.byKey[k].At(0)
-			reply := tx.run(Call{DB: x.call.DB, Args: onlyKey(x.call.Args, k.key)})
-			if isNull(reply) {
-				break
-			}
-			// An error reply also unblocks the client, as for a BLMOVE whose destination is a string.
-			m.servedNow = append(m.servedNow, w.answer(x, reply, m.steady(m.clock)))
+		default:
+			m.serveElements(tx, k)
 		}
 	}
+	m.noteBacklog(tx.now)
+}
+
+// serveElements hands the elements of a list or a sorted set to the clients blocked on it.
+func (m *Machine) serveElements(tx *Tx, k awaitedKey) {
+	for w := m.waiters; w.byKey[k] != nil && tx.holdsAwaited(k); {
+		if !w.hasBudget() {
+			m.interruptServing(k)
+			return
+		}
+		x := w.byKey[k].At(0)
+		reply := tx.run(Call{DB: x.call.DB, Args: onlyKey(x.call.Args, k.key)})
+		if isNull(reply) {
+			return
+		}
+		m.serve(x, reply) // an error reply also unblocks the client, as for a BLMOVE whose destination is a string
+	}
+}
+
+// serve gives a blocked client the reply of its command, and counts that against the entry's budget.
+func (m *Machine) serve(x *waiter, reply Reply) {
+	m.servedNow = append(m.servedNow, m.waiters.answer(x, reply, m.steady(m.clock)))
+	m.waiters.entryBytes += len(reply)
 }
 
 // holdsAwaited reports whether the key holds the type that its waiters need: a list or a sorted set.

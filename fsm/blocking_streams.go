@@ -15,8 +15,8 @@ var (
 func (m *Machine) serveGroups(tx *Tx, k awaitedKey) {
 	w := m.waiters
 	for at := 0; w.byKey[k] != nil && at < w.byKey[k].Len(); {
-		if w.entryBytes >= maxServeBytes {
-			w.enqueueChanged(k)
+		if w.entryBytes >= w.maxBytes {
+			m.interruptServing(k)
 			return
 		}
 		x := w.byKey[k].At(at)
@@ -26,7 +26,7 @@ func (m *Machine) serveGroups(tx *Tx, k awaitedKey) {
 			at = w.byKey[k].Rank(&waiter{group: x.group, arrival: math.MaxUint64})
 			continue
 		}
-		m.servedNow = append(m.servedNow, w.answer(x, reply, m.steady(m.clock)))
+		m.serve(x, reply)
 	}
 }
 

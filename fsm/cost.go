@@ -54,6 +54,19 @@ var (
 // as long to apply. Only the caller of Apply may call it.
 func (m *Machine) Effort() (bytes int) { return m.work / 8 }
 
+// FullLoad is the sum of Result.Load from which an entry may defer its remaining requests.
+const FullLoad = maxEntryWork
+
+// load returns how full the entry is so far, as a sum of everything for which later requests are deferred: its work,
+// its replies (see Tx.waitsForRoom), and a servingBacklog. Each of them counts as FullLoad at its limit.
+func (tx *Tx) load() int {
+	load := tx.work + tx.replied*FullLoad/(tx.m.maxReplies()/2)
+	if tx.m.waiters.isServing() {
+		load += FullLoad
+	}
+	return load
+}
+
 // charge adds work, in instructions, to the running script or else to the current request. It panics, which refuses the
 // command, if that exceeds a limit.
 func (tx *Tx) charge(work int) {

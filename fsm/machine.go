@@ -89,6 +89,7 @@ type Machine struct {
 		maxStaged   atomic.Int64
 		agents      atomic.Int64
 		slowScripts atomic.Bool
+		serving     atomic.Bool
 	}
 }
 
@@ -119,5 +120,6 @@ func (m *Machine) publishProgress() {
 	m.progress.maxStaged.Store(int64(m.requestLimits.staged))
 	m.progress.agents.Store(int64(len(m.dedup.names[ofAgent])))
 	m.progress.slowScripts.Store(m.slowScripts != 0)
+	m.progress.serving.Store(m.waiters.isServing())
 	m.progress.index.Store(m.index)
 }

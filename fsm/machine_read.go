@@ -9,7 +9,9 @@ import (
 // clock, or this node's own under READONLY. seed seeds the random numbers, for example for RANDOMKEY.
 //
 // If a call finds a key that has expired at now, but not yet by the log's clock, Read returns that key's deadline as
-// due. The replies must then be discarded: the caller has to wait until Clock() has reached due, and read again.
+// due. The replies must then be discarded: the caller has to wait until Clock() has reached due, and read again. If
+// a call may use a key from which blocked clients are still being served (see IsServing), due is at least Clock(), and
+// the caller has to wait for the next entry.
 func (m *Machine) Read(now Millis, seed uint64, calls []Call) (replies []Reply, due Millis) {
 	replies, _, due = m.read(now, seed, calls, ReadScope{Transaction: true}, nil)
 	return replies, due
@@ -78,6 +80,9 @@ func (m *Machine) readLocked(now Millis, seed uint64, calls []Call, scope ReadSc
 		}
 		tx.replyMemory = call.Memory
 		reply := run(call)
+		if m.waiters.mayConflict(call.Args) {
+			tx.due = max(tx.due, m.clock)
+		}
 		if refusal != nil && tx.due != 0 {
 			reply = slices.Clone(refusal)
 			tx.due = 0

@@ -82,6 +82,9 @@ func (m *Machine) reap(limit int) {
 			return
 		case next == m.dbs[db].nextKey():
 			first := m.dbs[db].keys.first()
+			if m.waiters.pins(first.keyBytes()) {
+				return
+			}
 			if !m.endBeforeExpiry(db, first) {
 				m.dbs[db].delete(first.hash, first.keyBytes(), m.epoch)
 				m.reportExpiredKey(db, first)

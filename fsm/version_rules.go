@@ -130,5 +130,6 @@ const (
 	evictedCompanions = Version8 // evicting an anonymous session also frees its Spring keys, and its fence can be evicted
 	roomForImports    = Version8 // imports evict anonymous sessions as logins do, and their sessions never count as unread
 	slacklessEviction = Version8 // volatile-ttl orders sessions by last use if only a touch policy's slack separates their deadlines
-	atomicRevokes     = Version8 // a large revoke ends all its sessions in its first entry: see session_revoked.go
+	atomicRevokes     = Version8 // a large revoke ends all its sessions in one entry: see session_revoked.go
+	orderedServing    = Version8 // nothing overtakes blocked clients that take several entries to serve: see servingBacklog
 )

@@ -177,7 +177,8 @@ func (r *Reader) readAsLeader(ctx context.Context, from readindex.Requester, cal
 		if due == 0 {
 			return readResult{replies: replies, index: index}, nil
 		}
-		// A command met a key whose deadline has passed, but which no entry has removed yet.
+		// A command met a key whose deadline has passed, but which no entry has removed yet, or a key from which
+		// blocked clients are still being served.
 		if refusal := r.Proposer.Refusal(); refusal != nil {
 			replies, err = r.readWithFullDisks(point.Now, calls, scope, refusal)
 			return readResult{replies: replies}, err
@@ -186,7 +187,7 @@ func (r *Reader) readAsLeader(ctx context.Context, from readindex.Requester, cal
 		// Bound the wait for the log entry that removes the expired key: if the clocks are set back, the key is no
 		// longer expired.
 		reaped, cancel := context.WithTimeout(ctx, clock.Interval)
-		err = r.waitApplied(reaped, 0, due)
+		err = r.waitApplied(reaped, index+1, due)
 		cancel()
 		if err != nil {
 			return readResult{}, err
