@@ -5,7 +5,6 @@ import (
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/storage"
-	"holdfast/fsm"
 	"holdfast/fsm/wire"
 )
 
@@ -23,7 +22,7 @@ const maxBatches = 32_768
 // must not block. It gets base.ErrNotLeader at once if this node does not lead or the queue is full.
 func (p *Proposer) Submit(b outbox.Batch, answer func(outbox.Answer, error)) {
 	p.mu.Lock()
-	full := len(p.batches) >= maxBatches
+	full := len(p.batches)+len(p.held) >= maxBatches
 	if !full && p.Leader.IsSelf() {
 		p.batches = append(p.batches, pendingBatch{b, answer})
 		p.mu.Unlock()
@@ -59,45 +58,15 @@ func (p *Proposer) ownBatch(own outbox.Batch) pendingBatch {
 	return pendingBatch{own, resendIfLost}
 }
 
-// rankOf returns a batch's sort key within the next entry: 0 if its sender had a whole batch deferred and so goes
-// first, and otherwise 1.
-func (p *Proposer) rankOf(b pendingBatch) int {
-	if p.deferred[b.Section.Incarnation] {
-		return 0
-	}
-	return 1
-}
-
-// noteDeferred gives the sender of b priority in the next entry, if the state machine has deferred b from its first
-// request on.
-func (p *Proposer) noteDeferred(b pendingBatch, outcomes fsm.Fates) {
-	if outcomes.At(0) != fsm.FateDeferred || b.BeginsInChain() {
-		// The sender gets no priority in the next entry. A request in a chain may be deferred because of its
-		// predecessor, which does not show that the log entry was full.
-		return
-	}
-	if p.deferred == nil {
-		p.deferred = map[uint64]bool{}
-	}
-	p.deferred[b.Section.Incarnation] = true
-}
-
 // maxRequestsBytes is the hard limit on the total size of the requests in one entry. The log would write a longer
 // entry, but could not read it back.
 const maxRequestsBytes = storage.MaxEntryBytes - 1<<20
 
 // takeRequests returns the batches for the next entry: at most one from the leader's own outbox, and those that other
-// nodes and agents have submitted. reap reports whether an entry is wanted even without requests. After a whole batch
-// was deferred, the two kinds get separate entries if possible, and the deferred kind goes first. The leader's own
-// batch is last in a shared entry, so the others can use up the entry's work limit before it, but not the reverse.
+// nodes and agents have submitted. reap reports whether an entry is wanted even without requests.
 func (p *Proposer) takeRequests() (own outbox.Batch, others []pendingBatch, reap bool) {
-	ownDeferred := p.deferred[p.Outbox.Incarnation()]
-	onlyOthersDeferred := len(p.deferred) > 0 && !ownDeferred
-	if !p.othersLeftOut && !onlyOthersDeferred {
+	if !p.othersLeftOut {
 		own = p.Outbox.Take(p.MaxEntryBytes, &p.memory)
-	}
-	if ownDeferred && own.ID != 0 {
-		return own, nil, false
 	}
 	room := p.MaxEntryBytes - outbox.EntryWeight(len(own.Requests), own.ReplyBytes)
 	others, p.othersLeftOut, reap = p.takeSubmitted(room, len(own.Requests))

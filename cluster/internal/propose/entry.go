@@ -50,8 +50,12 @@ func (p *Proposer) proposeEntry(batches []pendingBatch, senders int) {
 }
 
 // allowedInFlight returns how many entries may still be in flight when the next one is proposed, given the batches of
-// the latest entry. It is 0 if any batch is large or may be slow: see outbox.Batch.Room.
+// the latest entry. It is 0 if any batch is large or may be slow: see outbox.Batch.Room. It is also 0 for a while after
+// a backlog of blocked clients, because any push may cause the next one, and the entries behind it would escape holdBack.
 func (p *Proposer) allowedInFlight(batches []pendingBatch, window int) int {
+	if time.Since(p.servingAt) <= outbox.SlowScriptPeriod {
+		return 0
+	}
 	quickScripts := p.Machine.Version() >= fsm.VersionScriptOverlap && time.Since(p.slowScriptsAt) > outbox.SlowScriptPeriod
 	room := window - 1
 	for _, b := range batches {
@@ -85,8 +89,13 @@ func (p *Proposer) awaitEntries(left int) {
 			p.slowScriptsAt = time.Now()
 			left = 0
 		}
+		if p.Machine.IsServing() {
+			p.servingAt = time.Now()
+			left = 0
+		}
 		if err == nil {
 			p.delay.Answered(e.senders+p.waiting(1), e.began)
+			p.order.noteApplied(index, e.batches, results)
 			p.answer(e.batches, index, results)
 			continue
 		}
@@ -103,7 +112,6 @@ func (p *Proposer) answer(batches []pendingBatch, index uint64, results []fsm.Re
 	for _, b := range batches {
 		answer := AnswerOf(index, results[:b.Section.Count])
 		p.Routes.Add(routes.Entry, b.Section.Count, CountAnswered(answer))
-		p.noteDeferred(b, answer.Fates)
 		results = results[b.Section.Count:]
 		answer.Reads = repliesToReads(b.Reads)
 		b.answer(answer, nil)

@@ -19,7 +19,6 @@
 package propose
 
 import (
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -46,7 +45,7 @@ import (
 // thus sets the size of an entry, and an idle cluster commits a single command at once.
 //
 // One goroutine, run, waits briefly for the senders that were just answered (outbox.Delay), takes one batch from the
-// leader's own outbox and the batches queued by Submit, and proposes them as one entry, with its own batch last. When
+// leader's own outbox and the batches queued by Submit, and proposes them as one entry, in the order of rule 5. When
 // the entry has been applied, it gives each batch its share of the results. Package overlap decides whether several
 // smaller entries may be in flight. Control entries, such as registrations, hold no client requests and never overlap
 // with entries that do. The proposer keeps these rules:
@@ -61,13 +60,19 @@ import (
 //     because the state machine defers those that were proposed behind a slow one: see fsm.BehindScripts.
 //  4. Every node must be able to read and apply an entry. Batches from other nodes are therefore validated, and batches
 //     are never combined beyond maxRequestsBytes.
-//  5. A sender that was left out of a full entry, or whose whole batch the state machine has deferred (put off without
-//     running it, because earlier requests had used up the entry's work limit), goes first in the next entry; a
-//     deferred sender that resubmits too late for that entry loses the priority. Control entries alternate with
-//     requests. Otherwise a busy sender could starve the others.
+//  5. No sender starves, however distant it is. Submitted batches enter the log in the order of their arrival, beside one
+//     batch of the leader's own, and control entries alternate with requests. Within an entry, the senders that have
+//     recently filled one go last: see senderOrder. A batch that could overtake blocked clients waits here until those
+//     are served: see holdBack.
+//
+// Rules 3 and 5 bound the wait of a sender's oldest request, which its outbox sends first. An attempt takes a round trip
+// to the leader and, unless more than an entry's bytes are queued, at most two slow entries: the one in flight and its
+// own. While n other senders have slow requests, at most n attempts end in a deferral because an entry is full, and none
+// if the sender has had only quick requests and the others have filled an entry before. One more attempt is needed if the
+// request was in a chain or behind slow scripts. A new leader knows no order, so the count begins again.
 //
 // In package cluster, TestCountersThroughLeaderChanges, TestSlowScriptsDoNotQueue and TestLongCommandsTogetherNoRace
-// guard rules 1, 3 and 4. See docs/internals/replication.md#writes.
+// guard rules 1, 3 and 4, and TestSendersTakeTurns in test/sim guards the bound. See docs/internals/replication.md#writes.
 type Proposer struct {
 	Deps
 	reaper *reaper
@@ -81,6 +86,7 @@ type Proposer struct {
 
 	mu        sync.Mutex
 	batches   []pendingBatch // queue of submitted batches that are in no entry yet; at most maxBatches
+	held      []pendingBatch // batches that wait until blocked clients are served: see holdBack
 	control   []*control     // queue of control entries, in arrival order
 	departure *control       // the latest departure entry in control, to which names can still be added; nil if there is none
 	reap      bool           // whether an entry is wanted even without requests: see WantReap
@@ -92,12 +98,12 @@ type Proposer struct {
 	delay         outbox.Delay
 	memory        []byte    // buffer that is reused for the leader's own requests in each entry
 	slowScriptsAt time.Time // when slow scripts were last applied: see outbox.SlowScriptPeriod
+	servingAt     time.Time // when an entry last left blocked clients unserved: see allowedInFlight
 
-	// The fields below prevent starvation: whoever was left out of the last entry goes first in the next. Only the run
-	// goroutine uses them.
-	lastWasControl bool            // whether the last entry was a control entry
-	othersLeftOut  bool            // whether the leader's own batch left no room for any submitted batch
-	deferred       map[uint64]bool // senders, by incarnation, whose whole batch the state machine has deferred
+	// The fields below prevent starvation. Only the run goroutine uses them.
+	lastWasControl bool // whether the last entry was a control entry
+	othersLeftOut  bool // whether the leader's own batch left no room for any submitted batch
+	order          senderOrder
 
 	// reads holds the reads that followers of release 0.2.0 have sent beside the in-flight entries' writes. They are
 	// not in the log.
@@ -197,8 +203,8 @@ func (p *Proposer) run() {
 // refuse fails all queued batches and control entries with the given error. In-flight entries are not affected.
 func (p *Proposer) refuse(why error) {
 	p.mu.Lock()
-	batches, controls := p.batches, p.control
-	p.batches, p.control, p.departure, p.reap = nil, nil, nil, false
+	batches, controls := append(p.held, p.batches...), p.control
+	p.held, p.batches, p.control, p.departure, p.reap = nil, nil, nil, nil, false
 	p.mu.Unlock()
 	for _, b := range batches {
 		b.answer(outbox.Answer{}, why)
@@ -239,13 +245,11 @@ func (p *Proposer) proposeNext() bool {
 		p.spacerTimer.Reset(wait)
 		return false
 	}
-	if len(p.deferred) > 0 {
-		time.Sleep(2 * time.Millisecond) // give the senders of deferred requests time to resubmit them
+	serving := p.Machine.IsServing()
+	if !serving {
+		p.releaseHeld()
 	}
 	own, others, reap := p.takeRequests()
-	if own.ID == 0 && len(others) == 0 && !reap {
-		return p.hasControl() // the batching delay may have consumed the wake signal of a control entry
-	}
 	for _, b := range others {
 		p.onBatch(b.Section.Incarnation)
 	}
@@ -253,8 +257,15 @@ func (p *Proposer) proposeNext() bool {
 	if own.ID != 0 {
 		batches = append(batches, p.ownBatch(own))
 	}
-	slices.SortStableFunc(batches, func(a, b pendingBatch) int { return p.rankOf(a) - p.rankOf(b) })
-	p.deferred = nil
+	if serving {
+		var holding bool
+		batches, holding = p.holdBack(batches)
+		reap = reap || holding // every entry serves more of the blocked clients
+	}
+	if len(batches) == 0 && !reap {
+		return p.hasControl() // the batching delay may have consumed the wake signal of a control entry
+	}
+	p.order.sort(batches)
 	p.proposeEntry(batches, own.Senders()+len(others))
 	return true
 }
