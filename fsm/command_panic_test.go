@@ -133,7 +133,11 @@ func (p *planted) compare(t *testing.T, seed, entries uint64, next func(index ui
 		entry := next(i)
 		apply := func(m *fsm.Machine, isEarly bool) string {
 			p.early, p.seed, p.top = isEarly, seed+i, 0
-			return fmt.Sprint(m.Apply(i, entry), m.Events())
+			results := m.Apply(i, entry)
+			for i := range results {
+				results[i].Load = 0 // a command that panics late has done more work
+			}
+			return fmt.Sprint(results, m.Events())
 		}
 		want := apply(early, true)
 		if got := apply(late, false); got != want {
