@@ -13,6 +13,7 @@ func TestMemoryStats(t *testing.T) {
 		c.do("SET", "k", "v")
 		reply := regexp.MustCompile(`overhead.hashtable[a-z.-]+\r\n`).ReplaceAllString(c.do("MEMORY", "STATS"), "")
 		reply = strings.Replace(reply, "$13\r\ncluster.links\r\n:0\r\n", "", 1)
+		reply = strings.NewReplacer("nan\r\n", "", "inf\r\n", "").Replace(reply) // the ratios of a redis-server that has yet to sample its memory
 		return strings.Join(regexp.MustCompile(`[a-z][a-z-]*\.?[a-z-]+\r\n`).FindAllString(reply, -1), "")
 	}
 	if got, want := names(dial(t, ours)), names(dial(t, startRedis(t))); got != want {
