@@ -152,17 +152,17 @@ func describeSelector(m *mapBuilder, user *fsm.User, i int) {
 // aclSetUser is the translator of ACL SETUSER. It validates the rules against this node's copy of the user, but the
 // request carries only the rules, which the keyspace applies to the user's state at that point of the log. If two
 // clients change a user concurrently, both changes therefore take effect.
-func aclSetUser(s *Server, args [][]byte) (fsm.Request, error) {
+func aclSetUser(s *Server, args [][]byte) ([]commandLine, error) {
 	name := string(args[2])
 	if name == "" || strings.ContainsAny(name, " \t\r\n\v\f\x00") {
-		return fsm.Request{}, fsm.NewError("ERR", "Usernames can't contain spaces or null characters")
+		return nil, fsm.NewError("ERR", "Usernames can't contain spaces or null characters")
 	}
 	var words []string
 	for _, arg := range args[3:] {
 		words = append(words, string(arg))
 	}
 	call, err := s.setUserCommand(name, words)
-	return requestOf(call), err
+	return []commandLine{call}, err
 }
 
 // setUserCommand returns the command with which the keyspace applies ACL rules to a user.
@@ -190,14 +190,14 @@ func (s *Server) setUserCommand(name string, words []string) ([][]byte, error) {
 	return call, nil
 }
 
-func aclDelUser(s *Server, args [][]byte) (fsm.Request, error) {
+func aclDelUser(s *Server, args [][]byte) ([]commandLine, error) {
 	for _, name := range args[2:] {
 		if string(name) == "default" {
-			return fsm.Request{}, fsm.NewError("ERR", "The 'default' user cannot be removed")
+			return nil, fsm.NewError("ERR", "The 'default' user cannot be removed")
 		}
 	}
 	s.accounts.noteUsers(s.store.Users())
-	return requestOf(append([][]byte{[]byte("ACL"), []byte("DELUSER")}, args[2:]...)), nil
+	return []commandLine{append([][]byte{[]byte("ACL"), []byte("DELUSER")}, args[2:]...)}, nil
 }
 
 func aclDryRun(c *conn, args [][]byte) (fsm.Reply, error) {

@@ -36,20 +36,20 @@ func aclSave(c *conn, _ [][]byte) (fsm.Reply, error) {
 
 // aclLoad translates ACL LOAD into a request for the log, which replaces the users of the whole cluster by those in
 // this node's ACL file.
-func aclLoad(s *Server, _ [][]byte) (fsm.Request, error) {
+func aclLoad(s *Server, _ [][]byte) ([]commandLine, error) {
 	path := s.cfg.ACLFile
 	if path == "" {
-		return fsm.Request{}, errNoACLFile
+		return nil, errNoACLFile
 	}
 	users, err := readACLFile(path, s.table)
 	if errors.As(err, new(*fs.PathError)) {
-		return fsm.Request{}, fsm.NewError("ERR", fmt.Sprintf("Error loading ACLs, opening file '%s': %v", path, err))
+		return nil, fsm.NewError("ERR", fmt.Sprintf("Error loading ACLs, opening file '%s': %v", path, err))
 	}
 	if err != nil {
-		return fsm.Request{}, fsm.NewError("ERR", err.Error()+". WARNING: ACL errors detected, no change to the previously active ACL rules was performed")
+		return nil, fsm.NewError("ERR", err.Error()+". WARNING: ACL errors detected, no change to the previously active ACL rules was performed")
 	}
 	s.accounts.noteUsers(s.store.Users())
-	return requestOf(users.LoadCommand()), nil
+	return []commandLine{users.LoadCommand()}, nil
 }
 
 // ReadACLFile reads users in the format of Redis's aclfile. An error names the line but does not quote it, since any wrong word may

@@ -106,7 +106,7 @@ func (s *Server) Refusals() (refusals []Refusal) {
 
 // ReportDenial is ReportDeniedCall for a command line in database 0.
 func ReportDenial(ctx context.Context, upstream Upstream, args [][]byte, inMulti bool) {
-	ReportDeniedCall(ctx, upstream, fsm.Call{Args: args}, inMulti)
+	ReportDeniedCall(ctx, upstream, serverCall(args), inMulti)
 }
 
 // ReportDeniedCall tells an agent's node of a command that the agent has denied by itself. Its line is appended to an

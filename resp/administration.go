@@ -10,9 +10,12 @@ import (
 // agent that has sent the command among its writes. Then the command may wait until all nodes have applied the change,
 // which is safe to repeat.
 
-// translator validates an administrative command line at a node, and returns the request that carries it out. The
-// request has no calls if there is nothing to do.
-type translator func(s *Server, args [][]byte) (fsm.Request, error)
+// translator validates an administrative command line at a node, and returns the lines that carry it out, or none if
+// there is nothing to do. conn.requestFor gives them the context of the client's command.
+type translator func(s *Server, args [][]byte) ([]commandLine, error)
+
+// commandLine is a command's name and its arguments.
+type commandLine = [][]byte
 
 // administrationRole is how a node or an agent runs an administrative command such as ACL SETUSER: change replicates
 // it, and settle waits for it to take effect everywhere.
@@ -25,10 +28,8 @@ type administrationRole interface {
 	settle(c *conn) error
 }
 
-func requestOf(args [][]byte) fsm.Request { return fsm.Request{Calls: []fsm.Call{{Args: args}}} }
-
 // asSent is the translator of a command that is replicated unchanged, because the keyspace validates it.
-func asSent(_ *Server, args [][]byte) (fsm.Request, error) { return requestOf(args), nil }
+func asSent(_ *Server, args [][]byte) ([]commandLine, error) { return []commandLine{args}, nil }
 
 // changeCluster is the handler of an administrative command that is replicated, but need not wait until all nodes have
 // applied it.
@@ -60,8 +61,16 @@ func changeEverywhere(c *conn, args [][]byte) (fsm.Reply, error) {
 
 // requestFor translates an administrative command at a node. The request names the connection's user if the keyspace
 // has to check that user's permissions.
-func (c *conn) requestFor(r *row, args [][]byte) (fsm.Request, error) {
-	request, err := r.toRequest(c.server, args)
+func (c *conn) requestFor(r *row, call fsm.Call) (fsm.Request, error) {
+	if int64(call.DB) >= c.server.settings.Load().databases {
+		call.DB = 0 // a client whose database has been dropped can still administer the cluster, and so bring it back
+	}
+	lines, err := r.toRequest(c.server, call.Args)
+	var calls []fsm.Call
+	for _, line := range lines {
+		calls = append(calls, insteadOf(call, line))
+	}
+	request := requestOf(calls...)
 	if c.login.needsACLInKeyspace(r) {
 		request.User = c.login.user.Name
 	}
@@ -69,7 +78,7 @@ func (c *conn) requestFor(r *row, args [][]byte) (fsm.Request, error) {
 }
 
 func (*nodeRole) change(c *conn, r *row, args [][]byte) (fsm.Reply, error) {
-	request, err := c.requestFor(r, args)
+	request, err := c.requestFor(r, c.callOf(args))
 	if err != nil || len(request.Calls) == 0 {
 		return nil, err
 	}
@@ -90,11 +99,13 @@ func (r *nodeRole) settle(c *conn) error {
 func (*agentRole) change(c *conn, _ *row, args [][]byte) (fsm.Reply, error) {
 	use := c.server.grants.BeginAny()
 	defer use.End()
-	return c.callUpstream(fsm.Call{Args: args, Resend: fsm.ResendByID})
+	call := c.callOf(args)
+	call.Resend = fsm.ResendByID
+	return c.callUpstream(call)
 }
 
 func (*agentRole) settle(c *conn) error {
-	reply, err := c.callUpstream(fsm.Call{Args: agentproto.Args(agentproto.NameSettle, nil)})
+	reply, err := c.callUpstream(c.callOf(agentproto.Args(agentproto.NameSettle, nil)))
 	if err != nil {
 		return err
 	}

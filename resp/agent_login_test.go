@@ -19,7 +19,7 @@ type thawedStore struct {
 
 func (s *thawedStore) LearnUsers(ctx context.Context) (bool, error) {
 	if s.missed.Load() {
-		s.Write(ctx, []fsm.Request{requestOf(respconn.Args("ACL", "SETUSER", "app", "resetpass"))}, 1)
+		s.Write(ctx, []fsm.Request{requestOf(serverCall(respconn.Args("ACL", "SETUSER", "app", "resetpass")))}, 1)
 	}
 	return true, nil
 }

@@ -85,18 +85,18 @@ func (c *conn) checkWrites(group fsm.AgentGroup) *agentWrites {
 // translate checks an administrative command such as ACL SETUSER, replaces it with the keyspace request that carries it
 // out, and appends its command table entry to rows.
 func (c *conn) translate(request *fsm.Request, rows []*row) ([]*row, error) {
-	args := request.Calls[0].Args
-	r, err := c.server.table.lookup(args)
+	call := request.Calls[0]
+	r, err := c.server.table.lookup(call.Args)
 	if err != nil || r.retry != withID || request.Behind != 0 {
 		return nil, errNotForAgents
 	}
-	if err := c.login.check(r, request.Calls[0], "toplevel"); err != nil {
+	if err := c.login.check(r, call, "toplevel"); err != nil {
 		return nil, err
 	}
-	*request, err = c.requestFor(r, args)
+	*request, err = c.requestFor(r, call)
 	if len(request.Calls) == 0 {
 		// a no-op that answers OK: the internal UNWATCH takes a client's number, and no client has the number 0
-		*request = requestOf([][]byte{[]byte("UNWATCH"), []byte("0")})
+		*request = requestOf(serverCall([][]byte{[]byte("UNWATCH"), []byte("0")}))
 	}
 	return append(rows, r), err
 }

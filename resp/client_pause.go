@@ -129,7 +129,7 @@ func (c *conn) waitForPauseOf(r *row, args [][]byte) bool {
 	if r.full == "exec" && c.multi != nil && !c.multi.aborted {
 		return c.server.pause.waitForAll(c.ctx, c.multi.rows, c.multi.calls)
 	}
-	return c.server.pause.waitForAll(c.ctx, []*row{r}, []fsm.Call{{Args: args}})
+	return c.server.pause.waitForAll(c.ctx, []*row{r}, []fsm.Call{c.callOf(args)})
 }
 
 // clientPause handles CLIENT PAUSE, which holds back the commands of this server's clients. Other nodes are not

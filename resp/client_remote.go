@@ -220,7 +220,7 @@ func (r *agentRole) reportClients() {
 			report := agentproto.Report{Secret: []byte(r.reportSecret), Number: number, Port: uint64(s.cfg.Port), Lines: []byte(lines)}
 			// No client waits for a report, so it gets the full timeout of a command. A timeout closes the connection,
 			// and a short one would make every agent of a slow node reconnect for each report.
-			via.Call(s.draining, fsm.Call{Args: agentproto.Args(agentproto.NameReport, report.Encode())})
+			via.Call(s.draining, serverCall(agentproto.Args(agentproto.NameReport, report.Encode())))
 		}
 		due = time.After(jitter.Around(reportInterval))
 		if lines == "" {

@@ -60,29 +60,28 @@ func configResetStat(c *conn, args [][]byte) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
-// configSet is the translator of CONFIG SET. It validates all pairs, and returns one request, so the changes take
-// effect together on every node and survive restarts.
-func configSet(s *Server, args [][]byte) (request fsm.Request, err error) {
+// configSet is the translator of CONFIG SET. It validates all pairs, and its lines form one request, so the changes
+// take effect together on every node and survive restarts.
+func configSet(s *Server, args [][]byte) (lines []commandLine, err error) {
 	if len(args)%2 != 0 {
-		return request, fsm.ErrSyntax
+		return nil, fsm.ErrSyntax
 	}
 	s.loadSettings()
 	call, rules, err := s.parseConfigSet(args[2:])
 	if err != nil {
-		return request, err
+		return nil, err
 	}
 	if rules != nil { // requirepass is stored as the password of the default user
 		setUser, err := s.setUserCommand("default", rules)
 		if err != nil {
-			return request, err
+			return nil, err
 		}
-		request = requestOf(setUser)
+		lines = append(lines, setUser)
 	}
 	if len(call) > 2 { // the internal CONFIG SET is left out if it has no pairs, as when only requirepass and fixed parameters were given
-		request.Calls = append(request.Calls, fsm.Call{Args: call})
+		lines = append(lines, call)
 	}
-	request.Multi = len(request.Calls) > 1
-	return request, nil
+	return lines, nil
 }
 
 // parseConfigSet validates the name-value pairs of CONFIG SET. It returns the command line with which the keyspace

@@ -126,7 +126,7 @@ func (s *Server) raiseParameter() (done bool, err error) {
 		checked := call[len(call)-1]
 		call = [][]byte{[]byte("CONFIG"), []byte("REPLACE"), []byte(name), []byte(old), checked}
 	}
-	replies, err := s.store.Write(s.background, []fsm.Request{{Calls: []fsm.Call{{Args: call}}}}, s.cfg.GroupBytes)
+	replies, err := s.store.Write(s.background, []fsm.Request{requestOf(serverCall(call))}, s.cfg.GroupBytes)
 	if err != nil {
 		return false, err
 	}

@@ -11,6 +11,7 @@
 //	dispatch.go              checks a command, and then runs, queues or batches it
 //	table.go                 the command table, in which dispatch looks the command up
 //	acl.go                   the ACL users, and the check of their permissions
+//	conn_context.go          gives a command line the connection's context, such as its database
 //	batch.go                 collects consecutive commands of a pipeline into a command batch
 //	overlap.go               sends a batch without waiting for earlier ones, if the connection is shared and the nodes are distant
 //	batch_run.go             otherwise sends the batch to the Store, and waits for the replies

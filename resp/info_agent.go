@@ -3,8 +3,6 @@ package resp
 import (
 	"slices"
 	"strings"
-
-	"holdfast/fsm"
 )
 
 // dataStats are the fields of INFO's section Stats that describe the keys, so an agent takes them from its node. The
@@ -23,7 +21,7 @@ func (c *conn) nodeSections(sections []section) map[string]string {
 	if len(args) == 1 {
 		return nil
 	}
-	reply, err := c.login.upstream().Call(c.waits.begin(forReply), fsm.Call{Args: args})
+	reply, err := c.login.upstream().Call(c.waits.begin(forReply), c.callOf(args))
 	c.waits.end(forReply)
 	if err != nil {
 		return nil

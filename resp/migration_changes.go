@@ -67,7 +67,7 @@ func (k *changedKeys) leave(c *socket) {
 // Server.Changed is only guaranteed to have seen a log entry once the next one is applied, so the handler first writes
 // an entry that changes nothing, and waits for it with a read.
 func migrationChanges(c *conn, _ [][]byte) (fsm.Reply, error) {
-	nothing := fsm.Request{Calls: []fsm.Call{{Args: [][]byte{[]byte("SETMIGRATION"), []byte("nobody nothing"), nil}}}}
+	nothing := requestOf(serverCall([][]byte{[]byte("SETMIGRATION"), []byte("nobody nothing"), nil}))
 	reply, err := c.writeRequest(nothing)
 	if err != nil || reply.IsError() {
 		return reply, err

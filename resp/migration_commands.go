@@ -50,7 +50,7 @@ func migrationGet(c *conn, _ [][]byte) (fsm.Reply, error) { return c.readInterna
 func migrationScripts(c *conn, _ [][]byte) (fsm.Reply, error) { return c.readInternal("GETSCRIPTS") }
 
 func (c *conn) readInternal(name string) (fsm.Reply, error) {
-	replies, err := c.login.store.Read(c.ctx, []fsm.Call{{Args: [][]byte{[]byte(name)}}}, c.server.cfg.GroupBytes)
+	replies, err := c.login.store.Read(c.ctx, []fsm.Call{serverCall([][]byte{[]byte(name)})}, c.server.cfg.GroupBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func migrationSet(c *conn, args [][]byte) (fsm.Reply, error) {
 func setMigration(c *conn, condition string, record status.Migration) (fsm.Reply, error) {
 	defer c.server.loadSettings()
 	args := [][]byte{[]byte("SETMIGRATION"), []byte(condition), []byte(record.String())}
-	return c.writeRequest(requestOf(args))
+	return c.writeRequest(requestOf(serverCall(args)))
 }
 
 // agentMigration handles AGENT MIGRATION, and answers with the migration's record. If the migration is in a hold (a

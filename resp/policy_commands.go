@@ -37,34 +37,34 @@ func keyspaceCommand(container, name string) fsm.Command {
 	return *command
 }
 
-// policySet validates a POLICY SET command line, and returns the request that carries it out. The units of durations
+// policySet validates a POLICY SET command line, and returns it unchanged. The units of durations
 // are checked here and not in the state machine, so that the check applies at every cluster version, and older log
 // entries keep their meaning.
-func policySet(_ *Server, args [][]byte) (fsm.Request, error) {
+func policySet(_ *Server, args [][]byte) ([]commandLine, error) {
 	for i := 3; i+1 < len(args); i += 2 {
 		kind := strings.ToUpper(string(args[i]))
 		err := session.CheckUnit(string(args[i+1]))
 		if err != nil && slices.Contains([]string{"FENCE", "LIFETIME", "IDLE", "PROBATION"}, kind) {
-			return fsm.Request{}, fsm.NewError("ERR", kind+": "+err.Error())
+			return nil, fsm.NewError("ERR", kind+": "+err.Error())
 		}
 	}
-	return requestOf(args), nil
+	return []commandLine{args}, nil
 }
 
-// policyPreset turns a POLICY PRESET command line into a request with one POLICY SET, so that the log does not depend
+// policyPreset turns a POLICY PRESET command line into one POLICY SET, so that the log does not depend
 // on the table of presets.
-func policyPreset(s *Server, args [][]byte) (fsm.Request, error) {
+func policyPreset(s *Server, args [][]byte) ([]commandLine, error) {
 	p, ok := preset.Lookup(string(args[2]))
 	if !ok {
 		var names []string
 		for _, p := range preset.All() {
 			names = append(names, p.Name)
 		}
-		return fsm.Request{}, fsm.NewError("ERR", fmt.Sprintf("unknown preset '%.64s': the presets are %s", args[2], strings.Join(names, ", ")))
+		return nil, fsm.NewError("ERR", fmt.Sprintf("unknown preset '%.64s': the presets are %s", args[2], strings.Join(names, ", ")))
 	}
 	o, err := parsePresetOptions(p, args[3:])
 	if err != nil {
-		return fsm.Request{}, err
+		return nil, err
 	}
 	version := s.store.Status().Version
 	if version == fsm.VersionSessionMarks-1 {
@@ -73,7 +73,7 @@ func policyPreset(s *Server, args [][]byte) (fsm.Request, error) {
 	}
 	words, err := o.expand(p, version)
 	if err != nil {
-		return fsm.Request{}, fsm.NewError("ERR", err.Error())
+		return nil, fsm.NewError("ERR", err.Error())
 	}
 	var line [][]byte
 	for _, word := range words {

@@ -129,7 +129,7 @@ func unsubscribeCommand(kind subscriptionKind) handler {
 
 // publishCommand handles PUBLISH and SPUBLISH inside a transaction. Outside one, they run as part of a command batch.
 func publishCommand(c *conn, args [][]byte) (fsm.Reply, error) {
-	replies, err := c.publish(c.waits.begin(forReply), []fsm.Call{{Args: args}})
+	replies, err := c.publish(c.waits.begin(forReply), []fsm.Call{c.callOf(args)})
 	c.waits.end(forReply)
 	if err != nil {
 		return nil, err

@@ -57,7 +57,7 @@ func (r *nodeRole) clusterVersion(Store) fsm.Version {
 }
 
 func (*nodeRole) trySelect(c *conn, args [][]byte) (fsm.Reply, error) {
-	replies, err := c.login.store.Read(c.ctx, []fsm.Call{{Args: args}}, c.server.cfg.GroupBytes)
+	replies, err := c.login.store.Read(c.ctx, []fsm.Call{serverCall(args)}, c.server.cfg.GroupBytes)
 	if err != nil {
 		return nil, err
 	}

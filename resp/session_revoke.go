@@ -43,9 +43,11 @@ func (c *conn) allowJob(r *row, args [][]byte) (_ [][]byte, ok bool) {
 // awaitJobs waits for the jobs that the next unanswered commands of the batch have started, and replaces their replies
 // with the final ones.
 func (b *batch) awaitJobs(ctx context.Context, replies []fsm.Reply, write func(fsm.Request) (fsm.Reply, error)) {
-	send := func(poll [][]byte) (fsm.Reply, error) { return write(requestOf(poll)) }
 	for i := range replies {
-		replies[i] = awaitJob(ctx, b.calls[b.replied+i].Args, replies[i], send)
+		revoke, user := b.calls[b.replied+i], b.group[b.replied+i].User
+		replies[i] = awaitJob(ctx, revoke.Args, replies[i], func(poll [][]byte) (fsm.Reply, error) {
+			return write(fsm.Request{Calls: []fsm.Call{insteadOf(revoke, poll)}, User: user})
+		})
 	}
 }
 

@@ -43,7 +43,7 @@ func (t *transaction) add(row *row, args [][]byte, maxStaged func() int64) error
 		own[i] = append([]byte(nil), arg...)
 	}
 	t.rows = append(t.rows, row)
-	t.calls = append(t.calls, fsm.Call{Args: own})
+	t.calls = append(t.calls, fsm.Call{DB: t.db, Args: own})
 	t.db = t.selectedBy(len(t.rows)-1, t.db, t.env.settings.Load().databases)
 	return nil
 }

@@ -104,7 +104,7 @@ func watchCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 		c.watch.id = c.server.lastHandleID.Add(1)
 	}
 	call := append([][]byte{[]byte("WATCH"), strconv.AppendUint(nil, c.watch.id, 10)}, args[1:]...)
-	reply, err := c.writeRequest(fsm.Request{Calls: []fsm.Call{{DB: c.db, Args: call}}})
+	reply, err := c.writeRequest(requestOf(c.callOf(call)))
 	if err != nil || reply.IsError() {
 		// do not record the keys of a failed WATCH, which the keyspace may have refused for watching too many keys
 		return reply, err

@@ -88,7 +88,7 @@ func (w *watch) forget(store Store, number uint64) {
 	env.wg.Go(func() {
 		call := [][]byte{[]byte("UNWATCH"), strconv.AppendUint(nil, number, 10)}
 		for {
-			_, err := store.Write(env.background, []fsm.Request{{Calls: []fsm.Call{{Args: call}}}}, env.cfg.GroupBytes)
+			_, err := store.Write(env.background, []fsm.Request{requestOf(serverCall(call))}, env.cfg.GroupBytes)
 			isLockedOut := atAgent && !upstream.LoggedIn()
 			if err == nil || env.stopping.Load() || isLockedOut {
 				return // giving up on UNWATCH is safe, because the cluster drops the watch when this process's registration ends

@@ -122,7 +122,7 @@ func (r *row) callNode(c *conn, args [][]byte) (fsm.Reply, error) {
 		use := c.server.grants.BeginAny()
 		defer use.End()
 	}
-	call := fsm.Call{DB: c.db, Args: args}
+	call := c.callOf(args)
 	if r.changesState() || r.full == "acl|log" && resetsACLLog(args) {
 		call.Resend = fsm.ResendNever
 	}
