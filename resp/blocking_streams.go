@@ -114,13 +114,13 @@ func (c *conn) awaitStreamEntries(ctx context.Context, r *row, args [][]byte) (r
 			upstream.Subscribe(c.ctx, uint64(toChanges), key, -1)
 		}
 	}()
-	call := fsm.Call{DB: c.db, Args: append([][]byte{[]byte("XAWAIT")}, args[1:]...), NoTouch: c.profile.info.noTouch}
+	call := c.callOf(append([][]byte{[]byte("XAWAIT")}, args[1:]...))
 	graceful, endGrace := ctxtime.WithEOFGrace(ctx)
 	defer endGrace()
 	for waited := false; ; waited = true {
 		waiters.add(changed, keys)
 		c.server.role.TrackChanges(true)
-		c.subs.afterReply = c.track([]*row{r}, []fsm.Call{{Args: args}})
+		c.subs.afterReply = c.track([]*row{r}, []fsm.Call{c.callOf(args)})
 		if waited {
 			reply, held, err = c.readWithSlot(ctx, call)
 		} else {
