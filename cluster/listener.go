@@ -16,7 +16,7 @@ type Listener interface {
 	Receive(message []byte, at status.Position) (answer []byte)
 
 	// Events reports the keyspace events of the log entry at index. After a restart, the events of the last entries in
-	// the log are reported again.
+	// the log are reported again, which has ended when Node.CatchUp returns.
 	Events(index uint64, events []fsm.Event)
 
 	// Changed reports the names of the keys that the log entry at index has changed; all means every key. It must be
@@ -56,10 +56,10 @@ func (n *Node) TrackChanges(on bool) { n.machine.TrackChanges(on) }
 
 // watchScript returns the Listener's watcher for a script that this node or one of its agents has received, and nil for
 // any other script. origin is the incarnation that identifies the script's sender, or 0 for a read-only script, which
-// runs outside the log.
+// runs outside the log. A node that is loading watches no script of the log, since it may have shown that one before.
 func (n *Node) watchScript(origin uint64) fsm.ScriptWatcher {
 	l := n.listener.to.Load()
-	if l == nil || origin != 0 && !n.receivedHere(origin) {
+	if l == nil || origin != 0 && (!n.receivedHere(origin) || n.replica.Loading()) {
 		return nil
 	}
 	return (*l).WatchScript()

@@ -111,3 +111,13 @@ func (n *Node) BroadcastEach(ctx context.Context, first status.Position, message
 func (n *Node) AwaitChanged(ctx context.Context) error {
 	return n.reader.AwaitChanged(ctx, n.agents.Answered())
 }
+
+// CatchUp waits until the Listener has been told of every write acknowledged before the call. It returns a log index up to
+// which the Listener has had all events, or 0. See [read.Reader.CatchUp].
+func (n *Node) CatchUp(ctx context.Context) (index uint64, err error) { return n.reader.CatchUp(ctx) }
+
+// Replays reports whether this node has committed entries left to apply. It may read the log from disk.
+func (n *Node) Replays() bool {
+	r := n.group.Raft()
+	return r != nil && n.replica.LastCommand(r) > n.machine.Index()
+}

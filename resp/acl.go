@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/singleflight"
 
@@ -32,6 +33,7 @@ type accounts struct {
 	current    atomic.Bool  // the Store's users are known to be up to date
 	known      atomic.Bool  // a leader has confirmed the users at least once since the server started
 	leaderless atomic.Int64 // when the server lost its leader, in Unix nanoseconds; 0 while it has one
+	started    time.Time
 	fetching   singleflight.Group
 }
 

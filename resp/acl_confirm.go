@@ -35,10 +35,12 @@ const learnTimeout = 5 * time.Second
 // learnTimeout returns how long to wait for the leader's copy of the users. Without a leader, the constant learnTimeout
 // counts from when the leader was lost, so that the commands of a pipeline do not each wait for the full time.
 func (a *accounts) learnTimeout() time.Duration {
-	if since := a.leaderless.Load(); since != 0 {
-		return learnTimeout - time.Since(time.Unix(0, since))
+	since := a.leaderless.Load()
+	node, atNode := a.store.(Node)
+	if since == 0 || atNode && node.Membership().LeaderID != "" { // checkLeader may not have seen a new leader yet
+		return learnTimeout
 	}
-	return learnTimeout
+	return learnTimeout - time.Since(time.Unix(0, since))
 }
 
 // fetchUsers asks the leader for the current users, or joins such a query that is already in flight.
@@ -75,22 +77,34 @@ func (a *accounts) learnUsers(ctx context.Context) error {
 	return nil
 }
 
-// staleReadsAfter is how long a node that has just started must be without a leader before it checks READONLY reads
-// against the users that it has restored from its own disk.
-const staleReadsAfter = 10 * time.Second
+// awaitFirstUsers keeps a node that has just started from checking a password against the users of its past. It waits for
+// the leader's users, and fails with LOADING if they do not come while the node replays its log.
+//
+// A node that has no leader, or a cluster that cannot commit, gets no further by waiting, and the operator has to log in
+// to find out why. So after learnTimeout such a node accepts provisional logins by the users on its disk.
+func (a *accounts) awaitFirstUsers(ctx context.Context) error {
+	node, followsLog := a.store.(replayingNode)
+	if a.known.Load() || !followsLog || time.Since(a.started) > learnTimeout && !node.Replays() {
+		return nil
+	}
+	if a.learnUsers(ctx) != nil && node.Replays() {
+		return errLoading
+	}
+	return nil
+}
 
 // mayReadStale reports whether a read under READONLY may be checked against the users that this node knows, without
-// confirming them. That is allowed only while there is no leader. After a start the node first waits staleReadsAfter
-// for one, because passwords may have changed since its last snapshot.
-func (a *accounts) mayReadStale() bool {
-	since := a.leaderless.Load()
-	return since != 0 && (a.known.Load() || time.Since(time.Unix(0, since)) > staleReadsAfter)
-}
+// confirming them. That is allowed only while there is no leader, and if one has confirmed the users since the start,
+// because passwords may have changed since the node's last snapshot.
+func (a *accounts) mayReadStale() bool { return a.leaderless.Load() != 0 && a.known.Load() }
 
 // confirmLogin rechecks a provisional login at a node. If the login has become invalid, the connection returns to its
 // state before AUTH. stale means that the next command is a read under READONLY.
 func (c *conn) confirmLogin(stale bool) error {
 	valid, err := c.login.recheck(c.server.node, stale)
+	if err != nil && stale && !c.server.accounts.known.Load() {
+		return errLoading
+	}
 	if err != nil || valid {
 		return err
 	}

@@ -82,6 +82,8 @@ func testProvisionalLogins(t *testing.T) {
 	anonymous.want("+PONG\r\n", "PING")
 	old.want("+OK\r\n", "AUTH", "app", "old")
 	old.do("INFO")
+	idle := l.dial(t)
+	idle.want("+OK\r\n", "AUTH", "app", "old")
 	for _, c := range []*testClient{anonymous, old} {
 		c.send(command("SET", "k", "v") + command("GET", "k"))
 	}
@@ -96,6 +98,7 @@ func testProvisionalLogins(t *testing.T) {
 			wantReply(t, c, "-NOAUTH Authentication required.\r\n")
 		}
 	}
+	idle.want("-NOAUTH Authentication required.\r\n", "INFO")
 	for _, c := range []*testClient{fresh, remote} {
 		wantReply(t, c, "+OK\r\n")
 		c.want("+OK\r\n", "SET", "k", "v")
@@ -103,7 +106,7 @@ func testProvisionalLogins(t *testing.T) {
 }
 
 // Without a leader nobody can tell the present users. What needs a leader fails, and reads that may be
-// stale succeed after a while.
+// stale succeed only if a leader has confirmed the users since the start.
 func TestProvisionalLoginsWithoutLeader(t *testing.T) {
 	store := newLateStore(t)
 	store.err.Store(fsm.NewError("CLUSTERDOWN", "no leader"))
@@ -113,8 +116,8 @@ func TestProvisionalLoginsWithoutLeader(t *testing.T) {
 	c.want("-CLUSTERDOWN no leader\r\n", "GET", "k")
 	c.want("+OK\r\n", "READONLY")
 	wait.Until(t, "the server to notice", func() bool { return s.accounts.leaderless.Load() != 0 })
-	c.want("-CLUSTERDOWN no leader\r\n", "GET", "k")
-	s.accounts.leaderless.Add(-int64(staleReadsAfter))
+	c.want(string(errorReply(errLoading)), "GET", "k")
+	s.accounts.known.Store(true)
 	c.want("$-1\r\n", "GET", "k")
 	c.want("-CLUSTERDOWN no leader\r\n", "SET", "k", "v")
 	c.want("-CLUSTERDOWN no leader\r\n", "ACL", "LIST")

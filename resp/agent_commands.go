@@ -73,7 +73,7 @@ func agentRow(name string, flags fsm.Flags, summary string, run agentHandler) lo
 			if err != nil || c.subs.sub != nil {
 				// After AGENT AWAIT or AGENT LISTEN, the connection gets no ordinary replies, since the handler pushes
 				// any answer as an event.
-				return nil, err
+				return nil, forAgent(err)
 			}
 			return fsm.Bulk(answer), nil
 		},

@@ -123,7 +123,13 @@ func agentListen(c *conn, message []byte) ([]byte, error) {
 		return nil, errTooManySubscriptions
 	}
 	mayTrack := len(m.Filter) == 0 || c.checkSubscription(agentSubscription{subscription: everyKey, clients: 1}) == nil
-	return nil, c.server.hub.listen(s, listenRequest{m, changes, mayTrack, c.agent.protocol2})
+	request := listenRequest{m, changes, mayTrack, c.agent.protocol2}
+	index, err := c.server.catchUpForAgent(s, request)
+	if err != nil {
+		return nil, err
+	}
+	c.server.hub.noteApplied(index)
+	return nil, c.server.hub.listen(s, request)
 }
 
 // listenRequest is an AGENT LISTEN, with the results of its permission checks.

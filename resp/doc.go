@@ -55,6 +55,7 @@
 // Several subjects use these files:
 //
 //	broadcast.go    the questions that a node sends to all nodes
+//	catch_up.go     keeps a node that replays its log or lags from sending old messages
 //	changes.go      passes the names of changed keys to agents, tracking clients and XREAD
 //	left_behind.go  disconnects the clients that a lagging node would mislead
 //	maintenance.go  tells clients to move before a node stops

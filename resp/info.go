@@ -186,7 +186,7 @@ func infoPersistence(s *Server, status *Status, add adder) {
 	if status.Saving {
 		current = int64(time.Since(status.SaveBegan).Seconds())
 	}
-	add("loading", 0)
+	add("loading", status.Loading)
 	add("async_loading", 0)
 	add("rdb_changes_since_last_save", status.AppliedIndex-min(status.SnapshotIndex, status.AppliedIndex))
 	add("rdb_bgsave_in_progress", status.Saving)

@@ -28,16 +28,21 @@ func (s *Server) checkLeftBehind(is, was bool) {
 	}
 }
 
-// hasSubscriptions reports whether a connection waits for published messages. A Sentinel client does not count, because
-// it needs its connection to receive the +switch-master that sends it to another node.
+// hasSubscriptions reports whether a connection waits for published messages: see subscriber.awaitsMessages.
 func (h *hub) hasSubscriptions(sock *socket) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	s := h.byConn[sock]
-	if s == nil || !s.hearsPublishers() {
+	return s != nil && s.awaitsMessages()
+}
+
+// awaitsMessages reports whether a subscriber waits for published messages. A Sentinel client does not count, because it
+// needs its connection to receive the +switch-master that sends it to another node. The caller holds hub.mu.
+func (s *subscriber) awaitsMessages() bool {
+	if !s.hearsPublishers() {
 		return false
 	}
-	_, followsSentinel := s.names[toChannel]["+switch-master"]
+	_, followsSentinel := s.names[toChannel][switchMaster]
 	return s.agent || !followsSentinel && slices.ContainsFunc(s.names[:], func(names map[string]struct{}) bool { return len(names) > 0 })
 }
 

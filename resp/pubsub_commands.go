@@ -92,7 +92,11 @@ func subscribeCommand(kind subscriptionKind) handler {
 		if err != nil {
 			return nil, err
 		}
-		if err := c.subscribeUpstream(s, kind, added); err != nil {
+		err = c.server.catchUpForSubscriber(s, added)
+		if err == nil {
+			err = c.subscribeUpstream(s, kind, added)
+		}
+		if err != nil {
 			c.server.hub.unreserve(s, added)
 			return nil, err
 		}

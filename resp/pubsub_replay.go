@@ -189,22 +189,38 @@ func (m *recentMessage) isLarge() bool { return len(m.payload) > 64<<10 }
 
 func (m *recentMessage) size() int { return len(m.channel) + len(m.payload) + 128 }
 
-// Skipped records that this node has missed the messages of the log entries up to index. It disconnects its agents'
-// subscriptions, so that they fail over to another node, which may have those messages.
+// Skipped records that this node has missed the messages of the log entries up to index. It disconnects its subscribers,
+// who would otherwise miss them silently. An agent then fails over to another node, which may have those messages.
 func (s *Server) Skipped(index uint64) {
 	h := s.hub
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	last := logPosition(index+1, 0)
-	last.Number--
+	last := endOfEntry(index)
 	h.recent.sources.advance(last, time.Now()).skipped = last.Number
 	h.recent.nodes.advance(last, time.Now()).skipped = last.Number
 	for c, sub := range h.byConn {
-		if sub.agent {
+		if sub.agent || sub.awaitsMessages() {
+			sub.close() // at once, so that no later message follows the gap
 			go c.kill()
 		}
 	}
 }
+
+// noteApplied records that this node has had the messages of all log entries up to index, unless that is 0. An agent thus
+// gets a position in the log with its first confirmation, even if no entry has had a message for long. Without one, it
+// would take the old messages of a node that lags for new ones after a failover.
+func (h *hub) noteApplied(index uint64) {
+	if index == 0 {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.recent.sources.advance(endOfEntry(index), time.Now())
+	h.recent.nodes.advance(endOfEntry(index), time.Now())
+}
+
+// endOfEntry returns the last position that a message of an entry of the log can have.
+func endOfEntry(index uint64) status.Position { return logPosition(index, 1<<24-1) }
 
 // logPosition returns the position of the n-th message of an entry of the log.
 func logPosition(index uint64, n int) status.Position {

@@ -37,7 +37,8 @@ type loginRole interface {
 	checkPassword(ctx context.Context, client net.Addr, name, password string) (*fsm.User, error)
 
 	// confirm rechecks a login that was checked against possibly stale ACL users (login.provisional). It skips the
-	// recheck if the connection's next command, such as PING, is safe under such a login: see row.isHarmless.
+	// recheck if the connection's next command, such as PING, is safe under such a login (see row.isHarmless), and would
+	// have to wait for it.
 	confirm(c *conn, next *row) error
 
 	// learnRights fetches the current permissions of a connection's user from a node, and reports whether it succeeded.
@@ -60,18 +61,26 @@ func (r *nodeRole) isOpen() bool {
 func (*nodeRole) protectedError() error { return errProtected }
 
 func (r *nodeRole) authenticate(c *conn, name, password string, needsPassword bool) error {
-	if needsPassword && r.server.accounts.user(name).NoPass {
+	switch err := r.server.accounts.awaitFirstUsers(c.ctx); {
+	case err != nil && c.agent.protocol2:
+		return forAgent(err)
+	case err != nil:
+		return err
+	case needsPassword && r.server.accounts.user(name).NoPass:
 		return errNoPassword
 	}
 	return c.login.byPassword(name, password)
 }
 
 func (r *nodeRole) checkPassword(ctx context.Context, client net.Addr, name, password string) (*fsm.User, error) {
+	if err := r.server.accounts.awaitFirstUsers(ctx); err != nil {
+		return nil, err
+	}
 	return r.server.accounts.login(ctx, client, name, password)
 }
 
-func (*nodeRole) confirm(c *conn, next *row) error {
-	if next.isHarmless() {
+func (r *nodeRole) confirm(c *conn, next *row) error {
+	if next.isHarmless() && !r.server.accounts.current.Load() {
 		return nil
 	}
 	readsStale := c.readOnly && next.Flags&fsm.ReadOnly != 0

@@ -9,6 +9,9 @@ import (
 	"holdfast/fsm"
 )
 
+// switchMaster is the channel on which a Sentinel client learns of a new master.
+const switchMaster = "+switch-master"
+
 // notifySwitches sends +switch-master to each Sentinel client of this server whose master changes under the given new
 // list of nodes that accept clients. The caller holds placement.mu.
 func (s *Server) notifySwitches(nodes places) {
@@ -65,7 +68,7 @@ func (s *Server) notifySwitch(sub *subscriber, nodes places, members []status.Me
 		return
 	}
 	for _, name := range s.masterNames() {
-		sub.deliver("+switch-master", fmt.Sprintf("%s %s %s", name, from, to))
+		sub.deliver(switchMaster, fmt.Sprintf("%s %s %s", name, from, to))
 		sub.deliver("+slave", fmt.Sprintf("slave %s %s @ %s %s", from.address, from, name, to))
 	}
 }

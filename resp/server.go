@@ -146,7 +146,7 @@ func (s *Server) setRole(r role) {
 		s.admission = newAdmission(&s.backlogs)
 	}
 	s.clients = newConnRegistry(env)
-	s.accounts = accounts{env: env, store: s.store, role: r, defaultUser: fsm.DefaultUser("")}
+	s.accounts = accounts{env: env, store: s.store, role: r, started: s.started, defaultUser: fsm.DefaultUser("")}
 	if s.cfg.RequirePass != "" {
 		s.accounts.defaultUser = fsm.DefaultUser(fsm.PasswordHash(s.cfg.RequirePass))
 	}

@@ -93,6 +93,9 @@ func (c *conn) startTracking(options *trackingOptions) error {
 	if err := options.joinPrefixes(old); err != nil {
 		return err
 	}
+	if err := c.server.catchUpForTracking(c.ctx, options); err != nil {
+		return err
+	}
 	if err := c.subscribeToChanges(options); err != nil {
 		return err
 	}

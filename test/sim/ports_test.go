@@ -22,17 +22,20 @@ type port struct {
 
 func (w *world) ports() (ports []port) {
 	for _, h := range w.hosts {
-		ports = append(ports, port{h.name, h, func() (string, any) {
-			if p := h.alive(); p != nil {
-				return p.setup.ip, p
-			}
-			return "", nil
-		}})
+		ports = append(ports, port{h.name, h, h.port})
 	}
 	for _, h := range w.agents {
 		ports = append(ports, port{h.name, h, func() (string, any) { return h.ip, h }})
 	}
 	return ports
+}
+
+// port is portConn.find for a host.
+func (h *host) port() (ip string, process any) {
+	if p := h.alive(); p != nil {
+		return p.setup.ip, p
+	}
+	return "", nil
 }
 
 // startAtPorts starts a client of a workload at the client port of every node and agent, after a delay and until stop is closed.

@@ -74,6 +74,7 @@ func runFor(t *testing.T, life time.Duration, seed uint64, nodes int, names []st
 				w.startAtPorts(touches, life/2, running, stop) // under their policy, only busy connections overlap
 				bursts := target.startBursts(running, stop)
 				workloads = append(workloads, bursts)
+				w.observePast(running, stop)
 				running.Go(func() { switches = w.drift(trip, distant, stop) })
 			}
 			running.Go(func() { w.shuffleZones(stop) })

@@ -14,6 +14,9 @@ var (
 	// ErrNotFormed means that the request did not run, because the cluster has not finished bootstrapping.
 	ErrNotFormed = outbox.NewError("CLUSTERDOWN", "the cluster is still forming; the command did not run")
 
+	// ErrLoading means that the request did not run, because it needs this node's own state, which has not caught up.
+	ErrLoading = outbox.NewError("LOADING", "this node is loading its dataset, or waiting for a leader to confirm it")
+
 	// ErrDiverged means that the request did not run, because it needs this node's own state, which differs from the
 	// majority's.
 	ErrDiverged = outbox.NewError("CLUSTERDOWN", "this node is quarantined: its keyspace has diverged; use another node")

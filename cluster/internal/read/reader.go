@@ -31,6 +31,10 @@ type Reader struct {
 	leaderUsers atomic.Pointer[leaderUsers]
 
 	copyLagged atomic.Bool // whether the latest read at this follower had to run at the leader
+
+	// shown is the log index of the newest state that the leader has read for this node while the copy could not be used.
+	// ReadLocal does not use an older copy.
+	shown base.HighWater
 }
 
 // Deps holds the dependencies and settings of a Reader.
@@ -119,6 +123,7 @@ func (r *Reader) ReadIndexed(ctx context.Context, calls []fsm.Call, scope fsm.Re
 			r.Routes.Add(routes.LeaderRead, len(calls), len(got.replies))
 		case leader != "":
 			got, err = r.readAsFollower(ctx, leader, changed, calls, scope)
+			r.noteShown(got.index)
 		}
 		if err == nil || base.IsUnstorable(err) {
 			return got.replies, got.index, err
@@ -135,25 +140,6 @@ func (r *Reader) ReadIndexed(ctx context.Context, calls []fsm.Call, scope fsm.Re
 		}
 		return nil, 0, outbox.ErrNoLeader
 	}
-}
-
-// ReadLocal runs read-only commands on this node's copy, which may be stale, without asking another node. A node that
-// is quarantined because its state has diverged, or that is loading a snapshot, does a linearizable Read instead.
-func (r *Reader) ReadLocal(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope) ([]fsm.Reply, error) {
-	if r.awaitsSeed() {
-		// This node may still lack the backup from which the cluster starts. Fail instead of waiting for it, because
-		// the caller may have checked permissions without that backup's ACL users.
-		return nil, base.ErrNotFormed
-	}
-	if r.Replica.Quarantined() {
-		return r.Read(ctx, calls, scope)
-	}
-	replies, index, _ := r.Machine.ReadIndexed(r.Clocks.Now(), rand.Uint64(), calls, scope)
-	if len(replies) == 0 && index == 0 { // the keys are dropped
-		return r.Read(ctx, calls, scope)
-	}
-	r.Routes.Add(routes.StaleRead, len(calls), len(replies))
-	return replies, nil
 }
 
 // readAsLeader runs read-only commands at the leader, for the leader itself or for a requesting follower. If that
@@ -227,6 +213,3 @@ func (r *Reader) ReadGroup(ctx context.Context, group []fsm.Request, limit int) 
 	}
 	return r.Read(ctx, calls, fsm.ReadScope{Bytes: limit})
 }
-
-// awaitsSeed reports whether the cluster starts from a backup (the seed) that this node's state may not contain yet.
-func (r *Reader) awaitsSeed() bool { return r.Seeded && !r.Replica.Formed() }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/cluster/internal/base"
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/peerstatus"
 	"holdfast/cluster/internal/rpc"
@@ -104,6 +105,30 @@ func (r *Reader) AwaitChanged(ctx context.Context, forAgents uint64) error {
 		r.hurryCommit(ctx)
 	}
 	return r.Replica.WaitSettled(ctx, index)
+}
+
+// CatchUp waits until this node has applied every write acknowledged before the call, and has told the cluster.Listener
+// of their events and key changes. It returns a log index up to which the Listener has had all events, or 0 at a
+// quarantined node, which may have reported none. It fails with base.ErrLoading if the node is loading or too slow.
+func (r *Reader) CatchUp(ctx context.Context) (index uint64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, r.CommitTimeout)
+	defer cancel()
+	point, err := r.Index.Current(ctx)
+	switch {
+	case err != nil && r.Replica.Loading():
+		return 0, base.ErrLoading
+	case err != nil:
+		return 0, err
+	case r.Replica.Quarantined():
+		return 0, nil
+	}
+	if r.Machine.Index() < point.Index && !r.Leader.IsSelf() && !r.Replica.Loading() {
+		r.hurryCommit(ctx)
+	}
+	if r.Replica.WaitSettled(ctx, point.Index) != nil {
+		return 0, base.ErrLoading
+	}
+	return point.Index, nil
 }
 
 // hurryCommit makes this follower learn the leader's commit index promptly, by writing an empty transaction. Raft would

@@ -100,8 +100,20 @@ func New(deps Deps) *Index {
 	return x
 }
 
-// Start starts the goroutine that fails read index RPCs that have been in flight for too long.
-func (x *Index) Start() { go x.expire() }
+// Start starts the goroutine that fails read index RPCs that have been in flight for too long, and the one that
+// obtains the read index at which the node stops loading: see replica.Replica.Loading.
+func (x *Index) Start() {
+	go x.expire()
+	go x.obtainFirst()
+}
+
+func (x *Index) obtainFirst() {
+	for !x.IsClosing() {
+		if _, err := x.Current(x.Ctx); err == nil { // Current backs off, and fails only after the commit timeout
+			return
+		}
+	}
+}
 
 func (x *Index) expire() {
 	for {
@@ -149,6 +161,7 @@ func (x *Index) Current(ctx context.Context) (Point, error) {
 			point, err = x.readIndexes.confirm(ctx)
 		}
 		if err == nil {
+			x.Replica.NoteReadIndex(point.Index)
 			return point, nil
 		}
 		if x.Leader.WaitRetry(ctx, changed, &pause) != nil {

@@ -29,6 +29,8 @@ type Replica struct {
 	term          base.HighWater // latest term of which an entry or a barrier has been applied
 	leaderCommit  atomic.Uint64  // commit index that a leader has most recently sent
 	answeredIndex base.HighWater // index of the latest entry that answered this node's outbox; may exceed the applied index
+
+	firstReadIndex atomic.Uint64 // see Loading; 0 until a leader has given this process a read index
 }
 
 // Deps holds the dependencies of a Replica.
