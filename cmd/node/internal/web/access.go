@@ -122,6 +122,9 @@ func restricted(server *resp.Server, secure bool, command string, serve http.Han
 				w.Header().Set("WWW-Authenticate", `Basic realm="holdfast"`)
 				status = http.StatusUnauthorized
 			}
+			if errcode.Has(err, "LOADING") {
+				status = http.StatusServiceUnavailable
+			}
 			http.Error(w, err.Error(), status)
 			return
 		}

@@ -44,6 +44,9 @@ func Handler(node *cluster.Node, server *resp.Server, secure certs.Source, sched
 		}
 		fmt.Fprintf(w, "id:%s\nrole:%s\nleader:%s\nterm:%d\napplied:%d\nkeys:%d\nfailures_tolerated:%d\n",
 			s.NodeID, s.Role, s.LeaderID, s.Term, s.AppliedIndex, keys, s.FailuresTolerated())
+		if s.Loading { // the keys are not counted then
+			fmt.Fprintln(w, "loading:1")
+		}
 	}))
 	mux.Handle("GET /metrics", users("info", Metrics(node, server, secure, schedule).ServeHTTP))
 	if profiling {
