@@ -63,7 +63,7 @@ var consistencyMutations = []mutation{
 		more: []edit{{"cluster/internal/read/follower.go", "if due == 0 && index >= point.Index {", "if due == 0 {"}},
 	}, {
 		name: "backup: answer local reads during a restore",
-		file: "cluster/internal/read/reader.go", old: "if r.awaitsSeed() {", new: "if false {",
+		file: "cluster/internal/read/stale.go", old: "if r.awaitsSeed() {", new: "if false {",
 		pkg: "cluster", test: "TestNobodyIsServedBeforeTheSeed",
 	}, {
 		name: "give stale reads to a Cluster client that sends READONLY",

@@ -1,0 +1,68 @@
+package resp
+
+import (
+	"context"
+	"io"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/fsm"
+	"holdfast/internal/agentproto"
+)
+
+// replayingStore is a node that has a leader, but does not come to the end of its log.
+type replayingStore struct{ *memoryStore }
+
+func (replayingStore) Replays() bool { return true }
+
+func (replayingStore) CatchUp(context.Context) (uint64, error) { return 0, errLoading }
+
+func (replayingStore) LearnUsers(ctx context.Context) (bool, error) {
+	<-ctx.Done()
+	return false, ctx.Err()
+}
+
+// A node that replays its log for long accepts no password, and tells an agent so in a way that makes it try again.
+func TestLoginDuringLongReplay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		config := DefaultConfig()
+		config.RequirePass = "old"
+		_, l := serveInMemory(t, config, replayingStore{newMemoryStore()})
+		time.Sleep(time.Minute)
+		l.dial(t).want(string(errorReply(errLoading)), "AUTH", "old")
+		agent := l.dial(t)
+		agent.do("AGENT", agentproto.NameKeepalive, string(agentproto.Keepalive{}.Encode()))
+		agent.want(string(errorReply(errNodeLoading)), "AUTH", "old")
+	})
+}
+
+// A subscriber is disconnected when its node skips messages, and gets none from behind the gap.
+func TestSnapshotDisconnectsSubscribers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, l := serveInMemory(t, DefaultConfig(), newMemoryStore())
+		subscriber, other := l.dial(t), l.dial(t)
+		subscriber.do("SUBSCRIBE", "chat")
+		s.Skipped(100)
+		s.Events(101, []fsm.Event{{Message: true, Channel: "chat", Payload: []byte("later")}})
+		if rest, err := io.ReadAll(subscriber.r); len(rest) > 0 || err != nil {
+			t.Errorf("the subscriber gets %q, %v", rest, err)
+		}
+		other.want("+PONG\r\n", "PING")
+	})
+}
+
+// The position that an agent gets at a node without recent messages keeps a lagging node from replaying old ones to it.
+func TestAgentGetsPositionInLog(t *testing.T) {
+	h := newHub(func(bool) {})
+	h.noteApplied(100)
+	for _, byNode := range []bool{false, true} {
+		from := resumptionOf(agentproto.Listen{Resumes: true, ByNode: byNode, Received: h.recent.table(byNode).changedSince(0)})
+		for index, want := range map[uint64]bool{100: false, 101: true} {
+			m := recentMessage{at: logPosition(index, 1), via: logPosition(index, 1), heard: time.Now()}
+			if got := from.lacks(&m); got != want {
+				t.Errorf("the agent lacks the message of entry %d: %v, want %v", index, got, want)
+			}
+		}
+	}
+}
