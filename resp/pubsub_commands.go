@@ -92,11 +92,17 @@ func subscribeCommand(kind subscriptionKind) handler {
 		if err != nil {
 			return nil, err
 		}
-		err = c.server.catchUpForSubscriber(s, added)
-		if err == nil {
-			err = c.subscribeUpstream(s, kind, added)
+		if err := c.server.catchUpForSubscriber(s, added); err != nil {
+			// Redis never refuses a subscription for a passing reason, so libraries subscribe again only on a new
+			// connection, and ioredis ends the process at an error unless INFO has told it to wait.
+			c.server.hub.unreserve(s, added)
+			c.closeAfterReply()
+			if c.server.isLoading() {
+				return nil, errLoading
+			}
+			return nil, nil
 		}
-		if err != nil {
+		if err := c.subscribeUpstream(s, kind, added); err != nil {
 			c.server.hub.unreserve(s, added)
 			return nil, err
 		}

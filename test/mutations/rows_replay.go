@@ -4,7 +4,7 @@ package main
 var replayMutations = []mutation{
 	{
 		name: "replay: subscribe without catching up",
-		file: "resp/pubsub_commands.go", old: "err = c.server.catchUpForSubscriber(s, added)", new: "err = nil",
+		file: "resp/pubsub_commands.go", old: "c.server.catchUpForSubscriber(s, added)", new: "error(nil)",
 		pkg: "test/sim", test: "TestRestartShowsNoPast",
 	}, {
 		name: "replay: track keys without catching up",

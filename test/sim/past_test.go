@@ -2,7 +2,9 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"sync"
 	"testing"
@@ -141,6 +143,9 @@ func TestRestartWithoutMajorityIsLoading(t *testing.T) {
 		h.wantReply(c, "OK", "READONLY")
 		h.wantReply(c, "new", "GET k")
 		h.wantReply(c, "\nloading:0", "INFO persistence")
+		if _, err := c.send("SUBSCRIBE", "news").within(time.Minute); !errors.Is(err, io.EOF) {
+			w.find("a subscriber without a leader gets %v, and not a closed connection", err)
+		}
 		c.close()
 
 		restartHosts(h)
