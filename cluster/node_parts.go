@@ -110,10 +110,11 @@ func (n *Node) wireReplication(socket net.Listener) {
 		Env: n.env, Peers: n.peers, Group: n.group, Distance: n.distance, Replica: n.replica, Machine: n.machine,
 		WaitDurable: func(index uint64) error { return n.dir.Storage.WaitDurable(index) },
 	})
+	n.provenance = repair.NewProvenance(repair.ProvenanceDeps{Env: n.env, Dir: n.dir, Replica: n.replica})
 	n.transport = transport.New(transport.Deps{
 		Env: n.env, Dir: n.dir, Address: n.address, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader,
 		Distance: n.distance, Replica: n.replica, Versions: n.versions, Forks: n.forks, PeerStatus: n.peerStatus,
-		Snapshots: n.snapshots, Offers: n.offers, Machine: n.machine, CopyDetector: &n.copyDetector,
+		Snapshots: n.snapshots, Provenance: n.provenance, Offers: n.offers, Machine: n.machine, CopyDetector: &n.copyDetector,
 	})
 }
 
@@ -169,6 +170,7 @@ func (n *Node) wireControl() {
 		Env: n.env, Listener: n.listener, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader,
 		Replica: n.replica, Clocks: n.clocks, Snapshots: n.snapshots, Leadership: n.leadership, Machine: n.machine,
 		MemoryShort: n.config.MemoryShort, Restoring: n.config.Restoring, DigestInterval: n.config.DigestInterval,
+		Provenance: n.provenance,
 	})
 	n.peerFilter = peerfilter.New(peerfilter.Deps{
 		Env: n.env, Dir: n.dir, Address: n.address, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader,
@@ -185,7 +187,7 @@ func (n *Node) wireControl() {
 		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Replica: n.replica,
 		Forks: n.forks, PeerStatus: n.peerStatus, Clocks: n.clocks, Snapshots: n.snapshots, Index: n.index, Probes: n.probes,
 		Writer: n.writer, Bootstrap: n.bootstrap, Machine: n.machine, Outbox: n.outbox, Status: n.Status, Distance: n.distance,
-		SegmentBytes: n.config.SegmentBytes, MaxClockSkew: n.config.MaxClockSkew,
+		Opponents: n.provenance.Opponents, SegmentBytes: n.config.SegmentBytes, MaxClockSkew: n.config.MaxClockSkew,
 		DigestInterval: n.config.DigestInterval, BootstrapExpect: n.config.BootstrapExpect,
 	})
 	n.membership = membership.New(membership.Deps{

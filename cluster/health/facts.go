@@ -80,6 +80,7 @@ type Report struct {
 	// otherwise "".
 	CertificateUnfit string
 	Strangers        []string // peer addresses at which a node of another cluster answers
+	DiffersFrom      []string // ids of the nodes whose keyspaces differ from this node's in an unsettled dispute
 
 	Leader string // id of the leader according to the reporting node; "" if it knows none
 	// Reaches has the ids of the members that do not answer the node which asked for this report, but have just

@@ -99,6 +99,7 @@ func (f *Facts) findings() []Finding {
 	}
 	e.checkClientAddresses()
 	e.checkMemory()
+	e.checkDispute()
 	e.checkKeyspace()
 	e.checkBackups()
 	e.checkSessions()
@@ -258,12 +259,29 @@ func (e *examination) checkClock(m Member) {
 	}
 }
 
-func (e *examination) checkKeyspace() {
-	if e.Disputed {
-		e.critical(Disputed, "", "Start any voter that is down, because its state may settle this. "+
-			"Otherwise copy every node's data directory, decide by DEBUG DIGEST which node is right, and recover from it.",
-			"The nodes' states differ, and no majority agrees.")
+// checkDispute reports states that differ while the nodes cannot tell which is right. Any member's report suffices,
+// because this node may have missed the check. The summary names the member that differs from the most others.
+func (e *examination) checkDispute() {
+	var odd Member
+	for _, m := range e.Members {
+		if len(m.DiffersFrom) > len(odd.DiffersFrom) {
+			odd = m
+		}
 	}
+	const summary = "The nodes' states differ, and no majority agrees."
+	const remedy = "Start any voter that is down, because its state may settle this. Otherwise decide from the keys which node is right, " +
+		"make it the leader with holdfast member handover ID, and restart the nodes that differ from it with empty data directories, one at a time. " +
+		"Keep the old directories, and see docs/operate/failures.md#settle-a-dispute."
+	switch {
+	case odd.ID != "":
+		e.critical(Disputed, "", remedy, "%s %s differs from %s, and an unchecked copy of a state is no second vote for it.",
+			summary, odd.ID, strings.Join(odd.DiffersFrom, ", "))
+	case e.Disputed:
+		e.critical(Disputed, "", remedy, summary)
+	}
+}
+
+func (e *examination) checkKeyspace() {
 	if e.LogAhead > 0 {
 		e.critical(LogClockAhead, "", "Check NTP on all hosts.",
 			"The log's clock is %s ahead of the nodes' clocks, so no key expires.", timetext.Duration(e.LogAhead))

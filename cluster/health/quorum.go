@@ -197,7 +197,11 @@ func (f *Facts) MayStop(id string) (yes bool, why string) {
 	case !f.suffice(rest):
 		return false, fmt.Sprintf("Without %s, the other voters might elect no leader, because they do not all reach each other.", id)
 	}
-	return true, fmt.Sprintf("Without %s, %d of the %d voters acknowledge entries.", id, len(rest), len(voters))
+	why = fmt.Sprintf("Without %s, %d of the %d voters acknowledge entries.", id, len(rest), len(voters))
+	if len(m.DiffersFrom) > 0 {
+		why += " Keep its data directory: its state is disputed, and may be the only right one."
+	}
+	return true, why
 }
 
 // absent lists the voters that are not Up, for the end of a sentence, as in " (b: down, c: silent)". It returns "" if

@@ -20,6 +20,7 @@ const (
 	admittedFile   = "admitted"   // the cluster's log index at this directory's admission; in RaftDir
 	peersFile      = "peers"      // the log positions seen at the other members; in RaftDir
 	committedFile  = "committed"  // the log's history up to the last committed entry; in RaftDir
+	provenanceFile = "provenance" // whose snapshots the state stems from, and any dispute about it; in RaftDir
 	supersededFile = "superseded" // the Superseded record; outside RaftDir, so that it stays when RaftDir is moved aside
 )
 
@@ -78,6 +79,24 @@ func (s *Storage) SavePeers(peers any) error {
 // LoadPeers decodes into peers what SavePeers has stored. It leaves peers unchanged if nothing was stored.
 func (s *Storage) LoadPeers(peers any) error {
 	if err := readRecord(s.fs, filepath.Join(s.dir, peersFile), peers); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// SaveProvenance durably stores, as JSON, what the node knows about the origin of its state. It must not run
+// concurrently with itself.
+func (s *Storage) SaveProvenance(record any) error {
+	err := writeRecord(s.fs, filepath.Join(s.dir, provenanceFile), record)
+	if noRoom(err) {
+		s.snapshotHadNoRoom.Store(true) // the node installs no snapshot without this record
+	}
+	return err
+}
+
+// LoadProvenance decodes into record what SaveProvenance has stored. It leaves record unchanged if nothing was stored.
+func (s *Storage) LoadProvenance(record any) error {
+	if err := readRecord(s.fs, filepath.Join(s.dir, provenanceFile), record); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

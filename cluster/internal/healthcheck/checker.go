@@ -62,6 +62,7 @@ type Deps struct {
 	Machine    *fsm.Machine
 	Outbox     *outbox.Outbox
 	Status     func() status.Status
+	Opponents  func() []string // the nodes with which this one is in dispute: see repair.Provenance
 
 	// SegmentBytes and the following fields are the settings of the same names in cluster.Config.
 	SegmentBytes    int

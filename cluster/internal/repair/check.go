@@ -2,7 +2,7 @@ package repair
 
 import (
 	"context"
-	"slices"
+	"crypto/sha1"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -14,65 +14,6 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// check is a divergence check: a comparison of all nodes' states at one log index. The leader proposes a log entry for
-// it, and each node computes a digest of its state when it applies that entry. The leader collects the digests and
-// sends all of them to every node, so that all nodes reach the same verdict: see applyVerdict.
-type check struct {
-	index   uint64
-	voters  int // number of voters in the cluster, including those that have sent no digest
-	reports []report
-}
-
-// report is one node's state digest in a divergence check.
-type report struct {
-	node  string
-	voter bool
-	sum   string
-}
-
-// majority returns the digest that a majority of the voters has, or "" if there is none.
-func (c check) majority() string {
-	votes := map[string]int{}
-	for _, r := range c.reports {
-		if r.voter {
-			votes[r.sum]++
-		}
-	}
-	for sum, n := range votes {
-		if n > c.voters/2 {
-			return sum
-		}
-	}
-	return ""
-}
-
-// differ reports whether any two nodes have reported different digests.
-func (c check) differ() bool {
-	return slices.ContainsFunc(c.reports, func(r report) bool { return r.sum != c.reports[0].sum })
-}
-
-func (c check) encode() []byte {
-	var e wire.Encoder
-	e.Uint(c.index)
-	e.Uint(uint64(c.voters))
-	e.Uint(uint64(len(c.reports)))
-	for _, r := range c.reports {
-		e.String(r.node)
-		e.Bool(r.voter)
-		e.String(r.sum)
-	}
-	return e.Buf
-}
-
-func decodeCheck(b []byte) (check, error) {
-	d := wire.Decoder{Buf: b}
-	c := check{index: d.Uint(), voters: int(d.Uint()), reports: make([]report, d.Count())}
-	for i := range c.reports {
-		c.reports[i] = report{node: d.String(), voter: d.Bool(), sum: d.String()}
-	}
-	return c, d.Err
-}
-
 // The leader waits for the other nodes' digests for digestTimeoutFactor times as long as its own digest took, plus
 // digestTimeout.
 const (
@@ -81,7 +22,7 @@ const (
 )
 
 // watchDigests runs on every node until it closes. While the node leads, it starts a divergence check whenever one is
-// due. A DigestInterval of 0 disables the checks.
+// due, and as soon as a member has installed its snapshot. A DigestInterval of 0 disables the checks.
 func (q *Quarantine) watchDigests(r consensus.Raft) {
 	interval := q.DigestInterval
 	if interval == 0 {
@@ -89,26 +30,32 @@ func (q *Quarantine) watchDigests(r consensus.Raft) {
 	}
 	ticker := time.NewTicker(interval / 10)
 	defer ticker.Stop()
+	copied := false // a member has installed this node's snapshot since the last check
 	for {
 		select {
 		case <-ticker.C:
+		case <-q.Provenance.sent:
+			copied = true
 		case <-q.Ctx.Done():
 			return
 		}
-		if !q.Leader.IsSelf() || !q.Replica.Formed() || !q.digests.due(interval) {
+		if !q.Leader.IsSelf() || !q.Replica.Formed() || !q.digests.due(interval, copied) {
 			continue
 		}
+		copied = false
 		if err := q.Compare(r); err != nil {
 			q.Log.Info("divergence check skipped", "error", err)
 		}
 	}
 }
 
-// Compare runs one divergence check at the leader: it commits a check entry, collects the members' digests, and sends
-// the result to all of them. It does nothing in a cluster of one node.
+// Compare runs one divergence check at the leader: a comparison of all nodes' states at one log index. It commits a
+// check entry, at which each node computes a digest of its state. It then collects the digests, and sends its verdict to
+// all members. A cluster of one node has nothing to compare.
 func (q *Quarantine) Compare(r consensus.Raft) error {
 	servers := q.Group.Members()
 	if len(servers) == 1 {
+		q.dropDispute()
 		return nil
 	}
 	began := time.Now()
@@ -116,66 +63,75 @@ func (q *Quarantine) Compare(r consensus.Raft) error {
 	if err := entry.Error(); err != nil {
 		return err
 	}
-	c := check{index: entry.Index()}
-	own, err := q.digests.at(q.Ctx, c.index)
+	v := verdict{index: entry.Index()}
+	own, err := q.digests.at(q.Ctx, v.index)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(q.Ctx, digestTimeoutFactor*time.Since(began)+q.Scaled(digestTimeout))
 	defer cancel()
-	sums := q.askDigests(ctx, c.index)
-	sums[q.NodeID] = own
+	answers := q.askDigests(ctx, v.index)
+	answers[q.NodeID] = own
+	var all []report
 	for _, server := range servers {
-		id, voter := string(server.ID), server.Suffrage == raft.Voter
-		if voter {
-			c.voters++
-		}
-		if sum := sums[id]; sum != "" {
-			c.reports = append(c.reports, report{id, voter, sum})
+		member := answers[string(server.ID)]
+		member.node, member.voter = string(server.ID), server.Suffrage == raft.Voter
+		all = append(all, member)
+		if member.sum != "" {
+			v.reports = append(v.reports, member)
 		}
 	}
+	v.right = rightDigest(all)
 	for _, l := range q.Peers.Links(q.Group.MemberIDs()) {
-		l.Send(rpc.Verdict, c.encode(), func([]byte, error) {})
+		l.Send(rpc.Verdict, v.encode(), func([]byte, error) {})
 	}
-	q.applyVerdict(c, own)
+	q.applyVerdict(v, own.sum)
 	return nil
 }
 
-// askDigests returns the other nodes' digests of the state at a log index, by node id. It omits nodes that have no such
-// digest, or do not answer before ctx ends.
-func (q *Quarantine) askDigests(ctx context.Context, index uint64) map[string]string {
+// askDigests returns the digests and sources of the other nodes' states at a log index, by node id. It omits nodes that
+// have no such digest, or do not answer before ctx ends. Release 0.5.0 and earlier answer without sources.
+func (q *Quarantine) askDigests(ctx context.Context, index uint64) map[string]report {
+	const sumBytes = 2 * sha1.Size
 	var e wire.Encoder
 	e.Uint(index)
-	sums := map[string]string{}
-	for l, sum := range bus.CallAll(ctx, q.Peers.Links(q.Group.MemberIDs()), rpc.Digest, e.Buf) {
-		sums[l.Peer.NodeID] = string(sum)
+	e.Bool(true) // with the sources
+	answers := map[string]report{}
+	for l, answer := range bus.CallAll(ctx, q.Peers.Links(q.Group.MemberIDs()), rpc.Digest, e.Buf) {
+		if len(answer) >= sumBytes {
+			answers[l.Peer.NodeID] = report{sum: string(answer[:sumBytes]), sources: decodeSources(answer[sumBytes:])}
+		}
 	}
-	return sums
+	return answers
 }
 
 func (q *Quarantine) handleDigest(fields *wire.Decoder) bus.RespondFunc {
 	index := fields.Uint()
+	withSources := fields.Left() > 0 && fields.Bool() // an earlier release would take the sources for a part of the digest
 	return func() ([]byte, error) {
-		sum, err := q.ownDigest(index)
-		return []byte(sum), err
+		own, err := q.ownDigest(index)
+		if !withSources {
+			return []byte(own.sum), err
+		}
+		return appendSources([]byte(own.sum), own.sources), err
 	}
 }
 
 func (q *Quarantine) handleVerdict(fields *wire.Decoder) bus.RespondFunc {
-	c, err := decodeCheck(fields.Buf)
+	v, err := decodeVerdict(fields.Buf)
 	if err != nil {
 		fields.Fail()
 	}
 	return func() ([]byte, error) {
-		mine, _ := q.ownDigest(c.index)
-		q.applyVerdict(c, mine)
+		own, _ := q.ownDigest(v.index)
+		q.applyVerdict(v, own.sum)
 		return nil, nil
 	}
 }
 
 // ownDigest waits for this node's digest of the state at a log index. It gives up after a minute, when no leader is
 // waiting for the digest any more.
-func (q *Quarantine) ownDigest(index uint64) (string, error) {
+func (q *Quarantine) ownDigest(index uint64) (report, error) {
 	ctx, cancel := context.WithTimeout(q.Ctx, time.Minute)
 	defer cancel()
 	return q.digests.at(ctx, index)

@@ -31,6 +31,8 @@ type digest struct {
 	index uint64
 	done  chan struct{} // closed once sum is final
 	sum   string        // SHA-1 in hexadecimal; "" if the hashing was aborted
+
+	sources []string // the state's sources at that index: see Provenance
 }
 
 const (
@@ -65,7 +67,7 @@ func (d *digests) freeze(index uint64) {
 	if len(d.kept) == keptDigests {
 		d.kept = append(d.kept[:0], d.kept[1:]...)
 	}
-	next := &digest{index: index, done: make(chan struct{})}
+	next := &digest{index: index, done: make(chan struct{}), sources: d.Provenance.sources()}
 	d.kept = append(d.kept, next)
 	go d.hash(d.Machine.Snapshot(), next)
 }
@@ -85,24 +87,24 @@ func (d *digests) hash(s *fsm.Snapshot, result *digest) {
 	close(result.done)
 }
 
-// at waits for the digest of the state at a log index. It returns errNoDigest if that digest was skipped, aborted or
-// already discarded.
-func (d *digests) at(ctx context.Context, index uint64) (string, error) {
+// at waits for the digest of the state at a log index, and returns it with the state's sources. It returns errNoDigest
+// if that digest was skipped, aborted or already discarded.
+func (d *digests) at(ctx context.Context, index uint64) (report, error) {
 	if err := d.Replica.WaitSettled(ctx, index); err != nil {
-		return "", err
+		return report{}, err
 	}
 	found := d.find(index)
 	if found == nil {
-		return "", errNoDigest
+		return report{}, errNoDigest
 	}
 	select {
 	case <-found.done:
 		if found.sum == "" {
-			return "", errNoDigest
+			return report{}, errNoDigest
 		}
-		return found.sum, nil
+		return report{sum: found.sum, sources: found.sources}, nil
 	case <-ctx.Done():
-		return "", ctx.Err()
+		return report{}, ctx.Err()
 	}
 }
 
@@ -118,12 +120,13 @@ func (d *digests) find(index uint64) *digest {
 	return nil
 }
 
-// due reports whether the next divergence check should start: no digest is being computed, and the time since the last
-// check is at least interval, and at least digestIntervalFactor times the CPU time of the last digest.
-func (d *digests) due(interval time.Duration) bool {
+// due reports whether the next divergence check should start: no digest is being computed, and unless the check is
+// urgent, the time since the last one is at least interval, and at least digestIntervalFactor times the CPU time of the
+// last digest.
+func (d *digests) due(interval time.Duration, urgent bool) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return !d.hashing && time.Since(d.last) >= max(interval, digestIntervalFactor*d.cost)
+	return !d.hashing && (urgent || time.Since(d.last) >= max(interval, digestIntervalFactor*d.cost))
 }
 
 // pacedWriter is a writer that pauses after each chunk, so that other work on the machine does not wait long for the

@@ -22,25 +22,24 @@ import (
 // nondeterministic command would make one node's state differ forever, and snapshots would spread the error.
 //
 // Every DigestInterval the leader commits a check entry, each node hashes its state at that index, and the leader sends
-// all digests to all nodes (see check). A node whose digest differs from the majority's quarantines itself. It then
+// its verdict to all nodes (see Compare). A node whose digest differs from the right one quarantines itself. It then
 // drops its keys, fetches the leader's state, applies the newer entries of its own log to it, and swaps the result in (see
 // replaceState). These rules apply:
 //
-//  1. Only a digest that a majority of all voters has counts as right. Without such a majority nobody is quarantined,
-//     and the cluster is reported as disputed. Otherwise a wrong state could replace a right one.
+//  1. Only a digest with a majority of independent votes counts as right (see rightDigest), and an unchecked copy of a
+//     state is not independent of it (see Provenance). Without such a majority nobody is quarantined, and the cluster is
+//     reported as disputed. Otherwise a wrong state could replace a right one.
 //  2. A quarantined node keeps storing entries and voting, because its log is right, and Raft takes no part in the
 //     repair. Otherwise the cluster would lose a voter, and acknowledged entries would be missing during the repair.
 //  3. The node answers nothing from its state. Its clients get their replies from the leader, even under READONLY, and
 //     get no keyspace events until the state is replaced. Otherwise clients would see wrong data.
 //  4. Package leadership never picks the node as a candidate or successor. Raft's own timers may still get it elected;
 //     it then answers no clients, and hands leadership over at once.
-//  5. The node takes no snapshots, and sends its state to no other node for a repair. Otherwise the wrong state would
-//     reach the disk and other nodes. While it leads under rule 4, Raft can still send an earlier snapshot.
+//  5. The node takes no snapshots, and sends neither its state nor an earlier snapshot to another node. Otherwise the
+//     wrong state would reach the disk and other nodes.
 //  6. Only a later check that matches the majority ends the quarantine, and a repair or a restart does not: the
 //     leader's state may be wrong too, and so may the snapshot that a restart loads. The quarantine is therefore
-//     recorded on disk, and the record is cleared only after a new snapshot. A quarantined voter's digest counts
-//     towards the majority, though. If a node has copied a wrong state from the leader and the two are a majority, the
-//     wrong state wins.
+//     recorded on disk, and the record is cleared only after a new snapshot.
 //
 // TestDivergedFollower, TestDivergedLeader and TestDivergedStateAnswersNothing in package cluster guard these rules.
 // See docs/internals/storage.md#divergence.
@@ -49,13 +48,14 @@ type Quarantine struct {
 	digests *digests
 
 	changed base.Signal // wakes the method run when the quarantine begins, is confirmed or ends
+	judging base.Mutex  // held while a verdict is applied, so that verdicts reach the disk in order
 
 	mu            sync.Mutex
 	checked       uint64          // log index of the last divergence check whose result this node has received
 	agreed        time.Time       // when a check last found that this node's state is the majority's
-	disputed      bool            // the last check found different states, and none that a majority has
+	disputed      bool            // the last check found different states, and could not tell which is right
 	divergedNodes map[string]bool // ids of the nodes whose state differed from the majority's at the last check
-	repairedAt    uint64          // log index of the last repaired state; a check at or before it cannot quarantine the node
+	repairedAt    uint64          // log index of the last repaired state; a check at or before it says nothing about that state
 	keysDropped   bool            // a repair has dropped the keys and not replaced them yet, so no check can end the quarantine
 	alarmed       time.Time       // when differing states were last logged
 }
@@ -70,6 +70,7 @@ type Deps struct {
 	Group      *consensus.Group
 	Leader     *route.Leader
 	Replica    *replica.Replica
+	Provenance *Provenance
 	Clocks     *clock.Clock
 	Snapshots  Snapshots
 	Leadership Leadership
@@ -98,7 +99,7 @@ type Leadership interface {
 
 // New returns a Quarantine, and registers its messages with the bus.
 func New(deps Deps) *Quarantine {
-	q := &Quarantine{Deps: deps, changed: base.NewSignal()}
+	q := &Quarantine{Deps: deps, changed: base.NewSignal(), judging: base.NewMutex()}
 	q.digests = &digests{Deps: &q.Deps, last: time.Now()}
 	q.Bus.RegisterConn(rpc.StateConn, q.acceptState)
 	q.Bus.Register(rpc.Digest, bus.Waits, q.handleDigest)
@@ -119,8 +120,13 @@ func (q *Quarantine) NoteCheck(index uint64) { q.digests.freeze(index) }
 // alarmInterval is the minimum time between two error logs about the same divergence.
 const alarmInterval = time.Minute
 
-// Load resumes the quarantine if the disk records that the node was quarantined when it stopped.
+// Load resumes the quarantine or the dispute that the disk records, and reads the state's sources. A node whose checks
+// are disabled drops its dispute, because it might never learn of the end.
 func (q *Quarantine) Load() {
+	q.Provenance.load()
+	if q.DigestInterval == 0 {
+		q.dropDispute()
+	}
 	if q.Dir.Storage.Diverged() {
 		q.Replica.MarkDiverged()
 		q.changed.Send()
@@ -150,7 +156,7 @@ func (q *Quarantine) run() {
 			err = q.Dir.Storage.MarkDiverged(false)
 		}
 		if err != nil {
-			q.Log.Error("quarantine lifted, but not on disk; it will return after a restart", "error", err)
+			q.Log.Error("quarantine lifted, but not on disk; retrying after the next check", "error", err)
 		}
 	}
 }
@@ -158,42 +164,60 @@ func (q *Quarantine) run() {
 // applyVerdict acts on the result of a divergence check: it starts or ends this node's quarantine. mine is this node's
 // digest, or "" if it has none. It is passed separately because it may have been finished too late to be part of the
 // check.
-func (q *Quarantine) applyVerdict(c check, mine string) {
+func (q *Quarantine) applyVerdict(v verdict, mine string) {
+	q.judging.Lock()
+	defer q.judging.Unlock()
+	if q.judge(v, mine) {
+		q.Provenance.noteVerdict(v, mine)
+	}
+}
+
+// judge is the part of applyVerdict that does not wait for the disk. It returns false if the verdict is outdated.
+func (q *Quarantine) judge(v verdict, mine string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if c.index <= q.checked || len(c.reports) == 0 {
-		return
+	if v.index <= q.checked || len(v.reports) == 0 {
+		return false
 	}
-	q.checked = c.index
-	majority := c.majority()
-	q.record(c, majority)
+	q.checked = v.index
+	q.record(v)
 	switch {
-	case majority == "" || mine == "" || q.keysDropped:
-	case mine == majority:
+	case v.right == "" || mine == "" || q.keysDropped || v.index <= q.repairedAt:
+	case mine == v.right:
 		q.agreed = time.Now()
 		lifted := q.Replica.MarkHealthy()
 		if lifted {
-			q.Log.Info("state matches the majority again; quarantine lifted", "index", c.index)
+			q.Log.Info("state matches the majority again; quarantine lifted", "index", v.index)
+		}
+		if lifted || q.Dir.Storage.Diverged() {
 			q.changed.Send()
 		}
-	case c.index > q.repairedAt:
+	default:
 		q.Replica.MarkDiverged()
 		if r := q.Group.Raft(); r != nil {
 			q.Leadership.FollowLeader(r) // if this node is the leader, it must hand over
 		}
 		q.changed.Send()
 	}
+	return true
 }
 
-// record stores which nodes' states differ in a check, and logs an error if any do. majority is the majority's digest,
-// or "". The caller holds mu.
-func (q *Quarantine) record(c check, majority string) {
+// dropDispute ends a dispute that no check can settle.
+func (q *Quarantine) dropDispute() {
+	q.Provenance.dropDispute()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.disputed = false
+}
+
+// record stores which nodes' states differ in a check, and logs an error if any do. The caller holds mu.
+func (q *Quarantine) record(v verdict) {
 	differed := q.disputed || len(q.divergedNodes) > 0
-	q.disputed = majority == "" && c.differ()
+	q.disputed = v.right == "" && v.differ()
 	q.divergedNodes = map[string]bool{}
-	if majority != "" {
-		for _, r := range c.reports {
-			if r.sum != majority {
+	if v.right != "" {
+		for _, r := range v.reports {
+			if r.sum != v.right {
 				q.divergedNodes[r.node] = true
 			}
 		}
@@ -203,18 +227,18 @@ func (q *Quarantine) record(c check, majority string) {
 	}
 	if (q.disputed || len(q.divergedNodes) > 0) && time.Since(q.alarmed) >= alarmInterval {
 		q.alarmed = time.Now()
-		q.alarm(c, majority)
+		q.alarm(v)
 	}
 }
 
-// alarm logs each node whose digest differs from the majority's, or every node's digest if there is no majority.
-func (q *Quarantine) alarm(c check, majority string) {
-	for _, r := range c.reports {
+// alarm logs each node whose digest differs from the right one, or every node's digest in a dispute.
+func (q *Quarantine) alarm(v verdict) {
+	for _, r := range v.reports {
 		switch {
 		case q.disputed:
-			q.Log.Error("states differ: no majority agrees on a digest", "member", r.node, "index", c.index, "digest", r.sum)
-		case r.sum != majority:
-			q.Log.Error("states differ: the node is quarantined", "member", r.node, "index", c.index, "digest", r.sum, "majority", majority)
+			q.Log.Error("states differ: no majority agrees on a digest", "member", r.node, "index", v.index, "digest", r.sum)
+		case r.sum != v.right:
+			q.Log.Error("states differ: the node is quarantined", "member", r.node, "index", v.index, "digest", r.sum, "majority", v.right)
 		}
 	}
 }
@@ -224,5 +248,6 @@ func (q *Quarantine) alarm(c check, majority string) {
 func (q *Quarantine) Status() (c status.Consistency, diverged map[string]bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return status.Consistency{Checked: q.checked, Agreed: q.agreed, Diverged: q.Replica.Quarantined(), Disputed: q.disputed}, q.divergedNodes
+	disputed := q.disputed || len(q.Provenance.Opponents()) > 0
+	return status.Consistency{Checked: q.checked, Agreed: q.agreed, Diverged: q.Replica.Quarantined(), Disputed: disputed}, q.divergedNodes
 }

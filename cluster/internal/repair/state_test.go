@@ -18,6 +18,7 @@ func TestRepairReplays(t *testing.T) {
 	parttest.Run(t, 2, func(t *testing.T, rig *parttest.Rig) {
 		q := New(Deps{
 			Env: rig.Env, Dir: rig.Dir, Bus: rig.Bus, Peers: rig.Peers, Replica: rig.Replica, Machine: rig.Machine,
+			Provenance: newProvenance(rig),
 			Restoring: func() func() {
 				if _, index, _ := rig.Machine.ReadIndexed(0, 0, nil, fsm.ReadScope{}); index > 0 {
 					t.Error("the node keeps its keys while it loads the leader's")
@@ -45,7 +46,7 @@ func TestRepairReplays(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		q.applyVerdict(check{index: 1, voters: 1, reports: []report{{"n2", true, "a"}}}, "a")
+		q.applyVerdict(verdict{index: 1, right: "a", reports: []report{{node: "n2", sum: "a"}}}, "a")
 		if !rig.Replica.Diverged() {
 			t.Error("a check from before the keys were dropped has ended the quarantine")
 		}

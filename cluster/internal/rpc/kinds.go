@@ -22,8 +22,8 @@ const (
 	Disk                               // ask for the condition of a node's disk: nothing -> DiskReport
 	LogAfterProbe                      // test a node's disk: nothing -> log state, once a test write has reached the disk
 	Broadcast                          // broadcast one message (legacy): message -> the cluster.Listener's answer
-	Digest                             // ask for a hash of the node's state: log index of a check entry -> digest
-	Verdict                            // announce all nodes' state digests, to detect divergence: the digests of one check -> nothing
+	Digest                             // ask for a hash of the node's state: log index of a check entry, whether to add sources -> digest, sources
+	Verdict                            // announce all nodes' state digests, to detect divergence: the digests of one check, the right one -> nothing
 	Clock                              // read a node's own clock: nothing -> Unix milliseconds
 	Users                              // fetch the current ACL users: nothing -> log index, lines of ACL LIST as of that index
 	Broadcasts                         // broadcast unnumbered messages (legacy): messages -> the cluster.Listener's answer to each

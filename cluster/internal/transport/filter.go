@@ -82,6 +82,10 @@ func (f *filter) run(from <-chan raft.RPC) {
 				rpc.Respond(&raft.InstallSnapshotResponse{Term: f.Group.Raft().CurrentTerm(), Success: true}, nil)
 				continue
 			}
+			if err := f.Provenance.Accept(string(request.ID), request.LastLogIndex, *labelField(request)); err != nil {
+				f.refuseRPC(rpc, err)
+				continue
+			}
 			f.Snapshots.Installing(func(stored func()) { f.install(rpc, stored) })
 			continue
 		}

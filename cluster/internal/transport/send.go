@@ -168,11 +168,23 @@ const MaxAppendEntries = 64
 // MB. Raft sends the entries that are left out in its next request.
 const maxRequestBytes = 32 << 20
 
+// labelField returns the field in which an InstallSnapshot request carries the label of Provenance. Raft reads that
+// field only for snapshots of version 0, which checkRequest refuses, so earlier releases ignore the label.
+func labelField(r *raft.InstallSnapshotRequest) *[]byte {
+	//lint:ignore SA1019 the field is free because raft has replaced it by Configuration
+	return &r.Peers
+}
+
 // InstallSnapshot implements raft.Transport.
 func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest,
 	resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	label, err := t.Provenance.Label()
+	if err != nil {
+		return err
+	}
+	*labelField(args) = label
 	args.Leader, _ = forkguard.EncodeHistory(t.Dir.Storage, args.Term)
-	_, err := t.call(id, func(*bus.Process) error { return t.NetworkTransport.InstallSnapshot(id, target, args, resp, data) })
+	_, err = t.call(id, func(*bus.Process) error { return t.NetworkTransport.InstallSnapshot(id, target, args, resp, data) })
 	if err != nil {
 		if file, ok := data.(io.Closer); ok {
 			// Close the snapshot before waiting for the member to be ready for a retry. If the snapshot is deleted
@@ -180,6 +192,9 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 			file.Close()
 		}
 		t.retries(string(id), args.Term).await(canInstall, min(int(args.Size), degradation.JumboBytes))
+	}
+	if err == nil && resp.Success {
+		t.Provenance.NoteSent()
 	}
 	return checkTerm(err, resp.Term)
 }

@@ -74,6 +74,7 @@ type Deps struct {
 	Forks        *forkguard.Guard
 	PeerStatus   *peerstatus.Tracker
 	Snapshots    Snapshots
+	Provenance   Provenance
 	Offers       *offer.Ledger
 	Machine      *fsm.Machine
 	CopyDetector *member.CopyDetector
@@ -83,6 +84,14 @@ type Deps struct {
 // snapshot.Scheduler.Installing.
 type Snapshots interface {
 	Installing(install func(stored func()))
+}
+
+// Provenance records whose snapshots a node's state stems from, and decides whether a snapshot may be sent or installed:
+// see repair.Provenance.
+type Provenance interface {
+	Label() ([]byte, error)
+	NoteSent()
+	Accept(sender string, index uint64, label []byte) error
 }
 
 // New returns a Transport, and registers its kinds of connections with the bus.
