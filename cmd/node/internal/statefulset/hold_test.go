@@ -10,11 +10,14 @@ import (
 
 func TestHold(t *testing.T) {
 	const grace = 4 * time.Minute
-	running := func(name string) Pod { return Pod{Name: name} }
-	deleted := func(name string, second int64) Pod { return Pod{name, time.Unix(second, 0), grace} }
+	running := func(name string) Pod { return Pod{Name: name, Ready: true} }
+	deleted := func(name string, second int64) Pod {
+		return Pod{Name: name, Deadline: time.Unix(second, 0), Grace: grace, Ready: true}
+	}
 	alone := []Pod{running("a"), deleted("b", 5), running("c")}
 	second := []Pod{running("a"), deleted("b", 5), deleted("c", 4)}
 	spare, needed := Answer{true, []string{"a", "b", "c"}}, Answer{false, []string{"b", "c"}}
+	lacking := []Pod{{Name: "a", Missing: true}, deleted("b", 5), running("c")}
 	broken := errors.New("no answer")
 
 	type state struct {
@@ -33,7 +36,7 @@ func TestHold(t *testing.T) {
 		"a needed pod waits for the other": {first: state{pods: alone, answer: needed}, later: &state{pods: alone, answer: spare}, took: 30 * time.Second},
 		"it leaves time to drain":          {first: state{pods: alone, answer: needed}, took: 3 * time.Minute, fails: true},
 		"a shorter grace period ends it": {first: state{pods: alone, answer: needed},
-			later: &state{pods: []Pod{running("a"), {"b", time.Unix(1, 0), time.Second}}, answer: needed}, took: 30 * time.Second, fails: true},
+			later: &state{pods: []Pod{running("a"), {Name: "b", Deadline: time.Unix(1, 0), Grace: time.Second}}, answer: needed}, took: 30 * time.Second, fails: true},
 		"an uninstall ends it":             {first: state{pods: alone, answer: needed}, later: &state{answer: needed}, took: 30 * time.Second},
 		"a pod that is scaled away stops":  {first: state{pods: alone[:1], answer: needed}},
 		"a failed probe is no deletion":    {first: state{pods: []Pod{running("a"), running("b")}, answer: needed}},
@@ -45,6 +48,16 @@ func TestHold(t *testing.T) {
 		"a broken pod passes a held one":   {first: state{pods: second, answer: Answer{true, []string{"a", "c"}}}, took: time.Second},
 		"nothing is left to protect":       {first: state{pods: alone, nodeErr: broken}, took: 10 * time.Second, fails: true},
 		"the node decides without the API": {first: state{podsErr: broken, answer: needed}, later: &state{podsErr: broken, answer: spare}, took: 30 * time.Second},
+
+		"a denial is no consent":                      {first: state{podsErr: broken, answer: needed}, took: 3 * time.Minute, fails: true},
+		"a removed account ends it":                   {first: state{podsErr: errNoAccount, answer: needed}, took: 20 * time.Second, fails: true},
+		"so it does during a wait":                    {first: state{pods: alone, answer: needed}, later: &state{podsErr: errNoAccount, answer: needed}, took: 49 * time.Second, fails: true},
+		"a spare pod needs no account":                {first: state{podsErr: errNoAccount, answer: spare}, took: time.Second},
+		"the others are gone already":                 {first: state{pods: lacking[:2], answer: needed}},
+		"without a login, ready pods suffice":         {first: state{pods: alone, nodeErr: ErrLoginRefused}, took: time.Second},
+		"without a login, it waits for a pod":         {first: state{pods: lacking, nodeErr: ErrLoginRefused}, later: &state{pods: alone, nodeErr: ErrLoginRefused}, took: 30 * time.Second},
+		"without a login, it waits for a deleted pod": {first: state{pods: second, nodeErr: ErrLoginRefused}, took: 3 * time.Minute, fails: true},
+		"without a login and the API, it waits":       {first: state{podsErr: broken, nodeErr: ErrLoginRefused}, took: 3 * time.Minute, fails: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

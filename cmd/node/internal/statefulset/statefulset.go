@@ -16,6 +16,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -63,16 +64,20 @@ type Pod struct {
 	Name     string
 	Deadline time.Time     // when Kubernetes will kill the pod; zero unless the pod was deleted
 	Grace    time.Duration // the grace period, from the pod's deletion to Deadline
+	Ready    bool          // the pod passes its readiness probe
+	Missing  bool          // the pod does not exist
 }
 
 func (p Pod) isDeleted() bool { return !p.Deadline.IsZero() }
 
-// Pods returns the existing pods whose ordinals are below the replica count. If the StatefulSet is missing or access to
-// it is denied, it returns no pods and no error, because an uninstall may remove the service account or its permissions
-// before the StatefulSet.
+// errNoAccount means that the API server does not know the pod's service account. An uninstall and the deletion of the
+// namespace both remove the account, whereas a missing role or a policy only leads to the status 403.
+var errNoAccount = errors.New("the service account is unknown")
+
+// Pods returns the pods whose ordinals are below the replica count, or none if the StatefulSet does not exist.
 func (s Set) Pods(ctx context.Context) (pods []Pod, err error) {
 	scale, status, err := s.scale(ctx)
-	if status == http.StatusNotFound || status == http.StatusUnauthorized || status == http.StatusForbidden {
+	if status == http.StatusNotFound {
 		return nil, nil
 	}
 	if err != nil {
@@ -81,16 +86,19 @@ func (s Set) Pods(ctx context.Context) (pods []Pod, err error) {
 	for ordinal := range scale.Spec.Replicas { // get each pod by name, because the permission to list cannot be limited to these pods
 		name := fmt.Sprintf("%s-%d", s.name, ordinal)
 		pod, status, err := s.get(ctx, "Pod", "/api/v1/namespaces/"+s.namespace+"/pods/"+name)
-		if status == http.StatusNotFound {
-			continue
-		}
-		if err != nil {
+		missing := status == http.StatusNotFound
+		if err != nil && !missing {
 			return nil, err
 		}
-		pods = append(pods, Pod{name, pod.Metadata.DeletionTimestamp, time.Duration(pod.Metadata.DeletionGracePeriodSeconds) * time.Second})
+		pods = append(pods, Pod{
+			Name: name, Deadline: pod.Metadata.DeletionTimestamp, Grace: time.Duration(pod.Metadata.DeletionGracePeriodSeconds) * time.Second,
+			Ready: slices.Contains(pod.Status.Conditions, condition{"Ready", "True"}), Missing: missing,
+		})
 	}
 	return pods, nil
 }
+
+type condition struct{ Type, Status string }
 
 // object has the fields that this package needs from the Kubernetes API's Scale, Pod and error responses.
 type object struct {
@@ -100,6 +108,7 @@ type object struct {
 		DeletionTimestamp          time.Time
 		DeletionGracePeriodSeconds int
 	}
+	Status struct{ Conditions []condition } // an error response has a string here, so decoding it fails but keeps Message
 }
 
 func (s Set) scale(ctx context.Context) (scale object, status int, err error) {
@@ -127,6 +136,8 @@ func (s Set) get(ctx context.Context, kind, path string) (answer object, status 
 	defer response.Body.Close()
 	err = json.NewDecoder(io.LimitReader(response.Body, 1<<20)).Decode(&answer)
 	switch {
+	case response.StatusCode == http.StatusUnauthorized:
+		return object{}, response.StatusCode, fmt.Errorf("GET %s: %s: %w", url, response.Status, errNoAccount)
 	case response.StatusCode != http.StatusOK:
 		return object{}, response.StatusCode, fmt.Errorf("GET %s: %s: %s", url, response.Status, answer.Message)
 	case err != nil || answer.Kind != kind:

@@ -15,15 +15,16 @@ import (
 
 func TestSet(t *testing.T) {
 	answers := map[string]string{
+		"three":  `{"kind":"Scale","spec":{"replicas":3}}`,
 		"five":   `{"kind":"Scale","spec":{"replicas":5},"status":{"replicas":3}}`,
 		"paused": `{"kind":"Scale","spec":{},"status":{"replicas":3}}`,
 		"other":  `{"kind":"Pod"}`,
 		"cut":    `{"kind":"Scale","spec":{"replicas":5`,
 	}
 	pods := map[string]string{
-		"five-0": `{"kind":"Pod","metadata":{"deletionTimestamp":null}}`,
-		"five-2": `{"kind":"Pod","metadata":{"deletionTimestamp":"2026-01-02T03:04:05Z","deletionGracePeriodSeconds":240}}`,
-		"five-5": `{"kind":"Pod"}`,
+		"three-0": `{"kind":"Pod","metadata":{"deletionTimestamp":null},"status":{"conditions":[{"type":"Ready","status":"True"}]}}`,
+		"three-2": `{"kind":"Pod","metadata":{"deletionTimestamp":"2026-01-02T03:04:05Z","deletionGracePeriodSeconds":240}}`,
+		"three-3": `{"kind":"Pod"}`,
 	}
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if pod, ok := strings.CutPrefix(r.URL.Path, "/api/v1/namespaces/shop/pods/"); ok {
@@ -34,8 +35,12 @@ func TestSet(t *testing.T) {
 			return
 		}
 		name := path.Base(path.Dir(r.URL.Path))
+		if status := map[string]int{"gone": http.StatusNotFound, "uninstalled": http.StatusUnauthorized}[name]; status != 0 {
+			w.WriteHeader(status)
+			return
+		}
 		if answers[name] == "" || r.URL.Path != "/apis/apps/v1/namespaces/shop/statefulsets/"+name+"/scale" || r.Header.Get("Authorization") != "Bearer t0ken" {
-			http.Error(w, `{"kind":"Status","message":"no such right"}`, http.StatusForbidden)
+			http.Error(w, `{"kind":"Status","status":"Failure","message":"no such right"}`, http.StatusForbidden)
 			return
 		}
 		fmt.Fprint(w, answers[name])
@@ -66,8 +71,10 @@ func TestSet(t *testing.T) {
 		}
 	}
 	for name, want := range map[string]string{
-		"five":   "[{five-0 0001-01-01 00:00:00 +0000 UTC 0s} {five-2 2026-01-02 03:04:05 +0000 UTC 4m0s}] <nil>",
-		"paused": "[] <nil>", "foreign": "[] <nil>", "cut": "no Scale object",
+		"three": "[{three-0 0001-01-01 00:00:00 +0000 UTC 0s true false} {three-1 0001-01-01 00:00:00 +0000 UTC 0s false true} " +
+			"{three-2 2026-01-02 03:04:05 +0000 UTC 4m0s false false}] <nil>",
+		"paused": "[] <nil>", "gone": "[] <nil>", "cut": "no Scale object",
+		"foreign": "403 Forbidden: no such right", "uninstalled": errNoAccount.Error(),
 	} {
 		set, _ := Open(name, account)
 		if got := fmt.Sprint(set.Pods(t.Context())); !strings.HasSuffix(got, want) {

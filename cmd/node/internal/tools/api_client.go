@@ -166,6 +166,9 @@ func noResponseError(ctx context.Context, target url.URL, err error) error {
 	return portkind.Explain(ctx, fmt.Errorf("ask %s: %w", target.Host, err), port)
 }
 
+// accessError is a response with the status 401 or 403.
+type accessError struct{ error }
+
 // refusal returns the error for an API response whose status is not 200, with advice for the common causes.
 func refusal(status int, body []byte) error {
 	var answer struct{ Code, Error string }
@@ -184,6 +187,9 @@ func refusal(status int, body []byte) error {
 		text += " (the node runs an earlier release, which lacks this command; ask an upgraded one with --http)"
 	case status == http.StatusNotFound:
 		text += " (--http must be a node of release 0.1.0 or later, not an agent)"
+	}
+	if status == http.StatusUnauthorized || status == http.StatusForbidden {
+		return accessError{errors.New(text)}
 	}
 	return errors.New(text)
 }

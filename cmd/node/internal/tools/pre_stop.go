@@ -3,6 +3,9 @@ package tools
 import (
 	"context"
 	"errors"
+	"fmt"
+	"os"
+	"sync"
 	"time"
 
 	"holdfast/cluster/health"
@@ -20,7 +23,9 @@ func (preStopCommand) Help() string {
 	return `This is the Helm chart's preStop hook. It waits until may-stop says yes and the pods that were deleted
 earlier have stopped, but leaves the node the last minute of the pod's grace period. It does not wait
 if a scale-down removes the pod or all pods are stopping. It waits 10 s at most if the node has no majority
-or does not answer. The exit status is 1 if it has given up.`
+or does not answer. If Kubernetes denies it access, it waits for may-stop alone: for 3 minutes at most,
+or 20 s if the service account is gone, as after an uninstall. If the node refuses its login, it waits
+until all other pods are ready. The exit status is 1 if it has given up.`
 }
 
 // preStopTimeout bounds each request of pre-stop, so that a hung node does not use up the pod's grace period. A node's
@@ -34,11 +39,22 @@ func (c *preStopCommand) Run() error {
 	}
 	c.givesVerdict = true
 	c.Timeout = min(c.Timeout, preStopTimeout)
-	return statefulset.Hold(c.ID, set.Pods, c.ask)
+	var warning sync.Once
+	readPods := func(ctx context.Context) ([]statefulset.Pod, error) {
+		pods, err := set.Pods(ctx)
+		if err != nil {
+			warning.Do(func() { fmt.Fprintln(os.Stderr, "holdfast: the pods cannot be read, so only the node is asked:", err) })
+		}
+		return pods, err
+	}
+	return statefulset.Hold(c.ID, readPods, c.ask)
 }
 
 func (c *preStopCommand) ask() (answer statefulset.Answer, err error) {
 	view, err := c.cluster(context.Background())
+	if errors.As(err, new(accessError)) {
+		return answer, fmt.Errorf("%w: %w", statefulset.ErrLoginRefused, err)
+	}
 	if err != nil {
 		return answer, err
 	}
