@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -25,11 +26,15 @@ type Survey struct {
 	Join        []string             // further bus addresses to ask, as in Config.Join
 	Ignore      []string             // addresses that must not be asked
 	Credentials *peertls.Credentials // TLS credentials for the bus; nil if it is not encrypted
+
+	// Unreached, unless nil, is called for each name or address that cannot be resolved or dialled. That looks the same for
+	// a lost node as for one behind a network partition. The calls are not concurrent.
+	Unreached func(address string, err error)
 }
 
 // CheckLost asks the former members whether the cluster really is lost. It returns an error if a leader or a majority
-// is alive, if another survivor has already been recovered, or if a node refuses the TLS handshake, so that its state
-// cannot be checked. Addresses that do not respond are ignored.
+// is alive, if another survivor has already been recovered, or if something accepts a connection and then fails the
+// handshake or stays silent, so that its state cannot be checked. Addresses that cannot be dialled count as lost.
 func (r *Remains) CheckLost(ctx context.Context, s Survey) error {
 	names := slices.Concat(s.Join, r.peers)
 	for _, server := range r.Members {
@@ -72,29 +77,45 @@ func votesAs(server raft.Server, h bus.Hello) bool {
 	return server.Suffrage == raft.Voter && string(server.ID) == h.NodeID && consensus.AllowsDirectory(server, h.Directory)
 }
 
-// ask resolves the names and returns the hellos of the nodes behind them, and an error for each node that refuses the
-// TLS handshake.
+// ask resolves the names and returns the hellos of the nodes behind them, and an error for each node that accepts the
+// connection but sends no hello.
 func (s Survey) ask(ctx context.Context, names []string) (answers []bus.Hello, refusals []error) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
+	unreached := func(address string, err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if s.Unreached != nil {
+			s.Unreached(address, err)
+		}
+	}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		if slices.Contains(s.Ignore, name) {
+			continue
+		}
 		wg.Go(func() {
-			addresses, _ := bootstrap.Resolve(ctx, name)
+			addresses, err := bootstrap.Resolve(ctx, name)
+			if err != nil {
+				unreached(name, err)
+			}
 			for _, address := range addresses {
-				if slices.Contains(s.Ignore, name) || slices.Contains(s.Ignore, address) {
+				if slices.Contains(s.Ignore, address) {
 					continue
 				}
 				wg.Go(func() {
-					h, err := s.greet(ctx, address)
+					conn, err := socket.DialContext(ctx, address, surveyTimeout)
+					if err != nil {
+						unreached(address, err)
+						return
+					}
+					h, err := s.greet(conn)
 					mu.Lock()
 					defer mu.Unlock()
-					if err == nil {
-						answers = append(answers, h)
-					} else if err := peertls.Explain(err); errors.As(err, new(*peertls.Error)) {
-						refusals = append(refusals, fmt.Errorf("a node answers at %s but cannot be asked: %w. "+
-							"It may be a live member, or a survivor that was recovered and has a new secret. "+
-							"Give the secret or certificates of the cluster; if that node is neither, add --ignore %[1]s", address, err))
+					if err != nil {
+						refusals = append(refusals, explainNoHello(address, err))
+						return
 					}
+					answers = append(answers, h)
 				})
 			}
 		})
@@ -103,16 +124,24 @@ func (s Survey) ask(ctx context.Context, names []string) (answers []bus.Hello, r
 	return answers, refusals
 }
 
+// explainNoHello returns the error for an address that has accepted a connection, on which greet has failed with err.
+func explainNoHello(address string, err error) error {
+	if err := peertls.Explain(err); errors.As(err, new(*peertls.Error)) {
+		return fmt.Errorf("a node answers at %s but cannot be asked: %w. "+
+			"It may be a live member, or a survivor that was recovered and has a new secret. "+
+			"Give the secret or certificates of the cluster; if that node is neither, add --ignore %[1]s", address, err)
+	}
+	return fmt.Errorf("a process listens at %s but does not answer: %w. It may be a member that hangs or is loading its data. "+
+		"Wait for it or stop it; if it is no node of this cluster, add --ignore %[1]s", address, err)
+}
+
 // surveyTimeout bounds the dial, and then the exchange of hellos, with each surveyed node. It is longer than
 // bus.HelloTimeout because each node is asked only once, and one that is merely slow must not count as lost.
 const surveyTimeout = 3 * bus.HelloTimeout
 
-// greet returns the hello of the node at address. It poses as a new node, which changes nothing at the other side.
-func (s Survey) greet(ctx context.Context, address string) (bus.Hello, error) {
-	conn, err := socket.DialContext(ctx, address, surveyTimeout)
-	if err != nil {
-		return bus.Hello{}, err
-	}
+// greet returns the hello of the node behind conn, and closes conn. It poses as a new node, which changes nothing at the
+// other side.
+func (s Survey) greet(conn net.Conn) (_ bus.Hello, err error) {
 	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(surveyTimeout))
 	if s.Credentials != nil {

@@ -168,7 +168,8 @@ func TestRecoverAsksTheMembers(t *testing.T) {
 	if err := b.Pause(); err != nil {
 		t.Fatal(err)
 	}
-	wantRecover(t, left, true, "To go on") // a member that hangs is no obstacle
+	wantRecover(t, left, false, "a process listens at "+b.Bus, "--confirm", id) // with this node, it may be a majority
+	wantRecover(t, left, true, "To go on", "--ignore", b.Bus)
 	b.Kill()
 	wantRecover(t, b, true, "only member", "--confirm", id)
 	c.Nodes = []*harness.Node{b}

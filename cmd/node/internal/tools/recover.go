@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -66,43 +67,62 @@ func (r *recoverCommand) Run() error {
 	case r.Confirm != "" && r.Confirm != node.ClusterID:
 		return fmt.Errorf("node %q belongs to cluster %s, not to %s: nothing was changed", node.NodeID, node.ClusterID, r.Confirm)
 	}
+	var unreached []string
 	if !node.Interrupted {
 		if err := r.checkSecret(); err != nil {
 			return fmt.Errorf("nothing was changed: the secret cannot be replaced (%w). Give the file that the node uses, "+
 				"or leave out --secret-file: then the secret stays the same", err)
 		}
-		if err := r.checkLost(node); err != nil {
+		unreached, err = r.checkLost(node)
+		if err != nil {
 			return fmt.Errorf("%w. Nothing was changed", err)
 		}
 	}
 	if r.Confirm == "" {
-		r.explain(node)
+		r.explain(node, unreached)
 		return nil
 	}
 	if r.BackupTo != "" && !node.Interrupted {
 		fmt.Print(r.compareBackups(node))
 	}
+	fmt.Print(unreachedWarning(unreached))
 	return r.recover(node)
 }
 
+// unreachedWarning returns a paragraph about the addresses that checkLost could not examine, or "" if there are none.
+func unreachedWarning(unreached []string) string {
+	if unreached == nil {
+		return ""
+	}
+	slices.Sort(unreached)
+	return "This host cannot reach the following addresses, so it cannot tell whether nodes run there. Make sure that none does.\n" +
+		strings.Join(unreached, "") + "\n"
+}
+
 // checkLost contacts the old members, and returns an error unless the old cluster is really lost. An address in --join
-// without a port gets the port at which this node listened for other nodes.
-func (r *recoverCommand) checkLost(node *cluster.Remains) error {
+// without a port gets the port at which this node listened for other nodes. unreached has a line for each address that
+// may hide a running node, which is not the case if its host refuses the connection.
+func (r *recoverCommand) checkLost(node *cluster.Remains) (unreached []string, err error) {
 	_, port, _ := cli.SplitPort("bus", node.Bus())
 	join, joinErr := flagvalue.Addresses(r.Join, port)
 	ignore, ignoreErr := flagvalue.Addresses(r.Ignore, port)
 	if err := cmp.Or(joinErr, ignoreErr); err != nil {
-		return err
+		return nil, err
 	}
-	survey := cluster.Survey{Join: join, Ignore: ignore}
+	survey := cluster.Survey{Join: join, Ignore: ignore, Unreached: func(address string, err error) {
+		if !errors.Is(err, syscall.ECONNREFUSED) {
+			unreached = append(unreached, fmt.Sprintf("  %s: %v\n", address, err))
+		}
+	}}
 	credentials, err := r.Load(slog.New(slog.DiscardHandler))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if credentials != nil {
 		survey.Credentials = credentials()
 	}
-	return node.CheckLost(context.Background(), survey)
+	err = node.CheckLost(context.Background(), survey)
+	return unreached, err
 }
 
 // checkSecret verifies in advance that replaceSecret can succeed, because a node whose recovery has begun does not
@@ -153,7 +173,7 @@ func (r *recoverCommand) confirmCommand(node *cluster.Remains) string {
 	return line + " --confirm " + node.ClusterID
 }
 
-func (r *recoverCommand) explain(node *cluster.Remains) {
+func (r *recoverCommand) explain(node *cluster.Remains, unreached []string) {
 	voters := node.Voters()
 	fmt.Printf(`Node %s of cluster %s
 
@@ -164,7 +184,7 @@ func (r *recoverCommand) explain(node *cluster.Remains) {
 
 `, node.NodeID, node.ClusterID, strings.Join(voters, ", "), len(voters)/2+1, node.Term, node.Index,
 		node.LastWrite.UTC().Format(time.DateTime+".000 UTC"), node.Keys)
-	fmt.Print(r.compareBackups(node))
+	fmt.Print(r.compareBackups(node), unreachedWarning(unreached))
 	if node.Superseded != "" {
 		fmt.Printf("WARNING: %s. Take another node if you can.\n\n", node.Superseded)
 	}
