@@ -83,6 +83,13 @@ func (m *Migrator) checkUnused(ctx context.Context) error {
 	if len(agents) > 0 {
 		return refuse("%s. A cluster cannot forget the migration while it has agents", switched)
 	}
+	unreachable, err := m.unreachableNodes(ctx)
+	if err != nil {
+		return err
+	}
+	if unreachable != nil {
+		return refuse("%s. These nodes are unreachable, and may have agents: %s. Bring them back or remove them", switched, some(unreachable))
+	}
 	keys, libraries, err := m.contents(ctx)
 	if err != nil || m.Discard {
 		return err

@@ -102,7 +102,7 @@ func TestNotReadyIsNoAnswer(t *testing.T) {
 	}
 	for line, probe := range probes {
 		for _, code := range []string{"LOADING", "BUSY"} {
-			m := &Migrator{Source: scripted(t, map[string]string{line: "-" + code + " not yet"}), Out: io.Discard}
+			m := &Migrator{Source: scripted(t, map[string]string{line: "-" + code + " not yet", askRecord: "-ERR unknown command"}), Out: io.Discard}
 			err := probe(m)
 			m.disconnect()
 			if !strings.Contains(fmt.Sprint(err), code) || retry.IsFinal(err) {

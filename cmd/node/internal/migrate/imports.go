@@ -31,9 +31,10 @@ type Import struct {
 
 // migrationState is what one server, a cluster or a Redis, reveals about its part in a migration.
 type migrationState struct {
-	record   status.Migration // the migration record, if the server is a cluster
-	relaysTo []Source         // sources to which a cluster's agents relay, if the user may list them
-	gates    []gate           // the gates at a Redis whose migrations cover the databases being checked
+	record    status.Migration // the migration record, if the server is a cluster
+	relaysTo  []Source         // sources to which a cluster's agents relay, if the user may list them
+	gates     []gate           // the gates at a Redis whose migrations cover the databases being checked
+	hidesGate bool             // the server is a Redis whose user may not read the gate
 }
 
 // Check refuses an import that would write to a cluster holding only a migration's copy, or read from a side that is
@@ -74,6 +75,9 @@ func (i Import) Check(ctx context.Context) (rollbackTo *Source, err error) {
 	case (from.isShut() || to.hasSwitchedFrom(i.Source, from, i.Databases)) && !i.AllowStale:
 		return nil, errors.New("the source has been out of date since holdfast migrate switch. The import would bring back sessions " +
 			"that have ended since, and with --replace or --mirror undo all newer writes. To import it all the same, pass --allow-stale")
+	case from.hidesGate && to.record.Truth() == status.Cluster && !i.AllowStale:
+		return nil, fmt.Errorf("the target has switched from %s, and the source's user may not read the key %s, which shows whether "+
+			"the source is that Redis and out of date. Let the user read that key, or pass --allow-stale", to.record.Source, gateKey)
 	case from.record.Truth() != status.Cluster:
 		return nil, nil
 	}
@@ -132,8 +136,8 @@ func (i Import) migrationStateOf(ctx context.Context, server keycopy.Server, dbs
 }
 
 // readMigrationState asks a server for its migration record, and for the gates of the migrations that cover any of the
-// databases dbs. It treats a denied command as "there is none", because a Redis has no record, and a user who may not
-// read the gate is not the migration's user.
+// databases dbs. It treats a denied command as "there is none", because a Redis has no record, but notes if the
+// user may not read the gate.
 func readMigrationState(ctx context.Context, server keycopy.Server, dbs []int) (s migrationState, err error) {
 	c, err := server.Connect(ctx)
 	if err != nil {
@@ -146,13 +150,17 @@ func readMigrationState(ctx context.Context, server keycopy.Server, dbs []int) (
 		if err != nil && !errors.Is(err, redis.ErrNil) && !keycopy.IsDenied(err) {
 			failure = cmp.Or(failure, err)
 		}
+		s.hidesGate = s.hidesGate || name == "GET" && args[0] == gateKey && keycopy.Code(err) == "NOPERM"
 		return text, err == nil
 	}
 	text, isCluster := ask(agentproto.Command, agentproto.NameMigration, "") // every user may run AGENT MIGRATION, unlike MIGRATION GET
 	if failure != nil {
 		return s, failure
 	}
-	s.record, _ = status.ParseMigration(text)
+	s.record, err = status.ParseMigration(text)
+	if err != nil {
+		return s, refuse("%w: use the release of holdfast that the cluster runs", err)
+	}
 	if isCluster && s.record.Truth() == "" && dbs != nil {
 		agents, _ := ask("MIGRATION", "AGENTS")
 		for line := range strings.Lines(agents) {
@@ -172,5 +180,6 @@ func readMigrationState(ctx context.Context, server keycopy.Server, dbs []int) (
 			s.gates = append(s.gates, g)
 		}
 	}
+	s.hidesGate = s.hidesGate && !isCluster
 	return s, failure
 }

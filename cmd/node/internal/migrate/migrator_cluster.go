@@ -168,7 +168,7 @@ type agent struct {
 // directly, without an agent.
 func (m *Migrator) clients(ctx context.Context) (agents []agent, direct []string, err error) {
 	lines, err := redis.String(m.atCluster(ctx, "MIGRATION", "CLIENTS"))
-	if keycopy.IsDenied(err) { // a node of release 0.1.0 does not know MIGRATION CLIENTS
+	if keycopy.IsDenied(err) && keycopy.Code(err) != "NOPERM" { // a node of release 0.1.0 does not know MIGRATION CLIENTS
 		lines, err = redis.String(m.atCluster(ctx, "MIGRATION", "AGENTS"))
 	}
 	for line := range strings.Lines(lines) {
@@ -183,7 +183,27 @@ func (m *Migrator) clients(ctx context.Context) (agents []agent, direct []string
 	return agents, direct, err
 }
 
+var unreachablePeer = regexp.MustCompile(`(?m)^raft_peer\d+:id=([^,]+),reachable=0`)
+
+// unreachableNodes returns the ids of the members whose connections Migrator.clients cannot list.
+func (m *Migrator) unreachableNodes(ctx context.Context) (ids []string, err error) {
+	info, err := redis.String(m.atCluster(ctx, "INFO", "raft"))
+	for _, match := range unreachablePeer.FindAllStringSubmatch(info, -1) {
+		ids = append(ids, match[1])
+	}
+	return ids, err
+}
+
+// checkAgents refuses agents that take no part in the migration. An unreachable node is no obstacle, because a failed node
+// must not prevent a rollback, and a node that is cut off serves nobody.
 func (m *Migrator) checkAgents(ctx context.Context) error {
+	unreachable, err := m.unreachableNodes(ctx)
+	if err != nil {
+		return err
+	}
+	if unreachable != nil {
+		m.say("The agents and clients of these unreachable nodes are not checked: %s.", some(unreachable))
+	}
 	agents, _, err := m.clients(ctx)
 	var names []string
 	for _, a := range agents {
