@@ -2,11 +2,14 @@ package cli
 
 import (
 	"cmp"
+	"errors"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"holdfast/cluster/storage"
 	"holdfast/resp/text"
@@ -35,8 +38,15 @@ func exists(path ...string) bool {
 	return err == nil
 }
 
-// HoldsNode reports whether a node has ever started in a directory.
-func HoldsNode(dir string) bool { return dir != "" && exists(dir, "node.json") }
+// mayExist reports whether a file exists, or cannot be examined.
+func mayExist(path ...string) bool {
+	_, err := os.Stat(filepath.Join(path...))
+	return !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR)
+}
+
+// HoldsNode reports whether a node has ever started in a directory. It returns true if it cannot tell, as on a failing
+// disk, because the installer abandons a directory without a node.
+func HoldsNode(dir string) bool { return dir != "" && mayExist(dir, "node.json") }
 
 // HoldsMember reports whether a directory has a cluster's data. A node that still waits for its cluster has none, so
 // it may yet restore a backup.
@@ -44,7 +54,7 @@ func HoldsMember(dir string) bool {
 	return HoldsNode(dir) && !storage.AwaitsCluster(storage.Config{Dir: dir, FS: storage.SystemFS{}})
 }
 
-func isUnsettled(dir string) bool { return HoldsNode(dir) && !exists(dir, SettledFile) }
+func isUnsettled(dir string) bool { return HoldsNode(dir) && !mayExist(dir, SettledFile) }
 
 // ApplyFormerRules restores the values that an earlier release would have read, if the node's data directory comes from
 // such a release and lacks SettledFile. See Upgrade.

@@ -87,3 +87,17 @@ func TestFormerReadings(t *testing.T) {
 }
 
 func passwords(s settings) string { return s.Requirepass + "|" + s.Upgrade.Password }
+
+// A directory that cannot be examined may hold a member's data.
+func TestUnreadableDirectoryHoldsMember(t *testing.T) {
+	dir := t.TempDir()
+	if HoldsNode(dir) || HoldsNode(os.DevNull) {
+		t.Error("an empty directory or a file holds a node")
+	}
+	if err := os.Symlink("node.json", filepath.Join(dir, "node.json")); err != nil { // a loop, which root cannot follow either
+		t.Fatal(err)
+	}
+	if !HoldsMember(dir) {
+		t.Error("the directory counts as empty")
+	}
+}
