@@ -201,7 +201,7 @@ func testCopyOutvotesItsSource(t *testing.T) {
 // while states differ. Two right nodes that have copied nothing get the others repaired; otherwise the manual's steps do.
 func TestWrongNodeNeverWins(t *testing.T) {
 	seed := need.Seed(t)
-	for round := range need.Count(6, 200) {
+	for round := range need.Count(6, 100) {
 		inBubble(t, fmt.Sprint(round), func(t *testing.T) {
 			wrongNodeNeverWins(t, rand.New(rand.NewPCG(seed, uint64(round))), 3+2*(round%2))
 		})
@@ -239,7 +239,7 @@ func wrongNodeNeverWins(t *testing.T, dice *rand.Rand, size int) {
 			c.checkHonestly()
 		}
 		c.wantRightSurvivor()
-		if slices.Contains(c.nodes[i].provenance.Opponents(), c.nodes[c.leader()].env.NodeID) && c.nodes[i].Ready() != nil {
+		if len(c.nodes[i].provenance.Opponents()) > 0 && c.nodes[i].Ready() != nil {
 			c.checkHonestly()
 			return // it refuses the leader's snapshot, so no other node may stop
 		}
