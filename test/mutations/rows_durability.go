@@ -156,7 +156,7 @@ var durabilityMutations = []mutation{
 		pkg: "test/sim", test: "TestNoClusterWhileAnAddressHangs",
 	}, {
 		name: "recover beside a living majority",
-		file: "cmd/node/internal/tools/recover.go", old: "if err := r.checkLost(node); err != nil {", new: "if err := r.checkLost(node); false {",
+		file: "cmd/node/internal/tools/recover.go", old: "r.checkLost(node)\n\t\tif err != nil {", new: "r.checkLost(node)\n\t\tif false {",
 		pkg: "test/e2e", test: "TestRecoverAsksTheMembers",
 	}, {
 		name: "delete committed entries",
