@@ -170,10 +170,7 @@ const maxRequestBytes = 32 << 20
 
 // labelField returns the field in which an InstallSnapshot request carries the label of Provenance. Raft reads that
 // field only for snapshots of version 0, which checkRequest refuses, so earlier releases ignore the label.
-func labelField(r *raft.InstallSnapshotRequest) *[]byte {
-	//lint:ignore SA1019 the field is free because raft has replaced it by Configuration
-	return &r.Peers
-}
+func labelField(r *raft.InstallSnapshotRequest) *[]byte { return &r.Peers }
 
 // InstallSnapshot implements raft.Transport.
 func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest,
