@@ -114,7 +114,10 @@ func (r startCheck) run(args []string) (what string, err error) {
 	if isAgent {
 		dataDir = ""
 	}
-	r.sandbox = r.service.Sandbox(isAgent)
+	r.sandbox, err = r.service.Sandbox(isAgent)
+	if err != nil {
+		r.log.Warn("not checked: whether systemd lets the service use its files", "error", err)
+	}
 	if err := r.service.Enter(dataDir); err != nil {
 		return "", err
 	}

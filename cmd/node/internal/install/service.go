@@ -54,10 +54,10 @@ func serviceFor(folder string) (s service, err error) {
 	if account == nil || systemctl("cat", s.name) != nil {
 		return s, fmt.Errorf("systemd has no service %s, or its user is missing; install the package holdfast first", s.name)
 	}
-	s.unit = precheck.ShowUnit(s.name)
 	s.uid, _ = strconv.Atoi(account.Uid)
 	s.gid, _ = strconv.Atoi(account.Gid)
-	return s, nil
+	s.unit, err = precheck.ShowUnit(s.name)
+	return s, err
 }
 
 func systemctl(args ...string) error {
@@ -120,7 +120,11 @@ func hideFromAgent(changed []string) {
 	if !isActive(agentService.name) {
 		return
 	}
-	hidden := strings.Fields(precheck.ShowUnit(agentService.name)["InaccessiblePaths"])
+	unit, err := precheck.ShowUnit(agentService.name)
+	if err != nil {
+		fmt.Printf("Warning: the agent on this host may be able to read the changed files until it restarts (%v): %s\n", err, RestartAgent)
+	}
+	hidden := strings.Fields(unit["InaccessiblePaths"])
 	for _, name := range changed {
 		path := onHost(name)
 		isHidden := slices.Contains(hidden, path) || slices.Contains(hidden, "-"+path)

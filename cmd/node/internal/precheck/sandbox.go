@@ -2,6 +2,7 @@ package precheck
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,37 +14,40 @@ import (
 // joined with spaces.
 type Unit map[string]string
 
-// ShowUnit returns a unit's properties from systemctl show. The result is empty on a host without systemd.
-func ShowUnit(name string) Unit {
+// ShowUnit returns a unit's properties from systemctl show. The result is empty on a host without systemctl.
+func ShowUnit(name string) (Unit, error) {
 	show := exec.Command("systemctl", "show", name)
 	show.Env = slices.DeleteFunc(os.Environ(), MayBeSecret)
-	shown, _ := show.Output()
+	shown, err := show.Output()
+	if err != nil && !errors.Is(err, exec.ErrNotFound) {
+		return nil, fmt.Errorf("systemctl show %s: %w", name, err)
+	}
 	unit := Unit{}
 	for line := range strings.Lines(string(shown)) {
 		property, value, _ := strings.Cut(line, "=")
 		unit[property] = strings.TrimSpace(unit[property] + " " + value)
 	}
-	return unit
+	return unit, nil
 }
 
 // Sandbox describes how systemd restricts a unit's access to files. A nil Sandbox restricts nothing.
 type Sandbox Unit
 
-// Sandbox returns the file restrictions of the node's or the agent's packaged systemd unit. It returns nil if no such
-// unit runs the service, or if the unit has bind mounts.
-func (s Service) Sandbox(isAgent bool) Sandbox {
+// Sandbox returns the file restrictions of the node's or the agent's packaged systemd unit, or nil if no such unit runs
+// the service. An error says why the restrictions are unknown.
+func (s Service) Sandbox(isAgent bool) (Sandbox, error) {
 	if s.packaged == nil {
-		return nil
+		return nil, nil
 	}
-	unit := "holdfast.service"
+	name := "holdfast.service"
 	if isAgent {
-		unit = "holdfast-agent.service"
+		name = "holdfast-agent.service"
 	}
-	box := Sandbox(ShowUnit(unit))
-	if box["BindPaths"]+box["BindReadOnlyPaths"] != "" { // bind mounts can make any file appear anywhere, so nothing can be predicted
-		return nil
+	unit, err := ShowUnit(name)
+	if unit["BindPaths"]+unit["BindReadOnlyPaths"] != "" {
+		return nil, errors.New("the unit has bind mounts, which can make any file appear anywhere")
 	}
-	return box
+	return Sandbox(unit), err
 }
 
 // CanSee returns an error if the sandbox hides path from the service, although this process can read it.
