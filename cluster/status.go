@@ -35,11 +35,8 @@ func (n *Node) Status() status.Status {
 	for _, clients := range n.machine.Waiters() {
 		s.Waiting += clients
 	}
-	for db := range n.machine.Databases() {
-		if keys, expires := n.machine.Keys(db); !s.Loading && (keys > 0 || db == 0) {
-			ttl := time.Duration(n.machine.MeanTTL(db, max(n.clocks.Now(), n.machine.Clock()))) * time.Millisecond
-			s.Keys = append(s.Keys, status.Keys{DB: db, Keys: keys, Expires: expires, FieldExpires: n.machine.FieldExpires(db), MeanTTL: ttl})
-		}
+	if s.Keys = n.reader.Keys(); s.Keys == nil {
+		s.Loading = true // the node has lost its leader or dropped its keys since Membership looked
 	}
 	s.CertificateExpires = n.bus.CertificateExpires()
 	saved := n.snapshots.Report()
@@ -84,7 +81,7 @@ func (n *Node) Membership() status.Status {
 	s := status.Status{NodeID: n.env.NodeID, ClusterID: n.dir.ClusterID(), LeaderID: leader, Consistency: consistency, Events: n.timeline.Events()}
 	s.Version = n.versions.Reached()
 	s.MaxStaged = n.machine.MaxStaged()
-	s.Loading = n.replica.Loading()
+	s.Replaying, s.Loading = n.replica.Loading(), n.reader.CannotTell()
 	s.LeftBehind = n.peerStatus.LeftBehind()
 	s.Overlap = n.distance.Plan()
 	s.RoundTrip = s.Overlap.Trip

@@ -42,7 +42,7 @@ func (n *Node) Digest(ctx context.Context) (string, error) {
 }
 
 // Setting returns a replicated setting, and false if it was never set.
-func (n *Node) Setting(name string) (string, bool) { return n.machine.Setting(name) }
+func (n *Node) Setting(name string) (string, bool) { return n.reader.Setting(name) }
 
 // CheckScript returns the error that a command would get because its script cannot be compiled.
 func (n *Node) CheckScript(args [][]byte) error { return n.machine.CheckScript(args) }

@@ -23,6 +23,19 @@ func (m *Machine) Setting(name string) (string, bool) {
 	return m.settings.get(name)
 }
 
+// Settings returns all that Setting would return, by name in lower case.
+func (m *Machine) Settings() map[string]string {
+	all := map[string]string{}
+	all[TouchSetting], _ = m.Setting(TouchSetting)
+	all[LocalTouchSetting], _ = m.Setting(LocalTouchSetting)
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	for _, s := range m.settings {
+		all[s.name] = s.value
+	}
+	return all
+}
+
 // TrackChanges turns the recording of changed keys on or off. Once a call that turns it on has returned,
 // Machine.Changes reports every change that a read starting at that moment does not see.
 func (m *Machine) TrackChanges(on bool) {

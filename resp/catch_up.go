@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/ctxtime"
 	"holdfast/internal/errcode"
 )
 
@@ -54,13 +55,30 @@ func (s *Server) catchUp(ctx context.Context) (index uint64, err error) {
 // isLoading reports whether this is a node with Status.Loading.
 func (s *Server) isLoading() bool { return s.node != nil && s.node.Membership().Loading }
 
+// awaitLoaded waits until this server is not loading, and fails with LOADING after learnTimeout.
+func (s *Server) awaitLoaded(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, learnTimeout)
+	defer cancel()
+	for pause := time.Millisecond; s.isLoading(); pause = min(2*pause, 100*time.Millisecond) {
+		ctxtime.Sleep(ctx, pause)
+		if ctx.Err() != nil {
+			return errLoading
+		}
+	}
+	return nil
+}
+
+// subscribingCommands lists the commands that share one catching up if they follow each other in a pipeline.
+var subscribingCommands = map[string]bool{"subscribe": true, "psubscribe": true, "ssubscribe": true}
+
 // catchUpForSubscriber catches up before a connection subscribes to names. A Sentinel client does not wait, because it
 // subscribes in order to learn of the next leader.
-func (s *Server) catchUpForSubscriber(sub *subscriber, names []string) error {
-	if len(names) == 0 || !sub.hearsPublishers() || slices.Contains(names, switchMaster) {
+func (c *conn) catchUpForSubscriber(names []string) error {
+	if len(names) == 0 || c.subs.caughtUp || !c.subs.sub.hearsPublishers() || slices.Contains(names, switchMaster) {
 		return nil
 	}
-	_, err := s.catchUp(sub.sock.ctx)
+	_, err := c.server.catchUp(c.ctx)
+	c.subs.caughtUp = err == nil && !c.executing
 	return err
 }
 
@@ -80,21 +98,22 @@ const listenTimeout = 800 * time.Millisecond
 
 // catchUpForAgent catches up before an AGENT LISTEN that adds clients to a subscription, and returns the result of catchUp.
 //
-// The clients that the agent already has must not suffer from that. So a LISTEN that resumes waits only at a node that is
-// loading, since its positions tell which messages are old, and a stream that has been confirmed before does not fail.
+// The clients that the agent already has must not suffer from that. So a LISTEN that resumes waits only at a node that
+// replays, since its positions tell which messages are old, and a stream that has been confirmed before does not fail.
 func (s *Server) catchUpForAgent(sub *subscriber, m listenRequest) (index uint64, err error) {
 	addsClients := func(change agentSubscription) bool {
 		onlyWakes := change.kind == toChanges && change.name != "" // a client in XREAD reads the stream again anyway
 		return change.refusal == nil && !onlyWakes && change.name != switchMaster && change.clients > s.hub.clientsOf(sub, change.subscription)
 	}
-	if !slices.ContainsFunc(m.changes, addsClients) || m.Resumes && !s.isLoading() {
+	replaying := func() bool { return s.node != nil && s.node.Membership().Replaying }
+	if !slices.ContainsFunc(m.changes, addsClients) || m.Resumes && !replaying() {
 		return 0, nil
 	}
 	ctx, cancel := context.WithTimeout(sub.sock.ctx, listenTimeout)
 	defer cancel()
 	index, err = s.catchUp(ctx)
 	switch {
-	case err == nil, sub.agent && !s.isLoading():
+	case err == nil, sub.agent && !replaying():
 		return index, nil
 	case m.Resumes:
 		return 0, errMissed // the agent fails over, as from any node that has just started

@@ -3,6 +3,7 @@ package resp
 import (
 	"context"
 	"io"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -34,6 +35,43 @@ func TestLoginDuringLongReplay(t *testing.T) {
 		agent := l.dial(t)
 		agent.do("AGENT", agentproto.NameKeepalive, string(agentproto.Keepalive{}.Encode()))
 		agent.want(string(errorReply(errNodeLoading)), "AUTH", "old")
+	})
+}
+
+// catchUpCounter is a node that counts how often it catches up.
+type catchUpCounter struct {
+	*memoryStore
+	catchUps *atomic.Int64
+}
+
+func (catchUpCounter) Replays() bool { return false }
+
+func (s catchUpCounter) CatchUp(context.Context) (uint64, error) {
+	s.catchUps.Add(1)
+	return 0, nil
+}
+
+// Subscriptions that arrive together share one round trip to the leader, unless another command lies between them.
+func TestPipelinedSubscriptionsCatchUpOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := catchUpCounter{newMemoryStore(), new(atomic.Int64)}
+		_, l := serveInMemory(t, DefaultConfig(), store)
+		c := l.dial(t)
+		go io.Copy(io.Discard, c.r)
+		for _, step := range []struct {
+			input string
+			want  int64
+		}{
+			{"SUBSCRIBE a\r\nPSUBSCRIBE b\r\nSSUBSCRIBE c\r\n", 1},
+			{"SUBSCRIBE d\r\n", 1},
+			{"SUBSCRIBE e\r\nPING\r\nSUBSCRIBE f\r\n", 2},
+		} {
+			io.WriteString(c, step.input)
+			synctest.Wait()
+			if got := store.catchUps.Swap(0); got != step.want {
+				t.Errorf("%q: %d round trips, want %d", step.input, got, step.want)
+			}
+		}
 	})
 }
 

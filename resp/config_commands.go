@@ -26,10 +26,8 @@ var configCommands = []localCommand{{
 
 func configGet(c *conn, args [][]byte) (fsm.Reply, error) {
 	s := c.server
-	if s.isLoading() { // the replay would show earlier settings
-		if _, err := s.catchUp(c.ctx); err != nil {
-			return nil, err
-		}
+	if err := s.awaitLoaded(c.ctx); err != nil { // the replay would show earlier settings
+		return nil, err
 	}
 	s.loadSettings()
 	var pairs []string

@@ -12,6 +12,7 @@ type subscriptions struct {
 	monitoring bool        // the client has sent MONITOR, so sub is registered in monitors
 	tracker    *tracker    // nil unless CLIENT TRACKING is on
 	afterReply func()      // releases the invalidations that wait for the reply to EXEC or a blocking XREAD; otherwise nil
+	caughtUp   bool        // the node has caught up since the buffered commands were read, and only subscribingCommands have run since
 }
 
 // isSubscribed reports whether the connection listens to a channel or a pattern.

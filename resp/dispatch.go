@@ -24,6 +24,9 @@ func (c *conn) dispatch(args [][]byte, size int) {
 	} else if !row.Accepts(len(args)) {
 		err = fsm.ErrArity(row.full)
 	}
+	if c.subs.caughtUp && (row == nil || !subscribingCommands[row.full]) {
+		c.subs.caughtUp = false
+	}
 	if !c.login.refresh() {
 		c.runBatch()
 		c.closeAfterReply() // the connection's user has been deleted

@@ -50,7 +50,16 @@ var infoSections = []section{
 }
 
 func infoCommand(c *conn, args [][]byte) (fsm.Reply, error) {
-	texts := c.server.role.infoSections(c, askedSections(infoSections, args))
+	sections := askedSections(infoSections, args)
+	has := func(name string) bool {
+		return slices.ContainsFunc(sections, func(s section) bool { return s.name == name })
+	}
+	if has("Keyspace") && !has("Persistence") { // without loading:1 beside it, an empty section would mean an empty store
+		if err := c.server.awaitLoaded(c.ctx); err != nil {
+			return nil, err
+		}
+	}
+	texts := c.server.role.infoSections(c, sections)
 	return verbatim(strings.Join(texts, "\r\n")), nil
 }
 
@@ -187,7 +196,7 @@ func infoPersistence(s *Server, status *Status, add adder) {
 		current = int64(time.Since(status.SaveBegan).Seconds())
 	}
 	add("loading", status.Loading)
-	add("async_loading", 0)
+	add("async_loading", status.Replaying && !status.Loading)
 	add("rdb_changes_since_last_save", status.AppliedIndex-min(status.SnapshotIndex, status.AppliedIndex))
 	add("rdb_bgsave_in_progress", status.Saving)
 	add("rdb_last_save_time", s.lastSave(*status))

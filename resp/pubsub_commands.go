@@ -92,7 +92,7 @@ func subscribeCommand(kind subscriptionKind) handler {
 		if err != nil {
 			return nil, err
 		}
-		if err := c.server.catchUpForSubscriber(s, added); err != nil {
+		if err := c.catchUpForSubscriber(added); err != nil {
 			// Redis never refuses a subscription for a passing reason, so libraries subscribe again only on a new
 			// connection, and ioredis ends the process at an error unless INFO has told it to wait.
 			c.server.hub.unreserve(s, added)

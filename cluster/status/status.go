@@ -25,7 +25,7 @@ type Status struct {
 	Voters          int
 	Spare           int // how many more voters can fail: see FailuresTolerated
 	Members         []Member
-	Keys            []Keys // empty while Loading
+	Keys            []Keys // the leader's while Replaying, and empty while Loading
 	Counts          fsm.Counts
 	Memory          fsm.Memory
 	LimitsMemory    bool          // the cluster version supports the settings behind Memory, such as maxmemory
@@ -35,7 +35,8 @@ type Status struct {
 	KnowsMoves      bool          // the cluster version supports CLIENT MAINT_NOTIFICATIONS
 	PendingWrites   int           // number of requests of this node's clients that await an answer
 	DiskErr         error         // why this node's disk does not let it lead, or nil
-	Loading         bool          // the keyspace may be older than before this node started, or a snapshot is replacing it
+	Replaying       bool          // this node's keyspace may be older than before its start, or a snapshot is replacing it
+	Loading         bool          // Replaying, and no leader answers in this node's place
 	LeftBehind      bool          // the cluster makes progress without this node, so this node's keyspace may be stale
 	RoundTrip       time.Duration // round-trip time to the leader or, at the leader, to the nearest quorum; 0 if unknown
 	Overlap         overlap.Plan  // how many messages may be in flight at once to the leader or the quorum

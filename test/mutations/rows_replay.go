@@ -4,7 +4,7 @@ package main
 var replayMutations = []mutation{
 	{
 		name: "replay: subscribe without catching up",
-		file: "resp/pubsub_commands.go", old: "c.server.catchUpForSubscriber(s, added)", new: "error(nil)",
+		file: "resp/pubsub_commands.go", old: "c.catchUpForSubscriber(added)", new: "error(nil)",
 		pkg: "test/sim", test: "TestRestartShowsNoPast",
 	}, {
 		name: "replay: track keys without catching up",
@@ -26,5 +26,13 @@ var replayMutations = []mutation{
 		name: "replay: check a password against the users of the snapshot",
 		file: "resp/acl_confirm.go", old: "if a.known.Load() || !followsLog", new: "if true || !followsLog",
 		pkg: "test/sim", test: "TestRestartRevivesNoPassword",
+	}, {
+		name: "replay: show an empty keyspace without saying loading",
+		file: "resp/info.go", old: `if has("Keyspace") && !has("Persistence") {`, new: `if has("") {`,
+		pkg: "test/sim", test: "TestRestartWithoutMajorityIsLoading",
+	}, {
+		name: "replay: keep clients waiting although the leader could answer",
+		file: "cluster/internal/read/users.go", old: "if wantsSummary {", new: "if !wantsSummary {",
+		pkg: "test/sim", test: "TestRestartWithFullDiskServesClients",
 	},
 }

@@ -28,7 +28,7 @@ type Reader struct {
 	Deps
 
 	// ACL users fetched from a node that is further along in the log; nil once this node has caught up
-	leaderUsers atomic.Pointer[leaderUsers]
+	leaderState atomic.Pointer[leaderState]
 
 	copyLagged atomic.Bool // whether the latest read at this follower had to run at the leader
 

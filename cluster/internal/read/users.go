@@ -15,21 +15,28 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// leaderUsers holds the ACL users as of a log index that this node has not applied yet, fetched from another node by
-// LearnUsers.
-type leaderUsers struct {
-	index uint64
-	users *fsm.Users
+// leaderState is what LearnUsers has fetched from another node, as of a log index that this node has not applied yet.
+type leaderState struct {
+	index   uint64
+	users   *fsm.Users
+	summary *summary // nil if that node's release sends none
+}
+
+// ahead returns the result of LearnUsers while it is newer than this node's copy, and otherwise nil.
+func (r *Reader) ahead() *leaderState {
+	state := r.leaderState.Load()
+	if state != nil && r.Machine.Index() >= state.index {
+		r.leaderState.CompareAndSwap(state, nil)
+		return nil
+	}
+	return state
 }
 
 // Users returns the current ACL users, as defined by ACL SETUSER. Every change to them yields a new pointer. A new node
 // returns FirstUsers until its cluster has finished bootstrapping.
 func (r *Reader) Users() *fsm.Users {
-	if ahead := r.leaderUsers.Load(); ahead != nil {
-		if r.Machine.Index() < ahead.index {
-			return ahead.users
-		}
-		r.leaderUsers.CompareAndSwap(ahead, nil)
+	if state := r.ahead(); state != nil {
+		return state.users
 	}
 	if r.FirstUsers != nil && r.Replica.Forming() {
 		return r.FirstUsers
@@ -39,7 +46,8 @@ func (r *Reader) Users() *fsm.Users {
 
 // LearnUsers fetches the ACL users from the leader, so that Users reflects every change acknowledged before the call. A
 // node that has just started may need a minute to apply what it has missed, and its clients cannot wait that long to
-// log in. caughtUp is false for such a node: it learns of later changes only by applying them, or by another call.
+// log in. caughtUp is false for such a node: it learns of later changes only by applying them, or by another call. The
+// answer also has the leader's summary, for Setting and Keys.
 func (r *Reader) LearnUsers(ctx context.Context) (caughtUp bool, err error) {
 	pause := route.Backoff(5 * time.Millisecond)
 	for {
@@ -63,12 +71,12 @@ func (r *Reader) LearnUsers(ctx context.Context) (caughtUp bool, err error) {
 func (r *Reader) askUsers() ([]byte, error) {
 	timeout := r.Scaled(readindex.Timeout)
 	if !r.PeerStatus.LeftBehind() {
-		return r.Leader.Call(rpc.Users, nil, timeout)
+		return r.Leader.Call(rpc.Users, withSummary, timeout)
 	}
 	ctx, cancel := context.WithTimeout(r.Ctx, timeout)
 	defer cancel()
 	links := slices.DeleteFunc(r.Peers.AllLinks(), func(l *bus.Link) bool { return l.IsLate(timeout) })
-	for _, answer := range bus.CallAll(ctx, links, rpc.Users, nil) {
+	for _, answer := range bus.CallAll(ctx, links, rpc.Users, withSummary) {
 		return answer, nil
 	}
 	return nil, outbox.ErrNoLeader
@@ -98,11 +106,12 @@ func (r *Reader) takeUsers(answer []byte) (caughtUp bool, err error) {
 	if r.Machine.Index() >= index {
 		return true, nil
 	}
-	r.leaderUsers.Store(&leaderUsers{index, users})
+	r.leaderState.Store(&leaderState{index, users, decodeSummary(&d)})
 	return false, nil
 }
 
-func (r *Reader) handleUsers(*wire.Decoder) bus.RespondFunc {
+func (r *Reader) handleUsers(d *wire.Decoder) bus.RespondFunc {
+	wantsSummary := d.Left() > 0 && d.Bool()
 	return func() ([]byte, error) {
 		ctx, cancel := context.WithTimeout(context.Background(), r.CommitTimeout)
 		defer cancel()
@@ -115,6 +124,9 @@ func (r *Reader) handleUsers(*wire.Decoder) bus.RespondFunc {
 		var e wire.Encoder
 		e.Uint(index)
 		rpc.EncodeUsers(&e, users)
+		if wantsSummary {
+			summary{r.Machine.Settings(), r.ownKeys()}.encode(&e)
+		}
 		return e.Buf, nil
 	}
 }

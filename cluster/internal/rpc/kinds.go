@@ -25,7 +25,7 @@ const (
 	Digest                             // ask for a hash of the node's state: log index of a check entry, whether to add sources -> digest, sources
 	Verdict                            // announce all nodes' state digests, to detect divergence: the digests of one check, the right one -> nothing
 	Clock                              // read a node's own clock: nothing -> Unix milliseconds
-	Users                              // fetch the current ACL users: nothing -> log index, lines of ACL LIST as of that index
+	Users                              // fetch the current ACL users: whether to add a summary -> log index, lines of ACL LIST as of that index, settings and key counts
 	Broadcasts                         // broadcast unnumbered messages (legacy): messages -> the cluster.Listener's answer to each
 	ForgetAgent                        // remove registrations of agents or tickets at the leader: names -> nothing
 	NumberedBroadcasts                 // broadcast messages: each with its source and number -> the cluster.Listener's answer to each

@@ -44,7 +44,7 @@ func toAPIError(err error) *apiError {
 		return &apiError{http.StatusForbidden, text}
 	case "ERR", "WRONGTYPE":
 		return &apiError{http.StatusBadRequest, text}
-	case "CLUSTERDOWN", "UNCERTAIN", "TRYAGAIN", "OOM":
+	case "CLUSTERDOWN", "LOADING", "UNCERTAIN", "TRYAGAIN", "OOM":
 		return &apiError{http.StatusServiceUnavailable, text}
 	}
 	// An error without a known code is taken for a broken connection, so the outcome is unknown.
