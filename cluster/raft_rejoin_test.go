@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -41,6 +42,7 @@ func testRejoinBySnapshot(t *testing.T) {
 	if keys, _ := c.nodes[behind].machine.Keys(0); keys > 0 {
 		t.Errorf("the node keeps %d keys beside those of the snapshot", keys)
 	}
+	wantLeadersCounts(t, c.nodes[behind], c.nodes[0])
 	for i, n := range c.nodes {
 		began := time.Now()
 		c.wantRight(i)
@@ -79,5 +81,18 @@ func testDroppedKeysAnswerNothing(t *testing.T) {
 	c.read(1, "GET s1")
 	if got := c.read(0, "TTL s1"); got != string(fsm.Int(-1)) {
 		t.Errorf("a session that was read is still on probation, with the TTL %q", got)
+	}
+}
+
+// wantLeadersCounts checks that a node without keys does not report an empty store: it is loading until it has the
+// leader's counts.
+func wantLeadersCounts(t *testing.T, n, leader *Node) {
+	t.Helper()
+	if s := n.Status(); !s.Loading || s.Keys != nil {
+		t.Errorf("without the leader's counts: loading is %v, and the keys are %v", s.Loading, s.Keys)
+	}
+	n.LearnUsers(t.Context())
+	if s, want := n.Status(), leader.Status().Keys; s.Loading || !s.Replaying || !slices.Equal(s.Keys, want) {
+		t.Errorf("loading is %v, replaying is %v, and the keys are %v, want %v", s.Loading, s.Replaying, s.Keys, want)
 	}
 }

@@ -90,6 +90,7 @@ type Machine struct {
 		agents      atomic.Int64
 		slowScripts atomic.Bool
 		serving     atomic.Bool
+		keysDropped atomic.Bool
 	}
 }
 
@@ -121,5 +122,6 @@ func (m *Machine) publishProgress() {
 	m.progress.agents.Store(int64(len(m.dedup.names[ofAgent])))
 	m.progress.slowScripts.Store(m.slowScripts != 0)
 	m.progress.serving.Store(m.waiters.isServing())
+	m.progress.keysDropped.Store(m.keysDropped)
 	m.progress.index.Store(m.index)
 }

@@ -45,7 +45,11 @@ func (m *Machine) DropKeys() {
 		m.dbs[db] = newDatabase(&m.rollback)
 	}
 	m.keysDropped = true
+	m.publishProgress()
 }
+
+// KeysDropped reports whether DropKeys has been called, and no other state has been loaded since. It takes no lock.
+func (m *Machine) KeysDropped() bool { return m.progress.keysDropped.Load() }
 
 // finish completes and validates the restored state once the whole file has been read.
 func (s *restorer) finish() error {

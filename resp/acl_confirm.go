@@ -23,8 +23,8 @@ func (a *accounts) checkLeader(now time.Time, cluster *Status) {
 	if !hasLeader || cluster.LeftBehind {
 		a.current.Store(false)
 	}
-	if cluster.LeftBehind || hasLeader && !a.current.Load() {
-		a.fetchUsers() // a node that has not caught up does not learn of changed users from its own log
+	if cluster.LeftBehind || hasLeader && (cluster.Replaying || !a.current.Load()) {
+		a.fetchUsers() // a node that has not caught up does not learn of changed users and settings from its own log
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"holdfast/cluster/internal/route"
 	"holdfast/cluster/internal/rpc"
 	"holdfast/cluster/outbox"
+	"holdfast/cluster/status"
 	"holdfast/fsm"
 	"holdfast/internal/routes"
 )
@@ -27,8 +28,9 @@ import (
 type Reader struct {
 	Deps
 
-	// ACL users fetched from a node that is further along in the log; nil once this node has caught up
+	// ACL users and settings fetched from a node that is further along in the log; nil once this node has caught up
 	leaderState atomic.Pointer[leaderState]
+	leaderKeys  atomic.Pointer[[]status.Keys] // the key counts that LearnUsers has fetched since the node began loading
 
 	copyLagged atomic.Bool // whether the latest read at this follower had to run at the leader
 

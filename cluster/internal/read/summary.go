@@ -20,8 +20,8 @@ var withSummary = []byte{1}
 
 // Setting returns a replicated setting, and false if it was never set.
 func (r *Reader) Setting(name string) (string, bool) {
-	if state := r.ahead(); state != nil && state.summary != nil {
-		value, ok := state.summary.settings[strings.ToLower(name)]
+	if state := r.ahead(); state != nil && state.settings != nil {
+		value, ok := state.settings[strings.ToLower(name)]
 		return value, ok
 	}
 	return r.Machine.Setting(name)
@@ -30,21 +30,29 @@ func (r *Reader) Setting(name string) (string, bool) {
 // Keys returns the key counts of database 0 and of each other database that has keys. While the node is loading, they are
 // the leader's, or nil without those.
 func (r *Reader) Keys() []status.Keys {
-	if !r.Replica.Loading() {
-		return r.ownKeys()
+	if keys, loading := r.keysWhileLoading(); loading {
+		return keys
 	}
-	return r.leaderKeys()
+	return r.ownKeys()
 }
 
 // CannotTell reports whether the node is loading, and no leader answers in its place.
-func (r *Reader) CannotTell() bool { return r.Replica.Loading() && r.leaderKeys() == nil }
+func (r *Reader) CannotTell() bool {
+	keys, loading := r.keysWhileLoading()
+	return loading && keys == nil
+}
 
-func (r *Reader) leaderKeys() []status.Keys {
-	leader, _ := r.Leader.Current()
-	if state := r.ahead(); leader != "" && leader != r.NodeID && state != nil && state.summary != nil {
-		return state.summary.keys
+// keysWhileLoading reports whether the node is loading, and if so returns the leader's key counts, or nil without those.
+func (r *Reader) keysWhileLoading() (keys []status.Keys, loading bool) {
+	if !r.Replica.Loading() {
+		r.leaderKeys.Store(nil)
+		return nil, false
 	}
-	return nil
+	leader, _ := r.Leader.Current()
+	if theirs := r.leaderKeys.Load(); theirs != nil && leader != "" && leader != r.NodeID {
+		return *theirs, true
+	}
+	return nil, true
 }
 
 func (r *Reader) ownKeys() (all []status.Keys) {
@@ -72,8 +80,8 @@ func (s summary) encode(e *wire.Encoder) {
 	}
 }
 
-// decodeSummary decodes what summary.encode has written. It returns nil if that is absent or malformed.
-func decodeSummary(d *wire.Decoder) *summary {
+// decodeSummary decodes what summary.encode has written. It returns the zero value if that is absent or malformed.
+func decodeSummary(d *wire.Decoder) summary {
 	s := summary{settings: map[string]string{}}
 	for range d.Count() {
 		name := d.String()
@@ -85,7 +93,7 @@ func decodeSummary(d *wire.Decoder) *summary {
 		})
 	}
 	if d.Err != nil {
-		return nil
+		return summary{}
 	}
-	return &s
+	return s
 }

@@ -17,9 +17,9 @@ import (
 
 // leaderState is what LearnUsers has fetched from another node, as of a log index that this node has not applied yet.
 type leaderState struct {
-	index   uint64
-	users   *fsm.Users
-	summary *summary // nil if that node's release sends none
+	index    uint64
+	users    *fsm.Users
+	settings map[string]string // nil if that node's release sends no summary
 }
 
 // ahead returns the result of LearnUsers while it is newer than this node's copy, and otherwise nil.
@@ -103,10 +103,12 @@ func (r *Reader) takeUsers(answer []byte) (caughtUp bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	theirs := decodeSummary(&d)
+	r.leaderKeys.Store(&theirs.keys)
 	if r.Machine.Index() >= index {
 		return true, nil
 	}
-	r.leaderState.Store(&leaderState{index, users, decodeSummary(&d)})
+	r.leaderState.Store(&leaderState{index, users, theirs.settings})
 	return false, nil
 }
 
@@ -125,7 +127,7 @@ func (r *Reader) handleUsers(d *wire.Decoder) bus.RespondFunc {
 		e.Uint(index)
 		rpc.EncodeUsers(&e, users)
 		if wantsSummary {
-			summary{r.Machine.Settings(), r.ownKeys()}.encode(&e)
+			summary{r.Machine.Settings(), r.Keys()}.encode(&e)
 		}
 		return e.Buf, nil
 	}

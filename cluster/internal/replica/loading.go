@@ -15,5 +15,5 @@ func (c *Replica) NoteReadIndex(index uint64) {
 // dropped its keys to load a snapshot.
 func (c *Replica) Loading() bool {
 	first := c.firstReadIndex.Load()
-	return first == 0 || c.Machine.Index() < first
+	return first == 0 || c.Machine.Index() < first || c.Machine.KeysDropped()
 }
