@@ -15,12 +15,14 @@ type report struct {
 }
 
 // rightDigest returns the digest that the reports of all members show to be right, or "" if they show none. A digest is
-// right if every member has it. Otherwise it needs at least two votes (see votes), because one fault can explain a
-// single vote, and one of two majorities:
+// right if every voter has it, and no other member has another. A silent non-voter does not count, because one whose id has
+// been replaced never answers again. Otherwise a digest needs at least two votes (see votes), because one fault can explain
+// a single vote, and one of two majorities:
 //
 //   - more votes than all other digests and the silent voters together, or
 //   - more votes than all other digests together, and a majority of the voters.
 func rightDigest(reports []report) string {
+	reports = slices.DeleteFunc(slices.Clone(reports), func(r report) bool { return !r.voter && r.sum == "" })
 	if !slices.ContainsFunc(reports, func(r report) bool { return r.sum != reports[0].sum }) {
 		return reports[0].sum
 	}
