@@ -128,3 +128,20 @@ func (w *loadedWorld) candidate() *host {
 		time.Sleep(100 * time.Microsecond)
 	}
 }
+
+// The winner of an election knows that a crash has caused it, even if it is elected before its own proof of the death.
+func TestDistantSuccessorCountsCrash(t *testing.T) {
+	for near := range 2 {
+		withWorld(t, 3, func(t *testing.T, w *world) {
+			w.mustBeReady(t)
+			old := w.leader()
+			w.place(addresses([]*host{old})[0], 20*time.Millisecond, old, w.others(old)[near])
+			time.Sleep(time.Second)
+			old.kill(false)
+			time.Sleep(time.Second)
+			if won := w.leader().node().Measures().Elections; won["crash"] != 1 {
+				t.Errorf("the new leader has won %v", won)
+			}
+		})
+	}
+}

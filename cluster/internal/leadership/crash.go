@@ -134,6 +134,8 @@ func (el *elector) handleFinalLog(fields *wire.Decoder) bus.RespondFunc {
 	return peerstatus.Response(func() (peerstatus.LogState, error) {
 		leader, _ := el.Leader.Current()
 		if process := el.Peers.Verified(leader); process != nil && process.Boot == boot {
+			// Note the cause before the proof, because this node may be elected sooner than it gets one.
+			el.Timeline.Suspect(timeline.Loss{Leader: leader, Cause: status.Crash, Since: time.Now()}, time.Now())
 			go el.disconnectIfDead(process.Hello, process.Address())
 		}
 		return el.finalLog(boot)
