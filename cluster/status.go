@@ -35,9 +35,8 @@ func (n *Node) Status() status.Status {
 	for _, clients := range n.machine.Waiters() {
 		s.Waiting += clients
 	}
-	if s.Keys = n.reader.Keys(); s.Keys == nil {
-		s.Loading = true // the node has lost its leader or dropped its keys since Membership looked
-	}
+	s.Keys = n.reader.Keys()
+	s.Loading = s.Keys == nil // the node may have lost its leader or dropped its keys since Membership looked
 	s.CertificateExpires = n.bus.CertificateExpires()
 	saved := n.snapshots.Report()
 	s.SnapshotIndex, s.LastSave = saved.Index, saved.Taken
