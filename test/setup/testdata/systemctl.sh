@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs the commands of the package's units. "show" prints /etc/UNIT.properties, and a start fails if there is /etc/UNIT.fails.
+# Runs the commands of the package's units. "show" prints any /etc/UNIT.properties, and a start fails if there is /etc/UNIT.fails.
 unit=${!#}
 unit=${unit%.service}
 pid=/var/lib/$unit.pid log=/var/lib/$unit.log
@@ -32,7 +32,7 @@ start() {
 
 case $1 in
     is-active) is_active ;;
-    show) cat "/etc/$unit.properties" ;;
+    show) [[ ! -e /etc/$unit.properties ]] || cat "/etc/$unit.properties" ;;
     start) start ;;
     stop) stop ;;
     restart) stop && start ;;
