@@ -176,9 +176,11 @@ func (s site) archive(stage string) string {
 	return s.awaitArchive()
 }
 
-// awaitArchive returns the index that db1 has applied, once the archive has it.
+// awaitArchive returns the highest index that a node has applied, once the archive has it. A follower may not have applied
+// a write that it has answered.
 func (s site) awaitArchive() string {
-	index := strings.TrimSpace(s.do("admin", "redis-cli -h db1 INFO raft | sed -n s/^raft_applied_index://p"))
+	const applied = "for h in db1 db2 db3; do redis-cli -h $h INFO raft; done | sed -n s/^raft_applied_index://p | sort -n | tail -1"
+	index := strings.TrimSpace(s.do("admin", applied))
 	s.do("admin", "redis-cli -h db1 DEL no-such-key") // the archive ends at a client's write, and the index may be an internal entry's
 	s.on["db1"].await("holdfast backups verify" + nodeConfig + " --until " + index)
 	return index
