@@ -6,6 +6,8 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"net/http"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -17,8 +19,9 @@ import (
 )
 
 const (
-	stormDialers = 450
-	stormWrites  = 100                    // how many writes the storm lasts for, both before and after the patient client connects
+	stormStep    = 450                    // how many dialers join at a time, until the leader throttles
+	stormLimit   = 10 * stormStep         // the most dialers
+	stormWrites  = 100                    // how many writes follow each step, and the connection of the patient client
 	stormTimeout = 500 * time.Millisecond // after which an agent of 0.4.0 abandons a handshake and redials
 )
 
@@ -44,9 +47,6 @@ func TestHandshakeStorm(t *testing.T) {
 	defer dialers.Wait()
 	defer cancel()
 	hello, began := clientHello(), time.Now()
-	for i := range stormDialers {
-		dialers.Go(func() { redial(ctx, c.Nodes[i%len(c.Nodes)].Addr, hello) })
-	}
 	var longest time.Duration
 	write := func() {
 		for range stormWrites {
@@ -56,14 +56,22 @@ func TestHandshakeStorm(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}
-	write()
+	// The number of dialers that overloads a node depends on the speed of the machine.
+	size := 0
+	for size < stormLimit && !hasDelayedHandshakes(t, leader) {
+		for i := range stormStep {
+			dialers.Go(func() { redial(ctx, c.Nodes[i%len(c.Nodes)].Addr, hello) })
+		}
+		size += stormStep
+		write()
+	}
 	if _, err := dialTLS(t, leader).Do("PING"); err != nil {
 		need.TooSlow(t, "a patient client got %v", err)
 	}
 	write()
 	cancel()
 
-	t.Logf("the storm lasted %v, and the longest write took %v", time.Since(began), longest)
+	t.Logf("the storm of %d dialers lasted %v, and the longest write took %v", size, time.Since(began), longest)
 	if longest > time.Second {
 		need.TooSlow(t, "a write took %v", longest)
 	}
@@ -75,6 +83,14 @@ func TestHandshakeStorm(t *testing.T) {
 	awaitMetrics(t, leader, `holdfast_health{cause="handshakes_throttled",level="warning",member="`+leader.Name+`"} 1`,
 		"holdfast_tls_handshakes_waiting 0")
 	awaitAnswer(t, leader, "status", 0, "Healthy")
+}
+
+// hasDelayedHandshakes reports whether the node's metrics count a TLS handshake that throttling has delayed.
+func hasDelayedHandshakes(t *testing.T, n *harness.Node) bool {
+	t.Helper()
+	metrics, err := suite.Fetch("http://"+n.HTTP+"/metrics", http.StatusOK)
+	must(t, err)
+	return !strings.Contains(metrics, "\nholdfast_tls_handshakes_delayed_total 0\n")
 }
 
 // dialTLS connects to a node. The TLS handshake runs with the first command.
