@@ -48,8 +48,8 @@ func policySetVersion(args [][]byte) (v Version) {
 		if is(args[i], "TOUCH") && local {
 			v = max(v, VersionLocalTouches)
 		}
-		if is(args[i], "USER") && readsJWT(string(args[i+1])) {
-			v = max(v, VersionJWT)
+		if is(args[i], "USER") {
+			v = max(v, pathVersion(string(args[i+1])))
 		}
 		if is(args[i], "ANONYMOUS") && is(args[i+1], "unread") {
 			v = max(v, VersionUnread)
@@ -58,9 +58,21 @@ func policySetVersion(args [][]byte) (v Version) {
 	return v
 }
 
-func readsJWT(text string) bool {
+// pathVersion returns the first cluster version that has all forms in a path, or 0 if every version has them.
+func pathVersion(text string) Version {
 	path, _ := scan.ParsePath(text) // an invalid path fails at any version
-	return path.ReadsJWT()
+	switch {
+	case path.HasEnvelope():
+		return VersionEnvelopes
+	case path.ReadsJWT():
+		return VersionJWT
+	}
+	return 0
+}
+
+// dialect returns the syntax of paths and shapes in the current entry's cluster version.
+func (tx *Tx) dialect() scan.Dialect {
+	return scan.Dialect{NoJWT: !tx.since(VersionJWT), NoEnvelopes: !tx.since(VersionEnvelopes)}
 }
 
 func policyDelVersion(args [][]byte) (v Version) {
@@ -113,10 +125,9 @@ func (tx *Tx) withPolicy(all policies, prefix, kind, value string) (policies, er
 	if err := tx.checkPolicy(prefix, kind, value); err != nil {
 		return nil, err
 	}
-	if kind == "user" && !tx.since(VersionJWT) {
-		if err := session.CheckPathWithoutJWT(value); err != nil {
-			return nil, NewError("ERR", "USER: "+err.Error())
-		}
+	err := session.CheckDialect(tx.dialect(), kind, value)
+	if err != nil {
+		return nil, NewError("ERR", strings.ToUpper(kind)+": "+err.Error())
 	}
 	added, err := newPolicy(prefix, kind, value)
 	if err != nil {

@@ -302,6 +302,9 @@ func casesOfVersion8() []ruleCase {
 		{"roomForImports", atLimit(guests+"DBSIZE", "SET|"+ImportTag+"1|v"), "-OOM", "+OK"},
 		{"roomForImports", replyTo("POLICY|SET|s|USER|@json.u|PROBATION|1h;SET|k|{};RENAME|k|s1;TTL|s1"), ":3600", ":-1"},
 		{"orderedServing", overtakesWaiters, "$1", "-TRYAGAIN"},
+		{"VersionEnvelopes", admits(requestOf("POLICY|SET|s|user|@json.s.@data.t.@jwt.sub")), "false", "true"},
+		{"VersionEnvelopes", replyTo("POLICY|SET|s|user|@json.s.@data.u"), `-ERR USER: path "@json.s.@data.u": unknown format "data"`, "+OK"},
+		{"VersionEnvelopes", replyTo("POLICY|SET|s|user|@php.@data"), `-ERR USER: path "@php.@data": unknown`, `-ERR USER: path "@php.@data": @data needs`},
 	}
 }
 

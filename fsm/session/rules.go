@@ -113,14 +113,22 @@ func CheckValue(kind, value string) error {
 
 var errLongValue = fmt.Errorf("the value is longer than %d bytes", MaxValueBytes)
 
-// CheckPathWithoutJWT is CheckValue for the policy USER before cluster version 7, with the same error texts, because
-// replies are replicated state.
-func CheckPathWithoutJWT(value string) error {
-	if len(value) > MaxValueBytes {
-		return errLongValue
+// CheckDialect returns an error if the value of a policy USER is invalid in the dialect of a cluster version, with that
+// version's error text, because replies are replicated state. It accepts all other kinds of policy.
+func CheckDialect(d scan.Dialect, kind, value string) (err error) {
+	switch {
+	case kind != "user":
+	case len(value) > MaxValueBytes:
+		err = errLongValue
+	default:
+		_, err = d.ParsePath(value)
 	}
-	_, err := scan.ParsePathWithoutJWT(value)
 	return err
+}
+
+// CheckPathWithoutJWT is CheckDialect for the policy USER before cluster version 7.
+func CheckPathWithoutJWT(value string) error {
+	return CheckDialect(scan.Dialect{NoJWT: true, NoEnvelopes: true}, "user", value)
 }
 
 // ErrFenceMode is the error for an invalid option after the duration of a FENCE policy, such as "10m,foo".

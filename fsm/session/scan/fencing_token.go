@@ -19,28 +19,30 @@ const fencingTokenDigits = 16
 type Mark struct {
 	Readable bool   // the value can be decoded in one of the path's formats
 	Number   uint64 // the fencing token; 0 if the value has none
-	Alone    bool   // the session would be empty without the token
+	Alone    bool   // the map of the application's entries would be empty without the token
 	Work     int    // the effort of the scan, as in Result.Work
 }
 
-// root locates the top-level map in which a framework keeps the application's entries, and in which the fencing token
-// is stored.
+// root locates the map in which a framework keeps the application's entries, and in which the fencing token is stored.
 type root struct {
 	tokenPath     []stage // the path to the entry MarkName
 	permanentPath []stage // the path to the entry _permanent, which Flask leaves in a session that it considers empty
 }
 
 // withRootOf appends the root of one alternative of a path to roots, unless the alternative has none or roots already
-// contains it. The root is the container in which the alternative takes its first step, after any stages that only
-// decode. For the Go framework scs it is one level deeper, because scs wraps its map in a struct.
-func withRootOf(stages []stage, roots []root) []root {
+// contains it. With @data, the root is the map that the first envelope steps lead to. Otherwise it is the container in
+// which the alternative takes its first step, after any stages that only decode. For the Go framework scs it is one
+// level deeper, because scs wraps its map in a struct.
+func withRootOf(stages []stage, envelope int, roots []root) []root {
 	first := slices.IndexFunc(stages, func(s stage) bool { return len(s.steps) > 0 })
-	if first < 0 || hasJWT(stages[:first+1]) { // a JWT is signed, so it cannot take a token
-		return roots
-	}
 	var wrapper []step
-	if s := stages[first]; s.format == formatGob && s.steps[0].name == gobValues && len(s.steps) > 1 {
-		wrapper = s.steps[:1]
+	switch {
+	case envelope != noEnvelope:
+		first, wrapper = 0, stages[0].steps[:envelope]
+	case first < 0 || hasJWT(stages[:first+1]): // a JWT is signed, so it cannot take a token
+		return roots
+	case stages[first].format == formatGob && stages[first].steps[0].name == gobValues && len(stages[first].steps) > 1:
+		wrapper = stages[first].steps[:1]
 	}
 	to := func(name string) []stage {
 		steps := slices.Concat(wrapper, []step{{name: name, index: -1}})
@@ -68,6 +70,7 @@ func (s *Scanner) Mark(path Path, value []byte) Mark {
 }
 
 // findFencingToken looks up the entry MarkName in the first of the path's roots under which the value can be decoded.
+// That root applies even if the value lacks its map, so the token's place depends only on the value's format.
 func (s *Scanner) findFencingToken(path Path, value []byte) (root, leaf) {
 	s.work = 1
 	if len(value) > MaxValueBytes {
@@ -105,8 +108,8 @@ func (s *Scanner) siblings(f format) (n int) {
 }
 
 // WithMark returns a copy of a session value with its fencing token set to number, which must not be 0, and the work
-// done. The copy is nil if the value cannot take a token: its root is not a map, it is compressed or in Java's format,
-// or the application has its own entry named MarkName.
+// done. The copy is nil if the value cannot take a token: its root is missing or not a map, it is compressed or in
+// Java's format, or the application has its own entry named MarkName.
 func (s *Scanner) WithMark(path Path, value []byte, number uint64) (marked []byte, work int) {
 	text := hex.AppendEncode(nil, binary.BigEndian.AppendUint64(nil, number))
 	r, l := s.findFencingToken(path, value)

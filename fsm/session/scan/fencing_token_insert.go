@@ -19,6 +19,9 @@ func (s *Scanner) insertFencingToken(stages []stage, value, text []byte) []byte 
 		inner := s.insertFencingToken(stages[1:], s.decode(stages[0], value).text, text)
 		return phpString(nil, inner)
 	}
+	if stages[0].format.hasEnvelopes() && len(stages[0].steps) > 1 {
+		return s.envelopeWithToken(stages[0], value, text)
+	}
 	s.reset(value)
 	switch stages[0].format {
 	case formatJSON:
@@ -37,6 +40,24 @@ func (s *Scanner) insertFencingToken(stages []stage, value, text []byte) []byte 
 		return s.gobWithToken(text)
 	}
 	return nil
+}
+
+// envelopeWithToken inserts the fencing token into a nested map, at the path toToken. No byte outside that map changes,
+// because neither JSON nor MessagePack stores the length of a container in bytes.
+func (s *Scanner) envelopeWithToken(toToken stage, value, text []byte) []byte {
+	f, toMap := toToken.format, toToken.steps[:len(toToken.steps)-1]
+	if s.decode(stage{f, toMap}, value).kind != unfit { // a map is not a user id, so it is always unfit
+		return nil
+	}
+	at := s.items[s.reached].pairs
+	if f == formatJSON {
+		at = span{int32(s.jsonReached), int32(jsonSkip(value, s.jsonReached, 0))}
+	}
+	marked := s.insertFencingToken([]stage{{format: f}}, s.bytes(at), text)
+	if marked == nil {
+		return nil
+	}
+	return slices.Concat(value[:at.from], marked, value[at.to:])
 }
 
 func jsonWithToken(value, text []byte) []byte {

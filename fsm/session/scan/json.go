@@ -60,7 +60,9 @@ func (s *Scanner) jsonValue(i int, steps []step, depth int) (int, leaf) {
 			i = jsonSkip(b, i, depth+1)
 		}
 		i, more = jsonComma(b, i, closer)
-		s.jsonMembers = n + 1
+		if len(steps) == 1 {
+			s.jsonMembers = n + 1
+		}
 	}
 	return i, l
 }

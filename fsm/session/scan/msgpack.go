@@ -2,11 +2,12 @@ package scan
 
 // msgpack indexes a MessagePack value. Binary data counts as text, and extension types are opaque.
 func (s *Scanner) msgpack() ref {
+	from := s.at
 	switch c := s.next(); {
 	case c <= 0x7f || c >= 0xe0:
 		return s.addInt(int64(int8(c)))
 	case c <= 0x9f:
-		return s.msgpackMembers(uint64(c&0x0f), c <= 0x8f)
+		return s.msgpackMembers(from, uint64(c&0x0f), c <= 0x8f)
 	case c <= 0xbf:
 		return s.addText(str, s.take(uint64(c&0x1f)))
 	case c == 0xc1: // reserved: MessagePack never uses this byte
@@ -29,12 +30,13 @@ func (s *Scanner) msgpack() ref {
 	case c <= 0xdb:
 		return s.addText(str, s.take(s.bigEndian(1<<(c-0xd9))))
 	default: // array 16, array 32, map 16, map 32
-		return s.msgpackMembers(s.bigEndian(2<<(c&1)), c >= 0xde)
+		return s.msgpackMembers(from, s.bigEndian(2<<(c&1)), c >= 0xde)
 	}
 	return 0
 }
 
-func (s *Scanner) msgpackMembers(n uint64, isMap bool) ref {
+// msgpackMembers indexes an array or map of n members, whose header begins at the offset from.
+func (s *Scanner) msgpackMembers(from int, n uint64, isMap bool) ref {
 	defer s.leave()
 	s.enter()
 	c := s.addKind(container)
@@ -45,6 +47,9 @@ func (s *Scanner) msgpackMembers(n uint64, isMap bool) ref {
 		} else {
 			s.push(c, first)
 		}
+	}
+	if isMap && !s.bad {
+		s.items[c].pairs = span{int32(from), int32(s.at)}
 	}
 	return c
 }

@@ -44,7 +44,7 @@ const (
 type item struct {
 	number uint64
 	text   span
-	pairs  span  // the input range with the count and the pairs of a Marshal Hash; empty for other items
+	pairs  span  // the input range with the count and the pairs of a Marshal Hash or MessagePack map; empty for other items
 	last   int32 // index in outline.members of a container's last member; 0 if it has none
 	length int32 // number of a container's members that have a list index rather than a key
 	kind   itemKind

@@ -32,11 +32,15 @@ const (
 
 var formatNames = []string{"text", "json", "php", "phpsession", "pickle", "msgpack", "marshal", "rails", "gob", "java", "jwt"}
 
+// envelopeStep, after an @, marks the map that holds the application's entries. It needs cluster version 8.
+const envelopeStep = "data"
+
 // Path says where a session value names its user: see ParsePath. It is immutable.
 type Path struct {
 	text         string
 	alternatives [][]stage
 	roots        []root // the distinct roots of the alternatives, where a fencing token can be stored
+	hasEnvelope  bool
 }
 
 // stage is one part of a path: it decodes a string in one format, and follows its steps into the result.
@@ -49,7 +53,7 @@ type step struct {
 	name     string
 	index    int  // name parsed as a list index, or -1 if it is not one
 	wildcard bool // name ended in *, and matches any key that begins with it
-	decode   bool // name began with @, and names a format; used only while parsing
+	decode   bool // name began with @, and is a format or envelopeStep; used only while parsing
 }
 
 func (s *step) matches(key []byte) bool {
@@ -64,18 +68,23 @@ func (s *step) matches(key []byte) bool {
 //	@json      decode the value, or the string reached so far, as text, json, php (serialize),
 //	           phpsession (php or php_serialize), pickle, msgpack, marshal, rails (Marshal in any
 //	           cache envelope, or none), gob, java or jwt (the claims, unverified)
+//	@data      the map reached so far holds the application's entries, and so the fencing token;
+//	           once per alternative, in its first format, which must be json or msgpack
 //	user       a key, property or field; digits are also a list index
 //	[a.b]      a name with punctuation; the dot before it is optional, as in key[0][0]
 //	login_*    the last key that begins with login_
 //	(a.b|c)    alternatives; the parentheses are optional around a whole path
 //
 // A backslash makes the next byte literal.
-func ParsePath(text string) (Path, error) { return parsePath(text, formatNames) }
+func ParsePath(text string) (Path, error) { return Dialect{}.ParsePath(text) }
 
-// ParsePathWithoutJWT is ParsePath as it is before cluster version 7, in which @jwt is an unknown format.
-func ParsePathWithoutJWT(text string) (Path, error) { return parsePath(text, formatNames[:formatJWT]) }
+// ParsePathWithoutJWT is ParsePath as it is before cluster version 7, in which @jwt and @data are unknown formats.
+func ParsePathWithoutJWT(text string) (Path, error) {
+	return Dialect{NoJWT: true, NoEnvelopes: true}.ParsePath(text)
+}
 
-func parsePath(text string, formats []string) (Path, error) {
+// ParsePath is the function ParsePath, limited to the forms that the dialect has.
+func (d Dialect) ParsePath(text string) (Path, error) {
 	if len(text) > maxPathBytes {
 		return Path{}, fmt.Errorf("path is longer than %d bytes", maxPathBytes)
 	}
@@ -88,9 +97,11 @@ func parsePath(text string, formats []string) (Path, error) {
 	for _, steps := range alternatives {
 		if p.err == nil {
 			var stages []stage
-			stages, p.err = stagesOf(steps, formats)
+			var envelope int
+			stages, envelope, p.err = d.stagesOf(steps)
 			path.alternatives = append(path.alternatives, stages)
-			path.roots = withRootOf(stages, path.roots)
+			path.roots = withRootOf(stages, envelope, path.roots)
+			path.hasEnvelope = path.hasEnvelope || envelope != noEnvelope
 		}
 	}
 	if p.err != nil {
@@ -105,33 +116,59 @@ func (p Path) String() string { return p.text }
 // ReadsJWT reports whether any alternative of the path has the format @jwt.
 func (p Path) ReadsJWT() bool { return slices.ContainsFunc(p.alternatives, hasJWT) }
 
+// HasEnvelope reports whether any alternative of the path has the step @data.
+func (p Path) HasEnvelope() bool { return p.hasEnvelope }
+
 func hasJWT(stages []stage) bool {
 	return slices.ContainsFunc(stages, func(s stage) bool { return s.format == formatJWT })
 }
 
-func stagesOf(steps []step, formats []string) ([]stage, error) {
-	var stages []stage
+const noEnvelope = -1
+
+// stagesOf groups the steps of one alternative into stages. envelope is the number of the first stage's steps that
+// precede @data, or noEnvelope.
+func (d Dialect) stagesOf(steps []step) (stages []stage, envelope int, err error) {
+	formats := formatNames
+	if d.NoJWT {
+		formats = formats[:formatJWT]
+	}
+	envelope = noEnvelope
 	for _, step := range steps {
+		isEnvelope := step.decode && step.name == envelopeStep && !step.wildcard && !d.NoEnvelopes
 		switch last := len(stages) - 1; {
 		case last >= 0 && stages[last].format == formatText:
-			return nil, errors.New("no step can follow @text")
-		case step.decode:
+			err = errors.New("no step can follow @text")
+		case step.decode && !isEnvelope:
 			f := slices.Index(formats, step.name)
 			if f < 0 || step.wildcard {
-				return nil, fmt.Errorf("unknown format %q: use one of %s", step.name, strings.Join(formats, ", "))
+				err = fmt.Errorf("unknown format %q: use one of %s", step.name, strings.Join(formats, ", "))
 			}
 			stages = append(stages, stage{format: format(f)})
 		case last < 0:
-			return nil, errors.New("the first step must be a format, such as @json")
-		default:
+			err = errors.New("the first step must be a format, such as @json")
+		case !isEnvelope:
 			stages[last].steps = append(stages[last].steps, step)
+		case envelope != noEnvelope:
+			err = errors.New("@data can appear only once in an alternative")
+		case last > 0:
+			err = errors.New("@data must come before the second format")
+		case !stages[0].format.hasEnvelopes():
+			err = errors.New("@data needs the format @json or @msgpack")
+		default:
+			envelope = len(stages[0].steps)
+		}
+		if err != nil {
+			return nil, noEnvelope, err
 		}
 	}
 	if len(stages) > maxStages {
-		return nil, fmt.Errorf("more than %d formats in a row", maxStages)
+		return nil, noEnvelope, fmt.Errorf("more than %d formats in a row", maxStages)
 	}
-	return stages, nil
+	return stages, envelope, nil
 }
+
+// hasEnvelopes reports whether a fencing token can be inserted into a nested map of the format.
+func (f format) hasEnvelopes() bool { return f == formatJSON || f == formatMsgpack }
 
 // pathParser is a recursive-descent parser for paths. It expands parenthesized groups while it parses, so each grammar
 // method returns a list of alternatives.

@@ -23,6 +23,8 @@ func TestPathErrors(t *testing.T) {
 		"": "expected a name", "user": "first step must be a format", "@json|user": "first step", "@yaml": `unknown format "yaml"`,
 		"@json..a": "at offset 6", "@json.(a": "missing )", "@json[a": "missing ]", "@json.a)": "unexpected ')'",
 		"@json.a*b": "* must end", `@json.a\`: "backslash", "@json.a\r\n": `unexpected '\r'`, `@json."a.b"`: "[a.b]",
+		"@json.a.@data.b.@data": "@data can appear only once", "@php.a.@data.b": "@data needs the format @json or @msgpack",
+		"@json.a.@json.@data": "@data must come before the second format", "@data.a": "first step", "@json.@data*": "unknown format",
 		"@text.a": "follow @text", "@php.@php.@php.@php.@php": "more than 4 formats",
 		"@json" + strings.Repeat(".(a|b)", 50): "more than 16 alternatives", strings.Repeat("(", 513): "longer than 512",
 	} {
@@ -34,12 +36,13 @@ func TestPathErrors(t *testing.T) {
 
 func FuzzParsePath(f *testing.F) {
 	f.Add(`@php.(@php|@json)[a\.b][0].c*`)
+	f.Add(`(@json|@msgpack).a.@data.(0|b.@json.c)|@json.@data`)
 	f.Fuzz(func(t *testing.T, text string) {
 		if path, err := ParsePath(text); err == nil {
 			if n := len(path.alternatives); n == 0 || n > maxAlternatives || path.String() != text {
 				t.Fatalf("%d alternatives in %q", n, path)
 			}
-			new(Scanner).Find(path, []byte(`{"a":[1]}`))
+			checkFencingTokens(t, path, []byte(`{"a":[1],"b":{}}`))
 		}
 	})
 }

@@ -49,7 +49,7 @@ type Scanner struct {
 	made []byte
 
 	parent      ref // the container that was searched by the last step of the most recently followed path
-	jsonMembers int // number of members of the JSON container that a path's step has searched last
+	jsonMembers int // number of members of the JSON container that a path's last step has searched
 
 	reached     ref // the item at which the most recently followed path has ended
 	jsonReached int // offset of the JSON value at which the most recently followed path has ended

@@ -164,6 +164,10 @@ func TestLimits(t *testing.T) {
 func fuzz(f *testing.F, name string, check func(*testing.T, []byte)) {
 	paths := []Path{mustPath(f, "@"+name+".(u|a.*.0|0.@"+name+".u)")}
 	f.Add(encoders[name](object{{"a", object{{"b", []any{int64(7), "x"}}}}, {"u", "x"}}))
+	if name == "json" || name == "msgpack" {
+		paths = append(paths, mustPath(f, "@"+name+".a.@data.u"), mustPath(f, "@"+name+".1.a.@data.u"))
+		f.Add(encoders[name]([]any{nil, object{{"a", object{}}, {"a", object{{"u", "x"}}}}, 1.5}))
+	}
 	for _, fixture := range fixtures(f) {
 		if strings.HasPrefix(fixture.path.String(), "@"+name) {
 			f.Add(fixture.value)

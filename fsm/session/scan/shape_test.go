@@ -44,3 +44,14 @@ func FuzzParseShape(f *testing.F) {
 		}
 	})
 }
+
+func BenchmarkShapeMatch(b *testing.B) {
+	for _, text := range []string{"[0-9a-f-]{36}", "uuid", "[a-z]{32}"} {
+		shape, _ := ParseShape(text)
+		b.Run(text, func(b *testing.B) {
+			for b.Loop() {
+				shape.Match("01234567-89ab-cdef-0123-456789abcdef")
+			}
+		})
+	}
+}
