@@ -51,6 +51,9 @@ func policySetVersion(args [][]byte) (v Version) {
 		if is(args[i], "USER") {
 			v = max(v, pathVersion(string(args[i+1])))
 		}
+		if is(args[i], "SHAPE") {
+			v = max(v, shapeVersion(string(args[i+1])))
+		}
 		if is(args[i], "ANONYMOUS") && is(args[i+1], "unread") {
 			v = max(v, VersionUnread)
 		}
@@ -70,9 +73,18 @@ func pathVersion(text string) Version {
 	return 0
 }
 
+// shapeVersion is like pathVersion, for a shape.
+func shapeVersion(text string) Version {
+	shape, _ := scan.ParseShape(text)
+	if shape.HasAlternatives() {
+		return VersionShapeLists
+	}
+	return 0
+}
+
 // dialect returns the syntax of paths and shapes in the current entry's cluster version.
 func (tx *Tx) dialect() scan.Dialect {
-	return scan.Dialect{NoJWT: !tx.since(VersionJWT), NoEnvelopes: !tx.since(VersionEnvelopes)}
+	return scan.Dialect{NoJWT: !tx.since(VersionJWT), NoEnvelopes: !tx.since(VersionEnvelopes), NoShapeLists: !tx.since(VersionShapeLists)}
 }
 
 func policyDelVersion(args [][]byte) (v Version) {

@@ -133,5 +133,6 @@ const (
 	atomicRevokes     = Version8 // a large revoke ends all its sessions in one entry: see session_revoked.go
 	orderedServing    = Version8 // nothing overtakes blocked clients that take several entries to serve: see servingBacklog
 
-	VersionEnvelopes = Version8 // a policy's path can have the step @data, which puts the fencing token into a nested map
+	VersionEnvelopes  = Version8 // a policy's path can have the step @data, which puts the fencing token into a nested map
+	VersionShapeLists = Version8 // the policy SHAPE can have alternatives
 )

@@ -55,6 +55,12 @@ func (m *versioned) together(requests ...Request) []Result {
 	return m.Apply(m.Index()+1, Stamp(AppendEntry(nil, m.now, 1, append(Marks(m.v), section)), m.v))
 }
 
+// with appends an argument to the request's first command. Unlike those of requestOf, it may contain a |.
+func (r Request) with(arg string) Request {
+	r.Calls[0].Args = append(r.Calls[0].Args, []byte(arg))
+	return r
+}
+
 // restoring returns the lines that restore a payload, whatever bytes it has, and ask whether that has worked.
 func restoring(dump []byte) string {
 	codes := strings.ReplaceAll(strings.Trim(fmt.Sprint(dump), "[]"), " ", ",")
@@ -305,6 +311,10 @@ func casesOfVersion8() []ruleCase {
 		{"VersionEnvelopes", admits(requestOf("POLICY|SET|s|user|@json.s.@data.t.@jwt.sub")), "false", "true"},
 		{"VersionEnvelopes", replyTo("POLICY|SET|s|user|@json.s.@data.u"), `-ERR USER: path "@json.s.@data.u": unknown format "data"`, "+OK"},
 		{"VersionEnvelopes", replyTo("POLICY|SET|s|user|@php.@data"), `-ERR USER: path "@php.@data": unknown`, `-ERR USER: path "@php.@data": @data needs`},
+		{"VersionShapeLists", admits(requestOf("POLICY|SET|s|shape").with("uuid|[a]{1}")), "false", "true"},
+		{"VersionShapeLists", func(m *versioned) string {
+			return string(m.together(requestOf("POLICY|SET|s|shape").with("[a]{1}|[b]{2}"))[0].Reply)
+		}, `-ERR SHAPE: shape "[a]{1}|[b]{2}": lengths must be from 1 to 1023`, "+OK"},
 	}
 }
 

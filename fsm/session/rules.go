@@ -113,13 +113,15 @@ func CheckValue(kind, value string) error {
 
 var errLongValue = fmt.Errorf("the value is longer than %d bytes", MaxValueBytes)
 
-// CheckDialect returns an error if the value of a policy USER is invalid in the dialect of a cluster version, with that
-// version's error text, because replies are replicated state. It accepts all other kinds of policy.
+// CheckDialect returns an error if the value of a policy USER or SHAPE is invalid in the dialect of a cluster version,
+// with that version's error text, because replies are replicated state. It accepts all other kinds of policy.
 func CheckDialect(d scan.Dialect, kind, value string) (err error) {
 	switch {
-	case kind != "user":
+	case kind != "user" && kind != "shape":
 	case len(value) > MaxValueBytes:
 		err = errLongValue
+	case kind == "shape":
+		_, err = d.ParseShape(value)
 	default:
 		_, err = d.ParsePath(value)
 	}
