@@ -28,8 +28,9 @@ func (m *Machine) policies() policies { return *m.policyList.Load() }
 
 // policyKinds maps each kind of policy that does not belong to package session to the parser of its value.
 var policyKinds = map[string]func(value string) (number int64, err error){
-	evictPolicy: parseEvictionClass,
-	touchPolicy: parsePercent,
+	AcceptPolicy: parseAccept,
+	evictPolicy:  parseEvictionClass,
+	touchPolicy:  parsePercent,
 }
 
 const fencePolicy, markPolicy, guestPolicy, anonymousPolicy = "fence", "mark", "guest", "anonymous"
@@ -41,6 +42,8 @@ func KnowsPolicy(kind string) bool { return policyVersion(kind) != 0 }
 func policyVersion(kind string) Version {
 	kind = strings.ToLower(kind)
 	switch {
+	case kind == AcceptPolicy:
+		return VersionAccept
 	case policyKinds[kind] != nil:
 		return keyPolicies
 	case kind == markPolicy:

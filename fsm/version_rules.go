@@ -15,7 +15,7 @@ const (
 	fieldsExpireAtZero = Version2 // a hash field's deadline of 0 counts as passed, and does not mean never
 	listpackNames      = Version2 // OBJECT ENCODING calls small lists and sets listpacks
 	mergedUnions       = Version2 // a union of more than four sets merges them first, which changes its members' order
-	keyPolicies        = Version2 // the kinds of policy in policyKinds exist
+	keyPolicies        = Version2 // the policies TOUCH and EVICT exist
 	VersionBlocking    = Version2 // clients can block, as in BLPOP
 	VersionEntryMarks  = Version2 // only in version 2, entries begin with a marker that version 1 lacks: see Marks
 	VersionMaxMemory   = Version2 // nodes may store the settings about memory and encodings
@@ -135,4 +135,5 @@ const (
 
 	VersionEnvelopes  = Version8 // a policy's path can have the step @data, which puts the fencing token into a nested map
 	VersionShapeLists = Version8 // the policy SHAPE can have alternatives
+	VersionAccept     = Version8 // the policy ACCEPT exists
 )

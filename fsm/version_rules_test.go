@@ -315,6 +315,9 @@ func casesOfVersion8() []ruleCase {
 		{"VersionShapeLists", func(m *versioned) string {
 			return string(m.together(requestOf("POLICY|SET|s|shape").with("[a]{1}|[b]{2}"))[0].Reply)
 		}, `-ERR SHAPE: shape "[a]{1}|[b]{2}": lengths must be from 1 to 1023`, "+OK"},
+		{"VersionAccept", replyTo("POLICY|SET|s|ACCEPT|a"), "-ERR unknown policy", "+OK"},
+		{"VersionAccept", replyTo("POLICY|DEL|s|ACCEPT"), "-ERR unknown policy", ":0"},
+		{"VersionAccept", admits(requestOf("POLICY|DEL|s|ACCEPT")), "false", "true"},
 	}
 }
 

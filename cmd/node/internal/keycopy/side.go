@@ -45,7 +45,7 @@ type side struct {
 	modules     bool // HELLO lists at least one module
 	full        bool // the server has refused a read with OOM, so new connections send reads without MULTI
 	holdfast    bool // the server is Holdfast, recognized by its POLICY command
-	policies    bool // the server has key policies, or the user may not list them
+	policies    bool // the server has policies that affect keys, or the user may not list them
 	noFieldTTLs bool // the server lacks the commands for deadlines of hash fields
 }
 
@@ -88,8 +88,8 @@ func (s *side) discover(ctx context.Context) error {
 	}
 	denied := refusedWith(policies.refusal, "NOPERM")
 	s.holdfast = denied || policies.refusal == nil
-	s.policies = denied || len(list(policies.replies[0])) > 0
 	s.policyList, _ = policylist.Parse(policies.replies[0], policies.refusal)
+	s.policies = denied || policylist.AffectKeys(s.policyList)
 	major, _, _ := strings.Cut(text(field(hello.replies[0], "version")), ".")
 	s.major, _ = strconv.Atoi(major)
 	s.modules = len(list(field(hello.replies[0], "modules"))) > 0
@@ -129,7 +129,8 @@ func (s *side) noticePolicies(ctx context.Context) error {
 	if err := s.run(ctx, anyDB, policies); err != nil {
 		return err
 	}
-	s.policies = len(list(policies.replies[0])) > 0
+	listed, _ := policylist.Parse(policies.replies[0], policies.refusal)
+	s.policies = policylist.AffectKeys(listed)
 	return nil
 }
 

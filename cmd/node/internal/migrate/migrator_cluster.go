@@ -150,8 +150,8 @@ func (m *Migrator) policies(ctx context.Context) (map[string][]string, error) {
 // checkPolicies refuses a cluster that has key policies, because they would expire or extend the copied keys
 // differently from the source.
 func (m *Migrator) checkPolicies(ctx context.Context) error {
-	policies, err := m.policies(ctx)
-	if len(policies) > 0 {
+	policies, err := policylist.Parse(m.atCluster(ctx, "POLICY", "LIST"))
+	if policylist.AffectKeys(policies) {
 		return refuse("the cluster has key policies, which would apply to the copy: POLICY DEL them, and set them after the switch")
 	}
 	return err

@@ -2,8 +2,11 @@
 package policylist
 
 import (
+	"slices"
+
 	"github.com/gomodule/redigo/redis"
 
+	"holdfast/fsm"
 	"holdfast/fsm/session"
 )
 
@@ -18,4 +21,9 @@ func Parse(reply any, err error) ([]session.Policy, error) {
 		}
 	}
 	return policies, err
+}
+
+// AffectKeys reports whether any of the policies changes what happens to keys, as every kind but ACCEPT does.
+func AffectKeys(policies []session.Policy) bool {
+	return slices.ContainsFunc(policies, func(p session.Policy) bool { return p.Kind != fsm.AcceptPolicy })
 }
