@@ -20,4 +20,5 @@ func (m mutation) edits() []edit { return append([]edit{{m.file, m.old, m.new}},
 var mutations = slices.Concat(durabilityMutations, consistencyMutations, offerMutations, chainMutations, overlapMutations,
 	registrationMutations, fleetMutations, fullStoreMutations,
 	onceMutations, accessMutations, sharingMutations, adviceMutations, logoutMutations, degradationMutations, overloadMutations, restartMutations, setupMutations, detectionMutations,
-	protocolMutations, membershipMutations, revokeMutations, turnMutations, contextMutations, replayMutations, copyMutations, checkMutations)
+	protocolMutations, membershipMutations, revokeMutations, turnMutations, contextMutations, replayMutations, copyMutations, checkMutations,
+	envelopeMutations)
