@@ -82,7 +82,7 @@ func (f fixture) write(t *testing.T) {
 			run("EVAL", portableMath, "1", part+":math")
 			lines := claimOfGreatestID + savesAtLimit + confinedUser + retriedLogin
 			if f.format >= 8 {
-				lines += unreadSessions
+				lines += unreadSessions + envelopedSessions
 			}
 			for line := range strings.Lines(strings.ReplaceAll(lines, "%", part)) {
 				run(strings.Fields(line)...)
@@ -173,6 +173,12 @@ SET u:%:login {"user":9}
 CONFIG SET maxmemory 0
 MSET u:%:deleted {"again":1} u:%:unread {} u:%:fenced {}
 DEL u:%:fenced
+`
+
+// envelopedSessions has format 8's path with @data, shape with alternatives and policy ACCEPT. It leaves a marked session
+// for each alternative.
+const envelopedSessions = `POLICY SET %:e: USER @json.session.@data.user SHAPE [0-9]{2}|[a-z]{3} FENCE 3650d MARK login ACCEPT adminId,databases
+MSET %:e:12 {"session":{"user":10}} %:e:abc {"session":{"user":10},"created":1} %:e:other {"session":{"user":10}}
 `
 
 // loadedScript returns the name of the script that write loads in a part of the fixture.
