@@ -95,14 +95,40 @@ func TestAPIRulesForInternalTypes(t *testing.T) {
 	}
 }
 
+func TestAPIRulesForAliases(t *testing.T) {
+	module := func(public, internal string) string {
+		dir := t.TempDir()
+		must(t, os.CopyFS(dir, fstest.MapFS{
+			"go.mod":          {Data: []byte("module holdfast")},
+			"fsm/a.go":        {Data: []byte(`package fsm; import in "holdfast/internal/a"; var _ in.T; func F(T) {}; ` + public)},
+			"internal/a/a.go": {Data: []byte("package a; " + internal)},
+		}))
+		return dir
+	}
+	const released = "type T struct{ A int }; func (T) Get() {}"
+	record := encodeAPI(t, module(released, "type T int"))
+	for internal, want := range map[string]string{
+		released: "",
+		"type T struct{ A, B int }; func (T) Get() {}":       "",
+		"type T struct{ A uint }; func (T) Get() {}":         "T has lost A int",
+		"type T struct{ A int }; func (*T) Get() {}":         "T has lost Get func()",
+		"type T struct{ A int; b []int }; func (T) Get() {}": "T has lost comparability",
+	} {
+		if got := strings.Join(forbiddenChanges(t, record, module("type T = in.T", internal)), "\n"); got != want {
+			t.Errorf("%s: got %q, want %q", internal, got, want)
+		}
+	}
+}
+
 // forbiddenChanges compares the module in dir with a record.
 func forbiddenChanges(t *testing.T, record []byte, dir string) (changes []string) {
 	newVersion := regexp.MustCompile(`^\./(fsm\.LatestVersion|cluster/storage\.LatestVersion|cluster/status\.AgentProtocol): value changed`)
 	released := &apidiff.Module{Path: "holdfast", Packages: decodeAPI(t, record)}
 	current := &apidiff.Module{Path: "holdfast", Packages: publicPackages(t, dir)}
+	moved, changes := aliasedTypes(released.Packages, current.Packages)
 	for _, change := range apidiff.ModuleChanges(released, current).Changes {
 		switch {
-		case newVersion.MatchString(change.Message), movesInternalType(change.Message):
+		case newVersion.MatchString(change.Message), movesInternalType(change.Message), onlyMoves(change.Message, moved):
 		case !change.Compatible:
 			changes = append(changes, change.Message)
 		case strings.HasPrefix(change.Message, "package "):
@@ -126,6 +152,70 @@ func movesInternalType(change string) bool {
 	_, both, _ := strings.Cut(internalPath.ReplaceAllString(change, "internal."), ": changed from ")
 	before, after, found := strings.Cut(both, " to ")
 	return found && before == after && internalPath.MatchString(change)
+}
+
+var qualifiedName = regexp.MustCompile(`holdfast/[\w/]+\.(\w+)`)
+
+// onlyMoves reports whether a change only gives some types another package.
+func onlyMoves(change string, moved []string) bool {
+	change = qualifiedName.ReplaceAllStringFunc(change, func(qualified string) string {
+		if name := qualifiedName.FindStringSubmatch(qualified)[1]; slices.Contains(moved, name) {
+			return name
+		}
+		return qualified
+	})
+	_, both, _ := strings.Cut(change, ": changed from ")
+	before, after, found := strings.Cut(both, " to ")
+	return found && before == after && slices.ContainsFunc(moved, func(name string) bool { return strings.Contains(after, name) })
+}
+
+// aliasedTypes returns the names of the released types that have become aliases of types with the same name, which breaks no
+// program. apidiff does not compare those, so it also returns what they have lost.
+func aliasedTypes(released, current []*types.Package) (moved, losses []string) {
+	for _, old := range released {
+		i := slices.IndexFunc(current, func(p *types.Package) bool { return p.Path() == old.Path() })
+		for _, name := range old.Scope().Names() {
+			before, isType := old.Scope().Lookup(name).(*types.TypeName)
+			if i < 0 || !isType || before.IsAlias() {
+				continue
+			}
+			alias, _ := current[i].Scope().Lookup(name).(*types.TypeName)
+			if alias == nil || !alias.IsAlias() {
+				continue
+			}
+			moved = append(moved, name)
+			kept := traitsOf(types.Unalias(alias.Type()))
+			for _, trait := range traitsOf(before.Type()) {
+				if !slices.Contains(kept, trait) {
+					losses = append(losses, name+" has lost "+trait)
+				}
+			}
+		}
+	}
+	return moved, losses
+}
+
+// traitsOf describes what another package can use of a type.
+func traitsOf(t types.Type) (traits []string) {
+	describe := func(o types.Object) {
+		if o.Exported() {
+			traits = append(traits, o.Name()+" "+types.TypeString(o.Type(), func(*types.Package) string { return "" }))
+		}
+	}
+	for method := range types.NewMethodSet(t).Methods() {
+		describe(method.Obj())
+	}
+	if s, isStruct := t.Underlying().(*types.Struct); isStruct {
+		for field := range s.Fields() {
+			describe(field)
+		}
+	} else {
+		traits = append(traits, t.Underlying().String())
+	}
+	if types.Comparable(t) {
+		traits = append(traits, "comparability")
+	}
+	return traits
 }
 
 // internalMembers returns the exported fields and methods, as "Type.Name", of the internal types that the packages expose. Another
