@@ -38,7 +38,7 @@ func (m *Machine) MemoryShares() []MemoryShare {
 	for _, d := range m.dbs {
 		keys += d.keys.keys
 	}
-	weight := max(1, float64(keys)/visitedKeys) // how many keys each sampled one stands for
+	weight := max(1, float64(keys)/auditedKeys) // how many keys each sampled one stands for
 	bytes := map[MemoryShare]float64{}
 	for db := range m.dbs {
 		m.sampleMemory(db, weight, bytes)

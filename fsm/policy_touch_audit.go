@@ -105,7 +105,7 @@ func (m *Machine) AuditTouches() []string {
 		if s.missing() || m.policies().find(touchPolicy, w.key) != nil {
 			continue
 		}
-		samples[string(w.key)], _ = sampleOf(&s, fields)
+		samples[string(w.key)], _ = sampleOf(&s, fields, otherValueBytes)
 		if w.avoidable {
 			touches[string(w.key)]++
 			avoidable++

@@ -3,6 +3,7 @@ package fsm
 import (
 	"holdfast/fsm/session"
 	"holdfast/fsm/session/preset"
+	"holdfast/internal/detect"
 )
 
 // PolicyAudit is the result of checking one session policy against this release's framework presets. Presets change
@@ -33,6 +34,9 @@ type PolicyAudit struct {
 type SessionAudit struct {
 	Policies []PolicyAudit
 	Gaps     []preset.Gap // the coverage gaps found in a sample of the keys
+	Sampled  SampleSize   // what that sample was
+
+	policies *policies // those that Gaps was found under
 }
 
 // AuditPolicies returns the result of checking each session policy, which is the field Policies of AuditSessions("").
@@ -42,12 +46,28 @@ func (m *Machine) AuditPolicies() []PolicyAudit { return m.AuditSessions("").Pol
 // it also looks for that user id in sessions that a revoke would miss. The result is empty if there is no session
 // policy, and before cluster version 4.
 func (m *Machine) AuditSessions(user string) SessionAudit {
-	audits, rules, samples := m.gatherAudits()
+	return m.auditSessions(user, SessionAudit{})
+}
+
+// RefreshAudit is like AuditSessions(""), but takes the gaps from an earlier result of that if the policies are the same.
+// It then needs no sample, which is most of the work.
+func (m *Machine) RefreshAudit(earlier SessionAudit) SessionAudit {
+	return m.auditSessions("", earlier)
+}
+
+func (m *Machine) auditSessions(user string, earlier SessionAudit) SessionAudit {
+	current := m.policyList.Load()
+	audits, store := m.gatherAudits()
 	if len(audits) == 0 {
 		return SessionAudit{}
 	}
-	gaps := preset.Gaps(samples, rules, user) // the samples are copies, so they are analyzed without the machine's lock
-	matched := map[string]int{}               // number of sessions of each application, by Rule.App
+	rules, gaps, size := store.Rules, earlier.Gaps, earlier.Sampled
+	if earlier.policies != current {
+		var samples []preset.Sample
+		samples, size = m.sampleKeys(rules)
+		gaps = detect.Survey(samples, rules, detect.Answers{Revoked: user}).Decide(store).Gaps()
+	}
+	matched := map[string]int{} // number of sessions of each application, by Rule.App
 	for _, audit := range audits {
 		matched[rules.Of(audit.Prefix).App] += audit.Keys - audit.Foreign
 	}
@@ -60,36 +80,38 @@ func (m *Machine) AuditSessions(user string) SessionAudit {
 			}
 		}
 	}
-	return SessionAudit{audits, gaps}
+	return SessionAudit{audits, gaps, size, current}
 }
 
-func (m *Machine) gatherAudits() (audits []PolicyAudit, rules *session.Rules, samples []preset.Sample) {
+func (m *Machine) gatherAudits() (audits []PolicyAudit, store detect.Store) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	rules = m.sessionRules()
+	rules := m.sessionRules()
+	store = detect.Store{Version: int(m.version), Rules: rules, HadUser: map[string]bool{}, Partial: true}
+	for _, p := range m.policies() {
+		store.Policies = append(store.Policies, session.Policy{Prefix: p.prefix, Kind: p.kind, Value: p.value})
+	}
 	for _, stats := range m.prefixStats() {
 		rule := rules.Of(stats.Prefix)
 		audit := PolicyAudit{PrefixStats: stats, Rule: rule, Exempt: rule.Exempt}
 		audit.DroppedLogins = m.sessions.history.DroppedLogins(rule.Prefix, int64(m.clock))
-		audit.LoginRemedy = preset.LoginRemedy(rule)
+		audit.LoginRemedy = detect.LoginRemedy(rule)
 		if rule.Guest == "" && !stats.Indexing && m.since(VersionGuests) {
 			audit.Guest, audit.Guests = m.likelyGuest(rule, stats.Sessions)
 		}
+		store.HadUser[rule.Prefix] = stats.HadUser
 		audits = append(audits, audit)
 	}
-	if len(audits) > 0 {
-		samples = m.sampleKeys()
-	}
-	return audits, rules, samples
+	return audits, store
 }
 
 func (m *Machine) likelyGuest(rule *session.Rule, sessions int) (id string, own int) {
-	for _, id := range preset.GuestIDs() {
+	for _, id := range detect.GuestIDs() {
 		user, own := session.UserOf([]byte(id)), 0
 		for _, d := range m.dbs {
 			own += d.sessions.Count(user, rule.Group)
 		}
-		if preset.AreGuests(own, sessions) {
+		if detect.AreGuests(own, sessions) {
 			return id, own
 		}
 	}

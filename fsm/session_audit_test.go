@@ -33,6 +33,41 @@ func TestAuditFindsRareSessions(t *testing.T) {
 	}
 }
 
+// The audit reads as many keys as the manual says, however they are spread over databases, and says how many that were.
+func TestAuditReadsWholeSample(t *testing.T) {
+	m := crowded(0)
+	for i := range auditedKeys - 1 {
+		m.do(fmt.Sprintf(`SET|sess:%032d|{"cookie":{"path":"/"}}`, i))
+	}
+	m.do("SET|a|1;SET|b|1;MOVE|b|2;MOVE|sess:" + strings.Repeat("0", 32) + "|1")
+	for i := range 5 {
+		key := fmt.Sprintf("sess:9%031d", i)
+		m.do("SET|" + key + `|{"cookie":{},"adminId":77}`)
+		audit := m.AuditSessions("77")
+		if len(audit.Gaps) != 1 || audit.Sampled != (SampleSize{auditedKeys, auditedKeys, 2, 2}) {
+			t.Fatalf("got %v from %+v", audit.Gaps, audit.Sampled)
+		}
+		m.do("DEL|" + key)
+	}
+	if got := crowded(auditedKeys + 500).AuditSessions("").Sampled; got != (SampleSize{auditedKeys, auditedKeys + 500, auditedKeys, auditedKeys + 500}) {
+		t.Errorf("of a larger store, the audit has read %+v", got)
+	}
+}
+
+func TestRefreshedAuditFollowsPolicies(t *testing.T) {
+	m := crowded(1)
+	m.do("SET|sess:" + strings.Repeat("7", 32) + `|{"cookie":{},"adminId":1}`)
+	first := m.AuditSessions("")
+	m.do("FLUSHALL")
+	if again := m.RefreshAudit(first); len(again.Gaps) != 1 || again.Policies[0].Keys != 0 {
+		t.Errorf("under the same policies, got %+v", again)
+	}
+	m.do("POLICY|SET|sess:|accept|adminId")
+	if again := m.RefreshAudit(first); len(again.Gaps) != 0 {
+		t.Errorf("under other policies, got %v", again.Gaps)
+	}
+}
+
 // An id token beside the user's entry is no second login, but in a session without that entry it may be the only one.
 func TestAuditFindsLoneIDTokens(t *testing.T) {
 	const subject = `"e30.eyJzdWIiOiJhZGEifQ.c2ln"`
@@ -57,9 +92,9 @@ func BenchmarkAuditSessions(b *testing.B) {
 			m.AuditSessions("")
 		}
 	})
-	b.Run("locked", func(b *testing.B) {
+	b.Run("sample", func(b *testing.B) {
 		for b.Loop() {
-			m.gatherAudits()
+			m.sampleKeys(m.sessionRules())
 		}
 	})
 }

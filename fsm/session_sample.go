@@ -2,105 +2,138 @@ package fsm
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 	"strings"
 
 	"holdfast/fsm/session"
 	"holdfast/fsm/session/preset"
+	"holdfast/fsm/session/scan"
+	"holdfast/internal/detect"
 )
 
-// Limits on the sample of AuditSessions, which bound how long the audit blocks Apply. The keys under session policies
-// and all other keys each get a budget of visitedKeys and auditedBytes, which is divided among the non-empty databases.
+// Limits on the sample of AuditSessions, which docs/reference/sessions.md states. The sessions and all other keys each get
+// auditedKeys and auditedBytes.
 const (
-	visitedKeys       = 10_000
-	auditedBytes      = 2 << 20
-	minAuditedBytes   = 1 << 10 // a shorter value counts as this many bytes against auditedBytes
-	auditedValueBytes = 64 << 10
+	auditedKeys      = 10_000
+	auditedBytes     = 64 << 20
+	otherValueBytes  = 64 << 10 // a longer value outside the policies is skipped, so that cached pages leave room for sessions
+	auditedBatches   = 400      // ends the search for other keys among about 100,000 sessions
+	auditedBatchKeys = 256      // keys that are copied under one lock, which bounds how long the audit blocks Apply
 )
 
-// keySample builds a stratified sample of the keys, one database at a time. Each keyKind gets only a share of the byte
-// budget, so that a large cache or a busy application leaves room for the sessions of a small one.
+// SampleSize says what a SessionAudit rests on.
+type SampleSize struct {
+	SessionsRead, Sessions int // the keys under session policies
+	OthersRead, Others     int // all other keys
+}
+
+// String says in a sentence what the audit has read, or is "" if there was none.
+func (s SampleSize) String() string {
+	if s == (SampleSize{}) {
+		return ""
+	}
+	return fmt.Sprintf("The coverage check has read %d of %d sessions, and %d of %d other keys.", s.SessionsRead, s.Sessions, s.OthersRead, s.Others)
+}
+
+// keySample collects the keys for an audit.
 type keySample struct {
-	samples      []preset.Sample
-	fields       []string
-	visits, room int             // remaining budget: keys to visit, and bytes to sample
-	taken        map[keyKind]int // bytes sampled so far of each kind
+	samples    []preset.Sample
+	rules      *session.Rules
+	fields     []string
+	keys, room int // how many more keys and bytes the current database may add
+	batch      int // how many more keys may be visited under the current lock
 }
 
-// keyKind is a stratum of a keySample: the properties that the sessions of one application have in common.
-type keyKind struct {
-	namespace string // the key's name up to and including the first colon, if the key is under no policy
-	length    int    // the length of the key's name, if the key is under no policy
+// keySource iterates over one kind of keys in a database, from a position on. It returns the position at which it was
+// stopped, or 0 at the end.
+type keySource func(k *keySample, d *database, db int, from uint64) (next uint64)
 
-	group   session.Group
-	hasUser bool
-}
-
-// sampleKeys copies some keys of each database for an audit. It takes the first keys in hash order rather than random
-// ones, so a finding persists as long as its cause.
-func (m *Machine) sampleKeys() []preset.Sample {
-	var used []*database
+// sampleKeys copies keys for an audit. It takes the first keys in hash order rather than random ones, so a finding persists
+// as long as its cause.
+func (m *Machine) sampleKeys(rules *session.Rules) ([]preset.Sample, SampleSize) {
+	var sessions, others []int
+	m.mu.RLock()
 	for _, d := range m.dbs {
-		if d.keys.keys > 0 {
-			used = append(used, d)
-		}
+		indexed, _, _, _ := d.sessions.Counts()
+		sessions, others = append(sessions, indexed), append(others, max(0, d.keys.keys-indexed))
 	}
-	k := keySample{fields: preset.Fields()}
-	for _, d := range used {
-		k.begin(len(used))
-		k.addIndexed(d)
-		k.begin(len(used))
-		k.addUnruled(d, m.sessionRules())
-	}
-	return k.samples
+	m.mu.RUnlock()
+	k, size := keySample{rules: rules, fields: detect.Fields(rules)}, SampleSize{}
+	size.SessionsRead, size.Sessions = k.addAll(m, sessions, (*keySample).addIndexed)
+	size.OthersRead, size.Others = k.addAll(m, others, (*keySample).addUnruled)
+	return k.samples, size
 }
 
-func (k *keySample) begin(databases int) {
-	k.visits, k.room, k.taken = visitedKeys/databases, auditedBytes/databases, map[keyKind]int{}
+// addAll samples one kind of keys, of which each database has the given number. The smallest databases go first, and leave
+// the rest of their share to the larger ones.
+func (k *keySample) addAll(m *Machine, counts []int, source keySource) (read, total int) {
+	var used []int
+	for db, count := range counts {
+		total += count
+		if count > 0 {
+			used = append(used, db)
+		}
+	}
+	slices.SortStableFunc(used, func(a, b int) int { return counts[a] - counts[b] })
+	k.room = 0
+	for i, db := range used {
+		share := min(counts[db], (auditedKeys-read)/(len(used)-i))
+		k.keys = share
+		k.room += auditedBytes / len(used)
+		for from, batches := uint64(0), 0; batches == 0 || from != 0 && k.keys > 0 && k.room > 0 && batches < auditedBatches; batches++ {
+			k.batch = auditedBatchKeys
+			m.mu.RLock()
+			if db < len(m.dbs) { // the number of databases may have shrunk since the last batch
+				from = source(k, m.dbs[db], db, from)
+			}
+			m.mu.RUnlock()
+		}
+		read += share - k.keys
+	}
+	return read, total
 }
 
-// addIndexed samples the keys in a database's session index. It skips sessions whose user SESSION SETUSER has named,
-// because a revoke finds those whatever their values hold.
-func (k *keySample) addIndexed(d *database) {
-	share := k.room / 3
-	for r := range d.sessions.From(0) {
-		kind := keyKind{group: r.Group, hasUser: r.User != session.Nobody}
-		if !r.Named && k.taken[kind] < share {
-			k.add(kind, new(d.slotOf(r.ID)))
-		}
+// addIndexed samples the keys in a database's session index. A session whose user SESSION SETUSER has named is counted but
+// not copied, because a revoke finds it whatever its value holds.
+func (k *keySample) addIndexed(d *database, db int, from uint64) uint64 {
+	for r := range d.sessions.From(session.Handle(from)) {
 		if !k.visit() {
-			return
+			return uint64(r.Handle)
+		}
+		k.keys--
+		if !r.Named {
+			k.add(new(d.slotOf(r.ID)), db, scan.MaxValueBytes)
 		}
 	}
+	return 0
 }
 
-func (k *keySample) addUnruled(d *database, rules *session.Rules) {
-	share := k.room / 16
-	d.keys.walk(0, func(s *slot) bool {
-		key := s.key()
-		if len(key) > maxPolicyPrefix || rules.Match(key) != nil {
-			return k.visit()
+func (k *keySample) addUnruled(d *database, db int, from uint64) (next uint64) {
+	d.keys.walk(from, func(s *slot) bool {
+		if !k.visit() {
+			next = s.hash
+		} else if k.rules.Match(s.key()) == nil {
+			k.keys--
+			k.add(s, db, otherValueBytes)
 		}
-		kind := keyKind{namespace: key[:strings.IndexByte(key, ':')+1], length: len(key)}
-		if k.taken[kind] < share {
-			k.add(kind, s)
-		}
-		return k.visit()
+		return next == 0
 	})
+	return next
 }
 
-// visit counts one visited key, and reports whether the budget allows visiting another.
+// visit reports whether another key may be visited under the current lock.
 func (k *keySample) visit() bool {
-	k.visits--
-	return k.visits > 0 && k.room > 0
+	k.batch--
+	return k.batch >= 0 && k.keys > 0 && k.room > 0
 }
 
-func (k *keySample) add(kind keyKind, s *slot) {
+func (k *keySample) add(s *slot, db, maxBytes int) {
 	if s.missing() || len(s.key()) > maxPolicyPrefix {
 		return
 	}
-	sample, size := sampleOf(s, k.fields)
-	size = max(size, minAuditedBytes)
-	k.taken[kind] += size
+	sample, size := sampleOf(s, k.fields, maxBytes)
+	sample.DB = db
 	k.room -= size
 	if len(sample.Value)+len(sample.Fields) > 0 {
 		k.samples = append(k.samples, sample)
@@ -108,17 +141,17 @@ func (k *keySample) add(kind keyKind, s *slot) {
 }
 
 // sampleOf copies a key with its string value, or with the given fields of its hash, and returns the value bytes
-// copied. It omits values longer than auditedValueBytes.
-func sampleOf(s *slot, fields []string) (sample preset.Sample, size int) {
+// copied. It omits values longer than maxBytes.
+func sampleOf(s *slot, fields []string, maxBytes int) (sample preset.Sample, size int) {
 	take := func(value []byte) []byte {
-		if len(value) > auditedValueBytes {
+		if len(value) > maxBytes {
 			return nil
 		}
 		size += len(value)
 		return bytes.Clone(value)
 	}
 	value, _ := bytesOf(s.value())
-	sample = preset.Sample{Key: strings.Clone(s.key()), Value: take(value)}
+	sample = preset.Sample{Key: strings.Clone(s.key()), Value: take(value), Expires: s.deadline != 0}
 	if h, isHash := s.value().(*hash); isHash {
 		sample.Fields = map[string][]byte{}
 		for _, name := range fields {

@@ -170,6 +170,7 @@ type Sessions struct {
 	Misfits     []Misfit
 	Guests      []Guest
 	Gaps        []Gap
+	Checked     string // what the search for gaps has read, in a sentence; "" without a session policy
 
 	LastAnonymousEvicted time.Time // when the policy ANONYMOUS last evicted a session; zero if it never did
 	Prefixes             []string  // the prefixes that have a session policy

@@ -39,7 +39,7 @@ func TestDetectInRedis(t *testing.T) {
 	}
 	detect(true, `express (prefix sess:): 100 with a user`, "", "")
 	detect(true, " 10 with a user", "", "/3", "--samples", "10")
-	detect(true, "Keys sampled: 3\n", "", "/0")
+	detect(true, "Keys sampled: 3 of 3\n", "", "/0")
 
 	suite.Do(t, conn, "ACL", "SETUSER", "narrow", "on", ">hush", "~sess:"+id+"1*", "+@read", "+select")
 	detect(true, "HMGET): 89\n", "narrow:hush@", "/3")

@@ -78,7 +78,7 @@ func TestApply(t *testing.T) {
 		}
 	}
 	suite.MustDo(t, agent, "ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all", "-@dangerous", "+info")
-	says(t, "sessions detect --apply redis://app:secret@"+agent.Addr, false, "nothing was changed: --apply needs an ACL user")
+	says(t, "sessions detect --apply redis://app:secret@"+agent.Addr, false, "an ACL user who may run INFO and POLICY and read all keys")
 }
 
 // ANONYMOUS evict is the operator's choice, so --apply leaves it. It says what that risks and how to narrow it, also where it declines
@@ -120,7 +120,7 @@ func TestApplyToOneDatabase(t *testing.T) {
 
 	// The operator may paste the command in spite of the other database, and must know of any further doubt.
 	storeSessions(t, node, "sess:", `"uid":8`, `"adminId":1`)
-	says(t, apply+"/0", false, "outside database 0.\nAlso, the user may be at uid or at adminId")
+	says(t, apply+"/0", false, "The user may be at uid or at adminId")
 }
 
 // Records that look like sessions must not take the fence from encrypted sessions, which no sample can recognize.
@@ -133,8 +133,8 @@ func TestApplyKeepsFenceOfUnreadableSessions(t *testing.T) {
 	before := fmt.Sprint(suite.MustDo(t, node, "POLICY", "LIST"))
 
 	says(t, "status --http "+node.HTTP, true, "widen it, or give them another prefix")
-	says(t, "sessions detect --nodes "+node.Addr, true, "first, because the policy in force has another SHAPE")
-	says(t, "sessions detect --apply --nodes "+node.Addr, false, "here, because the policy in force has another SHAPE")
+	says(t, "sessions detect --nodes "+node.Addr, true, "Issue: the policy in force has another SHAPE")
+	says(t, "sessions detect --apply --nodes "+node.Addr, false, "Issue: the policy in force has another SHAPE")
 	if after := fmt.Sprint(suite.MustDo(t, node, "POLICY", "LIST")); after != before {
 		t.Errorf("got the policies %s, want %s", after, before)
 	}
@@ -150,7 +150,7 @@ func TestApplyKeepsProtection(t *testing.T) {
 	says(t, apply+" --samples 2", true, "lacks a SHAPE")
 	storeSessions(t, node, "sess:admin:", `"uid":7`)
 	suite.MustDo(t, node, "SET", "sess:cart:7", `{"uid":7}`)
-	says(t, apply, false, "also applies to keys that are no sessions")
+	says(t, apply, false, "Issue: some sessions share their policy with other records")
 	says(t, "status --http "+node.HTTP, true, "share their policy with other records")
 	suite.MustDo(t, node, "POLICY", "PRESET", "express", "PREFIX", "sess:admin:", "PATH", "uid")
 	says(t, apply, true, "Set: POLICY SET sess: SHAPE")

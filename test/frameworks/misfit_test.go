@@ -35,7 +35,7 @@ func TestWrongPreset(t *testing.T) {
 	status, revoke, detect := "status --http "+node.HTTP, "sessions revoke 7 --block 10m --http "+node.HTTP, "sessions detect --from redis://"
 	says(t, status, true, `The session policy of the prefix "sess:" cannot read 5 of its 5 sessions.`)
 	says(t, revoke, false, "unreadable sessions may have been missed: the cluster has 5")
-	says(t, detect+agent.Addr, true, "The policy in force finds 0 of these 5 users")
+	says(t, detect+agent.Addr, true, `POLICY SET sess: USER "@json.(passport.user|`)
 
 	suite.MustDo(t, agent, "POLICY", "PRESET", "express")
 	says(t, status, true, "Healthy")
@@ -46,7 +46,8 @@ func TestWrongPreset(t *testing.T) {
 	suite.MustDo(t, agent, "POLICY", "SET", "sess:", "PROBATION", "1h")
 	suite.MustDo(t, agent, "MSET", "sess:unread", `{}`, "sess:other", `{"passport":{"user":8}}`)
 	for _, store := range append(c.Nodes[:len(c.Nodes):len(c.Nodes)], agent) {
-		says(t, detect+store.Addr, true, "1 with a user, 1 without, 0 unreadable\nThe policy in force fits.")
+		says(t, detect+store.Addr, true, "1 with a user, 1 without, 0 unreadable\n")
+		says(t, detect+store.Addr, true, "The policy in force fits.")
 	}
 	if ttl := suite.MustDo(t, agent, "TTL", "sess:unread"); ttl == int64(-1) {
 		t.Error("holdfast sessions detect has counted as a use of a session")

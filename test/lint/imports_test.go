@@ -32,6 +32,7 @@ var forbidden = []struct{ from, to, why string }{
 	{"holdfast/fsm", "holdfast/internal", "the shared helpers use clocks, files and the network"},
 	{"holdfast/internal", "holdfast", "code that several top-level folders share depends on none of them"},
 	{"holdfast/internal/agentproto", "net os", "it encodes messages, and the agent and the node transport them"},
+	{"holdfast/internal/detect", "net os time log", "a plan is a function of its facts"},
 	{"holdfast/cmd", "holdfast/test", "the shipped program does not need its tests"},
 }
 
@@ -60,6 +61,9 @@ var allowed = []struct{ from, to, why string }{
 	{"holdfast/internal/agentproto", "holdfast/fsm", "the messages carry its calls, requests and replies"},
 	{"holdfast/internal/agentproto", "holdfast/fsm/wire", "it encodes the fields"},
 	{"holdfast/internal/agentproto", "holdfast/cluster/status", "plain data that the messages carry"},
+	{"holdfast/internal/detect", "holdfast/fsm/session", "it compares samples with the compiled policies"},
+	{"holdfast/internal/detect", "holdfast/fsm/session/scan", "it reads values as the policies do"},
+	{"holdfast/fsm", "holdfast/internal/detect", "the released audits and presets are adapters to it, and no log entry depends on them"},
 	{"holdfast/resp", "holdfast/cluster/status", "plain data that cluster fills in and INFO prints"},
 	{"holdfast/resp", "holdfast/cluster/socket", "system calls that know nothing of clusters"},
 	{"holdfast/resp", "holdfast/cluster/tick", "a timer that knows nothing of clusters"},

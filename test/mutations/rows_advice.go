@@ -12,15 +12,15 @@ var adviceMutations = []mutation{
 		pkg: "fsm", test: "TestEvidenceOfDroppedLogins",
 	}, {
 		name: "advice: take a provider's logout for a session",
-		file: "fsm/session/preset/recognize.go", old: `!strings.Contains(afterScheme, "|")`, new: `afterScheme != "|"`,
+		file: "internal/detect/frameworks.go", old: `!strings.Contains(afterScheme, "|")`, new: `afterScheme != "|"`,
 		pkg: "cmd/node/internal/tools", test: "TestDetectIgnoresProviderLogouts",
 	}, {
 		name: "advice: keep a fence for logins that SESSION SETUSER reports",
-		file: "fsm/session/preset/logins.go", old: `rule.Fence != 0 && rule.User == ""`, new: "false",
+		file: "internal/detect/issues.go", old: `rule.Fence != 0 && rule.User == ""`, new: "false",
 		pkg: "fsm", test: "TestRemedyAdmitsLoginsOnReusedIDs",
 	}, {
 		name: "advice: print a preset that has no SHAPE",
-		file: "cmd/node/internal/tools/sessions_advice.go", old: " || f.FitsNoShape() || ", new: " || ",
+		file: "internal/detect/issues.go", old: `"no-shape", effect: withdraws`, new: `"no-shape", effect: doubts`,
 		pkg: "cmd/node/internal/tools", test: "TestDetectPrintsNoPresetWithoutShape",
 	}, {
 		name: "advice: print no step for a regenerated password",

@@ -39,6 +39,7 @@ type Checker struct {
 	testWrites testWrites
 	wasReady   atomic.Bool                          // Ready has succeeded at least once; never reset
 	describe   atomic.Pointer[func(*health.Report)] // adds the process's own facts to health reports; nil until Describe is called
+	auditor    auditor
 }
 
 // Deps lists the dependencies of a Checker.

@@ -74,7 +74,7 @@ func (c *Checker) describeKeyspace(f *health.Facts, s *status.Status) {
 			f.MemoryShares = append(f.MemoryShares, health.MemoryShare{Kind: health.MemoryKind(share.Kind), Prefix: share.Prefix, Bytes: share.Bytes})
 		}
 	}
-	audit := c.Machine.AuditSessions("")
+	audit := c.auditor.audit(c.Machine)
 	readEvicted := s.Memory.ReadEvictedAt // the policies remember it through restarts, and the node through their changes
 	for _, policy := range audit.Policies {
 		readEvicted = max(readEvicted, fsm.Millis(policy.ReadEvictedAt))
@@ -82,6 +82,7 @@ func (c *Checker) describeKeyspace(f *health.Facts, s *status.Status) {
 		describePolicy(&f.Sessions, policy)
 	}
 	f.Sessions.LastReadEvicted = timeOf(readEvicted)
+	f.Sessions.Checked = audit.Sampled.String()
 	for _, gap := range audit.Gaps {
 		f.Sessions.Gaps = append(f.Sessions.Gaps, health.Gap{Problem: gap.String(), Remedy: gap.Remedy})
 	}

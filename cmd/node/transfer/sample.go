@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -16,10 +17,12 @@ import (
 
 	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/keycopy"
+	"holdfast/cmd/node/internal/policylist"
 	"holdfast/fsm"
 	policy "holdfast/fsm/session"
 	"holdfast/fsm/session/preset"
 	"holdfast/fsm/session/scan"
+	"holdfast/internal/detect"
 )
 
 // Limits on a sample of keys, in addition to SampleOptions.Keys.
@@ -27,7 +30,8 @@ const (
 	maxSampleBytes = 64 << 20
 	maxScans       = 1000 // maximum number of SCAN calls per database
 	scanCount      = 1000
-	sampleBatch    = 32 // number of keys read in one pipeline
+	maxFields      = 128 // about how many fields of a hash the search for users reads
+	sampleBatch    = 32  // number of keys read in one pipeline
 )
 
 // SampleOptions say which keys Sample reads.
@@ -36,7 +40,7 @@ type SampleOptions struct {
 	TLS      *tls.Config
 	Patience time.Duration // timeout for each reply; 0 means no limit
 	Prefix   string
-	Keys     int // maximum number of keys to read
+	Keys     int // maximum number of keys to sample
 }
 
 // Sampled is the result of Sample: the values read, and the server's session policies.
@@ -44,6 +48,7 @@ type Sampled struct {
 	Samples []preset.Sample // the sampled strings and hashes
 	others  []string        // names of the sampled keys that are neither strings nor hashes
 	Keys    int             // number of sampled keys, of all types
+	Total   int             // number of keys in the sampled databases, or Keys if the server does not say
 	Denied  int             // number of keys that the ACL did not allow to be read
 	Partial bool            // a limit ended the sample before all keys were read
 
@@ -51,12 +56,19 @@ type Sampled struct {
 	Policies []policy.Policy
 	Touched  []string    // key prefixes that have a TOUCH policy
 	Version  fsm.Version // cluster version; 0 for a Redis server, or if the ACL hides it
+
+	accepted []policy.Policy
+	stats    map[string]policylist.Stats
 }
 
 // Sample reads a sample of keys from a Holdfast node or a Redis server. It reads only the beginning of a long string
-// (see scan.MaxValueBytes), and from a hash only the fields that session presets use (preset.Fields). Errors never
+// (see scan.MaxValueBytes), and from a hash only the fields that presets and policies use. Errors never
 // contain a key, because a key may be a session's cookie.
-func Sample(o SampleOptions) (Sampled, error) {
+func Sample(o SampleOptions) (Sampled, error) { return SampleAndSearch(o, nil) }
+
+// SampleAndSearch is like Sample, but also searches all other keys for the ids of some users. Those that hold one join the
+// sample, and hashes are read with all fields.
+func SampleAndSearch(o SampleOptions, users []string) (Sampled, error) {
 	u, err := flagvalue.ParseURL(o.From)
 	if err != nil {
 		return Sampled{}, fmt.Errorf("--from is no URL: %w", err)
@@ -69,7 +81,7 @@ func Sample(o SampleOptions) (Sampled, error) {
 	}
 	defer conn.Close()
 	conn.Do("CLIENT", "NO-TOUCH", "ON") // if supported, keeps sampling from counting as use of a session
-	sampled, err := sampleOn(conn, u.DB, o.Prefix, o.Keys)
+	sampled, err := sampleOn(conn, u.DB, o, users)
 	if err != nil {
 		return Sampled{}, fmt.Errorf("sample %s: %w", u, err)
 	}
@@ -78,103 +90,112 @@ func Sample(o SampleOptions) (Sampled, error) {
 
 // SampleConn is like Sample, but reads up to the given number of keys from all databases over an existing connection,
 // which must have database 0 selected.
-func SampleConn(conn redis.Conn, keys int) (Sampled, error) { return sampleOn(conn, -1, "", keys) }
+func SampleConn(conn redis.Conn, keys int) (Sampled, error) {
+	return sampleOn(conn, -1, SampleOptions{Keys: keys}, nil)
+}
 
-// sampleOn samples one database, or all if db is negative.
-func sampleOn(conn redis.Conn, db int, prefix string, keys int) (Sampled, error) {
-	s := sampler{conn: conn, fields: preset.Fields()}
+// sampleOn samples one database, or all if db is negative. The smallest databases go first, and leave the rest of their
+// share to the larger ones.
+func sampleOn(conn redis.Conn, db int, o SampleOptions, users []string) (Sampled, error) {
+	s := sampler{conn: conn, prefix: o.Prefix, users: users, holders: map[holder]int{}}
 	if err := s.readPolicies(); err != nil {
 		return Sampled{}, err
 	}
-	databases, err := s.databases(db)
+	s.fields = detect.Fields(policy.Compile(s.Policies))
+	sizes, err := s.databases(db)
 	if err != nil {
 		return Sampled{}, err
 	}
-	for i, db := range databases {
-		share := (keys - s.Keys) / (len(databases) - i)
-		if err := s.sample(db, prefix, share); err != nil {
+	for i, db := range slices.SortedFunc(maps.Keys(sizes), func(a, b int) int { return cmp.Or(sizes[a]-sizes[b], a-b) }) {
+		if err := s.sample(db, max(0, o.Keys-s.Keys)/(len(sizes)-i)); err != nil {
 			return Sampled{}, fmt.Errorf("database %d: %w", db, err)
 		}
+		s.Total += sizes[db]
 	}
+	s.Total = max(s.Total, s.Keys)
 	return s.Sampled, nil
 }
 
 type sampler struct {
 	Sampled
-	conn   redis.Conn
-	fields []string
-	db     int // database that conn has selected
-	bytes  int
+	detect.Walker
+	conn    redis.Conn
+	prefix  string
+	users   []string // the ids to search for
+	fields  []string
+	db      int // database that conn has selected
+	bytes   int
+	holders map[holder]int // how many keys the search for users has found of each kind
+}
+
+// holder is a kind of key that holds a user's id.
+type holder struct {
+	detect.Holding
+	keyLength int
 }
 
 var (
-	databaseLine = regexp.MustCompile(`(?m)^db(\d+):`)
+	databaseLine = regexp.MustCompile(`(?m)^db(\d+):keys=(\d+)`)
 	globEscapes  = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`)
 )
 
-// databases returns the databases to sample: only the given one, unless that number is negative. Otherwise they are all
-// databases that have keys, or database 0 if INFO is denied.
-func (s *sampler) databases(named int) (all []int, err error) {
-	if named >= 0 {
-		return []int{named}, nil
-	}
+// databases returns the number of keys in each database to sample: only the given one, unless that number is negative.
+// Otherwise they are all databases that have keys, or database 0 if INFO is denied.
+func (s *sampler) databases(named int) (map[int]int, error) {
+	sizes := map[int]int{}
 	info, err := redis.String(s.conn.Do("INFO", "keyspace"))
 	if keycopy.IsDenied(err) {
-		return []int{0}, nil
+		return map[int]int{max(0, named): 0}, nil
 	}
 	for _, line := range databaseLine.FindAllStringSubmatch(info, -1) {
 		db, _ := strconv.Atoi(line[1])
-		all = append(all, db)
+		sizes[db], _ = strconv.Atoi(line[2])
 	}
-	return all, err
+	if named >= 0 {
+		return map[int]int{named: sizes[named]}, err
+	}
+	return sizes, err
 }
 
-func (s *sampler) sample(db int, prefix string, limit int) error {
+// sample reads the first keys that SCAN finds under the prefix, up to a limit. SCAN orders keys by their hashes, so they are
+// an arbitrary sample. A search for users goes on through all other keys.
+func (s *sampler) sample(db, limit int) error {
 	if db != s.db {
 		if _, err := s.conn.Do("SELECT", db); err != nil {
 			return err
 		}
 		s.db = db
 	}
-	keys, err := s.scan(prefix, limit)
-	for batch := range slices.Chunk(keys, sampleBatch) {
-		s.Partial = s.Partial || s.bytes >= maxSampleBytes
-		if err == nil && s.bytes < maxSampleBytes {
-			err = s.read(batch)
-		}
-	}
-	return err
-}
-
-// scan returns the first keys that SCAN finds under a prefix, up to the given limit. SCAN orders keys by their hashes,
-// so these keys are an arbitrary sample.
-func (s *sampler) scan(prefix string, limit int) (keys []string, err error) {
-	cursor, seen := "0", map[string]bool{}
-	for range maxScans {
+	searches, seen := len(s.users) > 0, map[string]bool{}
+	for cursor, scans := "0", 1; ; scans++ {
 		var found []string
-		reply, err := redis.Values(s.conn.Do("SCAN", cursor, "MATCH", globEscapes.Replace(prefix)+"*", "COUNT", scanCount))
+		reply, err := redis.Values(s.conn.Do("SCAN", cursor, "MATCH", globEscapes.Replace(s.prefix)+"*", "COUNT", scanCount))
 		if err == nil {
 			_, err = redis.Scan(reply, &cursor, &found)
 		}
-		if err != nil {
-			return nil, err
-		}
-		for _, key := range found {
-			if !seen[key] && len(keys) < limit {
-				seen[key] = true
-				keys = append(keys, key)
+		for found = slices.DeleteFunc(found, func(key string) bool { return seen[key] }); err == nil && len(found) > 0; {
+			room := limit - len(seen)
+			isFull := room <= 0 || s.bytes >= maxSampleBytes
+			s.Partial = s.Partial || isFull
+			if isFull && !searches {
+				return nil
 			}
+			batch := found[:min(len(found), sampleBatch)]
+			if !isFull {
+				batch = batch[:min(len(batch), room)]
+			}
+			found = found[len(batch):]
+			err = s.read(batch, isFull, seen)
 		}
-		if cursor == "0" || len(keys) == limit {
-			break
+		if err != nil || cursor == "0" || scans == maxScans && !searches {
+			s.Partial = s.Partial || cursor != "0"
+			return err
 		}
 	}
-	s.Partial = s.Partial || cursor != "0" || len(keys) == limit
-	return keys, nil
 }
 
-func (s *sampler) read(keys []string) error {
-	s.Keys += len(keys)
+// read adds keys to the sample, and to seen. If the sample is full, it adds only those that the search for users keeps.
+func (s *sampler) read(keys []string, isFull bool, seen map[string]bool) error {
 	for _, key := range keys {
 		s.conn.Send("TYPE", key) // errors of Send are ignored, because they also make sampler.replies fail
 	}
@@ -184,43 +205,74 @@ func (s *sampler) read(keys []string) error {
 	}
 	var asked []string
 	for i, key := range keys {
-		switch types[i] {
-		case "string":
+		if !isFull {
+			s.Keys++
+			seen[key] = true
+		}
+		switch {
+		case types[i] == "string":
 			// GETRANGE includes its end, so this reads one byte more than scan.MaxValueBytes, by which an overlong
 			// value is recognized as unreadable.
 			s.conn.Send("GETRANGE", key, 0, scan.MaxValueBytes)
-		case "hash":
+		case types[i] == "hash" && len(s.users) > 0:
+			s.conn.Send("HSCAN", key, 0, "COUNT", maxFields)
+		case types[i] == "hash":
 			s.conn.Send("HMGET", redis.Args{key}.AddFlat(s.fields)...)
-		case "list", "set", "zset", "stream":
-			s.others = append(s.others, key)
-			continue
 		default:
+			if _, exists := types[i].(string); exists && types[i] != "none" && !isFull {
+				s.others = append(s.others, key)
+			}
 			continue
 		}
+		s.conn.Send("TTL", key)
 		asked = append(asked, key)
 	}
-	values, err := s.replies()
-	for i, value := range values {
-		s.add(asked[i], value)
+	replies, err := s.replies()
+	for i := 0; i+1 < len(replies); i += 2 {
+		sample, size, ok := s.sampleOf(asked[i/2], replies[i])
+		ttl, _ := replies[i+1].(int64)
+		sample.Expires = ttl > 0
+		if ok && (!isFull || s.keeps(sample)) {
+			s.Samples = append(s.Samples, sample)
+			s.bytes += size
+			seen[sample.Key] = true
+		}
 	}
 	return err
 }
 
-func (s *sampler) add(key string, reply any) {
-	switch reply := reply.(type) {
-	case []byte:
-		s.Samples = append(s.Samples, preset.Sample{Key: key, Value: reply, DB: s.db})
-		s.bytes += len(reply)
-	case []any:
-		fields := map[string][]byte{}
-		for i, value := range reply[:min(len(reply), len(s.fields))] {
-			if value, ok := value.([]byte); ok {
-				fields[s.fields[i]] = value
-				s.bytes += len(value)
-			}
-		}
-		s.Samples = append(s.Samples, preset.Sample{Key: key, Fields: fields, DB: s.db})
+// keeps reports whether a key beyond the sample joins it. Just enough keys with a named id at one path do, to show that they
+// cannot all be one person's.
+func (s *sampler) keeps(sample preset.Sample) (keeps bool) {
+	for _, h := range s.Holdings([]preset.Sample{sample}, s.users) {
+		kind := holder{h, len(sample.Key)}
+		s.holders[kind]++
+		keeps = keeps || s.holders[kind] <= detect.MaxDevices+1 && s.bytes < 2*maxSampleBytes
 	}
+	return keeps
+}
+
+// sampleOf converts the reply to GETRANGE, HMGET or HSCAN, and returns the bytes of its values.
+func (s *sampler) sampleOf(key string, reply any) (_ preset.Sample, size int, ok bool) {
+	if value, isString := reply.([]byte); isString {
+		return preset.Sample{Key: key, Value: value, DB: s.db}, len(value), true
+	}
+	values, isHash := reply.([]any)
+	names, fields := s.fields, map[string][]byte{}
+	if isHash && len(s.users) > 0 && len(values) == 2 {
+		pairs, _ := redis.ByteSlices(values[1], nil)
+		names, values = nil, nil
+		for i := 0; i+1 < len(pairs); i += 2 {
+			names, values = append(names, string(pairs[i])), append(values, pairs[i+1])
+		}
+	}
+	for i, value := range values[:min(len(values), len(names))] {
+		if value, ok := value.([]byte); ok {
+			fields[names[i]] = value
+			size += len(value)
+		}
+	}
+	return preset.Sample{Key: key, Fields: fields, DB: s.db}, size, isHash
 }
 
 // replies flushes the pipeline and returns the replies to all commands sent. For an unexpected error reply it reports
@@ -233,7 +285,9 @@ func (s *sampler) replies() ([]any, error) {
 		switch code, _, _ := strings.Cut(string(refusal), " "); code {
 		case "", "WRONGTYPE": // no error, or the key was replaced after its TYPE was read
 		case "NOPERM":
-			s.Denied++
+			if !strings.Contains(string(refusal), "'ttl'") { // a survey can do without TTLs
+				s.Denied++
+			}
 		default:
 			return nil, errors.New("reading a key was answered with " + code)
 		}

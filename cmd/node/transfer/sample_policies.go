@@ -1,10 +1,10 @@
 package transfer
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/gomodule/redigo/redis"
 
@@ -13,6 +13,7 @@ import (
 	"holdfast/fsm"
 	policy "holdfast/fsm/session"
 	"holdfast/fsm/session/preset"
+	"holdfast/internal/detect"
 )
 
 var versionLine = regexp.MustCompile(`(?m)^raft_cluster_version:(\d+)`)
@@ -42,24 +43,34 @@ func (s *sampler) readPolicies() error {
 			s.Touched = append(s.Touched, p.Prefix)
 		case policy.IsKind(p.Kind):
 			s.Policies = append(s.Policies, p)
+		case p.Kind == fsm.AcceptPolicy:
+			s.accepted = append(s.accepted, p)
 		}
 	}
+	s.stats, _ = policylist.ParseStats(s.conn.Do("SESSION", "STATS")) // an ACL or an old cluster may refuse it
 	return nil
 }
 
-// ProposeTouch returns the TOUCH policy to propose for the sessions that f has detected under one prefix; ok is false
-// if none should be proposed. It never proposes to override a TOUCH policy that the operator has set.
-func (s Sampled) ProposeTouch(f preset.Finding) (_ preset.Touch, ok bool) {
-	hidden := s.Policies == nil && s.Version != 0
-	chosen := slices.ContainsFunc(s.Touched, func(prefix string) bool { return strings.HasPrefix(f.Prefix, prefix) })
-	shared := slices.ContainsFunc(s.others, func(key string) bool { return strings.HasPrefix(key, f.Prefix) })
-	switch {
-	case hidden || chosen || shared || !f.SuitsTouch(s.Samples):
-		return preset.Touch{}, false
-	case s.Policies == nil || s.Version >= fsm.VersionLocalTouches:
-		// Propose the TOUCH policy with the option "local" for a Redis server (nil Policies) too, because its sessions
-		// will move to a new cluster, which supports that option.
-		return preset.LocalTouch, true
+func (s Sampled) store() detect.Store {
+	store := detect.Store{Version: int(s.Version), Rules: policy.Compile(s.Policies), Policies: slices.Concat(s.Policies, s.accepted),
+		Hidden: s.Policies == nil, HadUser: map[string]bool{}, Others: s.others, Partial: s.Partial}
+	for _, prefix := range s.Touched {
+		store.Policies = append(store.Policies, policy.Policy{Prefix: prefix, Kind: "touch"})
 	}
-	return preset.SlackTouch, true
+	for prefix, stats := range s.stats {
+		store.HadUser[prefix] = stats.HadUser()
+	}
+	return store
+}
+
+// Plan returns what would protect the sampled sessions. Unless db is nil, it leaves out those of other databases.
+func (s Sampled) Plan(answers detect.Answers, db *int) detect.Plan {
+	store := s.store()
+	store.DB = db
+	return detect.Survey(s.Samples, store.Rules, answers).Decide(store)
+}
+
+// ProposeTouch returns the TOUCH policy to propose for the sessions that f has detected; ok is false if there is none.
+func (s Sampled) ProposeTouch(f preset.Finding) (_ preset.Touch, ok bool) {
+	return new(s.store()).ProposeTouch(f.Preset, f.Prefix, cmp.Or(f.Shape, f.Preset.Shape), s.Samples)
 }

@@ -1,188 +1,165 @@
 // Package preset knows how web frameworks store their sessions: under which keys, where the values name the user, and
-// which fence is safe. It also detects sessions in a sample of keys. A preset is expanded to policies before anything
-// enters the log, so presets may change without a cluster version.
+// which fence is safe. It also detects sessions in a sample of keys. Its names are adapters to package internal/detect,
+// which documents them.
 package preset
 
 import (
-	"fmt"
-	"regexp"
+	"cmp"
 	"slices"
 	"strings"
 
-	"holdfast/fsm/session/scan"
+	"holdfast/fsm/session"
+	"holdfast/internal/detect"
 )
 
-// Fence says which late writes to an ended session are dropped.
-type Fence uint8
-
-const (
-	FenceUser Fence = iota // drop the writes that name the user whose session has ended
-	FenceAll               // drop all writes that recreate the key; safe only if the framework replaces unknown ids
+type (
+	Preset = detect.Preset // how a framework stores sessions in its default configuration
+	Fence  = detect.Fence  // which late writes to an ended session are dropped
+	Sample = detect.Sample // a sampled key with its value
+	Gap    = detect.Gap    // a reason why a revoke may not end exactly its user's sessions
+	Touch  = detect.Touch  // a proposed value of the policy TOUCH, with the caveat to show the operator
+	Hints  = detect.Hints  // the prefixes that an operator has chosen
 )
 
-// Preset describes how a framework stores sessions in its default configuration.
-type Preset struct {
-	Name        string
-	Prefix      string
-	OtherPrefix string // the prefix of a second common session store, which Detect also tries
-	Shape       string // the pattern that session ids match, for scan.ParseShape; "" if the prefix alone identifies sessions
-	idLengths   []int  // the lengths of the framework's session ids, unless they are UUIDs
+const FenceUser, FenceAll = detect.FenceUser, detect.FenceAll
 
-	Root    string   // the path to the application's data in a session value, beginning with the value's format, such as @json
-	User    string   // the path from Root to the user; "" if the operator must give it
-	Guesses []string // common paths to the user, if User is ""
-	Objects []string // paths of the framework's own entries in a session, which may hold the user as an object
-	data    string   // the path to the application's data, if Root descends further than that
-	guards  *guards  // the framework's additional logins, such as for admins; nil if it has only one kind of login
-	logsIn  bool     // the framework itself logs users in, so a user name in any other entry is probably form input
+// The proposed values of TOUCH: SlackTouch before cluster version 4, and LocalTouch from that version on.
+var SlackTouch, LocalTouch = detect.SlackTouch, detect.LocalTouch
 
-	Field      string // if not "", sessions are hashes, and the path to the user applies to this hash field
-	EndedField string // name of a hash field; a session has no user while that field holds a serialized Java 0
+func All() []Preset                                     { return detect.Presets() }
+func Detect(samples []Sample) []Finding                 { return DetectWith(samples, Hints{}) }
+func Lookup(name string) (Preset, bool)                 { return detect.Lookup(name) }
+func Fields() (names []string)                          { return detect.Fields(new(session.Rules)) }
+func Quote(word string) string                          { return detect.Quote(word) }
+func GuestIDs() []string                                { return detect.GuestIDs() }
+func AreGuests(own, all int) bool                       { return detect.AreGuests(own, all) }
+func CachedDB(samples []Sample) (n int)                 { return detect.CachedDB(samples) }
+func LoginRemedy(rule *session.Rule) string             { return detect.LoginRemedy(rule) }
+func ShapeOfIDs(prefix string, samples []Sample) string { return detect.ShapeOfIDs(prefix, samples) }
 
-	Fence Fence
-
-	// MarksLogins selects the policy MARK login rather than MARK logout. It is set if a correct application may log in
-	// on a session id whose session it has emptied or ended, which loses the fencing token written at the logout.
-	MarksLogins bool
-
-	// Touches means that an ordinary HTTP request extends the session's TTL or saves the session unchanged, so that the
-	// policy TOUCH avoids a write.
-	Touches bool
-	// LockSuffix follows the session id in the key of a session's lock. Such locks are never extended, so the policy
-	// TOUCH does not affect them.
-	LockSuffix string
-
-	// ShortFence and Deletes are workarounds for cluster version 3, which has no fencing tokens.
-	ShortFence bool // use a 60 s fence, because session ids are reused and the fence also drops the same user's next login
-	Deletes    bool // delete a key when its user logs out, so that the framework issues a new session id
+// Gaps returns the gaps in the rules' coverage of the sampled sessions, including those of a revoke of user, unless that is "".
+func Gaps(samples []Sample, rules *session.Rules, user string) (all []Gap) {
+	return detect.Survey(samples, rules, detect.Answers{Revoked: user}).Decide(detect.Store{Rules: rules}).Gaps()
 }
 
-const djangoCache = "django.contrib.sessions.cache"
+// Finding describes the sessions of one framework under one prefix, as if no policy were in force.
+type Finding struct {
+	Preset       Preset
+	Prefix       string
+	Guess, Shape string // the path to the user and the pattern of the ids; "" for the preset's own, or if there is none
 
-const (
-	phpAlphabet = "[A-Za-z0-9,-]" // has no "_", and so excludes phpredis's lock keys, which end in _LOCK
-	phpID       = phpAlphabet + "{22,256}"
-)
+	Users, None, Unreadable, Unfit int // see detect.Counts, as for Guest and Guests
+	Recognized, Guests             int // Recognized counts the samples that have the framework's signature
+	Guest                          string
 
-// symfonyData is the path to the attributes of a Symfony session, and symfonyUser the path from a security token to its
-// user. A token nests its parent class's data, which begins with the user: at index 2 for passwords and remember-me, at
-// 1 for other authenticators, and one level deeper for an impersonation.
-const symfonyData, symfonyUser = "@phpsession._sf2_attributes", ".@php.(2.0|1.0|2.2.0)"
+	Doubt   string     // why a person should review the finding before its policies are set, as a lower-case clause; or ""
+	Choices []*Reading // if several paths may lead to the user, those paths, beginning with Guess
+	Flag    string     // the path of an entry such as loggedIn that accompanies the user, or ""
 
-// All returns the presets.
-func All() []Preset {
-	common, objects := []string{"user_id"}, []string{"passport.user"}
-	const passport = "passport.user|passport.user.id|passport.user._id"
-	return []Preset{
-		{Name: "express", idLengths: []int{32}, Prefix: "sess:", Root: "@json", User: passport, Objects: objects, Touches: true},
-		// From @fastify/session 11.2 on, regenerate empties the session and keeps its key, so this preset needs
-		// MarksLogins.
-		{Name: "fastify", idLengths: []int{32}, Prefix: "sess:", Root: "@json", User: "passport|passport.id|passport._id",
-			Objects: []string{"passport"}, MarksLogins: true, Touches: true},
-		{Name: "koa", Shape: "uuid", Root: "@json", User: passport, Objects: objects, MarksLogins: true},
-		{Name: "better-auth", idLengths: []int{32}, Prefix: "better-auth:", Shape: "[A-Za-z0-9]{32}",
-			Root: "@json", User: "session.userId"},
-		{Name: "authjs", Prefix: "user:session:", Shape: "uuid", Root: "@json", User: "userId"},
-		{Name: "php", idLengths: []int{26, 32}, Prefix: "PHPREDIS_SESSION:", Shape: phpID, Root: "@phpsession",
-			Guesses: common, MarksLogins: true, ShortFence: true, Touches: true, LockSuffix: "_LOCK"},
-		{Name: "laravel", idLengths: []int{40}, Prefix: "laravel-database-laravel-cache-", Shape: "[A-Za-z0-9]{40}",
-			Root: "@php.(@php|@json)", User: "login_web_*", guards: laravelGuards, logsIn: true, MarksLogins: true},
-		{Name: "symfony", idLengths: []int{26, 32}, Prefix: "sf_s",
-			Root: symfonyData + "._security_main" + symfonyUser, data: symfonyData, guards: symfonyFirewalls,
-			Guesses: []string{"id", "email", "username"}, logsIn: true},
-		// The id pattern in Shape excludes the keys of Django's cached_db engine, which have the same prefix.
-		{Name: "django", idLengths: []int{32}, Prefix: ":1:" + djangoCache, Shape: "[a-z0-9]{32}",
-			Root: "(@pickle|@json)", User: "_auth_user_id", logsIn: true},
-		{Name: "flask", idLengths: []int{43}, Prefix: "session:", Root: "(@msgpack|@json|@pickle)", User: "_user_id",
-			MarksLogins: true, Deletes: true, Touches: true},
-		{Name: "rails", idLengths: []int{64}, Prefix: "_session_id:2::", OtherPrefix: "2::", Shape: "[0-9a-f]{64}",
-			Root: "@rails", User: "[warden.user.user.key][0][0]", guards: deviseScopes},
-		{Name: "scs", idLengths: []int{43}, Prefix: "scs:session:", Root: "@gob.Values", Guesses: common},
-		{Name: "gorilla", idLengths: []int{52}, Prefix: "session_", Root: "@gob", Guesses: common,
-			MarksLogins: true, ShortFence: true},
-		// The User path has many alternatives, because an application's own UserDetails class in Spring Security keeps
-		// the user's name in one of its fields, or in an entity that it wraps.
-		{Name: "spring", Prefix: "spring:session:sessions:", Shape: "uuid", Root: "@java.authentication",
-			User:    "principal.(username|userName|email|login|(user|account|member).(username|userName|email))|principal",
-			Objects: []string{"principal", "principal.user", "principal.account", "principal.member"},
-			Field:   "sessionAttr:SPRING_SECURITY_CONTEXT", EndedField: "maxInactiveInterval", Fence: FenceAll, Touches: true},
-	}
+	plan    detect.Application
+	samples []Sample
 }
 
-// Lookup returns the preset with the given name, which is case-insensitive.
-func Lookup(name string) (Preset, bool) {
-	all := All()
-	i := slices.IndexFunc(all, func(p Preset) bool { return strings.EqualFold(p.Name, name) })
-	if i < 0 {
-		return Preset{}, false
-	}
-	return all[i], true
+// Reading is a path that may lead to the user. Sessions and User are not filled, because a plan shows no values.
+type Reading struct {
+	Path     string
+	Sessions int
+	User     string
 }
 
-// Path returns the full path to the user. user is what the operator has typed: a path relative to Root, a full path
-// that begins with @, or "" for the preset's default.
-func (p Preset) Path(user string) (scan.Path, error) {
-	if user == "" {
-		user = p.User
-	}
-	switch {
-	case user == "":
-		return scan.Path{}, fmt.Errorf("preset %s needs a PATH, such as %s: the application chooses where it keeps the user", p.Name, p.Guesses[0])
-	case strings.HasPrefix(strings.TrimLeft(user, "("), "@"):
-		return scan.ParsePath(user)
-	case strings.Contains(user, "|"):
-		user = "(" + user + ")"
-	}
-	return scan.ParsePath(p.Root + "." + user)
-}
-
-// MarkedPolicies returns the preset as kind-value pairs for POLICY SET, including the policy MARK (fencing tokens),
-// which needs cluster version 4. user is as for Path. An empty value deletes what an earlier preset has set for the
-// prefix.
-func (p Preset) MarkedPolicies(user string) ([]string, error) {
-	p.ShortFence, p.Deletes = false, false
-	policies, err := p.Policies(user)
-	if err != nil {
-		return nil, err
-	}
-	if p.MarksLogins {
-		return append(policies, "mark", "login"), nil
-	}
-	return append(policies, "mark", "logout"), nil
-}
-
-// Policies is like MarkedPolicies, but for cluster version 3, which has no policy MARK.
-func (p Preset) Policies(user string) ([]string, error) {
-	path, err := p.Path(user)
-	if err != nil {
-		return nil, err
-	}
-	fence := "10m"
-	if p.ShortFence {
-		fence = "60s"
-	}
-	if p.Fence == FenceAll {
-		fence += ",all"
-	} else if p.Deletes {
-		fence += ",delete"
-	}
-	return []string{"user", path.String(), "shape", p.Shape, "field", p.Field, "ended", p.EndedField, "fence", fence}, nil
-}
-
-var plainWord = regexp.MustCompile(`^[\w:.%,-]+$`)
-
-// Quote quotes arbitrary bytes as one argument for redis-cli's prompt, using only printable ASCII.
-func Quote(word string) string {
-	if plainWord.MatchString(word) {
-		return word
-	}
-	quoted := []byte{'"'}
-	for _, c := range []byte(word) {
-		if c < ' ' || c > '~' || c == '"' || c == '\\' {
-			quoted = fmt.Appendf(quoted, `\x%02x`, c)
-		} else {
-			quoted = append(quoted, c)
+// DetectWith returns a finding for each prefix that holds sessions, those with the most users first.
+func DetectWith(samples []Sample, hints Hints) (all []Finding) {
+	for _, a := range detect.Survey(samples, cmp.Or(hints.Rules, new(session.Rules)), detect.Answers{Prefix: &hints.Prefix}).Decide(detect.Store{Rules: new(session.Rules)}).Applications {
+		f := counted(a.Prefix, a.Counts, slices.Concat(a.Sessions, a.Others))
+		f.Preset, f.Guess, f.Shape, f.Recognized, f.Doubt, f.plan = a.Preset, a.Path, a.Shape, a.Signed, a.Doubt(), a
+		if a.Preset.Name == "" { // Guess is a complete path then, with which any preset works
+			f.Preset = All()[max(0, slices.IndexFunc(All(), func(p Preset) bool { return p.Prefix == a.Prefix && p.Root == a.Preset.Root }))]
+			f.Guess = strings.TrimPrefix(f.Guess, f.Preset.Root+".")
 		}
+		for _, i := range a.Issues {
+			switch i.Code {
+			case detect.HasFlag, detect.FlagLogout:
+				f.Flag = i.Path
+			case detect.RivalPaths:
+				f.Choices = []*Reading{{Path: a.Path}, {Path: i.Other}}
+			}
+		}
+		all = append(all, f)
 	}
-	return string(quoted) + `"`
+	return all
+}
+
+// Try returns the counts that an existing rule finds in the samples. Unlike the rule, it counts guests as users.
+func Try(rule *session.Rule, samples []Sample) Finding {
+	return counted(rule.Prefix, detect.Count(rule, samples), samples)
+}
+
+func counted(prefix string, c detect.Counts, samples []Sample) Finding {
+	return Finding{Prefix: prefix, Users: c.Users, None: c.None, Unreadable: c.Unreadable, Unfit: c.Unfit, Guest: c.Guest, Guests: c.Guests, samples: samples}
+}
+
+// InForce returns the existing rule that is meant for the finding's sessions, or nil, and the result of Try for that rule.
+func (f Finding) InForce(rules *session.Rules) (*session.Rule, Finding) {
+	if rule := detect.InForce(rules, f.Prefix, f.samples); rule != nil {
+		return rule, Try(rule, f.samples)
+	}
+	return nil, Finding{}
+}
+
+// Commands returns the POLICY PRESET for a finding, followed by a POLICY SET if the finding has a Shape.
+func (f Finding) Commands() [][]string {
+	words := detect.Command{"POLICY", "PRESET", f.Preset.Name}.With([][3]string{{"PREFIX", f.Preset.Prefix, f.Prefix}, {"PATH", "", f.Guess}, {"GUEST", "", f.Guest}})
+	return [][]string{words, {"POLICY", "SET", f.Prefix, "SHAPE", f.Shape}}[:1+min(1, len(f.Shape))]
+}
+
+// Command returns a single POLICY SET with the same effect as Commands. It needs a Shape, and cluster version 5.
+func (f Finding) Command() ([]string, error) {
+	policies, err := f.Preset.MarkedPolicies(f.Guess)
+	words := detect.Command{"POLICY", "SET", f.Prefix, "shape", f.Shape}.With([][3]string{{"guest", "", f.Guest}, {"PRESET", "", f.Preset.Name}})
+	if at := slices.Index(policies, "shape"); at >= 0 {
+		policies = slices.Delete(policies, at, at+2)
+	}
+	return append(words, policies...), err
+}
+
+func (f Finding) rule(shape string) *session.Rule {
+	path, _ := f.Preset.Path(f.Guess)
+	return detect.NewRule(f.Preset, f.Prefix, shape, path.String())
+}
+
+// Databases returns the databases in which the finding has sessions.
+func (f Finding) Databases() (all []int) {
+	for _, s := range f.plan.Sessions {
+		all = append(all, s.DB)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(all)))
+}
+
+// WithoutUser returns the samples under the finding's prefix in which it has found no user.
+func (f Finding) WithoutUser() (samples []Sample) {
+	rule := f.rule(cmp.Or(f.Shape, f.Preset.Shape))
+	return slices.DeleteFunc(slices.Clone(f.samples), func(s Sample) bool { return detect.Count(rule, []Sample{s}).Users > 0 })
+}
+
+// HasNeighbours reports whether the preset's own shape would match sampled keys that the finding's Shape excludes.
+//
+// Deprecated: Holdfast does not use it.
+func (f Finding) HasNeighbours(samples []Sample) bool {
+	wide, narrow := detect.Count(f.rule(f.Preset.Shape), samples), detect.Count(f.rule(f.Shape), samples)
+	return wide.Users+wide.None+wide.Unreadable > narrow.Users+narrow.None+narrow.Unreadable
+}
+
+// SuitsTouch reports whether the framework benefits from the policy TOUCH, and the prefix holds nothing but sessions.
+func (f Finding) SuitsTouch(samples []Sample) bool {
+	_, suits := new(detect.Store).ProposeTouch(f.Preset, f.Prefix, cmp.Or(f.Shape, f.Preset.Shape), samples)
+	return suits
+}
+
+func (f Finding) Gaps(r *session.Rules, user string) []Gap { return Gaps(f.samples, r, user) }
+func (f Finding) IsExempt(rules *session.Rules) bool       { return detect.IsExempt(rules, f.plan.Sessions) }
+func (f Finding) IsFaint() bool                            { return f.Recognized == 0 && f.plan.Has(detect.ShortIDs) }
+func (f Finding) SeemsOtherData() bool                     { return f.plan.Has(detect.MaybeOtherData) }
+func (f Finding) FitsNoShape() bool                        { return f.plan.Has(detect.NoShape, detect.ShortIDs) }
+func (f Finding) IsNamedForSessions() bool {
+	return !f.plan.Has(detect.UnclearPrefix) && detect.SpeaksOfSessions(f.Prefix)
 }

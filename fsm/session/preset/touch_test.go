@@ -46,7 +46,7 @@ func TestPrefixesNamedForSessions(t *testing.T) {
 		"sess:": true, "shop:session:": true, "PHPREDIS_SESSION:": true, "userSessions/": true, "sess:admin:": true, "ci_session": true,
 		"myapp:": false, "assessment:": false, "ASSESS:": false, "possessions:": false, "sessel:": false, "": false,
 	} {
-		if speaksOfSessions(prefix) != want {
+		if (Finding{Prefix: prefix}).IsNamedForSessions() != want {
 			t.Errorf("%q: want %v", prefix, want)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 
 	"github.com/alecthomas/kong"
@@ -114,6 +115,33 @@ func (r *ClusterFlags) Login() (user, password string, err error) {
 		password = r.local.requirepass
 	}
 	return "", password, nil
+}
+
+// YieldUser moves the --user of the command line to a list, for a tool in which that flag can also name an application's user.
+// It reports whether there was one. From then on, the tool logs in as if the flag had not been given.
+func (r *ClusterFlags) YieldUser(to *[]string) bool {
+	if r.sources["user"] != commandLine || r.User == defaultUser || r.User == "" {
+		return false
+	}
+	args := r.readings.ctx.Args // kong keeps only the last value of a repeated flag
+	for i, arg := range args {
+		if id, hasValue := strings.CutPrefix(arg, "--user="); hasValue {
+			*to = append(*to, id)
+		} else if arg == "--user" {
+			*to = append(*to, args[i+1:min(i+2, len(args))]...)
+		}
+	}
+	r.readings.warn("holdfast: --user does not log in as an ACL user here, so it is taken for --user-id\n")
+	r.User, r.sources["user"] = os.Getenv("HOLDFAST_USER"), nowhere
+	if r.User == "" && r.readings.file.appliesTo(r.readings.ctx.Command(), "user") {
+		r.User = r.readings.file.lines["user"].value
+	}
+	return true
+}
+
+// IsLoginRefusal reports whether an error says that a server has refused or demanded a login.
+func IsLoginRefusal(err error) bool {
+	return err != nil && (strings.Contains(err.Error(), "WRONGPASS") || strings.Contains(err.Error(), "AUTH"))
 }
 
 // ReadPassword returns --password or the contents of --password-file, whichever comes from the source with higher

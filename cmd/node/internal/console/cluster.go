@@ -92,7 +92,7 @@ func describeCluster(r *request) (any, error) {
 		migration = &record
 	}
 	return object{"at": time.Now().UnixMilli(), "health": facts.Judge(), "failuresTolerated": facts.FailuresTolerated(),
-		"members": members, "events": events, "traffic": traffic, "hints": facts.Hints,
+		"members": members, "events": events, "traffic": traffic, "hints": facts.Hints, "checked": facts.Sessions.Checked,
 		"migration": migration, "copy": r.console.isCopy()}, nil
 }
 

@@ -8,8 +8,8 @@ import (
 
 	"holdfast/cmd/node/internal/policylist"
 	"holdfast/cmd/node/transfer"
-	"holdfast/fsm/session/preset"
 	"holdfast/internal/ctxtime"
+	"holdfast/internal/detect"
 )
 
 // tally counts logins, ended sessions and dropped late writes, either as running totals or for one minute.
@@ -148,15 +148,29 @@ func detectFrameworks(r *request) (any, error) {
 	}
 	sampled, err := transfer.SampleConn(conn, sampledKeys)
 	found := []object{}
-	for _, f := range preset.Detect(sampled.Samples) {
-		framework := object{"name": f.Preset.Name, "prefix": strings.ToValidUTF8(f.Prefix, "?"), "path": f.Guess,
-			"users": f.Users, "anonymous": f.None, "unreadable": f.Unreadable, "guest": f.Guest, "shape": f.Shape, "doubt": f.Doubt,
-			"ambiguous": f.Choices != nil || f.SeemsOtherData() || f.FitsNoShape()}
-		touch, ok := sampled.ProposeTouch(f)
-		if ok && f.IsNamedForSessions() {
-			framework["touch"] = object{"value": touch.Value, "caveat": touch.Caveat}
+	plan := sampled.Plan(detect.Answers{}, nil)
+	for _, a := range plan.Applications {
+		blocked := a.Blocks(detect.SessionPolicies)
+		framework := object{"name": a.Name, "prefix": strings.ToValidUTF8(a.Prefix, "?"), "path": a.Path,
+			"users": a.Users, "anonymous": a.None, "unreadable": a.Unreadable, "guest": a.Guest, "shape": a.Shape, "doubt": a.Doubt(),
+			"ambiguous": blocked && a.Users > 0, "blocked": blocked, "issues": issuesOf(a.Issues)}
+		for _, step := range a.Steps {
+			if step.Part == detect.TouchPolicy && !a.Blocks(step.Part) {
+				framework["touch"] = object{"value": step.Command[len(step.Command)-1], "caveat": step.Caveat}
+			}
 		}
 		found = append(found, framework)
 	}
-	return object{"sampled": sampled.Keys, "frameworks": found}, err
+	return object{"sampled": sampled.Keys, "keys": sampled.Total, "frameworks": found, "issues": issuesOf(plan.Issues)}, err
+}
+
+// issuesOf lists the issues that a plan leaves to the operator.
+func issuesOf(issues []detect.Issue) []object {
+	all := []object{}
+	for _, issue := range issues {
+		if !issue.Solved && !issue.Accepted {
+			all = append(all, object{"code": issue.Name, "text": issue.Text(detect.Inline)})
+		}
+	}
+	return all
 }

@@ -114,7 +114,7 @@ func (r *request) coverage() object {
 	}
 	audit := r.console.Node.AuditSessions(user)
 	unreadable := r.console.Node.Status().Counts.Sessions.Unreadable
-	gaps, exempt := []string{}, []string{}
+	gaps, exempt, notes := []string{}, []string{}, []string{}
 	for _, p := range audit.Policies {
 		switch {
 		case !strings.HasPrefix(p.Prefix, scope):
@@ -127,13 +127,16 @@ func (r *request) coverage() object {
 	}
 	for _, gap := range audit.Gaps {
 		overlaps := strings.HasPrefix(gap.Prefix, scope) || strings.HasPrefix(scope, gap.Prefix)
-		if overlaps && !gap.Excess {
-			gaps = append(gaps, fmt.Sprintf("Some %s. %s", gap, gap.Remedy))
+		switch text := fmt.Sprintf("Some %s. %s", gap, gap.Remedy); {
+		case overlaps && gap.Excess: // the revoke misses nothing, but may end more
+			notes = append(notes, text)
+		case overlaps:
+			gaps = append(gaps, text)
 		}
 	}
 	answer := object{"unreadable": max(0, unreadable)}
 	if r.may("info") == nil { // listing unprotected prefixes needs the permission for INFO, as the health check does
-		answer["gaps"], answer["exempt"] = gaps, exempt
+		answer["gaps"], answer["exempt"], answer["notes"], answer["checked"] = gaps, exempt, notes, audit.Sampled.String()
 	}
 	switch {
 	case len(audit.Policies) == 0:

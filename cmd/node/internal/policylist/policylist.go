@@ -1,4 +1,4 @@
-// Package policylist reads the reply to POLICY LIST.
+// Package policylist reads the replies to POLICY LIST and SESSION STATS.
 package policylist
 
 import (

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 
 	"holdfast/cmd/node/internal/flagvalue"
@@ -68,11 +69,11 @@ func (r *revokeCommand) Run() error {
 
 // revocation is the response of the API route sessions/revoke.
 type revocation struct {
-	Revoked    int
-	Unreadable *int
-	Doubt      string
+	Revoked        int
+	Unreadable     *int
+	Doubt, Checked string
 
-	Applications, Gaps, Exempt []string
+	Applications, Gaps, Notes, Exempt []string
 }
 
 func (r revocation) print(user string) {
@@ -90,7 +91,9 @@ func (r revocation) print(user string) {
 	for _, prefix := range r.Exempt {
 		fmt.Printf("Sessions under the prefix %q are unprotected on purpose, so the user may still be logged in there.\n", prefix)
 	}
-	for _, gap := range r.Gaps {
-		fmt.Println(gap)
+	for _, line := range slices.Concat(r.Gaps, r.Notes, []string{r.Checked}) {
+		if line != "" {
+			fmt.Println(terminalSafe(line))
+		}
 	}
 }

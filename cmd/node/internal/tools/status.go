@@ -52,6 +52,7 @@ type clusterView struct {
 		Findings               []struct{ Level, Summary, Remedy string }
 	}
 	Hints             []string
+	Checked           string // what the coverage check of the session policies has read
 	Members           []memberView
 	FailuresTolerated int // how many more voters may fail; negative without a majority
 	raw               json.RawMessage
@@ -88,7 +89,11 @@ func (v *clusterView) print(out io.Writer) error {
 		fmt.Fprintln(out, "Hint:", terminalSafe(hint))
 	}
 	fmt.Fprintln(out)
-	return printMembers(out, v.Members)
+	err := printMembers(out, v.Members)
+	if v.Checked != "" {
+		fmt.Fprintf(out, "\n%s\n", terminalSafe(v.Checked))
+	}
+	return err
 }
 
 func printMembers(out io.Writer, members []memberView) error {

@@ -5,9 +5,10 @@ import { button, choice, code, count, empty, field, form, h, loading, number } f
 
 /**
  * @typedef {{prefix: string, kind: string, value: string}} Policy
+ * @typedef {{code: string, text: string}} Issue
  * @typedef {{value: string, caveat: string}} Touch
  * @typedef {{name: string, prefix: string, path: string, users: number, anonymous: number, unreadable: number,
- *   guest: string, shape: string, doubt: string, ambiguous: boolean, touch?: Touch}} Framework
+ *   guest: string, shape: string, blocked: boolean, issues: Issue[], touch?: Touch}} Framework
  */
 
 /** @type {Record<string, string>} what each kind of policy means */
@@ -26,6 +27,7 @@ const meanings = {
   ended: 'A session counts as logged out while this field holds 0.',
   touch: 'A key may expire this much later than asked, so that extending it rarely needs a write.',
   evict: 'How early these keys are evicted when memory is full.',
+  accept: 'The status and a revoke do not warn of these issues of the session policies.',
 }
 
 /** @type {(p: Policy) => string} */
@@ -40,7 +42,7 @@ const losses = {
 }
 
 /** @type {(p: Policy) => boolean} */
-const concernsSessions = (p) => p.kind !== 'touch' && p.kind !== 'evict'
+const concernsSessions = (p) => !['touch', 'evict', 'accept'].includes(p.kind)
 
 /** @type {(prefix: string) => string} */
 const keysOf = (prefix) => prefix ? `Keys under ${prefix}` : 'All keys'
@@ -51,14 +53,8 @@ const keysOf = (prefix) => prefix ? `Keys under ${prefix}` : 'All keys'
  */
 const hasPresetRoute = (f) => f.prefix !== '' || f.name === 'koa'
 
-/** @param {Framework} f */
-function nextStep(f) {
-  if (f.users && f.doubt) return `Check them with holdfast sessions detect, because ${f.doubt}.`
-  if (f.users && !hasPresetRoute(f)) return 'holdfast sessions detect --apply sets their preset.'
-  if (f.users) return 'The preset lets you find and revoke them.'
-  if (!f.anonymous) return 'Their values cannot be read: they may be encrypted or compressed. holdfast sessions detect says what works for them.'
-  return 'Log in to the application and reload, so that the user can be located.'
-}
+/** @type {(issues: Issue[]) => HTMLElement[]} */
+const listed = (issues) => issues.map((issue) => h('p', {}, issue.text))
 
 /** @param {HTMLElement} offer for the presets, while there is no session policy */
 export function policies(offer) {
@@ -71,7 +67,7 @@ export function policies(offer) {
     /** @type {Policy[]} */
     const all = (await get('policies')).policies
     const none = !all.some(concernsSessions)
-    fill(offer, async () => none && detected((await get('sessions/detect')).frameworks))
+    fill(offer, async () => none && detected(await get('sessions/detect')))
     return all.length ? h('ul.policies', {}, all.map(item)) : empty('No policy is set')
   })
 
@@ -103,14 +99,17 @@ export function policies(offer) {
   const choices = (f) => [button('Use the preset', () => usePreset(f), 'primary'),
     f.touch && may('policy|set') && button('Use it with the touch policy', () => usePreset(f, f.touch))]
 
-  /** @param {Framework[]} frameworks */
-  const detected = (frameworks) => frameworks.length ? frameworks.map((f) => h('div.health.info', {},
-    h('div', {}, h('strong', {}, `These look like ${f.name} sessions.`),
+  /** @param {Framework} f */
+  const planned = (f) => h('div.health.info', {},
+    h('div', {}, h('strong', {}, `These look like ${f.name === 'unknown' ? '' : f.name} sessions.`),
       h('p', {}, `${count(f.users + f.anonymous + f.unreadable, 'sampled key')} under `, code(f.prefix), `, ${number(f.users)} with a user. `,
-        nextStep(f))),
-    f.users > 0 && !f.ambiguous && hasPresetRoute(f) && may('policy|preset') && choices(f)))
-    : h('div.health.info', {}, h('div', {}, h('strong', {}, 'No session policy is set, and no known framework was found.'),
-      h('p', {}, 'Log in to your application and reload, or set the policy "user" below.')))
+        !f.blocked && (hasPresetRoute(f) ? 'The preset lets you find and revoke them.' : 'holdfast sessions detect --apply sets their preset.')),
+      listed(f.issues)),
+    !f.blocked && hasPresetRoute(f) && may('policy|preset') && choices(f))
+
+  /** @param {{frameworks: Framework[], issues: Issue[]}} plan */
+  const detected = ({ frameworks, issues }) => [...frameworks.map(planned), issues.length > 0 && h('div.health.info', {},
+    h('div', {}, h('strong', {}, 'No session policy is set.'), listed(issues)))]
 
   /** @param {Record<string, string>} values */
   const set = (values) => ask({

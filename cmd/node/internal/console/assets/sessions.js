@@ -8,7 +8,7 @@ import { button, card, code, count, empty, field, form, h, hint, loading, number
 /**
  * @typedef {{handle: string, prefix: string, db: number, began: number, seen: number, expires: number | null,
  *   'predates-policy'?: number}} Session
- * @typedef {{unreadable: number, doubt?: string, gaps?: string[], exempt?: string[]}} Coverage
+ * @typedef {{unreadable: number, doubt?: string, gaps?: string[], notes?: string[], exempt?: string[], checked?: string}} Coverage
  * @typedef {{at: number, logins: number, endings: number, dropped: number}} Minute
  */
 
@@ -61,10 +61,11 @@ const missed = (unreadable) => `${count(unreadable, 'session')} cannot be read a
  * Says why the index may lack sessions of a user.
  * @param {Coverage} coverage
  */
-const caveats = ({ unreadable, doubt, gaps = [], exempt = [] }) => [
+const caveats = ({ unreadable, doubt, gaps = [], notes = [], exempt = [] }) => [
   unreadable && missed(unreadable),
   doubt && `The user may have sessions that a revoke does not end, because ${doubt}.`,
   ...gaps,
+  ...notes,
   ...exempt.map((prefix) => `Sessions under "${prefix}" are unprotected on purpose.`),
 ].filter(Boolean).join(' ')
 
@@ -103,7 +104,7 @@ function finder() {
     const { total, sessions, ...coverage } = await get('sessions/list', { user })
     const caveat = caveats(coverage)
     if (!total && caveat) return empty(`No session of ${user} was found`, caveat)
-    if (!total) return empty(`The cluster knows no session of ${user}`, 'The id must be exactly what a session holds at the path of its policy "user".')
+    if (!total) return empty(`The cluster knows no session of ${user}`, 'The id must be exactly what a session holds at the path of its policy "user". ' + (coverage.checked ?? ''))
     const revocable = may('session|revoke')
     return [
       caveat !== '' && h('div.health.warning', {}, h('p', {}, caveat)),
@@ -112,7 +113,7 @@ function finder() {
       table('Sessions of the user', [...revocable ? ['Action'] : [], 'Handle', 'Prefix', 'Database', 'Began', 'Last seen', 'Expires'], sessions.map((s) => [
         ...revocable ? [button('Revoke', () => revoke(user, s.handle))] : [], // first, so that a phone shows it
         code(s.handle), code(s.prefix), s.db, ...timesOf(s)])),
-      hint('A handle is a hash that stands for the session\'s key, and is safe to share. "Last seen" can be 30 s behind.')]
+      hint('A handle is a hash that stands for the session\'s key, and is safe to share. "Last seen" can be 30 s behind. ' + (coverage.checked ?? ''))]
   })
   return [form('row', ({ user }) => find(user), field('User id', 'user', { required: true }), h('button.primary', {}, 'Find sessions')), found]
 }

@@ -1,4 +1,4 @@
-package frameworks
+package detection
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,19 +20,17 @@ type generatedApp struct {
 	traits   []string // how it departs from them
 	usualIDs idForm   // the framework's own, whatever ids the application makes
 	db       string
-	urlPath  string   // of the URL that --apply gets
+	namesDB  bool     // the URL that --apply gets names the database
 	beside   string   // the entries that accompany a login
 	visits   []string // the entries of anonymous sessions
 	cart     string   // the entries with which other records name a user
 	userIDs  idForm   // the zero value stands for serial numbers
 	tenants  int
-	pastes   bool // the operator pastes what detect prints, instead of giving --apply
-	sealed   bool // its sessions are encrypted, and it names their users with SESSION SETUSER
+	sealed   bool // its sessions are encrypted
 	clears   bool // a logout leaves a notice, and a login empties the session and keeps its id
 
 	people      []*person
 	early, late phase
-	revoked     []*person
 }
 
 type phase struct {
@@ -42,6 +41,21 @@ type phase struct {
 type storedSession struct {
 	db, prefix, key, entries string
 	owner                    *person // nil if nobody is logged in
+	form                     form
+}
+
+// A form is a kind of login, with which the operator can log in again.
+type form struct {
+	prefix, login, entries string
+	ids                    idForm
+}
+
+// name returns what the operator knows a login by: the id, unless the application stores only another identifier.
+func (s storedSession) name() string {
+	names := []string{s.owner.id, s.owner.id, s.owner.login, s.owner.email, s.owner.subject()}
+	return names[slices.IndexFunc([]string{"$id", "$text", "$login", "$email", "$jwt"}, func(variable string) bool {
+		return strings.Contains(s.form.login, variable)
+	})]
 }
 
 // A person is identified by the id, the login, the address or the subject. Others have the same name or tenant.
@@ -78,12 +92,12 @@ func (d dice) newID(form idForm) string {
 	}, form.pattern)
 }
 
-// generate returns an application that depends only on its arguments. The frameworks take turns, and every third one is plain.
+// generate returns an application that depends only on its arguments. The frameworks take turns, and every third round is plain.
 func generate(seed uint64, number int) *generatedApp {
-	a := &generatedApp{stack: stacks[number%len(stacks)], dice: dice{rand.New(rand.NewPCG(seed, uint64(number)))}, plain: number%3 == 0}
+	a := &generatedApp{stack: stacks[number%len(stacks)], dice: dice{rand.New(rand.NewPCG(seed, uint64(number)))}, plain: number/len(stacks)%3 == 0}
 	a.chooseKeys()
 	a.chooseEntries()
-	a.pastes, a.clears = a.oneIn(2), !a.closed && a.oneIn(2)
+	a.clears = !a.closed && a.oneIn(2)
 	a.sealed = a.name != "spring" && a.has("encrypted values", 8)
 	a.logIn(&a.early, pick(a.dice, 1, 1+a.IntN(20)))
 	a.addNeighbours(&a.early, pick(a.dice, 0, 1+a.IntN(8)))
@@ -91,8 +105,6 @@ func generate(seed uint64, number int) *generatedApp {
 	a.addNeighbours(&a.late, 12)
 	a.change()
 	a.dropLookalikes()
-	a.revoked = slices.Compact([]*person{a.people[0], pick(a.dice, a.people...), a.people[len(a.people)-1]})
-	a.Shuffle(len(a.revoked), func(i, j int) { a.revoked[i], a.revoked[j] = a.revoked[j], a.revoked[i] })
 	return a
 }
 
@@ -118,7 +130,7 @@ func (a *generatedApp) chooseKeys() {
 		a.ids = pick(a.dice, idsOf(hexDigits, 8), idsOf(alphanumeric, 12), idForm{alphanumeric, "xxxxxxxxxxxx~xxxxxxxxxxxx"})
 	}
 	a.db = pick(a.dice, "0", "0", "1", "5")
-	a.urlPath = pick(a.dice, "", "/"+a.db)
+	a.namesDB = a.oneIn(2)
 }
 
 func (a *generatedApp) chooseEntries() {
@@ -134,13 +146,15 @@ func (a *generatedApp) chooseEntries() {
 	a.visits = slices.Clone(browsing)
 	switch {
 	case a.has("its own login", 2):
-		a.login = pick(a.dice, ownLogins...)
+		a.login = pick(a.dice, append(slices.Clone(ownLogins), foreignLogin)...)
 		a.cart = a.login
 	case a.login == "" || a.oneIn(3):
 		a.login = a.cart
 	}
-	if a.has("entries beside the login", 2) {
-		a.beside = pick(a.dice, besideLogins...)
+	beside := pick(a.dice, besideLogins...)
+	outranksLogin := a.login == foreignLogin && strings.Contains(beside, "username")
+	if !overlaps(a.login, beside) && !outranksLogin && a.has("entries beside the login", 2) {
+		a.beside = beside
 	}
 	if input := pick(a.dice, typedInput...); !overlaps(a.login, input) && a.has("typed input", 4) {
 		a.visits = append(a.visits, input, input)
@@ -153,7 +167,7 @@ func (a *generatedApp) chooseEntries() {
 // change lets the application evolve after --apply, while its earlier sessions stay.
 func (a *generatedApp) change() {
 	switch {
-	case a.sealed: // SESSION SETUSER tells it of any change
+	case a.sealed:
 	case a.has("session ids that change", 10):
 		a.ids = pick(a.dice, otherIDs...)
 	case a.has("a prefix that changes", 15):
@@ -161,12 +175,18 @@ func (a *generatedApp) change() {
 	case a.has("a database that changes", 15):
 		a.db = "7"
 	case !a.closed && a.has("a login that moves", 8):
-		a.login = pick(a.dice, slices.Concat(plainLogins, ownLogins)...)
-	case !a.closed && a.has("a second kind of user", 4):
+		a.moveLogin()
+	case !a.closed && a.login != foreignLogin && a.has("a second kind of user", 4):
 		a.addAdmin(pick(a.dice, &a.early, &a.late, &a.late))
 		return
 	}
 	a.logIn(&a.late, 1+a.IntN(8))
+}
+
+// moveLogin chooses another login. No entry gets a new meaning while sessions with the old one exist.
+func (a *generatedApp) moveLogin() {
+	used := joinEntries(a.login, a.beside) + strings.Join(a.visits, ",")
+	a.login = pick(a.dice, slices.DeleteFunc(slices.Concat(plainLogins, ownLogins), func(login string) bool { return overlaps(used, login) })...)
 }
 
 func (a *generatedApp) addAdmin(to *phase) {
@@ -174,7 +194,8 @@ func (a *generatedApp) addAdmin(to *phase) {
 	if a.userIDs == (idForm{}) && a.has("ids from two tables", 3) {
 		admin.id = a.people[0].id
 	}
-	a.addSession(to, admin, admin, cmp.Or(a.admin, pick(a.dice, adminLogins...)))
+	login := cmp.Or(a.admin, pick(a.dice, adminLogins...))
+	to.sessions = append(to.sessions, a.newSession(admin, admin, form{a.prefix, login, login, a.ids}))
 }
 
 // logIn adds logins, some of them on a further device, and anonymous visits between them.
@@ -190,9 +211,9 @@ func (a *generatedApp) logIn(to *phase, count int) {
 		} else {
 			p = a.newPerson()
 		}
-		a.addSession(to, p, p, entries)
+		to.sessions = append(to.sessions, a.newSession(p, p, form{a.prefix, a.login, entries, a.ids}))
 		if a.visits != nil && a.oneIn(3) {
-			a.addSession(to, p, nil, pick(a.dice, a.visits...))
+			to.sessions = append(to.sessions, a.newSession(p, nil, form{a.prefix, "", pick(a.dice, a.visits...), a.ids}))
 		}
 	}
 }
@@ -207,20 +228,13 @@ func (a *generatedApp) newPerson() *person {
 	return p
 }
 
-func (a *generatedApp) addSession(to *phase, visitor, owner *person, entries string) {
-	prefix := visitor.fill(a.prefix, "") + a.infix
-	entries = visitor.fill(joinEntries(a.always, entries), a.newID(idsOf(alphanumeric, 40)))
+func (a *generatedApp) newSession(visitor, owner *person, f form) storedSession {
+	prefix := visitor.fill(f.prefix, "") + a.infix
+	entries := visitor.fill(joinEntries(a.always, f.entries), a.newID(idsOf(alphanumeric, 40)))
 	if a.envelope != "" {
 		entries = fmt.Sprintf(a.envelope, entries)
 	}
-	to.sessions = append(to.sessions, storedSession{a.db, prefix, prefix + a.newID(a.ids), entries, owner})
-}
-
-// newSession returns a session that belongs to no phase.
-func (a *generatedApp) newSession(visitor, owner *person, entries string) storedSession {
-	var scratch phase
-	a.addSession(&scratch, visitor, owner, entries)
-	return scratch.sessions[0]
+	return storedSession{a.db, prefix, prefix + a.newID(f.ids), entries, owner, f}
 }
 
 func (a *generatedApp) sessions() []storedSession {
@@ -229,7 +243,7 @@ func (a *generatedApp) sessions() []storedSession {
 
 // save returns the commands with which the framework stores a session.
 func (a *generatedApp) save(s storedSession) [][]string {
-	write := []string{"SET", s.key, a.session(s.entries)}
+	write := []string{"SET", s.key, strings.Replace(a.session(s.entries), "$session", s.key[len(s.prefix):], 1)}
 	if a.sealed {
 		write[2] = fmt.Sprintf("v1.%x", sha256.Sum256([]byte(s.entries)))
 	}
@@ -241,8 +255,9 @@ func (a *generatedApp) save(s storedSession) [][]string {
 
 func joinEntries(a, b string) string { return strings.Trim(a+","+b, ",") }
 
-// overlaps reports whether entries already have the name with which others begin.
+var topName = regexp.MustCompile(`(^|[^{])"\w+":`)
+
+// overlaps reports whether entries already have one of the names of others.
 func overlaps(entries, others string) bool {
-	name, _, _ := strings.Cut(others, ":")
-	return strings.Contains(entries, name)
+	return slices.ContainsFunc(topName.FindAllString(others, -1), func(name string) bool { return strings.Contains(entries, strings.TrimPrefix(name, ",")) })
 }

@@ -1,4 +1,4 @@
-package frameworks
+package detection
 
 import (
 	"reflect"
@@ -7,11 +7,7 @@ import (
 	"strings"
 )
 
-// TTLs are in seconds. They are so long that 5 % of them far exceeds the delay between asking Holdfast and asking Redis.
-const (
-	week, month  = "604800", "2592000"
-	ttlTolerance = 3600
-)
+const week, month = "604800", "2592000" // in seconds
 
 var namedForSessions = regexp.MustCompile(`(?i)(^|[^a-z])sess`)
 
@@ -49,6 +45,9 @@ func (a *generatedApp) addNeighbours(to *phase, count int) {
 				name, n.hasBareID = recordID, true
 			}
 			n.write = []string{"SET", a.record(p.fill(a.cart, "") + `,"items":[3,5]`)}
+			if a.oneIn(3) {
+				n.write = append(n.write, "EX", week)
+			}
 		}
 		n.key = n.prefix + name
 		usual := storedSession{prefix: base + a.infix, key: base + a.infix + a.usualIDs.pattern}
@@ -76,41 +75,20 @@ func (n neighbour) inspect() [][]string { return [][]string{n.read, {"TTL"}} }
 
 // use rewrites the key after deleting it, which a fence would drop, and renews it, which TOUCH would round up.
 func (n neighbour) use() [][]string {
-	return [][]string{n.write, n.read, {"DEL"}, n.write, n.read, {"TTL"}, {"EXPIRE", week}, {"EXPIRE", month}, {"TTL"}}
+	return [][]string{n.write, n.read, {"DEL"}, n.write, n.read, {"TTL"}, {"EXPIRE", week}, {"EXPIRE", month}, {"TTL"}, {"DEL"}, n.write}
 }
 
-// compareNeighbours sends the same commands to Holdfast and Redis, and reports the first difference.
-func (r *applicationRun) compareNeighbours(when string, neighbours []neighbour, script func(neighbour) [][]string) {
-	var commands [][]string
-	var subjects []neighbour
+// compareNeighbours sends the same commands to the store and to one without policies, and reports the first difference.
+func (r *applicationRun) compareNeighbours(neighbours []neighbour, script func(neighbour) [][]string) {
 	for _, n := range neighbours {
-		commands = append(commands, []string{"SELECT", n.db})
-		subjects = append(subjects, n)
 		for _, c := range script(n) {
-			commands = append(commands, slices.Concat(c[:1], []string{n.key}, c[1:]))
-			subjects = append(subjects, n)
+			command := slices.Concat(c[:1], []string{n.key}, c[1:])
+			got, want := r.store.in(n.db, command...), r.bare.in(n.db, command...)
+			isTouched := c[0] == "TTL" && r.isTouched(n.key) && namedForSessions.MatchString(n.prefix)
+			if !reflect.DeepEqual(got, want) && !isTouched {
+				r.violate(harmed, "%q in database %s returns %v, and without policies %v", command, n.db, got, want)
+				return
+			}
 		}
 	}
-	got, want := r.pipeline(r.ours, commands...), r.pipeline(r.redis, commands...)
-	for i, n := range subjects {
-		same := reflect.DeepEqual(got[i], want[i])
-		if commands[i][0] == "TTL" {
-			same = sameTTL(got[i].(int64), want[i].(int64), namedForSessions.MatchString(n.prefix) && strings.Contains(r.advice, "every key"))
-		}
-		if !same {
-			r.violate(harmed, "%s, %q in database %s returns %#v, and on Redis %#v", when, commands[i], n.db, got[i], want[i])
-			return
-		}
-	}
-}
-
-func sameTTL(got, want int64, touched bool) bool {
-	if got < 0 || want < 0 {
-		return got == want
-	}
-	latest := want
-	if touched {
-		latest += want / 20
-	}
-	return want-ttlTolerance <= got && got <= latest+ttlTolerance
 }

@@ -1,4 +1,4 @@
-package frameworks
+package detection
 
 import (
 	"encoding/gob"
@@ -30,6 +30,36 @@ func asMarshal(entries string) string { return "\x04\x08" + marshal(decode(entri
 func asJava(entries string) string    { return javaHeader + java(decode(entries)) }
 func asSymfony(entries string) string {
 	return asPHPSession(`"_sf2_attributes":{` + entries + `},"_sf2_meta":{"u":1,"c":1,"l":0}`)
+}
+
+// asHono wraps each entry, and adds the session's own id.
+func asHono(entries string) string {
+	data := object{}
+	for name, v := range decode(entries) {
+		data[name] = object{"value": v, "flash": false}
+	}
+	return jsonOf(object{"_data": data, "_delete": false, "_id": "$session"})
+}
+
+func asTower(entries string) string {
+	return msgpack([]any{nil, decode(entries), []any{2027, 1, 2, 3}})
+}
+
+// asActix encodes each entry as JSON in a string.
+func asActix(entries string) string {
+	state := object{}
+	for name, v := range decode(entries) {
+		state[name] = jsonOf(v)
+	}
+	return jsonOf(state)
+}
+
+func jsonOf(v any) string {
+	text, err := json.Marshal(v)
+	if err != nil {
+		panic(err)
+	}
+	return string(text)
 }
 
 func asPHPSession(entries string) string {

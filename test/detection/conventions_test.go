@@ -1,4 +1,4 @@
-package frameworks
+package detection
 
 import "strings"
 
@@ -14,6 +14,8 @@ type stack struct {
 	variants        []string // other forms of the framework's own login
 	closed          bool     // the application adds no entries
 	envelope        string   // the entries around the application's, which %s stands for; "" if there are none
+	isUnknown       bool     // Holdfast has no preset for it
+	keeps           []string // the only top-level entries that it saves back; nil if it saves back all
 	reusesIDs       bool     // it keeps a session id that the store does not know
 }
 
@@ -87,6 +89,15 @@ var (
 		{name: "gorilla", reusesIDs: true, prefix: "session_", ids: idsOf(capitals+"234567", 52), session: asGob, record: asGob},
 		{name: "spring", prefix: "spring:session:", infix: "sessions:", ids: uuids, session: asJava, record: asJSON, closed: true,
 			login: principal(`"username":$login`), variants: []string{principal(`"id":$id,"email":$email,"name":$name`)}},
+		{name: "aiohttp", prefix: "AIOHTTP_SESSION_", ids: idsOf(hexDigits, 32), session: asJSON, record: asJSON,
+			envelope: `"created":1700000000,"session":{%s}`, keeps: []string{"created", "session"}, login: `"AIOHTTP_SECURITY":$text`},
+		{name: "hono", isUnknown: true, prefix: "session:", ids: uuids, session: asHono, record: asJSON},
+		{name: "starsessions", isUnknown: true, reusesIDs: true, prefix: "starsessions.", ids: idsOf(hexDigits, 32), session: asJSON, record: asJSON,
+			always: `"__metadata__":{"lifetime":0,"created":1700000}`},
+		{name: "tower", isUnknown: true, ids: idsOf(base64URL, 22), session: asTower, record: asJSON},
+		{name: "actix-0.11", isUnknown: true, ids: idsOf(alphanumeric, 64), session: asActix, record: asJSON},
+		{name: "actix-0.12", isUnknown: true, ids: idsOf(alphanumeric, 64), session: asJSON, record: asJSON,
+			envelope: `"v":1,"state":{%s}`, keeps: []string{"v", "state"}},
 	}
 )
 
@@ -103,8 +114,12 @@ var (
 		`"user_id":$id,"username":$login,"email":$email`, `"id":$id,"username":$name`, `"user":$name,"employee_id":$id`,
 		`"user":{"email":$email},"account":{"id":$tenant}`, `"accountId":$tenant,"login":$login`, `"profile":{"id":$id,"name":$name}`,
 		`"user":{"name":$name,"mail":$email,"company":{"id":$tenant}}`,
-		`"id_token":$jwt`, `"oidc":{"idToken":$jwt,"accessToken":$token}`, `"token":$jwt`,
+		`"id_token":$jwt`, `"oidc":{"idToken":$jwt,"accessToken":$token}`, `"token":$jwt`, `"customer_auth_id:1":$id`,
 	}
+	// Nothing tells an id under this name from other data unless the operator is asked for it. So it is an application's first
+	// and only kind of login, and has no entry username beside it.
+	foreignLogin = `"piloto":$text`
+
 	besideLogins = []string{`"tenantId":$tenant`, `"account":{"id":$tenant,"plan":"pro"}`, `"account_id":$tenant`, `"org":{"id":$tenant}`,
 		`"name":$name`, `"username":$name`, `"email":$email`, `"role":"member","locale":"en"`, `"lastViewed":{"userId":$tenant}`,
 		`"id_token":$jwt`}
