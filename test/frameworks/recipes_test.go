@@ -80,6 +80,7 @@ var allRecipes = append(slices.Clone(recipes),
 	recipe{name: "Better Auth", shared: true},
 	recipe{name: "Auth.js", shared: true},
 	recipe{name: "gorilla", shared: true},
+	recipe{name: "aiohttp", shared: true},
 )
 
 // requiredRecipes have only the lines that their sections require.
@@ -102,6 +103,7 @@ var requiredRecipes = []recipe{
 	required("Better Auth"),
 	required("Auth.js"),
 	required("gorilla"),
+	required("aiohttp"),
 }
 
 func recipeNamed(name string) recipe {
@@ -204,6 +206,7 @@ func TestReadmeLines(t *testing.T) {
 // sharedSources has the file in test/internal/frameworks/sessions of each shared application.
 var sharedSources = map[string]string{
 	"Fastify": "node/fastify.js", "Koa": "node/koa.js", "Better Auth": "node/better-auth.js", "Auth.js": "node/authjs.js", "gorilla": "go/main.go",
+	"aiohttp": "aiohttp/app.py",
 }
 
 // Each block of code in a recipe is in a file of its application, so that TestFrameworks runs what users copy.

@@ -42,6 +42,7 @@ func comparisons() []comparison {
 		{recipe: recipeNamed("Better Auth")},
 		{recipe: recipeNamed("Auth.js"), pages: []move{get("/?throw"), post("/logout?throw", nil)}},
 		{recipe: recipeNamed("gorilla")},
+		{recipe: recipeNamed("aiohttp")},
 	}
 }
 
@@ -184,3 +185,9 @@ func actPage(random dice) move {
 	status := pick(random, 200, 200, 403, 500, 503)
 	return get(fmt.Sprintf("/act?before=%s&after=%s&status=%d", strings.Trim(strings.Join(before, ","), ","), strings.Join(after, ","), status))
 }
+
+type dice struct{ *rand.Rand }
+
+func pick[T any](d dice, choices ...T) T { return choices[d.IntN(len(choices))] }
+
+func (d dice) oneIn(n int) bool { return d.IntN(n) == 0 }

@@ -76,6 +76,9 @@ var applications = []application{
 	{name: "Django, JSON", options: "django PREFIX shop:1:django.contrib.sessions.cache", dir: "django", command: python("django"),
 		env: []string{"JSON=1"}, logins: "keep", logouts: "unset"},
 	{name: "Flask", options: "flask", dir: "flask", command: python("flask"), logins: "clear regenerate", logouts: "clear"},
+	{name: "aiohttp", options: "aiohttp PATH user_id", dir: "aiohttp", command: python("aiohttp"), logins: "keep clear", logouts: "unset"},
+	{name: "aiohttp, aiohttp-security", options: "aiohttp", dir: "aiohttp", command: python("aiohttp"),
+		env: []string{"SECURITY=1"}, logins: "keep clear", logouts: "unset"},
 	{name: "Rails, cache_store", options: "rails", dir: "rails", command: rails("cache_store"), logins: "keep", logouts: "unset destroy"},
 	{name: "Rails, redis_store", options: "rails PREFIX 2::", dir: "rails", command: rails("redis_store"), logins: "keep", logouts: "unset destroy"},
 	{name: "scs", options: "scs PATH userID", dir: "go", command: goRun("scs"), logins: "keep", logouts: "unset regenerate"},
@@ -120,8 +123,7 @@ func php(arguments string, libraries ...string) func(*testing.T) string {
 
 func python(packages string) func(*testing.T) string {
 	return func(t *testing.T) string {
-		t.Setenv("PYTHONPATH", suite.Installed(t, packages))
-		return "python3 app.py"
+		return "PYTHONPATH='" + suite.Installed(t, packages) + "' python3 app.py" // t.Setenv would rule out parallel tests
 	}
 }
 

@@ -218,7 +218,7 @@ func (r run) setUp(prefix string) {
 		return string(out)
 	}
 	out := apply()
-	set := appliedPreset.FindAllStringSubmatch(out, -1)
+	set := appliedPreset.FindAllStringSubmatch(shapeOption.ReplaceAllString(out, ""), -1)
 	fits := len(set) == 1 && set[0][1] == r.options
 	if len(set) == 1 && prefix != "" {
 		fits = strings.Contains(set[0][1], " PREFIX "+prefix) &&
