@@ -5,7 +5,7 @@ var detectionMutations = []mutation{
 	{
 		name: "detect: set a preset without a shape",
 		file: "internal/detect/steps.go", old: `, {"SHAPE", d.Shape, want.Shape.String()}`, new: "",
-		pkg: "test/detection", test: "TestGeneratedApplications",
+		pkg: "test/frameworks", test: "TestApply",
 	}, {
 		name: "detect: set the touch policy under any prefix",
 		file: "internal/detect/steps.go", old: "case SpeaksOfSessions(d.prefix):", new: "case true:",
@@ -17,7 +17,7 @@ var detectionMutations = []mutation{
 	}, {
 		name: "detect: put the mark outside an unknown envelope",
 		file: "internal/detect/survey.go", old: "if envelope.Path.HasEnvelope() && ", new: "if false && ",
-		pkg: "test/detection", test: "TestGeneratedApplications",
+		pkg: "internal/detect", test: "TestNamedLogins",
 	}, {
 		name: "detect: take the first entry that holds a named id",
 		file: "internal/detect/path.go", old: "if len(rivals) == 0 && ", new: "if len(rivals) >= 0 && ",
