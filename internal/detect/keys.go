@@ -124,10 +124,10 @@ func (f family) prefixLength(members []Sample) (length int, isClear bool) {
 			common = common[:len(common)-1]
 		}
 	}
-	// Ids that begin with the same letters more often than by chance show that the prefix goes on.
-	isCutShort := func(length int) bool {
+	// Ids that begin with the same letters show that the prefix goes on. Up to one repeat may be chance, and more after a chosen end.
+	repeats := func(length int) int {
 		rest := common[min(length, len(common)):]
-		return (len(rest)-len(strings.TrimLeft(rest, letters+"_")))*(len(members)-1) >= 2
+		return (len(rest) - len(strings.TrimLeft(rest, letters+"_"))) * (len(members) - 1)
 	}
 	lengths, isFixed := f.idLengths, f.Shape != "" && len(f.idLengths) == 1
 	hasUUIDs := all(endsWithUUID.MatchString)
@@ -147,7 +147,8 @@ func (f family) prefixLength(members []Sample) (length int, isClear bool) {
 		isPlausible := func(key string) bool {
 			return isFixed && len(members) == 1 || shared[key[:length]] > 1 || isChosen(key)
 		}
-		isShown := hasUUIDs || f.isKnownByKey && f.Name != "" || length > 0 && all(isChosen) || !isCutShort(length)
+		goesOn := repeats(length) >= 8 && f.length-len(common) >= minIDLength
+		isShown := hasUUIDs || f.isKnownByKey && f.Name != "" || length > 0 && all(isChosen) && !goesOn || repeats(length) < 2
 		if len(shared) <= maxApplications && all(isPlausible) && isShown {
 			return length, true
 		}
@@ -158,7 +159,7 @@ func (f family) prefixLength(members []Sample) (length int, isClear bool) {
 	}
 	isUsualID := f.Name == "" && len(members) == 1 && slices.Contains([]int{21, 22, 32, 43, 64}, f.length)
 	isMarked := length > 0 || len(members) > 1 && common == "" || isUsualID
-	if !isMarked || isCutShort(length) {
+	if !isMarked || repeats(length) >= 2 {
 		return len(f.head), false
 	}
 	return length, true

@@ -88,7 +88,9 @@ func Survey(samples []Sample, rules *session.Rules, answers Answers) Evidence {
 		s.chooseFormat(a)
 		a.entries = s.entriesOf(a)
 	}
-	hasOnlyStrays := func(a *application) bool { return a.signed == 0 && !a.isHinted && Count(a.probe("", ""), a.sessions) == Counts{} }
+	hasOnlyStrays := func(a *application) bool {
+		return a.signed == 0 && !a.isHinted && Count(a.probe("", ""), a.sessions) == Counts{}
+	}
 	return Evidence{answers, samples, slices.DeleteFunc(places, hasOnlyStrays)}
 }
 

@@ -32,7 +32,7 @@ var detectionMutations = []mutation{
 		pkg: "internal/detect", test: "TestNamedLogins",
 	}, {
 		name: "detect: accept a prefix that is cut short",
-		file: "internal/detect/keys.go", old: "*(len(members)-1) >= 2", new: "*(len(members)-1) < 0",
+		file: "internal/detect/keys.go", old: "* (len(members) - 1)", new: "* 0",
 		pkg: "internal/detect", test: "TestPrefixIsExact",
 	}, {
 		name: "detect: search only the sample for a named id",
