@@ -56,7 +56,8 @@ func (d *decision) checkValues() {
 	d.reportIf(d.counts.Unfit > 0 || d.counts.Unreadable > d.counts.Users+d.counts.None, OtherForm)
 	// Keys without a signature may be records if encrypted values lie beside them.
 	isUnsure := (d.signed == 0 || d.isWeak(d.sessions[0])) && !d.isFound && slices.ContainsFunc(d.others, d.mayBeEncrypted)
-	d.reportIf(isUnsure || d.planned.Shape.String() != "" && Count(d.planned, d.others).Users > 0, OtherRecords)
+	onlyUnsigned := d.signed > 0 && d.counts.Users > 0 && d.counts.Unreadable > 0 && !d.ids.any(func(at int, _ string) bool { return at < d.signed })
+	d.reportIf(isUnsure || onlyUnsigned || d.planned.Shape.String() != "" && Count(d.planned, d.others).Users > 0, OtherRecords)
 	d.reportIf(d.signed == 0, NoSignature)
 	for _, e := range filter(d.entries, func(e *entry) bool { return e.kind == flag && d.entries[0].kind != own }) {
 		if d.ids.any(func(at int, id string) bool { return e.column[at] != "on" && !isGuest(id) }) && (reading{ids: d.ids}).accompanies(e) {
