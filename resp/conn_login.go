@@ -37,11 +37,13 @@ func (l *login) begin(needsHandshake bool) {
 	l.users = l.accounts.store.Users()
 	needsNoAuth := l.useInitialUser()
 	l.authenticated = needsNoAuth && !needsHandshake
+	l.attributeLoad()
 }
 
 // restart returns the login to its state before AUTH.
 func (l *login) restart() error {
 	needsNoAuth := l.useInitialUser()
+	defer l.attributeLoad()
 	return l.setAuthenticated(needsNoAuth)
 }
 
@@ -165,6 +167,17 @@ func (l *login) refresh() bool {
 func (l *login) setUser(user *fsm.User) {
 	l.user = user
 	l.profile.update(func(info *clientInfo) { info.user = user.Name })
+	l.attributeLoad()
+}
+
+// attributeLoad makes the connection's load count for its user, or for nobody while it is not authenticated.
+func (l *login) attributeLoad() {
+	users := &l.env.stats.users
+	if l.authenticated {
+		l.sock.load.Store(users.of(l.user.Name, l.accounts))
+	} else {
+		l.sock.load.Store(&users.strangers)
+	}
 }
 
 // setAuthenticated records that the client has logged in or out. If a login would exceed maxclients, it returns an

@@ -36,6 +36,8 @@ type socket struct {
 	sender  backlog.Sender
 	writer  io.Writer // where replies are written: sender, or nc if sender sits below TLS
 
+	load atomic.Pointer[userCounters] // the counters of the connection's ACL user; never nil
+
 	// The flags closing, lingering and killed are never cleared.
 	closing   atomic.Bool // no further command runs, and the connection ends once the replies so far are written
 	lingering atomic.Bool // the last reply has been written, and the connection only discards input: see input.linger
@@ -45,6 +47,7 @@ type socket struct {
 func newSocket(ctx context.Context, env *environment, nc net.Conn, port portKind, id int64) *socket {
 	s := &socket{env: env, nc: nc, raw: nc, port: port, id: id, since: time.Now()}
 	s.ctx, s.cancel = context.WithCancel(ctx)
+	s.load.Store(&env.stats.users.strangers)
 	s.account.Pool = &env.backlogs
 	s.sender = backlog.Sender{Conn: nc, Queue: backlog.Queue{Account: &s.account}, Timeout: env.cfg.OutputTimeout, Done: s.queueEnded}
 	s.writer = &s.sender
@@ -189,6 +192,7 @@ func (s *socket) read(buf []byte) (int, error) {
 func (s *socket) send(chunk []byte) error {
 	n, err := s.writer.Write(chunk)
 	s.env.stats.output.Add(int64(n))
+	s.load.Load().output.Add(int64(n))
 	s.env.stats.writes.Add(1)
 	if err != nil {
 		s.abort()

@@ -19,6 +19,7 @@ type stats struct {
 	localTouches  atomic.Int64
 
 	routes routes.Counter // commands by route; used only for the metrics, so it is never reset
+	users  userStats
 
 	mu       sync.Mutex
 	errors   map[string]int64 // number of error replies, by error code

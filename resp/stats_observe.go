@@ -15,8 +15,8 @@ type caller struct{ address, name, shown string }
 // fromScript is the caller of a command that a script calls.
 var fromScript = caller{address: "?:0", shown: "lua"}
 
-// observe reports commands that have run to the latency events, the slow log and the monitors. The duration is that of
-// each command. The counters of INFO are updated elsewhere: see rowStats.
+// observe reports commands that have run to their user's load, the latency events, the slow log and the monitors. The
+// duration is that of each command. The counters of INFO are updated elsewhere: see rowStats.
 func (c *conn) observe(rows []*row, calls []fsm.Call, took time.Duration) {
 	if c.subs.monitoring {
 		c.out.flush() // a monitor gets the reply to its own command before that command's line in the feed
@@ -34,6 +34,7 @@ type activity struct {
 }
 
 func (a *activity) observeClient(client *profile, rows []*row, calls []fsm.Call, took time.Duration) {
+	client.sock.load.Load().countCommands(a.env.table, rows)
 	if a.watches(took) {
 		a.observe(client.caller(), rows, calls, took)
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"log/slog"
 	"maps"
+	"net"
 	"net/http/httptest"
 	"os"
 	"regexp"
@@ -80,7 +81,7 @@ func TestMetricsPage(t *testing.T) {
 
 const metricsIntro = "With `--http`, nodes and agents [serve](../operate/monitor.md) these at `/metrics`, beside the Prometheus client's `go_*` and\n" +
 	"`process_*`. Names that end in `_total` are counters, those in `_duration_seconds` histograms, and the rest gauges.\n" +
-	"Counters restart with the process, and those of commands and connections also with `CONFIG RESETSTAT`.\n"
+	"Counters restart with the process, and those of commands and connections, except by user, also with `CONFIG RESETSTAT`.\n"
 
 // kindByName is the rule that metricsIntro states.
 func kindByName(name string) string {
@@ -131,6 +132,7 @@ func scrapeMember(t *testing.T) string {
 	secure := func() certs.Configs { return certs.Configs{} }
 	server, request := resp.New(resp.DefaultConfig(), node, logger), httptest.NewRequest("GET", "/metrics", nil)
 	defer server.Close()
+	serveOneClient(t, server)
 	schedule, err := backups.NewSchedule(backups.Config{To: t.TempDir(), Every: time.Hour, Keep: 1, LogEvery: time.Hour}, logger)
 	if err != nil {
 		t.Fatal(err)
@@ -139,4 +141,19 @@ func scrapeMember(t *testing.T) string {
 	web.Metrics(node, server, secure, schedule).ServeHTTP(answer, request)
 	web.AgentMetrics(func() agent.Health { return agent.Health{} }, server).ServeHTTP(answer, request)
 	return answer.Body.String()
+}
+
+// serveOneClient lets a client connect, so that an ACL user has a load.
+func serveOneClient(t *testing.T, server *resp.Server) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	go server.Serve(l)
+	client, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	wait.Until(t, "a user with a load", func() bool { return len(server.LoadByUser()) > 0 })
 }

@@ -3,6 +3,8 @@ package web
 import (
 	"net/http"
 	"runtime"
+	"strconv"
+	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -73,9 +75,32 @@ func (m samples) server(s *resp.Server) {
 	m.counter("command_errors_total", "Commands that failed or were rejected.", float64(l.Errors))
 	m.counter("local_touches_total", "Touches answered from the read before them, without asking the cluster.", float64(s.LocalTouches()))
 	m.routes(s.Routes())
+	m.users(s.LoadByUser())
 	for kind, h := range map[string]status.Histogram{"read": l.Read, "write": l.Write, "other": l.Other} {
 		m.histogram("command_duration_seconds", "Command latency, for the kinds read, write and other. Time spent blocked is excluded.", h, "kind", kind)
 	}
+}
+
+// maxUsers bounds the series with the label user, because a cluster may have thousands of ACL users.
+const maxUsers = 100
+
+// users emits the load of the first maxUsers users.
+func (m samples) users(loads []resp.UserLoad) {
+	for _, l := range loads[:min(len(loads), maxUsers)] {
+		name := labelValue(l.User)
+		m.counter("user_commands_total", "Commands answered, for each of the 100 ACL users with the most load.", float64(l.Commands), "user", name)
+		m.counter("user_input_bytes_total", "Bytes received from those users.", float64(l.InputBytes), "user", name)
+		m.counter("user_output_bytes_total", "Bytes sent to those users.", float64(l.OutputBytes), "user", name)
+	}
+}
+
+// labelValue returns an ACL user's name as the value of a label, which must be valid UTF-8. Any other name is quoted,
+// and marked with a space, which no name contains, so that it differs from all others.
+func labelValue(name string) string {
+	if utf8.ValidString(name) {
+		return name
+	}
+	return "bytes " + strconv.Quote(name)
 }
 
 func (m samples) routes(totals routes.Totals) {

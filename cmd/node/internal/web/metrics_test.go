@@ -71,6 +71,20 @@ func faultOfMetrics(text string) string {
 	return ""
 }
 
+// Prometheus's client panics on a label that is not UTF-8, and fails the whole scrape if two series are equal.
+func TestMetricsOfManyAndOddUsers(t *testing.T) {
+	loads := []resp.UserLoad{{User: "a\xff", Commands: 1}, {User: "a\xfe", Commands: 2}, {User: `"a\xff"`, Commands: 3}}
+	for i := range 5000 {
+		loads = append(loads, resp.UserLoad{User: fmt.Sprint("app", i), InputBytes: 7})
+	}
+	answer := httptest.NewRecorder()
+	collector{"holdfast_", func(m samples) { m.users(loads) }}.handler().ServeHTTP(answer, httptest.NewRequest("GET", "/metrics", nil))
+	text := answer.Body.String()
+	if strings.Count(text, "\nholdfast_user_commands_total{") != maxUsers || !strings.Contains(text, `holdfast_user_input_bytes_total{user="app0"} 7`) {
+		t.Errorf("want %d users in\n%s", maxUsers, text)
+	}
+}
+
 // A user without a password accepts any, which must not get a stranger past protected mode.
 func TestMetricsWithMadeUpPassword(t *testing.T) {
 	n := newWebNode(t, "", false)
