@@ -32,6 +32,7 @@ import (
 	"holdfast/cluster/internal/repair"
 	"holdfast/cluster/internal/replica"
 	"holdfast/cluster/internal/route"
+	"holdfast/cluster/internal/rpc"
 	"holdfast/cluster/internal/snapshot"
 	"holdfast/cluster/internal/transport"
 	"holdfast/cluster/internal/version"
@@ -150,6 +151,7 @@ func (n *Node) wireRequests() {
 		Writer: n.writer, Machine: n.machine, Outbox: n.outbox,
 	})
 	n.broadcasts = broadcast.New(broadcast.Deps{Env: n.env, Listener: n.listener, Bus: n.bus, Peers: n.peers})
+	n.bus.Register(rpc.Poll, bus.Waits, n.polled.handle)
 	n.clocks.CorrectLogWith(n.proposer.ProposeAndWait)
 }
 

@@ -123,3 +123,6 @@ func (n *Node) AuditPolicies() []fsm.PolicyAudit { return n.machine.AuditPolicie
 // AuditSessions examines how well the session policies in this node's copy of the keyspace protect its sessions: see
 // [fsm.Machine.AuditSessions].
 func (n *Node) AuditSessions(user string) fsm.SessionAudit { return n.machine.AuditSessions(user) }
+
+// MemoryShares estimates what uses the memory of this node's copy of the keyspace: see [fsm.Machine.MemoryShares].
+func (n *Node) MemoryShares() []fsm.MemoryShare { return n.machine.MemoryShares() }

@@ -47,6 +47,8 @@ const (
 
 	// ForwardedBroadcasts is NumberedBroadcasts, preceded by the sender's own source and number for the first message.
 	ForwardedBroadcasts
+
+	Poll // ask the layers above the cluster a question: question -> their answer
 )
 
 // These are the kinds of connections between nodes that carry something other than RPCs.
