@@ -48,7 +48,7 @@ type Console struct {
 	pipes       *pipeListener
 	logins      logins
 	reportCache reportCache
-	minutes     minutes
+	history     history
 	own         atomic.Pointer[report] // this node's prepared report for the other consoles: see refresh
 	refreshing  atomic.Bool
 
@@ -64,7 +64,8 @@ func New(cfg Config) *Console {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.routes()
 	c.running.Go(func() { cfg.Server.Serve(c.pipes) })
-	c.running.Go(c.countMinutes)
+	cfg.Node.AnswerPolls(c.answerPoll)
+	c.running.Go(c.recordHistory)
 	return c
 }
 
@@ -89,6 +90,7 @@ func (c *Console) routes() {
 		// checkOrigin.
 		"POST /api/v1/me":               me,
 		"GET /api/v1/cluster":           describeCluster,
+		"GET /api/v1/history":           showHistory,
 		"GET /api/v1/sessions":          countSessions,
 		"GET /api/v1/sessions/list":     listSessions,
 		"GET /api/v1/sessions/detect":   detectFrameworks,

@@ -123,17 +123,6 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-func TestMinutes(t *testing.T) {
-	var m minutes
-	for i := range int64(100) {
-		m.add(tally{At: i, Logins: 2 * i})
-	}
-	got := m.until(tally{At: 100, Logins: 205, Dropped: 1})
-	if want := []tally{{98, 2, 0, 0}, {99, 7, 0, 1}}; len(got) != keptMinutes || !slices.Equal(got[keptMinutes-2:], want) {
-		t.Errorf("%v, want %d minutes that end with %v", got, keptMinutes, want)
-	}
-}
-
 // Decoded JSON is twenty times its size, so the elements of a value share one budget.
 func TestElementsAreBounded(t *testing.T) {
 	list := slices.Repeat([]any{[]byte("[" + strings.Repeat("0,", 30_000) + "0]")}, 20)

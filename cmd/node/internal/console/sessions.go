@@ -3,82 +3,24 @@ package console
 import (
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"holdfast/cmd/node/internal/policylist"
 	"holdfast/cmd/node/transfer"
-	"holdfast/internal/ctxtime"
 	"holdfast/internal/detect"
 )
-
-// tally counts logins, ended sessions and dropped late writes, either as running totals or for one minute.
-type tally struct {
-	At      int64 `json:"at"` // when the totals were read, or the minute began, in Unix milliseconds
-	Logins  int64 `json:"logins"`
-	Endings int64 `json:"endings"`
-	Dropped int64 `json:"dropped"`
-}
-
-// minutes holds the node's running session totals as of the start of each of the last keptMinutes minutes.
-type minutes struct {
-	mu     sync.Mutex
-	totals []tally
-}
-
-const keptMinutes = 60
-
-func (m *minutes) add(total tally) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.totals = append(m.totals[max(0, len(m.totals)-keptMinutes+1):], total)
-}
-
-// until returns the counts for each recorded minute, oldest first. now has the current totals, which end the last,
-// partial minute.
-func (m *minutes) until(now tally) []tally {
-	m.mu.Lock()
-	all := append(slices.Clone(m.totals), now)
-	m.mu.Unlock()
-	for i, next := range all[1:] {
-		minute := &all[i]
-		minute.Logins = max(0, next.Logins-minute.Logins)
-		minute.Endings = max(0, next.Endings-minute.Endings)
-		minute.Dropped = max(0, next.Dropped-minute.Dropped)
-	}
-	return all[:len(all)-1]
-}
-
-func (c *Console) tally() tally {
-	s := c.Node.Status().Counts.Sessions
-	return tally{time.Now().UnixMilli(), int64(s.Logins), int64(s.Endings), int64(s.Dropped)}
-}
-
-// countMinutes records the session totals once a minute, until the console is closed. It begins only when the node has
-// caught up, or the replayed log would count as logins of the first minute.
-func (c *Console) countMinutes() {
-	for c.Node.Ready() != nil {
-		if !ctxtime.Sleep(c.ctx, 200*time.Millisecond) {
-			return
-		}
-	}
-	for {
-		c.minutes.add(c.tally())
-		// The extra second allows for a timer that fires just before the full minute.
-		next := time.Now().Add(time.Second).Truncate(time.Minute).Add(time.Minute)
-		if !ctxtime.Sleep(c.ctx, time.Until(next)) {
-			return
-		}
-	}
-}
 
 func countSessions(r *request) (any, error) {
 	if err := r.may("info"); err != nil {
 		return nil, err
 	}
 	s := r.console.Node.Status().Counts.Sessions
+	now := r.console.tally()
+	lastHour := []tally{}
+	for _, m := range r.console.history.between(startOfMinute(now.At)-59*minuteMillis, now) {
+		lastHour = append(lastHour, m.tally)
+	}
 	return object{"sessions": s.Sessions, "users": s.Users, "keys": s.Keys, "unreadable": s.Unreadable, "fences": s.Fences,
-		"dropped": s.Dropped, "indexing": s.Indexing > 0, "minutes": r.console.minutes.until(r.console.tally())}, nil
+		"dropped": s.Dropped, "indexing": s.Indexing > 0, "minutes": lastHour}, nil
 }
 
 // objectOf converts a Redis reply of alternating names and values to a JSON object.

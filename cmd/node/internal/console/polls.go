@@ -1,0 +1,41 @@
+package console
+
+import (
+	"encoding/json"
+	"time"
+)
+
+// These are the kinds of question that a console puts to all nodes with Node.Poll. A question is its kind and JSON, and
+// an answer is JSON. A node does not answer a kind that it does not know.
+const (
+	pollSample byte = iota + 1 // a time in Unix milliseconds -> sample, with the completed minutes since that time
+)
+
+// answerPoll answers a poll from any node's console, including this one's.
+func (c *Console) answerPoll(question []byte) []byte {
+	var answer any
+	var since int64
+	switch {
+	case len(question) == 0:
+		return nil
+	case question[0] == pollSample && json.Unmarshal(question[1:], &since) == nil:
+		answer = c.sample(since)
+	default:
+		return nil
+	}
+	encoded, _ := json.Marshal(answer) // cannot fail: the answers have only types that JSON can encode
+	return encoded
+}
+
+// poll puts a question to all nodes, and returns the answers that arrive within timeout, by node id.
+func poll[Answer any](c *Console, kind byte, question any, timeout time.Duration) map[string]Answer {
+	body, _ := json.Marshal(question)
+	answers := map[string]Answer{}
+	for id, encoded := range c.Node.Poll(c.ctx, append([]byte{kind}, body...), timeout) {
+		var answer Answer
+		if json.Unmarshal(encoded, &answer) == nil {
+			answers[id] = answer
+		}
+	}
+	return answers
+}
