@@ -35,7 +35,7 @@ dist: # the files of a release, in dist/
 	GOTOOLCHAIN=$(RELEASE_GO) go run -trimpath ./scripts/packaging -platforms $(PLATFORMS)
 
 up: build # three nodes on this machine
-	scripts/cluster up
+	bin/holdfast local up
 
 down:
 	scripts/cluster down
