@@ -116,13 +116,14 @@ func (e *examination) memoryContents() string {
 	var parts []string
 	for i, share := range e.MemoryShares[:min(len(e.MemoryShares), namedShares)] {
 		if m.isNotable(share.Bytes) || i == 0 && share.Bytes > 0 {
-			parts = append(parts, fmt.Sprintf("%d%% %s", min(100, (100*share.Bytes+m.Used/2)/max(m.Used, 1)), share.describe()))
+			percent := min(100, (100*share.Bytes+m.Used/2)/max(m.Used, 1))
+			parts = append(parts, fmt.Sprintf("%s (about %d%%)", share.describe(), percent))
 		}
 	}
 	if parts == nil {
 		return ""
 	}
-	return " The memory holds about " + strings.Join(parts, ", ") + "."
+	return " The memory is used by " + strings.Join(parts, " and ") + "."
 }
 
 func (s MemoryShare) describe() string {

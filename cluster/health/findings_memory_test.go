@@ -58,7 +58,7 @@ func TestMemoryFindings(t *testing.T) {
 		{"companion keys are no cache", func(f *Facts, p *SessionPolicy) {
 			holds(f, companionKeys, 20)
 			f.Memory.Refuses = true
-		}, Critical, "20% companion keys", "allkeys"},
+		}, Critical, `used by companion keys of sessions (about 20%) and users' sessions under "s:" (about 80%).`, "allkeys"},
 		{"fences fill the memory", func(f *Facts, p *SessionPolicy) {
 			holds(f, sessionFences, 95)
 			f.Memory.Refuses = true
