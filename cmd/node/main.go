@@ -61,7 +61,10 @@ const description = `A highly available, Redis-compatible store, replicated with
 
 A setting can also be an environment variable (HOLDFAST_ID=a) or a line of the --config file
 (id a). A flag overrides the variable, which overrides the file. Sizes are written as in Redis or
-Kubernetes (512mb, 2Gi), and durations as seconds or with a unit (500ms, 5m, 14d).`
+Kubernetes (512mb, 2Gi), and durations as seconds or with a unit (500ms, 5m, 14d).
+
+The manual begins at README.md, which the packages install in /usr/share/doc/holdfast. In a tarball
+or a clone, it is in the top directory.`
 
 func main() { run() }
 

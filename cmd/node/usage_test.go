@@ -2,8 +2,12 @@ package main
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/alecthomas/kong"
 
 	"holdfast/cmd/node/internal/cli"
 )
@@ -13,6 +17,8 @@ func TestUsageErrors(t *testing.T) {
 		"stauts":                  "unknown command in argument 1; did you mean holdfast status? (see holdfast --help)",
 		"up":                      "unknown command in argument 1; did you mean holdfast local up? (see",
 		"list":                    "did you mean holdfast member list or holdfast backups list?",
+		"restore":                 "start the nodes of a new cluster with --restore-from",
+		"backups restore":         "--restore-from",
 		"sess":                    "did you mean holdfast sessions?",
 		"--requirepass two words": "unknown command in argument 3; a value with spaces needs quotes (see holdfast --help)",
 		"--help nonsense":         "unknown command in argument 2; want local, drill, ",
@@ -62,5 +68,22 @@ func TestCommandsAreGroupedByTask(t *testing.T) {
 	}
 	if first := strings.Join(names[:4], " "); first != "local drill init check" {
 		t.Errorf("the help begins with %s", first)
+	}
+}
+
+func TestToolsListOwnFlagsFirst(t *testing.T) {
+	for _, command := range newParser(new(commands)).Model.Leaves(true) {
+		flags := cli.VisibleFlags(command)
+		if command.Name == "agent" || !slices.ContainsFunc(flags, func(f *kong.Flag) bool { return f.Name == "nodes" }) {
+			continue
+		}
+		var help strings.Builder
+		parser := newParser(new(commands), kong.Writers(&help, &help), kong.Exit(func(int) {}))
+		parser.Parse(append(strings.Fields(command.FullPath())[1:], "--help"))
+		_, connection, _ := strings.Cut(help.String(), "\nConnection flags:\n")
+		listed := regexp.MustCompile(`(?m)^  --[a-z-]+`).FindAllString(connection, -1)
+		if !slices.Contains(listed, "  --nodes") || len(listed) > 10 || strings.Contains(connection, "\n\n") {
+			t.Errorf("the help of %s does not end with the connection flags:\n%s", command.FullPath(), &help)
+		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 // are complete only once Read and Readings.Apply have run.
 func NewParser(grammar any, options ...kong.Option) *kong.Kong {
 	options = append(options, kong.Name("holdfast"), kong.DefaultEnvars("HOLDFAST"), kong.ValueFormatter(helpWithVariable),
-		kong.ConfigureHelp(kong.HelpOptions{NoExpandSubcommands: true, WrapUpperBound: 100}))
+		kong.Help(printHelp), kong.ConfigureHelp(kong.HelpOptions{NoExpandSubcommands: true, WrapUpperBound: 100}))
 	return takeOverValues(kong.Must(grammar, options...))
 }
 

@@ -134,13 +134,19 @@ func unknownFlag(command *kong.Node, args []string, word string) error {
 	return fmt.Errorf("unknown flag %s%s", word, advice)
 }
 
-const unquoted = "; a value with spaces needs quotes"
+const (
+	unquoted      = "; a value with spaces needs quotes"
+	restoreAdvice = "; to restore a backup, start the nodes of a new cluster with --restore-from, " +
+		"or add its keys to a running cluster with holdfast import backup"
+)
 
 func unknownCommand(parent *kong.Node, args []string, word string) error {
 	position := slices.Index(args, word) + 1
 	hasValue := func(arg string) bool { return isFlag(arg) && arg != "--help" }
 	advice := didYouMean(nearestCommands(word, parent))
 	switch {
+	case word == "restore" && (parent.Parent == nil || parent.Name == "backups"):
+		advice = restoreAdvice
 	case advice != "":
 	case slices.ContainsFunc(args[:position], hasValue):
 		advice = unquoted
