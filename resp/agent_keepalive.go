@@ -27,13 +27,17 @@ const (
 )
 
 // agentKeepalive answers AGENT PULSE, the first request of an agent of protocol 2 or later, which needs no login. It
-// turns on keepalives if the agent asks for them, and returns the node's run id.
+// records who the agent is, turns on keepalives if the agent asks for them, and returns the node's run id.
 func agentKeepalive(c *conn, message []byte) ([]byte, error) {
 	m, err := agentproto.DecodeKeepalive(message)
 	if err != nil || c.agent.protocol2 {
 		return nil, errAgentMessage
 	}
 	c.agent.protocol2 = true
+	if m.Process != (agentproto.Process{}) {
+		process := agentproto.Process{Host: plainWord(m.Process.Host), Port: m.Process.Port, Release: plainWord(m.Process.Release)}
+		c.profile.update(func(info *clientInfo) { info.process = &process })
+	}
 	if m.Interval > 0 {
 		c.out.keepalive = &keepalive{sock: c.socket, interval: max(m.Interval, minKeepaliveInterval)}
 	}

@@ -7,14 +7,14 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// agentPing answers AGENT PING, with which an agent measures its round trip to this node, and records the distance that
-// the agent reports. It needs no login, so login throttling does not distort the measurement.
+// agentPing answers AGENT PING, with which an agent measures its round trip to this node, and records what the agent
+// reports. It needs no login, so login throttling does not distort the measurement.
 func agentPing(c *conn, message []byte) ([]byte, error) {
 	m, err := agentproto.DecodePing(message)
 	if err != nil {
 		return nil, errAgentMessage
 	}
-	c.profile.update(func(info *clientInfo) { info.distance = m.Distance })
+	c.profile.update(func(info *clientInfo) { info.distance, info.refused = m.Distance, int(m.Refused) })
 	return nil, nil
 }
 

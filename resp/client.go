@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/agentproto"
 )
 
 // profile is the part of a connection's state that other goroutines may read, for CLIENT LIST, CLIENT KILL and INFO.
@@ -45,8 +46,10 @@ type clientInfo struct {
 	version                   int
 	noEvict, noTouch          bool
 	readOnly, monitoring      bool
-	agent                     bool          // the client is an agent
-	distance                  time.Duration // round-trip time to this node that the agent has reported: see agentPing
+	agent                     bool                // the client is an agent
+	distance                  time.Duration       // round-trip time to this node that the agent has reported: see agentPing
+	refused                   int                 // clients that the agent has lately refused: see agentPing
+	process                   *agentproto.Process // what the agent has said about itself; nil if nothing
 	store                     Store
 	tracking                  *trackingOptions
 	queued                    int    // number of commands queued since MULTI; -1 outside a transaction

@@ -47,8 +47,9 @@ type Server struct {
 	placement  placement
 	askedNames askedNames
 	start      startParameters
-	reports    clientReports // at a node, the named clients that its agents have reported
-	renamed    chan struct{} // wakes an agent's reportClients when the named clients change
+	reports    clientReports            // at a node, the named clients that its agents have reported
+	renamed    chan struct{}            // wakes an agent's reportClients when the named clients change
+	silences   atomic.Pointer[silences] // at a node, the agents that have fallen silent: see WatchAgents
 
 	runID       string // run_id of INFO: 40 hexadecimal digits, new at each start
 	started     time.Time

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/cluster/status"
 	"holdfast/fsm"
 )
 
@@ -25,6 +26,9 @@ type connRegistry struct {
 
 	// Each socket in unauthenticated is in one of these lists, in the order in which they have joined it.
 	handshaking, loggingIn list.List
+
+	refused     int       // connections refused at maxclients, since the last pause of status.RefusingTime
+	lastRefused time.Time // when the last of them was refused
 }
 
 // pendingLogin is the state of a connection that has not authenticated.
@@ -47,8 +51,7 @@ func (r *connRegistry) add(c *conn) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if c.login.authenticated && r.isFull() {
-		r.env.stats.rejected.Add(1)
-		return errMaxClients
+		return r.refuse()
 	}
 	if most := r.env.cfg.MaxConnections; most > 0 && len(r.conns) >= most {
 		r.closeOldestUnauthenticated() // there is an unauthenticated connection to close, because maxclients is kept below MaxConnections
@@ -80,12 +83,36 @@ func (r *connRegistry) setAuthenticated(sock *socket, yes bool) error {
 	case !yes:
 		r.addUnauthenticated(sock)
 	case r.isFull():
-		r.env.stats.rejected.Add(1)
-		return errMaxClients
+		return r.refuse()
 	default:
 		r.removeUnauthenticated(sock)
 	}
 	return nil
+}
+
+// refuse counts and logs a connection that exceeds maxclients, and returns errMaxClients. The caller holds r.mu.
+func (r *connRegistry) refuse() error {
+	r.refused = r.recentlyRefused() + 1
+	r.lastRefused = time.Now()
+	r.env.stats.rejected.Add(1)
+	r.env.limitedLog.Warn("client refused: max number of clients reached", "limit", r.env.settings.Load().maxClients)
+	return errMaxClients
+}
+
+// recentlyRefused is Server.RefusedClients for a caller that holds r.mu.
+func (r *connRegistry) recentlyRefused() int {
+	if time.Since(r.lastRefused) >= status.RefusingTime {
+		return 0
+	}
+	return r.refused
+}
+
+// RefusedClients returns how many connections the server has refused since it reached maxclients. The count returns to
+// 0 once the server has refused none for status.RefusingTime.
+func (s *Server) RefusedClients() int {
+	s.clients.mu.Lock()
+	defer s.clients.mu.Unlock()
+	return s.clients.recentlyRefused()
 }
 
 // count returns the number of connections.

@@ -39,6 +39,12 @@ type Config struct {
 	Listener Listener
 	Logger   *slog.Logger
 
+	// The agent tells its nodes the following, so that the cluster's status can name it and show its health.
+	Host    string     // the name of the agent's host
+	Port    uint16     // the agent's port for clients
+	Release string     // the agent's release of Holdfast
+	Refused func() int // returns how many clients it has lately refused at max-clients; may be nil
+
 	Dial func(address string, timeout time.Duration) (net.Conn, error) // opens a connection to a node; nil means socket.Dial
 }
 

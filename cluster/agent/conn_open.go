@@ -66,7 +66,7 @@ func (a *Agent) openConn(ctx context.Context, n *node, keepalives bool, begin fu
 	}
 	c.idleTimeout = attempt.connected(a.nodes.timeout(timeout), a.nodes.inUse(n))
 	stop := context.AfterFunc(ctx, func() { c.socket.Close() })
-	err = c.greet(keepalives)
+	err = c.greet(keepalives, agentproto.Process{Host: a.config.Host, Port: a.config.Port, Release: a.config.Release})
 	if err == nil {
 		attempt.greeted(c.runID)
 		err = begin(c)
@@ -103,8 +103,8 @@ func (a *Agent) dialNode(n *node, timeout time.Duration) (*conn, error) {
 
 // greet sends AGENT PULSE, the first request on a connection, which asks for keepalives and needs no login. A node of
 // agent protocol 1 answers with an error, which greet accepts as a sign that the node is alive.
-func (c *conn) greet(keepalives bool) error {
-	var keepalive agentproto.Keepalive
+func (c *conn) greet(keepalives bool, self agentproto.Process) error {
+	keepalive := agentproto.Keepalive{Process: self}
 	if keepalives {
 		keepalive.Interval = keepaliveInterval
 	}

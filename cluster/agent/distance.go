@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -116,7 +117,7 @@ func measure(ctx context.Context, c *conn) *measurement {
 	for range samples {
 		ctxtime.Sleep(ctx, samplePause)
 		begun := time.Now()
-		_, err := c.do(ping(0)...)
+		_, err := c.do(ping(agentproto.Ping{})...)
 		if isBroken(err) { // an error reply, as from a node of protocol 1, measures the round trip just as well
 			c.Close()
 			return nil
@@ -127,20 +128,23 @@ func measure(ctx context.Context, c *conn) *measurement {
 	return &measurement{conn: c, distance: trips[0], spread: trips[samples/4-1] - trips[0]}
 }
 
-// ping returns the command line of AGENT PING. The command also tells the node the given distance, which is the agent's
-// round-trip time to it.
-func ping(distance time.Duration) []string {
-	return []string{agentproto.Command, agentproto.NamePing, string(agentproto.Ping{Distance: distance}.Encode())}
+// ping returns the command line of AGENT PING.
+func ping(message agentproto.Ping) []string {
+	return []string{agentproto.Command, agentproto.NamePing, string(message.Encode())}
 }
 
-// distanceReport returns the AGENT PING that precedes each health check, so that the console can show the agent's
-// round-trip time to its node. It returns nil for a node of agent protocol 1, which would count the unknown command as
-// an error.
-func (n *node) distanceReport() []string {
+// checkPing returns the AGENT PING that precedes each health check of n. It tells the node the agent's round-trip time
+// to it, and whether the agent refuses clients. The result is nil for a node of agent protocol 1, which would count the
+// unknown command as an error.
+func (a *Agent) checkPing(n *node) []string {
 	if n.monitorConn.runID == "" {
 		return nil
 	}
-	return ping(n.distance())
+	message := agentproto.Ping{Distance: n.distance()}
+	if a.config.Refused != nil {
+		message.Refused = uint32(min(a.config.Refused(), math.MaxInt32))
+	}
+	return ping(message)
 }
 
 // tolerance returns by how much two measurements of the same distance may differ. Its minimum is so small that even

@@ -24,7 +24,7 @@ func (s *nodes) startCheck(n *node, timeout time.Duration) *healthCheck {
 		notify(h.overdue)
 		return true
 	}
-	report := n.distanceReport()
+	report := s.agent.checkPing(n)
 	s.agent.wg.Go(func() {
 		_, err := s.agent.open(h.conn, report...)
 		h.conn.socket.KeepWaiting = nil

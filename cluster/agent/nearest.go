@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/internal/agentproto"
 	"holdfast/internal/jitter"
 )
 
@@ -200,7 +201,7 @@ func (v *surveyor) measureAll() (here *measurement, others []*measurement) {
 func (v *surveyor) connTo(n *node) *conn {
 	if c := v.conns[n.address]; c != nil {
 		defer context.AfterFunc(v.current.used, c.Close)()
-		if _, err := c.do(ping(0)...); !isBroken(err) {
+		if _, err := c.do(ping(agentproto.Ping{})...); !isBroken(err) {
 			return c
 		}
 		c.Close() // the node's timeout or auth-timeout may be shorter than confirmDelay

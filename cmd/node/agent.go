@@ -105,6 +105,8 @@ func (a *agentCommand) serve(d *daemon, store *systemd.Store) error {
 	defer ports.Close()
 	listener := &sidecar.Link{}
 	setup.upstream.Listener = listener
+	setup.upstream.Port = uint16(setup.resp.Port)
+	setup.upstream.Refused = listener.RefusedClients
 	nodes, err := agent.Open(setup.upstream)
 	if err != nil {
 		return err

@@ -83,6 +83,8 @@ func (a *agentCommand) upstreamConfig(log *slog.Logger) (c agent.Config, err err
 	host, _ := os.Hostname()
 	c = agent.Config{
 		Name:     "holdfast-agent@" + host,
+		Host:     host,
+		Release:  version,
 		User:     a.User,
 		Password: a.password,
 		Stay:     a.Nearest == "no",

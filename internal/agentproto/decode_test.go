@@ -20,7 +20,8 @@ func TestNewerPeers(t *testing.T) {
 	golden := readGolden(t)
 	openEnded := []string{"PUBLISH", "PUBLISH/shard", "REPORT/denial", "LISTEN/changes/part", "LISTEN/all-changed/part"}
 	lacksOptional := []string{"READ", "READ/local", "READ/transaction", "READ/refused", "READ/refused/answer", "LISTEN/all-changed",
-		"LISTEN", "LISTEN/resume", "LISTEN/message", "LISTEN/loss", "OPEN/answer", "OPEN/follower/answer", "OPEN/fleet/answer"}
+		"LISTEN", "LISTEN/resume", "LISTEN/message", "LISTEN/loss", "OPEN/answer", "OPEN/follower/answer", "OPEN/fleet/answer",
+		"PULSE", "PING"}
 	for label, want := range goldenValues(golden) {
 		if _, isRaw := want.(raw); isRaw || slices.Contains(openEnded, label) || slices.Contains(lacksOptional, label) {
 			continue
@@ -68,8 +69,8 @@ func TestOlderPeers(t *testing.T) {
 // Each value is the first beyond a limit.
 func TestLimits(t *testing.T) {
 	for name, value := range map[string]any{
-		"keepalives less than hourly":     Keepalive{time.Hour + time.Millisecond},
-		"a distance of more than an hour": Ping{time.Hour + time.Microsecond},
+		"keepalives less than hourly":     Keepalive{Interval: time.Hour + time.Millisecond},
+		"a distance of more than an hour": Ping{Distance: time.Hour + time.Microsecond},
 		"a write without requests":        decodedWrite{},
 		"a read without calls":            Read{},
 		"a read without replies":          ReadAnswer{},

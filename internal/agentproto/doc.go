@@ -30,8 +30,8 @@
 // Fields in brackets are optional; the named type says what their absence means.
 //
 //	Name       Request, from the agent                              Answer, from the node
-//	PULSE      Keepalive: milliseconds                              raw: the run id of the node's process
-//	PING       Ping: microseconds                                   empty
+//	PULSE      Keepalive: milliseconds, [host s, port, release s]   raw: the run id of the node's process
+//	PING       Ping: microseconds, [refused]                        empty
 //	RESUME     Resume: user s, secret s, ticket                     empty
 //	OPEN       raw: "source#process" in a migration, else empty     Welcome
 //	TICKET     Identity: secret s                                   Number: the ticket, or 0 if the node issues none

@@ -72,8 +72,9 @@ func goldenValues(golden map[string][]byte) map[string]any {
 	secret := func(label string) []byte { return golden[label][1:33] } // random bytes, behind their length
 	reporter, answered := []byte("09738646d9f6d0bb94acd434d3dfbef60b130167"), fsm.Fates{fsm.FateAnswered}
 	return map[string]any{
-		"PULSE": Keepalive{250 * time.Millisecond}, "PULSE/answer": raw("22e170cfeb64c244bfba1520508b399e2fa5d0cf"),
-		"PING": Ping{4447 * time.Microsecond}, "PING/answer": raw(""),
+		"PULSE": Keepalive{Interval: 250 * time.Millisecond}, "PULSE/answer": raw("22e170cfeb64c244bfba1520508b399e2fa5d0cf"),
+		"PING": Ping{Distance: 4447 * time.Microsecond}, "PING/answer": raw(""),
+		"PULSE/process": Keepalive{Process: Process{"app1", 6379, "0.6.0"}}, "PING/full": Ping{time.Microsecond, 15},
 		"RESUME": Resume{User: "agent", Secret: golden["RESUME"][7:39], Ticket: 19}, "RESUME/answer": raw(""),
 		"TICKET": Identity{secret("TICKET")}, "TICKET/answer": Number(12),
 		"REGISTER": Identity{secret("REGISTER")}, "REGISTER/answer": Number(8),

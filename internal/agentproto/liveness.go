@@ -1,6 +1,7 @@
 package agentproto
 
 import (
+	"math"
 	"time"
 
 	"holdfast/fsm/wire"
@@ -9,39 +10,76 @@ import (
 // Keepalive is the message of PULSE, the first request on a connection. It also tells the node that the agent speaks protocol 2 or later.
 type Keepalive struct {
 	Interval time.Duration // time between two keepalives while a request runs, at most an hour; 0 asks for none
+	Process  Process       // zero if the agent is of release 0.5.0 or earlier
+}
+
+// Process is what an agent says about itself, so that the nodes can name it to an operator.
+type Process struct {
+	Host    string // the name of the agent's host
+	Port    uint16 // the agent's port for clients
+	Release string // the agent's release of Holdfast
 }
 
 // Encode returns the message, with the interval in whole milliseconds.
-func (m Keepalive) Encode() []byte { return Number(m.Interval.Milliseconds()).Encode() }
+func (m Keepalive) Encode() []byte {
+	var e wire.Encoder
+	e.Uint(uint64(m.Interval.Milliseconds()))
+	if m.Process != (Process{}) {
+		e.String(m.Process.Host)
+		e.Uint(uint64(m.Process.Port))
+		e.String(m.Process.Release)
+	}
+	return e.Buf
+}
 
 // DecodeKeepalive decodes the message of PULSE.
 func DecodeKeepalive(message []byte) (Keepalive, error) {
-	interval, err := decodeDuration(message, time.Millisecond)
-	return Keepalive{interval}, err
+	d := wire.Decoder{Buf: message}
+	m := Keepalive{Interval: decodeDuration(&d, time.Millisecond)}
+	if d.Left() > 0 {
+		m.Process = Process{Host: d.String(), Port: uint16(decodeUpTo(&d, math.MaxUint16)), Release: d.String()}
+	}
+	return m, d.Err
 }
 
 // Ping is the message of PING, with which an agent measures its round trip to a node.
 type Ping struct {
 	Distance time.Duration // the agent's round-trip time to this node, at most an hour; 0 unless the agent uses the node
+	Refused  uint32        // connections that the agent has refused since it reached max-clients; 0 if it has refused none lately
 }
 
 // Encode returns the message, with the distance in whole microseconds.
-func (m Ping) Encode() []byte { return Number(m.Distance.Microseconds()).Encode() }
+func (m Ping) Encode() []byte {
+	var e wire.Encoder
+	e.Uint(uint64(m.Distance.Microseconds()))
+	if m.Refused > 0 {
+		e.Uint(uint64(m.Refused))
+	}
+	return e.Buf
+}
 
 // DecodePing decodes the message of PING.
 func DecodePing(message []byte) (Ping, error) {
-	distance, err := decodeDuration(message, time.Microsecond)
-	return Ping{distance}, err
+	d := wire.Decoder{Buf: message}
+	m := Ping{Distance: decodeDuration(&d, time.Microsecond)}
+	if d.Left() > 0 {
+		m.Refused = uint32(decodeUpTo(&d, math.MaxUint32))
+	}
+	return m, d.Err
 }
 
-// decodeDuration decodes a message that holds a duration as a multiple of unit. More than an hour is malformed.
-func decodeDuration(message []byte, unit time.Duration) (time.Duration, error) {
-	d := wire.Decoder{Buf: message}
-	units := d.Uint()
-	if units > uint64(time.Hour/unit) {
+// decodeDuration reads a duration that is encoded as a multiple of unit. More than an hour is malformed.
+func decodeDuration(d *wire.Decoder, unit time.Duration) time.Duration {
+	return time.Duration(decodeUpTo(d, uint64(time.Hour/unit))) * unit
+}
+
+// decodeUpTo reads a number. One above limit is malformed.
+func decodeUpTo(d *wire.Decoder, limit uint64) uint64 {
+	n := d.Uint()
+	if n > limit {
 		d.Fail()
 	}
-	return time.Duration(units) * unit, d.Err
+	return n
 }
 
 // Probe is the message of TRIAL, with which an agent times the path through a node to the leader and back.

@@ -40,6 +40,14 @@ func (l *Link) NewServer(config resp.Config, nodes *agent.Agent, log *slog.Logge
 // Server returns the server that NewServer has created, or nil before that call.
 func (l *Link) Server() *resp.Server { return l.server.Load() }
 
+// RefusedClients is the function for agent.Config.Refused: see resp.Server.RefusedClients.
+func (l *Link) RefusedClients() int {
+	if server := l.Server(); server != nil {
+		return server.RefusedClients()
+	}
+	return 0
+}
+
 func (l *Link) keyspace(user *agent.User) resp.Upstream {
 	if l.Relay != nil {
 		return l.Relay.Wrap(Upstream(user))

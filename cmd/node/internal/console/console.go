@@ -66,6 +66,7 @@ func New(cfg Config) *Console {
 	c.running.Go(func() { cfg.Server.Serve(c.pipes) })
 	cfg.Node.AnswerPolls(c.answerPoll)
 	c.running.Go(c.recordHistory)
+	c.running.Go(func() { cfg.Server.WatchAgents(c.ctx, c.askWhoIsHeard) })
 	return c
 }
 

@@ -9,17 +9,21 @@ import (
 // an answer is JSON. A node does not answer a kind that it does not know.
 const (
 	pollSample byte = iota + 1 // a time in Unix milliseconds -> sample, with the completed minutes since that time
+	pollHeard                  // hashes of agents -> those that the node hears: see resp.Server.WatchAgents
 )
 
 // answerPoll answers a poll from any node's console, including this one's.
 func (c *Console) answerPoll(question []byte) []byte {
 	var answer any
 	var since int64
+	var hashes []uint64
 	switch {
 	case len(question) == 0:
 		return nil
 	case question[0] == pollSample && json.Unmarshal(question[1:], &since) == nil:
 		answer = c.sample(since)
+	case question[0] == pollHeard && json.Unmarshal(question[1:], &hashes) == nil:
+		answer = c.Server.HeardAgents(hashes)
 	default:
 		return nil
 	}

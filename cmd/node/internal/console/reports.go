@@ -58,13 +58,6 @@ type report struct {
 	Latency status.Histogram `json:"latency,omitzero"` // command latencies; sent between nodes, but removed from API responses
 }
 
-type agent struct {
-	Host        string  `json:"host"`
-	User        string  `json:"user"`
-	Connections int     `json:"connections"`
-	Distance    float64 `json:"distance"` // round-trip time between agent and node, in milliseconds; 0 if unknown
-}
-
 type backup struct {
 	At    int64  `json:"at"`
 	Bytes int64  `json:"bytes"`
@@ -98,7 +91,6 @@ func (c *Console) report() *report {
 		Evicts:      s.Memory.Policy != "noeviction",
 		DiskFree:    measures.DiskFree,
 		DiskSize:    measures.DiskSize,
-		Agents:      []agent{},
 		Latency:     latency.All(),
 	}
 	if s.DiskErr != nil {
@@ -112,9 +104,7 @@ func (c *Console) report() *report {
 		r.Certificate = expires.UnixMilli()
 	}
 	agents, dump := resp.Report(c.Server)
-	for _, a := range agents {
-		r.Agents = append(r.Agents, agent{a.Host, printable(a.User), a.Connections, a.Distance.Seconds() * 1000})
-	}
+	r.Agents = describeAgents(agents)
 	if dump != nil {
 		r.Backup = &backup{dump.At.UnixMilli(), dump.Bytes, printable(dump.User)}
 	}
