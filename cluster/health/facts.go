@@ -5,7 +5,7 @@
 //	facts.go     what is known
 //	quorum.go    which members count, how many may fail, and whether one may stop
 //	verdict.go   the overall level and summary
-//	findings.go  every cause, its threshold, text and order; findings_*.go cover backups, the network, the set-up and ACLs
+//	findings.go  every cause, its threshold, text and order; findings_*.go cover backups, the network, the set-up, ACLs and agents
 //
 // A new finding needs a fact in facts.go, and a Cause and a check in findings.go.
 package health
@@ -74,6 +74,10 @@ type Report struct {
 	// ThrottlesHandshakes means that the node has delayed or refused the TLS handshake of a client within
 	// ThrottlingTime.
 	ThrottlesHandshakes bool
+	// RefusedClients is how many connections the node has refused since it reached maxclients. It is 0 if the node has
+	// refused none within status.RefusingTime.
+	RefusedClients int
+	Agents         Agents // the agents that use the node
 
 	Announce string // the node's --announce address for clients; "" if it is not set
 	// CertificateUnfit has the form "for HOST (REASON)" if clients would refuse the node's TLS certificate, and is

@@ -62,6 +62,9 @@ const (
 	HeldBack            Cause = "version_held_back"
 	CommandsRefused     Cause = "commands_refused"
 	HandshakesThrottled Cause = "handshakes_throttled"
+	MaxClientsReached   Cause = "maxclients_reached"
+	AgentFull           Cause = "agent_full"
+	AgentSilent         Cause = "agent_silent"
 )
 
 // The thresholds beyond which a figure becomes a finding.
@@ -92,12 +95,15 @@ func (f *Facts) findings() []Finding {
 	e.checkOldCopies()
 	e.checkWrites()
 	e.checkDegraded()
-	for _, check := range []func(Member){e.checkState, e.checkStrangers, e.checkLinks, e.checkDisk, e.checkCertificates, e.checkClock, e.checkHandshakes} {
+	for _, check := range []func(Member){
+		e.checkState, e.checkStrangers, e.checkLinks, e.checkDisk, e.checkCertificates, e.checkClock, e.checkHandshakes, e.checkMaxClients,
+	} {
 		for _, m := range f.Members {
 			check(m)
 		}
 	}
 	e.checkClientAddresses()
+	e.checkAgents()
 	e.checkMemory()
 	e.checkDispute()
 	e.checkKeyspace()

@@ -39,6 +39,8 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 			r.Refusals = append(r.Refusals, health.Refusal(refusal))
 		}
 		r.ThrottlesHandshakes = time.Since(server.Handshakes().LastThrottled) < health.ThrottlingTime
+		r.RefusedClients = server.RefusedClients()
+		r.Agents = summarizeAgents(server.Agents())
 		if schedule == nil {
 			return
 		}

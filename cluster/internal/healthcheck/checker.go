@@ -132,6 +132,7 @@ func (c *Checker) Health(ctx context.Context) *health.Facts {
 		}
 		m.Diverged = m.Diverged || m.Quarantined
 	}
+	f.Hints = append(f.Hints, f.AgentHints()...)
 	return f
 }
 

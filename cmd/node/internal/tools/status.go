@@ -68,7 +68,7 @@ type memberView struct {
 	Report                            *struct {
 		Version             string
 		Memory, MemoryLimit int64
-		Agents              []json.RawMessage
+		Agents              []agentView
 	}
 }
 
@@ -85,11 +85,17 @@ func (v *clusterView) print(out io.Writer) error {
 	for _, f := range v.Health.Findings[min(1, len(v.Health.Findings)):] { // skip the first finding, which Health.Summary has shown
 		fmt.Fprintf(out, "Also (%s): %s %s\n", terminalSafe(f.Level), terminalSafe(f.Summary), terminalSafe(f.Remedy))
 	}
+	if len(v.Health.Findings) > 0 && v.FailuresTolerated > 0 { // without a finding, or without a spare, Health.Summary says it
+		fmt.Fprintf(out, "Voters that can still fail: %d.\n", v.FailuresTolerated)
+	}
 	for _, hint := range v.Hints {
 		fmt.Fprintln(out, "Hint:", terminalSafe(hint))
 	}
 	fmt.Fprintln(out)
 	err := printMembers(out, v.Members)
+	if releases := agentReleases(v.Members); releases != "" {
+		fmt.Fprintf(out, "\n%s\n", releases)
+	}
 	if v.Checked != "" {
 		fmt.Fprintf(out, "\n%s\n", terminalSafe(v.Checked))
 	}
@@ -106,7 +112,7 @@ func printMembers(out io.Writer, members []memberView) error {
 			if r.MemoryLimit > 0 {
 				memory += fmt.Sprint("/", r.MemoryLimit>>20)
 			}
-			figures = fmt.Sprintf("%d\t%s MiB\t%d\t%s", m.Lag, memory, len(r.Agents), terminalSafe(r.Version))
+			figures = fmt.Sprintf("%d\t%s MiB\t%d\t%s", m.Lag, memory, len(m.workingAgents()), terminalSafe(r.Version))
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", terminalSafe(m.ID), terminalSafe(cmp.Or(m.Address, "-")), m.role(), m.state(), figures)
 	}

@@ -15,10 +15,13 @@ func TestStatusTable(t *testing.T) {
 	var view clusterView
 	if err := json.Unmarshal([]byte(`{"health": {"level": "warning", "summary": "b is down.", "remedy": "Restart it.", "findings": [
 		{"summary": "b is down."}, {"level": "warning", "summary": "Memory is 85% full.", "remedy": "Add some."}]},
-		"hints": ["\u001b[2J"], "members": [
-		{"id": "a", "address": "a:6379", "up": true, "leader": true, "voter": true, "report": {"version": "1", "memory": 3145728, "memoryLimit": 8388608, "agents": [{}]}},
+		"failuresTolerated": 1, "hints": ["\u001b[2J"], "members": [
+		{"id": "a", "address": "a:6379", "up": true, "leader": true, "voter": true, "report": {"version": "1", "memory": 3145728, "memoryLimit": 8388608, "agents": [
+			{"name": "app1", "user": "shop", "state": "up", "release": "1"}, {"name": "app1", "user": "blog", "state": "up", "release": "1"},
+			{"name": "app2", "state": "full", "release": "1"}, {"name": "app3", "state": "silent", "release": "1"},
+			{"name": "app4", "state": "up"}]}},
 		{"id": "b", "voter": true, "report": {"version": "1"}},
-		{"id": "c", "address": "c:6379", "up": true, "voter": true, "lag": 7, "report": {"version": "\u001b[2J"}},
+		{"id": "c", "address": "c:6379", "up": true, "voter": true, "lag": 7, "report": {"agents": [{}], "version": "\u001b[2J"}},
 		{"id": "d", "address": "d:6379", "up": true, "diverged": true},
 		{"id": "e", "voter": true, "state": "silent"}]}`), &view); err != nil {
 		t.Fatal(err)
@@ -28,14 +31,17 @@ func TestStatusTable(t *testing.T) {
 	const want = `b is down.
 Restart it.
 Also (warning): Memory is 85% full. Add some.
+Voters that can still fail: 1.
 Hint: "\x1b[2J"
 
 ID  ADDRESS  ROLE       STATE        LAG  MEMORY   AGENTS  VERSION
-a   a:6379   leader     up           0    3/8 MiB  1       1
+a   a:6379   leader     up           0    3/8 MiB  3       1
 b   -        voter      down         -    -        -       -
-c   c:6379   voter      up           7    0 MiB    0       "\x1b[2J"
+c   c:6379   voter      up           7    0 MiB    1       "\x1b[2J"
 d   d:6379   non-voter  quarantined  -    -        -       -
 e   -        voter      silent       -    -        -       -
+
+Agents: 2 of release 1; 1 of release 0.5.0 or earlier; 1 of unknown release, at nodes that do not report it.
 `
 	if out.String() != want {
 		t.Errorf("got\n%swant\n%s", &out, want)
