@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"holdfast/fsm/session"
 )
@@ -115,8 +116,18 @@ func namespaceOf(key string) string {
 	}
 	colon := strings.IndexByte(key[1:min(len(key), longest)], ':')
 	namespace := key[:colon+2]
-	if colon < 0 || len(namespace) > shorterThanIDs && strings.ContainsAny(namespace, "0123456789") {
+	if colon < 0 || len(namespace) > shorterThanIDs && !isMadeOfWords(namespace) {
 		return ""
 	}
 	return strings.Clone(namespace)
+}
+
+// isMadeOfWords reports whether a name has no digit, has letters of only one case, and has no run of letters that is
+// longer than a word. A random id is practically never like that.
+func isMadeOfWords(name string) bool {
+	const longestWord = 15
+	words := strings.FieldsFunc(name, func(r rune) bool { return !unicode.IsLetter(r) })
+	hasOneCase := name == strings.ToLower(name) || name == strings.ToUpper(name)
+	isLong := func(word string) bool { return len(word) > longestWord }
+	return hasOneCase && !strings.ContainsAny(name, "0123456789") && !slices.ContainsFunc(words, isLong)
 }
