@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/fsm"
 	"holdfast/internal/errcode"
 )
 
@@ -74,6 +75,10 @@ func (r *request) may(command string) error {
 }
 
 func (r *request) userName() string { return cmp.Or(r.name, "default") }
+
+// aclUser returns the request's ACL user, or nil for a default user that only the node's flags define, which may do
+// everything.
+func (r *request) aclUser() *fsm.User { return r.console.Node.Users().Get(r.userName()) }
 
 // authenticated restricts a handler to ACL users, identified by HTTP basic authentication or by the login cookie. It
 // checks the password on every request, so a login ends when the password is changed or the user is disabled or

@@ -49,6 +49,9 @@ type Console struct {
 	logins      logins
 	reportCache reportCache
 	history     history
+	userRates   userRates                     // of this node
+	load        cached[map[string][]userRate] // the answers to pollLoad
+	memory      cached[object]
 	own         atomic.Pointer[report] // this node's prepared report for the other consoles: see refresh
 	refreshing  atomic.Bool
 
@@ -92,6 +95,8 @@ func (c *Console) routes() {
 		"POST /api/v1/me":               me,
 		"GET /api/v1/cluster":           describeCluster,
 		"GET /api/v1/history":           showHistory,
+		"GET /api/v1/load":              showLoad,
+		"GET /api/v1/memory":            showMemory,
 		"GET /api/v1/sessions":          countSessions,
 		"GET /api/v1/sessions/list":     listSessions,
 		"GET /api/v1/sessions/detect":   detectFrameworks,

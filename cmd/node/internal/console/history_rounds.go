@@ -31,6 +31,7 @@ func (c *Console) recordRounds() {
 		now := round{sessions: c.tally(), members: len(s.Members)}
 		now.samples = poll[sample](c, pollSample, since, sampleTimeout)
 		c.history.add(now)
+		c.userRates.current(c.Server.LoadByUser)
 		since = startOfMinute(now.sessions.At) - minuteMillis
 		if len(now.samples) > answers {
 			since = 0 // a node that has begun to answer may know any minute better

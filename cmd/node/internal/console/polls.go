@@ -10,6 +10,7 @@ import (
 const (
 	pollSample byte = iota + 1 // a time in Unix milliseconds -> sample, with the completed minutes since that time
 	pollHeard                  // hashes of agents -> those that the node hears: see resp.Server.WatchAgents
+	pollLoad                   // nothing -> the userRate of the busiest ACL users
 )
 
 // answerPoll answers a poll from any node's console, including this one's.
@@ -24,6 +25,8 @@ func (c *Console) answerPoll(question []byte) []byte {
 		answer = c.sample(since)
 	case question[0] == pollHeard && json.Unmarshal(question[1:], &hashes) == nil:
 		answer = c.Server.HeardAgents(hashes)
+	case question[0] == pollLoad:
+		answer = c.userRates.current(c.Server.LoadByUser)
 	default:
 		return nil
 	}

@@ -75,6 +75,23 @@ export async function fill(element, load) {
 const turns = new WeakMap()
 
 /**
+ * Calls update now, and then at an interval while the page is visible and the previous call has ended.
+ * @param {number} interval in milliseconds
+ * @param {AbortSignal} signal ends the calls
+ * @param {() => Promise<unknown>} update
+ */
+export function every(interval, signal, update) {
+  let busy = false
+  const call = () => {
+    busy = true
+    update().finally(() => { busy = false })
+  }
+  const timer = setInterval(() => busy || document.hidden || call(), interval)
+  signal.addEventListener('abort', () => clearInterval(timer))
+  call()
+}
+
+/**
  * Opens a modal dialog.
  * @param {string} title
  * @param {...import('./dom.js').Child} children

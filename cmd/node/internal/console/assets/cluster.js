@@ -2,6 +2,8 @@
 import { ask, hasRight, may, post, whyNot } from './api.js'
 import { chart } from './chart.js'
 import { button, bytes, card, code, count, duration, empty, h, loading, number, render, table, time } from './dom.js'
+import { perSecond, trafficHistory } from './history.js'
+import { loadCard, memoryCard } from './load.js'
 import { historyTime, watched } from './watch.js'
 
 /** @typedef {import('./watch.js').Member} Member */
@@ -13,14 +15,16 @@ export function clusterView(signal) {
   const health = h('div', { role: 'status' }, loading())
   const [nodes, timeline, agents, backup] = [h('div.nodes'), h('div'), h('div'), h('div')]
   const notices = h('div.stack')
-  const throughput = chart({ names: ['commands per second'], format: (n) => number(n, n < 10 ? 1 : 0), signal })
-  const latency = chart({ names: ['median', '99th percentile'], format: duration, signal })
+  const throughput = chart({ series: [{ name: 'commands per second', colour: 0, shape: 'area' }], format: perSecond, signal, height: 160 })
+  const latency = chart({
+    series: [{ name: 'median', colour: 0, shape: 'area' }, { name: '99th percentile', colour: 1 }], format: duration, signal, height: 160,
+  })
+  const day = trafficHistory(signal)
 
   function update() {
     const { cluster, history } = watched
     if (!cluster) return
-    const { level, summary, remedy } = cluster.health
-    render(health, h(`div.health.${level}`, {}, h('div', {}, h('strong', {}, summary), remedy && h('p', {}, remedy))))
+    render(health, verdict(cluster))
     const hints = cluster.hints?.map((hint) => card('Hint', h('p', {}, hint)))
     render(notices, hints, cluster.migration && migrationCard(cluster.migration, cluster.at))
     render(nodes, cluster.members.map((m) => node(m, cluster.at)))
@@ -34,14 +38,32 @@ export function clusterView(signal) {
     const from = Math.max(cluster.at - historyTime, Math.min(history[0]?.at ?? Infinity, cluster.at - 30_000))
     const marks = cluster.events.filter((e) => e.kind === 'election' && e.cause !== 'start')
       .map((e) => ({ at: e.at, label: `${e.node} leads · ${duration(e.waited)}` }))
-    throughput.show(history.map((t) => [t.at, t.rate]), from, cluster.at, marks)
-    latency.show(history.map((t) => [t.at, t.p50, t.p99]), from, cluster.at, marks)
+    throughput.show({ rows: history.map((t) => [t.at, t.rate]), from, to: cluster.at, marks })
+    latency.show({ rows: history.map((t) => [t.at, t.p50, t.p99]), from, to: cluster.at, marks })
   }
   addEventListener('cluster', update, { signal })
   update()
   return [health, notices, nodes,
-    h('div.columns', {}, card('Throughput', throughput.element), card('Latency', latency.element)),
-    h('div.columns', {}, card('Timeline', timeline), h('div.stack', {}, card('Agents', agents), card('Backup', backup)))]
+    h('div.columns', {}, card('Throughput', throughput.element, day.throughput), card('Latency', latency.element, day.latency)),
+    h('div.columns', {}, card('Timeline', timeline), loadCard(signal)),
+    card('Agents', agents),
+    h('div.columns', {}, memoryCard(signal), card('Backup', backup))]
+}
+
+/**
+ * Shows the health with all findings. A finding takes the place of the summary that says how many voters can fail, so that gets a line of
+ * its own. The summary says it already if none can.
+ * @param {import('./watch.js').Cluster} cluster
+ */
+function verdict({ health, members, failuresTolerated }) {
+  const leader = members.find((m) => m.leader)
+  const voters = members.filter((m) => m.voter).length
+  const tolerance = failuresTolerated > 0 ? `any ${failuresTolerated} of the ${voters} voters can fail` : voters === 1 && 'the cluster survives no failure'
+  const others = health.findings.slice(1).map((f) => h('li', {}, h('b', {}, f.summary), ` ${f.remedy}`))
+  return h(`div.health.${health.level}`, {}, h('div', {},
+    h('strong', {}, health.summary), health.remedy && h('p', {}, health.remedy),
+    others.length > 0 && h('ul', { 'aria-label': 'Further findings' }, others),
+    health.findings.length > 0 && leader && tolerance && h('p.tolerance', {}, `${leader.id} leads, and ${tolerance}.`)))
 }
 
 /**
@@ -106,6 +128,7 @@ function migrationCard(m, now) {
 
 /** @param {Change} e */
 function change(e) {
+  if (e.kind === 'slow' || e.kind === 'slow_ended') return slowness(e)
   const before = e.previous || 'The leader'
   /** @type {Record<string, string>} */
   const words = {
@@ -118,6 +141,15 @@ function change(e) {
   return h(failed ? 'li.failed' : 'li', {},
     h('div', {}, h('strong', {}, `${e.node} ${words[e.kind] ?? e.kind}`), h('p', {}, cause, e.term > 0 && ` · term ${e.term}`)),
     h('div.when', {}, time(e.at), e.waited > 0 && h('p', {}, 'writes waited ', h('b', {}, duration(e.waited)))))
+}
+
+/** @param {Change} e */
+function slowness(e) {
+  const began = e.kind === 'slow'
+  const resource = { disk: 'the disks', network: 'the network', processor: 'the processor' }[e.cause] ?? e.cause
+  return h(began ? 'li.failed' : 'li', {},
+    h('div', {}, h('strong', {}, began ? `Commands became slow because of ${resource}` : 'Commands are fast again'), h('p', {}, e.detail)),
+    h('div.when', {}, time(e.at), e.waited > 0 && h('p', {}, 'slow for ', h('b', {}, duration(e.waited)))))
 }
 
 const maxAgentRows = 100 // The table is redrawn with every report, and a fleet has thousands of hosts.

@@ -78,11 +78,17 @@ export function form(kind, submit, ...children) {
   return h(`form.${kind}`, { method: 'post', onsubmit }, children)
 }
 
-/** @type {(name: string, columns: string[], rows: Child[][]) => HTMLElement} */
+/**
+ * Returns a table. Where one with many columns lacks the room, the style sheet shows each row as a block of labelled cells.
+ * @type {(name: string, columns: string[], rows: Child[][]) => HTMLElement}
+ */
 export const table = (name, columns, rows) =>
-  h('div.scroll', { tabindex: '0', role: 'group', 'aria-label': name }, h('table', {},
+  h('div.scroll', { tabindex: '0', role: 'group', 'aria-label': name }, h(columns.length > 3 ? 'table.many' : 'table', {},
     h('thead', {}, h('tr', {}, columns.map((column) => h('th', { scope: 'col' }, column)))),
-    h('tbody', {}, rows.map((row) => h('tr', {}, row.map((cell) => h('td', {}, cell)))))))
+    h('tbody', {}, rows.map((row) => h('tr', {}, row.map((cell, i) => h(isShort(cell) ? 'td.short' : 'td', { 'data-label': columns[i] }, cell)))))))
+
+/** @param {Child} cell one that is short, such as a figure with its unit, stays on one line */
+const isShort = (cell) => typeof cell === 'string' && cell.length <= 14
 
 /** @param {string} text */
 export const code = (text) => h('code', {}, text)
@@ -108,10 +114,14 @@ export function duration(ms) {
   return `${number(ms / size, ms < 1 ? 2 : ms / size < 10 ? 1 : 0)} ${unit}`
 }
 
-/** @param {number} at Unix milliseconds */
-export function time(at) {
+/**
+ * @param {number} at Unix milliseconds
+ * @param {'second' | 'minute'} [precision]
+ */
+export function time(at, precision = 'second') {
   const date = new Date(at)
   if (Number.isNaN(date.getTime())) return h('span', {}, 'in the far future') // a deadline can lie beyond JavaScript's dates
   const day = date.toDateString() === new Date().toDateString() ? '' : `${date.toLocaleDateString('en', { month: 'short', day: 'numeric' })}, `
-  return h('time', { datetime: date.toISOString(), title: date.toISOString() }, day + date.toLocaleTimeString('en', { hourCycle: 'h23' }))
+  const clock = date.toLocaleTimeString('en', { hourCycle: 'h23' }).slice(0, precision === 'minute' ? 5 : 8)
+  return h('time', { datetime: date.toISOString(), title: date.toISOString() }, day + clock)
 }

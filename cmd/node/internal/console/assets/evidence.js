@@ -1,6 +1,6 @@
 // @ts-check
 // What the session policies find in the keys, and what their fences have done.
-import { ask, fill, get, may, post, whyNot } from './api.js'
+import { ask, every, fill, get, may, post, whyNot } from './api.js'
 import { button, card, code, empty, field, form, h, hint, loading, number, table, time } from './dom.js'
 
 /**
@@ -41,15 +41,12 @@ export function evidence(signal) {
 function polled(route, show, signal) {
   const element = h('div.stack', {}, loading())
   let shown = ''
-  const update = async () => {
+  every(2000, signal, async () => {
     const answer = get(route)
     const text = await answer.then(JSON.stringify, String)
     if (text !== shown) await fill(element, () => answer.then(show))
     shown = text
-  }
-  const timer = setInterval(() => document.hidden || update(), 2000)
-  signal.addEventListener('abort', () => clearInterval(timer))
-  update()
+  })
   return element
 }
 

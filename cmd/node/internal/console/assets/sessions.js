@@ -1,7 +1,7 @@
 // @ts-check
-import { ask, copyWarning, fill, get, may, post, whyNot } from './api.js'
-import { chart } from './chart.js'
+import { ask, copyWarning, every, fill, get, may, post, whyNot } from './api.js'
 import { evidence } from './evidence.js'
+import { sessionHistory } from './history.js'
 import { policies } from './policies.js'
 import { button, card, code, count, empty, field, form, h, hint, loading, number, table, time } from './dom.js'
 
@@ -9,7 +9,6 @@ import { button, card, code, count, empty, field, form, h, hint, loading, number
  * @typedef {{handle: string, prefix: string, db: number, began: number, seen: number, expires: number | null,
  *   'predates-policy'?: number}} Session
  * @typedef {{unreadable: number, doubt?: string, gaps?: string[], notes?: string[], exempt?: string[], checked?: string}} Coverage
- * @typedef {{at: number, logins: number, endings: number, dropped: number}} Minute
  */
 
 /** @param {AbortSignal} signal */
@@ -35,23 +34,16 @@ const tileTexts = [
 /** @param {AbortSignal} signal */
 function figures(signal) {
   const tiles = h('div', {}, loading())
-  const minutes = chart({ names: ['logins', 'logouts and other endings', 'late writes dropped'], format: (n) => number(n, 1), signal, bars: true })
-  const update = () => fill(tiles, async () => {
+  every(2000, signal, () => fill(tiles, async () => {
     const s = await get('sessions')
-    /** @type {Minute[]} */
-    const all = s.minutes
-    const now = all.at(-1)?.at ?? Date.now()
-    minutes.show(all.map((m) => [m.at, m.logins, m.endings, m.dropped]), Math.min(all[0]?.at ?? now, now - 15 * 6e4), now + 6e4)
     return [h('dl.tiles', {}, tileTexts.map(([field, name, meaning]) =>
       h('div.card', {}, h('dt', {}, name), h('dd', {}, number(s[field])), h('dd.meaning', {}, meaning)))),
     s.indexing && h('p.muted', {}, 'Existing keys are being indexed, so these figures are incomplete.'),
     s.unreadable > 0 && h('p.muted', {}, `${count(s.unreadable, 'value')} cannot be read, and a revoke by user may miss them.`)]
-  })
-  const timer = setInterval(() => document.hidden || update(), 2000)
-  signal.addEventListener('abort', () => clearInterval(timer))
-  update()
-  return [tiles, card('Per minute',
-    hint('A session ends by a logout, a revoke, or a limit that a policy sets. The figures above the chart are for the current minute.'), minutes.element)]
+  }))
+  return [tiles, card('Logins and endings',
+    hint('The bars count ended sessions by cause. A session that goes on under a new id has not ended. Shaded periods have no figures.'),
+    h('div.day', {}, sessionHistory(signal)))]
 }
 
 /** @type {(unreadable: number) => string} */

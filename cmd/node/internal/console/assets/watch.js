@@ -14,7 +14,8 @@ import { h, part, render } from './dom.js'
  * @typedef {{at: number, kind: string, node: string, term: number, previous: string, cause: string, detail: string, waited: number}} Change
  * @typedef {{at: number, rate: number | null, p50: number | null, p99: number | null}} Traffic
  * @typedef {{phase: string, source: string, keys: number, at: number}} Migration
- * @typedef {{at: number, health: {level: string, summary: string, remedy: string}, members: Member[], events: Change[], hints?: string[],
+ * @typedef {{level: string, summary: string, remedy: string}} Finding
+ * @typedef {{at: number, health: Finding & {findings: Finding[]}, members: Member[], events: Change[], hints?: string[],
  *   failuresTolerated: number, traffic: Traffic | null, migration: Migration | null, copy: boolean}} Cluster
  */
 
