@@ -73,6 +73,9 @@ func describeCluster(r *request) (any, error) {
 		}
 		if own, ok := reports[m.ID]; ok {
 			own.Latency = status.Histogram{}
+			if r.Form.Get("agents") == "0" {
+				own.Agents = nil
+			}
 			// number of committed log entries that this member does not yet know to be committed
 			unknown := max(reports[s.LeaderID].Commit, own.Commit) - own.Commit
 			shown.Report = &own

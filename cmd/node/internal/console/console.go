@@ -52,6 +52,7 @@ type Console struct {
 	userRates   userRates                     // of this node
 	load        cached[map[string][]userRate] // the answers to pollLoad
 	memory      cached[object]
+	fleet       cached[fleet]
 	own         atomic.Pointer[report] // this node's prepared report for the other consoles: see refresh
 	refreshing  atomic.Bool
 
@@ -95,6 +96,7 @@ func (c *Console) routes() {
 		"POST /api/v1/me":               me,
 		"GET /api/v1/cluster":           describeCluster,
 		"GET /api/v1/history":           showHistory,
+		"GET /api/v1/agents":            listAgents,
 		"GET /api/v1/load":              showLoad,
 		"GET /api/v1/memory":            showMemory,
 		"GET /api/v1/sessions":          countSessions,

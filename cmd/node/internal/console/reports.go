@@ -56,6 +56,8 @@ type report struct {
 	Scheduled *scheduled `json:"scheduled"` // the state of the scheduled backups; nil without a schedule
 
 	Latency status.Histogram `json:"latency,omitzero"` // command latencies; sent between nodes, but removed from API responses
+
+	stale bool // the node has not answered the last broadcast
 }
 
 type backup struct {
@@ -160,6 +162,7 @@ func (c *Console) collectReports(members []status.Member) (map[string]report, *t
 		if r, ok := answers[m.ID]; ok {
 			reports[m.ID] = r
 		} else if r, ok := s.reports[m.ID]; ok {
+			r.stale = true
 			reports[m.ID] = r
 		}
 	}

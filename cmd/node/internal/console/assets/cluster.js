@@ -1,7 +1,8 @@
 // @ts-check
+import { agentsCard } from './agents.js'
 import { ask, hasRight, may, post, whyNot } from './api.js'
 import { chart } from './chart.js'
-import { button, bytes, card, code, count, duration, empty, h, loading, number, render, table, time } from './dom.js'
+import { button, bytes, card, code, count, duration, empty, h, loading, number, render, time } from './dom.js'
 import { perSecond, trafficHistory } from './history.js'
 import { loadCard, memoryCard } from './load.js'
 import { historyTime, watched } from './watch.js'
@@ -13,7 +14,7 @@ import { historyTime, watched } from './watch.js'
 export function clusterView(signal) {
   if (!may('info')) return [card('Health', whyNot('info'))]
   const health = h('div', { role: 'status' }, loading())
-  const [nodes, timeline, agents, backup] = [h('div.nodes'), h('div'), h('div'), h('div')]
+  const [nodes, timeline, backup] = [h('div.nodes'), h('div'), h('div')]
   const notices = h('div.stack')
   const throughput = chart({ series: [{ name: 'commands per second', colour: 0, shape: 'area' }], format: perSecond, signal, height: 160 })
   const latency = chart({
@@ -33,7 +34,6 @@ export function clusterView(signal) {
     render(timeline, lost || cluster.events.length
       ? h('ol.timeline', { tabindex: '0', 'aria-label': 'Events, newest first' }, lost, cluster.events.toReversed().map(change))
       : empty('Nothing has happened yet'))
-    render(agents, agentTable(cluster.members))
     render(backup, scheduledBackup(cluster.members), archivedLog(cluster.members), lastBackup(cluster.members), offer('sync', 'Download a backup', download))
     const from = Math.max(cluster.at - historyTime, Math.min(history[0]?.at ?? Infinity, cluster.at - 30_000))
     const marks = cluster.events.filter((e) => e.kind === 'election' && e.cause !== 'start')
@@ -46,7 +46,7 @@ export function clusterView(signal) {
   return [health, notices, nodes,
     h('div.columns', {}, card('Throughput', throughput.element, day.throughput), card('Latency', latency.element, day.latency)),
     h('div.columns', {}, card('Timeline', timeline), loadCard(signal)),
-    card('Agents', agents),
+    agentsCard(signal),
     h('div.columns', {}, memoryCard(signal), card('Backup', backup))]
 }
 
@@ -150,20 +150,6 @@ function slowness(e) {
   return h(began ? 'li.failed' : 'li', {},
     h('div', {}, h('strong', {}, began ? `Commands became slow because of ${resource}` : 'Commands are fast again'), h('p', {}, e.detail)),
     h('div.when', {}, time(e.at), e.waited > 0 && h('p', {}, 'slow for ', h('b', {}, duration(e.waited)))))
-}
-
-const maxAgentRows = 100 // The table is redrawn with every report, and a fleet has thousands of hosts.
-
-/** @param {Member[]} members */
-function agentTable(members) {
-  const nodes = members.filter((m) => m.up).map((m) => ({ id: m.id, agents: m.report?.agents || [] }))
-  const all = nodes.flatMap((n) => n.agents.map((a) => ({ ...a, node: n.id })))
-  if (!all.length) return empty('No agent is connected', 'Run holdfast agent beside an application to hide failovers from it.')
-  const rows = all.slice(0, maxAgentRows)
-    .map((a) => [code(a.host), a.node, a.distance ? `${number(a.distance, 2)} ms` : 'unknown', a.user, a.connections])
-  const totals = nodes.map((n) => `${number(n.agents.length)} at ${n.id}`).join(', ')
-  return h('div', {}, table('Agents by host', ['Host', 'Node', 'Round trip', 'User', 'Connections'], rows),
-    all.length > rows.length && h('p.muted', {}, `The first ${rows.length} of ${number(all.length)}: ${totals}.`))
 }
 
 /** @param {Member[]} members */

@@ -5,8 +5,7 @@ import { h, part, render } from './dom.js'
 
 /**
  * @typedef {{url: string, version: string, memory: number, memoryLimit: number, diskFree: number, diskSize: number, diskError: string,
- *   certificate: number, agents: {host: string, user: string, connections: number, distance: number}[],
- *   backup: {at: number, bytes: number, user: string} | null,
+ *   certificate: number, backup: {at: number, bytes: number, user: string} | null,
  *   scheduled: {at: number, bytes: number, name: string, error: string, archive?: Archive | null} | null}} Report
  * @typedef {{since: number, until: number, lag: number, error: string}} Archive
  * @typedef {{id: string, address: string, self: boolean, up: boolean, leader: boolean, voter: boolean, state: string, lag: number,
@@ -64,7 +63,7 @@ export async function watch() {
     if (login.user && !document.hidden) {
       let lost = false
       try {
-        if (may('info')) record(await get('cluster', {}, 3000))
+        if (may('info')) record(await get('cluster', { agents: '0' }, 3000))
         else noteState(await get('me', {}, 3000))
       } catch (error) {
         lost = error instanceof Refusal && error.code === 'OFFLINE'
