@@ -12,7 +12,7 @@ const colour = (name) => getComputedStyle(document.documentElement).getPropertyV
  * @typedef {{at: number, label: string}} Mark
  * @typedef {{name: string, colour: number, shape?: 'area' | 'bar'}} Series a line by default; bars are stacked, the last one lowest
  * @typedef {{rows: Row[], from: number, to: number, marks?: Mark[], gaps?: number[][], step?: number}} Data
- *   gaps are the periods without figures, and step is the time that a bar covers
+ *   gaps are the periods without figures, and step is the time that a row of a stepped chart covers
  * @typedef {import('./dom.js').Child} Child
  */
 
@@ -25,8 +25,8 @@ export const entry = (series, value, remark) => h(`span.series${series.colour}`,
 /**
  * Returns a chart over time, and a function that gives it data.
  * @param {{series: Series[], format: (value: number) => string, signal: AbortSignal, height?: number, stepped?: boolean,
- *   legend?: (rows: Row[], pointed?: Row) => Child[]}} options signal ends the chart. A stepped line keeps each value until the next
- *   row. The default legend has the values under the pointer, or the last ones.
+ *   legend?: (rows: Row[], pointed?: Row) => Child[]}} options signal ends the chart. In a stepped chart, each value lasts for one
+ *   step. The default legend has the values under the pointer, or the last ones.
  */
 export function chart({ series, format, signal, height = 180, stepped, legend }) {
   const figures = h('div.legend')
@@ -34,6 +34,7 @@ export function chart({ series, format, signal, height = 180, stepped, legend })
   /** @type {Data} */
   let data = { rows: [], from: 0, to: 1 }
   const hasBars = series.some((s) => s.shape === 'bar')
+  const pointsPerRow = stepped ? 2 : 1
   const font = `12px ${colour('--font')}`
   const axis = { font, stroke: () => colour('--muted'), ticks: { show: false }, grid: { stroke: () => colour('--line'), width: 1 } }
 
@@ -46,13 +47,12 @@ export function chart({ series, format, signal, height = 180, stepped, legend })
   }
 
   /** @param {InstanceType<typeof Plot>} u */
-  const showLegend = (u) => render(figures, (legend ?? currentValues)(data.rows, data.rows[u.cursor.idx ?? -1]))
+  const showLegend = (u) => render(figures, (legend ?? currentValues)(data.rows, data.rows[Math.floor((u.cursor.idx ?? -1) / pointsPerRow)]))
 
   const bars = Plot.paths.bars?.({ disp: {
     x0: { unit: 1, values: (u) => Array.from(u.data[0], (at) => at + (data.step ?? 0) * 0.1) },
     size: { unit: 1, values: () => [(data.step ?? 0) * 0.8] },
   } })
-  const line = stepped ? Plot.paths.stepped?.({ align: 1 }) : undefined
   const plot = new Plot({
     width: 300, height, ms: 1, padding: [stepped ? 10 : 20, 28, 0, 0], legend: { show: false },
     cursor: { y: false, drag: { x: false }, points: { show: !stepped } },
@@ -64,7 +64,7 @@ export function chart({ series, format, signal, height = 180, stepped, legend })
     ],
     series: [{}, ...series.map((s) => ({
       stroke: () => colour(`--series${s.colour}`), points: { show: false },
-      ...s.shape === 'bar' ? { width: 0, paths: bars } : { width: stepped ? 1.5 : 2, paths: line },
+      ...s.shape === 'bar' ? { width: 0, paths: bars } : { width: stepped ? 1.5 : 2 },
       fill: s.shape && (() => colour(`--series${s.colour}`) + (s.shape === 'area' ? '1f' : '')),
     }))],
     hooks: { drawClear: [(u) => drawGaps(u, data.gaps)], draw: [(u) => drawMarks(u, data), showLegend], setCursor: [showLegend] },
@@ -89,7 +89,9 @@ export function chart({ series, format, signal, height = 180, stepped, legend })
     show(next) {
       if (signal.aborted) return
       data = next
-      plot.setData([data.rows.map((row) => row[0]), ...series.map((_, i) => data.rows.map((row) => top(row, i)))])
+      const times = data.rows.flatMap(([at]) => [at, at + (data.step ?? 0) - 1].slice(0, pointsPerRow))
+      const heights = series.map((s, i) => data.rows.flatMap((row) => [top(row, i), s.shape === 'bar' ? null : row[i + 1]].slice(0, pointsPerRow)))
+      plot.setData([times, ...heights])
     },
   }
 }

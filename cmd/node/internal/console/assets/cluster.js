@@ -46,8 +46,8 @@ export function clusterView(signal) {
   return [health, notices, nodes,
     h('div.columns', {}, card('Throughput', throughput.element, day.throughput), card('Latency', latency.element, day.latency)),
     h('div.columns', {}, card('Timeline', timeline), loadCard(signal)),
-    agentsCard(signal),
-    h('div.columns', {}, memoryCard(signal), card('Backup', backup))]
+    h('div.columns', {}, memoryCard(signal), card('Backup', backup)),
+    agentsCard(signal)]
 }
 
 /**
