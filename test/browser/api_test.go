@@ -70,6 +70,7 @@ func TestAPI(t *testing.T) {
 		"GET slowlog", "POST slowlog/reveal", "POST keys/value?ref=" + ref, "POST keys/reveal?ref=" + ref, "POST sessions/revoke?user=u&all=1",
 		"POST policies?prefix=p&kind=cap&value=1", "POST policies/preset?name=express", "POST cluster/leader?id=n2", "POST cluster/forget?id=n2", "POST backup",
 		"GET backups", "POST backups", "POST policies/delete?prefix=p&kind=cap",
+		"GET history", "GET load", "GET memory", "GET agents",
 		"GET sessions/stats", "GET sessions/dropped", "POST sessions/explain?key=k", "POST sessions/unfence?user=u",
 	} {
 		for user, want := range map[string]int{"": http.StatusUnauthorized, "nobody": http.StatusForbidden} {
@@ -80,7 +81,7 @@ func TestAPI(t *testing.T) {
 	}
 	for _, request := range []string{"GET keys?db=99", "GET keys?cursor=x", "GET keys?pattern=%zz", "GET sessions/list", "POST keys/value?ref=AAAA",
 		"POST sessions/revoke?user=u&handle=", "POST policies?kind=cap&value=1", "POST policies/preset?name=x", "POST cluster/leader?id=n9", "POST cluster/forget?id=n9",
-		"POST sessions/explain", "POST sessions/unfence", "POST sessions/unfence?handle=x", "POST sessions/revoke?user=u&all=1&block=x",
+		"GET history?since=x", "POST sessions/explain", "POST sessions/unfence", "POST sessions/unfence?handle=x", "POST sessions/revoke?user=u&all=1&block=x",
 	} {
 		if status, body := call(t, n, "default", request); status != http.StatusBadRequest {
 			t.Errorf("%s: %d %s, want 400", request, status, body)

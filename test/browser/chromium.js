@@ -48,7 +48,7 @@ export async function logIn(user, password) {
 
 let looks = 0
 
-// Runs axe-core, in the two schemes and widths by turns, and looks for markup that became elements.
+// Runs axe-core, in the two schemes and widths by turns, and looks for cut tables and for markup that became elements.
 export async function check(name) {
   const look = async (colorScheme, size) => {
     await page.emulateMedia({ colorScheme })
@@ -61,6 +61,10 @@ export async function check(name) {
       await page.screenshot({ path: `${process.env.SCREENSHOTS}/${name}-${scheme}-${size.width}.png`, fullPage: true })
     }
   }
+  await look('light', narrow)
+  const cutTables = await page.evaluate(() =>
+    [...document.querySelectorAll('.scroll')].filter((table) => table.scrollWidth > table.clientWidth).map((table) => table.ariaLabel))
+  for (const table of cutTables) problems.push(`${name}: the table "${table}" is cut on a phone`)
   await look(looks % 2 ? 'dark' : 'light', looks++ % 3 === 1 ? narrow : wide)
   if (!await page.evaluate(() => 'axe' in window)) await page.evaluate(axe.source)
   const { violations } = await page.evaluate(() => window.axe.run({ resultTypes: ['violations'], preload: false }))

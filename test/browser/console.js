@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
+import { hostname } from 'node:os'
 import { agree, check, cluster, context, dialog, logIn, page, press, redis, region, run, sees, urls, visit } from './chromium.js'
 
 const markup = '<img src=x onerror=alert(1)><b id=injected>'
@@ -17,6 +18,7 @@ const steps = {
     await logIn('', 'secret')
     await sees('Healthy')
     await sees('127.0.0.1', region('Agents'))
+    await sees(hostname(), region('Agents'))
   },
 
   async 'sessions'() {
@@ -159,6 +161,8 @@ const steps = {
   async 'failover'() {
     await sees(/^[1-9][\d,.]* commands per second$/)
     await sees(/^[\d,.]+ m?s 99th percentile$/)
+    await sees('default', region('Load by ACL user'))
+    await sees('page:', region('Memory by prefix'))
     if (process.env.SCREENSHOTS) await page.waitForTimeout(12_000)
     const leader = await cluster('leader')
     const victim = leader === 'n1' ? 'n2' : leader // on a busy machine, leadership can move by itself
