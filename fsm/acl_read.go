@@ -2,7 +2,7 @@ package fsm
 
 import "slices"
 
-// ReadAs returns the command line of a SESSION LIST, SESSION COUNT or SCAN with the option that applies the permissions of
+// ReadAs returns the command line of a SESSION LIST, COUNT or HISTORY, or of a SCAN, with the option that applies the permissions of
 // the named ACL user, which needs cluster version 7. The line can then run as a read, although a read has no
 // Request.User. ok is false for other commands.
 func (c *Command) ReadAs(args [][]byte, user string) (_ [][]byte, ok bool) {

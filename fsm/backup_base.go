@@ -34,7 +34,7 @@ func LoadBase(r io.Reader) (m *Machine, isBase bool, err error) {
 
 // Detach prepares the state for bootstrapping a new cluster, by dropping everything that a full backup omits. It
 // first finishes the large revokes, so that the cluster has their whole effect. A non-empty note becomes the value of
-// RestoreNoteSetting.
+// RestoreNoteSetting, and adds the restore to the history of sessions.
 func (m *Machine) Detach(note string) {
 	m.finishJobs()
 	m.jobs = sessionJobs{}
@@ -56,6 +56,7 @@ func (m *Machine) Detach(note string) {
 	}
 	if note != "" {
 		m.settings.set(RestoreNoteSetting, note)
+		m.recordRestore()
 	}
 	m.clusterID = ""
 	m.countQuotas()

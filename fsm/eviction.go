@@ -1,6 +1,10 @@
 package fsm
 
-import "math"
+import (
+	"math"
+
+	"holdfast/fsm/internal/endings"
+)
 
 const (
 	maxEvictions = 4096 // keys that one entry evicts at most; if that is not enough, the following entries continue
@@ -71,7 +75,7 @@ func (m *Machine) evictKey(db int, s slot) {
 		return
 	}
 	m.dbs[db].delete(s.hash, s.keyBytes(), m.epoch)
-	m.sessionLost(db, s)
+	m.sessionLost(db, s, endings.Eviction)
 	m.evicted++
 	m.signalModifiedByStore(db, s.keyBytes())
 	m.emit(db, evictedEvent, "evicted", s.key())

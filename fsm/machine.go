@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"holdfast/fsm/internal/endings"
 	"holdfast/fsm/lua"
 	"holdfast/fsm/luav1"
 )
@@ -68,6 +69,7 @@ type Machine struct {
 	sample    writeSample
 
 	sessionEvictions sessionEvictions
+	historyLimits    endings.Limits // the limits of the history of endings; set by applySettings
 
 	requestLimits requestLimits  // parsed settings that limit one request; set by applySettings
 	migration     migrationRules // what the phase of a migration from Redis allows; set by applySettings

@@ -1,6 +1,10 @@
 package fsm
 
-import "cmp"
+import (
+	"cmp"
+
+	"holdfast/fsm/internal/endings"
+)
 
 // Budgets for reaping (deleting) expired keys and fields. They apply separately to expired fences, and to the sessions
 // that checks of the policy CAP visit.
@@ -154,7 +158,7 @@ func (m *Machine) reapFields(db int, first timedHash, limit int) int {
 // reportExpiredKey updates the counters and the session index, and emits the events, for a key that was deleted because
 // it or its last field had expired.
 func (m *Machine) reportExpiredKey(db int, s slot) {
-	m.sessionLost(db, s)
+	m.sessionLost(db, s, endings.TTL)
 	if s.deadline != 0 && s.deadline <= m.clock {
 		m.expired++
 		m.signalModifiedByStore(db, s.keyBytes())
@@ -186,8 +190,10 @@ func (m *Machine) NextDeadline() (deadline Millis, ok bool) {
 	if timeout := m.waiters.deadline(); timeout != 0 && (deadline == 0 || timeout-m.setBack < deadline) {
 		deadline = timeout - m.setBack
 	}
-	if next := m.nextMaintenance(); next != 0 && (deadline == 0 || next < deadline) {
-		deadline = next
+	for _, next := range []Millis{m.nextMaintenance(), m.nextHistoryDeadline()} {
+		if next != 0 && (deadline == 0 || next < deadline) {
+			deadline = next
+		}
 	}
 	return deadline, deadline != 0
 }

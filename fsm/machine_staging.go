@@ -96,6 +96,7 @@ func (tx *Tx) stage(r *Request) Reply {
 			_, part := decodeRequest(&wire.Decoder{Buf: p.request}, &scratch{})
 			r.Calls = append(r.Calls, part.Calls...)
 			r.User = cmp.Or(r.User, part.User)
+			r.Author = cmp.Or(r.Author, part.Author)
 		}
 		tx.work += stagedCallWork * len(r.Calls) // the work limit is checked later, when the transaction's first command adds its own work
 	case !tx.mayStage(r.User, bytes):
@@ -106,7 +107,7 @@ func (tx *Tx) stage(r *Request) Reply {
 			number:      r.Stage.Number,
 			at:          m.steady(m.clock),
 			bytes:       max(bytes, minPartBytes),
-			request:     AppendRequest(make([]byte, 0, bytes), 0, Request{Calls: r.Calls, Multi: true, User: r.User, NoTouch: r.NoTouch}),
+			request:     AppendRequest(make([]byte, 0, bytes), 0, Request{Calls: r.Calls, Multi: true, User: r.User, Author: r.Author, NoTouch: r.NoTouch}),
 			user:        r.User,
 		})
 		return OK

@@ -43,7 +43,8 @@ func (m twin) sessionKeys(now fsm.Millis) (all []string) {
 	}
 	replies, _ := m.Read(now, 1, append(calls, callOf(0, "SESSION", "CHECK").Calls...))
 	for _, reply := range replies {
-		all = append(all, string(reply))
+		text, _, _ := strings.Cut(string(reply), "$5\r\nended\r\n") // version 6 has no history of endings
+		all = append(all, strings.TrimPrefix(strings.TrimPrefix(text, "%12"), "%14"))
 	}
 	return append(all, fmt.Sprint(m.Memory().Used, " bytes"))
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"holdfast/fsm/internal/endings"
 	"holdfast/fsm/session"
 )
 
@@ -66,7 +67,7 @@ func (tx *Tx) trimToCap(counted []liveSession) (kept []liveSession) {
 			counts[in]++
 			kept = append(kept, s)
 		} else {
-			tx.m.endSession(s.db, s.rule, s.Record, s.slot)
+			tx.m.endSession(s.db, s.rule, s.Record, s.slot, ending{cause: endings.Cap, at: tx.now})
 		}
 	}
 	return kept

@@ -132,7 +132,7 @@ func sessionExplainCommand(tx *Tx, args [][]byte) (Reply, error) {
 	state, user, reason := "other", "", "no session policy has a prefix and a shape that fit the key"
 	switch {
 	case s.rule == nil:
-		s.rule = new(session.Rule)
+		s.rule = &noRule
 	case s.slot.missing():
 		state, reason = "missing", "the key does not exist"
 	default:
@@ -148,7 +148,11 @@ func sessionExplainCommand(tx *Tx, args [][]byte) (Reply, error) {
 		user = string(found.User)
 	}
 	var b Builder
-	b.Map(7 + sessionTimes)
+	pairs, hasHistory := 7+sessionTimes, tx.since(VersionSessionHistory)
+	if hasHistory {
+		pairs += 2
+	}
+	b.Map(pairs)
 	b.namedText("handle", true, id.Handle.String())
 	b.BulkString("policies")
 	b.Append(m.policiesOf(key).reply())
@@ -159,6 +163,9 @@ func sessionExplainCommand(tx *Tx, args [][]byte) (Reply, error) {
 	b.namedText("limited-by", s.Limit != session.NoLimit, [...]string{"", "lifetime", "idle", "probation"}[s.Limit])
 	b.BulkString("fences")
 	b.fences(tx, s.rule, id)
+	if hasHistory {
+		b.keyHistory(tx, s.rule, id.Handle)
+	}
 	return b.Reply(), nil
 }
 

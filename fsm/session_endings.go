@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 
+	"holdfast/fsm/internal/endings"
 	"holdfast/fsm/session"
 )
 
@@ -12,7 +13,8 @@ const fallbackFenceMillis = 60_000
 
 // endSession ends a session on the store's initiative, as for SESSION REVOKE or the policy CAP. It sets a fence against
 // late writes even if the rule has no FENCE.
-func (m *Machine) endSession(db int, rule *session.Rule, r session.Record, s slot) {
+func (m *Machine) endSession(db int, rule *session.Rule, r session.Record, s slot, why ending) {
+	m.recordEnding(db, rule, r, why)
 	duration := cmp.Or(rule.Fence, fallbackFenceMillis)
 	m.fence(db, rule, r, duration, true)
 	if kept := m.removeSession(db, rule, r, s); kept {
@@ -20,11 +22,8 @@ func (m *Machine) endSession(db int, rule *session.Rule, r session.Record, s slo
 	}
 }
 
-// removeSession is endSession without the fence. It reports whether the key is kept, which Spring Session needs.
+// removeSession is endSession without the fence and the entry in the history. It reports whether the key is kept, which Spring Session needs.
 func (m *Machine) removeSession(db int, rule *session.Rule, r session.Record, s slot) (kept bool) {
-	if r.User != session.Nobody {
-		m.tally(&m.sessions.totals.Endings)
-	}
 	if m.isIndexedBySpring(db, rule, s) {
 		m.leaveSpringIndex(db, rule, s)
 		kept = m.endAsSpringDoes(db, rule, s)
@@ -43,10 +42,10 @@ func (m *Machine) deleteKey(db int, id session.ID, s slot) {
 	m.emit(db, genericEvent, "del", s.key())
 }
 
-// sessionLost updates the session index after a key has expired or was evicted. It sets a fence only if a LIFETIME or
-// IDLE limit has ended the session. After the application's own TTL, an in-flight request may legitimately save the
-// session again.
-func (m *Machine) sessionLost(db int, s slot) {
+// sessionLost updates the session index after a key has expired or was evicted, as the cause TTL or Eviction says. It
+// sets a fence only if a LIFETIME or IDLE limit has ended the session. After the application's own TTL, an in-flight
+// request may legitimately save the session again.
+func (m *Machine) sessionLost(db int, s slot, cause endings.Cause) {
 	if !m.sessions.on {
 		return
 	}
@@ -55,15 +54,28 @@ func (m *Machine) sessionLost(db int, s slot) {
 		return
 	}
 	r, _ := index.Delete(idOf(&s), m.rollback.add)
-	if r.User != session.Nobody {
-		m.tally(&m.sessions.totals.Endings)
+	why := ending{cause: cause, at: m.clock}
+	if s.deadline != 0 && s.deadline <= m.clock {
+		why = ending{cause: causeOfExpiry(r.Limit), at: s.deadline}
 	}
+	m.recordEnding(db, cmp.Or(rule, &noRule), r, why)
 	if rule != nil && (r.Limit == session.Lifetime || r.Limit == session.Idle) && s.deadline <= m.clock {
 		m.fence(db, rule, r, cmp.Or(rule.Fence, fallbackFenceMillis), true)
 		if m.isIndexedBySpring(db, rule, s) {
 			m.leaveSpringIndex(db, rule, s)
 		}
 	}
+}
+
+// causeOfExpiry returns why a session has ended whose deadline has passed, given the limit that has set that deadline.
+func causeOfExpiry(limit session.Limit) endings.Cause {
+	switch limit {
+	case session.Lifetime:
+		return endings.Lifetime
+	case session.Idle:
+		return endings.Idle
+	}
+	return endings.TTL
 }
 
 // fieldsLost updates the session index after some fields of a hash have expired, since one of them may have named the
@@ -75,8 +87,8 @@ func (m *Machine) fieldsLost(db int, s slot) {
 	if rule := m.ruleOf(s.key()); rule != nil && rule.Field != "" {
 		old, _ := m.dbs[db].sessions.Get(idOf(&s))
 		m.reindexKey(db, s)
-		if now, _ := m.dbs[db].sessions.Get(old.ID); old.User != session.Nobody && now.User != old.User {
-			m.tally(&m.sessions.totals.Endings)
+		if now, _ := m.dbs[db].sessions.Get(old.ID); now.User != old.User {
+			m.recordEnding(db, rule, old, ending{cause: endings.TTL, at: m.clock})
 		}
 	}
 }

@@ -154,6 +154,7 @@ func (tx *Tx) drops(k *sessionKey, use keyUse) bool {
 	}
 	if !observed {
 		m.tally(&m.sessions.totals.Dropped)
+		tx.recordDrop(k)
 	}
 	if m.since(sessionDiagnostics) {
 		m.sessions.history.Add(session.Drop{At: int64(tx.now), Handle: k.id.Handle, DB: uint8(k.db), Prefix: k.rule.Prefix,

@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 
+	"holdfast/fsm/internal/endings"
 	"holdfast/fsm/session"
 	"holdfast/fsm/session/scan"
 )
@@ -165,6 +166,6 @@ func (tx *Tx) releaseIDForLogin(k *sessionKey) {
 	tx.charge(held.Work / scanShare)
 	anonymous := k.old.User == session.Nobody && (held.Outcome == scan.None || k.next.Named)
 	if anonymous || k.old.Has(session.Unmarked) {
-		tx.m.endSession(k.db, k.rule, k.old, k.was)
+		tx.m.endSession(k.db, k.rule, k.old, k.was, tx.ending(endings.Fence))
 	}
 }

@@ -45,6 +45,7 @@ type sessionJob struct {
 
 	args     [][]byte // the revoke's command line; nil for the policy CAP
 	client   *User    // the revoke's Tx.user
+	author   string   // the revoke's Tx.author; "" with stageV7
 	stage    revokeStage
 	checking bool   // the current walk only checks the client's permissions
 	ended    uint64 // number of sessions ended so far
@@ -196,7 +197,7 @@ func (m *Machine) stepJobs() {
 		return
 	}
 	j := all.takeTurn()
-	tx := Tx{m: m, now: m.clock, user: j.client}
+	tx := Tx{m: m, now: m.clock, user: j.client, author: j.owner()}
 	finish := func() { all.running = all.running[:len(all.running)-1] }
 	if j.isCap() {
 		if done := tx.stepCap(j); done {

@@ -25,7 +25,7 @@ var jobsPart = part{
 
 // encode serializes the jobs:
 //
-//	last id | count | { job } | count | { id | owner | reply } | { position | stage }
+//	last id | count | { job } | count | { id | owner | reply } | { position | stage | author }
 //	job: id | user | group | handle | count | { kept handle } | count | { argument } | ACL user | checking | before |
 //	     walks | found | ended
 //
@@ -47,6 +47,7 @@ func (all *sessionJobs) encode() []byte {
 		if j.stage != stageV7 {
 			e.Uint(uint64(i))
 			e.Byte(byte(j.stage))
+			e.String(j.author)
 		}
 	}
 	return e.Buf
@@ -87,7 +88,7 @@ func decodeSessionJobs(data []byte) (all sessionJobs, err error) {
 	}
 	for d.Left() > 0 && d.Err == nil {
 		if i, stage := d.Uint(), revokeStage(d.Byte()); i < uint64(len(all.running)) && stage <= stageInForce {
-			all.running[i].stage = stage
+			all.running[i].stage, all.running[i].author = stage, d.String()
 		} else {
 			d.Fail()
 		}

@@ -2,11 +2,12 @@ package fsm
 
 import (
 	"cmp"
+	"math"
 	"slices"
 )
 
 func (c *Command) isSessionQuery() bool {
-	return c.Container == "SESSION" && (c.Name == "LIST" || c.Name == "COUNT")
+	return c.Container == "SESSION" && (c.Name == "LIST" || c.Name == "COUNT" || c.Name == "HISTORY")
 }
 
 func sessionQueryVersion(args [][]byte) Version {
@@ -16,20 +17,20 @@ func sessionQueryVersion(args [][]byte) Version {
 	return 0
 }
 
-// parseSessionQuery parses the user and the options of SESSION LIST or COUNT.
+// parseSessionQuery parses the user and the options of SESSION LIST, COUNT or HISTORY.
 func (tx *Tx) parseSessionQuery(args [][]byte) (sessionFilter, error) {
 	options := []string{"USER", "PREFIX", "DB"}
 	// A read changes nothing, so it may have the options even at a node that has yet to apply the version's rise.
 	if tx.readOnly || tx.since(VersionSessionJobs) {
 		options = append(options, "AS")
-		if is(args[1], "LIST") {
+		if !is(args[1], "COUNT") {
 			options = append(options, "LIMIT")
 		}
 	}
 	return tx.parseSessionFilter(slices.Concat([][]byte{[]byte("USER")}, args[2:]), options...)
 }
 
-// sessionsOfUser returns the sessions that a SESSION LIST or COUNT selects, and its options. If they are too many to
+// sessionsOfUser returns the live sessions that a SESSION LIST, COUNT or HISTORY selects, and its options. If they are too many to
 // visit under the machine's lock and the Tx allows it, it sets Tx.wantsView instead, and the handler's reply is
 // discarded.
 func (tx *Tx) sessionsOfUser(args [][]byte) (found []liveSession, f sessionFilter, err error) {
@@ -41,12 +42,19 @@ func (tx *Tx) sessionsOfUser(args [][]byte) (found []liveSession, f sessionFilte
 		tx.wantsView = true
 		return nil, f, nil
 	}
-	if f.reader != nil && tx.user == nil { // the option must not widen the permissions of a request in the log
-		tx.user = tx.m.userNamed(*f.reader)
-		defer func() { tx.user = nil }()
-	}
+	client := tx.user
+	defer func() { tx.user = client }()
+	tx.user = tx.readerOf(&f)
 	found, err = tx.findSessions(f, args)
 	return found, f, err
+}
+
+// readerOf returns the ACL user whose permissions limit a query, or nil if none do.
+func (tx *Tx) readerOf(f *sessionFilter) *User {
+	if f.reader != nil && tx.user == nil { // the option must not widen the permissions of a request in the log
+		return tx.m.userNamed(*f.reader)
+	}
+	return tx.user
 }
 
 func sessionCountCommand(tx *Tx, args [][]byte) (Reply, error) {
@@ -62,12 +70,17 @@ func sessionListCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err != nil {
 		return nil, err
 	}
+	var b Builder
+	b.sessions(tx, found, cmp.Or(f.limit, math.MaxInt64))
+	return b.Reply(), nil
+}
+
+// sessions adds an array of the sessions with the latest logins, at most limit and the oldest first.
+func (b *Builder) sessions(tx *Tx, found []liveSession, limit int64) {
 	order := byLogin(found)
-	if f.limit != 0 {
-		order = order[max(0, int64(len(order))-f.limit):]
-	}
+	order = order[max(0, int64(len(order))-limit):]
 	const usualBytes = 200 // of one session in the reply; growing a long reply would leave several times its size as garbage
-	b := Builder{buf: make([]byte, 0, max(0, min(usualBytes*len(order), tx.maxReplyBytes())))}
+	b.buf = slices.Grow(b.buf, max(0, min(usualBytes*len(order), tx.maxReplyBytes())))
 	b.Array(len(order))
 	for _, i := range order {
 		s := found[i]
@@ -81,9 +94,8 @@ func sessionListCommand(tx *Tx, args [][]byte) (Reply, error) {
 			b.BulkString("predates-policy")
 			b.Bool(true)
 		}
-		tx.checkReply(&b)
+		tx.checkReply(b)
 	}
-	return b.Reply(), nil
 }
 
 // byLogin returns the indexes of the sessions in the order of their logins. Sorting the sessions themselves takes

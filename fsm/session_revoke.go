@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"holdfast/fsm/internal/endings"
 	"holdfast/fsm/session"
 )
 
@@ -159,8 +160,9 @@ func (tx *Tx) revoke(sessions []liveSession, args [][]byte) error {
 		return err
 	}
 	tx.charge(3 * sessionWork * len(sessions))
+	why := tx.ending(endings.Revoke)
 	for _, s := range sessions {
-		tx.m.endSession(s.db, s.rule, s.Record, s.slot)
+		tx.m.endSession(s.db, s.rule, s.Record, s.slot, why)
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ func (tx *Tx) startRevoke(f *sessionFilter, args [][]byte) (Reply, error) {
 		j.args = append(j.args, bytes.Clone(arg))
 	}
 	if tx.since(atomicRevokes) {
-		j.stage = stageWaiting
+		j.stage, j.author = stageWaiting, tx.author
 		// The revoke skips what its client may not read, so only a read-only pattern can make it fail.
 		j.checking = j.checking && slices.ContainsFunc(tx.user.Selectors, hasReadOnlyKeys)
 	} else {
@@ -51,7 +51,7 @@ func (tx *Tx) mayBeginRevoke(j *sessionJob) bool {
 
 // beginRevoke ends the sessions of a large revoke, whose keys its job will remove.
 func (tx *Tx) beginRevoke(j *sessionJob, f *sessionFilter) {
-	v := session.Revoke{Job: j.id, At: int64(tx.now), Policies: tx.m.policies().ofSessions(),
+	v := session.Revoke{Job: j.id, At: int64(tx.now), By: j.author, Policies: tx.m.policies().ofSessions(),
 		User: f.user, Before: f.before, Except: f.except, Prefix: f.prefix}
 	for db, d := range tx.m.dbs {
 		if f.db >= 0 && f.db != db || d.sessions.Size(f.user, 0) == 0 {

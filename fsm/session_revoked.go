@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 
+	"holdfast/fsm/internal/endings"
 	"holdfast/fsm/session"
 )
 
@@ -83,27 +84,37 @@ func (m *Machine) endBeforeExpiry(db int, s slot) bool {
 
 // endRevoked removes a revoked session, and counts it for its revoke's reply.
 func (m *Machine) endRevoked(db int, r session.Revoked, s slot) {
-	m.jobs.countEnded(r.Job, 1, &m.rollback)
+	m.jobs.countEnded(r.Revoke.Job, 1, &m.rollback)
 	if r.Fenced {
 		m.removeSession(db, r.Rule, r.Record, s)
 	} else {
-		m.endSession(db, r.Rule, r.Record, s)
+		m.endSession(db, r.Rule, r.Record, s, endingOf(r))
 	}
 }
 
-// fenceRevoked sets the fences of all revoked sessions in a database whose keys are about to leave its number. If
-// flushed is true, it also counts them as ended, because no job will find them.
+func endingOf(r session.Revoked) ending {
+	why := ending{cause: endings.Revoke, at: Millis(r.Revoke.At), command: "session|revoke", by: r.Revoke.By}
+	if r.Revoke.User == session.Nobody {
+		why.command = "session|revokeall"
+	}
+	return why
+}
+
+// fenceRevoked sets the fences of all revoked sessions in a database whose keys are about to leave its number, and
+// records their endings. If flushed is true, it also counts them for their revokes' replies, because no job will find
+// them. It returns how many of them have a user, or 0 if it has nothing to do.
 //
 // It takes about as long as a flush takes in Redis. It charges no work, so that a revoke cannot make a flush fail.
-func (m *Machine) fenceRevoked(db int, flushed bool) {
+func (m *Machine) fenceRevoked(db int, flushed bool) (withUser int) {
 	d := m.dbs[db]
 	if d.sessions.Revokes() == 0 || d.sessions.Fenced() && !flushed {
-		return
+		return 0
 	}
 	// Record one inverse for all fences, because one for each would take several times their memory.
 	m.sessions.fences.Save(m.rollback.add)
-	token := m.sessions.lastFencingToken
-	m.rollback.add(func() { m.sessions.lastFencingToken = token })
+	m.sessions.endings.Save(m.rollback.add)
+	token, totals := m.sessions.lastFencingToken, m.sessions.totals
+	m.rollback.add(func() { m.sessions.lastFencingToken, m.sessions.totals = token, totals })
 	ended := map[uint64]uint64{}
 	m.rollback.without(func() {
 		for record := range d.sessions.From(0) {
@@ -111,8 +122,12 @@ func (m *Machine) fenceRevoked(db int, flushed bool) {
 			if !revoked {
 				continue
 			}
-			ended[r.Job]++
+			ended[r.Revoke.Job]++
+			if r.User != session.Nobody {
+				withUser++
+			}
 			if !r.Fenced {
+				m.recordEnding(db, r.Rule, r.Record, endingOf(r))
 				m.fence(db, r.Rule, r.Record, cmp.Or(r.Rule.Fence, fallbackFenceMillis), true)
 			}
 		}
@@ -123,6 +138,7 @@ func (m *Machine) fenceRevoked(db int, flushed bool) {
 			m.jobs.countEnded(j.id, ended[j.id], &m.rollback)
 		}
 	}
+	return withUser
 }
 
 // removeRevoked takes one step of a revoke's job: it removes the revoked sessions among the next index records. It

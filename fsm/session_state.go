@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"sync/atomic"
 
+	"holdfast/fsm/internal/endings"
 	"holdfast/fsm/session"
 	"holdfast/fsm/session/scan"
 )
@@ -22,6 +23,9 @@ type sessionState struct {
 	// lastFencingToken is the highest fencing token issued so far: see session.Fence.
 	lastFencingToken uint64
 	history          session.History
+
+	endings   endings.Log       // how users' sessions have ended, for SESSION HISTORY
+	deletions endings.Deletions // the latest deletions, which enter that log once their cause is final
 
 	sessionTools
 }
@@ -40,7 +44,10 @@ type sessionTools struct {
 	lastRead atomic.Uint32 // time of the newest session read in sessionTools.reads, in the unit of slot.used
 }
 
-var noRules = session.Compile(nil)
+var (
+	noRules = session.Compile(nil)
+	noRule  session.Rule // stands in for the rule of a key that has none; never modified
+)
 
 // sessionRules returns the current session rules, never nil. It takes no lock.
 func (m *Machine) sessionRules() *session.Rules { return cmp.Or(m.sessions.rules.Load(), noRules) }
@@ -58,6 +65,8 @@ type SessionTotals struct {
 	Logins  uint64 // how often a user was logged in on a key
 	Endings uint64 // how often a user's session on a key has ended, not counting flushes
 	Dropped uint64 // writes that a fence or a user block has dropped
+
+	ByCause EndingCounts // Endings by cause, together with the sessions that were flushed, renamed or moved
 }
 
 // SessionCounts describe the keys under session policies.
@@ -107,8 +116,8 @@ const sessionsAux = "holdfast-sessions:"
 
 // sessionsPart is the element of the package-level table named parts that snapshots and restores sessionState and the
 // session indexes. Its AUX fields have the suffixes "tick", "mark" (the last fencing token), "history", "eviction",
-// "fences", "blocks", and the number of each database that has an index. Fences, blocks and indexes are written in
-// pieces, so their fields can repeat.
+// "fences", "blocks", "endings", "deletions", and the number of each database that has an index. Fences, blocks, endings
+// and indexes are written in pieces, so their fields can repeat.
 var sessionsPart = part{
 	aux: sessionsAux,
 	freeze: func(s *state) frozenPart {
@@ -118,6 +127,8 @@ var sessionsPart = part{
 		eviction := s.sessions.history.EncodeEviction()
 		fences := s.sessions.fences.Freeze()
 		blocks := s.sessions.blocks.Freeze()
+		ended := s.sessions.endings.Frozen()
+		deletions := s.sessions.deletions.Encode()
 		indexes := make([]func(func([]byte)), len(s.dbs))
 		running := false
 		for db, d := range s.dbs {
@@ -139,6 +150,10 @@ var sessionsPart = part{
 			}
 			fences(func(piece []byte) { write("fences", string(piece)) })
 			blocks(func(piece []byte) { write("blocks", string(piece)) })
+			ended.Encode(func(piece []byte) { write("endings", string(piece)) })
+			if deletions != nil {
+				write("deletions", string(deletions))
+			}
 			for db, index := range indexes {
 				index(func(piece []byte) { write(strconv.Itoa(db), string(piece)) })
 			}
@@ -158,6 +173,10 @@ var sessionsPart = part{
 			return r.sessions.history.Decode(data)
 		case "eviction":
 			return r.sessions.history.DecodeEviction(data)
+		case "endings":
+			return r.sessions.endings.Decode(data)
+		case "deletions":
+			return r.sessions.deletions.Decode(data)
 		case "blocks":
 			return r.sessions.blocks.Decode(data)
 		case "fences":
@@ -177,6 +196,8 @@ var sessionsPart = part{
 		to.sessions.tick = from.sessions.tick
 		to.sessions.lastFencingToken = from.sessions.lastFencingToken
 		to.sessions.history = from.sessions.history
+		to.sessions.endings = from.sessions.endings
+		to.sessions.deletions = from.sessions.deletions
 		to.sessions.fences = from.sessions.fences
 		to.sessions.blocks = from.sessions.blocks
 		to.sessions.rules.set(nil, rules)

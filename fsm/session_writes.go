@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"slices"
 
+	"holdfast/fsm/internal/endings"
 	"holdfast/fsm/session"
 	"holdfast/fsm/session/scan"
 )
@@ -215,8 +216,8 @@ func (tx *Tx) sessionDeleted(k *sessionKey) {
 	m := tx.m
 	m.dbs[k.db].sessions.Delete(k.id, m.rollback.add)
 	m.fence(k.db, k.rule, k.old, k.rule.Fence, true)
-	if k.old.User != session.Nobody && !k.carried {
-		m.tally(&m.sessions.totals.Endings)
+	if k.old.User != session.Nobody {
+		tx.recordDeletion(k)
 	}
 }
 
@@ -248,27 +249,32 @@ func (tx *Tx) followValue(k *sessionKey, use keyUse) bool {
 	return use&changesKey == 0 || k.rule.Marks == session.NoMarks || tx.updateFencingToken(k)
 }
 
-// userChanged updates the fences, the scheduled CAP checks and the counters after a login, a logout or a switch of
+// userChanged updates the fences, the scheduled CAP checks and the history after a login, a logout or a switch of
 // users on a key. It reports whether the key still exists.
 func (tx *Tx) userChanged(k *sessionKey) bool {
 	m, logsIn := tx.m, k.next.User != session.Nobody
 	if k.old.User != session.Nobody {
+		why := tx.ending(endings.Logout)
+		if logsIn {
+			why.cause = endings.Replaced
+		}
 		switch {
 		case logsIn && m.since(dormantFences):
 			m.addDormantFence(k.db, k.rule, k.old)
 		case !logsIn && k.rule.Deletes && !k.rule.Observes:
-			m.endSession(k.db, k.rule, k.old, k.now)
+			m.endSession(k.db, k.rule, k.old, k.now, why)
 			return false
 		default:
 			m.fence(k.db, k.rule, k.old, k.rule.Fence, false)
 		}
-		m.tally(&m.sessions.totals.Endings)
+		m.recordEnding(k.db, k.rule, k.old, why)
 	}
 	if logsIn {
 		m.admitLogin(k)
 		m.scheduleCap(m.dbs[k.db], k.rule, k.next.User)
 		if !k.carried {
 			m.tally(&m.sessions.totals.Logins)
+			m.sessions.deletions.SawLogin(k.next.User, k.id.Handle, uint8(k.db), k.rule.App, m.rollback.add)
 		}
 	}
 	return true

@@ -72,6 +72,7 @@ func (tx *Tx) set(name, value string) {
 func (m *Machine) applySettings() {
 	m.wantedEvents = m.settings.wantedEvents()
 	m.memory = m.settings.memoryRules()
+	m.historyLimits = m.settings.historyLimits(m.memory.limit)
 	m.limits = m.settings.encodingLimits()
 	m.requestLimits = m.settings.requestLimits()
 	m.migration = m.settings.migrationRules()

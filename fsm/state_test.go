@@ -116,7 +116,7 @@ func TestParts(t *testing.T) {
 func TestMachineHasNoOtherState(t *testing.T) {
 	const local = " OnPanic OnScript ReceivedHere OnChange mu state programs libraries scriptsV1 readingScript requestLimits migration lookupCommand rollback wantedEvents events servedNow " +
 		"tracksChanges changes authors author allChanged flushes undo epoch results scratch limits memory evictable evicted sessionEvictions reads expired expiredFields reapsCut work " +
-		"hits misses touched panics progress sample readingView reaping keysDropped "
+		"hits misses touched panics progress sample readingView reaping keysDropped historyLimits "
 	for field := range reflect.TypeFor[Machine]().Fields() {
 		if !strings.Contains(local, " "+field.Name+" ") {
 			t.Errorf("Machine.%s: move it to state if commands depend on it, or list it here", field.Name)

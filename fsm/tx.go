@@ -1,5 +1,7 @@
 package fsm
 
+import "holdfast/fsm/internal/endings"
+
 // Tx is the context in which commands run: the keyspace, the time and random numbers, which are the same on every node.
 // One Tx serves all requests of an entry, or all calls of a read.
 //
@@ -11,6 +13,7 @@ type Tx struct {
 	now         Millis
 	rand        Rand
 	user        *User      // the ACL user whose permissions limit scripts and SORT; nil if unrestricted
+	author      string     // the ACL user that has sent the current request, or "": see Request.Author
 	incarnation uint64     // incarnation of the node or agent that sent the current request
 	command     *Command   // the current command, or the last that its script has called; nil before the first
 	holder      uint64     // whose quota the current request counts against: see holderQuota
@@ -275,7 +278,8 @@ func (tx *Tx) flush(db int) {
 	tx.m.watches.keysModified(db, func(key string) bool { return tx.existsIn(db, []byte(key)) })
 	tx.m.allChanged = true
 	tx.m.waiters.signalAllReady(db)
-	tx.m.fenceRevoked(db, true)
+	revoked := tx.m.fenceRevoked(db, true)
+	tx.recordDatabase(db, endings.Flush, revoked)
 	tx.m.noteFlush(db)
 	old := tx.m.dbs[db]
 	tx.m.dbs[db] = newDatabase(&tx.m.rollback)
@@ -296,8 +300,10 @@ func (tx *Tx) swap(a, b int) {
 	tx.m.allChanged = true
 	tx.m.waiters.signalAllReady(a)
 	tx.m.waiters.signalAllReady(b)
-	tx.m.fenceRevoked(a, false)
-	tx.m.fenceRevoked(b, false)
+	for _, db := range []int{a, b} {
+		revoked := tx.m.fenceRevoked(db, false)
+		tx.recordDatabase(db, endings.Moved, revoked)
+	}
 	tx.m.dbs[a], tx.m.dbs[b] = tx.m.dbs[b], tx.m.dbs[a]
 	tx.m.rollback.add(func() { tx.m.dbs[a], tx.m.dbs[b] = tx.m.dbs[b], tx.m.dbs[a] })
 }

@@ -133,6 +133,7 @@ func (u *Undo) newShadow() *Machine {
 		})
 	}
 	s.sessions.on = true
+	s.historyLimits.Age = 0 // nobody reads the shadow's history
 	s.sessions.lastFencingToken = m.sessions.lastFencingToken
 	s.sessions.fences = m.sessions.fences.Clone()
 	s.sessions.blocks = m.sessions.blocks.Clone()
@@ -191,6 +192,7 @@ func (u *Undo) advance() {
 	}
 	for next, due := s.NextDeadline(); due && next <= m.clock; next, due = s.NextDeadline() {
 		s.clock = max(s.clock, next)
+		s.maintainHistory()
 		s.reap(reapBudget)
 		s.finishJobs()
 	}

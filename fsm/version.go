@@ -23,7 +23,7 @@ const (
 	// events for unchanged bits.
 	Version6
 	Version7 // large fleets of agents; large revokes in steps; the policy ANONYMOUS; ACL rules for databases
-	Version8 // ANONYMOUS unread, and the protection of young sessions from eviction
+	Version8 // ANONYMOUS unread; the protection of young sessions from eviction; the history of endings
 
 	// LatestVersion is the highest cluster version that this release can run. A version never changes once it is
 	// released: see docs/internals/formats.md#adding-a-version.
@@ -152,6 +152,9 @@ func CheckRequest(r Request, v Version) error {
 	}
 	if r.NoTouch && v < VersionNoTouch {
 		return NewError("ERR", fmt.Sprintf("NO-TOUCH in the log needs cluster version %d, and the cluster runs version %d", VersionNoTouch, v))
+	}
+	if r.Author != "" && v < VersionSessionHistory {
+		return NewError("ERR", fmt.Sprintf("an author in the log needs cluster version %d, and the cluster runs version %d", VersionSessionHistory, v))
 	}
 	for _, call := range r.Calls {
 		err := checkCall(call, v)

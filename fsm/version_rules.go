@@ -136,4 +136,8 @@ const (
 	VersionEnvelopes  = Version8 // a policy's path can have the step @data, which puts the fencing token into a nested map
 	VersionShapeLists = Version8 // the policy SHAPE can have alternatives
 	VersionAccept     = Version8 // the policy ACCEPT exists
+
+	// From VersionSessionHistory on, the state records how sessions end, SESSION HISTORY and EXPLAIN show that, and the log
+	// encodes Request.Author.
+	VersionSessionHistory = Version8
 )

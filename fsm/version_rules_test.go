@@ -318,6 +318,9 @@ func casesOfVersion8() []ruleCase {
 		{"VersionAccept", replyTo("POLICY|SET|s|ACCEPT|a"), "-ERR unknown policy", "+OK"},
 		{"VersionAccept", replyTo("POLICY|DEL|s|ACCEPT"), "-ERR unknown policy", ":0"},
 		{"VersionAccept", admits(requestOf("POLICY|DEL|s|ACCEPT")), "false", "true"},
+		{"VersionSessionHistory", replyTo("POLICY|SET|s|USER|@text;SET|s1|ann;DEL|s1;SESSION|EXPLAIN|s1"), "%12", "%14"},
+		{"VersionSessionHistory", admits(requestOf("SESSION|HISTORY|ann")), "false", "true"},
+		{"VersionSessionHistory", admits(Request{Calls: requestOf("FLUSHALL").Calls, Author: "admin"}), "false", "true"},
 	}
 }
 

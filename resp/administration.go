@@ -71,6 +71,7 @@ func (c *conn) requestFor(r *row, call fsm.Call) (fsm.Request, error) {
 		calls = append(calls, insteadOf(call, line))
 	}
 	request := requestOf(calls...)
+	request.Author = c.login.authorOf(r)
 	if c.login.needsACLInKeyspace(r) {
 		request.User = c.login.user.Name
 	}

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -140,10 +141,10 @@ func (w *agentWrites) answer(replies []fsm.Reply) agentproto.WriteAnswer {
 }
 
 // checkRequest checks the commands of an agent's request, and appends their command table entries to rows. It
-// recomputes request.User and request.Read, because an agent is not trusted to set them.
+// recomputes request.User, request.Author and request.Read, because an agent is not trusted to set them.
 func (a *agentLink) checkRequest(request *fsm.Request, rows []*row) ([]*row, error) {
 	staged := request.Stage.Number != 0
-	request.User = ""
+	request.User, request.Author = "", ""
 	request.Read = !request.Multi
 	if staged {
 		request.User = a.login.stagingUser()
@@ -167,6 +168,7 @@ func (a *agentLink) checkRequest(request *fsm.Request, rows []*row) ([]*row, err
 			return nil, err
 		}
 		rows = append(rows, row)
+		request.Author = cmp.Or(request.Author, a.login.authorOf(row))
 		request.Read = request.Read && row.run == nil && !row.Writes(call.Args)
 		if a.login.needsACLInKeyspace(row) {
 			request.User = a.login.user.Name

@@ -83,6 +83,8 @@ var parameters = sortedParameters(unusedParameters, limitParameters(), []paramet
 	{"save", fixed, constant(""), savePoints, "snapshots are triggered by the size of the Raft log"},
 	{SentinelNames, replicated, func(s *Server) string { return s.settings.Load().sentinelNames }, ParseSentinelNames,
 		"not in Redis: the names of the master for [Sentinel clients](../guide/connect.md#sentinel-mode)"},
+	{fsm.SessionHistorySetting, agreed, stored(fsm.SessionHistorySetting, fmt.Sprint(fsm.MaxSessionHistory)), integer(0, fsm.MaxSessionHistory),
+		"not in Redis: for how long the [history of sessions](sessions.md#session-history) keeps an entry; 0 turns it off"},
 	encodingParameter("set-max-intset-entries", integer(0, math.MaxInt64)),
 	encodingParameter("set-max-listpack-entries", integer(0, math.MaxInt64)),
 	encodingParameter("set-max-listpack-value", memory(0, math.MaxInt64)),

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"holdfast/fsm"
 )
 
 // During an upgrade no setting of memory changes: nodes of the earlier version would keep keys that the
@@ -79,8 +81,9 @@ func TestParametersOfRedis(t *testing.T) {
 		return values
 	}
 	theirs, here := parametersOf(a), parametersOf(b)
+	own := []string{SentinelNames, fsm.SessionHistorySetting}
 	for name := range here {
-		if _, known := theirs[name]; !known && !slices.Contains(newerParameters, name) && !isLimit(name) && name != SentinelNames {
+		if _, known := theirs[name]; !known && !slices.Contains(newerParameters, name) && !isLimit(name) && !slices.Contains(own, name) {
 			t.Errorf("Redis has no parameter %s", name)
 		}
 	}

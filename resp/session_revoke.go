@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"holdfast/fsm"
@@ -24,6 +25,16 @@ func sessionRevokeAll(c *conn, args [][]byte) (fsm.Reply, error) {
 		return nil, err
 	}
 	return awaitJob(c.ctx, args, reply, func(poll [][]byte) (fsm.Reply, error) { return changeCluster(c, poll) }), nil
+}
+
+// authorOf returns the fsm.Request.Author for a request of the given commands, or "" if it needs none. An agent leaves
+// that to its node, which does not trust it.
+func (l *login) authorOf(rows ...*row) string {
+	node, isNode := l.accounts.role.(*nodeRole)
+	if !isNode || !slices.ContainsFunc(rows, (*row).NamesAuthor) || node.clusterVersion(l.store) < fsm.VersionSessionHistory {
+		return ""
+	}
+	return l.user.Name
 }
 
 // hasSessionJobs reports whether the cluster version is known to be at least fsm.VersionSessionJobs.

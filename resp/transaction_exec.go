@@ -34,7 +34,7 @@ func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	options := c.subs.trackingOptions()
 	c.subs.afterReply = c.track(t.rows, t.calls)
 	start := time.Now()
-	request := fsm.Request{Calls: calls, Multi: true, Watch: watch}
+	request := fsm.Request{Calls: calls, Multi: true, Watch: watch, Author: c.login.authorOf(t.rows...)}
 	if slices.ContainsFunc(t.rows, c.login.needsACLInKeyspace) {
 		request.User = c.login.user.Name
 		write = true

@@ -16,7 +16,7 @@ import (
 //	        'R' | the same | traits | group
 //	        'E' | the same as 'R' | used
 //	check   'c' | at | user
-//	revoke  'v' | job | number | at | count | { prefix | kind | value } | count | { pattern } | user | before |
+//	revoke  'v' | job | number | at | by | count | { prefix | kind | value } | count | { pattern } | user | before |
 //	        has exception | [ handle ] | has prefix | [ prefix ]
 //	numbers 'n' | the last revoke | the last fenced revoke
 //	spared  's' | id | number
@@ -81,6 +81,7 @@ func (e *encoder) revoke(v *Revoke) {
 	e.Uint(v.Job)
 	e.Uint(v.number)
 	e.Uint(uint64(v.At))
+	e.String(v.By)
 	e.Uint(uint64(len(v.Policies)))
 	for _, p := range v.Policies {
 		e.String(p.Prefix)
@@ -182,7 +183,7 @@ func (d *decoder) record(tag byte) Record {
 }
 
 func (d *decoder) revoke() Revoke {
-	v := Revoke{Job: d.Uint(), number: d.Uint(), At: d.time()}
+	v := Revoke{Job: d.Uint(), number: d.Uint(), At: d.time(), By: d.String()}
 	for range d.Count() {
 		p := Policy{Prefix: d.String(), Kind: d.String(), Value: d.String()}
 		if !IsKind(p.Kind) || CheckValue(p.Kind, p.Value) != nil {

@@ -12,6 +12,7 @@ import (
 type Revoke struct {
 	Job      uint64   // the id of the job that removes the keys
 	At       int64    // when the revoke began
+	By       string   // the ACL user that has sent the revoke; "" if unknown
 	Policies []Policy // the session policies at that time
 	Patterns []string // glob patterns of the keys that the revoke's client may delete
 
@@ -61,9 +62,9 @@ func (s spared) compare(b spared) int { return s.ID.compare(b.ID) }
 // Revoked is a session that a Revoke has ended, and whose key has yet to be removed.
 type Revoked struct {
 	Record
-	Job    uint64 // the first revoke that has selected the session
-	Rule   *Rule  // the session's rule when that revoke began
-	Fenced bool   // the session has its fence already: see Index.SetFenced
+	Revoke *Revoke // the first revoke that has selected the session
+	Rule   *Rule   // the session's rule when that revoke began
+	Fenced bool    // the session has its fence already: see Index.SetFenced
 }
 
 // BeginRevoke puts a revoke in force. The caller must then remove a Revoked session before it stores a record for the
@@ -101,7 +102,7 @@ func (x *Index) Revoked(r Record, key string, expiry int64) (Revoked, bool) {
 			continue
 		}
 		if rule := v.ruleOf(key); rule != nil {
-			return Revoked{r, v.Job, rule, v.number <= x.fencedUpTo}, true
+			return Revoked{r, v, rule, v.number <= x.fencedUpTo}, true
 		}
 	}
 	return Revoked{}, false

@@ -43,7 +43,7 @@ func (s *Source) sessionCommand() []string {
 		{"HPEXPIRE", key(), "200", "FIELDS", "1", "a"}, {"RENAME", key(), key()}, {"COPY", key(), key(), "REPLACE"}, {"MOVE", key(), database(s)},
 		{"SET", key(), s.pick(`{"u":"`+user+`"}`, `{"u":"`+user+`"}`, `{"cart":1}`, `{"holdfast_mark":"0000000000000002"}`)},
 		{"SESSION", "EXPLAIN", key()},
-		{"SESSION", "SETUSER", key(), s.pick(user, user, "")}, {"SESSION", s.pick("COUNT", "LIST"), user},
+		{"SESSION", "SETUSER", key(), s.pick(user, user, "")}, {"SESSION", s.pick("COUNT", "LIST", "HISTORY"), user},
 	}
 	switch s.IntN(30) {
 	case 0, 1:

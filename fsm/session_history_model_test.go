@@ -1,0 +1,263 @@
+package fsm_test
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"holdfast/fsm"
+	"holdfast/fsm/session"
+	"holdfast/test/kit/conversation"
+	"holdfast/test/kit/need"
+	"holdfast/test/kit/random"
+)
+
+// login is one user's session on one key.
+type login struct {
+	place
+	user string
+}
+
+// liveLogin is what the model knows of a live session, from commands that do not read the history.
+type liveLogin struct {
+	expires, fieldExpires fsm.Millis
+	limitedBy             string
+}
+
+// historyModel derives the endings that the history must have from the sessions that SESSION LIST stops listing.
+type historyModel struct {
+	*testing.T
+	*random.Source
+	m      *conversation.Machine
+	keys   map[string]string // by handle
+	live   map[login]liveLogin
+	all    []string       // every entry so far, as entriesSince returns them
+	causes map[string]int // how often the model has expected each cause
+}
+
+var modelUsers = []string{"a", "b", "c"}
+
+func fieldsOf(v conversation.Value) map[string]conversation.Value {
+	fields := map[string]conversation.Value{}
+	for pair := range slices.Chunk(v.Items, 2) {
+		fields[pair[0].Text] = pair[1]
+	}
+	return fields
+}
+
+func numberOf(v conversation.Value) int64 {
+	n, _ := strconv.ParseInt(v.Text, 10, 64)
+	return n
+}
+
+func (h *historyModel) read(db uint8, args ...string) conversation.Value {
+	replies, _ := h.m.Read(0, 1, callOf(db, args...).Calls)
+	v, err := conversation.Parse(replies[0])
+	if err != nil {
+		h.Fatal(err)
+	}
+	return v
+}
+
+func (h *historyModel) loginOf(user string, fields map[string]conversation.Value) login {
+	return login{place{uint8(numberOf(fields["db"])), h.keys[fields["handle"].Text]}, user}
+}
+
+func (h *historyModel) listLive() map[login]liveLogin {
+	live := map[login]liveLogin{}
+	for _, user := range modelUsers {
+		for _, item := range h.read(0, "SESSION", "LIST", user).Items {
+			l := h.loginOf(user, fieldsOf(item))
+			explained := fieldsOf(h.read(l.db, "SESSION", "EXPLAIN", l.key))
+			known := liveLogin{expires: fsm.Millis(numberOf(explained["expires"])), limitedBy: explained["limited-by"].Text}
+			if deadlines := h.read(l.db, "HPEXPIRETIME", l.key, "FIELDS", "1", "a").Items; len(deadlines) > 0 {
+				known.fieldExpires = fsm.Millis(max(0, numberOf(deadlines[0])))
+			}
+			live[l] = known
+		}
+	}
+	return live
+}
+
+// entriesSince returns the endings from a time on, among each user's latest. It does not tell a change of id from a
+// logout, because a later login can still turn one into the other: see TestChangeOfID.
+func (h *historyModel) entriesSince(since fsm.Millis, limit int) (entries []string) {
+	for _, user := range modelUsers {
+		for _, item := range fieldsOf(h.read(0, "SESSION", "HISTORY", user, "LIMIT", fmt.Sprint(limit)))["ended"].Items {
+			e := fieldsOf(item)
+			cause := strings.Replace(e["cause"].Text, "new-id", "logout", 1)
+			isEnding := cause != "dropped" && cause != "blocked" && e["command"].Text != "swapdb"
+			if at := fsm.Millis(numberOf(e["at"])); at >= since && isEnding {
+				entries = append(entries, entryText(at, h.loginOf(user, e), cause, e["by"].Text))
+			}
+		}
+	}
+	slices.Sort(entries)
+	return entries
+}
+
+func entryText(at fsm.Millis, l login, cause, by string) string {
+	return fmt.Sprintf("%d %v %s by %s", at, l, cause, strings.Trim(by, "$*"))
+}
+
+// check compares the entries of the last log entry with the sessions that it has ended. causeOf returns the cause and the
+// author for a session, or "" if it should have none. isGone says whether that session has vanished.
+func (h *historyModel) check(what any, causeOf func(l login, isGone bool) (cause, by string)) {
+	live := h.listLive()
+	var want []string
+	for l := range h.live {
+		_, isThere := live[l]
+		if cause, by := causeOf(l, !isThere); cause != "" {
+			want = append(want, entryText(h.m.Clock, l, cause, by))
+			h.causes[cause]++
+		}
+	}
+	slices.Sort(want)
+	if got := h.entriesSince(h.m.Clock, len(h.live)+8); !slices.Equal(got, want) {
+		h.Fatalf("%q: the history has %q, want %q", what, got, want)
+	}
+	h.live, h.all = live, append(h.all, want...)
+}
+
+// pass lets time pass, and checks each entry that a leader would propose meanwhile. It ends a moment before the next command.
+func (h *historyModel) pass(time fsm.Millis) {
+	for end := h.m.Clock + time; ; {
+		next, ok := h.m.NextDeadline()
+		if !ok || next > end {
+			h.m.Clock, h.Now = end, int64(end)
+			return
+		}
+		h.m.Clock, end = next, max(end, next+1)
+		h.m.Reap()
+		h.check("time", func(l login, isGone bool) (string, string) {
+			switch was := h.live[l]; {
+			case !isGone:
+				return "", ""
+			case was.expires == next && was.limitedBy != "$":
+				return was.limitedBy, ""
+			case was.expires == next || was.fieldExpires == next:
+				return "ttl", ""
+			}
+			return "cap", ""
+		})
+	}
+}
+
+func (h *historyModel) hasUser(at place) bool {
+	explained := fieldsOf(h.read(at.db, "SESSION", "EXPLAIN", at.key))
+	return explained["state"].Text == "user"
+}
+
+// write runs a command, and reports whether it was a write that the model can follow.
+func (h *historyModel) write(db uint8, args ...string) bool {
+	request := callOf(db, args...)
+	cmd, err := fsm.Lookup(request.Calls[0].Args)
+	// A script may end a session that it has begun, and a change of policies hides sessions without ending them.
+	if err != nil || !cmd.Accepts(len(args)) || !cmd.Writes(request.Calls[0].Args) || cmd.Group == "scripting" || cmd.Container == "POLICY" {
+		return false
+	}
+	h.pass(1 + fsm.Millis(h.IntN(30)))
+	request.Author = fmt.Sprint("admin", h.IntN(3))
+	h.m.Write(request)
+	h.check(args, func(l login, isGone bool) (string, string) {
+		switch name := cmd.FullName(); {
+		case !isGone, name == "swapdb": // the entries of SWAPDB name no session: see TestSwapInHistory
+			return "", ""
+		case name == "config":
+			return "eviction", ""
+		case strings.HasPrefix(name, "flush"):
+			return "flush", request.Author
+		case strings.HasPrefix(name, "session|revoke"):
+			return "revoke", request.Author
+		case name == "move" && h.hasUser(place{uint8(numberOf(conversation.Value{Text: args[2]})), l.key}):
+			return "moved", request.Author
+		case h.hasUser(l.place):
+			return "replaced", request.Author
+		}
+		return "logout", request.Author
+	})
+	return true
+}
+
+// command runs a random command, usually after users have logged in on its keys.
+func (h *historyModel) command() {
+	db, args := h.Database()%3, h.Command()
+	for _, arg := range args[1:] {
+		if _, isKey := h.keys[session.HandleOf([]byte(arg)).String()]; !isKey || h.IntN(3) == 0 {
+			continue
+		}
+		user := modelUsers[h.IntN(len(modelUsers))]
+		switch arg[0] {
+		case 's':
+			h.write(db, "SET", arg, user, "KEEPTTL")
+		case 'h':
+			h.write(db, "HSET", arg, "a", user)
+		default:
+			h.write(db, "SESSION", "SETUSER", arg, user)
+		}
+	}
+	h.write(db, args...)
+}
+
+// evict evicts a few keys. A large key without a TTL raises maxmemory, and with it the room for the history.
+func (h *historyModel) evict() {
+	h.write(0, "SETRANGE", "ballast", "20000000", "x")
+	h.write(0, "CONFIG", "SET", "maxmemory", fmt.Sprint(h.m.Memory().Used-600))
+	h.write(0, "CONFIG", "SET", "maxmemory", "0")
+	h.write(0, "DEL", "ballast")
+}
+
+// Whatever command of the table or lapse of time makes a user's session vanish, the history gains exactly one entry for
+// it, with its time, cause and ACL user. It gains no others, and a snapshot keeps them all.
+func TestEveryEndingHasItsCause(t *testing.T) {
+	t.Parallel()
+	causes := map[string]int{}
+	for run := range uint64(need.Count(2, 12)) {
+		seed := need.Seed(t) + run
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { followEndings(t, seed, causes) })
+	}
+	want := []string{"cap", "eviction", "flush", "idle", "lifetime", "logout", "moved", "replaced", "revoke", "ttl"}
+	if got := slices.Sorted(maps.Keys(causes)); !slices.Equal(got, want) {
+		t.Errorf("sessions have ended by %v, want each of %v", causes, want)
+	}
+}
+
+func followEndings(t *testing.T, seed uint64, causes map[string]int) {
+	h := &historyModel{T: t, Source: random.New(seed), m: conversation.NewMachine(), keys: map[string]string{}, causes: causes}
+	h.Near, h.Sessions = true, true
+	policies := map[rune]string{'s': "USER @text LIFETIME 9s FENCE 100ms", 'h': "FIELD a IDLE 8s CAP 1"}
+	for _, prefix := range "shlezxpgy" {
+		line := fmt.Sprintf("POLICY SET %c SHAPE [0-3]{1} %s", prefix, policies[prefix])
+		if reply := h.m.Run(0, strings.Fields(line)); reply.IsError() {
+			t.Fatalf("%s: %s", line, reply)
+		}
+		for i := range 4 {
+			key := fmt.Sprintf("%c%d", prefix, i)
+			h.keys[session.HandleOf([]byte(key)).String()] = key
+		}
+	}
+	h.write(0, "CONFIG", "SET", "maxmemory-policy", "volatile-random")
+	for step := range 1200 {
+		switch {
+		case step%400 == 150:
+			h.evict()
+		case step%400 == 250:
+			h.write(0, "FLUSHDB")
+		case step%100 == 99:
+			h.pass(fsm.Millis(h.IntN(12_000)))
+			if err := h.m.Restore(bytes.NewReader(written(t, h.m.Snapshot()))); err != nil {
+				t.Fatal(err)
+			}
+		default:
+			h.command()
+		}
+	}
+	slices.Sort(h.all)
+	if got := h.entriesSince(0, 1<<20); !slices.Equal(got, h.all) {
+		t.Errorf("at the end the history has %d entries, want %d", len(got), len(h.all))
+	}
+}
