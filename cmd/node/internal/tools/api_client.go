@@ -122,8 +122,11 @@ func (a *nodeAPI) post(ctx context.Context, route string, form url.Values, answe
 }
 
 // call sends one request to the chosen node's API, and decodes the JSON of a successful response into answer.
+// The route may end with a query.
 func (a *nodeAPI) call(ctx context.Context, method, route string, form url.Values, answer any) error {
+	route, query, _ := strings.Cut(route, "?")
 	target := a.at.url("api/v1/" + route)
+	target.RawQuery = query
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, target.String(), strings.NewReader(form.Encode()))

@@ -40,7 +40,7 @@ func TestForeignServerIsNoNode(t *testing.T) {
 			fmt.Fprint(w, answer)
 		})
 		for _, line := range []string{"status --http", "may-stop --http", "member list --http", "member remove a --http",
-			"member handover a --http", "backups now --http", "sessions revoke 7 --http", "health --timeout 1m"} {
+			"member handover a --http", "backups now --http", "sessions revoke 7 --http", "sessions list 7 --http", "health --timeout 1m"} {
 			err := runCommand(t, append(strings.Fields(line), address)...)
 			if !strings.Contains(fmt.Sprint(err), "not a Holdfast node's") {
 				t.Errorf("%s, answered with %q: got %v", line, answer, err)

@@ -22,9 +22,10 @@ import (
 	"holdfast/internal/detect"
 )
 
-// sessionsCommand is "holdfast sessions", whose subcommands set up session policies and revoke sessions.
+// sessionsCommand is "holdfast sessions", whose subcommands set up session policies, and list and revoke sessions.
 type sessionsCommand struct {
 	Detect detectCommand `cmd:"" help:"Sample the keys, name the web framework that wrote them, and print or apply the policies that protect its sessions."`
+	List   listCommand   `cmd:"" help:"List a user's live sessions, and say when and why the earlier ones have ended."`
 	Revoke revokeCommand `cmd:"" help:"End a user's sessions, and say if some may have been missed."`
 }
 

@@ -27,11 +27,26 @@ no policy has ever found a user, or a sample of the keys has sessions that the p
     holdfast sessions revoke 4711 --block 30s`
 }
 
-func (r *revokeCommand) Run() error {
-	if strings.HasPrefix(r.ID, "redis://") || strings.HasPrefix(r.ID, "rediss://") {
-		// Refuse a server URL given by mistake as the user id, because the node would log it, including any password in
-		// it.
+// checkUserID refuses a server URL that was given by mistake as a user id, because the node could log it, including any
+// password in it.
+func checkUserID(id string) error {
+	if strings.HasPrefix(id, "redis://") || strings.HasPrefix(id, "rediss://") {
 		return errors.New("<user-id>: want the id of a user; the address of the node goes into --nodes")
+	}
+	return nil
+}
+
+// explainMissingPolicy adds the usual fix to the error of a cluster that has no session policy.
+func explainMissingPolicy(err error) error {
+	if strings.Contains(err.Error(), "no session policy is set") {
+		return fmt.Errorf("%w, or run holdfast sessions detect --apply", err)
+	}
+	return err
+}
+
+func (r *revokeCommand) Run() error {
+	if err := checkUserID(r.ID); err != nil {
+		return err
 	}
 	form := url.Values{"user": {r.ID}, "all": {"1"}}
 	if r.Prefix != nil {
@@ -49,11 +64,8 @@ func (r *revokeCommand) Run() error {
 	if r.Prefix != nil && strings.Contains(fmt.Sprint(err), "either handle or all=1") {
 		return fmt.Errorf("nothing was revoked: the node at %s is of an earlier release, which does not know --prefix", r.at.base.Host)
 	}
-	if strings.Contains(fmt.Sprint(err), "no session policy is set") {
-		return fmt.Errorf("%w, or run holdfast sessions detect --apply", err)
-	}
 	if err != nil {
-		return err
+		return explainMissingPolicy(err)
 	}
 	answer.print(r.ID)
 	switch {
