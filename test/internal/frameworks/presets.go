@@ -103,6 +103,7 @@ func (r run) withPreset() {
 	laptop.sees(loggedOut)
 	phone.sees(loggedOut)
 	other.sees(otherUser + " 1")
+	r.explainsEndings()
 
 	r.everydayUse()
 	r.replies(0, "SESSION", "COUNT", user)

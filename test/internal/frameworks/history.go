@@ -1,0 +1,37 @@
+package frameworks
+
+import (
+	"slices"
+	"time"
+
+	"holdfast/test/internal/suite"
+)
+
+// explainsEndings checks SESSION HISTORY against a real application. A second login keeps the user logged in, so however
+// the framework changes the id, the history must show no logout. A logout must then be shown as one.
+func (r run) explainsEndings() {
+	const window = 2 * time.Second // within which the store recognizes a change of id
+	b := r.newBrowser().logIn(user)
+	before, begin := len(r.causes()), time.Now()
+	b.logIn(user)
+	isTimely := time.Since(begin) < window
+	causes := r.causes()
+	if added := causes[:len(causes)-before]; isTimely && slices.ContainsFunc(added, func(cause string) bool { return cause != "new-id" }) {
+		r.t.Errorf("a second login has ended sessions by %q", added)
+	}
+	time.Sleep(window) // or the logout could pass for a step of that change of id
+	b.logOut()
+	if after := r.causes(); len(after) == len(causes) || after[0] != "logout" {
+		r.t.Errorf("a logout has added %q to the history", after[:len(after)-len(causes)])
+	}
+	suite.MustDo(r.t, r.store, "SESSION", "REVOKE", "USER", user) // some frameworks leave the session of the first login behind
+}
+
+// causes returns the causes in the user's history, newest first.
+func (r run) causes() (causes []string) {
+	history := suite.MustDo(r.t, r.store, "SESSION", "HISTORY", user, "LIMIT", "100000").([]any)
+	for _, entry := range history[slices.Index(history, any("ended"))+1].([]any) {
+		causes = append(causes, entry.([]any)[3].(string))
+	}
+	return causes
+}
