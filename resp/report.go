@@ -33,3 +33,12 @@ func Report(s *Server) (agents []AgentHost, last *Dump) {
 	}
 	return agents, s.lastDump.Load()
 }
+
+// Parameter returns what CONFIG GET shows for the parameter with this name, and false if there is no such parameter.
+func (s *Server) Parameter(name string) (value string, known bool) {
+	p := findParameter(name)
+	if p == nil {
+		return "", false
+	}
+	return p.value(s), true
+}

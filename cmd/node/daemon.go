@@ -34,10 +34,12 @@ const (
 // ignored across exec, whereas a handler would be reset. A later signal.Notify overrides this.
 func ignoreSignals() { signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) }
 
-// newDaemon sets up logging and starts catching signals. The caller must call flush before the process exits.
-func newDaemon(format, level string) *daemon {
+// newDaemon sets up logging and starts catching signals. Log lines go to stderr, and to any further handlers. The caller
+// must call flush before the process exits.
+func newDaemon(format, level string, further ...slog.Handler) *daemon {
 	d := &daemon{started: time.Now(), signals: make(chan os.Signal, 2), stopRequested: make(chan os.Signal, 1)}
 	d.log, d.queue = newLogger(os.Stderr, format, level)
+	d.log = slog.New(slog.NewMultiHandler(append(further, d.log.Handler())...))
 	signal.Notify(d.signals, syscall.SIGTERM, syscall.SIGINT)
 	signal.Notify(d.stopRequested, syscall.SIGTERM, syscall.SIGINT)
 	hangups := make(chan os.Signal, 1)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"holdfast/cmd/node/internal/bugreport"
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/failover"
 	"holdfast/cmd/node/internal/install"
@@ -130,7 +131,13 @@ func resolve(ctx *kong.Context, c *commands) error {
 	case "install <folder>":
 		c.Install.Read = readValues
 	}
-	return readings.Apply()
+	if err := readings.Apply(); err != nil {
+		return err
+	}
+	if ctx.Command() == "serve" {
+		c.Serve.shownFlags = bugreport.Flags(ctx.Selected().Flags)
+	}
+	return nil
 }
 
 // fail prints an error for the operator and exits the process with a non-zero status.

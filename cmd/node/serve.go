@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/cluster"
+	"holdfast/cmd/node/internal/bugreport"
 	"holdfast/cmd/node/internal/certs"
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/console"
@@ -21,11 +22,17 @@ import (
 )
 
 // serveCommand is "holdfast serve", the default subcommand, which runs a node.
-type serveCommand struct{ settings }
+type serveCommand struct {
+	settings
+
+	// holdfast debug collects these.
+	shownFlags map[string]any
+	recentLog  bugreport.Log
+}
 
 // Run runs a node, and re-executes the process after a failure that only a restart fixes.
 func (s *serveCommand) Run() error {
-	d := newDaemon(s.LogFormat, s.LogLevel)
+	d := newDaemon(s.LogFormat, s.LogLevel, s.recentLog.Handler())
 	defer d.flush()
 	slog.SetDefault(d.log)
 	setup, err := s.setUp(d.log)
@@ -89,6 +96,11 @@ func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 	}
 	s.describeHealth(node, server, setup.certificates, setup.schedule)
 	setup.console.Node, setup.console.Server = node, server
+	collector := &bugreport.Collector{
+		Node: node, Server: server, Release: version, Flags: s.shownFlags, Log: &s.recentLog,
+		Metrics: web.Metrics(node, server, setup.certificates, setup.schedule),
+	}
+	setup.console.BugReport = collector.Collect
 	ui := console.New(setup.console)
 	defer ui.Close()
 	node.Listen(broadcastRouter{server, ui})

@@ -35,6 +35,7 @@ type Config struct {
 	Backups     *backups.Schedule   // the scheduled backups; nil if there are none
 	Certificate func() time.Time    // returns the expiry of the TLS certificate for clients; nil without TLS
 	Authorized  func(*http.Request) // called for each request of an authenticated user
+	BugReport   func() []byte       // collects this node's files for holdfast debug: see package bugreport
 }
 
 // Console is the http.Handler of the web console and its API. It also answers the broadcasts of other nodes' consoles,
@@ -118,6 +119,7 @@ func (c *Console) routes() {
 		"POST /api/v1/policies/preset":  audited(ifAuthoritative(setPreset), "name", "prefix", "path", "guest", "shape"),
 		"POST /api/v1/cluster/leader":   audited(moveLeader, "id"),
 		"POST /api/v1/cluster/forget":   audited(forgetMember, "id"),
+		"POST /api/v1/debug":            audited(collectDebug),
 		"POST /api/v1/backup":           audited(sendBackup),
 		"GET /api/v1/backups":           withSchedule("info", showBackups),
 		"POST /api/v1/backups":          audited(withSchedule("bgsave", askForBackup), "takeOver"),

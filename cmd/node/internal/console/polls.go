@@ -11,6 +11,7 @@ const (
 	pollSample byte = iota + 1 // a time in Unix milliseconds -> sample, with the completed minutes since that time
 	pollHeard                  // hashes of agents -> those that the node hears: see resp.Server.WatchAgents
 	pollLoad                   // nothing -> the userRate of the busiest ACL users
+	pollDebug                  // nothing -> the node's bug report: see collectDebug
 )
 
 // answerPoll answers a poll from any node's console, including this one's.
@@ -27,6 +28,8 @@ func (c *Console) answerPoll(question []byte) []byte {
 		answer = c.Server.HeardAgents(hashes)
 	case question[0] == pollLoad:
 		answer = c.userRates.current(c.Server.LoadByUser)
+	case question[0] == pollDebug:
+		answer = c.BugReport()
 	default:
 		return nil
 	}

@@ -11,6 +11,7 @@ package tools
 type Commands struct {
 	Health   healthCommand   `cmd:"" group:"operate" help:"Check whether a node or an agent is ready; exit with status 1 if not."`
 	Status   statusCommand   `cmd:"" group:"operate" help:"Show the cluster's health and members."`
+	Debug    debugCommand    `cmd:"" group:"operate" help:"Write an archive for a bug report, without sessions or secrets."`
 	MayStop  mayStopCommand  `cmd:"" group:"operate" help:"Check whether writes can continue without a node; exit with status 1 if not."`
 	PreStop  preStopCommand  `cmd:"" group:"operate" help:"Keep a deleted Kubernetes pod running until its node may stop."`
 	Member   memberCommand   `cmd:"" group:"operate" help:"List or remove members, or transfer leadership."`
