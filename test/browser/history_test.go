@@ -48,15 +48,15 @@ func TestLastDaySurvivesRollingRestart(t *testing.T) {
 	runScript(t, &stage{t: t, c: c, unload: func() {}}, "history.js")
 }
 
-// firstSlowMinute returns when the first minute with a latency of 250 ms began in a node's history.
+// firstSlowMinute returns when the first minute with a write latency of 250 ms began in a node's history.
 func firstSlowMinute(t *testing.T, n *harness.Node) (at int64, err error) {
 	type minute struct {
-		At  int64
-		P99 float64
+		At       int64
+		WriteP99 float64
 	}
 	var history struct{ Minutes []minute }
 	get(t, n, "default", "history", &history)
-	i := slices.IndexFunc(history.Minutes, func(m minute) bool { return m.P99 >= 250 })
+	i := slices.IndexFunc(history.Minutes, func(m minute) bool { return m.WriteP99 >= 250 })
 	if i < 0 {
 		return 0, fmt.Errorf("%s has no slow minute: %+v", n, history.Minutes)
 	}

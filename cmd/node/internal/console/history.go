@@ -15,7 +15,8 @@ import (
 // Every node keeps one, from rounds in which it polls all nodes for their running totals. These rules keep it true:
 //
 //  1. A minute has the highest latencies of its rounds. Clients send few commands while they wait, so a percentile of
-//     the whole minute would hide a slow spell behind the fast commands around it.
+//     the whole minute would hide a slow spell behind the fast commands around it. For the same reason, writes have a
+//     percentile of their own: on slow disks, they can fall below 1 % of all commands.
 //  2. Time in which the node did not run or reached no majority is left out, and not recorded as zero.
 //  3. A node adopts another node's version of a minute if that is based on more samples. The history therefore survives
 //     a rolling restart, and is lost only when all nodes are down at once.
@@ -35,10 +36,11 @@ const (
 // minute is one point of the history. Its tally has the time at which it began, and its session counts.
 type minute struct {
 	tally
-	Rate   float64 `json:"rate"`   // mean number of commands per second
-	Errors float64 `json:"errors"` // mean number of failed or rejected commands per second
-	P50    float64 `json:"p50"`    // the highest median latency of the minute's rounds, in milliseconds
-	P99    float64 `json:"p99"`    // the highest 99th percentile of the minute's rounds, in milliseconds
+	Rate     float64 `json:"rate"`     // mean number of commands per second
+	Errors   float64 `json:"errors"`   // mean number of failed or rejected commands per second
+	P50      float64 `json:"p50"`      // the highest median latency of the minute's rounds, in milliseconds
+	P99      float64 `json:"p99"`      // the highest 99th percentile of the minute's rounds, in milliseconds
+	WriteP99 float64 `json:"writeP99"` // like P99, for write commands alone
 
 	Rounds  int `json:"rounds"`  // number of rounds with traffic figures, normally six
 	Samples int `json:"samples"` // number of nodes' samples in those rounds
@@ -56,6 +58,7 @@ type round struct {
 type sample struct {
 	At      int64            `json:"at"` // by the answering node's clock, in Unix milliseconds
 	Latency status.Histogram `json:"latency"`
+	Writes  status.Histogram `json:"writes"` // the part of Latency that is of write commands
 	Errors  int64            `json:"errors"`
 	Minutes []minute         `json:"minutes"` // the completed minutes that the question asks for
 }
@@ -93,7 +96,7 @@ func (h *history) continues(at int64) bool {
 
 // addTraffic adds the commands between two rounds, at the nodes that have answered both.
 func (m *minute) addTraffic(before, after round) {
-	var latency status.Histogram
+	var latency, writes status.Histogram
 	var rate, errors float64
 	samples := 0
 	for id, s := range after.samples {
@@ -104,6 +107,7 @@ func (m *minute) addTraffic(before, after round) {
 		}
 		added := s.Latency.Since(earlier.Latency)
 		latency = latency.Plus(added)
+		writes = writes.Plus(s.Writes.Since(earlier.Writes))
 		rate += perSecond(added.Count(), gap)
 		errors += perSecond(increase(earlier.Errors, s.Errors), gap)
 		samples++
@@ -115,6 +119,7 @@ func (m *minute) addTraffic(before, after round) {
 	m.Errors = rounded(m.Errors + (errors-m.Errors)/float64(m.Rounds))
 	m.P50 = max(m.P50, rounded(latency.Quantile(0.5).Seconds()*1000))
 	m.P99 = max(m.P99, rounded(latency.Quantile(0.99).Seconds()*1000))
+	m.WriteP99 = max(m.WriteP99, rounded(writes.Quantile(0.99).Seconds()*1000))
 }
 
 // adopt takes over those of another node's minutes that are over, and that this node knows less well.

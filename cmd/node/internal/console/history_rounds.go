@@ -47,7 +47,10 @@ func (c *Console) recordRounds() {
 
 func (c *Console) sample(since int64) sample {
 	latency := c.Server.CommandLatency()
-	return sample{At: time.Now().UnixMilli(), Latency: latency.All(), Errors: latency.Errors, Minutes: c.history.completed(since)}
+	return sample{
+		At: time.Now().UnixMilli(), Latency: latency.All(), Writes: latency.Write, Errors: latency.Errors,
+		Minutes: c.history.completed(since),
+	}
 }
 
 // showHistory returns the minutes of the last day, or those from the request's parameter since.

@@ -78,6 +78,18 @@ func TestHistoryKeepsSlowSpellForOneDay(t *testing.T) {
 	}
 }
 
+func TestHistoryShowsSlowWritesAmongFastReads(t *testing.T) {
+	p := newPlayedCluster()
+	h := p.newHistory()
+	var writes status.Histogram
+	writes.Counts[status.Bucket(400*time.Millisecond)] = 30
+	p.totals["n1"] = sample{Latency: writes, Writes: writes}
+	p.run(2*time.Minute, h)
+	if all := h.completed(0); all[0].P99 > 1 || all[0].WriteP99 < 250 || all[1].WriteP99 != 0 {
+		t.Errorf("got %+v", all)
+	}
+}
+
 func TestHistoryLeavesOutWhatItDoesNotKnow(t *testing.T) {
 	for name, miss := range map[string]func(*playedCluster, *history){
 		"the process was stopped": func(p *playedCluster, h *history) { p.run(3 * time.Minute) },

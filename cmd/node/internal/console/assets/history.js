@@ -5,7 +5,7 @@ import { chart, entry } from './chart.js'
 import { count, duration, h, number, time } from './dom.js'
 
 /**
- * @typedef {{at: number, rate: number, errors: number, p50: number, p99: number, rounds: number, missing: number,
+ * @typedef {{at: number, rate: number, errors: number, p99: number, writeP99: number, rounds: number, missing: number,
  *   logins: number, dropped: number, causes?: Record<string, number>}} Minute
  * @typedef {import('./chart.js').Row} Row
  * @typedef {import('./chart.js').Series} Series
@@ -79,11 +79,11 @@ export function trafficHistory(signal) {
       })]
   } })
   const throughput = peaks(perSecond, { name: 'commands/s', colour: 0, shape: 'area' }, { name: 'errors/s', colour: 3 })
-  const latency = peaks(duration, { name: 'p99', colour: 1 }, { name: 'median', colour: 0 })
+  const latency = peaks(duration, { name: 'p99 of writes', colour: 2 }, { name: 'p99 of all', colour: 1 })
   follow(signal, (minutes, now) => {
     measured = minutes.filter((m) => m.rounds > 0)
     throughput.show(steps(measured.map((m) => [m.at, m.rate, m.errors]), minute, now))
-    latency.show(steps(measured.map((m) => [m.at, m.p99 || null, m.p50 || null]), minute, now))
+    latency.show(steps(measured.map((m) => [m.at, m.writeP99 || null, m.p99 || null]), minute, now))
   })
   return { throughput: h('div.day', {}, throughput.element), latency: h('div.day', {}, latency.element) }
 }
