@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -124,4 +125,37 @@ func TestAPIWithHeavyUser(t *testing.T) {
 	if !strings.Contains(body, `"revoked":6001`) || !strings.Contains(body, `\"old:\" in database 0`) {
 		t.Errorf("got %s", body)
 	}
+}
+
+// A user's ended sessions are listed with their cause, also after the policies have been deleted.
+func TestEndedSessions(t *testing.T) {
+	t.Parallel()
+	n := startCluster(t).Nodes[0]
+	suite.MustDo(t, n, "POLICY", "SET", "s:", "USER", "@text")
+	suite.MustDo(t, n, "SET", "s:1", "ada")
+	suite.MustDo(t, n, "SESSION", "REVOKE", "USER", "ada")
+	suite.MustDo(t, n, "SET", "s:2", "ada")
+	type ending struct{ Cause, By string }
+	wantLive := func(want int) {
+		t.Helper()
+		var list struct {
+			Total, Since int64
+			Ended        []ending
+			Truncated    bool
+		}
+		get(t, n, "default", "sessions/list?user=ada", &list)
+		if int(list.Total) != want || list.Since == 0 || list.Truncated || !slices.Equal(list.Ended, []ending{{"revoke", "default"}}) {
+			t.Errorf("got %+v, want %d live sessions and a revoked one", list, want)
+		}
+	}
+	wantLive(1)
+	if _, body := call(t, n, "default", "POST sessions/explain?key=s:1"); !strings.Contains(body, `"cause":"revoke"`) {
+		t.Errorf("the old key is explained as %s", body)
+	}
+	addUsers(t, n, "support ~* +session|list")
+	if _, body := call(t, n, "support", "GET sessions/list?user=ada"); !strings.Contains(body, `"noHistory"`) || strings.Contains(body, `"ended"`) {
+		t.Errorf("without the permission: %s", body)
+	}
+	suite.MustDo(t, n, "POLICY", "DEL", "s:")
+	wantLive(0)
 }

@@ -29,8 +29,8 @@ await run({
     await visit('Sessions')
     const chart = region('Logins and endings')
     await sees('4,321 evicted', chart)
-    await sees('1,340 logins', chart)
-    assert.equal(await chart.locator('.legend').getByText(/logouts|1,340 (?!logins)/).count(), 0)
+    await sees('1,340 logged in', chart)
+    assert.equal(await chart.locator('.legend').getByText(/logged out|1,340 (?!logged in)/).count(), 0)
     await check('day-sessions')
   },
 

@@ -64,6 +64,9 @@ func explainSession(r *request) (any, error) {
 	explained := objectOf(reply)
 	explained["policies"] = policiesOf(explained["policies"])
 	explained["fences"] = objectsOf(explained["fences"])
+	if ended, ok := explained["ended"]; ok { // absent before fsm.VersionSessionHistory
+		explained["ended"] = objectsOf(ended)
+	}
 	return explained, err
 }
 

@@ -2,6 +2,7 @@ package console
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -22,12 +23,38 @@ func listSessions(r *request) (any, error) {
 	if err == nil && total == maxListedSessions && r.limitsLists() {
 		total, err = redis.Int(r.do("SESSION", r.inScope("COUNT", user)...))
 	}
-	if err != nil {
+	lacksPolicy := err != nil && strings.HasPrefix(err.Error(), "ERR no session policy")
+	if err != nil && !lacksPolicy {
+		return nil, err
+	}
+	history, historyErr := r.endedSessions(user)
+	switch {
+	case historyErr != nil:
+		return nil, historyErr
+	case lacksPolicy && history["ended"] == nil: // the history outlasts the policies
 		return nil, err
 	}
 	answer := r.coverage()
 	answer["total"], answer["sessions"] = total, objectsOf(listed[max(0, len(listed)-maxListedSessions):])
+	maps.Copy(answer, history)
 	return answer, nil
+}
+
+// endedSessions returns the response fields with a user's ended sessions, or noHistory with the reason why there are none
+// to show.
+func (r *request) endedSessions(user string) (object, error) {
+	switch {
+	case r.may("session|history") != nil:
+		return object{"noHistory": "this needs the ACL permission for SESSION HISTORY"}, nil
+	case r.console.Node.Status().Version < fsm.VersionSessionHistory:
+		return object{"noHistory": fmt.Sprintf("they are recorded only from cluster version %d on", fsm.VersionSessionHistory)}, nil
+	}
+	reply, err := r.do("SESSION", r.inScope("HISTORY", user, "LIMIT", maxListedSessions)...)
+	history := objectOf(reply)
+	live, _ := history["live"].([]any)
+	ended := objectsOf(history["ended"])
+	onlyLiveIsCut := len(live) == maxListedSessions && len(ended) < maxListedSessions
+	return object{"ended": ended, "since": history["since"], "truncated": history["truncated"] == int64(1) && !onlyLiveIsCut}, err
 }
 
 // latestSessions runs SESSION LIST with the given user and options. If possible, it asks only for the latest

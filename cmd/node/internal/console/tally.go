@@ -48,5 +48,9 @@ func (t tally) plus(other tally) tally {
 // tally returns the running session totals of this node's copy of the keyspace.
 func (c *Console) tally() tally {
 	s := c.Node.Status().Counts.Sessions
-	return tally{At: time.Now().UnixMilli(), Logins: int64(s.Logins), Endings: int64(s.Endings), Dropped: int64(s.Dropped)}
+	causes := map[string]int64{}
+	for cause, count := range s.ByCause.All() {
+		causes[cause] = int64(count)
+	}
+	return tally{time.Now().UnixMilli(), int64(s.Logins), int64(s.Endings), int64(s.Dropped), causes}
 }

@@ -90,7 +90,9 @@ export function chart({ series, format, signal, height = 180, stepped, legend })
       if (signal.aborted) return
       data = next
       const times = data.rows.flatMap(([at]) => [at, at + (data.step ?? 0) - 1].slice(0, pointsPerRow))
-      const heights = series.map((s, i) => data.rows.flatMap((row) => [top(row, i), s.shape === 'bar' ? null : row[i + 1]].slice(0, pointsPerRow)))
+      // The end of a bar's step is undefined, because uPlot would narrow the bars to the distance from a null.
+      const heights = series.map((s, i) =>
+        data.rows.flatMap((row) => [top(row, i), s.shape === 'bar' ? undefined : row[i + 1]].slice(0, pointsPerRow)))
       plot.setData([times, ...heights])
     },
   }
@@ -104,7 +106,7 @@ export function chart({ series, format, signal, height = 180, stepped, legend })
 function drawGaps(u, gaps = []) {
   const { ctx, bbox } = u
   ctx.save()
-  ctx.fillStyle = colour('--line')
+  ctx.fillStyle = `${colour('--line')}99`
   for (const period of gaps) {
     const [left, right] = period.map((at) => Math.max(bbox.left, u.valToPos(at, 'x', true)))
     ctx.fillRect(left, bbox.top, right - left, bbox.height)

@@ -1,6 +1,7 @@
 // @ts-check
 // What the session policies find in the keys, and what their fences have done.
 import { ask, every, fill, get, may, post, whyNot } from './api.js'
+import { endings } from './endings.js'
 import { button, card, code, empty, field, form, h, hint, loading, number, table, time } from './dom.js'
 
 /**
@@ -9,7 +10,8 @@ import { button, card, code, empty, field, form, h, hint, loading, number, table
  *   note?: string}} Drop
  * @typedef {{until: number, drops: string, observed: number}} Fence
  * @typedef {{handle: string, state: string, user: string | null, reason: string | null, expires: number | null, 'limited-by': string | null,
- *   policies: {prefix: string, kind: string, value: string}[], fences: Fence[]}} Explanation
+ *   policies: {prefix: string, kind: string, value: string}[], fences: Fence[], ended?: import('./endings.js').Ending[],
+ *   'history-since'?: number | null}} Explanation
  */
 
 /** @type {Record<string, string>} */
@@ -29,7 +31,7 @@ export function evidence(signal) {
       'session|stats', () => [polled('sessions/stats', prefixes, signal)]),
     permitted('Dropped writes', 'The latest saves that would have brought an ended session back. The application got its usual reply.',
       'session|dropped', () => [polled('sessions/dropped', dropped, signal)]),
-    permitted('Explain a key', 'Shows whether a key counts as a session, whose it is, and why.', 'session|explain', explainer)]
+    permitted('Explain a key', 'Shows whether a key counts as a session, whose it is, and why its earlier sessions have ended.', 'session|explain', explainer)]
 }
 
 /**
@@ -110,7 +112,9 @@ function explainer() {
       ...e.policies.map((p) => [`Policy ${p.kind}`, h('span', {}, code(p.value), ' under ', code(p.prefix || '""'))]),
       ...e.fences.map((f) => ['Fence', h('span', {}, `${f.observed ? 'Observes' : 'Drops'} ${f.drops}, until `, time(f.until), ' ',
         may('session|unfence') && lift({ handle: e.handle }))])])
-    return [h('p', {}, h('strong', {}, e.state), e.reason && `: ${e.reason}`), facts]
+    return [h('p', {}, h('strong', {}, e.state), e.reason && `: ${e.reason}`),
+      e.ended && (e.ended.length > 0 || e.state !== 'other') && h('div', {}, h('h3', {}, 'Ended sessions and dropped writes'), endings(e.ended, e['history-since'])),
+      facts]
   })
   return [form('row', explain, field('Key', 'key', { required: true, autocomplete: 'off' }),
     field('Database', 'db', { type: 'number', min: '0', max: '255', value: '0' }), h('button.plain', {}, 'Explain')), result]

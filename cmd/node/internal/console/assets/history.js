@@ -90,7 +90,7 @@ export function trafficHistory(signal) {
 
 /** The causes by which a user loses a session. A change of id or of database is none. */
 const endings = [
-  { cause: 'logout', name: 'logouts', colour: 1 },
+  { cause: 'logout', name: 'logged out', colour: 1 },
   { cause: 'ttl', name: 'expired', colour: 4 },
   { cause: 'idle', name: 'idle too long', colour: 5 },
   { cause: 'lifetime', name: 'at their lifetime', colour: 6 },
@@ -110,7 +110,7 @@ export function sessionHistory(signal) {
   /** @type {Series[]} */
   const series = [
     ...endings.map((e) => ({ ...e, shape: /** @type {const} */ ('bar') })),
-    { name: 'late writes dropped', colour: 2 }, { name: 'logins', colour: 0 }]
+    { name: 'late writes dropped', colour: 2 }, { name: 'logged in', colour: 0 }]
   let step = minute
   const shown = chart({ series, format: (n) => number(n, 1), signal, height: 200, stepped: true, legend(rows, pointed) {
     const sums = series.map((_, i) => (pointed ? [pointed] : rows).reduce((sum, row) => sum + (row[i + 1] ?? 0), 0))

@@ -1,5 +1,6 @@
 // @ts-check
 import { ask, copyWarning, every, fill, get, may, post, whyNot } from './api.js'
+import { endings } from './endings.js'
 import { evidence } from './evidence.js'
 import { sessionHistory } from './history.js'
 import { policies } from './policies.js'
@@ -9,6 +10,8 @@ import { button, card, code, count, empty, field, form, h, hint, loading, number
  * @typedef {{handle: string, prefix: string, db: number, began: number, seen: number, expires: number | null,
  *   'predates-policy'?: number}} Session
  * @typedef {{unreadable: number, doubt?: string, gaps?: string[], notes?: string[], exempt?: string[], checked?: string}} Coverage
+ * @typedef {{ended?: import('./endings.js').Ending[], since?: number | null, truncated?: boolean, noHistory?: string}} History
+ * @typedef {{total: number, sessions: Session[]} & Coverage & History} Found
  */
 
 /** @param {AbortSignal} signal */
@@ -17,7 +20,7 @@ export function sessionsView(signal) {
   if (warning) return [warning]
   const offer = h('div.stack')
   return [offer, ...may('info') ? figures(signal) : [card('Figures', whyNot('info'))],
-    card('Find a user', hint('Lists where a user is logged in. Enter the id that your application stores in the session.'),
+    card('Find a user', hint('Lists where a user is logged in, and why earlier sessions have ended. Enter the id that your application stores in the session.'),
       ...may('session|list') ? finder() : [whyNot('session|list')]),
     ...evidence(signal),
     card('Policies', hint('A policy is a rule for all keys that begin with a prefix, in all databases.'),
@@ -92,11 +95,20 @@ function finder() {
 
   /** @param {string} user */
   const find = (user) => fill(found, async () => {
-    /** @type {{total: number, sessions: Session[]} & Coverage} */
-    const { total, sessions, ...coverage } = await get('sessions/list', { user })
+    /** @type {Found} */
+    const answer = await get('sessions/list', { user })
+    const { ended, since, truncated, noHistory } = answer
+    return [...live(user, answer), h('h3', {}, 'Ended sessions and dropped writes'),
+      ...ended ? endings(ended, since) : [hint(`They cannot be shown: ${noHistory}.`)],
+      truncated && hint('Only the latest are shown. SESSION HISTORY with a LIMIT lists more.')]
+  })
+
+  /** @type {(user: string, answer: Found) => (HTMLElement | false)[]} */
+  function live(user, { total, sessions, ended, ...coverage }) {
     const caveat = caveats(coverage)
-    if (!total && caveat) return empty(`No session of ${user} was found`, caveat)
-    if (!total) return empty(`The cluster knows no session of ${user}`, 'The id must be exactly what a session holds at the path of its policy "user". ' + (coverage.checked ?? ''))
+    if (!total && caveat) return [empty(`No session of ${user} was found`, caveat)]
+    if (!total && ended?.some((e) => e.handle)) return [empty(`${user} has no live session`, coverage.checked)]
+    if (!total) return [empty(`The cluster knows no session of ${user}`, 'The id must be exactly what a session holds at the path of its policy "user". ' + (coverage.checked ?? ''))]
     const revocable = may('session|revoke')
     return [
       caveat !== '' && h('div.health.warning', {}, h('p', {}, caveat)),
@@ -106,6 +118,6 @@ function finder() {
         ...revocable ? [button('Revoke', () => revoke(user, s.handle))] : [], // first, so that a phone shows it
         code(s.handle), code(s.prefix), s.db, ...timesOf(s)])),
       hint('A handle is a hash that stands for the session\'s key, and is safe to share. "Last seen" can be 30 s behind. ' + (coverage.checked ?? ''))]
-  })
+  }
   return [form('row', ({ user }) => find(user), field('User id', 'user', { required: true }), h('button.primary', {}, 'Find sessions')), found]
 }
