@@ -105,6 +105,9 @@ func (m *Machine) readLocked(now Millis, seed uint64, calls []Call, scope ReadSc
 	m.hits.Add(tx.hits)
 	m.misses.Add(tx.misses)
 	m.touched.Add(tx.touched)
+	if scope.Work != nil {
+		*scope.Work += tx.work
+	}
 	return replies, m.index, tx.due
 }
 

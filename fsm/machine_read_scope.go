@@ -11,6 +11,8 @@ type ReadScope struct {
 	// Bytes limits a read that is no transaction: the read stops after the call with which the replies reach this total
 	// length.
 	Bytes int
+	// Work, if not nil, is where the read adds its work, in the unit of Result.Load. It is not encoded.
+	Work *int
 }
 
 // transactionLimit is the limit that stands for ReadScope.Transaction in released function signatures and in messages,

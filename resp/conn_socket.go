@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"holdfast/internal/workload"
 	"holdfast/resp/internal/backlog"
 )
 
@@ -46,7 +47,7 @@ type socket struct {
 
 func newSocket(ctx context.Context, env *environment, nc net.Conn, port portKind, id int64) *socket {
 	s := &socket{env: env, nc: nc, raw: nc, port: port, id: id, since: time.Now()}
-	s.ctx, s.cancel = context.WithCancel(ctx)
+	s.ctx, s.cancel = context.WithCancel(workload.With(ctx, s))
 	s.load.Store(&env.stats.users.strangers)
 	s.account.Pool = &env.backlogs
 	s.sender = backlog.Sender{Conn: nc, Queue: backlog.Queue{Account: &s.account}, Timeout: env.cfg.OutputTimeout, Done: s.queueEnded}

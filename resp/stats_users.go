@@ -66,6 +66,9 @@ func (u *userCounters) countCommands(t *table, rows []*row) {
 	}
 }
 
+// Charge implements workload.Account, for the connection's user.
+func (s *socket) Charge(work time.Duration) { s.load.Load().work.Add(int64(work)) }
+
 // userStats has the counters of the ACL users. It forgets deleted users, so its size is bounded by the number of users.
 // The zero value is ready, and safe for concurrent use.
 type userStats struct {

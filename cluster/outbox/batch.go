@@ -48,6 +48,9 @@ type Answer struct {
 	Fates   fsm.Fates     // typed outcome of each request, parallel to Replies
 	Index   uint64        // log index of the entry that holds the batch; 0 at an agent, or from a version 1 leader
 	Reads   [][]fsm.Reply // for each element of Batch.Reads, the replies to a prefix of its reads, usually to all
+
+	// Work has the fsm.Result.Load of the expensive requests, by their position in Replies. It is usually nil.
+	Work map[int]int
 }
 
 // Fate returns the typed outcome of the i-th request. If the sender of the answer stated none, it is derived from the
@@ -177,7 +180,7 @@ func (o *Outbox) Answered(b Batch, answer Answer) {
 		n := min(s.count, len(answer.Replies)-next)
 		for i, reply := range answer.Replies[next:][:n] {
 			if len(reply) > 0 {
-				o.answer(s.first+uint64(i), reply, answer.Fate(next+i))
+				o.answer(s.first+uint64(i), reply, answer.Fate(next+i), answer.Work[next+i])
 			}
 		}
 		next += n

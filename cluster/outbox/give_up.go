@@ -10,7 +10,7 @@ import (
 // context is watched only once, which is cheaper than a select per group. The caller holds mu.
 func (o *Outbox) watch(ctx context.Context, g *group) {
 	clientDone := ctx.Done()
-	g.clientDone = clientDone
+	g.client, g.clientDone = ctx, clientDone
 	if clientDone != nil && !o.watched[clientDone] {
 		o.watched[clientDone] = true
 		context.AfterFunc(ctx, func() { o.abandon(ctx) })

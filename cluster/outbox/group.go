@@ -1,10 +1,12 @@
 package outbox
 
 import (
+	"context"
 	"slices"
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/workload"
 )
 
 // group is the requests that one connection submits together. They have consecutive sequence numbers, and are always
@@ -21,7 +23,8 @@ type group struct {
 	batch       uint64          // id of the in-flight batch that carries the group; 0 while it waits to be sent
 	sent        int             // number of batches that carried the group and may have been applied
 	since       time.Time       // when the client first submitted the requests; the timeout counts from here
-	clientDone  <-chan struct{} // Done channel of the client's context
+	client      context.Context // the client's context
+	clientDone  <-chan struct{} // Done channel of client
 	done        func(error)     // completion callback; called once, and must not block
 	resubmitted bool            // whether the requests have been deferred under earlier sequence numbers
 	ended       bool            // whether the completion callback has been called
@@ -46,7 +49,7 @@ func newGroup(requests []fsm.Request, replyBytes int, since time.Time) *group {
 
 // answer records the reply to the request with sequence number seq, and ends the group once all replies are there. It
 // ignores duplicates. If the request was deferred, it and all later requests are dropped from the group.
-func (g *group) answer(seq uint64, reply fsm.Reply, outcome fsm.Fate) {
+func (g *group) answer(seq uint64, reply fsm.Reply, outcome fsm.Fate, work int) {
 	k := seq - g.first
 	if g.ended || k >= uint64(len(g.replies)) || g.replies[k] != nil {
 		return
@@ -58,6 +61,7 @@ func (g *group) answer(seq uint64, reply fsm.Reply, outcome fsm.Fate) {
 	if g.outcomes != nil {
 		g.outcomes[k].Set(outcome)
 	}
+	workload.Charge(g.client, work)
 	g.replies[k] = reply
 	g.missing--
 	g.endIfAnswered()

@@ -9,6 +9,7 @@ import (
 	"holdfast/cluster/internal/route"
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
+	"holdfast/internal/workload"
 )
 
 // WriteForAgent replicates a batch of an agent's requests under the agent's own ids, bypassing this node's outbox, and
@@ -75,6 +76,7 @@ func (a *Service) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit
 		replies = slices.Grow(replies, batch.Count)
 		for i, reply := range next.Replies {
 			group.Requests[len(replies)].Fate.Set(next.Fate(i))
+			workload.Charge(ctx, next.Work[i])
 			if bytes > maxAgentReplies {
 				reply = fsm.LeftOut(reply)
 			}

@@ -1,6 +1,8 @@
 package propose
 
 import (
+	"math"
+
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
@@ -38,8 +40,12 @@ func readBatch(d *wire.Decoder) outbox.Batch {
 	return b
 }
 
-// appendAnswer encodes the leader's answer to a batch: replies | log index | { replies } | outcomes. The repeated part
-// has one list of replies for each element of outbox.Batch.Reads.
+// appendAnswer encodes the leader's answer to a batch:
+//
+//	replies | log index | { replies } | outcomes | { position | work }
+//
+// The first repeated part has one list of replies for each element of outbox.Batch.Reads. The second lasts to the end of
+// the message, and an earlier release ignores it.
 func appendAnswer(e *wire.Encoder, answer outbox.Answer) {
 	fsm.AppendReplies(e, answer.Replies)
 	e.Uint(answer.Index)
@@ -47,6 +53,10 @@ func appendAnswer(e *wire.Encoder, answer outbox.Answer) {
 		fsm.AppendReplies(e, replies)
 	}
 	fsm.AppendFates(e, answer.Fates)
+	for position, work := range answer.Work {
+		e.Uint(uint64(position))
+		e.Uint(uint64(work))
+	}
 }
 
 // ReadAnswer decodes the leader's answer to a batch that was encoded with AppendBatch.
@@ -57,5 +67,12 @@ func ReadAnswer(d *wire.Decoder) outbox.Answer {
 	}
 	answer.Index = d.Uint()
 	answer.Fates = fsm.ReadFates(d)
+	if d.Left() > 0 {
+		answer.Work = map[int]int{}
+	}
+	for d.Left() > 0 && d.Err == nil {
+		position := int(d.Uint())
+		answer.Work[position] = int(min(d.Uint(), math.MaxInt32))
+	}
 	return answer
 }

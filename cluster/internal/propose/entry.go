@@ -12,6 +12,7 @@ import (
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
 	"holdfast/internal/routes"
+	"holdfast/internal/workload"
 )
 
 // inflightEntry tracks a log entry from when the proposer hands it to raft until its batches are answered.
@@ -124,6 +125,13 @@ func AnswerOf(index uint64, results []fsm.Result) outbox.Answer {
 	for i, result := range results {
 		answer.Replies[i] = result.Reply
 		answer.Fates[i] = result.Fate
+		if result.Load < workload.Expensive {
+			continue
+		}
+		if answer.Work == nil {
+			answer.Work = map[int]int{}
+		}
+		answer.Work[i] = result.Load
 	}
 	return answer
 }

@@ -3,7 +3,6 @@ package read
 import (
 	"cmp"
 	"context"
-	"math/rand/v2"
 
 	"holdfast/cluster/internal/base"
 	"holdfast/cluster/internal/bus"
@@ -29,7 +28,7 @@ func (r *Reader) readAsFollower(ctx context.Context, leader string, changed <-ch
 			return answer, err
 		}
 		r.awaitOffered(ctx, answer.runAt.Index)
-		got, ran = r.readHere(answer.runAt, calls, scope)
+		got, ran = r.readHere(ctx, answer.runAt, calls, scope)
 		r.Routes.Add(routes.ReadOrIndex, len(calls), len(got.replies))
 	case r.Machine.Index() >= r.Replica.Answered():
 		// Ask the leader for a read index only if this node has applied the writes that it has answered to its own
@@ -39,7 +38,7 @@ func (r *Reader) readAsFollower(ctx context.Context, leader string, changed <-ch
 			r.Routes.Add(routes.ReadIndex, len(calls), 0)
 			return readResult{}, err
 		}
-		got, ran = r.readHere(point, calls, scope)
+		got, ran = r.readHere(ctx, point, calls, scope)
 		r.Routes.Add(routes.ReadIndex, len(calls), len(got.replies))
 	}
 	r.copyLagged.Store(!ran)
@@ -55,9 +54,9 @@ func (r *Reader) readAsFollower(ctx context.Context, leader string, changed <-ch
 
 // readHere runs read-only commands on this follower's copy. ran is false if the copy has not applied the read index in
 // point, has dropped its keys or is quarantined, or if a command meets an expired key that no entry has removed yet.
-func (r *Reader) readHere(point readindex.Point, calls []fsm.Call, scope fsm.ReadScope) (got readResult, ran bool) {
+func (r *Reader) readHere(ctx context.Context, point readindex.Point, calls []fsm.Call, scope fsm.ReadScope) (got readResult, ran bool) {
 	if r.Machine.Index() >= point.Index && !r.Replica.Quarantined() {
-		replies, index, due := r.Machine.ReadIndexed(point.Now, rand.Uint64(), calls, scope)
+		replies, index, due := r.readCopy(ctx, point.Now, calls, scope)
 		if due == 0 && index >= point.Index {
 			return readResult{replies: replies, index: index}, true
 		}

@@ -22,6 +22,7 @@ import (
 	"holdfast/cluster/status"
 	"holdfast/fsm"
 	"holdfast/internal/routes"
+	"holdfast/internal/workload"
 )
 
 // Reader answers the reads of this node's clients and agents, and at the leader also those that followers forward.
@@ -158,7 +159,7 @@ func (r *Reader) readAsLeader(ctx context.Context, from readindex.Requester, cal
 		if err := r.waitApplied(ctx, point.Index, 0); err != nil {
 			return readResult{}, err
 		}
-		replies, index, due := r.Machine.ReadIndexed(point.Now, rand.Uint64(), calls, scope)
+		replies, index, due := r.readCopy(ctx, point.Now, calls, scope)
 		if index < point.Index {
 			return readResult{}, base.ErrNotLeader // this node has been deposed, and has dropped its keys for a snapshot
 		}
@@ -181,6 +182,16 @@ func (r *Reader) readAsLeader(ctx context.Context, from readindex.Requester, cal
 			return readResult{}, err
 		}
 	}
+}
+
+// readCopy runs read-only commands on this node's copy, like fsm.Machine.ReadIndexed, and charges their work to the
+// client of ctx.
+func (r *Reader) readCopy(ctx context.Context, now fsm.Millis, calls []fsm.Call, scope fsm.ReadScope) (replies []fsm.Reply, index uint64, due fsm.Millis) {
+	work := 0
+	scope.Work = &work
+	replies, index, due = r.Machine.ReadIndexed(now, rand.Uint64(), calls, scope)
+	workload.Charge(ctx, work)
+	return replies, index, due
 }
 
 // readWithFullDisks answers calls of which some access an expired key while no entry can be stored to remove it. Those

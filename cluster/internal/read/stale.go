@@ -2,7 +2,6 @@ package read
 
 import (
 	"context"
-	"math/rand/v2"
 	"time"
 
 	"holdfast/cluster/internal/base"
@@ -22,7 +21,7 @@ func (r *Reader) ReadLocal(ctx context.Context, calls []fsm.Call, scope fsm.Read
 		return nil, base.ErrNotFormed
 	}
 	if !r.Replica.Quarantined() && !r.Replica.Loading() && r.awaitShown(ctx) {
-		replies, index, _ := r.Machine.ReadIndexed(r.Clocks.Now(), rand.Uint64(), calls, scope)
+		replies, index, _ := r.readCopy(ctx, r.Clocks.Now(), calls, scope)
 		if index != 0 { // otherwise the keys have just been dropped for a snapshot
 			r.Routes.Add(routes.StaleRead, len(calls), len(replies))
 			return replies, nil
