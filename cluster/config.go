@@ -176,6 +176,10 @@ type Config struct {
 	// stands for 0.
 	ProcessorUse func() float64
 
+	// ProbeIdleDisk makes the node time a small write to a scratch file every 5 s while its log is idle, so that it notices a
+	// slow disk before its clients do. Default: false.
+	ProbeIdleDisk bool
+
 	// Wakeups returns how often this process's threads have been scheduled since the last call, and the total time that
 	// they ran and waited for a processor. These figures help to decide how many messages are in flight: see package
 	// overlap. If Wakeups is nil or returns a count of 0, typical values are assumed.

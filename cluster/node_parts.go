@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"holdfast/cluster/health"
 	"holdfast/cluster/internal/agents"
 	"holdfast/cluster/internal/apply"
 	"holdfast/cluster/internal/base"
@@ -33,6 +34,7 @@ import (
 	"holdfast/cluster/internal/replica"
 	"holdfast/cluster/internal/route"
 	"holdfast/cluster/internal/rpc"
+	"holdfast/cluster/internal/slowness"
 	"holdfast/cluster/internal/snapshot"
 	"holdfast/cluster/internal/transport"
 	"holdfast/cluster/internal/version"
@@ -185,11 +187,16 @@ func (n *Node) wireControl() {
 		BootstrapForce: n.config.BootstrapForce, BootstrapExpect: n.config.BootstrapExpect,
 		FirstUsers: n.config.FirstUsers, Seed: n.config.Seed, SeedSettings: n.config.SeedSettings, SeedSettingsOf: n.config.SeedSettingsOf,
 	})
+	n.slowness = slowness.New(slowness.Deps{
+		Env: n.env, Dir: n.dir, Peers: n.peers, Group: n.group, Replica: n.replica, Timeline: n.timeline, Clocks: n.clocks,
+		Outbox: n.outbox, Writes: n.fsyncs.Histogram, Commits: n.proposer.CommitTimes, Greedy: func() health.Greedy { return n.checker.Greedy() },
+		ProbeIdleDisk: n.config.ProbeIdleDisk,
+	})
 	n.checker = healthcheck.New(healthcheck.Deps{
 		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Replica: n.replica,
 		Forks: n.forks, PeerStatus: n.peerStatus, Clocks: n.clocks, Snapshots: n.snapshots, Index: n.index, Probes: n.probes,
 		Writer: n.writer, Bootstrap: n.bootstrap, Machine: n.machine, Outbox: n.outbox, Status: n.Status, Distance: n.distance,
-		Opponents: n.provenance.Opponents, SegmentBytes: n.config.SegmentBytes, MaxClockSkew: n.config.MaxClockSkew,
+		Slowness: n.slowness, Opponents: n.provenance.Opponents, SegmentBytes: n.config.SegmentBytes, MaxClockSkew: n.config.MaxClockSkew,
 		DigestInterval: n.config.DigestInterval, BootstrapExpect: n.config.BootstrapExpect,
 	})
 	n.membership = membership.New(membership.Deps{
@@ -202,7 +209,7 @@ func (n *Node) wireControl() {
 	n.applier = apply.New(apply.Deps{
 		Env: n.env, Listener: n.listener, Dir: n.dir, Group: n.group, Leader: n.leader, Replica: n.replica,
 		Versions: n.versions, Snapshots: n.snapshots, Proposer: n.proposer, Waiters: n.waiters, Quarantine: n.quarantine,
-		Writer: n.writer, Machine: n.machine, Restoring: n.config.Restoring,
+		Writer: n.writer, Slowness: n.slowness, Machine: n.machine, Restoring: n.config.Restoring,
 	})
 }
 
@@ -220,6 +227,7 @@ func (n *Node) startParts() {
 	n.waiters.Start()
 	n.limiter.Start()
 	n.quarantine.Start()
+	n.slowness.Start()
 	n.bootstrap.Start()
 }
 

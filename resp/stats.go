@@ -72,6 +72,7 @@ func (s *Server) Build() string { return s.cfg.Build }
 
 // sample records the rates since its last call. It must be called ten times a second.
 func (s *stats) sample(now time.Time) {
+	s.users.mark(now)
 	commands, input, output := s.commands.Load(), s.input.Load(), s.output.Load()
 	s.mu.Lock()
 	defer s.mu.Unlock()

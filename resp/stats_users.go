@@ -23,7 +23,7 @@ type UserLoad struct {
 // The approximate processor time that a node needs for an ordinary command, and for each byte that it receives or sends.
 const (
 	commandTime = 4 * time.Microsecond
-	inputTime   = 4 * time.Nanosecond // more than outputTime, because most input is replicated and stored
+	inputTime   = 10 * time.Nanosecond // more than outputTime, because most input is replicated and stored
 	outputTime  = time.Nanosecond
 )
 
@@ -44,14 +44,28 @@ func (l UserLoad) Since(earlier UserLoad) UserLoad {
 
 // LoadByUser returns the load of each existing ACL user that has been logged in at this server, the highest Cost first.
 func (s *Server) LoadByUser() []UserLoad {
-	loads := s.stats.users.read(&s.accounts)
-	slices.SortFunc(loads, func(a, b UserLoad) int { return cmp.Or(cmp.Compare(b.Cost(), a.Cost()), cmp.Compare(a.User, b.User)) })
+	loads, _ := s.stats.users.read(&s.accounts, (*userCounters).total)
 	return loads
+}
+
+// RecentLoadByUser is like LoadByUser, but covers only the given period, the last 5 to 10 seconds.
+func (s *Server) RecentLoadByUser() (_ []UserLoad, period time.Duration) {
+	loads, since := s.stats.users.read(&s.accounts, func(c *userCounters) UserLoad { return c.total().Since(c.marks[0]) })
+	return loads, time.Since(cmp.Or(since, s.started))
 }
 
 // userCounters has the counters behind a UserLoad. A connection adds to them once per batch or socket write, through
 // socket.load, so that it needs no lookup.
-type userCounters struct{ commands, input, output, work atomic.Int64 }
+type userCounters struct {
+	commands, input, output, work atomic.Int64
+
+	name  string
+	marks [2]UserLoad // the totals at the times of userStats.marked; guarded by userStats.mu
+}
+
+func (u *userCounters) total() UserLoad {
+	return UserLoad{u.name, u.commands.Load(), u.input.Load(), u.output.Load(), time.Duration(u.work.Load())}
+}
 
 // countCommands counts the commands of rows, except those that only carry an agent's protocol.
 func (u *userCounters) countCommands(t *table, rows []*row) {
@@ -76,7 +90,8 @@ type userStats struct {
 
 	mu     sync.Mutex
 	byName map[string]*userCounters
-	kept   int // size of byName after the last sweep
+	kept   int          // size of byName after the last sweep
+	marked [2]time.Time // when the method mark last remembered the totals, the older time first
 }
 
 // of returns the counters of a user, and creates them if necessary.
@@ -92,7 +107,7 @@ func (s *userStats) of(name string, a *accounts) *userCounters {
 	if len(s.byName) > 2*s.kept {
 		s.sweep(a)
 	}
-	s.byName[name] = new(userCounters)
+	s.byName[name] = &userCounters{name: name}
 	return s.byName[name]
 }
 
@@ -106,13 +121,30 @@ func (s *userStats) sweep(a *accounts) {
 	s.kept = len(s.byName)
 }
 
-func (s *userStats) read(a *accounts) []UserLoad {
+// read returns what figure makes of each user's counters, the highest Cost first, and the time of their older mark.
+func (s *userStats) read(a *accounts, figure func(*userCounters) UserLoad) ([]UserLoad, time.Time) {
+	s.mu.Lock()
+	s.sweep(a)
+	loads, marked := make([]UserLoad, 0, len(s.byName)), s.marked[0]
+	for _, c := range s.byName {
+		loads = append(loads, figure(c))
+	}
+	s.mu.Unlock()
+	slices.SortFunc(loads, func(a, b UserLoad) int { return cmp.Or(cmp.Compare(b.Cost(), a.Cost()), cmp.Compare(a.User, b.User)) })
+	return loads, marked
+}
+
+const markInterval = 5 * time.Second
+
+// mark remembers the users' totals for Server.RecentLoadByUser, if that was last done at least markInterval ago.
+func (s *userStats) mark(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.sweep(a)
-	loads := make([]UserLoad, 0, len(s.byName))
-	for name, c := range s.byName {
-		loads = append(loads, UserLoad{name, c.commands.Load(), c.input.Load(), c.output.Load(), time.Duration(c.work.Load())})
+	if now.Sub(s.marked[1]) < markInterval {
+		return
 	}
-	return loads
+	s.marked = [2]time.Time{s.marked[1], now}
+	for _, c := range s.byName {
+		c.marks = [2]UserLoad{c.marks[1], c.total()}
+	}
 }

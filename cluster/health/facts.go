@@ -5,7 +5,8 @@
 //	facts.go     what is known
 //	quorum.go    which members count, how many may fail, and whether one may stop
 //	verdict.go   the overall level and summary
-//	findings.go  every cause, its threshold, text and order; findings_*.go cover backups, the network, the set-up, ACLs and agents
+//	findings.go  every cause, its threshold, text and order; findings_*.go cover backups, the network, slowness,
+//	             the set-up, ACLs and agents
 //
 // A new finding needs a fact in facts.go, and a Cause and a check in findings.go.
 package health
@@ -91,6 +92,9 @@ type Report struct {
 	// answered the report's author.
 	Reaches []string
 	Limps   []Limp // the degraded nodes and links, according to the reporting node's leader
+
+	Slow []Slowness // the resources that are slow at the node
+	Load Load       // what the node's clients and agents have asked of it in the last seconds
 
 	// Settings has the flags that should be equal on all nodes, by name. Every user who may run INFO sees the values.
 	Settings map[string]string

@@ -32,6 +32,9 @@ const (
 	Diverged            Cause = "diverged"
 	LinkDown            Cause = "link_down"
 	LinkSlow            Cause = "link_slow"
+	DisksSlow           Cause = "disks_slow"
+	NetworkSlow         Cause = "network_slow"
+	ProcessorSlow       Cause = "processor_slow"
 	DiskUnfit           Cause = "disk_unfit"
 	DiskNearlyFull      Cause = "disk_nearly_full"
 	SnapshotFailed      Cause = "snapshot_failed"
@@ -94,6 +97,7 @@ func (f *Facts) findings() []Finding {
 	}
 	e.checkOldCopies()
 	e.checkWrites()
+	e.checkSlowness()
 	e.checkDegraded()
 	for _, check := range []func(Member){
 		e.checkState, e.checkStrangers, e.checkLinks, e.checkDisk, e.checkCertificates, e.checkClock, e.checkHandshakes, e.checkMaxClients,
@@ -116,11 +120,11 @@ func (f *Facts) findings() []Finding {
 }
 
 func (e *examination) critical(cause Cause, node, remedy, format string, args ...any) {
-	e.criticals = append(e.criticals, Finding{Critical, cause, node, fmt.Sprintf(format, args...), remedy})
+	e.criticals = append(e.criticals, Finding{Level: Critical, Cause: cause, Node: node, Summary: fmt.Sprintf(format, args...), Remedy: remedy})
 }
 
 func (e *examination) warn(cause Cause, node, remedy, format string, args ...any) {
-	e.warnings = append(e.warnings, Finding{Warning, cause, node, fmt.Sprintf(format, args...), remedy})
+	e.warnings = append(e.warnings, Finding{Level: Warning, Cause: cause, Node: node, Summary: fmt.Sprintf(format, args...), Remedy: remedy})
 }
 
 const keepDirectories = "Keep every data directory, and see docs/operate/recover.md#two-histories."

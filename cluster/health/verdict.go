@@ -19,6 +19,7 @@ type Finding struct {
 	Node    string `json:"node"` // id of the affected node; "" if the finding concerns the whole cluster
 	Summary string `json:"summary"`
 	Remedy  string `json:"remedy"`
+	User    string `json:"user,omitempty"` // the ACL user whose load slows the cluster, if one does
 }
 
 // Verdict is the health of a cluster. Its Level, Summary and Remedy are those of the first finding, if there is one.

@@ -2,13 +2,17 @@ package status
 
 import "time"
 
-// The values of Event.Kind: an election, or one of four membership changes.
+// The values of Event.Kind: an election, one of four membership changes, or the beginning or the end of an episode in
+// which one of a node's resources was slow.
 const (
 	Election = "election"
 	Admit    = "admit"
 	Promote  = "promote"
 	Demote   = "demote"
 	Remove   = "remove"
+
+	Slow      = "slow"
+	SlowEnded = "slow_ended"
 )
 
 // The values of Event.Cause, which says why an election took place.
@@ -23,7 +27,9 @@ const (
 // Causes lists the causes of an election, from the least to the most informative.
 func Causes() []string { return []string{Start, Timeout, Silence, Crash, Transfer} }
 
-// Event is an election or a membership change.
+// Event is an election, a membership change, or a change in a node's speed. For the kinds Slow and SlowEnded, Node is the
+// slow node, Index a random id, Cause the resource ("disk", "network" or "processor"), and Detail a whole sentence. For
+// SlowEnded, Waited is how long the episode has lasted.
 type Event struct {
 	At       time.Time // when the event happened, by the clock of the node that saw it first
 	Kind     string

@@ -1,4 +1,4 @@
-// Package timeline keeps a node's record of the recent elections and membership changes.
+// Package timeline keeps a node's record of the recent elections, membership changes and episodes of slowness.
 //
 // No node sees all of an election: only the old leader knows why it handed over, and only a follower knows that the
 // leader crashed. Each node therefore records what it knows and sends it to the others, and Merge keeps the most
@@ -126,7 +126,26 @@ func (t *Timeline) Merge(events []status.Event) {
 	slices.SortFunc(all, func(a, b status.Event) int {
 		return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index))
 	})
+	all = dropOldSlowness(all)
 	t.events = slices.Clip(all[max(0, len(all)-MaxEvents):])
+}
+
+// maxSlowEvents is how many events about slowness a Timeline keeps, so that they cannot displace the elections.
+const maxSlowEvents = MaxEvents / 4
+
+// dropOldSlowness removes the oldest events about slowness, beyond maxSlowEvents, in place.
+func dropOldSlowness(events []status.Event) []status.Event {
+	kept := 0
+	for i, e := range slices.Backward(events) {
+		if e.Kind != status.Slow && e.Kind != status.SlowEnded {
+			continue
+		}
+		kept++
+		if kept > maxSlowEvents {
+			events = slices.Delete(events, i, i+1)
+		}
+	}
+	return events
 }
 
 // Events returns the recorded events, oldest first. The caller must not modify them.

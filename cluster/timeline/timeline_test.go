@@ -77,3 +77,14 @@ func TestKeepsTheNewest(t *testing.T) {
 		t.Errorf("got %d events from term %d, want %d from term 10", len(got), got[0].Term, MaxEvents)
 	}
 }
+
+func TestSlownessDisplacesNoElection(t *testing.T) {
+	l := New("a", time.Second)
+	l.Merge([]status.Event{{At: at(0), Kind: status.Election, Term: 1}})
+	for i := range 2 * MaxEvents {
+		l.Merge([]status.Event{{At: at(1 + i), Kind: []string{status.Slow, status.SlowEnded}[i%2], Index: uint64(i)}})
+	}
+	if got := l.Events(); len(got) != 1+maxSlowEvents || got[0].Term != 1 || got[maxSlowEvents].Index != 2*MaxEvents-1 {
+		t.Errorf("got %v, want the election and the newest %d others", got, maxSlowEvents)
+	}
+}

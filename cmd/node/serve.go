@@ -72,6 +72,7 @@ func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 	setup.cluster.MaxHandshakes = files.Handshakes
 	setup.cluster.ProcessorUse = proc.ProcessorUse()
 	setup.cluster.Wakeups = proc.Wakeups()
+	setup.cluster.ProbeIdleDisk = true
 
 	// Open the ports first, so that a node which cannot bind them neither joins a cluster nor reports a successful
 	// start.

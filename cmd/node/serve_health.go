@@ -27,6 +27,7 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 		maps.Copy(r.Settings, shared)
 		r.Secrets = map[string]string{"requirepass": fingerprint(node.Membership().ClusterID, s.Requirepass)}
 		r.Announce = s.Announce
+		r.Load = recentLoad(server)
 		if secure != nil {
 			r.Certificates = append(r.Certificates, secure().Certificates...)
 			r.CertificateUnfit = certificateUnfit(node, secure())
@@ -51,6 +52,21 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 			r.Secrets["backup-key-file"] = key
 		}
 	})
+}
+
+// recentLoad returns the load of the last seconds, with the ACL users that cause the most.
+func recentLoad(server *resp.Server) health.Load {
+	const maxUsers = 5
+	users, period := server.RecentLoadByUser()
+	load := health.Load{ByUser: map[string]float64{}}
+	for _, u := range users {
+		processors := float64(u.Cost()) / float64(max(period, time.Second))
+		load.Total += processors
+		if len(load.ByUser) < maxUsers {
+			load.ByUser[u.User] = processors
+		}
+	}
+	return load
 }
 
 // certificateUnfit returns why clients would refuse this node's TLS certificate at the address that is announced to

@@ -44,7 +44,7 @@ var parts = strings.Fields(`
 	consensus route replica version forkguard peerstatus events probe clock
 	snapshot offer transport
 	propose readindex read write agents blocking broadcast
-	maxmemory leadership repair peerfilter bootstrap healthcheck membership
+	maxmemory leadership repair peerfilter bootstrap slowness healthcheck membership
 	apply
 	parttest`)
 

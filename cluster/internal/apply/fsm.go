@@ -46,6 +46,7 @@ type Deps struct {
 	Writer     Writer
 	Waiters    Waiters
 	Quarantine Checker
+	Slowness   Timer
 	Machine    *fsm.Machine
 
 	// Restoring is the setting of the same name in cluster.Config.
@@ -91,6 +92,12 @@ type Waiters interface {
 // divergence.
 type Checker interface {
 	NoteCheck(index uint64)
+}
+
+// Timer measures how long each entry takes to apply: see slowness.Watcher.
+type Timer interface {
+	BeginApply(index uint64)
+	EndApply(bytes int)
 }
 
 // New returns an FSM, and makes the state machine log the panics of commands through it.
@@ -143,6 +150,8 @@ func (a *FSM) applyEntry(l *raft.Log) any {
 		return nil
 	}
 	a.Snapshots.AwaitMemory()
+	a.Slowness.BeginApply(l.Index)
+	defer a.Slowness.EndApply(len(entry.Data))
 	return a.apply(&entry)
 }
 

@@ -25,6 +25,7 @@ import (
 	"holdfast/cluster/internal/replica"
 	"holdfast/cluster/internal/route"
 	"holdfast/cluster/internal/rpc"
+	"holdfast/cluster/internal/slowness"
 	"holdfast/cluster/internal/snapshot"
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/status"
@@ -56,6 +57,7 @@ type Deps struct {
 	PeerStatus *peerstatus.Tracker
 	Probes     *probe.Runner
 	Clocks     *clock.Clock
+	Slowness   *slowness.Watcher
 	Snapshots  *snapshot.Scheduler
 	Index      Index
 	Writer     Writer

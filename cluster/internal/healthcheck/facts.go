@@ -147,6 +147,7 @@ func (c *Checker) healthReport() health.Report {
 			Node: slowdown.Node, Peer: slowdown.Peer, Takes: slowdown.Latency, Could: slowdown.Baseline, Disk: slowdown.Disk, Stalled: slowdown.Latency > c.DeliveryTimeout(),
 		})
 	}
+	r.Slow = c.Slowness.Slow()
 	r.DiffersFrom = c.Opponents()
 	r.Strangers = c.Bootstrap.Strangers()
 	r.SnapshotError = errorText(c.Snapshots.Report().Err)
