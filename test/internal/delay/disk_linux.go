@@ -18,6 +18,7 @@ type Disk struct {
 	listener *os.File
 	timer    *Timer
 	closed   chan struct{}
+	delay    atomic.Int64 // a time.Duration
 	hung     atomic.Bool
 	running  sync.WaitGroup
 }
@@ -35,10 +36,11 @@ func OpenDisk(delay time.Duration, start func() error) (*Disk, error) {
 		return nil, err
 	}
 	d := &Disk{timer: timer, closed: make(chan struct{})}
+	d.SetDelay(delay)
 	started := make(chan error)
 	d.running.Go(func() {
 		runtime.LockOSThread() // never unlocked, because a thread cannot shed its filter
-		started <- d.run(delay, start)
+		started <- d.run(start)
 		<-d.closed // the end of this thread would send its children their Pdeathsig
 	})
 	err = <-started
@@ -48,6 +50,9 @@ func OpenDisk(delay time.Duration, start func() error) (*Disk, error) {
 	}
 	return d, nil
 }
+
+// SetDelay changes the delay of the syncs that begin from now on.
+func (d *Disk) SetDelay(delay time.Duration) { d.delay.Store(int64(delay)) }
 
 // SetHung holds all syncs, or lets them go on.
 func (d *Disk) SetHung(hung bool) { d.hung.Store(hung) }
@@ -61,26 +66,26 @@ func (d *Disk) Close() {
 	d.timer.Close()
 }
 
-func (d *Disk) run(delay time.Duration, start func() error) (err error) {
+func (d *Disk) run(start func() error) (err error) {
 	d.listener, err = seccomp.Intercept(seccomp.Thread, unix.SYS_FSYNC, unix.SYS_FDATASYNC)
 	if err != nil {
 		return fmt.Errorf("intercept fsync with seccomp: %w", err)
 	}
 	held := make(chan heldSync, maxInflight)
-	d.running.Go(func() { d.hold(delay, held) })
+	d.running.Go(func() { d.hold(held) })
 	d.running.Go(func() { d.release(held) })
 	return start()
 }
 
 // hold accepts syncs while earlier ones wait, so that their delays overlap as on separate disks.
-func (d *Disk) hold(delay time.Duration, held chan<- heldSync) {
+func (d *Disk) hold(held chan<- heldSync) {
 	defer close(held)
 	for {
 		call, err := seccomp.Next(d.listener)
 		if err != nil {
 			return
 		}
-		held <- heldSync{call, time.Now().Add(delay)}
+		held <- heldSync{call, time.Now().Add(time.Duration(d.delay.Load()))}
 	}
 }
 

@@ -28,3 +28,4 @@ type Disk struct{}
 func OpenDisk(time.Duration, func() error) (*Disk, error) { return nil, errNeedsLinux }
 func (*Disk) Close()                                      {}
 func (*Disk) SetHung(bool)                                {}
+func (*Disk) SetDelay(time.Duration)                      {}

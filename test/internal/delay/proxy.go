@@ -13,6 +13,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -22,6 +23,7 @@ type Proxy struct {
 
 	target  string
 	oneWay  func(client net.Conn) (time.Duration, error)
+	extra   atomic.Pointer[func(client net.Conn) time.Duration] // see SetExtra; nil before its first call
 	stop    context.CancelFunc
 	running sync.WaitGroup
 }
@@ -51,6 +53,21 @@ func Listen(target string, oneWay func(client net.Conn) (time.Duration, error)) 
 	return p, nil
 }
 
+// SetExtra lengthens the delay of all connections, the open ones too, by what extra returns for each.
+func (p *Proxy) SetExtra(extra func(client net.Conn) time.Duration) { p.extra.Store(&extra) }
+
+// delayOf returns a function for the current delay of a connection. It calls each function of SetExtra only once.
+func (p *Proxy) delayOf(client net.Conn, fixed time.Duration) func() time.Duration {
+	var known *func(net.Conn) time.Duration
+	delay := fixed
+	return func() time.Duration {
+		if extra := p.extra.Load(); extra != known {
+			known, delay = extra, fixed+(*extra)(client)
+		}
+		return delay
+	}
+}
+
 // Close ends the proxy and its connections.
 func (p *Proxy) Close() {
 	p.stop()
@@ -73,7 +90,7 @@ func (p *Proxy) serve(ctx context.Context, client net.Conn) {
 	defer end()
 	for from, to := range map[net.Conn]net.Conn{client: server, server: client} {
 		inflight := make(chan chunk, maxInflight)
-		p.running.Go(func() { receive(ctx, from, delay, inflight) })
+		p.running.Go(func() { receive(ctx, from, p.delayOf(client, delay), inflight) })
 		p.running.Go(func() {
 			defer end()
 			deliver(inflight, to)
@@ -89,7 +106,7 @@ type chunk struct {
 }
 
 // receive reads on while earlier chunks are in flight, so that their delays overlap as on a wire.
-func receive(ctx context.Context, from net.Conn, delay time.Duration, inflight chan<- chunk) {
+func receive(ctx context.Context, from net.Conn, delay func() time.Duration, inflight chan<- chunk) {
 	defer close(inflight)
 	buffer := make([]byte, 32<<10)
 	for {
@@ -98,7 +115,7 @@ func receive(ctx context.Context, from net.Conn, delay time.Duration, inflight c
 			return
 		}
 		select {
-		case inflight <- chunk{bytes.Clone(buffer[:n]), time.Now().Add(delay)}:
+		case inflight <- chunk{bytes.Clone(buffer[:n]), time.Now().Add(delay())}:
 		case <-ctx.Done():
 			return
 		}
