@@ -103,6 +103,9 @@ func (m samples) keyspace(s *status.Status) {
 	m.counter("session_logins_total", "Logins, counted as keys that gained a user id.", float64(c.Sessions.Logins))
 	m.counter("anonymous_sessions_evicted_total", "Sessions without a user that the policy ANONYMOUS has evicted.", float64(s.Memory.AnonymousEvicted))
 	m.counter("session_endings_total", "Sessions logged out, revoked, expired or evicted.", float64(c.Sessions.Endings))
+	for cause, n := range c.Sessions.ByCause.All() {
+		m.counter("session_endings_by_cause_total", "Users' sessions that have ended, by the causes of SESSION HISTORY.", float64(n), "cause", cause)
+	}
 	m.counter("session_dropped_writes_total", "Late writes dropped by a fence.", float64(c.Sessions.Dropped))
 	m.counter("snapshots_total", "Snapshots of this node.", float64(s.Saves))
 	m.gauge("snapshot_failed", "Whether this node's last snapshot failed.", flag(s.LastSaveErr != nil))

@@ -50,7 +50,7 @@ func faultOfMetrics(text string) string {
 		"holdfast_digest_index 0", "holdfast_diverged 0", "holdfast_disputed 0",
 		"holdfast_failures_tolerated 0", "holdfast_eviction_enabled 0", "# TYPE holdfast_commands_total counter",
 		`holdfast_elections_total{cause="crash"} 0`, `holdfast_command_duration_seconds_bucket{kind="read",le="0.001"} 0`,
-		`holdfast_keys{db="0"} 0`, `holdfast_keys{db="3"} 1`,
+		`holdfast_session_endings_by_cause_total{cause="new-id"} 0`, `holdfast_keys{db="0"} 0`, `holdfast_keys{db="3"} 1`,
 	} {
 		if !strings.Contains(text, line+"\n") {
 			return "no line " + line
