@@ -71,6 +71,40 @@ groups:
           summary: "Node {{ $labels.member }} or one of its links is degraded: several times as slow as the others."
           runbook: docs/operate/failures.md#a-node-or-a-link-limps
 
+      - alert: HoldfastClusterSlow
+        expr: max by (job, namespace, cause) (holdfast_health{cause=~"disks_slow|network_slow|processor_slow"})
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} is slow ({{ $labels.cause }}); holdfast status has the figures, and names a greedy ACL user."
+          runbook: docs/operate/monitor.md#slow-clusters
+
+      # The rules on rates wait for twice their window, so that the pause of one election does not fire them.
+      - alert: HoldfastLatencyHigh
+        expr: histogram_quantile(0.99, sum by (job, namespace, instance, le) (rate(holdfast_command_duration_seconds_bucket{kind=~"read|write"}[5m]))) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "At node {{ $labels.instance }}, over 1 % of the reads and writes take more than 250 ms."
+          runbook: docs/operate/monitor.md#latency
+
+      # The constant exempts a node that is nearly idle, where the failed handshake of one client library is a large share.
+      - alert: HoldfastCommandsFail
+        expr: rate(holdfast_command_errors_total[5m]) > 0.05 * rate(holdfast_commands_total[5m]) + 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "At node {{ $labels.instance }}, over 5 % of the commands get an error."
+          runbook: docs/operate/monitor.md#errors
+
+      - alert: HoldfastClientsRefused
+        expr: max by (job, namespace, member) (holdfast_health{cause="maxclients_reached"})
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.member }} keeps refusing clients at maxclients."
+          runbook: docs/operate/monitor.md#findings
+
       - alert: HoldfastMemoryNearlyFull
         expr: max by (job, namespace) (holdfast_health{cause="memory_nearly_full"})
         for: 5m
@@ -242,6 +276,38 @@ groups:
         annotations:
           summary: "Agent {{ $labels.instance }} reaches a node, but cannot serve. Its /readyz and its log say why."
           runbook: docs/operate/agents.md#troubleshooting
+
+      - alert: HoldfastAgentFull
+        expr: max by (job, namespace) (holdfast_health{cause="agent_full"})
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "An agent of {{ $labels.job }} keeps refusing clients at max-clients; holdfast status names its host."
+          runbook: docs/operate/agents.md#the-health-of-all-agents
+
+      - alert: HoldfastAgentSilent
+        expr: max by (job, namespace) (holdfast_health{cause="agent_silent"})
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "An agent of {{ $labels.job }} has fallen silent; holdfast status names its host."
+          runbook: docs/operate/agents.md#the-health-of-all-agents
+
+      - alert: HoldfastAgentLatencyHigh
+        expr: histogram_quantile(0.99, sum by (job, namespace, instance, le) (rate(holdfast_agent_command_duration_seconds_bucket{kind=~"read|write"}[5m]))) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "At agent {{ $labels.instance }}, over 1 % of the reads and writes take more than 250 ms."
+          runbook: docs/operate/monitor.md#latency
+
+      - alert: HoldfastAgentCommandsFail
+        expr: rate(holdfast_agent_command_errors_total[5m]) > 0.05 * rate(holdfast_agent_commands_total[5m]) + 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "At agent {{ $labels.instance }}, over 5 % of the commands get an error."
+          runbook: docs/operate/monitor.md#errors
 
       - alert: HoldfastAgentPasswordRefused
         expr: holdfast_agent_password_refused == 1

@@ -547,3 +547,126 @@ tests:
             exp_annotations:
               summary: "holdfast keeps refusing an ACL user's commands; holdfast status names them."
               runbook: docs/operate/security.md#refused-commands
+
+  - name: ClusterSlow
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_health{job="holdfast", namespace="ns", instance="a", level="warning", cause="disks_slow"}', values: '_x11 1x20'}
+      - {series: 'holdfast_health{job="holdfast", namespace="ns", instance="a", level="warning", cause="network_slow"}', values: '_x29 1 stale'}
+    alert_rule_test:
+      - {alertname: HoldfastClusterSlow, eval_time: 10m, exp_alerts: []}
+      - alertname: HoldfastClusterSlow
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: holdfast, namespace: ns, cause: disks_slow, severity: warning}
+            exp_annotations: {summary: "holdfast is slow (disks_slow); holdfast status has the figures, and names a greedy ACL user.", runbook: "docs/operate/monitor.md#slow-clusters"}
+
+  - name: ClientsRefused
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_health{job="holdfast", namespace="ns", instance="a", level="warning", cause="maxclients_reached", member="c"}', values: '_x11 1x20'}
+    alert_rule_test:
+      - {alertname: HoldfastClientsRefused, eval_time: 10m, exp_alerts: []}
+      - alertname: HoldfastClientsRefused
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: holdfast, namespace: ns, member: c, severity: warning}
+            exp_annotations: {summary: "Node c keeps refusing clients at maxclients.", runbook: "docs/operate/monitor.md#findings"}
+
+  - name: AgentFull
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_health{job="holdfast", namespace="ns", instance="a", level="warning", cause="agent_full"}', values: '_x11 1x20'}
+    alert_rule_test:
+      - {alertname: HoldfastAgentFull, eval_time: 10m, exp_alerts: []}
+      - alertname: HoldfastAgentFull
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: holdfast, namespace: ns, severity: warning}
+            exp_annotations: {summary: "An agent of holdfast keeps refusing clients at max-clients; holdfast status names its host.", runbook: "docs/operate/agents.md#the-health-of-all-agents"}
+
+  - name: AgentSilent
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_health{job="holdfast", namespace="ns", instance="a", level="warning", cause="agent_silent"}', values: '_x11 1x20'}
+    alert_rule_test:
+      - {alertname: HoldfastAgentSilent, eval_time: 10m, exp_alerts: []}
+      - alertname: HoldfastAgentSilent
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: holdfast, namespace: ns, severity: warning}
+            exp_annotations: {summary: "An agent of holdfast has fallen silent; holdfast status names its host.", runbook: "docs/operate/agents.md#the-health-of-all-agents"}
+
+  - name: LatencyHigh
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_command_duration_seconds_bucket{job="holdfast", namespace="ns", instance="a", kind="write", le="0.25"}', values: '0+1000x10 10900+900x19'}
+      - {series: 'holdfast_command_duration_seconds_bucket{job="holdfast", namespace="ns", instance="a", kind="write", le="0.5"}', values: '0+1000x30'}
+      - {series: 'holdfast_command_duration_seconds_bucket{job="holdfast", namespace="ns", instance="a", kind="write", le="+Inf"}', values: '0+1000x30'}
+      - {series: 'holdfast_command_duration_seconds_bucket{job="holdfast", namespace="ns", instance="one-pause", kind="write", le="0.25"}', values: '0+1000x22 22000+1000x7'}
+      - {series: 'holdfast_command_duration_seconds_bucket{job="holdfast", namespace="ns", instance="one-pause", kind="write", le="0.5"}', values: '0+1000x30'}
+      - {series: 'holdfast_command_duration_seconds_bucket{job="holdfast", namespace="ns", instance="one-pause", kind="write", le="+Inf"}', values: '0+1000x30'}
+      - {series: 'holdfast_command_duration_seconds_bucket{job="holdfast", namespace="ns", instance="saving", kind="other", le="0.25"}', values: '0x30'}
+      - {series: 'holdfast_command_duration_seconds_bucket{job="holdfast", namespace="ns", instance="saving", kind="other", le="0.5"}', values: '0+1000x30'}
+      - {series: 'holdfast_command_duration_seconds_bucket{job="holdfast", namespace="ns", instance="saving", kind="other", le="+Inf"}', values: '0+1000x30'}
+    alert_rule_test:
+      - {alertname: HoldfastLatencyHigh, eval_time: 10m, exp_alerts: []}
+      - alertname: HoldfastLatencyHigh
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: holdfast, namespace: ns, instance: a, severity: warning}
+            exp_annotations: {summary: "At node a, over 1 % of the reads and writes take more than 250 ms.", runbook: "docs/operate/monitor.md#latency"}
+
+  - name: CommandsFail
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_command_errors_total{job="holdfast", namespace="ns", instance="a"}', values: '0x10 600+600x19'}
+      - {series: 'holdfast_commands_total{job="holdfast", namespace="ns", instance="a"}', values: '0+6000x30'}
+      - {series: 'holdfast_command_errors_total{job="holdfast", namespace="ns", instance="few-errors"}', values: '0+60x30'}
+      - {series: 'holdfast_commands_total{job="holdfast", namespace="ns", instance="few-errors"}', values: '0+6000x30'}
+      - {series: 'holdfast_command_errors_total{job="holdfast", namespace="ns", instance="idle"}', values: '0+2x30'}
+      - {series: 'holdfast_commands_total{job="holdfast", namespace="ns", instance="idle"}', values: '0+4x30'}
+    alert_rule_test:
+      - {alertname: HoldfastCommandsFail, eval_time: 10m, exp_alerts: []}
+      - alertname: HoldfastCommandsFail
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: holdfast, namespace: ns, instance: a, severity: warning}
+            exp_annotations: {summary: "At node a, over 5 % of the commands get an error.", runbook: "docs/operate/monitor.md#errors"}
+
+  - name: AgentLatencyHigh
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_agent_command_duration_seconds_bucket{job="holdfast-agent", namespace="ns", instance="a", kind="write", le="0.25"}', values: '0+1000x10 10900+900x19'}
+      - {series: 'holdfast_agent_command_duration_seconds_bucket{job="holdfast-agent", namespace="ns", instance="a", kind="write", le="0.5"}', values: '0+1000x30'}
+      - {series: 'holdfast_agent_command_duration_seconds_bucket{job="holdfast-agent", namespace="ns", instance="a", kind="write", le="+Inf"}', values: '0+1000x30'}
+      - {series: 'holdfast_agent_command_duration_seconds_bucket{job="holdfast-agent", namespace="ns", instance="one-pause", kind="write", le="0.25"}', values: '0+1000x22 22000+1000x7'}
+      - {series: 'holdfast_agent_command_duration_seconds_bucket{job="holdfast-agent", namespace="ns", instance="one-pause", kind="write", le="0.5"}', values: '0+1000x30'}
+      - {series: 'holdfast_agent_command_duration_seconds_bucket{job="holdfast-agent", namespace="ns", instance="one-pause", kind="write", le="+Inf"}', values: '0+1000x30'}
+      - {series: 'holdfast_agent_command_duration_seconds_bucket{job="holdfast-agent", namespace="ns", instance="saving", kind="other", le="0.25"}', values: '0x30'}
+      - {series: 'holdfast_agent_command_duration_seconds_bucket{job="holdfast-agent", namespace="ns", instance="saving", kind="other", le="0.5"}', values: '0+1000x30'}
+      - {series: 'holdfast_agent_command_duration_seconds_bucket{job="holdfast-agent", namespace="ns", instance="saving", kind="other", le="+Inf"}', values: '0+1000x30'}
+    alert_rule_test:
+      - {alertname: HoldfastAgentLatencyHigh, eval_time: 10m, exp_alerts: []}
+      - alertname: HoldfastAgentLatencyHigh
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: holdfast-agent, namespace: ns, instance: a, severity: warning}
+            exp_annotations: {summary: "At agent a, over 1 % of the reads and writes take more than 250 ms.", runbook: "docs/operate/monitor.md#latency"}
+
+  - name: AgentCommandsFail
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_agent_command_errors_total{job="holdfast-agent", namespace="ns", instance="a"}', values: '0x10 600+600x19'}
+      - {series: 'holdfast_agent_commands_total{job="holdfast-agent", namespace="ns", instance="a"}', values: '0+6000x30'}
+      - {series: 'holdfast_agent_command_errors_total{job="holdfast-agent", namespace="ns", instance="few-errors"}', values: '0+60x30'}
+      - {series: 'holdfast_agent_commands_total{job="holdfast-agent", namespace="ns", instance="few-errors"}', values: '0+6000x30'}
+      - {series: 'holdfast_agent_command_errors_total{job="holdfast-agent", namespace="ns", instance="idle"}', values: '0+2x30'}
+      - {series: 'holdfast_agent_commands_total{job="holdfast-agent", namespace="ns", instance="idle"}', values: '0+4x30'}
+    alert_rule_test:
+      - {alertname: HoldfastAgentCommandsFail, eval_time: 10m, exp_alerts: []}
+      - alertname: HoldfastAgentCommandsFail
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: holdfast-agent, namespace: ns, instance: a, severity: warning}
+            exp_annotations: {summary: "At agent a, over 5 % of the commands get an error.", runbook: "docs/operate/monitor.md#errors"}

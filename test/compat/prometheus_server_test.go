@@ -95,11 +95,12 @@ func (p prometheus) wantData(expression string) {
 }
 
 // wantAlerts waits until exactly these alerts fire, in alphabetical order, and no other is pending. How full the
-// machine's disk is, is not up to the test.
+// machine's disk is, is not up to the test. The rules on latency and errors are left to alerts_test.yml, because each of
+// this test's failovers stays in their window of five minutes.
 func (p prometheus) wantAlerts(want ...string) {
 	p.t.Helper()
 	wait.For(p.t, func() error {
-		samples, err := p.query(`count by (alertname, alertstate) (ALERTS{alertname!="HoldfastDiskNearlyFull"})`)
+		samples, err := p.query(`count by (alertname, alertstate) (ALERTS{alertname!~"HoldfastDiskNearlyFull|.*LatencyHigh|.*CommandsFail"})`)
 		var got []string
 		for _, s := range samples {
 			got = append(got, strings.TrimPrefix(s.Metric["alertname"], "Holdfast")+strings.TrimPrefix(s.Metric["alertstate"], "firing"))
