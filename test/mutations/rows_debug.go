@@ -13,7 +13,7 @@ var debugMutations = []mutation{
 	}, {
 		name: "debug archive: every finding is shown",
 		file: "cmd/node/internal/bugreport/status.go", old: "if safeCauses[string(f.Cause)] {", new: "if true {",
-		pkg: "test/e2e", test: "TestDebugArchiveHasNoSecrets",
+		pkg: "cmd/node/internal/bugreport", test: "TestFindingsKeepOnlyAllowedSummaries",
 	}, {
 		name: "debug archive: an application's user may collect it",
 		file: "cmd/node/internal/console/debug.go", old: `r.may("debug")`, new: `r.may("info")`,

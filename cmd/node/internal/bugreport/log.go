@@ -21,7 +21,7 @@ import (
 var (
 	// safeAttributes name nodes, hosts, addresses and parts of the program, whichever package logs them.
 	safeAttributes = allow(`action address bus change client clients cluster command first hosts leader member node peer preset previous
-		replacement signal version`)
+		replacement resource signal version`)
 
 	// clusterPackages deal with nodes, connections and files, and never with a client's commands. Their clusterAttributes are
 	// kept too.
