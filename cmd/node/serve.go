@@ -27,11 +27,12 @@ type serveCommand struct {
 
 	// holdfast debug collects these.
 	shownFlags map[string]any
-	recentLog  bugreport.Log
+	recentLog  *bugreport.Log
 }
 
 // Run runs a node, and re-executes the process after a failure that only a restart fixes.
 func (s *serveCommand) Run() error {
+	s.recentLog = new(bugreport.Log)
 	d := newDaemon(s.LogFormat, s.LogLevel, s.recentLog.Handler())
 	defer d.flush()
 	slog.SetDefault(d.log)
@@ -98,7 +99,7 @@ func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 	s.describeHealth(node, server, setup.certificates, setup.schedule)
 	setup.console.Node, setup.console.Server = node, server
 	collector := &bugreport.Collector{
-		Node: node, Server: server, Release: version, Flags: s.shownFlags, Log: &s.recentLog,
+		Node: node, Server: server, Release: version, Flags: s.shownFlags, Log: s.recentLog,
 		Metrics: web.Metrics(node, server, setup.certificates, setup.schedule),
 	}
 	setup.console.BugReport = collector.Collect
