@@ -16,7 +16,7 @@ func TestUsageErrors(t *testing.T) {
 	for line, want := range map[string]string{
 		"stauts":                  "unknown command in argument 1; did you mean holdfast status? (see holdfast --help)",
 		"up":                      "unknown command in argument 1; did you mean holdfast local up? (see",
-		"list":                    "did you mean holdfast member list or holdfast backups list?",
+		"list":                    "did you mean holdfast member list, holdfast backups list or holdfast sessions list?",
 		"restore":                 "start the nodes of a new cluster with --restore-from",
 		"backups restore":         "--restore-from",
 		"sess":                    "did you mean holdfast sessions?",
