@@ -94,7 +94,7 @@ func (h *history) continues(at int64) bool {
 	return h.last != nil && at >= h.last.sessions.At && at-h.last.sessions.At < maxSampleGap
 }
 
-// addTraffic adds the commands between two rounds, at the nodes that have answered both.
+// addTraffic adds the commands between two rounds, at the nodes that have answered both, if those are most of them.
 func (m *minute) addTraffic(before, after round) {
 	var latency, writes status.Histogram
 	var rate, errors float64
@@ -111,6 +111,9 @@ func (m *minute) addTraffic(before, after round) {
 		rate += perSecond(added.Count(), gap)
 		errors += perSecond(increase(earlier.Errors, s.Errors), gap)
 		samples++
+	}
+	if 2*samples <= after.members {
+		return // as early in an upgrade, when the rate of the nodes that answer would look like an outage
 	}
 	m.Rounds++
 	m.Samples += samples

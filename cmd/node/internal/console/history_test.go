@@ -128,6 +128,11 @@ func TestHistoryThroughResetsAndMissingNodes(t *testing.T) {
 	if m := all[2]; m.Rate != 2000 || m.Missing != 1 {
 		t.Errorf("without a node: %+v", m)
 	}
+	delete(p.totals, "n2")
+	p.run(time.Minute, h)
+	if m := h.completed(0)[3]; m.Rounds != 0 {
+		t.Errorf("without most nodes: %+v", m)
+	}
 	p.sessions.At = noon
 	p.run(10*time.Second, h)
 	if all = h.between(0, p.sessions); len(all) != 1 {
