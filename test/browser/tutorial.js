@@ -72,7 +72,7 @@ const actions = {
     await page.goto(`http://127.0.0.1:${node === '1' ? 8002 : 8001}`)
     await sees(page, `n${node} is down`)
     await sees(page, 'writes waited')
-    await screenshot(page, 'failover', 1280, 850)
+    await screenshot(page, 'failover', 1280, 1000)
   },
   'race': async (page) => assert.equal(await raceLogout(page), 'Hello ada'),
   'race-with-policy': async (page) => {
@@ -80,7 +80,7 @@ const actions = {
     await page.goto('http://127.0.0.1:8001')
     await page.getByRole('link', { name: 'Sessions', exact: true }).click()
     await sees(page, /^Late writes dropped[1-9]/)
-    await screenshot(page, 'sessions', 1280, 545)
+    await screenshot(page, 'sessions', 1280, 580)
   },
   'log-in-twice': async (page) => {
     await logIn(page)
