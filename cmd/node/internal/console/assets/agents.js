@@ -15,14 +15,15 @@ const searchableFrom = 10 // agents
 export function agentsCard(signal) {
   let host = ''
   const content = h('div', {}, loading())
-  const search = h('div.search', { hidden: true }, field('Host name or address', 'host', { type: 'search', oninput(event) {
+  const search = h('div.search')
+  const searchField = field('Host name or address', 'host', { type: 'search', oninput(event) {
     host = event.target.value
     update()
-  } }))
+  } })
   const update = () => fill(content, async () => {
     /** @type {Fleet} */
     const fleet = await get('agents', { host })
-    search.hidden = fleet.total < searchableFrom && !host
+    if (fleet.total >= searchableFrom && !search.firstChild) search.append(searchField)
     return fleet.total ? [summary(fleet), ...list(fleet)]
       : empty('No agent is connected', 'Run holdfast agent beside an application to hide failovers from it.')
   })
