@@ -72,7 +72,8 @@ const actions = {
     await page.goto(`http://127.0.0.1:${node === '1' ? 8002 : 8001}`)
     await sees(page, `n${node} is down`)
     await sees(page, 'writes waited')
-    await screenshot(page, 'failover', 1280, 1000)
+    if (process.env.SCREENSHOTS) await sees(page, 'commands/s at') // a new cluster has no history yet
+    await screenshot(page, 'failover', 1280, 1030)
   },
   'race': async (page) => assert.equal(await raceLogout(page), 'Hello ada'),
   'race-with-policy': async (page) => {
