@@ -55,7 +55,7 @@ await run({
     })
     await sees('Second finding.')
     await sees('any 1 of the 3 voters can fail')
-    await sees('slow because of the disks', region('Timeline'))
+    await sees('The disk of n1 became slow', region('Timeline'))
     await sees('slow for 45 s', region('Timeline'))
   },
 

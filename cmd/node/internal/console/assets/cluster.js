@@ -146,9 +146,8 @@ function change(e) {
 /** @param {Change} e */
 function slowness(e) {
   const began = e.kind === 'slow'
-  const resource = { disk: 'the disks', network: 'the network', processor: 'the processor' }[e.cause] ?? e.cause
   return h(began ? 'li.failed' : 'li', {},
-    h('div', {}, h('strong', {}, began ? `Commands became slow because of ${resource}` : 'Commands are fast again'), h('p', {}, e.detail)),
+    h('div', {}, h('strong', {}, `The ${e.cause} of ${e.node} ${began ? 'became slow' : 'is fast again'}`), h('p', {}, e.detail)),
     h('div.when', {}, time(e.at), e.waited > 0 && h('p', {}, 'slow for ', h('b', {}, duration(e.waited)))))
 }
 
