@@ -186,6 +186,9 @@ func (h *historyModel) write(db uint8, args ...string) bool {
 // command runs a random command, usually after users have logged in on its keys.
 func (h *historyModel) command() {
 	db, args := h.Database()%3, h.Command()
+	if h.IntN(100) == 0 {
+		args = []string{"SESSION", "RESTORE", fmt.Sprint("s", h.IntN(4)), "0", modelUsers[h.IntN(len(modelUsers))], "", "REPLACE"}
+	}
 	for _, arg := range args[1:] {
 		if _, isKey := h.keys[session.HandleOf([]byte(arg)).String()]; !isKey || h.IntN(3) == 0 {
 			continue
@@ -223,6 +226,18 @@ func TestEveryEndingHasItsCause(t *testing.T) {
 	want := []string{"cap", "eviction", "flush", "idle", "lifetime", "logout", "moved", "replaced", "revoke", "ttl"}
 	if got := slices.Sorted(maps.Keys(causes)); !slices.Equal(got, want) {
 		t.Errorf("sessions have ended by %v, want each of %v", causes, want)
+	}
+}
+
+// The random commands cover every row of the table but those of SESSION, so a new write there has to be added by hand.
+func TestHistoryModelKnowsSessionCommands(t *testing.T) {
+	known := []string{"RESTORE", "REVOKE", "REVOKEALL", "SETUSER", "UNFENCE"}
+	for _, cmd := range fsm.Commands() {
+		for _, sub := range cmd.Subcommands {
+			if cmd.Name == "SESSION" && sub.Flags&fsm.Write != 0 && !slices.Contains(known, sub.Name) {
+				t.Errorf("TestEveryEndingHasItsCause never runs %s", sub.FullName())
+			}
+		}
 	}
 }
 
