@@ -21,4 +21,4 @@ var mutations = slices.Concat(durabilityMutations, consistencyMutations, offerMu
 	registrationMutations, fleetMutations, fullStoreMutations,
 	onceMutations, accessMutations, sharingMutations, adviceMutations, logoutMutations, degradationMutations, overloadMutations, restartMutations, setupMutations, detectionMutations,
 	protocolMutations, membershipMutations, revokeMutations, turnMutations, contextMutations, replayMutations, copyMutations, checkMutations,
-	envelopeMutations, historyMutations)
+	envelopeMutations, historyMutations, agentHealthMutations, consoleMutations, debugMutations, slownessMutations)

@@ -19,7 +19,7 @@ func (r run) explainsEndings() {
 	if added := causes[:len(causes)-before]; isTimely && slices.ContainsFunc(added, func(cause string) bool { return cause != "new-id" }) {
 		r.t.Errorf("a second login has ended sessions by %q", added)
 	}
-	time.Sleep(window) // or the logout could pass for a step of that change of id
+	time.Sleep(window) // wall time: the logout must not pass for a step of that change of id, which a longer sleep ensures too
 	b.logOut()
 	if after := r.causes(); len(after) == len(causes) || after[0] != "logout" {
 		r.t.Errorf("a logout has added %q to the history", after[:len(after)-len(causes)])
