@@ -147,7 +147,7 @@ function change(e) {
 function slowness(e) {
   const began = e.kind === 'slow'
   return h(began ? 'li.failed' : 'li', {},
-    h('div', {}, h('strong', {}, `The ${e.cause} of ${e.node} ${began ? 'became slow' : 'is fast again'}`), h('p', {}, e.detail)),
+    h('div', {}, h('strong', {}, `The ${e.cause} of ${e.node} ${began ? 'became slow' : 'is fast again'}`), began && h('p', {}, e.detail)),
     h('div.when', {}, time(e.at), e.waited > 0 && h('p', {}, 'slow for ', h('b', {}, duration(e.waited)))))
 }
 
