@@ -73,7 +73,7 @@ const actions = {
     await sees(page, `n${node} is down`)
     await sees(page, 'writes waited')
     if (process.env.SCREENSHOTS) await sees(page, 'commands/s at') // a new cluster has no history yet
-    await screenshot(page, 'failover', 1280, 1030)
+    await screenshot(page, 'failover', 1280, 1012)
   },
   'race': async (page) => assert.equal(await raceLogout(page), 'Hello ada'),
   'race-with-policy': async (page) => {
