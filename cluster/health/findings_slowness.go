@@ -89,16 +89,17 @@ func (r Resource) texts() slowTexts {
 // Describe returns whole sentences about the slowness. nodes has the ids of the nodes at which it was measured.
 func (s Slowness) Describe(nodes ...string) string {
 	t, at := s.Resource.texts(), strings.Join(nodes, ", ")
-	text := fmt.Sprintf("%s is %s at %s: %s takes about %s", t.subject, t.state, at, t.measure, timetext.Duration(s.Takes))
+	is, takes, causes := "is", "takes", "causes"
 	if s.Calm > 0 {
-		text = fmt.Sprintf("%s was %s at %s until %s ago: %s took about %s",
-			t.subject, t.state, at, timetext.Duration(s.Calm), t.measure, timetext.Duration(s.Takes))
+		is, takes, causes = "was", "took", "caused"
+		at += " until " + timetext.Duration(s.Calm) + " ago"
 	}
+	text := fmt.Sprintf("%s %s %s at %s: %s %s about %s", t.subject, is, t.state, at, t.measure, takes, timetext.Duration(s.Takes))
 	if s.Usual > 0 {
 		text += fmt.Sprintf(", and usually %v", s.Usual.Round(10*time.Microsecond))
 	}
 	if s.Greedy.User != "" {
-		text += fmt.Sprintf(". The ACL user %.100q causes %.0f%% of the load", s.Greedy.User, 100*s.Greedy.Share)
+		text += fmt.Sprintf(". The ACL user %.100q %s %.0f%% of the load", s.Greedy.User, causes, 100*s.Greedy.Share)
 	}
 	return text + "."
 }

@@ -57,7 +57,7 @@ func TestSlownessFindings(t *testing.T) {
 func TestDescribeSlowness(t *testing.T) {
 	s := Slowness{Network, 80 * time.Millisecond, 300 * time.Microsecond, 12 * time.Second, Greedy{"a\x1b%d", 0.93}}
 	const want = `The network was slow at a, b until 12 s ago: a round trip to a majority took about 80 ms, and usually 300µs. ` +
-		`The ACL user "a\x1b%d" causes 93% of the load.`
+		`The ACL user "a\x1b%d" caused 93% of the load.`
 	if got := s.Describe("a", "b"); got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
