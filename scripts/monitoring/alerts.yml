@@ -81,11 +81,11 @@ groups:
 
       # The rules on rates wait for twice their window, so that the pause of one election does not fire them.
       - alert: HoldfastLatencyHigh
-        expr: histogram_quantile(0.99, sum by (job, namespace, instance, le) (rate(holdfast_command_duration_seconds_bucket{kind=~"read|write"}[5m]))) > 0.25
+        expr: histogram_quantile(0.99, sum by (job, namespace, instance, kind, le) (rate(holdfast_command_duration_seconds_bucket{kind=~"read|write"}[5m]))) > 0.25
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "At node {{ $labels.instance }}, over 1 % of the reads and writes take more than 250 ms."
+          summary: "At node {{ $labels.instance }}, over 1 % of the {{ $labels.kind }}s take more than 250 ms."
           runbook: docs/operate/monitor.md#latency
 
       # The constant exempts a node that is nearly idle, where the failed handshake of one client library is a large share.
@@ -294,11 +294,11 @@ groups:
           runbook: docs/operate/agents.md#the-health-of-all-agents
 
       - alert: HoldfastAgentLatencyHigh
-        expr: histogram_quantile(0.99, sum by (job, namespace, instance, le) (rate(holdfast_agent_command_duration_seconds_bucket{kind=~"read|write"}[5m]))) > 0.25
+        expr: histogram_quantile(0.99, sum by (job, namespace, instance, kind, le) (rate(holdfast_agent_command_duration_seconds_bucket{kind=~"read|write"}[5m]))) > 0.25
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "At agent {{ $labels.instance }}, over 1 % of the reads and writes take more than 250 ms."
+          summary: "At agent {{ $labels.instance }}, over 1 % of the {{ $labels.kind }}s take more than 250 ms."
           runbook: docs/operate/monitor.md#latency
 
       - alert: HoldfastAgentCommandsFail

@@ -601,8 +601,11 @@ tests:
     interval: 1m
     input_series:
       - {series: 'holdfast_command_duration_seconds_bucket{job="holdfast", namespace="ns", instance="a", kind="write", le="0.25"}', values: '0+1000x10 10900+900x19'}
+      - {series: 'holdfast_command_duration_seconds_bucket{job="holdfast", namespace="ns", instance="a", kind="read", le="0.25"}', values: '0+100000x30'}
       - {series: 'holdfast_command_duration_seconds_bucket{job="holdfast", namespace="ns", instance="a", kind="write", le="0.5"}', values: '0+1000x30'}
+      - {series: 'holdfast_command_duration_seconds_bucket{job="holdfast", namespace="ns", instance="a", kind="read", le="0.5"}', values: '0+100000x30'}
       - {series: 'holdfast_command_duration_seconds_bucket{job="holdfast", namespace="ns", instance="a", kind="write", le="+Inf"}', values: '0+1000x30'}
+      - {series: 'holdfast_command_duration_seconds_bucket{job="holdfast", namespace="ns", instance="a", kind="read", le="+Inf"}', values: '0+100000x30'}
       - {series: 'holdfast_command_duration_seconds_bucket{job="holdfast", namespace="ns", instance="one-pause", kind="write", le="0.25"}', values: '0+1000x22 22000+1000x7'}
       - {series: 'holdfast_command_duration_seconds_bucket{job="holdfast", namespace="ns", instance="one-pause", kind="write", le="0.5"}', values: '0+1000x30'}
       - {series: 'holdfast_command_duration_seconds_bucket{job="holdfast", namespace="ns", instance="one-pause", kind="write", le="+Inf"}', values: '0+1000x30'}
@@ -614,8 +617,8 @@ tests:
       - alertname: HoldfastLatencyHigh
         eval_time: 30m
         exp_alerts:
-          - exp_labels: {job: holdfast, namespace: ns, instance: a, severity: warning}
-            exp_annotations: {summary: "At node a, over 1 % of the reads and writes take more than 250 ms.", runbook: "docs/operate/monitor.md#latency"}
+          - exp_labels: {job: holdfast, namespace: ns, instance: a, kind: write, severity: warning}
+            exp_annotations: {summary: "At node a, over 1 % of the writes take more than 250 ms.", runbook: "docs/operate/monitor.md#latency"}
 
   - name: CommandsFail
     interval: 1m
@@ -638,8 +641,11 @@ tests:
     interval: 1m
     input_series:
       - {series: 'holdfast_agent_command_duration_seconds_bucket{job="holdfast-agent", namespace="ns", instance="a", kind="write", le="0.25"}', values: '0+1000x10 10900+900x19'}
+      - {series: 'holdfast_agent_command_duration_seconds_bucket{job="holdfast-agent", namespace="ns", instance="a", kind="read", le="0.25"}', values: '0+100000x30'}
       - {series: 'holdfast_agent_command_duration_seconds_bucket{job="holdfast-agent", namespace="ns", instance="a", kind="write", le="0.5"}', values: '0+1000x30'}
+      - {series: 'holdfast_agent_command_duration_seconds_bucket{job="holdfast-agent", namespace="ns", instance="a", kind="read", le="0.5"}', values: '0+100000x30'}
       - {series: 'holdfast_agent_command_duration_seconds_bucket{job="holdfast-agent", namespace="ns", instance="a", kind="write", le="+Inf"}', values: '0+1000x30'}
+      - {series: 'holdfast_agent_command_duration_seconds_bucket{job="holdfast-agent", namespace="ns", instance="a", kind="read", le="+Inf"}', values: '0+100000x30'}
       - {series: 'holdfast_agent_command_duration_seconds_bucket{job="holdfast-agent", namespace="ns", instance="one-pause", kind="write", le="0.25"}', values: '0+1000x22 22000+1000x7'}
       - {series: 'holdfast_agent_command_duration_seconds_bucket{job="holdfast-agent", namespace="ns", instance="one-pause", kind="write", le="0.5"}', values: '0+1000x30'}
       - {series: 'holdfast_agent_command_duration_seconds_bucket{job="holdfast-agent", namespace="ns", instance="one-pause", kind="write", le="+Inf"}', values: '0+1000x30'}
@@ -651,8 +657,8 @@ tests:
       - alertname: HoldfastAgentLatencyHigh
         eval_time: 30m
         exp_alerts:
-          - exp_labels: {job: holdfast-agent, namespace: ns, instance: a, severity: warning}
-            exp_annotations: {summary: "At agent a, over 1 % of the reads and writes take more than 250 ms.", runbook: "docs/operate/monitor.md#latency"}
+          - exp_labels: {job: holdfast-agent, namespace: ns, instance: a, kind: write, severity: warning}
+            exp_annotations: {summary: "At agent a, over 1 % of the writes take more than 250 ms.", runbook: "docs/operate/monitor.md#latency"}
 
   - name: AgentCommandsFail
     interval: 1m
