@@ -225,7 +225,7 @@ func (w *Watcher) announce(d *detector, change change) {
 	s := d.slowness
 	// An event needs an id, which is random so that those of different nodes differ.
 	event := status.Event{At: d.began, Kind: status.Slow, Node: w.NodeID, Index: uint64(rand.Uint32()), Cause: string(s.Resource), Detail: s.Describe(w.NodeID)}
-	attributes := []any{"resource", s.Resource, "takes", s.Takes.Round(time.Millisecond)}
+	attributes := []any{"resource", string(s.Resource), "takes", s.Takes.Round(time.Millisecond)}
 	if s.Greedy.User != "" {
 		attributes = append(attributes, "greedy_user", s.Greedy.User)
 	}
