@@ -73,10 +73,20 @@ func (m *measurements) processor() sample {
 	// At a random moment an entry is being applied with a probability that is proportional to its time.
 	queued := max(m.applying, time.Duration(m.work.squares/float64(max(m.length, m.work.total))))
 	if effort := m.work.total + time.Duration(m.work.bytes)*byteTime; float64(effort) >= heavyWork*float64(m.length) {
-		// Under a heavy load, what neither the disk nor the network explains of a write's time is spent in queues.
-		queued = max(queued, max(m.commit, m.pending)-m.write-m.network().took)
+		queued = max(queued, m.waitUnderLoad())
 	}
 	return sample{took: max(m.late, queued, time.Nanosecond), slow: m.late >= slowWakeup || queued >= slowWork}
+}
+
+// waitUnderLoad returns how much of a write's time to put down to a heavy load: what neither the disk nor the network
+// explains, or all of it if they explain less than half. Otherwise a load that slows everything a little would reach no
+// limit.
+func (m *measurements) waitUnderLoad() time.Duration {
+	total, explained := max(m.commit, m.pending), m.write+m.network().took
+	if explained < total/2 {
+		return total
+	}
+	return total - explained
 }
 
 func nthShortest(times []time.Duration, n int) time.Duration {
