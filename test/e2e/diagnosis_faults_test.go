@@ -117,38 +117,51 @@ func (p *patient) greedyUser() string {
 	return name
 }
 
+// escalate calls add now, and again whenever the status has named nothing for a while, because the load that slows a
+// cluster depends on the machine.
+func (p *patient) escalate(add func()) {
+	p.worsen = add
+	add()
+}
+
 func (p *patient) runExpensiveScripts() []diagnosis {
-	user, loops := p.greedyUser(), 2_000_000+p.dice.IntN(2_000_000)
-	p.send(p.anyServer(), user, 2, []string{"EVAL", fmt.Sprintf("local n = 0 for i = 1, %d do n = n + i %% 7 end return redis.call('incr', KEYS[1])", loops), "1", "runs"})
+	user, at, loops := p.greedyUser(), p.anyServer(), 2_000_000+p.dice.IntN(2_000_000)
+	script := fmt.Sprintf("local n = 0 for i = 1, %d do n = n + i %% 7 end return redis.call('incr', KEYS[1])", loops)
+	p.escalate(func() { p.send(at, user, 2, []string{"EVAL", script, "1", "runs"}) })
 	return []diagnosis{{Cause: health.ProcessorSlow, User: user}}
 }
 
 func (p *patient) runExpensiveReads() []diagnosis {
 	user := p.greedyUser()
-	for part := range 8 + p.dice.IntN(4) {
+	p.escalate(func() {
 		members := []string{"SADD", "large"}
-		for i := range 10_000 {
-			members = append(members, fmt.Sprint(part, ":", i))
+		for range 80_000 + p.dice.IntN(40_000) {
+			members = append(members, fmt.Sprint(p.dice.Uint32()))
 		}
 		suite.MustDo(p.T, p.Nodes[0], members...)
-	}
+	})
 	p.send(p.anyServer(), user, 2, []string{"SORT_RO", "large", "ALPHA", "LIMIT", "0", "1"})
 	return []diagnosis{{Cause: health.ProcessorSlow, User: user}}
 }
 
 // flood sends long pipelines to a node. An agent would hold them back, so that the cluster stays fast.
 func (p *patient) flood() []diagnosis {
-	user, pipeline := p.greedyUser(), make([][]string, 1000)
+	user, at, pipeline := p.greedyUser(), p.anyNode(), make([][]string, 1000)
 	for i := range pipeline {
 		pipeline[i] = []string{"SET", fmt.Sprint("flood:", i), "value"}
 	}
-	p.send(p.anyNode(), user, 100+p.dice.IntN(50), pipeline...)
+	p.escalate(func() { p.send(at, user, 100+p.dice.IntN(50), pipeline...) })
 	return p.anyResourceOf(user)
 }
 
+// writeHugeValues begins at a node or the agent. It escalates at a node, because an agent limits the large commands in flight.
 func (p *patient) writeHugeValues() []diagnosis {
-	user := p.greedyUser()
-	p.send(p.anyServer(), user, 8, []string{"SET", "huge", strings.Repeat("x", 8<<20+p.dice.IntN(4<<20))})
+	user, at := p.greedyUser(), p.anyServer()
+	set := []string{"SET", "huge", strings.Repeat("x", 8<<20+p.dice.IntN(4<<20))}
+	p.escalate(func() {
+		p.send(at, user, 8, set)
+		at = p.anyNode()
+	})
 	return p.anyResourceOf(user)
 }
 

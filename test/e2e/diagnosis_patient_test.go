@@ -29,6 +29,7 @@ type patient struct {
 	agent   *harness.Node
 	disks   map[*harness.Node]*delay.Disk
 	proxies map[*harness.Node]*delay.Proxy // the proxy in front of each node's bus
+	worsen  func()                         // increases a greedy application's load; nil for other faults
 
 	load    context.Context // ends with stopLoad
 	endLoad context.CancelFunc

@@ -21,6 +21,7 @@ const (
 	diagnosisTimeout = time.Minute      // how long a fault may go unnamed
 	steadyTime       = 3 * time.Second  // how long the right diagnosis must last
 	healthyTime      = 20 * time.Second // how long a cluster without a fault must have no diagnosis
+	escalationTime   = 15 * time.Second // after how long without a diagnosis a greedy application adds load
 	diagnosisTries   = 3
 )
 
@@ -99,6 +100,7 @@ func (p *patient) diagnose() (found []diagnosis, summary string, err error) {
 func (p *patient) awaitDiagnosis(right []diagnosis) error {
 	began := time.Now()
 	missed := began // when the status last lacked the right diagnosis
+	escalated := began
 	for time.Since(began) < diagnosisTimeout {
 		time.Sleep(500 * time.Millisecond)
 		found, summary, err := p.diagnose()
@@ -111,6 +113,10 @@ func (p *patient) awaitDiagnosis(right []diagnosis) error {
 			return nil
 		case len(found) == 0:
 			missed = time.Now()
+			if p.worsen != nil && time.Since(escalated) >= escalationTime {
+				p.worsen()
+				escalated = time.Now()
+			}
 		case time.Since(missed) >= steadyTime:
 			p.Logf("after %v: %s", missed.Sub(began).Round(time.Second), summary)
 			return nil
