@@ -19,6 +19,7 @@ const (
 
 const (
 	historyShare    = 50        // the history takes at most this fraction of maxmemory, and does not count against it
+	minHistoryBytes = 64 << 10  // a mistyped maxmemory must not erase the record of the evictions that it causes
 	maxHistoryBytes = 256 << 20 // bounds the time of a lookup
 	bulkWork        = 2000      // instructions for each rule at a flush or SWAPDB; bounds what a loop of them adds within one entry
 	maxAuthorBytes  = 128       // how much of an ACL user's name the history keeps
@@ -29,7 +30,7 @@ func (s settings) historyLimits(maxMemory int) endings.Limits {
 	seconds := min(s.number(SessionHistorySetting, MaxSessionHistory), MaxSessionHistory)
 	limits := endings.Limits{Age: int64(seconds) * 1000, Bytes: maxHistoryBytes}
 	if maxMemory > 0 {
-		limits.Bytes = min(maxMemory/historyShare, maxHistoryBytes)
+		limits.Bytes = min(max(maxMemory/historyShare, minHistoryBytes), maxHistoryBytes)
 	}
 	return limits
 }

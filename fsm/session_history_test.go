@@ -228,13 +228,13 @@ func TestHistoryIsShortenedAndTurnedOff(t *testing.T) {
 
 // A full store answers and evicts alike with and without the history, which stays within its share.
 func TestHistoryTakesNoRoomFromKeys(t *testing.T) {
-	const maxMemory = 1_000_000
+	const maxMemory = 4_000_000
 	for _, policy := range []string{"noeviction", "allkeys-lru"} {
 		limit := fmt.Sprintf("POLICY|SET|s:|FENCE|off;CONFIG|SET|maxmemory|%d|maxmemory-policy|%s", maxMemory, policy)
 		with, without := withHistory(limit+"|session-history-seconds|99999"), withHistory(limit+"|session-history-seconds|0")
 		begin := with.now
 		for i := range 12_000 {
-			line := fmt.Sprintf("SET|s:%d|user%[1]d%s|PX|6000", i, strings.Repeat("x", 100))
+			line := fmt.Sprintf("SET|s:%d%s|user%[1]d|PX|6000", i, strings.Repeat("x", 700))
 			with.now++
 			without.now++
 			if got, want := with.do(line), without.do(line); got != want || with.Memory() != without.Memory() {
@@ -246,6 +246,13 @@ func TestHistoryTakesNoRoomFromKeys(t *testing.T) {
 			t.Errorf("%s: the history has %d bytes, and begins %d ms after the first write", policy, log.Bytes(), Millis(log.Since())-begin)
 		}
 	}
+}
+
+func TestHistoryOutlastsMistypedMaxMemory(t *testing.T) {
+	m := withHistory("CONFIG|SET|maxmemory-policy|allkeys-lru")
+	m.logInUsers(0, 1000)
+	m.do("CONFIG|SET|maxmemory|100")
+	m.wantCauses(t, "SESSION|HISTORY|user7", "eviction")
 }
 
 // A flush visits no session. If their list does not fit, the history names the flush to everybody, and keeps its entries.
