@@ -46,6 +46,9 @@ func (f fixture) write(t *testing.T) {
 		}
 	}
 	for _, part := range []string{"snapshot", "tail"} {
+		if f.format >= 8 && part == "tail" {
+			suite.Do(t, conn, "EVAL", copyHistory, "1", "snapshot:history")
+		}
 		for line := range strings.Lines(strings.ReplaceAll(strings.TrimSpace(everyType), "%", part)) {
 			run(strings.Fields(line)...)
 		}
@@ -90,6 +93,12 @@ func (f fixture) write(t *testing.T) {
 			suite.Do(t, conn, "POLICY", "SET", part+":many:", "USER", "@json.user")
 			suite.Do(t, conn, "EVAL", manySessions, "0", part+":many:")
 			suite.Do(t, conn, "SESSION", "REVOKE", "USER", "many")
+			if f.format >= 8 {
+				for line := range strings.Lines(strings.ReplaceAll(endedSessions, "%", part)) {
+					suite.Do(t, conn, strings.Fields(line)...)
+				}
+				suite.Do(t, conn, "EVAL", copyHistory, "1", part+":own-history")
+			}
 			suite.Do(t, conn, "EVAL", slowScript, "0") // last, because the next entry clears its record
 		}
 		if part == "snapshot" {
@@ -180,6 +189,20 @@ DEL u:%:fenced
 const envelopedSessions = `POLICY SET %:e: USER @json.session.@data.user SHAPE [0-9]{2}|[a-z]{3} FENCE 3650d MARK login ACCEPT adminId,databases
 MSET %:e:12 {"session":{"user":10}} %:e:abc {"session":{"user":10},"created":1} %:e:other {"session":{"user":10}}
 `
+
+// endedSessions leaves a flush, a change of id and a deletion that is not final yet in format 8's history of the user "many".
+const endedSessions = `SELECT 9
+SET %:many:flushed {"user":"many"}
+FLUSHDB
+SELECT 0
+SET %:many:old {"user":"many"}
+RENAME %:many:old %:many:new
+DEL %:many:new
+`
+
+// copyHistory stores the latest entries of that history in a key. The history itself is too old to be kept when a later
+// release opens the fixture, but the replay of the log still sees it.
+const copyHistory = `redis.call('SET', KEYS[1], cjson.encode(redis.call('SESSION', 'HISTORY', 'many', 'LIMIT', 5)))`
 
 // loadedScript returns the name of the script that write loads in a part of the fixture.
 func loadedScript(part string) string {
