@@ -96,7 +96,7 @@ func TestUndoMakesRoomInAStoreThatACrawlerHasRefilled(t *testing.T) {
 	undo := s.undo(t)
 	wantOutput(t, true, undo, "600 taken", "left out: no room for guests that never came back")
 	left := crawler2.count(t, s.Node)
-	wantOutput(t, true, undo, " 0 taken", "600 left out: there already")
+	wantOutput(t, true, undo, " 0 taken", "left out: ") // as existing, or as written if the archive has the first undo
 	if got := crawler2.count(t, s.Node); got != left {
 		t.Errorf("the second undo has evicted %d sessions", left-got)
 	}
