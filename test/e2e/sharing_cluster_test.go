@@ -95,6 +95,9 @@ func (s *sharedCluster) plant() {
 	do("SET", "wiki:sess:"+mark, sessionOf("ada"))
 	do("SET", "wiki:sess:2"+mark, sessionOf(mark))
 	s.secrets = []string{mark, do("SCRIPT", "LOAD", "return 'MARKED'").(string), do("SESSION", "HANDLE", "wiki:sess:"+mark).(string)}
+	do("SET", "wiki:sess:ended", sessionOf("ada"))
+	do("DEL", "wiki:sess:ended")
+	s.secrets = append(s.secrets, do("SESSION", "HANDLE", "wiki:sess:ended").(string))
 
 	s.wikiListener = s.logIn(s.leader, "wiki")
 	suite.Do(t, s.wikiListener, "HELLO", "3")

@@ -28,7 +28,7 @@ var keylessCommands = map[string]string{
 		"cluster|slots dbsize info lastsave memory|doctor memory|malloc-stats memory|purge memory|stats role sentinel",
 	"it finds a script only by the hash of its source, and replaces none":   "script|exists script|load",
 	"the user's channel patterns restrict it":                               "psubscribe publish subscribe",
-	"the user's patterns filter it":                                         "client|tracking pubsub scan session|count session|list session|revoke",
+	"the user's patterns filter it":                                         "client|tracking pubsub scan session|count session|history session|list session|revoke",
 	"the commands in its message are checked, and a secret names the agent": "agent",
 }
 
@@ -119,7 +119,7 @@ func (s *sharedCluster) followAdvice() {
 // sendAgentMessages poses as an agent, which is trusted neither to name its user nor to filter.
 func (s *sharedCluster) sendAgentMessages() {
 	for _, line := range []string{"SCAN 0 COUNT 1000", "SCAN 0 AS wiki COUNT 1000", "SCAN 0 AS blog AS wiki COUNT 1000", "KEYS *",
-		"SESSION LIST ada", "SESSION LIST ada AS wiki"} {
+		"SESSION LIST ada", "SESSION LIST ada AS wiki", "SESSION HISTORY ada", "SESSION HISTORY ada AS wiki"} {
 		calls := []fsm.Call{{Args: byteWords(line)}}
 		read := agentproto.Read{Scope: fsm.ReadScope{Bytes: 1 << 20}, Calls: calls}
 		replies := s.sendAsBlog(s.servers[0],
