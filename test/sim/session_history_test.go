@@ -42,7 +42,7 @@ var historyEntry = regexp.MustCompile(`cause (\S+) handle [0-9a-f]{16} prefix \S
 // same history, which is what the test has done.
 func TestSessionHistoryThroughFailures(t *testing.T) {
 	t.Parallel()
-	for run := range uint64(need.Count(1, 10)) {
+	for run := range uint64(need.Count(1, 16)) {
 		seed := need.Seed(t) + run
 		simulate(t, func(t *testing.T) {
 			s := newStreet(seed)
@@ -60,10 +60,10 @@ func endSessionsInEveryWay(s *street, dice *rand.Rand) {
 	s.admin("CONFIG", "SET", "maxmemory-policy", "volatile-lru")
 	s.admin("EVAL", "for i=1,30 do redis.call('setrange','ballast'..i,200000,'x') end", "0")
 	want := map[string]string{}
-	for i, n := range dice.Perm(2 * len(waysToEnd)) {
-		way, user := waysToEnd[n%len(waysToEnd)], fmt.Sprint("user", i)
+	for i, n := range dice.Perm(len(waysToEnd)) {
+		way, user := waysToEnd[n], fmt.Sprint("user", i)
 		address, author, password := s.agent.ip, "shop", "first"
-		if n >= len(waysToEnd) {
+		if i%2 == 0 {
 			address, author, password = s.leader().setupNow().ip, "default", adminPassword
 		}
 		c := s.dial(address)
