@@ -96,6 +96,15 @@ func (why ending) entry(db int, rule *session.Rule, r session.Record) endings.En
 	return e
 }
 
+// notInThePast returns the deadline to store for a session, given the one that its limits yield. A session that has exceeded
+// a new limit expires now, because the history shows the deadline as the time of its end.
+func (m *Machine) notInThePast(deadline Millis) Millis {
+	if deadline == 0 || !m.since(VersionSessionHistory) {
+		return deadline
+	}
+	return max(deadline, m.clock)
+}
+
 // recordEnding counts and records the end of the session of record r, if it has a user.
 func (m *Machine) recordEnding(db int, rule *session.Rule, r session.Record, why ending) {
 	if r.User != session.Nobody {

@@ -125,6 +125,20 @@ func TestEndingsAreCounted(t *testing.T) {
 	}
 }
 
+// A limit that a session has exceeded already ends it when the limit begins to apply, and not in the past.
+func TestNewLimitEndsSessionNow(t *testing.T) {
+	for _, line := range []string{"POLICY|SET|s:|LIFETIME|1h", "POLICY|SET|t:|USER|@text|LIFETIME|1h;RENAME|s:1|t:1"} {
+		m := withHistory("SET|s:1|ann")
+		m.sleep(5 * 3600_000)
+		m.do(line)
+		want := fmt.Sprintf("at :%d $5 cause $8 lifetime", m.now)
+		m.sleep(1000)
+		if got := m.do("SESSION|HISTORY|ann"); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", line, got, want)
+		}
+	}
+}
+
 func TestDroppedWritesAreInTheHistory(t *testing.T) {
 	m := withHistory(`POLICY|SET|j:|USER|@json.u|FENCE|1m|MARK|logout;SET|j:1|{"u":"ann"}`)
 	for _, line := range []string{"SESSION|REVOKE|USER|ann|BLOCK|1s", `SET|j:2|{"u":"ann"}`, "SET|j:1|unreadable"} {

@@ -145,7 +145,7 @@ func (m *Machine) reindexKey(db int, s slot) (work int) {
 	}
 	if Millis(deadline) != s.deadline && (s.deadline == 0 || s.deadline > m.clock) { // an expired key stays expired
 		m.noteEdit(s.keyBytes())
-		d.setDeadline(s.hash, s.keyBytes(), Millis(deadline), m.epoch)
+		d.setDeadline(s.hash, s.keyBytes(), m.notInThePast(Millis(deadline)), m.epoch)
 	}
 	return work + sessionWork
 }

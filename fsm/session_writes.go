@@ -232,7 +232,7 @@ func (tx *Tx) sessionUsed(k *sessionKey, use keyUse) {
 	deadline := Millis(k.rule.Deadline(&k.next, k.next.Asked, k.rule.IdleEnd(int64(tx.now))))
 	if deadline != k.now.deadline {
 		m.noteEdit(k.key)
-		d.setDeadline(k.hash, k.key, deadline, m.epoch)
+		d.setDeadline(k.hash, k.key, m.notInThePast(deadline), m.epoch)
 	}
 	k.rule.NoteUse(&k.next, tx.useOf(k))
 	if !k.indexed || k.next != k.old {
