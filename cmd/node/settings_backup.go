@@ -105,6 +105,8 @@ func (s *backupSettings) ignoredSettings() (sentences []string) {
 		note(s.BackupS3IAM, "backup-s3-iam", bucket)
 		note(s.BackupS3KeysFile != "", "backup-s3-keys-file", bucket)
 		note(s.BackupS3Region != "", "backup-s3-region", bucket)
+		note(s.BackupS3SSE != "no", "backup-s3-sse", bucket)
+		note(s.BackupS3SSEKMSKeyID != "", "backup-s3-sse-kms-key-id", bucket)
 	}
 	return sentences
 }

@@ -79,6 +79,8 @@ backup:
     endpoint: ""
     region: ""
     addressing: "" # path or virtual; default: by the endpoint
+    sse: "" # AES256 or aws:kms, for a bucket that demands server-side encryption
+    sseKmsKeyId: "" # with aws:kms; default: the key that the provider manages
     credentialsSecret: "" # with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
     iam: false # use the pod's web identity or the metadata service instead
 

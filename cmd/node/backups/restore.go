@@ -35,6 +35,7 @@ type Restore struct {
 // location is a directory or an S3 prefix with scheduled backups. log may be nil.
 func NewRestore(from string, until Point, access Access, log *slog.Logger) (*Restore, error) {
 	r := &Restore{from: from, until: until, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
+	access.Log = log
 	if _, err := openDestination(from, access); err != nil {
 		// This check covers the whole location, including a backup's file name, because later errors quote that name.
 		return nil, err

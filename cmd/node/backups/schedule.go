@@ -77,6 +77,7 @@ func NewSchedule(c Config, log *slog.Logger) (*Schedule, error) {
 	case c.LogEvery != 0 && c.LogEvery < time.Second:
 		return nil, fmt.Errorf("backup-log-every %v: want at least 1s, or 0 for no archive", c.LogEvery)
 	}
+	c.S3.Log = log
 	d, err := openDestination(c.To, c.Access)
 	if err != nil {
 		return nil, fmt.Errorf("backup-to: %w", err)

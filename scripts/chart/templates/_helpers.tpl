@@ -74,9 +74,10 @@ seccompProfile: {type: RuntimeDefault}
   {{- if .to }}{{ $s = merge $s (dict "backup-to" .to "backup-every" .every "backup-keep" .keep) }}{{ end }}
   {{- if .logEvery }}{{ $s = set $s "backup-log-every" .logEvery }}{{ end }}
   {{- if .keySecret }}{{ $s = set $s "backup-key-file" "/backup-key/key" }}{{ end }}
-  {{- range $name := list "endpoint" "region" "addressing" "iam" }}
+  {{- range $name := list "endpoint" "region" "addressing" "iam" "sse" }}
     {{- with get $.Values.backup.s3 $name }}{{ $s = set $s (print "backup-s3-" $name) . }}{{ end }}
   {{- end }}
+  {{- with .s3.sseKmsKeyId }}{{ $s = set $s "backup-s3-sse-kms-key-id" . }}{{ end }}
 {{- end }}
 {{- with .Values.restore }}
   {{- if .from }}{{ $s = set (set $s "restore-from" .from) "restore-sessions" (ternary "yes" "no" .sessions) }}{{ end }}

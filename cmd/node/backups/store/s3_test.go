@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -41,7 +42,7 @@ func TestCredentialsServiceOnlyOnRequest(t *testing.T) {
 	if err := list(false); err != ErrNoCredentials || asked.Load() != 0 {
 		t.Errorf("by default: %v, after %d requests for credentials", err, asked.Load())
 	}
-	if err := list(true); fmt.Sprint(err) != `S3 answers 403 "AccessDenied"` || token.Load() != "of-the-role" {
+	if err := list(true); !errors.As(err, new(refusal)) || strings.Contains(err.Error(), "of-the-role") || token.Load() != "of-the-role" {
 		t.Errorf("on request: %v, with the token %v", err, token.Load())
 	}
 }
@@ -155,12 +156,12 @@ func TestKeysFileAsPeopleSaveIt(t *testing.T) {
 	} {
 		path := filepath.Join(t.TempDir(), "keys")
 		os.WriteFile(path, []byte(content), 0o600)
-		keys, err := credentialsOf(S3{KeysFile: path})
+		got, err := readKeys(path)
 		if err != nil {
 			if wantErr == "" || !strings.Contains(err.Error(), wantErr) || strings.Contains(err.Error(), "hunter2") {
 				t.Errorf("%q: %v", content, err)
 			}
-		} else if got, _ := keys.GetWithContext(nil); wantErr != "" || got.AccessKeyID != "id" || got.SecretAccessKey != "hunter2=" {
+		} else if wantErr != "" || got.AccessKeyID != "id" || got.SecretAccessKey != "hunter2=" {
 			t.Errorf("%q: got %+v", content, got)
 		}
 	}

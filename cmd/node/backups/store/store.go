@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"path/filepath"
 	"strings"
 )
@@ -35,8 +36,13 @@ type S3 struct {
 	Endpoint   string // http[s]://HOST[:PORT]; the default is AWS
 	Region     string // defaults to the region in Endpoint or AWS_REGION, until the server names the bucket's region
 	Addressing string // S3 addressing style: "path" or "virtual"; with any other value, it is chosen by the endpoint
-	KeysFile   string // file with AWS_ACCESS_KEY_ID and related variables; it overrides the environment
+	KeysFile   string // file with AWS_ACCESS_KEY_ID and related variables; it overrides the environment, and is reread
 	IAM        bool   // if no static keys are set, get credentials from STS or a metadata service
+
+	SSE      string // server-side encryption that uploads ask for: "AES256" or "aws:kms"; none with any other value
+	KMSKeyID string // KMS key for "aws:kms"; the default is the server's
+
+	Log *slog.Logger // told when KeysFile changes or becomes unusable; may be nil
 }
 
 // IsS3 reports whether a location is an s3:// URL.
