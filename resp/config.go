@@ -130,6 +130,10 @@ type Config struct {
 	// see Server.Detach. Default false.
 	Migrating bool
 
+	// SocketAccess describes who may connect to an agent's Unix socket, or is "" if everybody may. Server.Attach refuses
+	// the socket's connections that were admitted under another description. Default "".
+	SocketAccess string
+
 	// SentinelNames are comma-separated master names for Sentinel clients. At its start, a node adds them to the names
 	// that the cluster has stored (sentinel-names). Default "".
 	SentinelNames string

@@ -13,10 +13,11 @@ import (
 // connection if it has a field that they do not know. A field therefore keeps its name and meaning, and a new one needs
 // omitzero.
 type connState struct {
-	// The restarted agent takes over the connection only if its own configuration matches Listener, User and
-	// EmulateCluster: see connState.check.
+	// The restarted agent takes over the connection only if its own configuration matches Listener, SocketAccess,
+	// User and EmulateCluster: see connState.check.
 	Listener       string
-	Sentinel       bool `json:",omitzero"`
+	SocketAccess   string `json:",omitzero"`
+	Sentinel       bool   `json:",omitzero"`
 	User           string
 	EmulateCluster bool `json:",omitzero"`
 
@@ -69,6 +70,9 @@ func (c *conn) saveState() *connState {
 		Watching: c.watch.id != 0 || c.watch.lost,
 		Input:    c.in.unread(),
 	}
+	if isUnix(c.nc) {
+		state.SocketAccess = c.env.cfg.SocketAccess
+	}
 	if c.multi != nil {
 		state.Multi = true
 		state.Aborted = c.multi.aborted
@@ -110,9 +114,12 @@ func (c *conn) restoreState(state *connState) {
 
 // check returns an error if an agent with these settings cannot take over the connection.
 func (s *connState) check(cfg *Config, user string, listeners []net.Listener) error {
+	at := slices.IndexFunc(listeners, func(l net.Listener) bool { return l.Addr().String() == s.Listener })
 	switch {
-	case !slices.ContainsFunc(listeners, func(l net.Listener) bool { return l.Addr().String() == s.Listener }):
+	case at < 0:
 		return errors.New("the agent's address has changed")
+	case listeners[at].Addr().Network() == "unix" && cfg.SocketAccess != "" && s.SocketAccess != cfg.SocketAccess:
+		return errors.New("the group or mode of the agent's socket has changed")
 	case s.User != user:
 		return errors.New("the agent's user has changed")
 	case s.EmulateCluster != cfg.EmulateCluster:

@@ -92,7 +92,11 @@ func (r *agentRole) place(client *socket) place {
 		// Report the bind address: an agent at 127.0.0.1 also listens at ::1, which not every client can parse.
 		address = net.JoinHostPort(cfg.Bind, port)
 	}
-	if isUnix(client.nc) || client.port == sentinelPort {
+	switch {
+	case !isUnix(client.nc) && client.port != sentinelPort:
+	case cfg.Port == 0: // the agent has no TCP port for clients
+		address = ""
+	default:
 		address = client.clientPath().Data(status.Ports{Data: status.Listeners{Plain: cfg.listener()}, Host: "127.0.0.1"})
 	}
 	address = cmp.Or(cfg.Announce, address)

@@ -24,8 +24,10 @@ type agentCommand struct {
 	// node's file.
 	cli.ClusterFlags `set:"configVariable=HOLDFAST_AGENT_CONFIG"`
 
-	Listen     string `help:"Listen for the application at this address; 127.0.0.1 includes ::1. Default: ${default}." default:"127.0.0.1:6379" placeholder:"HOST:PORT"`
-	UnixSocket string `help:"Also listen at this Unix socket, which is open to every local user who can enter its directory." placeholder:"FILE"`
+	Listen          string `help:"Listen for the application at this address; 127.0.0.1 includes ::1. With none, clients have only --unix-socket. Default: ${default}." default:"127.0.0.1:6379" placeholder:"HOST:PORT|none"`
+	UnixSocket      string `help:"Also listen at this Unix socket. Without a group or a mode, it is open to every local user who can enter its directory." placeholder:"FILE"`
+	UnixSocketGroup string `help:"Give the Unix socket to this group, of which the agent must be a member. Default: none." placeholder:"NAME|GID"`
+	UnixSocketMode  string `help:"Give the Unix socket these permissions; a client needs write permission. Default: 660 with a group, and otherwise 777." placeholder:"OCTAL"`
 	// Announce is not read from HOLDFAST_ANNOUNCE: an agent that shares its environment with a node would send its
 	// clients to that node.
 	Announce    string `env:"HOLDFAST_AGENT_ANNOUNCE" help:"Announce this address to Sentinel and Cluster clients, as is needed behind NAT. Default: the address at which each client's connection arrives." placeholder:"HOST:PORT"`
@@ -98,7 +100,7 @@ func (a *agentCommand) serve(d *daemon, store *systemd.Store) error {
 		runtime.GOMAXPROCS(1)
 	}
 
-	ports, err := a.listen(store, log)
+	ports, err := a.listen(store, setup.socket, log)
 	if err != nil {
 		return err
 	}

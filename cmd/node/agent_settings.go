@@ -20,6 +20,7 @@ import (
 type agentSetup struct {
 	upstream agent.Config
 	resp     resp.Config
+	socket   socketAccess
 	relay    migrate.RelayConfig // configures the migration proxy; zero without --migrate-from
 }
 
@@ -30,6 +31,11 @@ func (a *agentCommand) setUp(log *slog.Logger) (setup agentSetup, err error) {
 	if a.MigrateFrom == "" && a.SourceTLS != (cli.SourceTLS{}) {
 		log.Warn("the source-tls settings are ignored without migrate-from")
 	}
+	if err != nil {
+		return setup, err
+	}
+	setup.socket, err = a.socketAccess(log)
+	setup.resp.SocketAccess = setup.socket.label()
 	if err != nil || a.MigrateFrom == "" {
 		return setup, err
 	}
@@ -58,7 +64,11 @@ func (a *agentCommand) configs(log *slog.Logger) (agent.Config, resp.Config, err
 
 func (a *agentCommand) respConfig() (r resp.Config, err error) {
 	r = resp.DefaultConfig()
-	r.Bind, r.Port, err = cli.SplitPort("listen", a.Listen)
+	if a.Listen == cli.NoAddress {
+		err = a.checkListenNone()
+	} else {
+		r.Bind, r.Port, err = cli.SplitPort("listen", a.Listen)
+	}
 	if err != nil {
 		return r, err
 	}

@@ -92,7 +92,9 @@ func (r startCheck) replaceEnvironment(app *kong.Application, data []byte) error
 	for _, line := range ignored {
 		r.log.Warn("systemd ignores a line: write NAME=VALUE, without export or a BOM", "line", line)
 	}
+	path := os.Getenv("PATH")
 	os.Clearenv()
+	os.Setenv("PATH", path) // for systemctl; no setting depends on it
 	for name, value := range variables {
 		os.Setenv(name, value) // cannot fail: ParseEnvFile returns only valid names and values
 	}

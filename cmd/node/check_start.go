@@ -109,7 +109,8 @@ func isListening(address string) bool {
 
 // agent checks whether an agent could start with the settings a. It mirrors the steps of agentCommand.Run.
 func (r startCheck) agent(a *agentCommand) error {
-	if _, err := a.setUp(r.log); err != nil {
+	setup, err := a.setUp(r.log)
+	if err != nil {
 		return err
 	}
 	if a.UnixSocket != "" {
@@ -117,6 +118,11 @@ func (r startCheck) agent(a *agentCommand) error {
 			return fmt.Errorf("unix-socket: %w", err)
 		}
 	}
+	if setup.socket.gid >= 0 {
+		if err := r.service.CanGiveGroup(setup.socket.gid, filepath.Dir(a.UnixSocket)); err != nil {
+			return fmt.Errorf("unix-socket-group: %w", err)
+		}
+	}
 	isOld := func(p precheck.Process) bool { return p.HasArgument(string(cli.AgentRole)) }
-	return precheck.Ports(map[string]string{"listen": a.Listen, "sentinel-listen": a.SentinelListen, "http": a.HTTP}, isOld, r.log)
+	return precheck.Ports(map[string]string{"listen": a.tcpAddress(), "sentinel-listen": a.SentinelListen, "http": a.HTTP}, isOld, r.log)
 }

@@ -124,7 +124,8 @@ func TestNoSettingIsDroppedSilently(t *testing.T) {
 		return fmt.Sprint(plainFields(setup.cluster), plainFields(setup.resp), setup.schedule != nil), out.String()
 	}
 	// These take effect elsewhere, or replace a function.
-	unseen := []string{"config", "log-level", "log-format", "unix-socket", "http", "sentinel-listen", "unsafe-clock"}
+	unseen := []string{"config", "log-level", "log-format", "unix-socket", "unix-socket-group", "unix-socket-mode", "http", "sentinel-listen",
+		"unsafe-clock"}
 	for _, line := range [][]string{{"serve"}, {"agent", "--nodes=c"}} {
 		usual, _ := configure(line...)
 		for _, flag := range commandNamed(parser.Model, line[0]).Flags {

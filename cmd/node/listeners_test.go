@@ -16,12 +16,12 @@ func TestUnixSocketReplacesOnlyDeadSockets(t *testing.T) {
 	if err := os.Symlink("notes", "link"); err != nil {
 		t.Fatal(err)
 	}
-	first, err := listenUnix("socket")
+	first, err := listenUnix("socket", openToAll)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, path := range []string{"notes", "link", "socket", filepath.Join("no", "directory")} {
-		if _, err := listenUnix(path); err == nil {
+		if _, err := listenUnix(path, openToAll); err == nil {
 			t.Errorf("it listens at %s", path)
 		}
 	}
@@ -30,7 +30,7 @@ func TestUnixSocketReplacesOnlyDeadSockets(t *testing.T) {
 	}
 	first.(*net.UnixListener).SetUnlinkOnClose(false)
 	first.Close()
-	second, err := listenUnix("socket")
+	second, err := listenUnix("socket", openToAll)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -35,7 +35,7 @@ var (
 	agentEdits = []string{
 		"nodes", "nodes a@b", "tls no", "tls perhaps", "password p", "password-file none", "password-file", "nearest off", "requirepass p",
 		"unix-socket new/socket", "unix-socket none/socket", "unix-socket ca.crt", "unix-socket new/" + strings.Repeat("x", 110),
-		"migrate-from ftp://a",
+		"listen none", "unix-socket-mode 660", "unix-socket-group no-such-group", "migrate-from ftp://a",
 	}
 )
 

@@ -10,8 +10,9 @@ import (
 const ImageListen = "HOLDFAST_IMAGE_LISTEN"
 
 // resolveImageListen decides what --listen is if its value comes from the container image's variable ImageListen. An
-// agent in protected mode ignores that variable, because it admits only local clients. Any other process lets the
-// variable override the settings file, but with a warning, since the operator has not set it.
+// agent in protected mode ignores that variable, because it admits only local clients, and so does one whose settings
+// file turns the TCP port off. Any other process lets the variable override the settings file, but with a warning, since
+// the operator has not set it.
 func (rs *Readings) resolveImageListen() {
 	listen := rs.of("listen")
 	if listen == nil || listen.origin != ImageListen {
@@ -20,7 +21,7 @@ func (rs *Readings) resolveImageListen() {
 	own := readFrom(rs.ctx, listen.flag, nil, rs.file)
 	mode := rs.of("protected-mode")
 	switch {
-	case rs.ctx.Command() == string(AgentRole) && cmp.Or(mode.value, mode.flag.Target.String()) == "yes":
+	case own.value == NoAddress, rs.ctx.Command() == string(AgentRole) && cmp.Or(mode.value, mode.flag.Target.String()) == "yes":
 		*listen = *own
 	case own.source == fileLine && own.value != listen.value:
 		rs.warnIgnoring(own.origin, "the image listens at "+listen.value+"; to change that, set HOLDFAST_LISTEN")

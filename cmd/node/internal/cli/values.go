@@ -55,6 +55,9 @@ func normalize(flag *kong.Flag, value string) (string, error) {
 // that the value has swallowed because of a missing line end or wrong quotes.
 var otherSetting = regexp.MustCompile(`(?i)://|-----BEGIN|^LS0tLS1|\n|requirepass[\s=:]|--(password|secret)\s|(password|secret)=`)
 
+// NoAddress is the value of an agent's --listen that turns its TCP port off.
+const NoAddress = "none"
+
 func normalizeText(flag *kong.Flag, value string) (string, error) {
 	switch {
 	case value == "":
@@ -65,7 +68,9 @@ func normalizeText(flag *kong.Flag, value string) (string, error) {
 			err = fmt.Errorf("%w: set --user, and HOLDFAST_PASSWORD or --password-file", err)
 		}
 		return value, err
-	case flag.PlaceHolder == "HOST:PORT":
+	case flag.PlaceHolder == "HOST:PORT|none" && strings.EqualFold(value, NoAddress):
+		return NoAddress, nil
+	case flag.PlaceHolder == "HOST:PORT", flag.PlaceHolder == "HOST:PORT|none":
 		return flagvalue.Address(value, 0)
 	case flag.Name == "console-url":
 		return console.ParseURL(value)

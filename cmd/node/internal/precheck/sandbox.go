@@ -41,7 +41,7 @@ func (s Service) Sandbox(isAgent bool) (Sandbox, error) {
 	}
 	name := "holdfast.service"
 	if isAgent {
-		name = "holdfast-agent.service"
+		name = agentUnit
 	}
 	unit, err := ShowUnit(name)
 	if unit["BindPaths"]+unit["BindReadOnlyPaths"] != "" {

@@ -3,6 +3,7 @@
 //
 //	service  the user and the directories that the process gets
 //	user     the accounts of the host
+//	group    the groups to which an agent can give its socket
 //	sandbox  the files that its systemd unit hides or makes read-only
 //	envfile  its environment variables
 //	ports    whether it can listen once the old process has stopped
@@ -26,6 +27,7 @@ const (
 	PackagedSettings = "/etc/holdfast"
 	StateDir         = "/var/lib/holdfast"
 	runtimeDir       = "/run/holdfast-agent"
+	agentUnit        = "holdfast-agent.service"
 )
 
 // StagedSettings replaces PackagedSettings when "holdfast install" checks files that are not installed yet. It is a
@@ -36,12 +38,14 @@ const StagedSettings = "/proc/self/fd/3"
 // other way.
 type Service struct {
 	packaged *user.User // the service's user; nil unless a packaged systemd unit runs the service
+	isStaged bool       // the settings are those that "holdfast install" is about to install
 }
 
 // ServiceOf returns the service that runs with a settings file, whose path must be absolute.
 func ServiceOf(file string) (s Service) {
 	if dir := filepath.Dir(file); dir == PackagedSettings || dir == StagedSettings {
 		s.packaged = LookupUser(PackagedUser) // stays nil on a host without the packages, which lacks this user
+		s.isStaged = dir == StagedSettings
 	}
 	return s
 }

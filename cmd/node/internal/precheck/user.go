@@ -22,7 +22,7 @@ func LookupUser(nameOrID string) *user.User {
 	if account, err := user.LookupId(nameOrID); err == nil {
 		return account
 	}
-	line, _ := exec.Command("/usr/bin/getent", "passwd", nameOrID).Output() // an absolute path, because a check clears PATH
+	line, _ := exec.Command("/usr/bin/getent", "passwd", nameOrID).Output() // an absolute path, because an env file may set PATH
 	fields := strings.Split(string(line), ":")
 	if len(fields) < 7 {
 		return nil

@@ -20,6 +20,9 @@ const (
 	queueName    = "holdfast-connections"
 )
 
+// labelSeparator precedes the label at the end of a listener's name in the store: see Store.Keep.
+const labelSeparator = "#"
+
 // Store is this service's part of systemd's file descriptor store. Its methods log failures rather than return them,
 // because an agent works without the store.
 type Store struct {
@@ -53,29 +56,40 @@ func Open(log *slog.Logger) *Store {
 // KeepOnly closes the inherited listeners that listen at none of the addresses, and removes them from the store. Each
 // address is a HOST:PORT or a Unix socket's path.
 func (s *Store) KeepOnly(addresses ...string) {
-	for l, name := range s.inherited {
-		if slices.ContainsFunc(addresses, func(address string) bool { return listensAt(l, address) }) {
-			continue
+	for l := range s.inherited {
+		if !slices.ContainsFunc(addresses, func(address string) bool { return listensAt(l, address) }) {
+			s.discard(l)
 		}
-		s.log.Info("closing a listener of the previous agent", "address", l.Addr().String())
-		if strings.HasPrefix(name, listenerName) { // an agent stored this listener; it does not belong to a systemd socket unit
-			// Shut the socket down, because systemd closes its copy only later, and a new listener may need the port at
-			// once.
-			syscall.Shutdown(descriptor(l), syscall.SHUT_RDWR)
-		}
-		l.Close()
-		s.report(remove(name))
-		delete(s.inherited, l)
 	}
 }
 
-// Take claims and returns the inherited listener at an address, or nil if there is none.
-func (s *Store) Take(address string) net.Listener {
-	for l := range s.inherited {
-		if listensAt(l, address) {
-			delete(s.inherited, l)
-			return l
+// discard closes an inherited listener, and removes it from the store.
+func (s *Store) discard(l net.Listener) {
+	name := s.inherited[l]
+	s.log.Info("closing a listener of the previous agent", "address", l.Addr().String())
+	if strings.HasPrefix(name, listenerName) { // an agent stored this listener; it does not belong to a systemd socket unit
+		// Shut the socket down, because systemd closes its copy only later, and a new listener may need the port at
+		// once.
+		syscall.Shutdown(descriptor(l), syscall.SHUT_RDWR)
+	}
+	l.Close()
+	s.report(remove(name))
+	delete(s.inherited, l)
+}
+
+// Take claims and returns the inherited listener at an address, or nil if there is none. A listener that Keep has stored
+// with another label is closed instead.
+func (s *Store) Take(address, label string) net.Listener {
+	for l, name := range s.inherited {
+		if !listensAt(l, address) {
+			continue
 		}
+		if _, stored, _ := strings.Cut(name, labelSeparator); stored != label {
+			s.discard(l)
+			continue
+		}
+		delete(s.inherited, l)
+		return l
 	}
 	return nil
 }
@@ -97,12 +111,13 @@ func listensAt(l net.Listener, address string) bool {
 }
 
 // Keep adds a listener, which package net must have created, to the store, so that it outlives this process however the
-// process exits. Clients then wait in the listen backlog for the next process.
-func (s *Store) Keep(l net.Listener) {
+// process exits. Clients then wait in the listen backlog for the next process. label describes the settings that the
+// listener was opened with, in ASCII without a colon, and may be empty.
+func (s *Store) Keep(l net.Listener, label string) {
 	if unix, ok := l.(*net.UnixListener); ok && IsManager() {
 		unix.SetUnlinkOnClose(false)
 	}
-	name := listenerName + rand.Text()
+	name := listenerName + rand.Text() + labelSeparator + label
 	s.names = append(s.names, name)
 	s.report(keep(name, descriptor(l)))
 }
