@@ -32,13 +32,14 @@ func (r *Reader) ahead() *leaderState {
 	return state
 }
 
-// Users returns the current ACL users, as defined by ACL SETUSER. Every change to them yields a new pointer. A new node
-// returns FirstUsers until its cluster has finished bootstrapping.
+// Users returns the current ACL users, as defined by ACL SETUSER. Every change to them yields a new pointer. A node
+// returns FirstUsers until its state shows that the cluster has finished bootstrapping. That includes a member that has
+// restarted without a snapshot, and would otherwise know no users until a leader has it apply its log.
 func (r *Reader) Users() *fsm.Users {
 	if state := r.ahead(); state != nil {
 		return state.users
 	}
-	if r.FirstUsers != nil && r.Replica.Forming() {
+	if r.FirstUsers != nil && !r.Replica.Formed() {
 		return r.FirstUsers
 	}
 	return r.Machine.Users()
