@@ -103,6 +103,9 @@ func (c *conn) checkACL(row *row, args [][]byte) error {
 		return nil
 	}
 	nodeAnswers := c.learnRights() // neither a denial nor an administrative command may rest on stale permissions
+	if row.Flags&fsm.Admin != 0 && c.login.isLockedOut() {
+		return errNoAuth
+	}
 	err := c.login.check(row, call, aclContext(c.multi != nil))
 	if err != nil && nodeAnswers && !expectsDenial(row, args) {
 		ReportDeniedCall(c.ctx, c.login.upstream(), call, c.multi != nil)
@@ -144,7 +147,7 @@ func (s *Server) enforceACL() {
 			mayStay = s.hub.enforce(c.socket, user)
 		}
 		if !mayStay {
-			c.kill()
+			s.endLogin(c)
 		}
 	}
 }

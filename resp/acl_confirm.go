@@ -113,9 +113,10 @@ func (c *conn) confirmLogin(stale bool) error {
 
 // isHarmless reports whether a command may run under a provisional login (one that was checked against possibly stale
 // users) without rechecking that login. That holds for PING, and for the commands of this package that have the flag
-// fsm.Stale and are neither administrative nor pub/sub.
+// fsm.Stale and are neither administrative nor pub/sub. CLIENT TRACKING is not harmless, because an idle connection would
+// go on receiving the names of changed keys.
 func (r *row) isHarmless() bool {
 	needsNoLeader := r.run != nil && r.Flags&fsm.Stale != 0
-	isPrivileged := r.Flags&(fsm.Admin|fsm.PubSub) != 0
+	isPrivileged := r.Flags&(fsm.Admin|fsm.PubSub) != 0 || r.full == "client|tracking"
 	return r.full == "ping" || (needsNoLeader && !isPrivileged)
 }

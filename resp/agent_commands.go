@@ -117,6 +117,7 @@ func agentOpen(c *conn, message []byte) ([]byte, error) {
 		}
 	}
 	welcome.MaxMessage, welcome.Settings = c.server.settings.Load().forAgent()
+	welcome.Settings = append(welcome.Settings, c.server.endedLogins())
 	for _, m := range now.Members {
 		if m.ClientTLS != "" && c.isSecure() {
 			m.Client = m.ClientTLS

@@ -35,7 +35,7 @@ func agentTicket(c *conn, message []byte) ([]byte, error) {
 		return nil, err
 	}
 	exists := c.login.refresh()
-	valid := exists && c.login.user.Enabled && !c.login.user.NoPass && hasPasswordHash(c.login.user, c.login.password)
+	valid := exists && c.login.user.Enabled && !c.login.user.NoPass && hasPasswordHash(c.login.user, c.login.proof.password)
 	number, err := c.server.node.RenewTicket(c.ctx, agentName(m.Secret), c.login.user.Name, valid)
 	return agentproto.Number(number).Encode(), err
 }

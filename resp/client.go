@@ -20,6 +20,9 @@ type profile struct {
 	lastRow    atomic.Pointer[row]     // table row of the latest command; nil before the first
 	blocked    atomic.Pointer[blocked] // nil unless the client waits in a command such as BLPOP
 
+	proof        atomic.Pointer[proof]     // nil unless the client is logged in
+	certificates atomic.Pointer[presented] // nil unless the client has shown a verified certificate
+
 	mu   sync.Mutex
 	info clientInfo
 }

@@ -28,12 +28,13 @@ func clientKill(c *conn, args [][]byte) (fsm.Reply, error) {
 	if !filter.isWholeUser() {
 		return fsm.Int(int64(killed)), nil
 	}
-	// The user's agents would log in again with their tickets, so revoke those. Then kill again, because some agents
-	// may have reconnected meanwhile.
-	if err := c.server.role.RevokeTickets(c.ctx, "", filter.user); err != nil {
+	// Kill again after the revocation, because some agents may have reconnected with their tickets meanwhile.
+	c.server.noteEndedLogins()
+	if err := c.server.role.revokeLogins(c.ctx, filter.user); err != nil {
 		return nil, errUnfinished
 	}
 	c.killMatching(filter)
+	c.server.noteEndedLogins()
 	return fsm.Int(int64(killed)), nil
 }
 

@@ -111,11 +111,22 @@ func resetCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 func authCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	switch len(args) {
 	case 2:
-		return fsm.OK, c.server.role.authenticate(c, "default", string(args[1]), true)
+		return fsm.OK, c.authenticate("default", string(args[1]), true)
 	case 3:
-		return fsm.OK, c.server.role.authenticate(c, string(args[1]), string(args[2]), false)
+		return fsm.OK, c.authenticate(string(args[1]), string(args[2]), false)
 	}
 	return nil, fsm.ErrSyntax
+}
+
+// authenticate logs the connection in: see loginRole. It closes a connection under MONITOR if the new user may not run
+// that command, because revoking the earlier user's password would not end it.
+func (c *conn) authenticate(name, password string, needsPassword bool) error {
+	err := c.server.role.authenticate(c, name, password, needsPassword)
+	monitor := fsm.Call{Args: [][]byte{[]byte("MONITOR")}}
+	if err == nil && c.subs.monitoring && c.login.denial(c.server.table.rows["MONITOR"], monitor) != nil {
+		c.closeAfterReply()
+	}
+	return err
 }
 
 // helloCommand handles HELLO. It validates all options before it changes anything, with one exception, as in Redis: a
@@ -137,7 +148,7 @@ func helloCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 		more := len(args) - 1 - i
 		switch option := strings.ToUpper(string(args[i])); {
 		case option == "AUTH" && more >= 2:
-			if err := c.server.role.authenticate(c, string(args[i+1]), string(args[i+2]), false); err != nil {
+			if err := c.authenticate(string(args[i+1]), string(args[i+2]), false); err != nil {
 				return nil, err
 			}
 			i += 2

@@ -50,10 +50,12 @@ func (c *conn) handshake(secure tlsConn) error {
 		c.logHandshake(err)
 		return err
 	}
-	if chains := secure.ConnectionState().VerifiedChains; len(chains) > 0 {
-		c.login.certificate = chains[0][0]
+	state := secure.ConnectionState()
+	if len(state.VerifiedChains) == 0 {
+		return nil
 	}
-	return nil
+	c.login.certificate = state.PeerCertificates[0]
+	return c.noteCertificates(state.PeerCertificates)
 }
 
 // limitedHandshake runs the TLS handshake under the server's handshake.Limiter. The handshake's writes bypass the

@@ -24,8 +24,7 @@ type login struct {
 	provisional   bool       // the login was checked against possibly stale users, so role.confirm has to recheck it
 
 	certificate *x509.Certificate // the client's TLS certificate; nil unless it has a verified one
-	password    string            // at a node, the hash of the password that the client logged in with; "" for other logins
-	ticket      ticket            // the ticket that an agent logged in with; zero for other logins
+	proof       proof             // at a node, what the client has logged in with; login.profile has a copy
 
 	store     Store      // the keyspace as this client sees it; at an agent, the Upstream of user
 	upstreams []Upstream // at an agent, the results of Upstream.Login on which Leave has yet to be called
@@ -50,15 +49,27 @@ func (l *login) restart() error {
 // useInitialUser switches to the user that the connection has before AUTH, and reports whether that user needs no AUTH.
 func (l *login) useInitialUser() (needsNoAuth bool) {
 	l.provisional = !l.accounts.current.Load()
-	l.password, l.ticket = "", ticket{}
 	if l.certificate != nil && l.env.cfg.CertificateUsers {
 		if user := l.accounts.user(l.certificate.Subject.CommonName); user != nil && user.Enabled {
 			l.setUser(user)
+			l.setProof(proof{certificate: true})
 			return true
 		}
 	}
 	l.setUser(l.accounts.user(l.accounts.role.initialUserName()))
-	return l.accounts.role.isOpen() && !l.isProtected()
+	l.setProof(proof{})
+	needsNoAuth = l.accounts.role.isOpen() && !l.isProtected()
+	if !needsNoAuth {
+		l.profile.proof.Store(nil)
+	}
+	return needsNoAuth
+}
+
+// setProof records with what the connection has logged in as its present user.
+func (l *login) setProof(p proof) {
+	p.user = l.user.Name
+	l.proof = p
+	l.profile.proof.Store(&p)
 }
 
 // isProtected reports whether protected mode keeps the client out. Redis refuses all clients from
@@ -73,7 +84,7 @@ func (l *login) byPassword(name, pass string) error {
 	user, hash := l.accounts.user(name), fsm.PasswordHash(pass)
 	// Repeating the password that this connection has logged in with is not a guess, so it bypasses the login throttle.
 	// An agent repeats the password for each login of one of its clients.
-	sameLogin := l.authenticated && l.password == hash && name == l.user.Name
+	sameLogin := l.authenticated && l.proof.password == hash && name == l.user.Name
 	repeats := sameLogin && user != nil && user.Enabled && hasPasswordHash(user, hash)
 	if !repeats {
 		var err error
@@ -84,11 +95,11 @@ func (l *login) byPassword(name, pass string) error {
 		}
 	}
 	l.provisional = !current
-	l.password, l.ticket = hash, ticket{}
 	if err := l.setAuthenticated(true); err != nil {
 		return err
 	}
 	l.setUser(user)
+	l.setProof(proof{password: hash})
 	return nil
 }
 
@@ -109,8 +120,8 @@ func (l *login) byTicket(tickets AgentStore, name string, t ticket) error {
 		return err
 	}
 	l.provisional = !current
-	l.password, l.ticket = "", t
 	l.setUser(user)
+	l.setProof(proof{ticket: t})
 	return nil
 }
 
@@ -141,8 +152,8 @@ func (l *login) recheck(tickets AgentStore, stale bool) (valid bool, err error) 
 		l.provisional = false
 	}
 	user := l.accounts.user(l.user.Name)
-	byPassword := l.password != "" && user != nil && user.Enabled && (user.NoPass || hasPasswordHash(user, l.password))
-	if byPassword || l.ticket.admits(user, tickets) {
+	hasLoggedIn := l.proof.password != "" || l.proof.ticket.number != 0 // otherwise conn.restart decides anew
+	if hasLoggedIn && l.proof.admits(user, tickets) {
 		l.setUser(user)
 		return true, nil
 	}
@@ -241,6 +252,7 @@ func (l *login) stagingUser() string {
 // for which needed returns true.
 func (l *login) useStore(store Store, needed func(Upstream) bool) {
 	l.store = store
+	l.profile.update(func(info *clientInfo) { info.store = store }) // at once, for Server.CloseRefused
 	l.upstreams = slices.DeleteFunc(l.upstreams, func(earlier Upstream) bool {
 		if earlier == store || needed(earlier) {
 			return false
@@ -259,6 +271,12 @@ func (l *login) upstream() Upstream { return l.store.(Upstream) }
 func (l *login) isRefusedUpstream() bool {
 	hasSentAuth := len(l.upstreams) > 0 && l.store != l.accounts.store
 	return hasSentAuth && !l.upstream().LoggedIn()
+}
+
+// isLockedOut reports whether the connection is at an agent, and the nodes have stopped accepting its user.
+func (l *login) isLockedOut() bool {
+	upstream, atAgent := l.store.(Upstream)
+	return atAgent && !upstream.LoggedIn()
 }
 
 // leave releases the Upstreams of all logins when the connection ends.

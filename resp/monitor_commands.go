@@ -38,6 +38,10 @@ func monitorCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 		return nil, nil // earlier replies could not be written, so the connection is closing and needs no reply
 	}
 	c.subs.startMonitoring()
+	c.updateInfo()
+	if c.login.isLockedOut() { // Server.CloseRefused may have run since the check of the permissions
+		c.abort()
+	}
 	return nil, nil
 }
 

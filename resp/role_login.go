@@ -45,9 +45,12 @@ type loginRole interface {
 	// A node has no need to, and returns false.
 	learnRights(c *conn, kind waitKind) bool
 
-	// RevokeTickets and RevokeAppliedTickets revoke the tickets with which agents reconnect as an ACL user: see the
-	// methods of Node. At an agent they do nothing, because its clients have no tickets.
-	RevokeTickets(ctx context.Context, name, user string) error
+	// revokeLogins ends those logins of an ACL user, at all nodes and agents, whose password has been removed: see
+	// revocations. At an agent it does nothing.
+	revokeLogins(ctx context.Context, user string) error
+
+	// RevokeAppliedTickets revokes the tickets with which agents reconnect as an ACL user: see the method of Node. At an
+	// agent it does nothing, because its clients have no tickets.
 	RevokeAppliedTickets(ctx context.Context, name, user string) error
 }
 
@@ -154,7 +157,5 @@ func (*agentRole) learnRights(c *conn, kind waitKind) bool {
 	c.waits.end(kind)
 	return err == nil
 }
-
-func (*agentRole) RevokeTickets(context.Context, string, string) error { return nil }
 
 func (*agentRole) RevokeAppliedTickets(context.Context, string, string) error { return nil }

@@ -38,6 +38,9 @@ type Server struct {
 	pause    pause
 	grants   grant.Cache
 
+	revocations revocations
+	clientCAs   atomic.Pointer[clientCAs] // nil before the first call of TrustClients
+
 	hub           *hub
 	publishers    publishers
 	tracking      tracking
@@ -187,6 +190,7 @@ func (s *Server) tick() {
 			s.checkLeftBehind(cluster.LeftBehind, leftBehind)
 			leftBehind = cluster.LeftBehind
 			s.enforceACL()
+			s.enforceRevocations(now)
 			s.reports.expire(now)
 			s.active.parkIdle(now, maxActiveConns)
 			s.stats.sample(now)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -86,7 +87,8 @@ type Agent struct {
 
 	rights    atomic.Pointer[fsm.Users] // the ACL rules of every user that has logged in through this agent
 	limits    atomic.Pointer[limits]
-	anonymous atomic.Bool // the agent's own user is "default" and has no password
+	roots     atomic.Pointer[x509.CertPool] // the latest CAs of Config.TLS: see nodeTrust
+	anonymous atomic.Bool                   // the agent's own user is "default" and has no password
 }
 
 // Open starts an agent. It does not wait for the cluster.
@@ -109,6 +111,9 @@ func Open(config Config) (*Agent, error) {
 	notify(a.wakeMaintain)
 	a.wg.Go(a.nodes.run)
 	a.wg.Go(a.tick)
+	if config.TLS != nil {
+		go a.watchCAs() // Close does not wait for it, because reading the files may hang
+	}
 	return a, nil
 }
 

@@ -31,6 +31,7 @@ type conn struct {
 	resp   *respconn.Conn
 	socket *idletimeout.Conn
 	node   *node
+	trust  *nodeTrust // nil without TLS
 
 	runID        string        // run id of the node's process; "" from a node of agent protocol 1
 	keepalives   bool          // the node sends keepalives on this connection
@@ -132,6 +133,10 @@ func (c *conn) do(words ...string) ([]byte, error) {
 }
 
 func (c *conn) flush() error {
+	if err := c.trust.check(); err != nil {
+		c.socket.Close()
+		return linkError{err}
+	}
 	if err := c.resp.Flush(); err != nil {
 		return broken(err)
 	}

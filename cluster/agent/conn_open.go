@@ -95,7 +95,10 @@ func (a *Agent) dialNode(n *node, timeout time.Duration) (*conn, error) {
 	c := &conn{socket: &idletimeout.Conn{Conn: nc}, node: n}
 	nc = c.socket
 	if a.config.TLS != nil {
-		nc = tls.Client(nc, a.config.TLS(n.address))
+		config := a.config.TLS(n.address)
+		a.roots.Store(config.RootCAs)
+		c.trust = &nodeTrust{agent: a, secure: tls.Client(nc, config), began: time.Now(), roots: config.RootCAs}
+		nc = c.trust.secure
 	}
 	c.resp = respconn.New(nc)
 	return c, nil

@@ -79,7 +79,7 @@ func (s *nodes) recordLogin(n *node, a loginResult) {
 		s.learn(n, a.monitorConn.welcome)
 		s.accepted.Store(true)
 	case isRefusal(a.err):
-		a.user.refused.Store(true)
+		a.user.setRefused(true)
 		s.accepted.Store(false)
 		if a.user.own {
 			s.agent.limitedLog.Warn("the nodes refuse this agent's user; its clients must AUTH themselves", "user", a.user.name, "reason", a.err)

@@ -100,7 +100,7 @@ func (u *User) grow() {
 			ctxtime.Sleep(u.ctx, dialPause)
 		case !ctxtime.Sleep(n.used, slowAnswer): // the agent has switched nodes, as when another process took this address
 		default:
-			u.refused.Store(isRefusal(err))
+			u.setRefused(isRefusal(err))
 			u.pool.fail(err)
 		}
 	}

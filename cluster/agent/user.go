@@ -28,6 +28,7 @@ type User struct {
 	ticket       atomic.Uint64 // replaces the password on new connections; 0 if there is none: see renewTicket
 	rotated      atomic.Bool   // the nodes refuse the password, though the ticket may still work
 	refused      atomic.Bool   // the user cannot log in at all, with neither password nor ticket
+	rechecks     atomic.Int32  // how many checks of the login are due: see Agent.recheckLogins
 	wakeMaintain chan struct{}
 
 	pool      pool

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/agentproto"
 )
 
 // idleUserTimeout is how long a User without clients is kept, because an application may log in for each request.
@@ -116,7 +117,10 @@ func (a *Agent) learn(said *welcome) {
 	for _, setting := range said.Settings {
 		settings[setting.Name] = setting.Value
 	}
-	a.limits.Store(&limits{said.MaxMessage, said.MaxStaged, settings, said.Version, said.Protocol})
+	before := a.limits.Swap(&limits{said.MaxMessage, said.MaxStaged, settings, said.Version, said.Protocol})
+	if before.settings[agentproto.EndedLogins] != settings[agentproto.EndedLogins] {
+		a.recheckLogins()
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	known, user := a.rights.Load(), said.user

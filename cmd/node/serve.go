@@ -119,6 +119,7 @@ func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
 		names := strings.TrimSuffix(s.TLSCert+" or "+s.TLSCA, " or ")
+		go setup.certificates.WatchClientCAs(ctx, server.TrustClients)
 		go certs.WarnOfExpiry(ctx, log, names, func() time.Time { return setup.certificates().Expiry })
 	}
 	log.Info("serving", "version", version, "clients", ports.clients.String(), "tls", setup.certificates != nil, "dir", s.Dir)

@@ -52,6 +52,10 @@ type Welcome struct {
 // Setting is one of a node's settings, with its value as text.
 type Setting struct{ Name, Value string }
 
+// EndedLogins names a Setting whose value changes whenever the node has closed connections because their credentials
+// were revoked. The agent then checks the logins of its clients.
+const EndedLogins = "node-ended-logins"
+
 // Encode returns the answer to AGENT OPEN.
 func (m Welcome) Encode() []byte {
 	var e wire.Encoder

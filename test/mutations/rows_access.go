@@ -36,7 +36,7 @@ var accessMutations = []mutation{
 		pkg: "cluster/health", test: "TestRefusalsAreFewAndLast",
 	}, {
 		name: "answer wrong passwords at once",
-		file: "resp/internal/loginthrottle/throttle.go", old: "time.Now())-time.Since(begun))", new: "begun)-time.Hour)",
+		file: "resp/internal/loginthrottle/throttle.go", old: "time.Now()))-time.Since(begun))", new: "begun))-time.Hour)",
 		pkg: "resp/internal/loginthrottle", test: "TestWrongPasswordsAreSlow",
 	}, {
 		name: "believe old users after a start",
@@ -52,7 +52,7 @@ var accessMutations = []mutation{
 		pkg: "resp", test: "TestExecAfterWithdrawal",
 	}, {
 		name: "let tickets outlive CLIENT KILL USER",
-		file: "resp/client_kill.go", old: "RevokeTickets(c.ctx, \"\", filter.user)", new: "RevokeTickets(c.ctx, \"none\", filter.user)",
+		file: "resp/revocation.go", old: "RevokeTickets(ctx, \"\", user)", new: "RevokeTickets(ctx, \"none\", user)",
 		pkg: "test/sim", test: "TestTicketsAreRevoked",
 	}, {
 		name: "staged scripts may use every key",

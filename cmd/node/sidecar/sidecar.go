@@ -73,6 +73,13 @@ func (l *Link) Ended(to *agent.User, s agent.Subscription) {
 // lost.
 func (l *Link) Missed(to *agent.User) { l.Server().CutOff(l.keyspace(to)) }
 
+// Refused disconnects the clients that depend on a user's login, because the nodes have stopped accepting it.
+func (l *Link) Refused(user *agent.User) {
+	if server := l.Server(); server != nil { // the nodes may refuse the agent's own user before there is a server
+		server.CloseRefused(l.keyspace(user))
+	}
+}
+
 // Upstream adapts an agent.User, which is one ACL user's access to the cluster, to the interface resp.Upstream.
 func Upstream(user *agent.User) resp.Upstream { return upstream{user} }
 

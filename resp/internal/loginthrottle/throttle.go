@@ -32,6 +32,7 @@ type Throttle struct {
 	mu            sync.Mutex
 	seed          maphash.Seed
 	recent, older map[string]*history // two generations, keyed by address or by user; older is dropped when recent is full
+	hurried       time.Time           // until when answers are delayed by hurriedDelay at most: see Hurry
 }
 
 // history records the recent wrong passwords from one address, or for one user.
@@ -91,8 +92,31 @@ func (g *Throttle) Check(ctx context.Context, address, user, password string, tr
 	case Right:
 		g.right(address, time.Now())
 	case Wrong:
-		ctxtime.Sleep(ctx, g.wrong(address, user, password, time.Now())-time.Since(begun))
+		ctxtime.Sleep(ctx, min(g.longestDelay(), g.wrong(address, user, password, time.Now()))-time.Since(begun))
 	}
+}
+
+const (
+	hurriedTime  = 5 * time.Second
+	hurriedDelay = 100 * time.Millisecond
+)
+
+// Hurry shortens the delays of answers for a few seconds. After a revocation, many agents try the revoked password, and
+// each has to know the answer before it closes its clients' connections. A guesser gains nothing, because the full delays
+// still add to its lead.
+func (g *Throttle) Hurry() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.hurried = time.Now().Add(hurriedTime)
+}
+
+func (g *Throttle) longestDelay() time.Duration {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if time.Now().Before(g.hurried) {
+		return hurriedDelay
+	}
+	return LongestDelay
 }
 
 // before returns how much longer a login has to wait before its password is checked, given how long it has waited so

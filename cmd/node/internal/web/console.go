@@ -21,6 +21,9 @@ func WithConsole(handler, console http.Handler, secure certs.Source) http.Handle
 					http.Error(w, "the console needs https with a client certificate of --tls-ca: "+err.Error(), http.StatusForbidden)
 					return
 				}
+				ctx, cancel := secure.WhileTrusted(r.Context(), peerOf(r).tlsState())
+				defer cancel()
+				r = r.WithContext(ctx)
 			}
 			console.ServeHTTP(w, r)
 		})
