@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -34,16 +33,14 @@ func needRoot(t *testing.T) {
 }
 
 // dialAs connects to a Unix socket with the file permissions of another user and group.
-func dialAs(id int, path string) (c net.Conn, err error) {
-	var thread sync.WaitGroup
-	thread.Go(func() {
-		runtime.LockOSThread() // never unlocked, so that the thread ends with the goroutine
-		unix.Setfsgid(id)
-		unix.Setfsuid(id)
-		c, err = net.Dial("unix", path)
-	})
-	thread.Wait()
-	return c, err
+func dialAs(id int, path string) (net.Conn, error) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	unix.Setfsgid(id)
+	defer unix.Setfsgid(os.Getegid())
+	unix.Setfsuid(id)
+	defer unix.Setfsuid(0)
+	return net.Dial("unix", path)
 }
 
 func (s *service) connectAs(id int) *harness.Conn {
