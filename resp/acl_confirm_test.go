@@ -121,4 +121,5 @@ func TestProvisionalLoginsWithoutLeader(t *testing.T) {
 	c.want("$-1\r\n", "GET", "k")
 	c.want("-CLUSTERDOWN no leader\r\n", "SET", "k", "v")
 	c.want("-CLUSTERDOWN no leader\r\n", "ACL", "LIST")
+	c.want("-CLUSTERDOWN no leader\r\n", "CLIENT", "TRACKING", "ON", "BCAST")
 }

@@ -19,6 +19,6 @@ func (m mutation) edits() []edit { return append([]edit{{m.file, m.old, m.new}},
 
 var mutations = slices.Concat(durabilityMutations, consistencyMutations, offerMutations, chainMutations, overlapMutations,
 	registrationMutations, fleetMutations, fullStoreMutations,
-	onceMutations, accessMutations, sharingMutations, adviceMutations, logoutMutations, degradationMutations, overloadMutations, restartMutations, setupMutations, detectionMutations,
+	onceMutations, accessMutations, revocationMutations, sharingMutations, adviceMutations, logoutMutations, degradationMutations, overloadMutations, restartMutations, setupMutations, detectionMutations,
 	protocolMutations, membershipMutations, revokeMutations, turnMutations, contextMutations, replayMutations, copyMutations, checkMutations,
 	envelopeMutations, historyMutations, agentHealthMutations, consoleMutations, debugMutations, slownessMutations)

@@ -1,9 +1,14 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"net"
+	"os"
 	"slices"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -27,6 +32,7 @@ func (s *street) as(t *testing.T, ip string, login ...string) holders.Do {
 	c := s.dial(ip)
 	t.Cleanup(c.close)
 	s.want(c, "OK", append([]string{"AUTH"}, login...)...)
+	c.nc.SetDeadline(time.Time{})
 	return harness.NewConn(c.nc).Do
 }
 
@@ -40,7 +46,7 @@ func (s *street) allIPs() []string {
 }
 
 func (s *street) addLeakedUser() {
-	s.admin("CONFIG", "SET", "slowlog-log-slower-than", "0")
+	s.admin(strings.Fields(holders.LogEverything)...)
 	s.admin("ACL", "SETUSER", "leaked", "on", ">old", ">new", "~*", "&*", "+@all")
 }
 
@@ -169,6 +175,74 @@ func TestRevocationOfAgentsUser(t *testing.T) {
 			awaitClosed(t, implicit, explicit)
 			implicit.WantNoMark(t, other)
 			explicit.WantNoMark(t, other)
+		})
+	})
+}
+
+// Revocations at several nodes at once, and more of them than the cluster records by name, all reach a node that was cut off.
+func TestManyRevocations(t *testing.T) {
+	for _, others := range []int{2, 100} {
+		simulate(t, func(t *testing.T) {
+			inStreet(t, 1, func(s *street) {
+				s.now.Store(&episode{trouble: trouble{fault: true}})
+				s.addLeakedUser()
+				leader := slices.Index(s.hosts, s.leader())
+				ip := func(i int) string { return s.hosts[(leader+i)%3].setupNow().ip }
+				h := s.holdAt(t, ip(2), "old")
+				s.network.SetHeld(ip(2), true)
+				time.Sleep(10 * time.Second)
+				s.admin("ACL", "SETUSER", "leaked", "<old")
+				var kills sync.WaitGroup
+				kill := func(node int, user string, times int) {
+					do := s.as(t, ip(node), adminPassword)
+					kills.Go(func() {
+						for range times {
+							if _, err := do("CLIENT", "KILL", "USER", user); err != nil {
+								t.Error(err)
+							}
+						}
+					})
+				}
+				kill(0, "guest", others)
+				kill(1, "leaked", 1)
+				kills.Wait()
+				s.network.SetHeld(ip(2), false)
+				s.Ready()
+				awaitClosed(t, h)
+			})
+		})
+	}
+}
+
+// A client cannot keep what a revoked login has begun by logging in as a user who may not do that.
+func TestRevocationAfterAnotherLogin(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		inStreet(t, 1, func(s *street) {
+			s.addLeakedUser()
+			s.admin("ACL", "SETUSER", "weak", "on", ">weak", "+ping")
+			var all []*respClient
+			for _, ip := range s.allIPs() {
+				for _, begin := range [][]string{{"MONITOR"}, {"SUBSCRIBE", "admin"}} {
+					c := s.dial(ip)
+					defer c.close()
+					s.want(c, "", "HELLO", "3", "AUTH", "leaked", "old")
+					s.want(c, "", begin...)
+					all = append(all, c)
+				}
+			}
+			s.admin("ACL", "SETUSER", "leaked", "<old")
+			time.Sleep(time.Second)
+			for _, c := range all {
+				c.send("AUTH", "weak", "weak")
+			}
+			time.Sleep(time.Second)
+			s.admin("CLIENT", "KILL", "USER", "leaked")
+			for i, c := range all {
+				c.nc.SetReadDeadline(time.Now().Add(revocationTime))
+				if _, err := io.ReadAll(c.nc); errors.Is(err, os.ErrDeadlineExceeded) {
+					t.Errorf("connection %d is still open", i)
+				}
+			}
 		})
 	})
 }

@@ -33,9 +33,9 @@ type kind struct {
 var kinds = []kind{
 	{name: "idle", later: []string{"GET @value"}},
 	{name: "READONLY", begin: []string{"READONLY"}, later: []string{"GET @value"}},
-	{name: "idle until SLOWLOG", later: []string{"SLOWLOG GET 128"}, admin: true},
+	{name: "idle until SLOWLOG", later: []string{"SLOWLOG GET -1"}, admin: true},
 	{name: "MULTI", begin: []string{"MULTI", "GET @value"}, later: []string{"EXEC"}},
-	{name: "MULTI with SLOWLOG", begin: []string{"MULTI", "SLOWLOG GET 128"}, later: []string{"EXEC"}, admin: true},
+	{name: "MULTI with SLOWLOG", begin: []string{"MULTI", "SLOWLOG GET -1"}, later: []string{"EXEC"}, admin: true},
 	{name: "MONITOR", begin: []string{"MONITOR"}, admin: true},
 	{name: "SUBSCRIBE", begin: []string{"SUBSCRIBE @channel"}},
 	{name: "PSUBSCRIBE", begin: []string{"PSUBSCRIBE @*"}},
@@ -50,6 +50,9 @@ var marking = []string{"SET @value #", "SET @# session", "PUBLISH @channel #", "
 
 func (k kind) isIdle() bool { return k.later != nil && !slices.Contains(k.begin, "MULTI") }
 
+// LogEverything is the command that makes the slow logs keep every command, for longer than a test takes to read them.
+const LogEverything = "CONFIG SET slowlog-log-slower-than 0 slowlog-max-len 10000"
+
 // Config says where a Holder connects, and with which credential.
 type Config struct {
 	Name  string                   // for failures, such as "a password at the agent"
@@ -57,7 +60,7 @@ type Config struct {
 	Login []string                 // the command AUTH; nil if the connections need none
 
 	// Admin adds MONITOR and SLOWLOG. They see only the commands that run at the same process, and the slow log needs
-	// slowlog-log-slower-than 0.
+	// the command LogEverything.
 	Admin bool
 
 	// IdleStay means that idle connections may stay open without permissions, as do the clients of an agent that have
@@ -127,16 +130,14 @@ func (h *Holder) words(line, mark string) []string {
 // Do runs a command for a client that has a valid credential, like harness.Conn.Do.
 type Do func(args ...string) (any, error)
 
-// mark writes sessions with a new mark, and returns the mark.
-func (h *Holder) mark(t testing.TB, do Do) []byte {
+// mark writes sessions with a mark.
+func (h *Holder) mark(t testing.TB, do Do, mark string) {
 	t.Helper()
-	mark := "mark" + rand.Text()
 	for _, line := range marking {
 		if _, err := do(h.words(line, mark)...); err != nil {
 			t.Fatalf("%s, %s: %v", h.Name, line, err)
 		}
 	}
-	return []byte(mark)
 }
 
 // send sends commands without reading. It ignores errors, because the connection may have been closed.
@@ -150,18 +151,22 @@ func (h *Holder) send(c *conn, lines ...string) {
 // AwaitMark writes marked sessions, and fails the test unless each connection sees one. It closes the connections.
 func (h *Holder) AwaitMark(t testing.TB, do Do) {
 	t.Helper()
-	mark := h.mark(t, do)
+	mark := rand.Text()
+	h.mark(t, do, mark)
 	for _, c := range h.conns {
 		h.send(c, c.later...)
 	}
 	buf := make([]byte, 64<<10)
 	for _, c := range h.conns {
-		for !bytes.Contains(c.got, mark) {
+		for end := time.Now().Add(wait.Timeout); !bytes.Contains(c.got, []byte(mark)); {
+			c.SetReadDeadline(time.Now().Add(time.Second))
 			n, err := c.Read(buf)
-			if err != nil {
+			c.got = append(c.got, buf[:n]...)
+			if errors.Is(err, os.ErrDeadlineExceeded) && time.Now().Before(end) {
+				h.mark(t, do, mark) // an agent that changes its node invalidates all keys without naming them
+			} else if err != nil {
 				t.Fatalf("%s, %s: no mark has arrived: %v, after %.200q", h.Name, c.name, err, c.got)
 			}
-			c.got = append(c.got, buf[:n]...)
 		}
 		c.Close()
 	}
@@ -190,7 +195,8 @@ func (h *Holder) readToEnd(t testing.TB, c *conn) {
 // WantNoMark writes marked sessions, and fails the test if one reaches an open connection, or a new one is admitted.
 func (h *Holder) WantNoMark(t testing.TB, do Do) {
 	t.Helper()
-	mark := h.mark(t, do)
+	mark := rand.Text()
+	h.mark(t, do, mark)
 	if err := h.open(t, kind{name: "a new connection", later: []string{"GET @value"}}); err == nil {
 		t.Errorf("%s: a new connection is admitted", h.Name)
 	}
@@ -198,7 +204,7 @@ func (h *Holder) WantNoMark(t testing.TB, do Do) {
 		h.send(c, c.later...)
 		h.send(c, "QUIT")
 		h.readToEnd(t, c)
-		if bytes.Contains(c.got, mark) {
+		if bytes.Contains(c.got, []byte(mark)) {
 			t.Errorf("%s, %s: a marked session has arrived", h.Name, c.name)
 		}
 	}
