@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holdfast/cluster/respconn"
 	"holdfast/fsm"
 	"holdfast/internal/agentproto"
 )
@@ -99,7 +98,7 @@ func (r *nodeRole) revokeLogins(ctx context.Context, user string) error {
 	for {
 		old, _ := r.Setting(revocationsSetting)
 		list := revocationList{1, []string{userDigest(user)}}.after(parseRevocations(old))
-		replace := serverCall(respconn.Args("CONFIG", "REPLACE", revocationsSetting, old, list.String()))
+		replace := serverCall(commandLine{[]byte("CONFIG"), []byte("REPLACE"), []byte(revocationsSetting), []byte(old), []byte(list.String())})
 		replies, err := r.Write(ctx, []fsm.Request{requestOf(replace)}, r.server.cfg.GroupBytes)
 		if err != nil {
 			return err
