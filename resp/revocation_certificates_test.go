@@ -16,6 +16,8 @@ func TestRemovedCA(t *testing.T) {
 		s, l := files.serveTLSInMemory(t, DefaultConfig())
 		with, without := files.handshake(t, l.dial(t), "app"), files.handshake(t, l.dial(t), "")
 		time.Sleep(2 * time.Hour) // the certificate and its CA expire
+		with.SetDeadline(time.Time{})
+		without.SetDeadline(time.Time{})
 		s.TrustClients(files.pool(t))
 		with.want("+PONG\r\n", "PING")
 		s.TrustClients(newTLSFiles(t).pool(t))

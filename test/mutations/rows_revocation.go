@@ -21,7 +21,7 @@ var revocationMutations = []mutation{
 	}, {
 		name: "revocation: let an agent wait for its periodic check",
 		file: "cluster/agent/users.go", old: "a.recheckLogins()\n", new: "\n",
-		pkg: "test/sim", test: "TestRevocationIsPrompt",
+		pkg: "test/sim", test: "TestRevocationOfLoneMonitor",
 	}, {
 		name: "revocation: delay the refusal of a revoked password",
 		file: "resp/revocation.go", old: "s.accounts.loginThrottle.Hurry()\n", new: "\n",
