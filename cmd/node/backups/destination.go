@@ -33,6 +33,7 @@ var (
 func isRefused(err error) bool {
 	refusals := []error{
 		fsm.ErrDamagedBackup, fsm.ErrNoFullBackup, fsm.ErrNoSessions, fsm.ErrUnsupported, errOtherHistory, errEncrypted, errWrongKey,
+		errPlaintext, errPlainSegment,
 	}
 	return slices.ContainsFunc(refusals, func(refusal error) bool { return errors.Is(err, refusal) })
 }
@@ -152,7 +153,7 @@ func (d destination) read(ctx context.Context, name string, load func(io.Reader)
 	if err == nil {
 		defer file.Close()
 		progress.r = file
-		err = d.decode(progress, load)
+		err = d.decode(name, progress, load)
 	}
 	if err != nil {
 		return 0, fmt.Errorf("read %s: %w", d.Address(name), causeOr(ctx, err))
@@ -163,7 +164,7 @@ func (d destination) read(ctx context.Context, name string, load func(io.Reader)
 // decode decrypts a stored file if necessary and passes the plain text to load. It returns a read error of the store
 // unchanged, because that may be transient. If the bytes did arrive but cannot be decoded, it returns
 // fsm.ErrDamagedBackup, unless a more specific cause such as a wrong key is known.
-func (d destination) decode(stored *stallReader, load func(io.Reader) error) error {
+func (d destination) decode(name string, stored *stallReader, load func(io.Reader) error) error {
 	const magic = "age-encryption.org/"
 	in := bufio.NewReader(stored)
 	var plain io.Reader = in
@@ -182,6 +183,11 @@ func (d destination) decode(stored *stallReader, load func(io.Reader) error) err
 			plain = armor.NewReader(in)
 		}
 		plain, err = age.Decrypt(plain, identities...)
+	} else if d.keyFile != "" && hasEncryptedName(name) {
+		err = errPlaintext
+		if bytes.HasPrefix([]byte(magic), head) {
+			err = fsm.ErrDamagedBackup // it is empty, or cut off within its header
+		}
 	}
 	if err == nil {
 		err = load(plain)

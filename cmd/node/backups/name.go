@@ -42,7 +42,7 @@ type backupFile struct {
 	keys   int
 }
 
-func (e backupFile) encrypted() bool { return strings.HasSuffix(e.name, encryptedSuffix) }
+func (e backupFile) encrypted() bool { return hasEncryptedName(e.name) }
 
 const (
 	timeLayout  = "20060102T150405Z"

@@ -51,6 +51,9 @@ func (s *State) replay(ctx context.Context, until Point) (passed bool, err error
 		if f.err == nil && !s.isContinuedBy(f) {
 			f.err = fmt.Errorf("%s: %w", s.destination.Address(f.name()), errOtherHistory)
 		}
+		if f.err == nil && !f.encrypted && hasEncryptedName(s.Backup) {
+			f.err = fmt.Errorf("%s: %w", s.destination.Address(f.name()), errPlainSegment)
+		}
 		if isRefused(f.err) || errors.Is(f.err, fs.ErrNotExist) {
 			s.damage = f.err
 			s.segments = slices.DeleteFunc(s.segments, func(other segment) bool { return other == f.segment })

@@ -143,10 +143,15 @@ func (r *Restore) Read(ctx context.Context) (*State, error) {
 			return nil, err
 		}
 	}
+	warnings, err := r.checkPlaintext(c, name)
+	if err != nil {
+		return nil, err
+	}
 	state, isBase, err := r.load(ctx, name)
 	if err != nil {
 		return nil, err
 	}
+	state.Warnings = warnings
 	e, _ := parseName(name)
 	base, labelled := c.label(e)
 	switch {
@@ -240,7 +245,7 @@ func (r *Restore) load(ctx context.Context, name string) (state *State, isBase b
 		return err
 	})
 	switch {
-	case errors.Is(err, fsm.ErrDamagedBackup), errors.Is(err, errWrongKey), errors.Is(err, fs.ErrNotExist):
+	case errors.Is(err, fsm.ErrDamagedBackup), errors.Is(err, errWrongKey), errors.Is(err, errPlaintext), errors.Is(err, fs.ErrNotExist):
 		return nil, false, finalf("%w; nothing was restored. %s", err, r.older(ctx, name))
 	case isRefused(err), errors.Is(err, store.ErrNoCredentials):
 		return nil, false, retry.Final(err)
