@@ -20,6 +20,12 @@ type DenialWatcher interface {
 	Denied(user string, denial *Denial)
 }
 
+// senderWatcher is an optional interface of a ScriptWatcher. It is told the ACL user and the Request.Client of a script
+// in the log, each of which may be "".
+type senderWatcher interface {
+	SentBy(user, client string)
+}
+
 // watchedCall runs a command like scriptRun.call, and reports it to the run's ScriptWatcher if there is one.
 func (r *scriptRun) watchedCall(args [][]byte) (Reply, error) {
 	if r.watcher == nil {
@@ -39,6 +45,9 @@ func (r *scriptRun) watchedCall(args [][]byte) (Reply, error) {
 func (r *scriptRun) watch() {
 	if m := r.tx.m; m.OnScript != nil {
 		r.watcher = m.OnScript(r.tx.incarnation)
+	}
+	if w, ok := r.watcher.(senderWatcher); ok {
+		w.SentBy(r.tx.author, r.tx.client)
 	}
 }
 

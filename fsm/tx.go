@@ -14,6 +14,7 @@ type Tx struct {
 	rand        Rand
 	user        *User      // the ACL user whose permissions limit scripts and SORT; nil if unrestricted
 	author      string     // the ACL user that has sent the current request, or "": see Request.Author
+	client      string     // the current request's Request.Client
 	incarnation uint64     // incarnation of the node or agent that sent the current request
 	command     *Command   // the current command, or the last that its script has called; nil before the first
 	holder      uint64     // whose quota the current request counts against: see holderQuota

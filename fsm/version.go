@@ -156,6 +156,9 @@ func CheckRequest(r Request, v Version) error {
 	if r.Author != "" && v < VersionSessionHistory {
 		return NewError("ERR", fmt.Sprintf("an author in the log needs cluster version %d, and the cluster runs version %d", VersionSessionHistory, v))
 	}
+	if r.Client != "" && v < VersionClients {
+		return NewError("ERR", fmt.Sprintf("a client's address in the log needs cluster version %d, and the cluster runs version %d", VersionClients, v))
+	}
 	for _, call := range r.Calls {
 		err := checkCall(call, v)
 		if err != nil && r.Multi {

@@ -140,4 +140,6 @@ const (
 	// From VersionSessionHistory on, the state records how sessions end, SESSION HISTORY and EXPLAIN show that, and the log
 	// encodes Request.Author.
 	VersionSessionHistory = Version8
+
+	VersionClients = Version8 // the log and the agents' messages encode Request.Client
 )

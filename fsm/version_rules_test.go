@@ -321,6 +321,7 @@ func casesOfVersion8() []ruleCase {
 		{"VersionSessionHistory", replyTo("POLICY|SET|s|USER|@text;SET|s1|ann;DEL|s1;SESSION|EXPLAIN|s1"), "%12", "%14"},
 		{"VersionSessionHistory", admits(requestOf("SESSION|HISTORY|ann")), "false", "true"},
 		{"VersionSessionHistory", admits(Request{Calls: requestOf("FLUSHALL").Calls, Author: "admin"}), "false", "true"},
+		{"VersionClients", admits(Request{Calls: requestOf("EVAL|return 1|0").Calls, Client: "10.0.0.1:9"}), "false", "true"},
 	}
 }
 

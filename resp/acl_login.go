@@ -7,6 +7,7 @@ import (
 	"net"
 
 	"holdfast/fsm"
+	"holdfast/internal/agentproto"
 	"holdfast/internal/errcode"
 	"holdfast/resp/internal/loginthrottle"
 )
@@ -94,7 +95,10 @@ func (s *Server) Authorize(ctx context.Context, client net.Addr, name, pass, com
 			name = "default"
 		}
 		var err error
-		user, err = s.role.checkPassword(ctx, client, name, pass)
+		user, err = s.role.checkPassword(agentproto.WithClient(ctx, client.String()), client, name, pass)
+		if errcode.Has(err, "WRONGPASS") {
+			s.auditFailedLogin(origin{client: client.String()}, "http", name, err)
+		}
 		if err != nil {
 			return err
 		}

@@ -13,13 +13,15 @@ func agentCall(c *conn, message []byte) ([]byte, error) {
 		return nil, err
 	}
 	defer done()
-	call, err := agentproto.DecodeCall(message)
+	m, err := agentproto.DecodeCall(message)
 	if err != nil {
 		return nil, errAgentMessage
 	}
-	args := call.Args
+	c.agent.client = m.Client
+	call, args := m.Call, m.Args
 	found, err := c.agent.checkCall(call)
 	if err != nil {
+		c.auditRefused(found, args, err)
 		return errorReply(err), nil
 	}
 	if !c.waitForPauseOf(found, args) {
@@ -44,7 +46,7 @@ func agentCall(c *conn, message []byte) ([]byte, error) {
 var calledByAgents = map[string]bool{"agent|report": true, "agent|clients": true, "agent|migration": true, "agent|settle": true, "select": true}
 
 // checkCall looks up the command in AGENT CALL, and checks its arity, that agents may send it, and the user's
-// permissions.
+// permissions. It returns the row of a command that agents may send even if it is refused.
 func (a *agentLink) checkCall(call fsm.Call) (*row, error) {
 	args := call.Args
 	found, err := a.env.table.lookup(args)
@@ -52,7 +54,7 @@ func (a *agentLink) checkCall(call fsm.Call) (*row, error) {
 	case err != nil:
 		return nil, err
 	case !found.Accepts(len(args)):
-		return nil, fsm.ErrArity(found.full)
+		return found, fsm.ErrArity(found.full)
 	case !found.isRunByNode() && !calledByAgents[found.full]:
 		return nil, errNotForAgents
 	}

@@ -23,6 +23,7 @@ type agentLink struct {
 
 	opened       bool                   // the client has sent AGENT OPEN, so it is an agent
 	protocol2    bool                   // the agent has sent AGENT PULSE, so it speaks protocol 2 or later
+	client       string                 // the client for which the agent has opened the connection or sent the current AGENT CALL, or ""
 	stopAnswers  func()                 // stops the stream that AGENT AWAIT has started; nil without one
 	migratesFrom atomic.Pointer[string] // the Redis that the agent migrates from, or nil; other connections read it
 }

@@ -33,7 +33,7 @@ func agentKeepalive(c *conn, message []byte) ([]byte, error) {
 	if err != nil || c.agent.protocol2 {
 		return nil, errAgentMessage
 	}
-	c.agent.protocol2 = true
+	c.agent.protocol2, c.agent.client = true, m.Client
 	if m.Process != (agentproto.Process{}) {
 		process := agentproto.Process{Host: plainWord(m.Process.Host), Port: m.Process.Port, Release: plainWord(m.Process.Release)}
 		c.profile.update(func(info *clientInfo) { info.process = &process })

@@ -33,9 +33,11 @@ func agentWrite(c *conn, message []byte) ([]byte, error) {
 	}
 	replies, err := c.agent.write(w)
 	if err != nil {
+		c.auditWrites(w, nil, err)
 		return nil, err
 	}
 	answer := w.answer(replies)
+	c.auditWrites(w, answer.Replies, nil)
 	if store, ok := c.login.store.(overlapper); ok {
 		answer.Plan, _ = store.OverlapPlan()
 		answer.HasPlan = true
@@ -56,6 +58,8 @@ type agentWrites struct {
 	refusals map[int]error
 	answered []fsm.Reply // the error replies from answerRefusals; nil for a request that stays in AgentGroup
 	outcomes fsm.Fates
+
+	audited []auditedRequest
 }
 
 // checkWrites checks an agent's batch. It replaces each refused request with its fsm.Request.Refusal, and each
@@ -66,12 +70,16 @@ func (c *conn) checkWrites(group fsm.AgentGroup) *agentWrites {
 		refusals: map[int]error{}, answered: make([]fsm.Reply, n), outcomes: make(fsm.Fates, n)}
 	for i := range w.Requests {
 		request := &w.Requests[i]
-		calls := request.Calls
+		calls, client, multi := request.Calls, request.Client, request.Multi
 		rows, err := c.agent.checkRequest(request, w.rows)
 		if err == errNotForAgents && !request.Multi {
 			rows, err = c.translate(request, w.rows)
 		}
+		if err != nil || slices.ContainsFunc(rows[len(w.rows):], (*row).isAudited) {
+			w.audited = append(w.audited, auditedRequest{i, fsm.Request{Calls: calls, Client: client, Multi: multi, Stage: request.Stage}})
+		}
 		if err == nil {
+			c.nameClientInLog(request, rows[len(w.rows):])
 			w.rows, w.calls = rows, append(w.calls, calls...)
 			w.commands[i] = len(calls)
 		} else {

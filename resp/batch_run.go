@@ -129,6 +129,9 @@ func (c *conn) answerBatch(b *batch, n int, replies []fsm.Reply, err error, took
 			default:
 				ran++
 			}
+			if row.isAudited() {
+				c.auditAnswered(row, calls[i], reply)
+			}
 			c.out.send(reply)
 			b.replied++
 			c.answerEarly(b)

@@ -122,6 +122,7 @@ func authCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 // that command, because revoking the earlier user's password would not end it.
 func (c *conn) authenticate(name, password string, needsPassword bool) error {
 	err := c.server.role.authenticate(c, name, password, needsPassword)
+	c.auditLogin(name, err)
 	if err == nil && c.subs.monitoring && c.login.denial(c.server.table.rows["MONITOR"], c.callOf(commandLine{[]byte("MONITOR")})) != nil {
 		c.closeAfterReply()
 	}

@@ -1,11 +1,13 @@
 package resp
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
 	"runtime"
 
+	"holdfast/internal/audit"
 	"holdfast/internal/handshake"
 )
 
@@ -79,6 +81,9 @@ func (s *socket) logHandshake(err error) {
 		if errors.Is(err, expected) {
 			return
 		}
+	}
+	if _, refused := errors.AsType[*tls.CertificateVerificationError](err); refused {
+		s.env.audit.Record(audit.Event{Source: audit.FailedLogin, Action: "tls", User: audit.Unknown, Client: s.address(), Outcome: "DENIED"})
 	}
 	s.env.limitedLog.Info("TLS handshake", "client", s.nc.RemoteAddr().String(), "error", err)
 }

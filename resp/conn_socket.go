@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"holdfast/internal/agentproto"
 	"holdfast/internal/workload"
 	"holdfast/resp/internal/backlog"
 )
@@ -25,6 +26,7 @@ type socket struct {
 	raw    net.Conn // the connection below TLS; the same as nc without TLS
 	id     int64    // the client id, unique within this server
 	fd     int      // the file descriptor, for CLIENT LIST; -1 if there is none
+	remote string   // the client's address
 	port   portKind
 	since  time.Time
 	ctx    context.Context // cancelled when the connection ends
@@ -47,7 +49,12 @@ type socket struct {
 
 func newSocket(ctx context.Context, env *environment, nc net.Conn, port portKind, id int64) *socket {
 	s := &socket{env: env, nc: nc, raw: nc, port: port, id: id, since: time.Now()}
-	s.ctx, s.cancel = context.WithCancel(workload.With(ctx, s))
+	if isUnix(nc) {
+		s.remote = s.localAddress()
+	} else {
+		s.remote = nc.RemoteAddr().String()
+	}
+	s.ctx, s.cancel = context.WithCancel(workload.With(agentproto.WithClient(ctx, s.remote), s))
 	s.load.Store(&env.stats.users.strangers)
 	s.account.Pool = &env.backlogs
 	s.sender = backlog.Sender{Conn: nc, Queue: backlog.Queue{Account: &s.account}, Timeout: env.cfg.OutputTimeout, Done: s.queueEnded}
@@ -229,12 +236,7 @@ func (s *socket) queueEnded(err error) {
 
 // address returns the client's address for CLIENT LIST and CLIENT KILL. Clients of a Unix
 // socket have no address of their own, so the socket's is used.
-func (s *socket) address() string {
-	if isUnix(s.nc) {
-		return s.localAddress()
-	}
-	return s.nc.RemoteAddr().String()
-}
+func (s *socket) address() string { return s.remote }
 
 func (s *socket) localAddress() string {
 	if isUnix(s.nc) {

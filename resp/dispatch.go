@@ -54,6 +54,7 @@ func (c *conn) dispatch(args [][]byte, size int) {
 		c.closeAfterReply()
 	case err != nil:
 		c.runBatchUnlessEarly(row, size)
+		c.auditRefused(row, args, err)
 		c.reject(row, err)
 	case c.subs.sub != nil && c.out.version == 2 && !allowedWhileSubscribed[row.full] && c.subs.isSubscribed():
 		c.runBatch()
@@ -171,5 +172,6 @@ func (c *conn) call(r *row, args [][]byte) (reply fsm.Reply, took time.Duration)
 	}
 	took = time.Since(start)
 	r.stats.count(reply, took)
+	c.auditAnswered(r, c.callOf(args), reply)
 	return reply, took
 }

@@ -106,6 +106,7 @@ func (r *nodeRole) dump(c *conn, position bool) error {
 		return nil // earlier replies could not be written, so the connection is closing and needs no error reply
 	}
 	c.closeAfterReply()
+	c.auditDump(position)
 	begun := time.Now()
 	n, err := c.sendDump(snapshot, position)
 	if err != nil {

@@ -2,11 +2,13 @@ package resp
 
 import (
 	"bytes"
+	"log/slog"
 	"runtime/debug"
 	"strings"
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/audit"
 )
 
 // scriptObserver shows the commands that a script calls to monitors and the slow log, and counts them in the
@@ -18,6 +20,31 @@ type scriptObserver struct {
 	deniedTo string // the ACL user to whom that command was denied, or ""
 	began    time.Time
 	failure  fsm.Reply // error reply of the script's last command that failed
+
+	from    origin
+	audited []audit.Event // recorded when the script ends, because a script that hits a limit is rolled back
+}
+
+// maxHeldEvents is how many audited commands of a script wait for its end. Further ones are recorded at once.
+const maxHeldEvents = 1000
+
+// SentBy learns who has sent the script.
+func (w *scriptObserver) SentBy(user, client string) { w.from = scriptOrigin(user, client) }
+
+func (w *scriptObserver) noteAudited(call fsm.Call, reply fsm.Reply) {
+	e, ok := auditEvent(w.from, w.row, call, reply)
+	if !ok {
+		return
+	}
+	if w.deniedTo != "" {
+		e.Outcome = "NOPERM" // a script gets its denials with the code ERR
+	}
+	e.Details = append(e.Details, slog.Bool("script", true))
+	if len(w.audited) == maxHeldEvents {
+		w.s.audit.Record(e)
+		return
+	}
+	w.audited = append(w.audited, e)
 }
 
 // WatchScript returns a watcher for a script that a client of this node has sent.
@@ -41,6 +68,9 @@ func (w *scriptObserver) Called(db int, args [][]byte, ran bool, reply fsm.Reply
 	if reply.IsError() {
 		w.s.stats.countError(reply, 1)
 		w.failure = bytes.Clone(reply)
+	}
+	if w.row != nil && w.row.isAudited() {
+		w.noteAudited(fsm.Call{DB: uint8(db), Args: args}, reply)
 	}
 	switch {
 	case w.row == nil:
@@ -71,11 +101,14 @@ func (w *scriptObserver) Denied(user string, denial *fsm.Denial) {
 	w.deniedTo = user
 }
 
-// Ended corrects the error statistics for a script's reply. If that reply is the error of a command that the script
+// Ended records the script's audited commands, and corrects the error statistics for a script's reply. If that reply is the error of a command that the script
 // called, the error would be counted a second time when it is sent, so Ended subtracts one. It also counts errors that
 // are nested in the reply, because nothing else looks for those.
 func (w *scriptObserver) Ended(reply fsm.Reply) {
 	defer w.recoverPanic()
+	for _, e := range w.audited {
+		w.s.audit.Record(e)
+	}
 	if len(w.failure) > 0 && reply.IsError() && bytes.HasPrefix(reply, bytes.TrimSuffix(w.failure, []byte("\r\n"))) {
 		w.s.stats.countError(reply, -1)
 	}

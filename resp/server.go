@@ -17,6 +17,7 @@ import (
 	"holdfast/cluster/lograte"
 	"holdfast/cluster/tick"
 	"holdfast/fsm"
+	"holdfast/internal/audit"
 	"holdfast/internal/handshake"
 	"holdfast/resp/internal/backlog"
 	"holdfast/resp/internal/grant"
@@ -97,6 +98,7 @@ type environment struct {
 	stats       stats
 	serviceTime serviceTime
 	log         *slog.Logger
+	audit       *audit.Trail
 	limitedLog  *slog.Logger // rate-limited, for events that clients can cause without a password: see package lograte
 
 	stopping   atomic.Bool
@@ -125,6 +127,7 @@ func newServer(cfg Config, store Store, table *table, log *slog.Logger) *Server 
 			handshakes:    newHandshakeLimiter(&cfg),
 			log:           log,
 			limitedLog:    lograte.Limit(log),
+			audit:         audit.New(log),
 			backlogs:      backlog.Pool{Limit: int(cfg.BacklogBytes)},
 		},
 		store:         store,
@@ -297,6 +300,7 @@ func (s *Server) removeConn(c *conn) {
 // connection is left. If ctx ends first, Shutdown closes the rest as Close does, and returns the error of
 // ctx.
 func (s *Server) Shutdown(ctx context.Context) error {
+	defer s.audit.Flush()
 	s.leave(ctx)
 	s.stopAccepting()
 	// Close unauthenticated connections at once: a client that guesses passwords may be waiting for a deliberately
@@ -328,6 +332,7 @@ func (s *Server) Close() error {
 		c.kill()
 	}
 	s.wg.Wait()
+	s.audit.Flush()
 	return nil
 }
 

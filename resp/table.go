@@ -52,6 +52,7 @@ type row struct {
 	publishes bool            // publishes a message: see localCommand.publishes
 	subs      map[string]*row // subcommands by upper case name; nil if there are none
 	list      []*row          // the subcommands, sorted by name
+	audit     *auditRule      // how the command appears in the audit trail; nil if it does not
 	stats     rowStats
 
 	checkedByNode bool // in an agent's table: the node checks the user's permission for the command, so the agent need not
@@ -99,6 +100,7 @@ func newTable() *table {
 
 func keyspaceRow(command fsm.Command) *row {
 	r := &row{Command: command, full: command.FullName()}
+	r.audit = auditRules[r.full]
 	if len(command.Subcommands) > 0 {
 		r.subs = make(map[string]*row)
 		for _, sub := range command.Subcommands {
@@ -111,6 +113,7 @@ func keyspaceRow(command fsm.Command) *row {
 
 func localRow(l localCommand) *row {
 	r := &row{Command: l.Command, full: l.FullName(), run: l.run, retry: l.retry, toRequest: l.toRequest, early: l.early, publishes: l.publishes}
+	r.audit = auditRules[r.full]
 	if len(l.subs) > 0 {
 		r.subs = make(map[string]*row)
 		for _, sub := range l.subs {

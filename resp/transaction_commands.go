@@ -66,6 +66,7 @@ func (c *conn) queue(row *row, args [][]byte) {
 		err = c.multi.add(row, args, c.maxStaged)
 	}
 	if err != nil {
+		c.auditRefused(row, args, err)
 		c.reject(row, err)
 		return
 	}

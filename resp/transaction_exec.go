@@ -34,7 +34,7 @@ func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	options := c.subs.trackingOptions()
 	c.subs.afterReply = c.track(t.rows, t.calls)
 	start := time.Now()
-	request := fsm.Request{Calls: calls, Multi: true, Watch: watch, Author: c.login.authorOf(t.rows...)}
+	request := fsm.Request{Calls: calls, Multi: true, Watch: watch, Author: c.login.authorOf(t.rows...), Client: c.clientOf(t.rows...)}
 	if slices.ContainsFunc(t.rows, c.login.needsACLInKeyspace) {
 		request.User = c.login.user.Name
 		write = true
@@ -47,6 +47,7 @@ func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	}
 	reply, err := c.callTransaction(t, request, write)
 	c.throttle.noteReplies(reply)
+	c.auditTransaction(t, calls, reply, err)
 	switch {
 	case err != nil, bytes.HasPrefix(reply, []byte("-EXECABORT")):
 		c.watch.forget(c.login.store, watch) // end the watch separately, because the request may not have reached the keyspace

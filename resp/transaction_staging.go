@@ -45,7 +45,8 @@ func (c *conn) maxStaged() int64 {
 // writeStaged replicates the commands of a large transaction in parts, and then runs them: see fsm.Stage.
 func (c *conn) writeStaged(t *transaction, request fsm.Request) (reply fsm.Reply, err error) {
 	number := c.server.lastHandleID.Add(1)
-	step := fsm.Request{Multi: true, User: cmp.Or(request.User, c.login.stagingUser()), Author: request.Author, Stage: fsm.Stage{Number: number}}
+	step := fsm.Request{Multi: true, User: cmp.Or(request.User, c.login.stagingUser()), Stage: fsm.Stage{Number: number}}
+	step.Author, step.Client = request.Author, request.Client
 	defer func() {
 		if err != nil || reply.IsError() || string(reply) == string(fsm.NilArray) {
 			c.discardStaged(number)

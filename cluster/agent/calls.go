@@ -62,7 +62,7 @@ func (c *conn) call(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
 	if _, bounded := ctx.Deadline(); !bounded && !c.keepalives {
 		c.idleTimeout = forever
 	}
-	return c.ask(agentproto.NameCall, agentproto.EncodeCall(call))
+	return c.ask(agentproto.NameCall, agentproto.Call{Call: call, Client: agentproto.ClientOf(ctx)}.Encode())
 }
 
 const forever = time.Duration(math.MaxInt64 / 2)

@@ -66,7 +66,8 @@ func (a *Agent) openConn(ctx context.Context, n *node, keepalives bool, begin fu
 	}
 	c.idleTimeout = attempt.connected(a.nodes.timeout(timeout), a.nodes.inUse(n))
 	stop := context.AfterFunc(ctx, func() { c.socket.Close() })
-	err = c.greet(keepalives, agentproto.Process{Host: a.config.Host, Port: a.config.Port, Release: a.config.Release})
+	self := agentproto.Process{Host: a.config.Host, Port: a.config.Port, Release: a.config.Release}
+	err = c.greet(keepalives, agentproto.Keepalive{Process: self, Client: agentproto.ClientOf(ctx)})
 	if err == nil {
 		attempt.greeted(c.runID)
 		err = begin(c)
@@ -106,8 +107,7 @@ func (a *Agent) dialNode(n *node, timeout time.Duration) (*conn, error) {
 
 // greet sends AGENT PULSE, the first request on a connection, which asks for keepalives and needs no login. A node of
 // agent protocol 1 answers with an error, which greet accepts as a sign that the node is alive.
-func (c *conn) greet(keepalives bool, self agentproto.Process) error {
-	keepalive := agentproto.Keepalive{Process: self}
+func (c *conn) greet(keepalives bool, keepalive agentproto.Keepalive) error {
 	if keepalives {
 		keepalive.Interval = keepaliveInterval
 	}

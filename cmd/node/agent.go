@@ -46,7 +46,7 @@ type agentCommand struct {
 	ProtectedMode string        `help:"With yes, the agent refuses remote clients. With no, they get the permissions of --user without a password." enum:"yes,no" default:"yes"`
 	CommitTimeout time.Duration `help:"Fail a command with CLUSTERDOWN or UNCERTAIN when it has waited this long for its outcome." default:"${commitTimeout}"`
 	MaxClients    int           `help:"Admit at most this many clients, or fewer if the limit of open files is too low." default:"${maxClients}"`
-	LogLevel      string        `help:"Log from this level up: debug, info, warn or error." default:"info" enum:"debug,info,warn,error"`
+	LogLevel      string        `help:"Log from this level up: debug, info, warn or error. The audit trail is logged at every level." default:"info" enum:"debug,info,warn,error"`
 	LogFormat     string        `help:"Write the log as text or as json. With auto, a terminal gets text and anything else json." default:"auto" enum:"auto,text,json"`
 }
 

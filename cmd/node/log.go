@@ -11,6 +11,7 @@ import (
 	"github.com/mattn/go-isatty"
 
 	"holdfast/cmd/node/internal/proc"
+	"holdfast/internal/audit"
 )
 
 // newLogger returns a logger that never blocks on out, and the queue that buffers its lines. The format "auto" means
@@ -24,9 +25,10 @@ func newLogger(out *os.File, format, level string) (*slog.Logger, *proc.LogQueue
 	to := func(w io.Writer) *slog.Logger {
 		if format == "text" || format == "auto" && terminal {
 			options := &tint.Options{Level: lowest, TimeFormat: "15:04:05.000", NoColor: !terminal, ReplaceAttr: formatLogAttr}
-			return slog.New(tint.NewTextHandler(w, options))
+			return slog.New(audit.AtEveryLevel(tint.NewTextHandler(w, options)))
 		}
-		return slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: lowest, ReplaceAttr: formatLogAttr}))
+		options := &slog.HandlerOptions{Level: lowest, ReplaceAttr: formatLogAttr}
+		return slog.New(audit.AtEveryLevel(slog.NewJSONHandler(w, options)))
 	}
 	queue := proc.NewLogQueue(out, func(dropped int) {
 		to(out).Error("log lines dropped: stderr was stalled or failed", "lines", dropped)

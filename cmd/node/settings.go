@@ -28,7 +28,7 @@ type settings struct {
 	ConsoleURL string   `group:"Node" name:"console-url" help:"Expect browsers to reach the console at this URL, which may have a path. Set it if it differs from --http, as in a container, under a DNS name or behind a proxy." placeholder:"URL"`
 	Maxmemory  cli.Size `group:"Node" help:"Limit the dataset on this node to this size. The lowest value in the cluster applies. Default: derived from the machine, the cgroup and GOMEMLIMIT." placeholder:"SIZE"`
 	Pprof      bool     `group:"Node" hidden:"" help:"Also serve /debug/pprof at --http."`
-	LogLevel   string   `group:"Node" help:"Log from this level up: debug, info, warn or error." default:"info" enum:"debug,info,warn,error"`
+	LogLevel   string   `group:"Node" help:"Log from this level up: debug, info, warn or error. The audit trail is logged at every level." default:"info" enum:"debug,info,warn,error"`
 	LogFormat  string   `group:"Node" help:"Write the log as text or as json. With auto, a terminal gets text and anything else json." default:"auto" enum:"auto,text,json"`
 
 	Bus               string        `group:"Cluster" help:"Listen for the other nodes at this address. Their connections, which carry Raft, are called the bus. Default: the port of --listen + 10000." placeholder:"HOST:PORT"`

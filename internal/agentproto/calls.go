@@ -28,16 +28,32 @@ func DecodeCalls(message []byte) (calls []fsm.Call, rest []byte, err error) {
 	return calls, message[d.At:], d.Err
 }
 
-// EncodeCall returns the message of AGENT CALL, which has a node run one command about itself or the cluster.
-func EncodeCall(call fsm.Call) []byte { return EncodeCalls([]fsm.Call{call}) }
+// Call is the message of AGENT CALL, which has a node run one command about itself or the cluster.
+type Call struct {
+	fsm.Call
+	Client string // address of the client that has sent the command, or ""
+}
+
+// Encode returns the message of AGENT CALL.
+func (m Call) Encode() []byte {
+	e := wire.Encoder{Buf: EncodeCalls([]fsm.Call{m.Call})}
+	if m.Client != "" {
+		e.String(m.Client)
+	}
+	return e.Buf
+}
 
 // DecodeCall decodes the message of AGENT CALL, which is malformed unless it holds exactly one call.
-func DecodeCall(message []byte) (fsm.Call, error) {
-	calls, _, err := DecodeCalls(message)
+func DecodeCall(message []byte) (Call, error) {
+	calls, rest, err := DecodeCalls(message)
 	if err != nil || len(calls) != 1 {
-		return fsm.Call{}, wire.ErrMalformed
+		return Call{}, wire.ErrMalformed
 	}
-	return calls[0], nil
+	m, d := Call{Call: calls[0]}, wire.Decoder{Buf: rest}
+	if d.Left() > 0 {
+		m.Client = d.String()
+	}
+	return m, d.Err
 }
 
 // Replies is the answer to AGENT PUBLISH and to AGENT TOUCH. For the former it has one reply per publication. For the

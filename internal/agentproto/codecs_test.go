@@ -38,7 +38,7 @@ var codecs = map[string]codec{
 	"Read":        codecOf(DecodeRead, Read.Encode),
 	"ReadAnswer":  codecOf(DecodeReadAnswer, ReadAnswer.Encode),
 	"TouchAnswer": codecOf(DecodeTouchAnswer, TouchAnswer.Encode),
-	"Call":        codecOf(DecodeCall, EncodeCall),
+	"Call":        codecOf(DecodeCall, Call.Encode),
 	"Publish":     codecOf(DecodePublish, Publish.Encode),
 	"Await":       codecOf(DecodeAwait, Await.Encode),
 	"Unblocked":   codecOf(DecodeUnblocked, Unblocked.Encode),

@@ -30,7 +30,8 @@
 // Fields in brackets are optional; the named type says what their absence means.
 //
 //	Name       Request, from the agent                              Answer, from the node
-//	PULSE      Keepalive: milliseconds, [host s, port, release s]   raw: the run id of the node's process
+//	PULSE      Keepalive: milliseconds, [host s, port, release s,   raw: the run id of the node's process
+//	           [client s]]
 //	PING       Ping: microseconds, [refused]                        empty
 //	RESUME     Resume: user s, secret s, ticket                     empty
 //	OPEN       raw: "source#process" in a migration, else empty     Welcome
@@ -44,7 +45,7 @@
 //	READ       Read: local b, limit, {call}, [no-touch b...]        ReadAnswer: {reply s}, [{outcome b}, [index]]
 //	TOUCH      {call}..., one list for each client's pipeline       Replies: {TouchAnswer s}
 //	PUBLISH    Publish: secret s, first, {Publication}              Replies: {reply s}
-//	CALL       {call}, exactly one                                  raw: the command's reply
+//	CALL       {call}, exactly one, [client s]                      raw: the command's reply
 //	AWAIT      Await: secret s, incarnation                         a stream of Unblocked: client, reply s
 //	LISTEN     Listen: resumes b, if so (milliseconds, {position}), a stream of Event
 //	           {kind, name s, clients}, [by node b, filtered b,

@@ -85,7 +85,8 @@ func goldenValues(golden map[string][]byte) map[string]any {
 		"SETTLE": raw(""), "SETTLE/answer": raw(""),
 		"CLIENTS": Identity{reporter}, "CLIENTS/answer": raw(""),
 		"MIGRATION": raw(""), "MIGRATION/answer": raw(""),
-		"CALL": fsm.Call{Args: Args(NameSettle, nil)}, "CALL/answer": raw("$0\r\n\r\n"),
+		"CALL": Call{Call: fsm.Call{Args: Args(NameSettle, nil)}}, "CALL/answer": raw("$0\r\n\r\n"),
+		"CALL/client": Call{callsOf("SAVE")[0], "[::1]:9"}, "PULSE/client": Keepalive{Process: Process{"app1", 6379, "0.6.0"}, Client: "[::1]:9"},
 
 		"OPEN": raw(""), "OPEN/migration": raw("redis://127.0.0.1:27416#6ILETTNT6IMHGDMA44CZJ5FZ73"),
 		"OPEN/answer": Welcome{Protocol: 4, Build: "0.4.0", ACLLine: user, NodeID: "n1", HasLeader: true, Addresses: []string{"127.0.0.1:27411"},

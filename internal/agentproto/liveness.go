@@ -11,6 +11,7 @@ import (
 type Keepalive struct {
 	Interval time.Duration // time between two keepalives while a request runs, at most an hour; 0 asks for none
 	Process  Process       // zero if the agent is of release 0.5.0 or earlier
+	Client   string        // address of the client whose login or dump the connection is for, or ""
 }
 
 // Process is what an agent says about itself, so that the nodes can name it to an operator.
@@ -24,10 +25,13 @@ type Process struct {
 func (m Keepalive) Encode() []byte {
 	var e wire.Encoder
 	e.Uint(uint64(m.Interval.Milliseconds()))
-	if m.Process != (Process{}) {
+	if m.Process != (Process{}) || m.Client != "" {
 		e.String(m.Process.Host)
 		e.Uint(uint64(m.Process.Port))
 		e.String(m.Process.Release)
+	}
+	if m.Client != "" {
+		e.String(m.Client)
 	}
 	return e.Buf
 }
@@ -38,6 +42,9 @@ func DecodeKeepalive(message []byte) (Keepalive, error) {
 	m := Keepalive{Interval: decodeDuration(&d, time.Millisecond)}
 	if d.Left() > 0 {
 		m.Process = Process{Host: d.String(), Port: uint16(decodeUpTo(&d, math.MaxUint16)), Release: d.String()}
+	}
+	if d.Left() > 0 {
+		m.Client = d.String()
 	}
 	return m, d.Err
 }

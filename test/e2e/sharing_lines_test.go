@@ -5,8 +5,10 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"testing"
 
 	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 // tableRow is a command or subcommand, as COMMAND and COMMAND DOCS describe it.
@@ -28,7 +30,10 @@ func fieldsOf(reply any) map[string]any {
 	return fields
 }
 
-func (s *sharedCluster) rows() (rows []tableRow) {
+func (s *sharedCluster) rows() []tableRow { return tableRows(s.t, s.leader) }
+
+// tableRows returns the commands and subcommands of a server.
+func tableRows(t *testing.T, n *harness.Node) (rows []tableRow) {
 	var add func(infos []any, docs map[string]any)
 	add = func(infos []any, docs map[string]any) {
 		for _, entry := range infos {
@@ -43,7 +48,7 @@ func (s *sharedCluster) rows() (rows []tableRow) {
 			}
 		}
 	}
-	add(suite.MustDo(s.t, s.leader, "COMMAND").([]any), fieldsOf(suite.MustDo(s.t, s.leader, "COMMAND", "DOCS")))
+	add(suite.MustDo(t, n, "COMMAND").([]any), fieldsOf(suite.MustDo(t, n, "COMMAND", "DOCS")))
 	slices.SortFunc(rows, func(a, b tableRow) int { return strings.Compare(a.name, b.name) })
 	return rows
 }

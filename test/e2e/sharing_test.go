@@ -125,7 +125,7 @@ func (s *sharedCluster) sendAgentMessages() {
 		replies := s.sendAsBlog(s.servers[0],
 			[]string{"AGENT", agentproto.NameRead, string(read.Encode())},
 			[]string{"AGENT", agentproto.NameTouch, string(agentproto.EncodeCalls(calls))},
-			[]string{"AGENT", agentproto.NameCall, string(agentproto.EncodeCall(calls[0]))})
+			[]string{"AGENT", agentproto.NameCall, string(agentproto.Call{Call: calls[0]}.Encode())})
 		_, answers, _ := strings.Cut(replies, "modules\r\n*0\r\n") // the end of HELLO's reply
 		if !strings.HasPrefix(answers, "$") {
 			s.t.Errorf("%s: AGENT READ gets %q", line, answers)

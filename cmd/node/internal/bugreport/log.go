@@ -20,8 +20,8 @@ import (
 // TestLogMessagesAreConstant in test/lint keeps data out of them.
 var (
 	// safeAttributes name nodes, hosts, addresses and parts of the program, whichever package logs them.
-	safeAttributes = allow(`action address bus change client clients cluster command first hosts leader member node peer preset previous
-		replacement resource signal version`)
+	safeAttributes = allow(`action address agent bus change client clients cluster command first hosts leader member node outcome peer preset
+		previous replacement resource signal version`)
 
 	// clusterPackages deal with nodes, connections and files, and never with a client's commands. Their clusterAttributes are
 	// kept too.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/audit"
 	"holdfast/internal/errcode"
 )
 
@@ -126,7 +127,7 @@ func login(r *request) (any, error) {
 	r.console.logins.remove(r.token())
 	token := r.console.logins.add(r.credentials, time.Now())
 	r.setCookie(token, 0)
-	r.console.limitedLog.Info("console login", "user", r.name, "client", r.RemoteAddr)
+	r.console.trail.Record(audit.Event{Source: audit.ConsoleLogin, Action: "login", User: r.name, Client: r.RemoteAddr, Outcome: audit.OK})
 	return me(r)
 }
 

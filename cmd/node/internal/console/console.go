@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"crypto/cipher"
 	"embed"
@@ -17,6 +16,7 @@ import (
 	"holdfast/cluster"
 	"holdfast/cluster/lograte"
 	"holdfast/cmd/node/backups"
+	"holdfast/internal/audit"
 	"holdfast/resp"
 )
 
@@ -46,6 +46,7 @@ type Console struct {
 	limitedLog  *slog.Logger // rate-limited logger for events that any remote client can trigger
 	cookie      string       // name of the login cookie; unique per node, because browsers share cookies between a host's ports
 	refs        cipher.AEAD  // encrypts key names into opaque references: see seal
+	trail       *audit.Trail
 	pipes       *pipeListener
 	logins      logins
 	reportCache reportCache
@@ -65,6 +66,7 @@ type Console struct {
 // New returns a console and starts its background goroutines. The caller must pass the consoles' broadcasts to Answer.
 func New(cfg Config) *Console {
 	c := &Console{Config: cfg, mux: http.NewServeMux(), limitedLog: lograte.Limit(cfg.Log), refs: newSealer(), pipes: newPipeListener()}
+	c.trail = audit.New(cfg.Log)
 	c.cookie = fmt.Sprintf("holdfast-login-%x", cfg.Node.Membership().NodeID)
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.routes()
@@ -80,6 +82,7 @@ func (c *Console) Close() {
 	c.cancel()
 	c.pipes.Close()
 	c.running.Wait()
+	c.trail.Flush()
 }
 
 func (c *Console) routes() {
@@ -108,23 +111,27 @@ func (c *Console) routes() {
 		"GET /api/v1/policies":          listPolicies,
 		"GET /api/v1/keys":              searchKeys,
 		"GET /api/v1/slowlog":           slowLog,
-		"POST /api/v1/slowlog/reveal":   audited(revealSlowLog),
+		"POST /api/v1/slowlog/reveal":   revealSlowLog,
 		"POST /api/v1/keys/value":       showValue,
-		"POST /api/v1/keys/reveal":      audited(revealValue, "db"),
-		"POST /api/v1/sessions/revoke":  audited(ifAuthoritative(revokeSessions), "user", "handle", "all", "prefix", "block"),
+		"POST /api/v1/keys/reveal":      revealValue,
+		"POST /api/v1/sessions/revoke":  ifAuthoritative(revokeSessions),
 		"POST /api/v1/sessions/explain": explainSession,
-		"POST /api/v1/sessions/unfence": audited(liftFence, "user", "handle"),
-		"POST /api/v1/policies":         audited(setPolicy, "prefix", "kind", "value"),
-		"POST /api/v1/policies/delete":  audited(deletePolicy, "prefix", "kind"),
-		"POST /api/v1/policies/preset":  audited(ifAuthoritative(setPreset), "name", "prefix", "path", "guest", "shape"),
-		"POST /api/v1/cluster/leader":   audited(moveLeader, "id"),
-		"POST /api/v1/cluster/forget":   audited(forgetMember, "id"),
-		"POST /api/v1/debug":            audited(collectDebug),
-		"POST /api/v1/backup":           audited(sendBackup),
+		"POST /api/v1/sessions/unfence": liftFence,
+		"POST /api/v1/policies":         setPolicy,
+		"POST /api/v1/policies/delete":  deletePolicy,
+		"POST /api/v1/policies/preset":  ifAuthoritative(setPreset),
+		"POST /api/v1/cluster/leader":   moveLeader,
+		"POST /api/v1/cluster/forget":   forgetMember,
+		"POST /api/v1/debug":            collectDebug,
+		"POST /api/v1/backup":           sendBackup,
 		"GET /api/v1/backups":           withSchedule("info", showBackups),
-		"POST /api/v1/backups":          audited(withSchedule("bgsave", askForBackup), "takeOver"),
+		"POST /api/v1/backups":          withSchedule("bgsave", askForBackup),
 	} {
-		c.mux.Handle(pattern, c.public(authenticated(h)))
+		if rule, ok := auditedRoutes[pattern]; ok {
+			c.mux.Handle(pattern, c.public(audited(h, rule)))
+		} else {
+			c.mux.Handle(pattern, c.public(authenticated(h)))
+		}
 	}
 }
 
@@ -178,22 +185,6 @@ func (c *Console) public(h handler) http.Handler {
 		}
 		respond(w, result, err)
 	})
-}
-
-// audited wraps a handler so that each call is logged with its user, the named request parameters and its outcome.
-func audited(h handler, parameters ...string) handler {
-	return func(r *request) (_ any, err error) {
-		for _, name := range parameters {
-			if r.Form.Has(name) {
-				r.audit = append(r.audit, slog.String(name, clip(r.Form.Get(name), 256)))
-			}
-		}
-		defer func() { // deferred, so that an aborted download is logged too
-			r.console.Log.Info("console action", "action", strings.TrimPrefix(r.URL.Path, "/api/v1/"), "user", r.userName(),
-				"client", r.RemoteAddr, slog.GroupAttrs("with", r.audit...), "error", cmp.Or(err, r.aborted))
-		}()
-		return h(r)
-	}
 }
 
 func respond(w http.ResponseWriter, result any, err error) {

@@ -28,6 +28,9 @@ func (r *Relay) Wrap(cluster resp.Upstream) resp.Upstream { return upstream{clus
 // report.
 func (u upstream) Unwrap() resp.Upstream { return u.Upstream }
 
+// RelaysToSource reports whether commands on keys go to the source, so that no node can record them in its audit trail.
+func (u upstream) RelaysToSource() bool { return !u.relay.isSwitched() }
+
 func (u upstream) Login(ctx context.Context, name, password string) (resp.Upstream, error) {
 	other, err := u.Upstream.Login(ctx, name, password)
 	if err == nil {
