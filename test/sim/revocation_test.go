@@ -271,3 +271,23 @@ func TestRevocationOfLoneMonitor(t *testing.T) {
 		})
 	})
 }
+
+// A connection that a restarting agent passes on has no more permissions than a new one, even in an open transaction.
+func TestRevocationAcrossAgentRestart(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		inStreet(t, 1, func(s *street) {
+			s.addLeakedUser()
+			dial := func() (net.Conn, error) { return s.dial(s.agent.ip).nc, nil }
+			h := holders.Open(t, holders.Config{Name: "passed on", Dial: dial, Admin: true, Without: []string{"BLPOP", "XREAD"}})
+			passed, err := s.agent.server.Detach(10 * time.Second)
+			if err != nil || len(passed) == 0 {
+				t.Fatalf("%d connections are passed on: %v", len(passed), err)
+			}
+			s.agent.nodes.Close()
+			s.admin("ACL", "SETUSER", "agent", "resetpass", ">new")
+			s.admin("CLIENT", "KILL", "USER", "agent")
+			s.agent = s.startAgent(s.agent.ip, passed...)
+			h.WantNoMark(t, s.as(t, s.agent.ip, adminPassword))
+		})
+	})
+}
