@@ -60,6 +60,7 @@ func (s *settings) setUp(log *slog.Logger) (setup *nodeSetup, err error) {
 		return nil, err
 	}
 	setup.cluster.FirstUsers = s.keepPassword(setup.fileUsers, log)
+	s.restoreWithOwnUsers(&setup.cluster, log)
 	setup.cluster.Credentials, err = s.credentials(log, setup.cluster.Bus)
 	if err != nil {
 		return nil, err
