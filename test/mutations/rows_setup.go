@@ -26,5 +26,21 @@ var setupMutations = []mutation{
 		name: "installer: drop the old key before the certificate is replaced",
 		file: "cmd/node/internal/install/files.go", old: "slices.Concat(asUTF8(f.present), ", new: "slices.Concat(",
 		pkg: "test/setup", test: "TestFailureAtEachFile",
+	}, {
+		name: "lock-out: keep the backup key",
+		file: "cmd/node/internal/setup/lockout.go", old: "l.BackupKey = true", new: "",
+		pkg: "cmd/node/internal/setup", test: "TestLockOutReplacesAllThatAFolderHas",
+	}, {
+		name: "lock-out: keep the keys of the nodes",
+		file: "cmd/node/internal/setup/lockout.go", old: "append(keys, caKeyFile)", new: "append(keys[:0], caKeyFile)",
+		pkg: "cmd/node/internal/setup", test: "TestLockOutOfDroppedNode",
+	}, {
+		name: "lock-out: let the installer skip a step",
+		file: "cmd/node/internal/install/steps.go", old: "len(earlier.of(files).changed()) > 0", new: "false",
+		pkg: "test/setup", test: "TestStepsOfLockOut",
+	}, {
+		name: "lock-out: restore the backup's logins",
+		file: "cmd/node/acl_restore.go", old: "m.ReplaceUsers(users)", new: "_ = users",
+		pkg: "test/setup", test: "TestRestoreAfterLockOut",
 	},
 }

@@ -32,6 +32,7 @@ func testManual(t *testing.T, shared string) {
 	m.logIn()
 	m.follow(m.take("operate/deploy.md", "The session policies"))
 	m.pages["operate/deploy.md"].steps = nil      // see testDeployment
+	m.pages["operate/stolen-host.md"].steps = nil // see TestStolenHost in test/setup
 	takeUpgrade(t, m.pages["operate/upgrade.md"]) // see testUpgrade
 
 	m.testDrills()

@@ -163,3 +163,53 @@ func TestUserFromDirectory(t *testing.T) {
 	s.write("getent", "#!/bin/sh\necho 'holdfast:*:990:990:Holdfast:/:/bin/false'\n")
 	s.run("chmod +x getent; mount --bind getent /usr/bin/getent; "+install("shop/application", "h9"), "as the user holdfast", "has started")
 }
+
+func TestStepsOfLockOut(t *testing.T) {
+	s := oneNode(t)
+	old := s.read("shop/h1/cluster.secret")
+	s.run("holdfast init --out shop --lock-out h3")
+	fresh, users := s.read("shop/h1/cluster.secret"), s.read(etc("h1", "users.acl"))
+	wantAfter := func(step, secrets string) {
+		t.Helper()
+		s.run("ssh h1 holdfast install --step " + step + " h1")
+		if got := s.read(etc("h1", "cluster.secret")); got != secrets {
+			t.Fatalf("after step %s: got the secrets %q, want %q", step, got, secrets)
+		}
+	}
+	s.wantRefusal("shop/h1", "h1", "--step 1")
+	s.run("! ssh h1 holdfast install --step 2 h1", "--step 1")
+	s.run("! ssh h1 holdfast install --step 3 h1", "want 1 or 2")
+	s.run("scp -r shop/h2 h2:; ! ssh h2 holdfast install --step 1 h2", "needs no steps")
+	wantAfter("1", old+fresh)
+	s.run("! cmp shop/h1/node.crt " + etc("h1", "node.crt"))
+	s.wantRefusal("shop/h1", "h1", "--step 2")
+	wantAfter("2", fresh+old)
+	wantAfter("1", fresh+old)
+	s.run("cmp shop/h1/node.crt " + etc("h1", "node.crt"))
+	if s.read(etc("h1", "users.acl")) != users {
+		t.Error("a step has installed the users")
+	}
+
+	s.run("echo '# mine' >> " + etc("h1", "users.acl"))
+	s.run("! ssh h1 sh h1/install.sh", "still has replaced credentials")
+	s.run("cd " + etc("h1", "") + "; mv users.acl.new users.acl; ssh h1 sh h1/install.sh")
+	wantAfter("1", fresh)
+	wantAfter("2", fresh)
+}
+
+func TestSocketGroup(t *testing.T) {
+	s := newSite(t)
+	s.run("holdfast init --out shop --hosts h1,h2,h3 --socket-group sessions; ssh h9 true", "unix:///run/holdfast-agent/agent.sock")
+	s.wantRefusal("shop/application", "h9", "no such group")
+	s.run("echo sessions:x:777: >> hosts/h9/etc/group")
+	s.follow("--out shop --renew", "h9")
+	s.run(install("shop/application", "h9"), "has started")
+	const as, whoAmI = "ssh h9 setpriv --reuid 1000 --clear-groups --regid ", " redis-cli -s /run/holdfast-agent/agent.sock ACL WHOAMI"
+	s.await(as+"777"+whoAmI, "application")
+	s.run("! "+as+"1000"+whoAmI, "Permission denied")
+	s.run("! ssh h9 redis-cli PING", "Connection refused")
+
+	s.follow("--out shop --socket-group ''", "h9")
+	s.await("ssh h9 redis-cli ACL WHOAMI", "application")
+	s.run("test ! -e hosts/h9/etc/systemd/system/holdfast-agent.service.d/socket-group.conf")
+}

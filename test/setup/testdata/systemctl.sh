@@ -15,14 +15,16 @@ stop() {
 start() {
     [[ ! -e /etc/$unit.fails ]] || return
     is_active && return
-    local arguments=(agent) file=/etc/holdfast/agent.env variables
+    local arguments=(agent) file=/etc/holdfast/agent.env variables groups
     if [[ $unit == holdfast ]]; then
         arguments=(serve --config /etc/holdfast/holdfast.conf) file=/etc/holdfast/s3.env
         install -d -m 700 -o holdfast -g holdfast /var/lib/holdfast
     fi
+    groups=$(sed -n s/^SupplementaryGroups=/,/p /etc/systemd/system/"$unit".service.d/*.conf 2> /dev/null)
+    install -d -o holdfast -g holdfast /run/holdfast-agent
     mapfile -t variables < <(grep -s '^[A-Z]' $file)
     : > "$log"
-    setsid env -i "${variables[@]}" setpriv --reuid 990 --regid 990 --clear-groups /mnt/bin/holdfast "${arguments[@]}" &> "$log" < /dev/null &
+    setsid env -i "${variables[@]}" setpriv --reuid 990 --regid 990 --groups "holdfast$groups" /mnt/bin/holdfast "${arguments[@]}" &> "$log" < /dev/null &
     echo $! > "$pid"
     until grep -q '"serving"' "$log"; do
         is_active || { cat "$log"; return 1; }

@@ -99,7 +99,7 @@ func stage(files fileSet, redirect *strings.Replacer) (*os.File, error) {
 	}
 	for _, f := range files {
 		data := f.offered
-		if f.isEdited {
+		if f.isEdited || f.isDeferred {
 			data = f.present
 		}
 		if isSettings(f.name) {

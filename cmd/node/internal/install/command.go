@@ -19,6 +19,7 @@ const etc = precheck.PackagedSettings
 // Command is "holdfast install", which installs one folder from "holdfast init" on this host.
 type Command struct {
 	Folder string `arg:"" help:"The folder of this host's node or application."`
+	Step   int    `env:"-" help:"Install only the first or second step of a folder from holdfast init --lock-out, which prints when to do so." placeholder:"1|2"`
 
 	Read Reader `kong:"-"`
 }
@@ -33,11 +34,15 @@ type installation struct {
 	service
 	folder string // absolute path of the folder to install
 	read   Reader
+	step   step
 }
 
 // Run installs the folder, enables its service, and starts the service if it is stopped. It changes none of the
 // service's files until all checks have passed.
 func (c *Command) Run() error {
+	if c.Step < 0 || step(c.Step) > presentNew {
+		return errors.New("--step: want 1 or 2")
+	}
 	if os.Geteuid() != 0 {
 		return errors.New("run this with sudo")
 	}
@@ -47,7 +52,7 @@ func (c *Command) Run() error {
 	if err != nil {
 		return err
 	}
-	i := installation{folder: folder, read: c.Read}
+	i := installation{folder: folder, read: c.Read, step: step(c.Step)}
 	i.service, err = serviceFor(folder)
 	if err != nil {
 		return err
@@ -62,6 +67,7 @@ func (c *Command) Run() error {
 	// have no locks.
 	syscall.Flock(int(lock.Fd()), syscall.LOCK_EX)
 
+	locksOut := i.locksOut()
 	files, err := i.prepare()
 	if err != nil {
 		return fmt.Errorf("%w\nNothing was changed in %s", err, etc)
@@ -69,12 +75,19 @@ func (c *Command) Run() error {
 	if err := files.commit(i.gid); err != nil {
 		return fmt.Errorf("%w; the service can still start, so fix that error and run this again", err)
 	}
+	switch {
+	case locksOut && files.keepsCredentials():
+		return errUnmerged
+	case i.step != complete:
+		fmt.Printf("Step %d is installed. Changed files: %s.\n", i.step, listOf(files.changed()))
+		return nil
+	}
 	if i.awaitsCluster() && files.mayHaveNewSettings() {
 		// The node serves nobody, and could wait forever with its previous settings, such as a mistyped restore-from.
 		systemctl("stop", i.name) // the error is ignored, because the service then counts as running
 	}
 	if isActive(i.name) {
-		i.printNextSteps(files.changed())
+		i.printNextSteps(files.changed(), locksOut)
 		return systemctl("enable", "--quiet", i.name)
 	}
 	if err := i.start(); err != nil {
@@ -99,9 +112,21 @@ func (i installation) prepare() (fileSet, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !isUpdate && i.step != complete {
+		return nil, errors.New("this host has no earlier version of the folder, so it needs no steps; run the folder's install.sh once the other hosts have had theirs")
+	}
+	if isUpdate && i.locksOut() && isActive(i.name) {
+		if err := i.step.refuseSkipping(files, i.folder); err != nil {
+			return nil, err
+		}
+	}
+	files = i.step.of(files)
 	result := i.settings(i.unit, files.source)
 	if !i.isNode() {
-		return files, i.check(files, result)
+		if err := i.check(files, result); err != nil {
+			return nil, err
+		}
+		return files, i.joinGroup(result.values["unix-socket-group"])
 	}
 	if err := cmp.Or(refuseOtherDir(present, result), refuseOtherHost(offered), i.refuseEmptyStart(offered, result)); err != nil {
 		return nil, err
@@ -115,22 +140,34 @@ func (i installation) prepare() (fileSet, error) {
 	return files, i.allowBackups(result.values["backup-to"])
 }
 
+// locksOut reports whether the folder has a new secret and CA from "holdfast init --lock-out", and the host has not
+// had its complete installation.
+func (i installation) locksOut() bool {
+	ours, _ := ReadManifest(onHost(i.manifest)) // checkIdentity reports the errors
+	theirs, _ := ReadManifest(filepath.Join(i.folder, i.manifest))
+	return theirs.LockOut != "" && theirs.LockOut != ours.LockOut
+}
+
 // awaitsCluster reports whether the service is a node that has started, but has never been a member of a cluster.
 func (i installation) awaitsCluster() bool {
 	dir := i.settings(i.unit, onHost).dir()
 	return i.isNode() && cli.HoldsNode(dir) && !cli.HoldsMember(dir)
 }
 
-func (i installation) printNextSteps(changed []string) {
-	if len(changed) == 0 {
-		fmt.Println(i.name, "keeps running. Changed files: none.")
-		return
+func listOf(names []string) string { return cmp.Or(strings.Join(names, " "), "none") }
+
+func (i installation) printNextSteps(changed []string, locksOut bool) {
+	fmt.Printf("%s keeps running. Changed files: %s.\n", i.name, listOf(changed))
+	if locksOut {
+		return // init has printed the steps, whose order matters
 	}
-	fmt.Printf("%s keeps running. Changed files: %s.\n", i.name, strings.Join(changed, " "))
 	if slices.Contains(changed, "users.acl") {
 		fmt.Println("Apply the users with ACL LOAD, once all nodes have the file.")
 	}
-	if slices.ContainsFunc(changed, isSettings) {
+	switch {
+	case slices.Equal(changed, []string{nodeService.envFile}):
+		fmt.Println("The node rereads its S3 keys. The file's other variables apply from the next restart:", i.restart)
+	case slices.ContainsFunc(changed, isSettings):
 		fmt.Println("Changed settings apply from the next restart:", i.restart)
 	}
 }

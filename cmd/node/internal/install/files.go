@@ -33,6 +33,7 @@ type file struct {
 	offered, present []byte // the contents in the folder and on the host; present is nil if the host lacks the file
 	record           []byte // the checksums in recordDir; nil unless an earlier version of this folder installed the file
 	isEdited         bool   // whether the file was edited on the host, in which case it is not replaced
+	isDeferred       bool   // whether the file belongs to a later step, in which case it is not touched
 }
 
 type fileSet []file
@@ -71,7 +72,7 @@ func compareFiles(folder string, isUpdate bool) (files fileSet, err error) {
 }
 
 func (f file) changes() bool {
-	return !f.isEdited && (f.present == nil || !bytes.Equal(f.present, f.offered))
+	return !f.isEdited && !f.isDeferred && (f.present == nil || !bytes.Equal(f.present, f.offered))
 }
 
 // changed returns the names of the files that get replaced or created, except for manifests.
@@ -84,10 +85,12 @@ func (files fileSet) changed() (names []string) {
 	return names
 }
 
-// mayHaveNewSettings reports whether the settings may differ from those with which the service has started. That includes a file that
-// was edited on the host, because the edit may be more recent than the start.
+// mayHaveNewSettings reports whether the settings or the first ACL users may differ from those with which the service has started.
+// That includes a file that was edited on the host, because the edit may be more recent than the start.
 func (files fileSet) mayHaveNewSettings() bool {
-	return slices.ContainsFunc(files, func(f file) bool { return isSettings(f.name) && (f.changes() || f.isEdited) })
+	return slices.ContainsFunc(files, func(f file) bool {
+		return (isSettings(f.name) || filepath.Ext(f.name) == ".acl") && (f.changes() || f.isEdited)
+	})
 }
 
 // source returns the path of the contents that the file name will have after the installation: in the folder if it gets
@@ -108,6 +111,7 @@ func (files fileSet) commit(gid int) error {
 	if err := os.MkdirAll(recordDir, 0o700); err != nil {
 		return err
 	}
+	files = slices.DeleteFunc(slices.Clone(files), func(f file) bool { return f.isDeferred })
 	for _, f := range files {
 		if err := f.keepOtherVersion(); err != nil {
 			return err

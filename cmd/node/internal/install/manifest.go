@@ -26,6 +26,8 @@ type Manifest struct {
 	// Changes has the time of each version of the folder, oldest first. With only the latest time, an outdated copy of
 	// init's directory would look current as soon as init ran on it again.
 	Changes []string `json:"changes"`
+	// LockOut is the time at which "holdfast init --lock-out" last replaced the secret and the CA: see step.
+	LockOut string `json:"lockOut,omitempty"`
 }
 
 // Includes reports whether m's folder is the same version as other's, or a later version derived from it.

@@ -105,10 +105,28 @@ func (s service) allowBackups(to string) error {
 	if err := test.Run(); err != nil {
 		return fmt.Errorf("the user holdfast cannot write to %s (%w); it needs that right, and the same uid on all nodes", dir, err)
 	}
-	os.MkdirAll(filepath.Dir(backupsDropIn), 0o755) // the error is ignored, because writing the drop-in then fails too
-	err := atomicfile.Replace(backupsDropIn, func(f *os.File) error {
-		_, err := fmt.Fprintf(f, "# A destination of backups that is missing must not keep the node from serving.\n"+
-			"[Unit]\nAfter=remote-fs.target\n\n[Service]\nReadWritePaths=-%s\n", dir)
+	return writeDropIn(backupsDropIn, "# A destination of backups that is missing must not keep the node from serving.\n"+
+		"[Unit]\nAfter=remote-fs.target\n\n[Service]\nReadWritePaths=-"+dir+"\n")
+}
+
+const groupDropIn = "/etc/systemd/system/holdfast-agent.service.d/socket-group.conf"
+
+// joinGroup makes the agent's service a member of its Unix socket's group through a systemd drop-in, because only a
+// member can give a file to a group. It removes the drop-in if group is empty.
+func (s service) joinGroup(group string) error {
+	if group != "" {
+		return writeDropIn(groupDropIn, "# The agent gives its socket to this group.\n[Service]\nSupplementaryGroups="+group+"\n")
+	}
+	if !exists(groupDropIn) {
+		return nil
+	}
+	return cmp.Or(os.Remove(groupDropIn), systemctl("daemon-reload"))
+}
+
+func writeDropIn(path, text string) error {
+	os.MkdirAll(filepath.Dir(path), 0o755) // the error is ignored, because writing the drop-in then fails too
+	err := atomicfile.Replace(path, func(f *os.File) error {
+		_, err := f.WriteString(text)
 		return cmp.Or(err, f.Chmod(0o644))
 	})
 	return cmp.Or(err, systemctl("daemon-reload"))

@@ -3,10 +3,12 @@ package setup
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
 
+	"holdfast/cmd/node/internal/precheck"
 	"holdfast/fsm"
 	"holdfast/resp"
 )
@@ -22,7 +24,8 @@ func (p *plan) applications() []string { return append([]string{applicationUser}
 // setApplications adds names, the values of --application, to the plan. It drops an application if the operator has
 // deleted both its password file in private/ and its user in the ACL file, whose users are inFile.
 func (p *plan) setApplications(names []string, inFile *fsm.Users, v *vault) error {
-	p.Applications = slices.DeleteFunc(p.Applications, func(name string) bool { return !v.has(passwordFile(name)) && inFile.Get(name) == nil })
+	p.Applications = slices.DeleteFunc(p.Applications, func(name string) bool { return v.lacksUser(name, inFile) })
+	maps.DeleteFunc(p.SocketGroups, func(name, _ string) bool { return !slices.Contains(p.applications(), name) })
 	for _, name := range names {
 		p.Applications = appendOnce(p.Applications, name)
 	}
@@ -35,6 +38,42 @@ func (p *plan) setApplications(names []string, inFile *fsm.Users, v *vault) erro
 		}
 	}
 	return nil
+}
+
+// lacksUser reports whether an ACL user has neither a password file in private/ nor a line in the ACL file.
+func (v *vault) lacksUser(name string, inFile *fsm.Users) bool {
+	return !v.has(passwordFile(name)) && inFile.Get(name) == nil
+}
+
+// agentSocket lies in the directory that the agent's systemd unit provides.
+const agentSocket = "/run/holdfast-agent/agent.sock"
+
+// groupName matches a group's name or id that needs no quotes in a settings file or a systemd unit.
+var groupName = regexp.MustCompile(`^\w[\w.-]{0,31}$`)
+
+// setSocketGroup applies --socket-group to the named applications, or to the built-in one if there are none.
+func (p *plan) setSocketGroup(names []string, group string) error {
+	if group != "" && !groupName.MatchString(group) {
+		return errors.New("--socket-group: want the name or the id of a group on the application's hosts")
+	}
+	if group == precheck.PackagedUser {
+		return errors.New("--socket-group: that group can read the secrets in " + etc + ", so create another one")
+	}
+	if len(names) == 0 {
+		names = []string{applicationUser}
+	}
+	for _, name := range names {
+		p.SocketGroups[name] = group
+	}
+	return nil
+}
+
+// URL returns the address at which an application reaches its agent.
+func (p *plan) URL(application string) string {
+	if p.SocketGroups[application] != "" {
+		return "unix://" + agentSocket
+	}
+	return "redis://127.0.0.1:6379"
 }
 
 // IsConfined reports whether an application's ACL user is restricted to the keys and channels that begin with its name

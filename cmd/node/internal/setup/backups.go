@@ -27,7 +27,7 @@ var (
 
 // backupSettings names the node settings that plan.Backups may contain.
 var backupSettings = []string{"backup-to", "backup-log-every", "backup-key-file", "restore-from",
-	"backup-s3-endpoint", "backup-s3-region", "backup-s3-addressing", "backup-s3-keys-file", "backup-s3-iam"}
+	"backup-s3-endpoint", "backup-s3-region", "backup-s3-addressing", "backup-s3-keys-file", "backup-s3-iam", "backup-s3-sse", "backup-s3-sse-kms-key-id"}
 
 // setBackups updates the plan's backup settings from the flags that this run gives, and keeps the other settings. It
 // copies the key files that the flags name into the vault v, which is the folder of secrets (private/).
@@ -67,7 +67,8 @@ func (p *plan) setBackups(c *Command, v *vault) error {
 // the node's default.
 func (c *Command) backupSettings() map[string]string {
 	settings := map[string]string{"restore-from": c.RestoreFrom, "backup-s3-endpoint": c.BackupS3Endpoint, "backup-s3-region": c.BackupS3Region,
-		"backup-s3-addressing": strings.TrimPrefix(c.BackupS3Addressing, "auto"), "backup-s3-iam": ""}
+		"backup-s3-addressing": strings.TrimPrefix(c.BackupS3Addressing, "auto"), "backup-s3-iam": "",
+		"backup-s3-sse": strings.TrimPrefix(c.BackupS3SSE, "no"), "backup-s3-sse-kms-key-id": c.BackupS3SSEKMSKeyID}
 	maps.DeleteFunc(settings, func(name, value string) bool { return value == "" && !slices.Contains(c.named, name) })
 	if c.BackupTo != "" {
 		settings["backup-to"] = c.BackupTo
@@ -117,7 +118,8 @@ func (p *plan) checkBackups(c *Command) error {
 			"AWS_SECRET_ACCESS_KEY=... for the nodes, or --backup-s3-iam")
 	}
 	access := backups.Access{KeyFile: c.BackupKeyFile, S3: store.S3{KeysFile: c.BackupS3KeysFile,
-		Endpoint: p.Backups["backup-s3-endpoint"], Region: p.Backups["backup-s3-region"], Addressing: p.Backups["backup-s3-addressing"]}}
+		Endpoint: p.Backups["backup-s3-endpoint"], Region: p.Backups["backup-s3-region"], Addressing: p.Backups["backup-s3-addressing"],
+		SSE: p.Backups["backup-s3-sse"], KMSKeyID: p.Backups["backup-s3-sse-kms-key-id"]}}
 	for _, name := range []string{"backup-to", "restore-from"} {
 		location := p.Backups[name]
 		switch {

@@ -36,6 +36,8 @@ type issuer struct {
 	certFile, keyFile string // paths of the operator's own CA, from --ca-cert and --ca-key; may be ""
 	now               time.Time
 	replacesLostKey   bool // set by --rebuild: if the CA's key is lost, create a new CA, and keep the old one in the clients' bundle
+	replacesCA        bool // set by --lock-out: clients get a new CA instead of the old ones
+	mayHaveCA         bool // an interrupted --lock-out may have stored the CA of certFile already
 
 	trusted []*x509.Certificate // the CA certificates that clients trust; the first signs new certificates
 	key     crypto.Signer       // the signing CA's key; nil until it is needed, so that it can be kept offline
@@ -78,7 +80,7 @@ func (i *issuer) findCA() (err error) {
 		// not recover the certificate of an operator's own CA.
 		i.trusted, _ = pemfile.Bundle(i.vault.path(caCertFile))
 		return i.makeCA()
-	case !i.vault.isNew():
+	case !i.vault.isNew() && !i.replacesCA:
 		i.trusted, err = pemfile.Bundle(i.vault.path(caCertFile))
 		if err == nil && given != nil && !given[0].Equal(i.trusted[0]) {
 			return fmt.Errorf("--ca-cert: the cluster's clients trust another CA; to replace it, first put yours at the top of %s",
@@ -93,8 +95,24 @@ func (i *issuer) findCA() (err error) {
 	case given == nil:
 		return i.makeCA()
 	}
+	if i.replacesCA && i.coversPrevious(given) {
+		return errors.New("--ca-cert: a client with this file would still accept the previous certificates; give a CA with another root, or none")
+	}
 	i.trust(given...)
 	return nil
+}
+
+// coversPrevious reports whether a client that trusts bundle accepts what one of the cluster's previous CAs has signed.
+func (i *issuer) coversPrevious(bundle []*x509.Certificate) bool {
+	previous, _ := pemfile.Bundle(i.vault.path(caCertFile)) // a damaged file is simply replaced
+	if i.mayHaveCA && slices.EqualFunc(previous, bundle, (*x509.Certificate).Equal) {
+		return false
+	}
+	return slices.ContainsFunc(previous, func(old *x509.Certificate) bool {
+		return slices.ContainsFunc(bundle, func(ca *x509.Certificate) bool {
+			return bytes.Equal(old.RawSubjectPublicKeyInfo, ca.RawSubjectPublicKeyInfo) || old.CheckSignatureFrom(ca) == nil
+		})
+	})
 }
 
 func (i *issuer) trust(bundle ...*x509.Certificate) {
@@ -159,6 +177,9 @@ func (i *issuer) loadKey() (err error) {
 		return errors.New("new certificates need the CA's private key: give --ca-key, or first run with --rebuild if it is lost")
 	}
 	_, i.key, err = readPair(cmp.Or(i.certFile, i.vault.path(caCertFile)), cmp.Or(i.keyFile, i.vault.path(caKeyFile)))
+	if err != nil && i.keyFile == "" {
+		return fmt.Errorf("new certificates need the private key of the first CA in %s, so give --ca-key: %w", i.vault.path(caCertFile), err)
+	}
 	return err
 }
 

@@ -81,7 +81,7 @@ func (r *report) describeValues(folder, file string, old, now map[string]string)
 // affect records that a host which is already set up needs a new version of a file, and which settings in the file
 // change. It warns of risky changes to the cluster secret and the backup key.
 func (r *report) affect(folder, file string, from, to []byte) {
-	if file == secretFile && from != nil && !acceptEachOther(from, to) {
+	if file == secretFile && from != nil && r.LockOut == nil && !acceptEachOther(from, to) {
 		r.warn("nodes with the old and the new %s refuse each other until all have the new one; the manual shows a rotation without that", file)
 	}
 	if file == backupKeyFile && !bytes.Contains(to, bytes.TrimSpace(from)) {

@@ -23,6 +23,8 @@ type Command struct {
 	CAKey  string   `env:"-" name:"ca-key" help:"Read the CA's private key from this file, which is copied nowhere." placeholder:"FILE"`
 
 	Application []string `env:"-" help:"Add an application, with a folder for its agents and an ACL user for the keys that begin with NAME and a colon." placeholder:"NAME"`
+	SocketGroup string   `env:"-" help:"Let only this group use the agents of the applications in --application, or else of the built-in one: they listen on a Unix socket instead of TCP. An empty value undoes that." placeholder:"NAME|GID"`
+	LockOut     []string `env:"-" help:"Replace every secret that a stolen or retired host had, given the name of its folder: a node, an application, operator, monitoring or private. Each such run makes new secrets." sep:"none" placeholder:"FOLDER"`
 	Rebuild     bool     `env:"-" help:"Rebuild lost files in private/ from the other folders. No folder has the CA's key, so this adds a new CA, unless you give --ca-key."`
 
 	RestoreFrom string `env:"-" group:"Backups" help:"Have nodes without data restore the cluster from these backups, and let --hosts replace all hosts. An empty value removes the setting." placeholder:"PATH|s3://BUCKET/PREFIX"`
@@ -39,7 +41,7 @@ func (*Command) Help() string {
 
     holdfast init --hosts db1,db2,db3 --out shop
 
-Keep the directory, and run the command again to add a host, to schedule backups or to renew the certificates. Such a run changes only what its flags name, and ignores variables. It replaces no secret, and no file that you have edited.`
+Keep the directory, and run the command again to add a host, to schedule backups or to renew the certificates. Such a run changes only what its flags name, and ignores variables. It replaces no file that you have edited, and no secret unless you give --lock-out.`
 }
 
 // ChooseSources discards the flag values that come from environment variables, because the shell may hold another
@@ -57,7 +59,7 @@ func (c *Command) Run() error { return c.run(os.Stdout, time.Now()) }
 // run implements Run, with the report going to out. It builds all files in memory before writing them, so that a
 // validation error changes no file.
 func (c *Command) run(out io.Writer, now time.Time) error {
-	if c.Rebuild && (c.Renew || c.CACert+c.BackupKeyFile != "" || len(c.Hosts)+len(c.Application)+len(c.backupSettings()) > 0) {
+	if c.Rebuild && (c.Renew || c.CACert+c.BackupKeyFile+c.SocketGroup != "" || len(c.Hosts)+len(c.LockOut)+len(c.Application)+len(c.backupSettings()) > 0) {
 		return errors.New("--rebuild takes only --out and --ca-key; make other changes in another run")
 	}
 	v, err := openVault(c.Out, c.Rebuild)
@@ -65,6 +67,9 @@ func (c *Command) run(out io.Writer, now time.Time) error {
 		return err
 	}
 	defer v.close()
+	if len(v.plan.LockingOut) > 0 && len(c.LockOut) == 0 && !c.Rebuild {
+		return fmt.Errorf("a run with --lock-out %s was interrupted; repeat it", strings.Join(v.plan.LockingOut, ","))
+	}
 	d := &deployment{plan: v.plan, Out: c.Out, vault: v}
 	if len(c.ignored) > 0 {
 		d.warn("ignored %s, because a later run changes only what its command line names", strings.Join(c.ignored, ", "))
@@ -100,6 +105,7 @@ func (c *Command) run(out io.Writer, now time.Time) error {
 // apply updates the cluster's plan (its hosts and backup settings), the secrets and the certificates from the flags, in
 // memory only.
 func (c *Command) apply(d *deployment, now time.Time) error {
+	previousHosts := d.Hosts
 	isRelocated, err := d.setHosts(c.Hosts, c.RestoreFrom != "")
 	if err != nil {
 		return err
@@ -117,15 +123,46 @@ func (c *Command) apply(d *deployment, now time.Time) error {
 		// changed backup settings here.
 		d.describeValues("the new folders", nodeSettingsFile, before, d.Backups)
 	}
+	wasInterrupted := len(d.LockingOut) > 0
+	if err := c.lockOut(d, previousHosts, now); err != nil {
+		return fmt.Errorf("--lock-out: %w", err)
+	}
 	if err := d.vault.makeSecrets(c.Application); err != nil {
 		return err
 	}
+	if c.SocketGroup != "" || slices.Contains(c.named, "socket-group") {
+		if err := d.setSocketGroup(c.Application, c.SocketGroup); err != nil {
+			return err
+		}
+	}
 	issuer := issuer{vault: d.vault, certFile: c.CACert, keyFile: c.CAKey, now: now, replacesLostKey: c.Rebuild}
+	issuer.replacesCA = d.LockOut != nil && d.LockOut.CA
+	issuer.mayHaveCA = wasInterrupted
+	if issuer.replacesCA && c.CACert == "" && isOperatorsCertificate(d.vault.path(caCertFile)) {
+		d.warn("a CA from init replaces your own; to use another one of yours, repeat this run with --ca-cert and --ca-key")
+	}
 	err = issuer.certify(d.Hosts, c.Renew)
 	if issuer.key != nil {
 		d.reviewAuthorities(issuer.trusted)
 	}
 	return err
+}
+
+// lockOut replaces the secrets of the folders in --lock-out, and of those that an interrupted run has named.
+func (c *Command) lockOut(d *deployment, previousHosts []host, now time.Time) (err error) {
+	if len(c.LockOut) == 0 {
+		return nil
+	}
+	d.IsRestore = d.IsRestore || c.RestoreFrom != ""
+	d.LockOut, err = d.planLockOut(slices.Concat(d.LockingOut, c.LockOut), previousHosts)
+	if err != nil {
+		return err
+	}
+	d.LockingOut = d.LockOut.Names
+	if d.LockOut.IsStaged() && !d.IsRestore {
+		d.LastLockOut = now.UTC().Format(time.RFC3339Nano)
+	}
+	return d.replaceSecrets()
 }
 
 // deployment holds the state of one run of "holdfast init". The templates use its exported fields and methods by name.

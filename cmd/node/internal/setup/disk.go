@@ -31,6 +31,11 @@ func (d *deployment) write(files map[string][]byte) error {
 	for name, data := range files {
 		d.Pending = appendOnce(d.Pending, name+checksum(data))
 	}
+	if d.LockOut != nil { // the next run has to know if only some secrets were replaced
+		if err := d.vault.savePlan(); err != nil {
+			return err
+		}
+	}
 	if err := d.vault.saveFiles(); err != nil {
 		return err
 	}
@@ -51,6 +56,9 @@ func (d *deployment) write(files map[string][]byte) error {
 		}
 	}
 	d.Pending = nil
+	if d.LockOut != nil {
+		d.LockingOut = nil
+	}
 	return d.vault.savePlan()
 }
 

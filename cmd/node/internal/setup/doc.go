@@ -6,6 +6,7 @@
 //	command                      the flags, and the order of the steps
 //	plan, backups, applications  what the flags of all runs so far have asked for
 //	vault, secrets, rebuild      the original secrets, how they are generated, and how lost ones are recovered
+//	lockout                      which secrets a stolen host had, and their replacement
 //	certificates                 the CA, and the nodes' certificates
 //	folders, manifests           which host gets which files; their texts are in templates/
 //	disk                         writing files without losing manual edits

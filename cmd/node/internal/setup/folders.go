@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"embed"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"text/template"
 
 	"holdfast/cmd/node/internal/flagvalue"
@@ -43,6 +45,7 @@ var templates = template.Must(template.New("").Funcs(template.FuncMap{
 	"word":          flagvalue.ShellWord,
 	"restartNode":   func() string { return install.RestartNode },
 	"moveDataAside": func() string { return moveDataAside },
+	"agentSocket":   func() string { return agentSocket },
 	"restartAgent":  func() string { return install.RestartAgent },
 }).ParseFS(templateFiles, "templates/*"))
 
@@ -53,6 +56,16 @@ type folder struct {
 	manifest string            // file name of the folder's manifest; "" if the folder has no installer
 	rendered []string          // the files that are rendered from the templates of the same names
 	copied   map[string]string // the files copied from private/: maps the name in this folder to the name in private/
+	password string            // the ACL user whose password the templates get; "" for none
+}
+
+// originals returns the names in private/ of all files whose contents reach the folder.
+func (f folder) originals() []string {
+	names := slices.Sorted(maps.Values(f.copied))
+	if f.password != "" {
+		names = append(names, passwordFile(f.password))
+	}
+	return names
 }
 
 func (d *deployment) folders() (folders []folder) {
@@ -68,7 +81,7 @@ func (d *deployment) folders() (folders []folder) {
 }
 
 func (d *deployment) nodeFolder(h host) folder {
-	f := folder{name: h.ID(), host: h, manifest: install.NodeManifest, rendered: []string{nodeSettingsFile, installFile}}
+	f := folder{name: h.ID(), host: h, manifest: install.NodeManifest, rendered: []string{nodeSettingsFile, installFile}, password: defaultUser}
 	f.copied = map[string]string{secretFile: secretFile, usersFile: usersFile, nodeCertFile: certFileOf(h), nodeKeyFile: keyFileOf(h)}
 	if d.BackupSettings()["backup-key-file"] != "" {
 		f.copied[backupKeyFile] = backupKeyFile
@@ -90,13 +103,15 @@ func clientFolder(user string, rendered ...string) folder {
 }
 
 // files returns the contents of all folders, by their paths below --out.
-func (d *deployment) files() (map[string][]byte, error) {
-	password, err := d.vault.password(defaultUser)
-	if err != nil {
-		return nil, err
-	}
-	files := map[string][]byte{".gitignore": []byte("# This directory holds secrets.\n*\n")}
+func (d *deployment) files() (files map[string][]byte, err error) {
+	files = map[string][]byte{".gitignore": []byte("# This directory holds secrets.\n*\n")}
 	for _, f := range d.folders() {
+		var password string
+		if f.password != "" {
+			if password, err = d.vault.password(f.password); err != nil {
+				return nil, err
+			}
+		}
 		for name, original := range f.copied {
 			files[filepath.Join(f.name, name)], err = d.copyOf(original)
 			if err != nil {
@@ -139,7 +154,7 @@ type templateData struct {
 	*plan
 	Host     host
 	User     string // the ACL user, in a client's folder
-	Password string // the default ACL user's password
+	Password string // see folder.password
 }
 
 // plainWord matches a value that needs no quotes in a settings file.

@@ -24,6 +24,7 @@ func withBucket(t *testing.T) string {
 
 func TestReportOfLaterRun(t *testing.T) {
 	keys := fileWith(t, "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=hush2\n")
+	proxy := fileWith(t, "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=hush\nHTTPS_PROXY=http://proxy\n")
 	for name, c := range map[string]struct {
 		command      Command
 		want, absent string // separated by |
@@ -32,7 +33,9 @@ func TestReportOfLaterRun(t *testing.T) {
 		"renewal":     {Command{Renew: true}, "node.crt|a/install.sh", "HOST|restart|ACL|Prometheus"},
 		"host":        {Command{Hosts: []string{"a,b,c,fd00::1"}}, "-> a:17000,b:17000,c:17000,[fd00::1]:16379|'[fd00::1]:'|Prometheus", "restart|listen"},
 		"port":        {Command{Hosts: []string{"a,b,c:7001"}}, "announce: c:7000 -> c:7001 (in c)|-t c 'sudo", "-t a 'sudo"},
-		"keys":        {Command{BackupAccess: cli.BackupAccess{BackupS3KeysFile: keys}}, "AWS_SECRET_ACCESS_KEY: (hidden)|restart", "holdfast.conf:|HOST"},
+		"keys":        {Command{BackupAccess: cli.BackupAccess{BackupS3KeysFile: keys}}, "AWS_SECRET_ACCESS_KEY: (hidden)|a/install.sh", "holdfast.conf:|HOST|restart"},
+		"proxy":       {Command{BackupAccess: cli.BackupAccess{BackupS3KeysFile: proxy}}, "HTTPS_PROXY: (none)|restart", "holdfast.conf:"},
+		"encryption":  {Command{BackupAccess: cli.BackupAccess{BackupS3SSE: "aws:kms", BackupS3SSEKMSKeyID: "alias/shop"}}, "sse: (none) -> aws:kms|key-id: (none) -> alias/shop|restart", "HOST"},
 		"role":        {Command{BackupAccess: cli.BackupAccess{BackupS3IAM: true}}, "iam: (none) -> yes|AWS_ACCESS_KEY_ID: (hidden) -> (none)", "endpoint"},
 		"restore":     {Command{Hosts: []string{"x,y,z"}, RestoreFrom: "s3://bucket", BackupTo: "s3://next"}, "s3://bucket -> s3://next", "member remove"},
 		"AWS":         {Command{named: []string{"backup-s3-endpoint"}}, "endpoint: https://s3.example -> (none)", "backup-to"},
@@ -166,6 +169,7 @@ func TestWrongLaterFlags(t *testing.T) {
 	wantRefusal(t, Command{Out: out, RestoreFrom: "dump.rdb"}, "absolute path")
 	keys := fileWith(t, "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=hush\nHOLDFAST_BACKUP_S3_ENDPOINT=https://other.example\n")
 	wantRefusal(t, Command{Out: out, BackupAccess: cli.BackupAccess{BackupS3KeysFile: keys}}, "backup-s3-endpoint as a flag")
+	wantRefusal(t, Command{Out: out, BackupAccess: cli.BackupAccess{BackupS3SSEKMSKeyID: "alias/shop"}}, "aws:kms")
 	wantRefusal(t, Command{Out: out, Rebuild: true, CAKey: "missing"}, "no such file")
 
 	outdated := contents(t, out)["private/plan.json"]
@@ -223,4 +227,46 @@ func TestDeletedEditIsApplied(t *testing.T) {
 	if said := mustRun(t, Command{Out: out}); !strings.Contains(said, "ACL LOAD") {
 		t.Error(said)
 	}
+}
+
+// A stale original does no harm until a restore on new hosts needs it, so the run that makes it stale warns.
+func TestStaleOriginals(t *testing.T) {
+	out, other := withBucket(t), contents(t, withBucket(t))
+	files := contents(t, out)
+	must(t, os.WriteFile(filepath.Join(out, vaultFolder, caCertFile), []byte(other["private/ca.crt"]+files["private/ca.crt"]), 0o600))
+	must(t, os.WriteFile(filepath.Join(out, "b", backupKeyFile), []byte(other["b/backup.key"]+files["b/backup.key"]), 0o600))
+	if said := mustRun(t, Command{Out: out}); !strings.Contains(said, "need --ca-key") || !strings.Contains(said, "backup.key lacks a key") {
+		t.Error(said)
+	}
+	restore := Command{Out: out, Hosts: []string{"x,y,z"}, RestoreFrom: "s3://bucket"}
+	wantRefusal(t, restore, "give --ca-key")
+	restore.CAKey = fileWith(t, other["private/ca.key"])
+	mustRun(t, restore)
+}
+
+func TestSocketGroup(t *testing.T) {
+	out := withBucket(t)
+	wantSocket := func(application string, want bool) {
+		t.Helper()
+		settings := valuesOf("agent.conf", []byte(contents(t, out)[application+"/agent.conf"]))
+		if got := settings["listen"] == "none" && settings["unix-socket-group"] == "web"; got != want {
+			t.Errorf("%s has %v", application, settings)
+		}
+	}
+	wantRefusal(t, Command{Out: out, SocketGroup: "web\nlisten :1"}, "--socket-group")
+	wantRefusal(t, Command{Out: out, SocketGroup: "holdfast"}, "can read the secrets")
+	said := mustRun(t, Command{Out: out, SocketGroup: "web", Application: []string{"blog", "wiki"}})
+	if strings.Count(said, "unix://"+agentSocket) != 2 || strings.Contains(said, "redis://") || !strings.Contains(said, "restart holdfast-agent") {
+		t.Error(said)
+	}
+	must(t, os.RemoveAll(filepath.Join(out, vaultFolder)))
+	mustRun(t, Command{Out: out, Rebuild: true})
+	if said := mustRun(t, Command{Out: out, Hosts: []string{"a,b,c,d"}}); strings.Contains(said, ".new") {
+		t.Error(said)
+	}
+	wantSocket("blog", true)
+	wantSocket(applicationFolder, false)
+	mustRun(t, Command{Out: out, Application: []string{"blog"}, named: []string{"socket-group"}})
+	wantSocket("blog", false)
+	wantSocket("wiki", true)
 }

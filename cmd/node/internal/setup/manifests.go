@@ -45,7 +45,7 @@ func (d *deployment) addManifests(files map[string][]byte, now time.Time) error 
 }
 
 func (p *plan) manifestOf(f folder) install.Manifest {
-	return install.Manifest{Cluster: p.Cluster, Name: f.name, Changes: p.Versions[f.name]}
+	return install.Manifest{Cluster: p.Cluster, Name: f.name, Changes: p.Versions[f.name], LockOut: p.LastLockOut}
 }
 
 // changedFolders reports, by name, whether each folder of the deployment has changed since the last run of "holdfast

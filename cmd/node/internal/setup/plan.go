@@ -33,7 +33,11 @@ type plan struct {
 	BootstrapExpect int               `json:"founders"`          // the nodes' bootstrap-expect, which adding a host must not change
 	Backups         map[string]string `json:"backups,omitempty"` // the nodes' backup settings, by name
 
-	Applications []string `json:"applications,omitempty"` // applications added with --application, beside the built-in one
+	Applications []string          `json:"applications,omitempty"` // applications added with --application, beside the built-in one
+	SocketGroups map[string]string `json:"socketGroups,omitempty"` // the values of --socket-group, by application
+
+	LastLockOut string   `json:"lockOut,omitempty"`    // see Manifest.LockOut
+	LockingOut  []string `json:"lockingOut,omitempty"` // the folders in --lock-out, until that run has written all files
 
 	Cluster  string              `json:"cluster,omitempty"`  // random id that init gives the cluster: see Manifest.Cluster
 	Versions map[string][]string `json:"versions,omitempty"` // each folder's Manifest.Changes, by folder name

@@ -76,9 +76,7 @@ func (v *vault) lacksOwnPassword(name string) bool {
 func (v *vault) replaceLostPassword(name string) error {
 	v.makeRandom(passwordFile(name))
 	password, err := v.password(name)
-	v.editUser(name, func(line string) string {
-		return aclPassword.ReplaceAllString(line, "") + " #" + checksum([]byte(password))
-	})
+	v.setPassword(name, password)
 	v.plan.Checksums[filepath.Join(name, passwordFile(name))] = checksum(nil) // the file counts as changed, and not just as missing
 	return err
 }
@@ -162,6 +160,10 @@ func (d *deployment) rebuildPlan() (err error) {
 		// the error is ignored, because some folders have no manifest
 		manifest, _ := install.ReadManifest(filepath.Join(d.Out, f.name, f.manifest))
 		d.Cluster = cmp.Or(d.Cluster, manifest.Cluster)
+		d.LastLockOut = max(d.LastLockOut, manifest.LockOut)
+		if agent := d.settingsIn(f.name, "agent.conf"); agent["listen"] == "none" && groupName.MatchString(agent["unix-socket-group"]) {
+			d.SocketGroups[f.name] = agent["unix-socket-group"]
+		}
 		d.Versions[f.name] = manifest.Changes
 	}
 	d.vault.hadPlan = true

@@ -3,6 +3,7 @@ package setup
 import (
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 // from it.
 type report struct {
 	IsNew, IsRestore bool
+	LockOut          *lockOut // nil without --lock-out
 	Changed          []string // the folders that have to be copied to their hosts
 	created          []string // the folders that this run has created
 	Dropped          []string // ids of the nodes that this run has removed
@@ -64,14 +66,23 @@ func (d *deployment) ToInstall() []host {
 	return d.hostsWhere(func(id string) bool { return d.IsRestore || d.HasChanged(id) })
 }
 
+// rereadVariable matches the S3 credentials among the names that valuesOf returns. A node reads them from their file,
+// and the file's other variables from its environment.
+var rereadVariable = regexp.MustCompile(`^variable AWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESSION_TOKEN)$`)
+
 // ToRestart lists the hosts with a changed setting that a node reads only at startup, or none if the run prepares a
 // restore. A change of the setting join does not count, because a member learns of the other members through the
 // cluster.
 func (d *deployment) ToRestart() []host {
 	needsRestart := func(name string) bool {
-		return slices.Contains([]string{s3KeysFile, "announce", "requirepass"}, name) || slices.Contains(backupSettings, name)
+		return strings.HasPrefix(name, "variable ") && !rereadVariable.MatchString(name) ||
+			name == "announce" || name == "requirepass" || slices.Contains(backupSettings, name)
 	}
-	return d.hostsWhere(func(id string) bool { return !d.IsRestore && slices.ContainsFunc(d.affected[id], needsRestart) })
+	hosts := d.hostsWhere(func(id string) bool { return !d.IsRestore && slices.ContainsFunc(d.affected[id], needsRestart) })
+	if d.LockOut != nil {
+		return without(hosts, d.NewNodes())
+	}
+	return hosts
 }
 
 // Agents returns the shell-quoted paths of the applications' folders that have to be installed, by application. With
@@ -88,7 +99,52 @@ func (d *deployment) Agents(isCreated bool) map[string]string {
 }
 
 // Contact returns the node that the commands in the report connect to. It is the oldest host, so it is already running.
-func (d *deployment) Contact() host { return d.Hosts[0] }
+func (d *deployment) Contact() host {
+	if d.LockOut != nil && !d.IsRestore {
+		return d.LockOut.Remaining[0]
+	}
+	return d.Hosts[0]
+}
+
+// installation is the data of the template "nodes".
+type installation struct {
+	*deployment
+	On []host
+}
+
+// On returns the data with which the template "nodes" installs the folders of some hosts.
+func (d *deployment) On(hosts []host) installation { return installation{d, hosts} }
+
+// Rotated lists the ACL users that lose a password in this run.
+func (d *deployment) Rotated() (users []string) {
+	for _, user := range append(d.applications(), monitoringUser, operatorUser) {
+		if d.Affects(passwordFile(user)) {
+			users = append(users, user)
+		}
+	}
+	if d.Affects("requirepass") {
+		users = append(users, defaultUser)
+	}
+	return users
+}
+
+// Kills returns a shell command for each host, which closes the connections of some ACL users at its node.
+func (d *deployment) Kills(hosts []host, users []string) (commands []string) {
+	var words []string
+	for _, user := range users {
+		words = append(words, flagvalue.ShellWord(user))
+	}
+	for _, h := range hosts {
+		commands = append(commands, fmt.Sprintf(`for user in %s; do REDISCLI_AUTH=$(%s) %s CLIENT KILL USER "$user"; done`,
+			strings.Join(words, " "), d.Password(operatorUser), d.redisCLI(h, operatorUser)))
+	}
+	return commands
+}
+
+// Moved lists the applications whose installed agents get another address or group.
+func (d *deployment) Moved() []string {
+	return slices.DeleteFunc(d.applications(), func(name string) bool { return !slices.Contains(d.affected[name], "unix-socket-group") })
+}
 
 // NewPasswords lists the applications' ACL users whose passwords change in this run.
 func (d *deployment) NewPasswords() []string {
@@ -102,9 +158,11 @@ func (d *deployment) Password(user string) string {
 
 // RedisCLI returns the beginning of a redis-cli command line that connects to the cluster as user, without the
 // password.
-func (d *deployment) RedisCLI(user string) string {
+func (d *deployment) RedisCLI(user string) string { return d.redisCLI(d.Contact(), user) }
+
+func (d *deployment) redisCLI(h host, user string) string {
 	ca := d.Path(filepath.Join(operatorFolder, caCertFile))
-	return fmt.Sprintf("redis-cli -e -h %s -p %d --user %s --tls --cacert %s", d.Contact().Name, d.Contact().Port, user, ca)
+	return fmt.Sprintf("redis-cli -e -h %s -p %d --user %s --tls --cacert %s", h.Name, h.Port, user, ca)
 }
 
 // As returns the beginning of a redis-cli command line like RedisCLI, but with the user's password supplied through

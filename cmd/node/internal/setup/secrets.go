@@ -11,6 +11,7 @@ import (
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/fsm"
 	"holdfast/resp"
+	"holdfast/resp/text"
 )
 
 // The names of the ACL users that init sets up. The tools log in as the default user when they are given a node's own
@@ -44,11 +45,9 @@ func (v *vault) makeSecrets(applications []string) error {
 		v.makeRandom(passwordFile(defaultUser))
 	}
 	if !v.has(backupKeyFile) && (v.isNew() || v.plan.Backups["backup-key-file"] == "") {
-		identity, err := age.GenerateX25519Identity()
-		if err != nil {
+		if err := v.addBackupKey(); err != nil {
 			return err
 		}
-		v.put(backupKeyFile, fmt.Appendln(nil, identity))
 	}
 	secrets, err := v.get(secretFile)
 	if err != nil {
@@ -57,7 +56,27 @@ func (v *vault) makeSecrets(applications []string) error {
 	if _, err := cli.ParseSecrets(secrets); err != nil {
 		return fmt.Errorf("%s: %w", v.path(secretFile), err)
 	}
-	return v.makeUsers(applications)
+	if err := v.makeUsers(applications); err != nil {
+		return err
+	}
+	return v.updateDefaultUser()
+}
+
+// addBackupKey generates the key that encrypts new backups. Any earlier keys stay below it, for the older backups.
+func (v *vault) addBackupKey() (err error) {
+	var earlier []byte
+	if v.has(backupKeyFile) || !v.isNew() && v.plan.Backups["backup-key-file"] != "" {
+		if earlier, err = v.get(backupKeyFile); err != nil {
+			return err
+		}
+	}
+	plain, err := text.Decode(earlier)
+	if err != nil {
+		return fmt.Errorf("%s: %w", v.path(backupKeyFile), err)
+	}
+	identity, err := age.GenerateX25519Identity()
+	v.put(backupKeyFile, fmt.Appendf(nil, "%v\n%s", identity, plain))
+	return err
 }
 
 func (v *vault) makeRandom(name string) {
@@ -102,6 +121,7 @@ func (v *vault) makeUsers(applications []string) error {
 			err = v.addUser(u)
 		case v.lacksOwnPassword(u.name) && inFile.Get(u.name) != nil:
 			err = v.replaceLostPassword(u.name)
+		case v.unsaved[passwordFile(u.name)] != nil && inFile.Get(u.name) != nil: // this run has replaced it in both files
 		default:
 			err = v.checkUser(u.name, inFile.Get(u.name))
 		}
@@ -121,6 +141,32 @@ func (v *vault) addUser(u user) error {
 	v.makeRandom(passwordFile(u.name))
 	password, err := v.password(u.name)
 	v.put(usersFile, fmt.Appendf(v.usersText(), "user %s on #%s %s\n", u.name, checksum([]byte(password)), u.rights))
+	return err
+}
+
+// setPassword makes password the only one on a user's line in users.acl, if there is such a line.
+func (v *vault) setPassword(name, password string) {
+	v.editUser(name, func(line string) string {
+		return aclPassword.ReplaceAllString(line, "") + " #" + checksum([]byte(password))
+	})
+}
+
+// defaultUserComment marks the line of the user default in users.acl as generated.
+const defaultUserComment = "# holdfast init gives the user default the password in default.password.\n"
+
+// addDefaultUser gives the user default a line in users.acl, whose password updateDefaultUser sets. Without such a line,
+// ACL LOAD brings back the password with which a node has started, so a leaked one would be valid until all nodes have
+// restarted.
+func (v *vault) addDefaultUser() {
+	v.put(usersFile, fmt.Appendf(v.usersText(), "%suser %s on ~* &* +@all\n", defaultUserComment, defaultUser))
+}
+
+func (v *vault) updateDefaultUser() error {
+	if !strings.Contains(string(v.usersText()), defaultUserComment) {
+		return nil
+	}
+	password, err := v.password(defaultUser)
+	v.setPassword(defaultUser, password)
 	return err
 }
 

@@ -36,6 +36,7 @@ type vault struct {
 	hadPlan   bool
 	isRebuilt bool              // whether this run has --rebuild
 	unsaved   map[string][]byte // contents that are not yet written to disk, by file name
+	removed   []string          // names of the files that are to be deleted, unless unsaved has new contents
 }
 
 // openVault locks the folder private/ below the directory out, and reads the plan (hosts and settings) that the
@@ -45,7 +46,7 @@ func openVault(out string, isRebuilt bool) (*vault, error) {
 		return nil, errors.New("--out: want a directory")
 	}
 	v := &vault{dir: filepath.Join(out, vaultFolder), isRebuilt: isRebuilt, unsaved: map[string][]byte{}}
-	v.plan = &plan{Backups: map[string]string{}, Versions: map[string][]string{}, Checksums: map[string]string{}}
+	v.plan = &plan{Backups: map[string]string{}, Versions: map[string][]string{}, Checksums: map[string]string{}, SocketGroups: map[string]string{}}
 	entries, _ := os.ReadDir(out) // the error is ignored, because the MkdirAll below reports what is wrong
 	if isRebuilt && len(entries) == 0 {
 		return nil, fmt.Errorf("--out: %s is missing or empty; --rebuild needs the directory with the cluster's remaining folders", out)
@@ -96,7 +97,9 @@ func (v *vault) isNew() bool { return !v.hadPlan }
 
 func (v *vault) path(name string) string { return filepath.Join(v.dir, name) }
 
-func (v *vault) has(name string) bool { return v.unsaved[name] != nil || exists(v.path(name)) }
+func (v *vault) has(name string) bool {
+	return v.unsaved[name] != nil || exists(v.path(name)) && !slices.Contains(v.removed, name)
+}
 
 func (v *vault) put(name string, data []byte) { v.unsaved[name] = data }
 
@@ -164,7 +167,17 @@ func readText(path string) (plain []byte, err error) {
 }
 
 func (v *vault) saveFiles() error {
-	for _, name := range slices.Sorted(maps.Keys(v.unsaved)) {
+	names := slices.Sorted(maps.Keys(v.unsaved))
+	if i := slices.Index(names, loginsFile); i >= 0 { // it has the passwords that the other files are about to lose
+		names[0], names[i] = names[i], names[0]
+	}
+	for _, name := range v.removed {
+		if err := os.Remove(v.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	v.removed = nil
+	for _, name := range names {
 		if err := writeFile(v.path(name), v.unsaved[name]); err != nil {
 			return err
 		}

@@ -1,8 +1,10 @@
 package setup
 
 import (
+	"bytes"
 	"crypto/x509"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"time"
 
@@ -24,11 +26,34 @@ func (d *deployment) review(now time.Time) {
 		}
 	}
 	d.reviewApplications()
+	d.reviewOriginals()
+	if d.LockOut != nil {
+		d.reviewLockOut()
+	}
 	if from := d.Backups["restore-from"]; from != "" && from != d.Backups["backup-to"] {
 		d.warn("restore-from names %s, which gets no new backups, so losing all disks would restore old data; "+
 			"once the restore is done, give --restore-from ''", from)
 	}
 }
+
+// reviewOriginals warns of files in private/ that the running cluster does not use, but that would fail a restore on new
+// hosts.
+func (d *deployment) reviewOriginals() {
+	v := d.vault
+	if _, _, err := readPair(v.path(caCertFile), v.path(caKeyFile)); err != nil && v.has(caKeyFile) {
+		d.warn("%s is not the key of the first CA in %s, so new hosts need --ca-key, even in a restore; "+
+			"replace that file with the right key, or delete it and keep the key elsewhere", v.path(caKeyFile), caCertFile)
+	}
+	original, _ := readText(v.path(backupKeyFile))
+	for _, h := range d.Hosts {
+		copied, _ := readText(filepath.Join(d.Out, h.ID(), backupKeyFile))
+		if slices.ContainsFunc(ageKey.FindAll(copied, -1), func(key []byte) bool { return !bytes.Contains(original, key) }) {
+			d.warn("%s lacks a key that a node's folder has, so new hosts could not restore its backups; add it there", v.path(backupKeyFile))
+		}
+	}
+}
+
+var ageKey = regexp.MustCompile(`AGE-SECRET-KEY-\S+`)
 
 // warnOfEdit is called with the path of a generated file that the operator has edited. It warns if the file is in a
 // node's folder and this run adds a node, whose folder probably needs the same edit.

@@ -53,6 +53,8 @@ func (r *memberRemove) Run(m *memberCommand) error {
 		return err
 	}
 	fmt.Println(terminalSafe(r.ID), "is removed; drop it from --join of the other nodes")
+	fmt.Println("Its host still has the cluster's secret and the password of the user default. Unless you wipe it, " +
+		"replace those with holdfast init --lock-out: see docs/operate/stolen-host.md")
 	return nil
 }
 
