@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"holdfast/fsm/internal/rdbenc"
+	"holdfast/internal/keytext"
 )
 
 func (h *hash) rdbType() byte {
@@ -116,7 +117,7 @@ func loadHashListpackPre(r *rdbReader) (value, error) {
 	err := r.PackedGroups(3, rdbenc.UnpackListpack, func(field [][]byte) error {
 		deadline, ok := ParseInt(field[2])
 		if !ok {
-			return fmt.Errorf("field %q has invalid deadline %q", field[0], field[2])
+			return fmt.Errorf("field %q has invalid deadline %q", keytext.Words(string(field[0])), field[2])
 		}
 		return b.add(hashField{name: field[0], value: field[1], deadline: Millis(deadline)})
 	})
@@ -171,10 +172,10 @@ func newHashBuilder() *hashBuilder { return &hashBuilder{newHash()} }
 // add adds a copy of a field. It rejects a duplicate name and a deadline that is out of range.
 func (b *hashBuilder) add(f hashField) error {
 	if f.deadline < 0 || f.deadline > maxFieldDeadline {
-		return fmt.Errorf("field %q has invalid deadline %d", f.name, f.deadline)
+		return fmt.Errorf("field %q has invalid deadline %d", keytext.Words(string(f.name)), f.deadline)
 	}
 	if _, twice := b.h.set(f); twice {
-		return fmt.Errorf("duplicate field %q", f.name)
+		return fmt.Errorf("duplicate field %q", keytext.Words(string(f.name)))
 	}
 	return nil
 }

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"unicode"
 
 	"holdfast/fsm/session"
+	"holdfast/internal/keytext"
 )
 
 // MemoryKind is a class of keys in a MemoryShare.
@@ -110,24 +110,12 @@ func (m *Machine) shareOf(db int, s *slot) MemoryShare {
 // namespaceOf returns a copy of a key's name up to its first colon after the first byte, or "" if that part is missing
 // or could be a session id.
 func namespaceOf(key string) string {
-	const shorterThanIDs, longest = 16, 64
 	if len(key) < 2 {
 		return ""
 	}
-	colon := strings.IndexByte(key[1:min(len(key), longest)], ':')
-	namespace := key[:colon+2]
-	if colon < 0 || len(namespace) > shorterThanIDs && !isMadeOfWords(namespace) {
+	colon := strings.IndexByte(key[1:], ':')
+	if colon < 0 || keytext.Prefix(key[:colon+2]) != key[:colon+2] {
 		return ""
 	}
-	return strings.Clone(namespace)
-}
-
-// isMadeOfWords reports whether a name has no digit, has letters of only one case, and has no run of letters that is
-// longer than a word. A random id is practically never like that.
-func isMadeOfWords(name string) bool {
-	const longestWord = 15
-	words := strings.FieldsFunc(name, func(r rune) bool { return !unicode.IsLetter(r) })
-	hasOneCase := name == strings.ToLower(name) || name == strings.ToUpper(name)
-	isLong := func(word string) bool { return len(word) > longestWord }
-	return hasOneCase && !strings.ContainsAny(name, "0123456789") && !slices.ContainsFunc(words, isLong)
+	return strings.Clone(key[:colon+2])
 }

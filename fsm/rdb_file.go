@@ -9,6 +9,7 @@ import (
 	"math"
 
 	"holdfast/fsm/internal/rdbenc"
+	"holdfast/internal/keytext"
 )
 
 // rdbReader reads keys and values from an RDB file or a DUMP payload.
@@ -189,7 +190,7 @@ func (r *rdbReader) key(kind byte, k *rdbKey, visit rdbVisitor) (err error) {
 		err = visit.key(*k)
 	}
 	if err != nil {
-		return fmt.Errorf("key %q: %w", k.key, err)
+		return fmt.Errorf("key %s: %w", keytext.Of(string(k.key)), err)
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"holdfast/fsm/internal/rdbenc"
+	"holdfast/internal/keytext"
 )
 
 func (s *set) rdbType() byte { return rdbSet }
@@ -47,7 +48,7 @@ func loadSetOf(unpack rdbenc.Unpacker) func(r *rdbReader) (value, error) {
 // addOnce adds a member read from RDB data, and returns an error if it is a duplicate.
 func (s *set) addOnce(m []byte) error {
 	if !s.add(m) {
-		return fmt.Errorf("duplicate member %q", m)
+		return fmt.Errorf("duplicate member %q", keytext.Words(string(m)))
 	}
 	return nil
 }

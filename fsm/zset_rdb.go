@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"holdfast/fsm/internal/rdbenc"
+	"holdfast/internal/keytext"
 )
 
 // writeRDB writes the members in order, each with its score as a double.
@@ -39,7 +40,7 @@ func (r *rdbReader) zset(score func(*rdbReader) (float64, error)) (value, error)
 			return nil, err
 		}
 		if math.IsNaN(score) {
-			return nil, fmt.Errorf("member %q: the score is not a number", member)
+			return nil, fmt.Errorf("member %q: the score is not a number", keytext.Words(string(member)))
 		}
 		items = append(items, scored{score, string(member)})
 	}
@@ -58,7 +59,7 @@ func loadZsetOf(unpack rdbenc.Unpacker) func(r *rdbReader) (value, error) {
 		err := r.PackedGroups(2, unpack, func(pair [][]byte) error {
 			score, ok := strtod(string(pair[1]))
 			if !ok {
-				return fmt.Errorf("member %q has invalid score %q", pair[0], pair[1])
+				return fmt.Errorf("member %q has invalid score %q", keytext.Words(string(pair[0])), pair[1])
 			}
 			member := string(pair[0])
 			if _, there := z.score(member); there {

@@ -3,11 +3,13 @@ package resp
 import (
 	"bytes"
 	"maps"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/keytext"
 	"holdfast/internal/routes"
 )
 
@@ -111,6 +113,9 @@ func (s *stats) countError(reply fsm.Reply, n int64) {
 	defer s.mu.Unlock()
 	if s.errors == nil {
 		s.errors = make(map[string]int64)
+	}
+	if _, known := s.errors[string(code)]; !known && strings.Contains(keytext.Words(string(code)), keytext.Hidden) {
+		code = []byte("ERR") // a script's error may begin with a key, and every client can read the counts
 	}
 	// This server has a few dozen error codes, but scripts can make up more, so limit how many are counted.
 	if _, known := s.errors[string(code)]; known || len(s.errors) < 128 {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"holdfast/fsm/session/scan"
+	"holdfast/internal/keytext"
 )
 
 // family identifies keys with the same framework, the same head (see headOf) and the same length. They can differ only
@@ -61,6 +62,9 @@ func (s *surveyor) sortByPrefix(samples []Sample) []*application {
 	slices.SortStableFunc(order, func(a, b family) int { return cmp.Compare(b.Name, a.Name) }) // those with a signature first
 	for _, kin := range filter(order, func(kin family) bool { return kin.Name != "" || len(s.Holdings(families[kin], s.Users)) > 0 }) {
 		length, isClear := kin.prefixLength(families[kin])
+		if start, found := idWithin(families[kin], length); found {
+			length, isClear = start, false
+		}
 		for _, sample := range families[kin] {
 			prefix := longest(known, func(prefix string) bool {
 				return s.isPrefixOf(kin, sample.Key, prefix, counts[kin.framework], isClear && length > len(prefix))
@@ -163,6 +167,28 @@ func (f family) prefixLength(members []Sample) (length int, isClear bool) {
 		return len(f.head), false
 	}
 	return length, true
+}
+
+// idWithin returns the offset of a part of the keys' prefix, which has the given length, that may itself be the session id,
+// as in sess:ID:data. Such a part is a name, like a tenant's, only if several random ids follow the same prefix.
+func idWithin(members []Sample, length int) (start int, found bool) {
+	followers := map[string]int{}
+	for _, s := range members {
+		if looksRandom(s.Key[length:]) {
+			followers[s.Key[:length]]++
+		}
+	}
+	for _, s := range members {
+		start = 0
+		for part := range strings.SplitAfterSeq(s.Key[:length], ":") {
+			isRandom := len(strings.TrimSuffix(part, ":")) >= minShapeLength && keytext.Words(part) != part
+			if isRandom && followers[s.Key[:length]] < 2 {
+				return start, true
+			}
+			start += len(part)
+		}
+	}
+	return 0, false
 }
 
 const (

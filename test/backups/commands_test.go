@@ -40,6 +40,7 @@ func holdfast(env []string, args ...string) (string, error) {
 func wantOutput(t *testing.T, succeeds bool, args []string, wants ...string) {
 	t.Helper()
 	out, err := holdfast([]string{}, args...)
+	suite.RefuseMarkedIDs(t, out, args...)
 	for _, want := range wants {
 		if (err == nil) != succeeds || !strings.Contains(out, want) {
 			t.Fatalf("%v: %v; want %q in\n%s", args, err, want, out)

@@ -24,6 +24,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"holdfast/cmd/node/transfer"
+	"holdfast/internal/keytext"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
@@ -69,6 +70,7 @@ func holdfast(t *testing.T, args ...string) (stdout, stderr string, status int) 
 	if err := command.Run(); err != nil && !errors.As(err, &exit) {
 		t.Fatal(err)
 	}
+	suite.RefuseMarkedIDs(t, out.String()+errs.String(), args...)
 	return out.String(), errs.String(), command.ProcessState.ExitCode()
 }
 
@@ -147,7 +149,7 @@ func importsAs(t *testing.T, args []string, says, broken string, logins []login,
 	out, errs, status := holdfast(t, args...)
 	named := []string{"of 4 keys failed"}
 	if broken != "" {
-		named = []string{"of 5 keys failed", "left out: " + broken + ": unreadable: unexpected EOF\n"}
+		named = []string{"of 5 keys failed", "left out: " + keytext.Of(broken) + ": unreadable: unexpected EOF\n"}
 	}
 	for _, l := range logins {
 		if l.Source == source && l.Encrypted {

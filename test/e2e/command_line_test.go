@@ -21,6 +21,7 @@ func printed(t *testing.T, args ...string) (out string, succeeded bool) {
 	command := exec.CommandContext(ctx, suite.Binary, args...)
 	command.Env, command.Dir = harness.Environment(), t.TempDir()
 	text, err := command.CombinedOutput()
+	suite.RefuseMarkedIDs(t, string(text), args...)
 	return string(text), err == nil
 }
 

@@ -102,6 +102,7 @@ func (s target) imports(status int, args []string, wants ...string) map[string]i
 	command := exec.CommandContext(s.t.Context(), suite.Binary, append([]string{"import"}, args...)...)
 	command.Env = append(os.Environ(), "HOLDFAST_TO="+s.Addr)
 	out, _ := command.CombinedOutput()
+	suite.RefuseMarkedIDs(s.t, string(out), args...)
 	for _, want := range append(wants, "") {
 		if got := command.ProcessState.ExitCode(); got != status || !strings.Contains(string(out), want) {
 			s.t.Fatalf("%v: status %d, want %d and %q in\n%s", args, got, status, want, out)

@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/keytext"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 )
@@ -36,6 +37,7 @@ func liveCopy(t *testing.T, status int, args []string, want ...string) string {
 	command := exec.CommandContext(ctx, suite.Binary, append([]string{"import", "redis"}, args...)...)
 	printed, _ := command.CombinedOutput()
 	out := string(printed)
+	suite.RefuseMarkedIDs(t, out, args...)
 	if command.ProcessState.ExitCode() != status || strings.Contains(out, "hunter2") ||
 		slices.ContainsFunc(want, func(text string) bool { return !strings.Contains(out, text) }) {
 		t.Fatalf("%q: %v, want status %d and %q:\n%.3000s", args, command.ProcessState, status, want, out)
@@ -169,7 +171,7 @@ func TestImportRedisToOlder(t *testing.T) {
 
 	runLines(t, ours, "HSET timed a 1;HPEXPIREAT timed "+farAway+" FIELDS 1 a;SET plain v")
 	runLines(t, old, "FLUSHALL")
-	liveCopy(t, 1, between(ours, old), `failed: "timed" in database 0: target: ERR unknown command 'HPEXPIREAT'`, "1 taken")
+	liveCopy(t, 1, between(ours, old, "--show-keys"), `failed: "timed" in database 0: target: ERR unknown command 'HPEXPIREAT'`, "1 taken")
 	wantReply(t, old, "KEYS *", "[plain]")
 }
 
@@ -330,7 +332,7 @@ func TestImportRedisLargeKeys(t *testing.T) {
 	copied()
 
 	suite.MustDo(t, redis, "HSET", "wide", "f", strings.Repeat("x", 3<<20))
-	liveCopy(t, 1, between(redis, ours), `"wide"`, "proto-max-bulk-len")
+	liveCopy(t, 1, between(redis, ours, "--show-keys"), `"wide"`, "proto-max-bulk-len")
 	wantReply(t, ours, "KEYS *", "[queue]")
 }
 
@@ -366,7 +368,7 @@ func TestImportRedisMirror(t *testing.T) {
 	mirror := []string{"--to", ours.Addr, "--mirror", "--prefix", "[a]", "--match", "sess:*"}
 	unchanged := func() { t.Helper(); wantReply(t, ours, "DBSIZE", 5) }
 
-	liveCopy(t, 0, append([]string{redis.Addr, "--dry-run"}, mirror...), `would be removed: "sess:ended"`, "1 would be removed")
+	liveCopy(t, 0, append([]string{redis.Addr, "--dry-run"}, mirror...), "would be removed: "+keytext.Of("sess:ended"), "1 would be removed")
 	wantReply(t, ours, "GET [a]sess:kept", 0)
 	unchanged()
 	liveCopy(t, 1, append([]string{"narrow:" + liveSecret + "@" + redis.Addr}, mirror...), "NOPERM", "0 removed")
@@ -391,7 +393,7 @@ func TestImportRedisVerify(t *testing.T) {
 	runLines(t, ours, "DEL sess:1;SET new v;INCR counter;DEL set;SET set v;PERSIST sess:2;EXPIRE sess:3 600;LSET large-list 4000 x;"+
 		"LMOVE list list LEFT RIGHT;SREM large-set m1;ZINCRBY zset 1e-9 a;XACK stream g 3-1;HEXPIRE hash 600 FIELDS 1 a")
 	before := suite.MustDo(t, ours, "DEBUG", "DIGEST")
-	liveCopy(t, 1, between(redis, ours, "--verify"), "12 of 1525", `only at the source: "sess:1"`, `only at the target: "new"`,
+	liveCopy(t, 1, between(redis, ours, "--verify", "--show-keys"), "12 of 1525", `only at the source: "sess:1"`, `only at the target: "new"`,
 		`"counter" in database 0: value`, `"set" in database 0: type set at the source, string at the target`, "never at the target",
 		`"sess:3" in database 0: deadline`, `"large-list"`, `"list"`, `"large-set"`, `"zset"`, `"stream"`, "deadlines of fields")
 	wantReply(t, ours, "DEBUG DIGEST", before)

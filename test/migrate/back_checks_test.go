@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/internal/keytext"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 )
@@ -34,7 +35,7 @@ func TestBackInspectsSource(t *testing.T) {
 	old.says("ACL SETUSER app -@set", "OK")
 	obstacle("OBSTACLE  permissions", "+sadd +sismember")
 	old.says("ACL SETUSER app +@all resetkeys ~app:* ~holdfast:move*", "OK")
-	obstacle("OBSTACLE  types", `"other"`, "NOPERM")
+	obstacle("OBSTACLE  types", keytext.Of("other"), "NOPERM")
 	old.says("ACL SETUSER app ~*", "OK")
 	c.says("SELECT 7", "OK", "SET k x", "OK")
 	obstacle("database 7", "databases must be at least 8")

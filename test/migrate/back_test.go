@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/keytext"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/wait"
 )
@@ -225,7 +226,7 @@ func TestLostSource(t *testing.T) {
 	c.soon("SET b x", "OK")
 	s.migrate("start").succeeds()
 	s.restart(s.redis)
-	refusals("restarted or failed over", `1 key, which this would delete: "b"`)
+	refusals("restarted or failed over", "1 key, which this would delete: "+keytext.Of("b"))
 
 	os.Remove(filepath.Join(s.redis.Dir, "dump.rdb"))
 	s.restart(s.redis)

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"holdfast/internal/keytext"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/need"
 )
@@ -21,7 +22,7 @@ func TestImportRefusesFirst(t *testing.T) {
 
 	old.says("MOVE k 1", "1", "SELECT 1", "OK", "SETRANGE long 2000000 x", "2000001", "SAVE", "OK")
 	node.says("CONFIG SET proto-max-bulk-len 1mb", "OK")
-	s.holdfast("import", "rdb", dump, "--to", s.clusterURL()).fails(`"long" is too long`, "--skip-unknown")
+	s.holdfast("import", "rdb", dump, "--to", s.clusterURL()).fails(keytext.Of("long")+" is too long", "--skip-unknown")
 
 	old.says("SETRANGE a 20000000 x", "20000001", "SETRANGE b 20000000 x", "20000001", "SAVE", "OK")
 	node.says("CONFIG SET proto-max-bulk-len 32mb maxmemory 32mb", "OK")
@@ -68,7 +69,7 @@ func TestImportMiscountedStream(t *testing.T) {
 			t.Errorf("XLEN: got %v, want 5", length)
 		}
 	})
-	s.holdfast("import", "rdb", dump, "--to", s.clusterURL()).succeeds("1 taken", `a wrong length for these streams, which were imported with all their entries: "s"`)
+	s.holdfast("import", "rdb", dump, "--to", s.clusterURL()).succeeds("1 taken", "a wrong length for these streams, which were imported with all their entries: "+keytext.Of("s"))
 	s.dial(s.cluster.Nodes[0]).says("XLEN s", "2", "XRANGE s - +", "[[7-7 [f v]] [9-9 [f w]]]")
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/keytext"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/wait"
 )
@@ -54,7 +55,7 @@ func TestMigrateLostChangedSet(t *testing.T) {
 	c.says("INCR marked", "1")
 	release()
 	switching.fails("gave up", "evicted")
-	s.migrate("switch").fails("changed without an agent", `"lost"`)
+	s.migrate("switch").fails("changed without an agent", keytext.Of("lost"))
 	s.migrate("start").succeeds()
 
 	switching, _ = s.stall(inHold, "switch", "--hold", "1m")
@@ -80,7 +81,7 @@ func TestMigrateRefusalsAndAbort(t *testing.T) {
 
 	s.migrate("start").succeeds("Copied 2 keys")
 	old.says("INCR k", "2")
-	s.migrate("switch").fails("changed without an agent", `"k"`)
+	s.migrate("switch").fails("changed without an agent", keytext.Of("k"))
 	s.migrate("switch").fails("write to the source without an agent", "incr")
 	c.says("FLUSHDB", "-ERR 'flushdb' is refused")
 

@@ -1,15 +1,21 @@
 package migrate
 
-import "testing"
+import (
+	"testing"
+
+	"holdfast/internal/keytext"
+	"holdfast/test/internal/suite"
+)
 
 // A writer without an agent, such as a cron job, may be quiet when the operator tries again. The refusal stands all the same.
 func TestSwitchRemembersWriters(t *testing.T) {
 	s := newPlainStage(t)
 	job := s.dial(s.redis)
 	s.migrate("start").succeeds()
-	job.says("SET k 1", "OK", "PING", "PONG")
-	s.migrate("switch", "--hold", "1m").fails("changed without an agent")
-	s.migrate("switch", "--hold", "1m").fails("an earlier switch", `"k"`, "holdfast migrate start", "--force")
+	key := "sess:" + suite.MarkedID()
+	job.says("SET "+key+" 1", "OK", "PING", "PONG")
+	s.migrate("switch", "--hold", "1m", "--show-keys").fails("changed without an agent", key)
+	s.migrate("switch", "--hold", "1m").fails("an earlier switch", keytext.Of(key), "holdfast migrate start", "--force")
 
 	s.migrate("start").succeeds()
 	job.says("DEL nothing", "0")
@@ -28,10 +34,11 @@ func TestBackRemembersWriters(t *testing.T) {
 	s.switchOver()
 	c.says("SET k stale-probe", "OK")
 	back, release := s.stall(inCopyBack, "back", "--hold", "1m")
-	job.says("SET report x", "OK", "PING", "PONG")
+	key := "report:" + suite.MarkedID()
+	job.says("SET "+key+" x", "OK", "PING", "PONG")
 	release()
-	back.fails("changed at the source", `"report"`)
-	s.migrate("status").fails("an earlier rollback", `"report"`)
+	back.fails("changed at the source", keytext.Of(key))
+	s.migrate("status").fails("an earlier rollback", keytext.Of(key))
 	s.migrate("back", "--hold", "1m").fails("an earlier rollback", "--discard")
 	s.goBack("--discard")
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/internal/keytext"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/need"
 	"holdfast/test/kit/wait"
@@ -58,7 +59,7 @@ func TestRedis8Types(t *testing.T) {
 	old := s.dial(s.redis)
 	old.says("XADD s 1-1 f v", "1-1", "XGROUP CREATE s g 0", "OK", "XREADGROUP GROUP g c STREAMS s >", "[[s [[1-1 [f v]]]]]", "XNACK s g FAIL IDS 1 1-1", "1",
 		"ARSET array 0 x", "1")
-	s.migrate("check").fails("OBSTACLE  types", `"array"`)
+	s.migrate("check").fails("OBSTACLE  types", keytext.Of("array"))
 	s.holdfast("import", "redis", s.from[0], "--to", s.clusterURL()).fails("nothing was written", "--skip-unknown")
 	old.says("DEL array", "1", "PING", "PONG")
 	s.switchOver()
@@ -111,7 +112,7 @@ func TestSentinelSource(t *testing.T) {
 	c.soon("GET n", "1")
 	c.says("INCR n", "2")
 	s.dial(replica).says("GET n", "2")
-	s.migrate("switch", "--hold", "1m", "--force").succeeds(`"replicated"`, "Switched")
+	s.migrate("switch", "--hold", "1m", "--force").succeeds(keytext.Of("replicated"), "Switched")
 	c.says("INCR n", "3", "EXISTS out", "0")
 	subscriber.says("SUBSCRIBE news", "[subscribe news 1]")
 	s.goBack()
@@ -166,5 +167,5 @@ func TestBusyLargeKey(t *testing.T) {
 	c.says("ZINCRBY ranking 1 1", "2")
 	s.setTrap([]string{"\r\nZSCAN\r\n"})
 	release()
-	switching.fails("gave up", `"ranking" of length 150000`)
+	switching.fails("gave up", keytext.Of("ranking")+" of length 150000")
 }

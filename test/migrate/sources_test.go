@@ -13,6 +13,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
+	"holdfast/internal/keytext"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/wait"
@@ -35,7 +36,7 @@ func TestCheck(t *testing.T) {
 	old.says("ACL SETUSER app on >pw ~app:* +@all", "OK")
 	obstacle("needs the keys holdfast:move*")
 	old.says("ACL SETUSER app ~holdfast:move*", "OK")
-	obstacle("OBSTACLE  types", `"other"`, "NOPERM")
+	obstacle("OBSTACLE  types", keytext.Of("other"), "NOPERM")
 	old.says("ACL SETUSER app ~* -@set", "OK")
 	obstacle("OBSTACLE  permissions", "+sadd +sismember +sscan")
 	old.says("ACL SETUSER app +@all -@transaction", "OK")
@@ -132,7 +133,7 @@ func TestSharedSource(t *testing.T) {
 	forgotten.says("SELECT 4", "OK")
 	wait.For(t, func() error { // idle times count in seconds
 		forgotten.says("SET k 7", "OK", "PING", "PONG")
-		if out := s.migrate("status").result(); !strings.Contains(out, `read or written 1 key: "k"`) {
+		if out := s.migrate("status").result(); !strings.Contains(out, "read or written 1 key: "+keytext.Of("k")) {
 			return fmt.Errorf("status says %s", out)
 		}
 		return nil

@@ -277,6 +277,7 @@ func (c *command) result() string {
 	if strings.Contains(c.out.String(), sourcePassword) {
 		c.t.Errorf("the output has the password:\n%s", &c.out)
 	}
+	suite.RefuseMarkedIDs(c.t, c.out.String(), c.Args...)
 	return c.out.String()
 }
 

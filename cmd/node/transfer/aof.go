@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/keytext"
 )
 
 // aof replays Redis append-only files into an in-memory keyspace, as redis-server does when it starts.
@@ -85,7 +86,7 @@ func (a *aof) replay(in *input, last bool) error {
 		}
 		for _, command := range run {
 			if err := a.run(command, in.name); err != nil {
-				return fmt.Errorf("byte %d: %.40q: %w; %s", command.at, command.args[0], err, useDump)
+				return fmt.Errorf("byte %d: %.40q: %s; %s", command.at, command.args[0], keytext.InError(err.Error()), useDump)
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"holdfast/fsm"
+	"holdfast/internal/keytext"
 )
 
 // maxArgument is the maximum length of a string in Redis, in bytes.
@@ -79,7 +80,7 @@ func readLength(in *bufio.Reader, marker byte) (int, error) {
 	digits := line[1 : len(line)-2]
 	n, err := strconv.ParseUint(string(digits), 10, 31)
 	if err != nil {
-		return 0, fmt.Errorf("%.20q is not a length below 2 GiB: %s", digits, aofDamaged)
+		return 0, fmt.Errorf("%.20q is not a length below 2 GiB: %s", keytext.Words(string(digits)), aofDamaged)
 	}
 	return int(n), nil
 }

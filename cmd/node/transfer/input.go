@@ -10,6 +10,7 @@ import (
 	"os"
 
 	"holdfast/fsm"
+	"holdfast/internal/keytext"
 )
 
 // input reads a file, a pipe or standard input, and decompresses it if it is gzipped.
@@ -162,10 +163,10 @@ func (g gunzip) Read(p []byte) (int, error) {
 }
 
 // excerpt quotes the start of the next line for an error message. It stops at "://", so that it never includes a URL's
-// credentials.
+// credentials, and it hides what may be a session id.
 func excerpt(in *bufio.Reader) string {
 	head, _ := in.Peek(40)
 	head, _, _ = bytes.Cut(head, []byte("\n"))
 	head, _, _ = bytes.Cut(head, []byte("://"))
-	return fmt.Sprintf("%q", head)
+	return fmt.Sprintf("%q", keytext.Words(string(head)))
 }

@@ -35,7 +35,7 @@ func nextBSON(in *input) (bson.Raw, error) {
 
 func validate(raw bson.Raw, at int64) error {
 	if err := raw.Validate(); err != nil {
-		return &Skip{fmt.Sprintf("the document at byte %d", at), Unreadable, err}
+		return &Skip{Name: fmt.Sprintf("the document at byte %d", at), Reason: Unreadable, Err: err}
 	}
 	return nil
 }

@@ -38,7 +38,7 @@ func (e *export) next() (bson.Raw, error) {
 	}
 	var raw bson.Raw
 	if err := bson.UnmarshalExtJSON(text, false, &raw); err != nil {
-		return nil, &Skip{place, Unreadable, err}
+		return nil, &Skip{Name: place, Reason: Unreadable, Err: err}
 	}
 	return raw, nil
 }

@@ -11,6 +11,7 @@ import (
 	"holdfast/cmd/node/backups"
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/migrate"
+	"holdfast/internal/keytext"
 )
 
 // plan is what is known about a source's items before the first one is written, for the preflight checks. Expired items
@@ -69,8 +70,8 @@ func (r *run) check(ctx context.Context, server keycopy.Server, source Source) (
 		return err
 	}
 	if p.longest > r.longest && !p.skipsLong {
-		return fmt.Errorf("key %q is %s: %w; nothing was written. Raise the setting, or leave such keys out with --skip-unknown",
-			p.longestKey, tooLong, errTooLong(p.longest, r.longest))
+		return fmt.Errorf("key %s is %s: %w; nothing was written. Raise the setting, or leave such keys out with --skip-unknown",
+			keytext.Of(string(p.longestKey)), tooLong, errTooLong(p.longest, r.longest))
 	}
 	capacity, err := r.target.Capacity(ctx)
 	if err != nil {

@@ -8,11 +8,13 @@ import (
 	"io"
 	"maps"
 	"net"
+	"strconv"
 	"strings"
 	"time"
 
 	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/keycopy"
+	"holdfast/internal/keytext"
 )
 
 // Options configure Run.
@@ -28,6 +30,7 @@ type Options struct {
 	Patience   time.Duration // retry timeout: how long to wait for a cluster that does not answer
 	AllowStale bool          // import a file of the old Redis even though a migration has made that Redis stale
 	Messages   io.Writer     // receives a line for each item that was left out unexpectedly; may be nil
+	ShowKeys   bool          // name whole keys and files in Messages, although they may contain session ids
 
 	// Progress, if set, receives Source.Progress after each item. It starts over for each further pass that guests take.
 	Progress func(done, total int64)
@@ -229,7 +232,7 @@ func (r *run) add(ctx context.Context, item Item) error {
 		r.skip(Skip{Reason: Expired})
 		return nil
 	case len(item.Value) > r.longest:
-		r.skip(Skip{fmt.Sprintf("%q", r.Prefix+string(item.Key)), tooLong, errTooLong(len(item.Value), r.longest)})
+		r.skip(*skipKey(r.Prefix+string(item.Key), tooLong, errTooLong(len(item.Value), r.longest)))
 		return nil
 	case item.Library:
 		return r.target.StoreLibrary(ctx, string(item.Key), item.Value)
@@ -303,17 +306,23 @@ func (r *run) count(e keycopy.Event) {
 		r.skip(Skip{Reason: blocked})
 		r.shortfall.note(e, r.plan.undo)
 	default:
-		if e.DB >= 0 {
-			e.Key = r.Prefix + e.Key
+		cause := errors.New(strings.TrimPrefix(e.Detail, "target: "))
+		if e.DB < 0 { // a function library, whose name is no secret
+			r.skip(Skip{Name: strconv.Quote(e.Key), Reason: refused, Err: cause})
+		} else {
+			r.skip(*skipKey(r.Prefix+e.Key, refused, cause))
 		}
-		r.skip(Skip{fmt.Sprintf("%q", e.Key), refused, errors.New(strings.TrimPrefix(e.Detail, "target: "))})
 	}
 }
 
 // skip counts an item that is left out, and prints a message if the reason is not an expected one.
 func (r *run) skip(s Skip) {
 	r.summary.Skipped[s.Reason]++
-	if !expected(s.Reason) && r.Messages != nil {
-		fmt.Fprintf(r.Messages, "left out: %v\n", &s)
+	if expected(s.Reason) || r.Messages == nil {
+		return
 	}
+	if s.whole != "" {
+		s.Name = keytext.Shown(s.whole, r.ShowKeys)
+	}
+	fmt.Fprintf(r.Messages, "left out: %v\n", &s)
 }

@@ -34,11 +34,11 @@ func readSession(name string, text []byte) (session, error) {
 	s, err := parseSession(text)
 	switch {
 	case err == nil && s.isSealed(), err != nil && isCipher(text):
-		return s, &Skip{name, Encrypted, nil}
+		return s, skipKey(name, Encrypted, nil)
 	case !utf8.Valid(text):
-		return s, &Skip{name, Unreadable, errors.New("not UTF-8")}
+		return s, skipKey(name, Unreadable, errors.New("not UTF-8"))
 	case err != nil:
-		return s, &Skip{name, Unreadable, err}
+		return s, skipKey(name, Unreadable, err)
 	}
 	return s, nil
 }

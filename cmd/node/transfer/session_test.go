@@ -52,12 +52,12 @@ func TestEncryptedSessions(t *testing.T) {
 	const sealed = `{"hmac":"00","ct":"11","iv":"22"}`
 	digits := strings.Repeat("0f", 40)
 	for _, text := range []string{sealed, marshal(t, sealed), digits, "IV;" + digits + "\n", marshal(t, "MIIB/+"+digits+"==")} {
-		if _, err := readSession("a", []byte(text)); err == nil || err.Error() != "a: encrypted" {
+		if _, err := readSession("a", []byte(text)); err == nil || withWholeName(err) != "a: encrypted" {
 			t.Errorf("%s: got %v", text, err)
 		}
 	}
 	for text, want := range map[string]string{marshal(t, `{"cookie":{}}`): "no JSON object", "{\"cookie\":{},\"a\":\"\xeb\"}": "not UTF-8"} {
-		if _, err := readSession("a", []byte(text)); err == nil || err.Error() != "a: unreadable: "+want {
+		if _, err := readSession("a", []byte(text)); err == nil || withWholeName(err) != "a: unreadable: "+want {
 			t.Errorf("%s: got %v, want %s", text, err, want)
 		}
 	}

@@ -3,9 +3,11 @@ package transfer
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"holdfast/cmd/node/internal/keycopy"
+	"holdfast/internal/keytext"
 )
 
 // Item is one thing to import: a key with its value, or a function library.
@@ -47,11 +49,28 @@ func some(names []string) string {
 	return strings.Join(names, ", ")
 }
 
+// someFiles is some for the names of files that the user has not named, which may be the sessions of a file store.
+func someFiles(names []string) string {
+	var shown []string
+	for _, name := range names {
+		quoted := strconv.Quote(keytext.Words(name))
+		shown = append(shown, quoted[1:len(quoted)-1])
+	}
+	return some(shown)
+}
+
 // Skip is the error for one item that an import leaves out.
 type Skip struct {
-	Name   string // identifies the item: a file name, a key, or a position in a file
+	Name   string // identifies the item without a session id: a key or a file name as keytext prints it, or a position in a file
 	Reason string // a constant such as Expired or Unreadable; Summary.Skipped counts by it
 	Err    error  // the underlying cause; may be nil
+
+	whole string // the key or file name that Name stands for; "" for a position
+}
+
+// skipKey returns the Skip for an item whose key or file name may contain a session id.
+func skipKey(key, reason string, err error) *Skip {
+	return &Skip{Name: keytext.Of(key), Reason: reason, Err: err, whole: key}
 }
 
 func (s *Skip) Error() string {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -69,9 +70,9 @@ func (f *fileStore) misplaced() error {
 		}
 	}
 	if dirs != nil {
-		return fmt.Errorf("no *%s here; there are some in %s", f.extension, some(slices.Compact(dirs)))
+		return fmt.Errorf("no *%s here; there are some in %s", f.extension, someFiles(slices.Compact(dirs)))
 	}
-	return fmt.Errorf("no name ends in %s (see --extension) among its entries: %s", f.extension, some(f.others))
+	return fmt.Errorf("no name ends in %s (see --extension) among its entries: %s", f.extension, someFiles(f.others))
 }
 
 func (f *fileStore) notes() []string {
@@ -79,7 +80,7 @@ func (f *fileStore) notes() []string {
 	case f.names == nil:
 		return []string{fmt.Sprintf("no session found in %s: check the store's path option", f.dir)}
 	case f.others != nil:
-		return []string{fmt.Sprintf("not read, because they are not files that end in %s (--extension): %s", f.extension, some(f.others))}
+		return []string{fmt.Sprintf("not read, because they are not files that end in %s (--extension): %s", f.extension, someFiles(f.others))}
 	}
 	return nil
 }
@@ -96,8 +97,11 @@ func (f *fileStore) Next() (Item, error) {
 		if errors.Is(err, os.ErrNotExist) {
 			continue // the session has ended since the folder was listed
 		}
+		if inPath, ok := errors.AsType[*fs.PathError](err); ok {
+			err = inPath.Err // the path has the session id
+		}
 		if err != nil {
-			return Item{}, &Skip{name, Unreadable, err}
+			return Item{}, skipKey(name, Unreadable, err)
 		}
 		return f.read(name, saved)
 	}
@@ -137,7 +141,7 @@ func (f *fileStore) read(name string, saved []byte) (Item, error) {
 		deadline = at + f.ttl.Milliseconds()
 	}
 	if err != nil {
-		return Item{}, &Skip{name, Unreadable, err}
+		return Item{}, skipKey(name, Unreadable, err)
 	}
 	return Item{Key: []byte(strings.TrimSuffix(name, f.extension)), Value: s.encode(), Deadline: deadline}, nil
 }

@@ -10,8 +10,17 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/keytext"
 	"holdfast/resp/text/texttest"
 )
+
+// withWholeName returns the text of an error, in which a Skip has the key or file name that it hides.
+func withWholeName(err error) string {
+	if skip, ok := err.(*Skip); ok && skip.whole != "" {
+		return strings.Replace(skip.Error(), keytext.Of(skip.whole), skip.whole, 1)
+	}
+	return err.Error()
+}
 
 // all reads a source to its end, and writes down what it gave: "key value", or what is wrong.
 func all(t *testing.T, source Source) (lines []string, items []Item) {
@@ -27,7 +36,7 @@ func all(t *testing.T, source Source) (lines []string, items []Item) {
 			}
 			return lines, items
 		case errors.As(err, &skip):
-			lines = append(lines, skip.Error())
+			lines = append(lines, withWholeName(skip))
 		case err != nil:
 			return append(lines, "end: "+err.Error()), items
 		default:

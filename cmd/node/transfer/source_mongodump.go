@@ -82,7 +82,7 @@ func (m *mongoDump) find(dir string) (string, error) {
 	}
 	if len(files) == 0 {
 		if exports := below(dir, "*.json", "*.json.gz", "*.archive", "*.archive.gz"); exports != nil {
-			return "", fmt.Errorf("no *.bson of mongodump here; to import a file, name it: %s", some(exports))
+			return "", fmt.Errorf("no *.bson of mongodump here; to import a file, name it: %s", someFiles(exports))
 		}
 		return "", errors.New("no *.bson of mongodump here")
 	}

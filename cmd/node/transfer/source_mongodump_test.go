@@ -67,7 +67,7 @@ func TestReadMongoSession(t *testing.T) {
 		item, err := readMongoSession(encode(t, test.document), 3)
 		got := string(item.Value)
 		if err != nil {
-			got = err.Error()
+			got = withWholeName(err)
 		} else if string(item.Key) != "a" || item.Deadline != int64(soon) {
 			t.Errorf("%s: got %+v", test.name, item)
 		}

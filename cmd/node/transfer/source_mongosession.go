@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"holdfast/internal/keytext"
 )
 
 // readMongoSession converts a document of connect-mongo into an item. The document's expiry date takes precedence over
@@ -18,15 +20,15 @@ import (
 func readMongoSession(document bson.Raw, number int) (Item, error) {
 	id, ok := document.Lookup("_id").StringValueOK()
 	if !ok {
-		return Item{}, &Skip{fmt.Sprintf("document %d", number), Unreadable, errors.New("its _id is not a string")}
+		return Item{}, &Skip{Name: fmt.Sprintf("document %d", number), Reason: Unreadable, Err: errors.New("its _id is not a string")}
 	}
 	deadline, err := mongoDeadline(document.Lookup("expires"))
 	if err != nil {
-		return Item{}, &Skip{id, Unreadable, err}
+		return Item{}, skipKey(id, Unreadable, err)
 	}
 	text, err := mongoText(document.Lookup("session"))
 	if err != nil {
-		return Item{}, &Skip{id, Unreadable, err}
+		return Item{}, skipKey(id, Unreadable, err)
 	}
 	s, err := readSession(id, text)
 	if err != nil {
@@ -34,7 +36,7 @@ func readMongoSession(document bson.Raw, number int) (Item, error) {
 	}
 	cookie, _, err := s.expires()
 	if err != nil {
-		return Item{}, &Skip{id, Unreadable, err}
+		return Item{}, skipKey(id, Unreadable, err)
 	}
 	return Item{Key: []byte(id), Value: s.encode(), Deadline: cmp.Or(deadline, cookie)}, nil
 }
@@ -125,7 +127,7 @@ func writeElements(out *bytes.Buffer, document bson.Raw, open, end byte, depth i
 			out.WriteByte(':')
 		}
 		if err := writeJSON(out, element.Value(), depth+1); err != nil {
-			return fmt.Errorf("%s: %w", element.Key(), err)
+			return fmt.Errorf("%s: %w", keytext.Words(element.Key()), err)
 		}
 	}
 	out.WriteByte(end)

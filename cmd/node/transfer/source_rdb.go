@@ -11,6 +11,7 @@ import (
 
 	"holdfast/cmd/node/internal/migrate"
 	"holdfast/fsm"
+	"holdfast/internal/keytext"
 )
 
 // Foreign is the Skip.Reason for values of types that Holdfast does not support, such as module types and arrays.
@@ -162,8 +163,8 @@ func (f *foreignKeys) err() error {
 	if f.count == 0 {
 		return nil
 	}
-	return fmt.Errorf("key %q in database %d is a %s, which Holdfast does not support (such keys: %d; --skip-unknown leaves them out)",
-		f.first.Key, f.first.DB, f.first.Type, f.count)
+	return fmt.Errorf("key %s in database %d is a %s, which Holdfast does not support (such keys: %d; --skip-unknown leaves them out)",
+		keytext.Of(string(f.first.Key)), f.first.DB, f.first.Type, f.count)
 }
 
 // replayed returns a Source with the keys that result from replaying an AOF. It fails if any command could not be
@@ -247,7 +248,7 @@ func (r *redisKeys) notes() []string {
 	if r.recounted != nil {
 		var names []string
 		for _, key := range r.recounted {
-			names = append(names, fmt.Sprintf("%q", key))
+			names = append(names, keytext.Of(key))
 		}
 		const recounted = "the file states a wrong length for these streams, which were imported with all their entries: "
 		return append(r.remarks, recounted+some(names))
@@ -290,9 +291,9 @@ func itemOf(key fsm.DumpedKey) (Item, error) {
 	case key.Library != nil:
 		return Item{Key: key.Key, Value: key.Library, Library: true}, nil
 	case key.Foreign():
-		return Item{}, &Skip{fmt.Sprintf("%q", key.Key), Foreign, errors.New(key.Type)}
+		return Item{}, skipKey(string(key.Key), Foreign, errors.New(key.Type))
 	case key.Empty:
-		return Item{}, &Skip{fmt.Sprintf("%q", key.Key), Unreadable, errors.New("a collection without elements")}
+		return Item{}, skipKey(string(key.Key), Unreadable, errors.New("a collection without elements"))
 	}
 	item := Item{DB: int(min(key.DB, 1<<30)), Key: key.Key, Deadline: int64(key.Deadline), Record: key.Record}
 	if text, ok := key.Text(); ok {

@@ -65,8 +65,8 @@ func TestRedisFiles(t *testing.T) {
 			`refused: …the first at byte 27 of …: "JSON.SET" (1), "XNACK" (2); load the AOF…`},
 		{"only those of modules can be skipped", commands("xnack s g;json.set j $ 1"), true, `refused: …: "XNACK" (1); load the AOF…`},
 		{"a module's command", commands("JSON.SET j $ 1"), false, "refused: …--skip-unknown leaves their keys out"},
-		{"a module's value", module + commands("SET a 1"), false, `refused: …key "m" in database 0 is a module value…`},
-		{"both skipped", module + commands("JSON.SET j $ 1;SET a 1"), true, "\"j\": of an unsupported type: …\n\"m\": of an unsupported type: module value\na 1"},
+		{"a module's value", module + commands("SET a 1"), false, `refused: …key ••••62c66a7a5dd70c31 in database 0 is a module value…`},
+		{"both skipped", module + commands("JSON.SET j $ 1;SET a 1"), true, "a 1\nj: of an unsupported type: …\nm: of an unsupported type: module value"},
 	} {
 		for form := range 4 {
 			wantTold(t, fmt.Sprint(test.name, ", form ", form), redisTold(t, delivered(t, test.file, form&1 != 0, form&2 != 0), test.skip), test.want)

@@ -22,10 +22,13 @@ func Start(t *testing.T, flags ...string) *harness.Cluster {
 	return c
 }
 
-// EndsWith ends a cluster with the test. If the test has failed, it prints the logs of the nodes.
+// EndsWith ends a cluster with the test. If the test has failed, it prints the logs of the nodes. A marked session id in a log fails the test.
 func EndsWith(t *testing.T, c *harness.Cluster) {
 	t.Cleanup(func() {
 		c.Close()
+		for _, n := range c.Nodes {
+			RefuseMarkedIDs(t, n.Log(), n.Name)
+		}
 		if t.Failed() {
 			for _, n := range c.Nodes {
 				t.Logf("log of %s:\n%s", n.Name, n.Log())

@@ -82,6 +82,7 @@ func StartAgent(t *testing.T, c *harness.Cluster, i int, flags ...string) *harne
 	}
 	t.Cleanup(func() {
 		agent.Kill()
+		RefuseMarkedIDs(t, agent.Log(), agent.Name)
 		if t.Failed() {
 			t.Logf("log of %s:\n%s", agent.Name, agent.Log())
 		}

@@ -15,6 +15,7 @@ import (
 
 	"holdfast/fsm/session"
 	"holdfast/fsm/session/preset"
+	"holdfast/internal/keytext"
 )
 
 // Limits of a key search. One page of results ends after pageKeys matches or maxScans short SCANs, with pauses between
@@ -118,7 +119,7 @@ func mask(name string, policies any) (shown string, masked bool) {
 	if known && !masked {
 		return printable(clip(name, 1024)), false
 	}
-	return printable(prefix) + "••••" + session.HandleOf([]byte(name)).String(), true
+	return keytext.Under(printable(prefix), name), true
 }
 
 func newSealer() cipher.AEAD {

@@ -62,13 +62,6 @@ func severity(refusal redis.Error) error {
 	return nil
 }
 
-// withoutArguments removes the arguments that Redis echoes in an "unknown command" error, because they may include a
-// password or a value.
-func withoutArguments(refusal redis.Error) redis.Error {
-	text, _, _ := strings.Cut(string(refusal), ", with args")
-	return redis.Error(text)
-}
-
 func refusedWith(refusal error, prefix string) bool {
 	return refusal != nil && strings.HasPrefix(refusal.Error(), prefix)
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/gomodule/redigo/redis"
+
+	"holdfast/internal/keytext"
 )
 
 // command is a Redis command: its name followed by its arguments.
@@ -104,7 +106,7 @@ func (l *link) receive(c *call) error {
 func (c *call) findRefusal() error {
 	for _, reply := range c.replies {
 		if refusal, ok := reply.(redis.Error); ok {
-			c.refusal = withoutArguments(refusal)
+			c.refusal = redis.Error(keytext.InError(string(refusal)))
 			return c.severity(refusal)
 		}
 	}

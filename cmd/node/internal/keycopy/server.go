@@ -17,6 +17,7 @@ import (
 	"holdfast/cluster/socket"
 	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/retry"
+	"holdfast/internal/keytext"
 )
 
 const (
@@ -91,7 +92,7 @@ func authenticate(conn redis.Conn, u flagvalue.URL) (err error) {
 // LoginError converts an error reply to AUTH into an error that does not contain the password. The error is final (see
 // retry.Final) unless the reply says that the server is temporarily unavailable.
 func LoginError(u flagvalue.URL, reply string) error {
-	text := string(withoutArguments(redis.Error(reply)))
+	text := keytext.InError(string(reply))
 	if u.Password != "" {
 		text = strings.ReplaceAll(text, u.Password, "***")
 	}

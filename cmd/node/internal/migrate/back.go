@@ -201,7 +201,7 @@ func (m *Migrator) checkArrived(ctx context.Context) error {
 	if err := m.copyChanges(ctx, names, all); err != nil || len(differing) == 0 {
 		return err
 	}
-	reason := "keys have changed at the source since they were copied: " + someKeys(differing)
+	reason := "keys have changed at the source since they were copied: " + m.someKeys(differing)
 	if err := m.recordRefusal(ctx, &m.notes.RefusedBack, reason); err != nil {
 		return err
 	}

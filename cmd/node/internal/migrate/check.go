@@ -296,7 +296,7 @@ func (m *Migrator) inspectTypes(ctx context.Context) (f finding, err error) {
 		Rate: 10 * m.Rate, // reading a key's type costs the source much less than reading its value
 		Report: func(e keycopy.Event) {
 			if e.Outcome == keycopy.Failed {
-				failed = append(failed, fmt.Sprintf("%s (%s)", shorten(e.Key), e.Detail))
+				failed = append(failed, fmt.Sprintf("%s (%s)", m.nameKey(e.Key), e.Detail))
 			}
 		},
 	}

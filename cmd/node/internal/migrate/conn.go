@@ -19,6 +19,7 @@ import (
 	"holdfast/fsm"
 	"holdfast/internal/errcode"
 	"holdfast/internal/infotext"
+	"holdfast/internal/keytext"
 )
 
 // conn is a connection to the source. It returns replies undecoded, in the client's RESP version. While it is idle in
@@ -169,7 +170,7 @@ func errorOf(reply fsm.Reply) error {
 	if !reply.IsError() {
 		return nil
 	}
-	return explain(redis.Error(bytes.TrimSpace(reply[1:])))
+	return explain(redis.Error(keytext.InError(string(bytes.TrimSpace(reply[1:])))))
 }
 
 // watchGate drops the connection's watches, watches the gate key anew, and reads its value into c.gate.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"holdfast/cmd/node/internal/retry"
+	"holdfast/internal/keytext"
 )
 
 // refuse formats a refusal: a permanent error, which is not retried.
@@ -24,20 +25,21 @@ func some(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// shorten quotes only the beginning of a key, because the full key may be a secret session id.
-func shorten(key string) string {
-	const shown = 16
-	if len(key) > shown {
-		return fmt.Sprintf("%q...", key[:shown])
+// nameKey returns a key's name for a message. With ShowKeys it prints the whole key on a line of its own, because the
+// migration's record stores some messages, and later commands repeat them without being asked for keys.
+func (m *Migrator) nameKey(key string) string {
+	name := keytext.Of(key)
+	if m.ShowKeys {
+		m.say("The key %s is %q.", name, key)
 	}
-	return fmt.Sprintf("%q", key)
+	return name
 }
 
-func someKeys(members []string) string {
+func (m *Migrator) someKeys(members []string) string {
 	var names []string
 	for _, member := range members {
 		_, key, _ := parseMember(member)
-		names = append(names, shorten(key))
+		names = append(names, m.nameKey(key))
 	}
 	return some(names)
 }

@@ -86,6 +86,7 @@ type Options struct {
 	Overfill     bool          // let Force also override the checks that a side has enough memory
 	Discard      bool          // allow deleting or overwriting keys that may be the only copy
 	DeclaredKeys bool          // assume that scripts write only to the keys that they declare
+	ShowKeys     bool          // print the whole keys that messages name, although they may contain session ids
 }
 
 const (

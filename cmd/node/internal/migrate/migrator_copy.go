@@ -43,12 +43,12 @@ type largeKey struct {
 
 // explanation returns a clause that names the key as a cause of a slow copy, to append to a message. It returns "" for
 // the zero largeKey.
-func (k largeKey) explanation() string {
+func (k largeKey) explanation(nameKey func(string) string) string {
 	if k.length == 0 {
 		return ""
 	}
 	return fmt.Sprintf(", and includes the key %s of length %d, which is copied whole after each write: pause its writers, or raise --hold",
-		shorten(k.name), k.length)
+		nameKey(k.name), k.length)
 }
 
 // openCopier opens the copier from the source to the cluster. Its connection makes the cluster check, with each write,
@@ -123,7 +123,8 @@ func (c *copying) report(ctx context.Context, e keycopy.Event) {
 		if strings.Contains(e.Detail, "FENCED") { // FENCED is the error code of the cluster's ownership check
 			c.failure = errChanged
 		}
-		c.failure = cmp.Or(c.failure, refuse("key %s cannot be copied: %s", shorten(e.Key), cmp.Or(e.Detail, "a fence drops it")))
+		key := c.migrator.nameKey(e.Key)
+		c.failure = cmp.Or(c.failure, refuse("key %s cannot be copied: %s", key, cmp.Or(e.Detail, "a fence drops it")))
 	case keycopy.Missing, keycopy.Extra, keycopy.Differs:
 		c.differing = append(c.differing, string(memberOf(e.DB, []byte(e.Key))))
 	case keycopy.Copied:
@@ -250,7 +251,7 @@ func (m *Migrator) catchUp(ctx context.Context, short time.Duration, drain func(
 			return err
 		}
 		if took > time.Second {
-			m.say("Catching up takes %v%s.", took.Round(time.Millisecond), m.copying.largest.explanation())
+			m.say("Catching up takes %v%s.", took.Round(time.Millisecond), m.copying.largest.explanation(m.nameKey))
 		}
 		if took > best-best/10 {
 			setbacks++

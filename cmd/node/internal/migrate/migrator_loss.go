@@ -84,7 +84,7 @@ func (m *Migrator) checkLoss(ctx context.Context) error {
 		fix = "To keep them, name that Redis"
 	}
 	return refuse("%s. Only the cluster has %s, which this would delete: %s. %s. To delete them, pass --discard",
-		lossReason, plural.Of(len(onlyInCluster), "key"), someKeys(onlyInCluster), fix)
+		lossReason, plural.Of(len(onlyInCluster), "key"), m.someKeys(onlyInCluster), fix)
 }
 
 // onlyInCluster returns the keys that the cluster has and the source lacks, encoded by memberOf. It omits keys in the

@@ -184,7 +184,7 @@ func (m *Migrator) compareFunctions(ctx context.Context) error {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(theirs)) {
 		if theirs[name] != ours[name] {
-			names = append(names, shorten(name))
+			names = append(names, fmt.Sprintf("%q", name))
 		}
 	}
 	if names != nil {

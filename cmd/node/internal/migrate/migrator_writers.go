@@ -202,7 +202,7 @@ func (m *Migrator) usedKeys(ctx context.Context, quiet int64) (signs []string, e
 	if used == nil {
 		return nil, nil
 	}
-	return []string{fmt.Sprintf("clients have read or written %s: %s", plural.Of(len(used), "key"), someKeys(used))}, nil
+	return []string{fmt.Sprintf("clients have read or written %s: %s", plural.Of(len(used), "key"), m.someKeys(used))}, nil
 }
 
 // usedIn returns the keys of a database that have been idle for less than the given seconds, encoded by memberOf.

@@ -13,6 +13,7 @@ import (
 	"holdfast/cluster/status"
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/fsm"
+	"holdfast/internal/keytext"
 )
 
 // subscription identifies a Pub/Sub channel or pattern, or a subscription to changes of keys, as used by CLIENT
@@ -119,7 +120,7 @@ func (r *Relay) followSubscriptions(ctx context.Context) error {
 			if denial == nil {
 				continue
 			}
-			problem := fmt.Errorf("the source denies the subscription to %s: %w", shorten(s.name), errorOf(denial))
+			problem := fmt.Errorf("the source denies the subscription to %s: %w", keytext.Of(s.name), errorOf(denial))
 			if r.isSwitched() {
 				denied = problem
 				continue

@@ -101,7 +101,7 @@ func (m *Migrator) checkUntracked(ctx context.Context) error {
 	if err != nil || members == nil {
 		return err
 	}
-	reason := "keys have changed without an agent since they were copied: " + someKeys(members)
+	reason := "keys have changed without an agent since they were copied: " + m.someKeys(members)
 	if err := m.recordRefusal(ctx, &m.notes.RefusedSwitch, reason); err != nil {
 		return err
 	}
@@ -177,7 +177,7 @@ func (m *Migrator) withinHold(ctx context.Context, last func(context.Context) er
 	case errors.Is(err, errCopiesAll):
 		return fmt.Errorf("the last copy takes longer than --hold %v: %w", m.Hold, errCopiesAll)
 	}
-	return fmt.Errorf("the last copy takes longer than --hold %v%s", m.Hold, m.copying.largest.explanation())
+	return fmt.Errorf("the last copy takes longer than --hold %v%s", m.Hold, m.copying.largest.explanation(m.nameKey))
 }
 
 // copyRest stops the agents' commands at the source by writing the given value to the gate key, and copies the

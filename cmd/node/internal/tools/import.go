@@ -41,9 +41,15 @@ HOLDFAST_FROM for the URL of a source.
 The exit status is 0 if only expired keys, existing keys and ended sessions were skipped.`
 }
 
+// showKeysFlag holds --show-keys, for the tools that name keys which the user may have to repair.
+type showKeysFlag struct {
+	ShowKeys bool `env:"-" help:"Name keys and files in full, although they may contain live session ids. Default: only a prefix and a hash."`
+}
+
 // importFlags holds the flags that all subcommands of "holdfast import" share.
 type importFlags struct {
 	cli.ClusterFlags
+	showKeysFlag
 	To         []string      `help:"Connect to this URL, instead of --nodes. Write rediss:// for TLS. Repeat the flag to add nodes to fail over to. Default: ${default}." sep:"none" default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
 	Prefix     string        `env:"-" help:"Put this prefix before every key." default:"${prefix}"`
 	DB         int           `env:"-" name:"db" help:"Write into this database. Default: the one in --to, otherwise the one in the source." default:"-1" placeholder:"N"`
@@ -67,7 +73,7 @@ func (f *importFlags) run(source transfer.Source) error {
 	}
 	options := transfer.Options{
 		To: urlsWithCredentials(to), TLS: to.TLS, Prefix: f.Prefix, DB: f.DB, Replace: f.Replace, DryRun: f.DryRun, AllowStale: f.AllowStale,
-		BatchKeys: f.Batch, BatchBytes: 1 << 20, Patience: f.Timeout, Messages: os.Stderr,
+		BatchKeys: f.Batch, BatchBytes: 1 << 20, Patience: f.Timeout, Messages: os.Stderr, ShowKeys: f.ShowKeys,
 	}
 	finish := func() error { return nil }
 	if isatty.IsTerminal(os.Stderr.Fd()) {

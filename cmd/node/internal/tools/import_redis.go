@@ -20,6 +20,7 @@ import (
 	"holdfast/cmd/node/internal/plural"
 	"holdfast/cmd/node/internal/portkind"
 	"holdfast/cmd/node/transfer"
+	"holdfast/internal/keytext"
 )
 
 // importRedis is "holdfast import redis", which copies keys from a running server, or compares the target with it.
@@ -164,7 +165,7 @@ func (r *liveImport) mirrorsAll(migrated int, named keycopy.DB) bool {
 
 func (r *liveImport) rollBack(ctx context.Context, old migrate.Source, cluster keycopy.Server) error {
 	r.say("note: this rolls back a migration, so it runs as holdfast migrate back --force")
-	options := migrate.Options{Rate: r.Rate, Hold: time.Minute, Force: true}
+	options := migrate.Options{Rate: r.Rate, Hold: time.Minute, Force: true, ShowKeys: r.ShowKeys}
 	migrator := migrate.Migrator{Source: old, Cluster: cluster, Out: r.out, Options: options}
 	err := migrator.Back(ctx)
 	if errors.Is(err, migrate.ErrTooOld) {
@@ -357,7 +358,7 @@ func (r *liveImport) count(e keycopy.Event) {
 	if finding == "" {
 		return
 	}
-	name := fmt.Sprintf("%q in database %d", e.Key, e.DB)
+	name := fmt.Sprintf("%s in database %d", keytext.Shown(e.Key, r.ShowKeys), e.DB)
 	if e.DB < 0 {
 		name = fmt.Sprintf("library %q", e.Key)
 	}

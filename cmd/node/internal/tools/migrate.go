@@ -47,6 +47,7 @@ type migrateFlags struct {
 	From string `help:"Name the old Redis as the agents' --migrate-from does. Write rediss:// for TLS, and redis+sentinel://HOST,HOST/NAME under Sentinel. With DB, only that database moves." placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
 	cli.SourceTLS
 	cli.ClusterFlags
+	showKeysFlag
 	To []string `help:"Connect to this URL, instead of --nodes. Write rediss:// for TLS. Repeat the flag to add nodes to fail over to. Default: ${default}." sep:"none" default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT"`
 }
 
@@ -81,6 +82,7 @@ func (f *migrateFlags) driveCluster(name string, method subcommand, o migrate.Op
 }
 
 func (f *migrateFlags) migrator(o migrate.Options) (m *migrate.Migrator, err error) {
+	o.ShowKeys = f.ShowKeys
 	m = &migrate.Migrator{Options: o, Out: os.Stdout}
 	if f.From != "" {
 		m.Source, err = f.ParseSource("--from", f.From)
