@@ -8,6 +8,7 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 // auditedCommands has the arguments of a sample of each audited command, in which MARK stands for auditMark. The samples
@@ -289,5 +290,26 @@ func TestFloodHidesNoAdministrator(t *testing.T) {
 	}
 	if events["flushall"] < flood || events["session|revoke"] < flood || lines["acl|setuser"] < changes || lines["flushall"] > flood/2 {
 		t.Errorf("the lines %v stand for the events %v", lines, events)
+	}
+}
+
+// Whatever has taken effect has a line, however soon its client hangs up.
+func TestAuditOfClientsThatHangUp(t *testing.T) {
+	t.Parallel()
+	a := newAuditedCluster(t)
+	user := a.addUser("~* &* +@all")
+	for i := range 40 {
+		conn := a.logIn([]*harness.Node{a.follower, a.agent}[i%2], user)
+		conn.Send("ACL", "SETUSER", fmt.Sprint("hasty", i))
+		for range i / 2 {
+			suite.MustDo(t, a.leader, "PING") // lets the command get further
+		}
+		conn.Close()
+	}
+	suite.Do(t, a.logIn(a.agent, user), "ACL", "SETUSER", "hasty")
+	for _, name := range suite.MustDo(t, a.leader, "ACL", "USERS").([]any) {
+		wait.Until(t, fmt.Sprint("a line for ", name), func() bool {
+			return name == "default" || len(a.lines(func(l auditLine) bool { return l.With["name"] == name })) > 0
+		})
 	}
 }
