@@ -49,10 +49,11 @@ func testDeployment(t *testing.T, shared string) {
 	admin.run("holdfast drill --for 10s --handover"+asOperator, "PASS.")
 	s.testDrill(g.take(t, "A failover test"))
 	app.run(browser, "ada")
+	app.run("useradd www-data; useradd other")
 	s.follow(g.take(t, "An agent for the application alone"))
 	const whoAmI = " --regid 65534 --init-groups redis-cli -s /run/holdfast-agent/agent.sock ACL WHOAMI"
 	app.run("setpriv --reuid www-data"+whoAmI, "application")
-	app.run("! setpriv --reuid nobody"+whoAmI, "Permission denied")
+	app.run("! setpriv --reuid other"+whoAmI, "Permission denied")
 	app.run("! redis-cli PING", "Connection refused")
 	if len(g.steps) > 0 {
 		t.Errorf("no test runs %v", g.steps)
