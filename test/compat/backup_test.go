@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/keytext"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 )
@@ -239,12 +240,12 @@ func TestImportRDBChoices(t *testing.T) {
 	if out, ok := try(t, "import", "rdb", huge, "--to", to, "--prefix", "old:", "--db", "5"); ok || !strings.Contains(out, "nothing was written") {
 		t.Error("a file with a value that is too long is not refused")
 	}
-	if out, ok := try(t, "import", "rdb", huge, "--to", to, "--prefix", "old:", "--db", "5", "--skip-unknown"); ok ||
+	if out, ok := try(t, "import", "rdb", huge, "--to", to, "--prefix", "old:", "--db", "5", "--skip-unknown", "--show-keys"); ok ||
 		numberBefore(t, out, "left out: too long for a command") != 1 || !strings.Contains(out, `"old:huge": too long for a command`) {
 		t.Error("a value that is too long is not told")
 	}
 
-	if out, ok := try(t, "import", "rdb", modules, "--to", to); ok || !strings.Contains(out, `key "m" in database 0 is a module value`) {
+	if out, ok := try(t, "import", "rdb", modules, "--to", to); ok || !strings.Contains(out, keytext.Of("m")+" in database 0 is a module value") {
 		t.Error("a file with the value of a module is not refused")
 	}
 	data, err := os.ReadFile(file)

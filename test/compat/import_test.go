@@ -152,8 +152,15 @@ func importsAs(t *testing.T, args []string, says, broken string, logins []login,
 		named = []string{"of 5 keys failed", "left out: " + keytext.Of(broken) + ": unreadable: unexpected EOF\n"}
 	}
 	for _, l := range logins {
+		if strings.Contains(out+errs, l.ID) {
+			t.Errorf("%v: prints the session id %s", args, l.ID)
+		}
+		name := l.ID
+		if source == "files" {
+			name += ".json"
+		}
 		if l.Source == source && l.Encrypted {
-			named = append(named, l.ID)
+			named = append(named, keytext.Of(name))
 		}
 	}
 	for _, want := range named {
