@@ -108,7 +108,8 @@ func (d *deployment) files() (files map[string][]byte, err error) {
 	for _, f := range d.folders() {
 		var password string
 		if f.password != "" {
-			if password, err = d.vault.password(f.password); err != nil {
+			password, err = d.vault.password(f.password)
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -66,7 +66,8 @@ func (v *vault) makeSecrets(applications []string) error {
 func (v *vault) addBackupKey() (err error) {
 	var earlier []byte
 	if v.has(backupKeyFile) || !v.isNew() && v.plan.Backups["backup-key-file"] != "" {
-		if earlier, err = v.get(backupKeyFile); err != nil {
+		earlier, err = v.get(backupKeyFile)
+		if err != nil {
 			return err
 		}
 	}
