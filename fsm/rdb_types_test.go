@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"holdfast/fsm/internal/rdbenc"
+	"holdfast/internal/keytext"
 )
 
 // packListpack returns a listpack of encoded elements.
@@ -253,7 +254,7 @@ func TestSkip(t *testing.T) {
 			t.Errorf("type %d: got %q, %v, want %q", kind, keys, err, want)
 		}
 		err = New().Restore(strings.NewReader(file))
-		if err == nil || !strings.Contains(err.Error(), `key "s": it is a `+rdbForeign[kind].name+", which Holdfast does not support") {
+		if err == nil || !strings.Contains(err.Error(), keytext.Of("s")+": it is a "+rdbForeign[kind].name+", which Holdfast does not support") {
 			t.Errorf("type %d: restored, %v", kind, err)
 		}
 		for n := range len(data) {
@@ -282,12 +283,12 @@ func TestFileFields(t *testing.T) {
 		t.Error("the function is missing")
 	}
 	for bad, want := range map[string]string{
-		strings.Replace(file, "\xfe\x03", "\xfe\x10", 1):         `key "k": database 16 out of range: 16 databases exist`,
+		strings.Replace(file, "\xfe\x03", "\xfe\x10", 1):         keytext.Of("k") + ": database 16 out of range: 16 databases exist",
 		strings.Replace(file, "\xf5", "\xf6", 1):                 "it holds functions in a form that Redis 7.0 had before its release",
 		strings.Replace(file, "\x02\x01\x05", "\x03\x01\x05", 1): "module opcode 3, want 2",
 		strings.Replace(file, "end)", "end ", 1):                 `function library "l": Error compiling function: user_function:2: ')' expected near '<eof>'`,
 		strings.Replace(file, "abc\x00", "abc\x06", 1):           "unknown module opcode 6",
-		strings.Replace(file, "\x01l", "\x01k", 1):               `key "k": duplicate key`,
+		strings.Replace(file, "\x01l", "\x01k", 1):               keytext.Of("k") + ": duplicate key",
 	} {
 		if err := New().Restore(strings.NewReader(bad)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
