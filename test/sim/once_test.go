@@ -195,7 +195,8 @@ func (o *once) try(c change, want execution, fault string, meanwhile interferenc
 	state := o.state()
 	changed := state != want.before
 
-	uncertain := strings.Contains(reply, "-UNCERTAIN")
+	isClosed := meanwhile == deletedUser && strings.HasSuffix(reply, "-BROKEN EOF") // as in Redis
+	uncertain := strings.Contains(reply, "-UNCERTAIN") || isClosed
 	cannotAsk := meanwhile.refusal == "NOPERM" && (o.version < fsm.VersionAgentRequests || hasSteps || c.mark == "PUBLISH")
 	switch {
 	case changed && (ran || state != want.after):
