@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -118,15 +119,25 @@ func authCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	return nil, fsm.ErrSyntax
 }
 
-// authenticate logs the connection in: see loginRole. It closes a connection under MONITOR if the new user may not run
-// that command, because revoking the earlier user's password would not end it.
+// authenticate logs the connection in: see loginRole. It closes a connection under MONITOR or CLIENT TRACKING if the new
+// user may not run that command, because revoking the earlier user's password would not end it.
 func (c *conn) authenticate(name, password string, needsPassword bool) error {
 	err := c.server.role.authenticate(c, name, password, needsPassword)
 	c.auditLogin(name, err)
-	if err == nil && c.subs.monitoring && c.login.denial(c.server.table.rows["MONITOR"], c.callOf(commandLine{[]byte("MONITOR")})) != nil {
+	if err != nil {
+		return err
+	}
+	if c.subs.monitoring && c.isDenied("MONITOR") || c.subs.trackingOptions() != nil && c.isDenied("CLIENT TRACKING ON") {
 		c.closeAfterReply()
 	}
-	return err
+	return nil
+}
+
+// isDenied reports whether the connection's user may not run a valid command line.
+func (c *conn) isDenied(line string) bool {
+	args := bytes.Fields([]byte(line))
+	r, _ := c.server.table.lookup(args)
+	return c.login.denial(r, c.callOf(args)) != nil
 }
 
 // helloCommand handles HELLO. It validates all options before it changes anything, with one exception, as in Redis: a

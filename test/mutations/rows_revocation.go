@@ -36,7 +36,11 @@ var revocationMutations = []mutation{
 		pkg: "test/sim", test: "TestRevocationOfAgentsUser",
 	}, {
 		name: "revocation: keep a MONITOR through a login as a weaker user",
-		file: "resp/conn_commands.go", old: "err == nil && c.subs.monitoring &&", new: "false &&",
+		file: "resp/conn_commands.go", old: "c.subs.monitoring &&", new: "false &&",
+		pkg: "test/sim", test: "TestRevocationAfterAnotherLogin",
+	}, {
+		name: "revocation: keep tracking through a login as a weaker user",
+		file: "resp/conn_commands.go", old: "c.subs.trackingOptions() != nil &&", new: "false &&",
 		pkg: "test/sim", test: "TestRevocationAfterAnotherLogin",
 	}, {
 		name: "revocation: track keys under an unconfirmed login",

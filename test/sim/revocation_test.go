@@ -222,7 +222,7 @@ func TestRevocationAfterAnotherLogin(t *testing.T) {
 			s.admin("ACL", "SETUSER", "weak", "on", ">weak", "+ping")
 			var all []*respClient
 			for _, ip := range s.allIPs() {
-				for _, begin := range [][]string{{"MONITOR"}, {"SUBSCRIBE", "admin"}} {
+				for _, begin := range [][]string{{"MONITOR"}, {"SUBSCRIBE", "admin"}, {"CLIENT", "TRACKING", "ON", "BCAST"}} {
 					c := s.dial(ip)
 					defer c.close()
 					s.want(c, "", "HELLO", "3", "AUTH", "leaked", "old")
