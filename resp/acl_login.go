@@ -97,7 +97,7 @@ func (s *Server) Authorize(ctx context.Context, client net.Addr, name, pass, com
 		var err error
 		user, err = s.role.checkPassword(agentproto.WithClient(ctx, client.String()), client, name, pass)
 		if errcode.Has(err, "WRONGPASS") {
-			s.auditFailedLogin(origin{client: client.String()}, "http", name, err)
+			s.auditFailedLogin(origin{client: client.String()}, "http", name)
 		}
 		if err != nil {
 			return err

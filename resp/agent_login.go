@@ -46,11 +46,7 @@ func agentResume(c *conn, message []byte) ([]byte, error) {
 	if err != nil {
 		return nil, errAgentMessage
 	}
-	err = c.login.byTicket(c.server.node, m.User, ticket{agentName(m.Secret), m.Ticket})
-	if err == errNoTicket {
-		c.server.auditFailedLogin(c.origin(), "agent|resume", m.User, err)
-	}
-	return nil, err
+	return nil, c.login.byTicket(c.server.node, m.User, ticket{agentName(m.Secret), m.Ticket})
 }
 
 // admits reports whether the ticket is valid for a user that exists and is enabled. user may be nil.

@@ -191,16 +191,16 @@ func (c *conn) auditLogin(name string, err error) {
 	if c.agent.opened { // the agent checks a password again, for any of its clients
 		from = c.originFor("")
 	}
-	c.server.auditFailedLogin(from, "auth", name, err)
+	c.server.auditFailedLogin(from, "auth", name)
 }
 
-// auditFailedLogin records that a login as the named user has failed with err. An agent leaves that to the node that has
+// auditFailedLogin records a wrong password for the named user. An agent leaves that to the node that has
 // checked the password.
-func (s *Server) auditFailedLogin(from origin, action, name string, err error) {
+func (s *Server) auditFailedLogin(from origin, action, name string) {
 	if s.isAgent() {
 		return
 	}
-	e := from.event(action, outcomeOf(errorReply(err)))
+	e := from.event(action, "WRONGPASS")
 	e.Source, e.User = audit.FailedLogin, name
 	if s.accounts.user(name) == nil {
 		e.User = audit.Unknown

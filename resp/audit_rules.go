@@ -26,8 +26,8 @@ type auditRule struct {
 // auditRules has the commands that change the cluster or a server, that destroy keys or sessions wholesale, or that read
 // passwords or the keys of other clients. TestEveryCommandIsAudited in test/e2e has the reasons for leaving the others out.
 var auditRules = map[string]*auditRule{
-	"acl|deluser":       {details: wordsAs("names")},
-	"acl|getuser":       {class: audit.Poll, details: wordsAs("name")},
+	"acl|deluser":       {details: userNamesAs("names")},
+	"acl|getuser":       {class: audit.Poll, details: userNamesAs("name")},
 	"acl|list":          {class: audit.Poll},
 	"acl|load":          {},
 	"acl|log":           {class: audit.Poll, details: wordsAs("option")},
@@ -136,15 +136,31 @@ func migrationDetails(call fsm.Call, _ fsm.Reply) []slog.Attr {
 func aclRuleDetails(call fsm.Call, _ fsm.Reply) []slog.Attr {
 	var rules []string
 	for _, arg := range call.Args[3:] {
-		if len(arg) > 0 && strings.IndexByte("><#!", arg[0]) >= 0 {
-			rules = append(rules, string(arg[:1])+string(hidden))
-			continue
-		}
-		for rule := range strings.FieldsSeq(string(arg)) { // a selector is one argument with several rules
+		for rule := range strings.FieldsSeq(withoutPassword(arg)) { // a selector is one argument with several rules
 			rules = append(rules, withoutName(rule))
 		}
 	}
-	return append(textDetail("name", call.Args[2]), textDetail("rules", rules...)...)
+	return append(textDetail("name", withoutPassword(call.Args[2])), textDetail("rules", rules...)...)
+}
+
+// userNamesAs returns the details of a subcommand whose arguments name ACL users.
+func userNamesAs(name string) func(fsm.Call, fsm.Reply) []slog.Attr {
+	return func(call fsm.Call, _ fsm.Reply) []slog.Attr {
+		var names []string
+		for _, arg := range call.Args[2:] {
+			names = append(names, withoutPassword(arg))
+		}
+		return textDetail(name, names...)
+	}
+}
+
+// withoutPassword hides the rest of an ACL rule that adds or removes a password. It is applied to users' names too, because
+// such a rule becomes the name if ACL SETUSER lacks one.
+func withoutPassword(rule []byte) string {
+	if len(rule) > 0 && strings.IndexByte("><#!", rule[0]) >= 0 {
+		return string(rule[:1]) + string(hidden)
+	}
+	return string(rule)
 }
 
 // withoutName hides the pattern of an ACL rule for keys or channels, unless it ends in a wildcard.
@@ -167,7 +183,7 @@ func sessionDetails(call fsm.Call, reply fsm.Reply) (details []slog.Attr) {
 		value := string(pair[1])
 		_, isHandle := session.ParseHandle(pair[1])
 		if !isHandle && (reply.IsError() || option == "user" && isFinal && count == 0) {
-			value = keytext.Words(value) // what has matched no session may be a key that was pasted by mistake
+			value = keytext.UnmatchedUser(value) // what has matched no session may be a key that was pasted by mistake
 		}
 		details = append(details, textDetail(option, value)...)
 	}

@@ -33,7 +33,7 @@ func (w *scriptObserver) SentBy(user, client string) { w.from = scriptOrigin(use
 
 func (w *scriptObserver) noteAudited(call fsm.Call, reply fsm.Reply) {
 	e, ok := auditEvent(w.from, w.row, call, reply)
-	if !ok {
+	if !ok || w.from.client == "" && !e.MayHaveRun() { // a read-only script names no client, and can run no such command
 		return
 	}
 	if w.deniedTo != "" {

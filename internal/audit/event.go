@@ -43,7 +43,7 @@ const (
 	Command      Source = iota // a command of a Redis client or of its script
 	Console                    // a call of the console's API
 	ConsoleLogin               // a login at the console
-	FailedLogin                // a wrong password, ticket or certificate
+	FailedLogin                // a wrong password or certificate
 )
 
 // Class says how often an action occurs in ordinary use, and thus when its repetitions are summarized: see Trail.

@@ -33,7 +33,8 @@ var unauditedCommands = map[string]string{
 	"the commands that it runs have lines": `eval eval_ro evalsha evalsha_ro fcall fcall_ro exec agent|await agent|call agent|clients
 		agent|end agent|listen agent|migration agent|open agent|ping agent|publish agent|pulse agent|read agent|ready agent|register
 		agent|renew agent|report agent|settle agent|ticket agent|touch agent|trial agent|write`,
-	"only a failed login has a line": `auth hello agent|resume`,
+	"only a failed login has a line":                   `auth hello`,
+	"an agent whose ticket is refused goes on to AUTH": `agent|resume`,
 	"it concerns only its own connection": `client|caching client|getname client|getredir client|id client|info
 		client|maint_notifications client|no-evict client|no-touch client|reply client|setinfo client|setname client|tracking
 		client|trackinginfo discard echo multi ping quit readonly readwrite replconf reset select unwatch wait waitaof acl|whoami`,
@@ -119,7 +120,7 @@ func TestEveryCommandIsAudited(t *testing.T) {
 	}
 	a.stop()
 
-	for _, got := range a.lines(func(l auditLine) bool { return strings.HasPrefix(l.User, "user") }) {
+	for _, got := range a.lines(func(l auditLine) bool { return l.User != "default" }) {
 		line, isWanted := want[got.User+" "+got.Action]
 		delete(want, got.User+" "+got.Action)
 		isByAgent := got.server == a.agent
@@ -181,6 +182,7 @@ func (a *auditedCluster) runUnaudited(at *harness.Node, rows []tableRow) {
 		conn.Close()
 	}
 	suite.Do(a.t, a.logIn(at, user), "CONFIG", "GET", "maxmemory*")
+	suite.Do(a.t, a.logIn(at, user), "EVAL_RO", "redis.pcall('FLUSHDB')", "0")
 }
 
 func TestAuditDetails(t *testing.T) {
@@ -200,6 +202,8 @@ func TestAuditDetails(t *testing.T) {
 				"map[name:bob rules:reset on >(redacted) #(redacted) ~blog:* (+get %R~(redacted)]"},
 			{[]string{"CONFIG", "SET", "slowlog-max-len", "7", "RequirePass", ""}, "map[settings:slowlog-max-len 7 RequirePass (redacted)]"},
 			{[]string{"SESSION", "REVOKE", "USER", "ada", "BLOCK", "1ms"}, "map[affected:1 block:1ms user:ada]"},
+			{[]string{"SESSION", "UNFENCE", "USER", "48213"}, "map[affected:0 user:48213]"},
+			{[]string{"ACL", "DELUSER", "nobody", ">" + auditMark}, "map[names:nobody >(redacted)]"},
 			{[]string{"POLICY", "SET", "sess:", "CAP", "9"}, "map[policy:sess: CAP 9]"},
 			{[]string{"FLUSHDB"}, "map[db:3]"},
 		} {
@@ -240,13 +244,17 @@ func TestAuditOfUnusualClients(t *testing.T) {
 		for range 50 {
 			large = append(large, []string{"SET", "large", strings.Repeat("x", 1<<20)})
 		}
-		_, err := conn.Pipeline(append(large, []string{"EXEC"})...)
-		must(t, err)
+		wait.Until(t, "a large transaction", func() bool { // a new cluster refuses one until it has set maxmemory
+			replies, err := conn.Pipeline(append(large, []string{"EXEC"})...)
+			must(t, err)
+			_, ran := replies[len(large)].([]any)
+			return ran
+		})
 		if got := a.await(user, "flushdb")[0]; got.Outcome != map[*harness.Node]string{a.follower: "OK", a.agent: "QUEUED"}[at] {
 			t.Errorf("a command of a staged transaction at %s: %+v", at, got)
 		}
 
-		_, err = conn.Pipeline(a.sessionWrites(6000)...)
+		_, err := conn.Pipeline(a.sessionWrites(6000)...)
 		must(t, err)
 		suite.Do(t, conn, "SESSION", "REVOKEALL")
 		a.await(user, "session|revokeall")
