@@ -12,6 +12,10 @@ func TestNamespaceOf(t *testing.T) {
 		"v2Cache:1":                   "v2Cache:",
 		"PHPREDIS_SESSION:1":          "PHPREDIS_SESSION:",
 		"laravel_database_cache:page": "laravel_database_cache:",
+		"myapp2024:sess:1":            "myapp2024:",
+		"k8s-prod:1":                  "k8s-prod:",
+		"MyShopApp:1":                 "MyShopApp:",
+		"i18n:de":                     "i18n:",
 		"plain":                       "",
 	} {
 		if got := namespaceOf(key); got != want {

@@ -32,26 +32,18 @@ func Shown(key string, whole bool) string {
 	return Of(key)
 }
 
-const (
-	maxPrefixBytes = 64
-	maxWordBytes   = 15
-	shortestID     = 6 // the length from which hexadecimal digits, or a word after "sess:", may be an id
-
-	separators = "_./|{}@-" // between the words of one colon-separated part of a key
-	digits     = "0123456789"
-	lowerCase  = "abcdefghijklmnopqrstuvwxyz"
-	upperCase  = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
-)
+const maxPrefixBytes = 64
 
 // Prefix returns the beginning of a key that is made of words, which is "" if the key may begin with an id. It is ASCII,
-// and never includes more than half of what follows the last colon, because an id may consist of words.
+// and never includes more than half of what follows the last colon, because an id may consist of words. For the same reason,
+// it includes a word after "sess:" only if the key ends with an id.
 func Prefix(key string) string {
-	end := 0
+	end, endsWithID := 0, LooksLikeID(key[max(strings.LastIndexByte(key, ':')+1, len(key)-maxPrefixBytes):])
 	for {
 		part, _, hasColon := strings.Cut(key[end:min(len(key), maxPrefixBytes)], ":")
 		mayBeID := len(part) >= shortestID && speaksOfSessions(key[:end]) && !speaksOfSessions(part)
 		switch {
-		case mayBeID:
+		case mayBeID && !(hasColon && isName(part) && endsWithID):
 			return key[:end]
 		case !hasColon:
 			return key[:end+leadingWords(part[:min(len(part), (len(key)-end)/2)])]
@@ -64,60 +56,24 @@ func Prefix(key string) string {
 
 func speaksOfSessions(text string) bool { return strings.Contains(strings.ToLower(text), "sess") }
 
-func consistsOf(text, characters string) bool { return strings.Trim(text, characters) == "" }
-
-// isName reports whether a colon-separated part of a key has only words and separators. A long one must have only one
-// case, because a random id with many separators can fall into short words.
-func isName(part string) bool {
-	for run := range strings.FieldsFuncSeq(part, func(r rune) bool { return strings.ContainsRune(separators, r) }) {
-		if !isWord(run) {
-			return false
-		}
-	}
-	return len(part) <= maxWordBytes || part == strings.ToLower(part) || part == strings.ToUpper(part)
-}
-
-var mixedCase = regexp.MustCompile(`^([A-Z][a-z]+|[A-Za-z]([a-z]+|\d)[A-Z][a-z]{2,})$`)
-
-// isWord reports whether a run of characters looks chosen by a programmer, such as shop, myApp, PHPREDIS, v2 or 1.
-func isWord(run string) bool {
-	letters := strings.TrimRight(run, digits)
-	isHex := len(run) >= shortestID && consistsOf(run, digits+"abcdefABCDEF")
-	if len(run) > maxWordBytes || len(run)-len(letters) > 2 || isHex {
-		return false
-	}
-	return consistsOf(letters, lowerCase) || consistsOf(letters, upperCase) || mixedCase.MatchString(letters)
-}
-
-// leadingWords returns the length of the words, each with its separator, that precede an id as in laravel_cache_ID. It is
-// stricter than isWord, because an id may have separators too.
-func leadingWords(text string) (length int) {
-	for {
-		end := strings.IndexAny(text[length:], separators)
-		if end < 3 {
-			return length
-		}
-		run := text[length : length+end]
-		if !isWord(run) || !consistsOf(run, lowerCase) && !consistsOf(run, upperCase) {
-			return length
-		}
-		length += end + 1
-	}
-}
-
 var (
+	token        = regexp.MustCompile(`[\w+/,-]+`) // the characters of the usual ids
 	alphanumeric = regexp.MustCompile(`[A-Za-z0-9]+`)
-	smallNumber  = regexp.MustCompile(`^\d{1,4}$`)
 )
 
 // Words returns a text that may contain an id at any place, such as a file name or a line of a file, with Hidden in place
-// of each run of letters and digits that is neither a word nor a small number. It leaves other characters as they are.
+// of each id, and of each other run of letters and digits that is neither a word nor a number. It leaves other characters as they are.
 func Words(text string) string {
-	return alphanumeric.ReplaceAllStringFunc(text, func(run string) string {
-		if isWord(run) || smallNumber.MatchString(run) {
-			return run
+	return token.ReplaceAllStringFunc(text, func(token string) string {
+		if isID(token) {
+			return token[:leadingWords(token[:len(token)/2])] + Hidden
 		}
-		return Hidden
+		return alphanumeric.ReplaceAllStringFunc(token, func(run string) string {
+			if isWord(run) || len(run) <= maxNumberBytes && consistsOf(run, digits) {
+				return run
+			}
+			return Hidden
+		})
 	})
 }
 

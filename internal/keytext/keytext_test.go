@@ -1,7 +1,6 @@
 package keytext
 
 import (
-	"encoding/base64"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -22,6 +21,7 @@ func TestPrefix(t *testing.T) {
 		"spring:session:sessions:" + id:         "spring:session:sessions:",
 		":1:django.contrib.sessions.cache" + id: ":1:django.contrib.sessions.",
 		"laravel_database_laravel_cache_" + id:  "laravel_database_laravel_cache_",
+		"myapp2024_sess_" + id:                  "myapp2024_sess_",
 		"sess:{" + id + "}":                     "sess:",
 		"sess:" + id + ":lock":                  "sess:",
 		id + ":data":                            "",
@@ -45,25 +45,73 @@ func TestPrefix(t *testing.T) {
 	}
 }
 
-// Whatever their form and place, random ids keep at least two thirds of their characters hidden.
-func TestRandomIDsStayHidden(t *testing.T) {
-	random := rand.NewChaCha8([32]byte{})
-	b := make([]byte, 24)
-	for range 1000 {
-		random.Read(b)
-		uuid := fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:16])
-		for _, id := range []string{base64.RawURLEncoding.EncodeToString(b), base64.StdEncoding.EncodeToString(b), fmt.Sprintf("%x", b[:6]), uuid} {
-			for _, form := range []string{"%s", "app:%s", "app_%s", "%s:data", "app:%s:data"} {
-				key := fmt.Sprintf(form, id)
-				if shown := len(Prefix(key)) - strings.Index(form, "%"); shown > len(id)/3 {
-					t.Errorf("%s is shown as %s", key, Of(key))
-				}
+func TestOrdinaryNamesAreShown(t *testing.T) {
+	for _, name := range strings.Fields(`myapp2024 b2b k8s-prod tenant123 tenant4711 MyShopApp myShopApp2 i18n log4j 2fa s3cache web3app
+		myAPI APIGateway shop-2024 eu-west-1 app_v1.2 k8s-prod-eu-central-1 myapp2024_production shop.example.com`) {
+		for _, form := range []string{"%s:", "%s:sess:", "sess:%s:", "cache:%s:"} {
+			if prefix := fmt.Sprintf(form, name); Prefix(prefix+id) != prefix {
+				t.Errorf("a key under %s is shown as %s", prefix, Of(prefix+id))
 			}
-			if shown := alphanumeric.FindAllString(Words(id), -1); len(strings.Join(shown, "")) > len(id)/2 {
-				t.Errorf("%s is shown as %s", id, Words(id))
+		}
+		if Words(name) != name || LooksLikeID(name) {
+			t.Errorf("%s is shown as %s, or looks like an id", name, Words(name))
+		}
+	}
+	for _, text := range strings.Fields(`ERR WRONGTYPE NOMASTERLINK CLUSTERDOWN E1001 ERR404 RATE_LIMIT_EXCEEDED InvalidArgument
+		4711 1234567 user123 ann.lee1990@example.com`) {
+		if got := Words(text); got != text {
+			t.Errorf("the error code or user id %s is shown as %s", text, got)
+		}
+	}
+}
+
+// sessionIDs returns an id of each usual kind.
+func sessionIDs(random *rand.Rand) []string {
+	const hex, base32, base62 = digits + "abcdef", digits + "abcdefghijklmnopqrstuv", digits + lowerCase + upperCase
+	of := func(alphabet string, length int) string {
+		id := make([]byte, length)
+		for i := range id {
+			id[i] = alphabet[random.IntN(len(alphabet))]
+		}
+		return string(id)
+	}
+	return []string{
+		of(base62+"-_", 32), of(base62+"-_", 21), of(base62+"-_", 43), // Express, Nano ID, Flask
+		of(base32, 26), of(base62+",-", 22), of(hex, 32), // PHP, whose last form Rails shares
+		of(lowerCase+digits, 32), of(base62, 40), of(lowerCase+"012345", 24), // Django, Laravel, ASP.NET
+		fmt.Sprintf("%s-%s-4%s-%s-%s", of(hex, 8), of(hex, 4), of(hex, 3), of(hex, 4), of(hex, 12)), // Spring
+		of(base62+"+/", 32), of(hex, 12),
+	}
+}
+
+// An id may begin with something like a word and a separator. That is rare, and leaves too much of it to guess.
+func TestRandomIDsStayHidden(t *testing.T) {
+	const rounds, few = 2000, 4
+	random := rand.New(rand.NewPCG(1, 2))
+	moreThanFew := map[int]int{} // by the kind of id
+	for range rounds {
+		for kind, id := range sessionIDs(random) {
+			most := 0
+			for _, form := range []string{"%s", "app:%s", "b2b_%s", "%s:data", "%s_lock", "myapp2024:%s:data", "sess:%s:" + id} {
+				key, before := fmt.Sprintf(form, id), strings.Index(form, "%")
+				inWords, _, _ := strings.Cut(Words(key), Hidden)
+				most = max(most, len(Prefix(key))-before, len(inWords)-before)
+			}
+			most = max(most, len(strings.ReplaceAll(Words(id), Hidden, "")))
+			if most > len(id)/2 || len(id) >= shortestRealID && !LooksLikeID(id) {
+				t.Errorf("%d characters of %s are shown, or it does not look like an id", most, id)
+			}
+			if most > few {
+				moreThanFew[kind]++
 			}
 		}
 	}
+	for kind, n := range moreThanFew {
+		if n > rounds/50 {
+			t.Errorf("%d of %d ids like %s show more than %d characters", n, rounds, sessionIDs(random)[kind], few)
+		}
+	}
+	t.Log(moreThanFew)
 }
 
 func TestTextsAroundKeys(t *testing.T) {

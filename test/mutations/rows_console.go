@@ -20,7 +20,7 @@ var consoleMutations = []mutation{
 		pkg: "test/browser", test: "TestMemoryByPrefix",
 	}, {
 		name: "console: take an id without digits for a prefix",
-		file: "fsm/maxmemory_shares.go", old: " && !slices.ContainsFunc(words, isLong)", new: " && (true || slices.ContainsFunc(words, isLong))",
+		file: "internal/keytext/names.go", old: "len(run) <= maxWordBytes && looksChosen(run)", new: "looksChosen(run)",
 		pkg: "fsm", test: "TestSessionIDIsNoNamespace",
 	},
 }
