@@ -170,25 +170,35 @@ func (f family) prefixLength(members []Sample) (length int, isClear bool) {
 }
 
 // idWithin returns the offset of a part of the keys' prefix, which has the given length, that may itself be the session id,
-// as in sess:ID:data. Such a part is a name, like a tenant's, only if several random ids follow the same prefix.
+// as in sess:ID:data. All parts are names, like a tenant's, if several random ids follow the same prefix.
 func idWithin(members []Sample, length int) (start int, found bool) {
 	followers := map[string]int{}
 	for _, s := range members {
-		if looksRandom(s.Key[length:]) {
+		if id := s.Key[length:]; looksRandom(id) && keytext.Words(id) != id {
 			followers[s.Key[:length]]++
 		}
 	}
 	for _, s := range members {
 		start = 0
 		for part := range strings.SplitAfterSeq(s.Key[:length], ":") {
-			isRandom := len(strings.TrimSuffix(part, ":")) >= minShapeLength && keytext.Words(part) != part
-			if isRandom && followers[s.Key[:length]] < 2 {
+			n := followers[s.Key[:length]]
+			if n < 2 && mayBeID(strings.TrimSuffix(part, ":"), s.Key[start:length], n == 1) {
 				return start, true
 			}
 			start += len(part)
 		}
 	}
 	return 0, false
+}
+
+// mayBeID reports whether a part of a prefix may be the session id. rest is the prefix from that part on. If a random id
+// follows the prefix, the part must be long and random, and letters before "sess" are the application's name.
+func mayBeID(part, rest string, precedesID bool) bool {
+	if !precedesID {
+		return len(part) >= minShapeLength && keytext.Words(part) != part
+	}
+	isApplication := !strings.ContainsAny(part, "0123456789") && strings.Contains(strings.ToLower(rest), "sess")
+	return !isApplication && keytext.LooksLikeID(part)
 }
 
 const (

@@ -20,8 +20,12 @@ var exposureMutations = []mutation{
 		pkg: "test/e2e", test: "TestNothingPrintsASessionID",
 	}, {
 		name: "take an id within whole keys for their prefix",
-		file: "internal/detect/keys.go", old: "isRandom && followers", new: "false && isRandom && followers",
-		pkg: "test/e2e", test: "TestNothingPrintsASessionID",
+		file: "internal/detect/keys.go", old: "n < 2 && mayBeID(", new: "false && n < 2 && mayBeID(",
+		pkg: "internal/detect", test: "TestIDWithinAKeyIsNoPrefix",
+	}, {
+		name: "take a name before the only session's id for an id",
+		file: "internal/detect/keys.go", old: "if !precedesID {", new: "if true {",
+		pkg: "internal/detect", test: "TestNamesStayInThePrefix",
 	}, {
 		name: "accept plaintext under an encrypted name",
 		file: "cmd/node/backups/destination.go", old: "&& hasEncryptedName(name)", new: "&& false",
