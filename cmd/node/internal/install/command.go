@@ -134,7 +134,8 @@ func (i installation) prepare() (fileSet, error) {
 	if err := i.check(files, result); err != nil {
 		return nil, err
 	}
-	if isUpdate && len(result.secrets()) > 0 && !cli.AcceptEachOther(present.secrets(), result.secrets()) {
+	isRotation := isUpdate && i.step == complete && !i.locksOut() // a lock-out has its own steps
+	if isRotation && len(result.secrets()) > 0 && !cli.AcceptEachOther(present.secrets(), result.secrets()) {
 		fmt.Println("Warning: the new cluster secret skips a step of a rotation, so this node will not reach nodes that still have the previous one.")
 	}
 	return files, i.allowBackups(result.values["backup-to"])
