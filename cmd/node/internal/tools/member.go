@@ -53,8 +53,8 @@ func (r *memberRemove) Run(m *memberCommand) error {
 		return err
 	}
 	fmt.Println(terminalSafe(r.ID), "is removed; drop it from --join of the other nodes")
-	fmt.Println("Its host still has the cluster's secret and the password of the user default. Unless you wipe it, " +
-		"replace those with holdfast init --lock-out: see docs/operate/stolen-host.md")
+	fmt.Println("A removal does not revoke its host's copies of the cluster's secret and of the password of the user default. " +
+		"Unless you have locked that host out already, wipe it or run holdfast init --lock-out: see docs/operate/stolen-host.md")
 	return nil
 }
 
