@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"reflect"
 	"strings"
 	"testing"
@@ -31,6 +32,22 @@ func TestRestoreUsers(t *testing.T) {
 			restoredUsers{replaced: []string{"app"}}},
 		"a user that the file lacks": {"gone on >g ~k +get,idle off >i", "app on >a", "", "app on >a,gone off >g ~k +get,idle off >i",
 			restoredUsers{disabled: []string{"gone"}}},
+		"off in either source": {"blog off >b,shop on >s,wiki off >old", "blog on >b,shop off >s,wiki on >new", "pw", "blog off >b,shop off >s,wiki off >new",
+			restoredUsers{replaced: []string{"shop", "wiki"}, stillOff: []string{"blog", "wiki"}}},
+		"another administrator is left": {"ann off >a +@all,bob on >b +@admin,default off", "ann on >a +@all,bob on >b +@admin", "", "ann off >a +@all,bob on >b +@admin,default off",
+			restoredUsers{stillOff: []string{"ann"}}},
+		"default is the administrator that is left": {"ann off >a +@all", "ann on >a +@all", "pw", "ann off >a +@all", restoredUsers{stillOff: []string{"ann"}}},
+		"no administrator is left": {"ann off >a +acl,app off >p +@all -@dangerous,default off >pw +@all,eve on >e +@all,old off >o +@all",
+			"ann on >a +acl,app on >p +@all -@dangerous,old off >o +@all", "pw",
+			"ann on >a +acl,app off >p +@all -@dangerous,default off >pw +@all,eve off >e +@all,old off >o +@all",
+			restoredUsers{disabled: []string{"eve"}, stillOff: []string{"app"}, enabled: []string{"ann"}}},
+		"only the backup knows the password of default": {"ann off >a +@all,default on >thief +@all", "ann on >a +@all", "", "ann on >a +@all,default on >thief +@all",
+			restoredUsers{unchecked: []string{"default"}, enabled: []string{"ann"}}},
+		"an administrator has a new password": {"ann off >old +@all", "ann on >new +@all", "pw", "ann on >new +@all",
+			restoredUsers{replaced: []string{"ann"}, enabled: []string{"ann"}}},
+		"requirepass is the only way in": {"default off >pw +@all", "", "pw", "default on >pw +@all", restoredUsers{enabled: []string{"default"}}},
+		"without a file, the backup's administrator is left": {"ann on >a +@all,default off >pw +@all", "", "pw", "ann on >a +@all,default off >pw +@all",
+			restoredUsers{unchecked: []string{"ann"}}},
 		"no file": {"app on >old", "", "pw", "app on >old", restoredUsers{unchecked: []string{"app"}}},
 		"requirepass wins, and grants nothing more": {"default off >old >older +get", "", "new", "default off >new +get",
 			restoredUsers{replaced: []string{"default"}}},
@@ -42,10 +59,10 @@ func TestRestoreUsers(t *testing.T) {
 			restoredUsers{unchecked: []string{"default"}}},
 	} {
 		got := restoreUsers(of(test.inBackup), of(test.inFile), test.requirepass)
-		if users := parse(got.lines...); !reflect.DeepEqual(users.LoadCommand(), of(test.want).LoadCommand()) {
+		if users := parse(got.lines()...); !reflect.DeepEqual(users.LoadCommand(), of(test.want).LoadCommand()) {
 			t.Errorf("%s: got %v, want %s", name, users.All(), test.want)
 		}
-		if got.lines = nil; !reflect.DeepEqual(got, test.names) {
+		if got.users = nil; fmt.Sprint(got) != fmt.Sprint(test.names) {
 			t.Errorf("%s: got %+v, want %+v", name, got, test.names)
 		}
 	}

@@ -110,9 +110,14 @@ func needsConfining(u *fsm.User) bool {
 	return !slices.ContainsFunc(u.Selectors, func(s fsm.Selector) bool { return s.Confines() })
 }
 
-// reviewApplications warns of applications that still have the rules of release 0.4.0.
+// reviewApplications warns of applications that are disabled, or that still have the rules of release 0.4.0.
 func (d *deployment) reviewApplications() {
 	inFile, err := resp.ReadACLFile(d.vault.path(usersFile))
+	for _, name := range d.applications() {
+		if err == nil && inFile.Get(name) != nil && !inFile.Get(name).Enabled {
+			d.warn("the user %s is off in %s, so its agents cannot log in", name, d.vault.path(usersFile))
+		}
+	}
 	for _, name := range d.Applications {
 		if err == nil && inFile.Get(name) != nil && needsConfining(inFile.Get(name)) {
 			d.warn("the application %s can learn the others' session ids; give --application %[1]s again to tighten its rules", name)

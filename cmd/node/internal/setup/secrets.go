@@ -200,7 +200,8 @@ func (v *vault) checkUser(name string, inFile *fsm.User) error {
 		return err
 	}
 	hash := checksum([]byte(password))
-	if inFile == nil || !inFile.Enabled || !slices.Contains(inFile.Passwords, hash) {
+	mayBeOff := slices.Contains(v.plan.applications(), name) // that revokes an application
+	if inFile == nil || !inFile.Enabled && !mayBeOff || !slices.Contains(inFile.Passwords, hash) {
 		return fmt.Errorf("%s does not admit the user %s with the password in %s; that user's line needs \"on #%s\"",
 			v.path(usersFile), name, passwordFile(name), hash)
 	}
