@@ -42,5 +42,13 @@ var setupMutations = []mutation{
 		name: "lock-out: restore the backup's logins",
 		file: "cmd/node/acl_restore.go", old: "m.ReplaceUsers(users)", new: "_ = users",
 		pkg: "test/setup", test: "TestRestoreAfterLockOut",
+	}, {
+		name: "restore: leave the cluster without an administrator",
+		file: "cmd/node/acl_restore.go", old: "r.enableAdministrators(r.stillOff)", new: "",
+		pkg: "cmd/node", test: "TestRestoreUsers",
+	}, {
+		name: "lock-out: rely on a node that may not be installed",
+		file: "cmd/node/internal/setup/lockout.go", old: "l.MayRun = without(kept, members)", new: "",
+		pkg: "cmd/node/internal/setup", test: "TestRepeatedLockOut",
 	},
 }

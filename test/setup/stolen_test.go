@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -49,9 +50,7 @@ func TestStolenHost(t *testing.T) {
 			report := s.run(command)
 			t.Log(report)
 			s.run("cat shop/operator/ca.crt >> loot/ca.crt") // a CA's certificate is public
-			for _, step := range steps(report, "h9") {
-				s.run(step)
-			}
+			s.takeSteps(steps(report, "h9"))
 			s.run("sleep 5")
 			s.mark("after")
 			thief.connect()
@@ -64,6 +63,16 @@ func TestStolenHost(t *testing.T) {
 			s.run(regexp.MustCompile(`(?m)^  (\S.* REVOKEALL)$`).FindStringSubmatch(report)[1])
 			s.run("ssh h9 redis-cli EXISTS sess:before", "0")
 		})
+	}
+}
+
+// takeSteps runs printed steps, none of which may warn.
+func (s *site) takeSteps(commands []string) {
+	s.Helper()
+	for _, command := range commands {
+		if said := s.run(command); strings.Contains(said, "Warning") {
+			s.Errorf("%s:\n%s", command, said)
+		}
 	}
 }
 
@@ -199,24 +208,56 @@ func (t *thief) wantNoNode(word string) {
 	t.run("! grep -rl sess:" + word + " hosts/" + host + "/lib")
 }
 
-// Steps that were begun and lost are replaced by those of a second run, and the new machine has the stolen one's name.
+// Steps that were begun and lost are replaced by those of a second run, whether or not the new machine is installed.
 func TestLockOutIsRepeated(t *testing.T) {
+	for name, c := range map[string]struct{ hosts, lostAfter string }{
+		"same name":             {"h1,h2,h3", "SETUSER operator"},
+		"same name, installed":  {"h1,h2,h3", "until holdfast health"},
+		"other name":            {"h2,h3,h4", "--step 1 h2"},
+		"other name, installed": {"h2,h3,h4", "until holdfast health"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			s.deploy("")
+			s.run("ssh h1 'systemctl stop holdfast; rm -r /var/lib/holdfast /etc/holdfast/* /etc/holdfast/.installed'")
+			s.await("ssh h9 redis-cli GET sess:1", "ada")
+			wantNoError := s.runApplication()
+			command := "holdfast init --out shop --lock-out h1 --hosts " + c.hosts
+			first := steps(s.run(command), "h9")
+			s.takeSteps(first[:1+slices.IndexFunc(first, func(step string) bool { return strings.Contains(step, c.lostAfter) })])
+			report := s.run(command)
+			t.Log(report)
+			s.takeSteps(steps(report, "h9"))
+			wantNoError()
+			s.wantSession()
+		})
+	}
+}
+
+// After a lock-out, the ACL file has the user default, whose password is still rotated through its own file.
+func TestDefaultIsRotatedAfterLockOut(t *testing.T) {
+	const ping = "redis-cli --tls --cacert shop/operator/ca.crt --no-auth-warning -h $host -a "
 	s := newSite(t)
 	s.deploy("")
-	s.run("ssh h1 'systemctl stop holdfast; rm -r /var/lib/holdfast /etc/holdfast/* /etc/holdfast/.installed'")
-	s.await("ssh h9 redis-cli GET sess:1", "ada")
-	wantNoError := s.runApplication()
-	for _, step := range steps(s.run("holdfast init --out shop --lock-out h1"), "h9") {
-		s.run(step)
-		if strings.Contains(step, "SETUSER operator") {
-			break
-		}
+	s.follow("--out shop --lock-out operator", "h9")
+	s.run("cp shop/private/default.password old; echo next > shop/private/default.password")
+	s.takeSteps(steps(s.run("holdfast init --out shop"), "h9"))
+	for _, host := range []string{"h1", "h2", "h3"} {
+		s.await("host="+host+"; "+ping+"next PING", "PONG")
+		s.await("host="+host+"; "+ping+"$(cat old) PING || true", "WRONGPASS")
 	}
-	for _, step := range steps(s.run("holdfast init --out shop --lock-out h1"), "h9") {
-		s.run(step)
-	}
-	wantNoError()
-	s.wantSession()
+}
+
+// A restore does not admit a user that was disabled before the backup, although the ACL file has it enabled.
+func TestRestoreOfDisabledUsers(t *testing.T) {
+	s := newSite(t)
+	s.deploy("--backup-to /mnt/backups")
+	s.follow("--out shop --application blog", "h8")
+	s.run("for user in blog default; do " + operatorsCLI + "ACL SETUSER $user off; done")
+	backup := s.backUp()
+	s.run("for host in h1 h2 h3; do ssh $host 'systemctl stop holdfast; rm -r /var/lib/holdfast' & done; wait")
+	s.follow("--out shop --restore-from "+backup, "h9")
+	s.run(operatorsCLI+"ACL LIST", "application on", "blog off", "default off", "operator on")
 }
 
 // A restore to before a lock-out has the new logins from its first moment, and keeps an unknown user without admitting it.

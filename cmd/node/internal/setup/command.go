@@ -110,6 +110,9 @@ func (c *Command) apply(d *deployment, now time.Time) error {
 	if err != nil {
 		return err
 	}
+	if len(c.LockOut) == 0 && !slices.Equal(previousHosts, d.Hosts) {
+		d.Replacement = nil
+	}
 	d.IsRestore = isRelocated || c.RestoreFrom != "" && c.RestoreFrom != d.Backups["restore-from"]
 	if c.RestoreFrom != "" && c.BackupKeyFile == "" && d.Backups["backup-key-file"] == "" {
 		d.warn("the nodes get a new backup key; to restore encrypted backups, add the key that encrypted them to %s", d.vault.path(backupKeyFile))

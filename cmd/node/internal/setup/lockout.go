@@ -27,12 +27,21 @@ type lockOut struct {
 	Names     []string // the folders that --lock-out names
 	Nodes     []string // the ids of the nodes among them
 	Remaining []host   // the hosts whose nodes keep running
+	MayRun    []host   // the hosts that an earlier run of this lock-out has added, and that may not be installed yet
 	Users     []string // the ACL users whose passwords are replaced
 	ToClose   []string // the ACL users whose connections have to be closed
 
 	Secret, CA, BackupKey bool // whether these are replaced
 	S3Keys                bool // whether the folders had S3 keys, which only their provider can replace
 	AllUsers              bool // whether the folders had every password, or its hash
+	isRepeated            bool // whether the run names all folders of the plan's replacement
+}
+
+// replacement records the last lock-out that has set up new nodes. init contacts no host, so a repeated run cannot tell
+// whether they are installed, and relies only on the hosts from before.
+type replacement struct {
+	Names  []string `json:"names"`  // the folders in --lock-out
+	Before []host   `json:"before"` // the hosts before its first run
 }
 
 // planLockOut works out what the named folders hold. before are the hosts of the previous run.
@@ -63,17 +72,42 @@ func (d *deployment) planLockOut(names []string, before []host) (*lockOut, error
 	if l.AllUsers {
 		l.Users = append(d.applications(), defaultUser, monitoringUser, operatorUser)
 	}
-	l.Remaining = d.hostsWhere(func(id string) bool {
+	return l, d.findRemaining(l, before)
+}
+
+// findRemaining sets the hosts of a lock-out whose nodes keep running, and checks that they are a majority.
+func (d *deployment) findRemaining(l *lockOut, before []host) error {
+	kept := d.hostsWhere(func(id string) bool {
 		return d.Checksums[filepath.Join(id, nodeSettingsFile)] != "" && !slices.Contains(l.Nodes, id)
 	})
-	switch {
-	case d.IsRestore:
-	case 2*len(l.Remaining) <= len(before):
-		return nil, fmt.Errorf("the other nodes are no majority; add --restore-from, or recover the cluster and then lock out %s", vaultFolder)
-	case slices.ContainsFunc(l.Remaining, func(h host) bool { return !slices.Contains(before, h) }):
-		return nil, errors.New("change the ports in another run")
+	if d.IsRestore {
+		l.Remaining, d.Replacement = kept, nil
+		return nil
 	}
-	return l, nil
+	members, isOmitted := before, func(name string) bool { return !slices.Contains(l.Names, name) }
+	l.isRepeated = d.Replacement != nil && !slices.ContainsFunc(d.Replacement.Names, isOmitted)
+	if l.isRepeated {
+		members = d.Replacement.Before
+		l.MayRun = without(kept, members)
+	}
+	l.Remaining = without(kept, l.MayRun)
+	if 2*len(l.Remaining) <= len(members) {
+		err := fmt.Errorf("the other nodes are no majority; add --restore-from, or recover the cluster and then lock out %s", vaultFolder)
+		if len(l.MayRun) > 0 {
+			err = fmt.Errorf("%w. If you have finished the steps for %s, leave that out", err, strings.Join(d.Replacement.Names, ","))
+		}
+		return err
+	}
+	if slices.ContainsFunc(kept, func(h host) bool { return !slices.Contains(before, h) }) {
+		return errors.New("change the ports in another run")
+	}
+	switch {
+	case len(l.Remaining) < len(d.Hosts):
+		d.Replacement = &replacement{l.Names, members}
+	case len(l.Remaining) < len(before):
+		d.Replacement = nil
+	}
+	return nil
 }
 
 // heldBy returns the names in private/ of the files whose contents a folder has, or nil for an unknown folder. A node
@@ -205,8 +239,14 @@ func (v *vault) keepLogins(lines string) {
 	v.put(loginsFile, []byte(strings.Join(all, "")))
 }
 
-// NewNodes lists the hosts whose nodes a lock-out sets up from scratch.
+// NewNodes lists the hosts whose nodes a lock-out sets up from scratch, unless an earlier run of it has done so.
 func (d *deployment) NewNodes() []host { return without(d.Hosts, d.LockOut.Remaining) }
+
+// ToStop lists the new machines that have a locked-out node's name, if an earlier run's steps may have started their
+// nodes. They take no steps, because the name may still be the stolen host's, so they need a stop before the installation.
+func (d *deployment) ToStop() []host {
+	return d.hostsWhere(func(id string) bool { return d.LockOut.isRepeated && slices.Contains(d.LockOut.Nodes, id) })
+}
 
 // EndsAllSessions reports whether a locked-out folder gave access to the sessions of all applications.
 func (d *deployment) EndsAllSessions() bool {

@@ -142,6 +142,27 @@ func TestStepsOfLockOut(t *testing.T) {
 	}
 }
 
+// A repeated run cannot know whether the first run's new nodes are installed, so it does not rely on them.
+func TestRepeatedLockOut(t *testing.T) {
+	out := withBucket(t)
+	c := Command{Out: out, LockOut: []string{"a"}, Hosts: []string{"b,c,d,e"}}
+	mustRun(t, c)
+	for range 2 {
+		said := mustRun(t, c)
+		if !strings.Contains(said, "then sudo holdfast install --step 1 d; fi") || strings.Contains(said, "-t d sudo holdfast") {
+			t.Error(said)
+		}
+	}
+	wantRefusal(t, Command{Out: out, LockOut: []string{"a,b"}}, "no majority")
+	if said := mustRun(t, Command{Out: out, LockOut: []string{"b"}}); !strings.Contains(said, "-t d sudo holdfast install --step 1 d") {
+		t.Error(said)
+	}
+	mustRun(t, Command{Out: out, Hosts: []string{"b,c,d,f,g"}})
+	if said := mustRun(t, Command{Out: out, LockOut: []string{"b"}}); strings.Contains(said, "is-active") {
+		t.Error(said)
+	}
+}
+
 func TestLockOutOfDroppedNode(t *testing.T) {
 	out := withBucket(t)
 	before := contents(t, out)
@@ -239,4 +260,21 @@ func TestDefaultPasswordAfterLockOut(t *testing.T) {
 	if !strings.Contains(users, checksum([]byte("next"))) || strings.Contains(users, checksum([]byte(old))) || !strings.Contains(said, "for user in default;") {
 		t.Errorf("got\n%s\nafter\n%s", users, said)
 	}
+}
+
+// An application is revoked by the rule off in the ACL file, which a lock-out keeps. The operator's user has to stay on.
+func TestDisabledUserInFile(t *testing.T) {
+	out := withBucket(t)
+	disable := func(user string) {
+		users := strings.Replace(contents(t, out)["private/"+usersFile], user+" on", user+" off", 1)
+		must(t, os.WriteFile(filepath.Join(out, vaultFolder, usersFile), []byte(users), 0o600))
+	}
+	disable("blog")
+	for _, c := range []Command{{Out: out}, {Out: out, LockOut: []string{"a"}}} {
+		if said := mustRun(t, c); !warns(said) || !strings.Contains(contents(t, out)["b/"+usersFile], "user blog off") {
+			t.Error(said)
+		}
+	}
+	disable(operatorUser)
+	wantRefusal(t, Command{Out: out}, "does not admit the user operator")
 }

@@ -39,6 +39,8 @@ type plan struct {
 	LastLockOut string   `json:"lockOut,omitempty"`    // see Manifest.LockOut
 	LockingOut  []string `json:"lockingOut,omitempty"` // the folders in --lock-out, until that run has written all files
 
+	Replacement *replacement `json:"replacement,omitempty"` // nil once another run has changed the hosts
+
 	Cluster  string              `json:"cluster,omitempty"`  // random id that init gives the cluster: see Manifest.Cluster
 	Versions map[string][]string `json:"versions,omitempty"` // each folder's Manifest.Changes, by folder name
 

@@ -80,7 +80,7 @@ func (d *deployment) ToRestart() []host {
 	}
 	hosts := d.hostsWhere(func(id string) bool { return !d.IsRestore && slices.ContainsFunc(d.affected[id], needsRestart) })
 	if d.LockOut != nil {
-		return without(hosts, d.NewNodes())
+		return without(hosts, without(d.NewNodes(), d.LockOut.MayRun))
 	}
 	return hosts
 }
