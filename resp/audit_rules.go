@@ -183,7 +183,7 @@ func sessionDetails(call fsm.Call, reply fsm.Reply) (details []slog.Attr) {
 		value := string(pair[1])
 		_, isHandle := session.ParseHandle(pair[1])
 		if !isHandle && (reply.IsError() || option == "user" && isFinal && count == 0) {
-			value = keytext.UnmatchedUser(value) // what has matched no session may be a key that was pasted by mistake
+			value = keytext.Words(value) // what has matched no session may be a key that was pasted by mistake
 		}
 		details = append(details, textDetail(option, value)...)
 	}

@@ -67,7 +67,7 @@ func (rule auditRule) details(r *request, result any, err error) (details []slog
 		value := clip(r.Form.Get(name), 256)
 		_, isHandle := session.ParseHandle([]byte(value))
 		if !isHandle && (err != nil || name == "user" && affected == 0) {
-			value = keytext.UnmatchedUser(value)
+			value = keytext.Words(value)
 		}
 		details = append(details, slog.String(name, value))
 	}
