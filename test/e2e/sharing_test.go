@@ -90,7 +90,7 @@ func (s *sharedCluster) followAdvice() {
 	var grants []string
 	for i, rows := range slices.Collect(slices.Chunk(denied, 7)) { // the status shows eight refusals
 		last := fmt.Sprint("round", i) // a user whose refusal shows that the status is up to date
-		suite.MustDo(t, s.leader, "ACL", "SETUSER", last, "on", "nopass")
+		suite.MustDo(t, s.leader, "ACL", "SETUSER", last, "on", "nopass", "+client|tracking") // or its AUTH would close the connection
 		suite.MustDo(t, s.leader, "ACL", "LOG", "RESET")
 		var lines [][]string
 		for _, r := range rows {
