@@ -58,7 +58,7 @@ func (v *visitors) visit(conn *harness.Conn, key string, logsOut bool) bool {
 	default:
 	}
 	conn.SetDeadline(time.Now().Add(time.Minute))
-	_, err := conn.Do("SET", key, `{"cookie":{},"passport":{"user":"`+key+`"}}`, "EX", "86400")
+	_, err := conn.Do("SET", key, `{"cookie":{},"passport":{"user":"`+key+`@shop"}}`, "EX", "86400")
 	if err == nil && logsOut {
 		_, err = conn.Do("DEL", key)
 	}
