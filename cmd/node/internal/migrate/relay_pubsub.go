@@ -120,7 +120,7 @@ func (r *Relay) followSubscriptions(ctx context.Context) error {
 			if denial == nil {
 				continue
 			}
-			problem := fmt.Errorf("the source denies the subscription to %s: %w", keytext.Of(s.name), errorOf(denial))
+			problem := fmt.Errorf("the source denies the subscription to %q: %w", keytext.Words(s.name), errorOf(denial))
 			if r.isSwitched() {
 				denied = problem
 				continue
