@@ -89,7 +89,7 @@ func (s *sharedCluster) followAdvice() {
 	advised := regexp.MustCompile(`SETUSER \\"blog\\" \\"(.+?)\\"`)
 	var grants []string
 	for i, rows := range slices.Collect(slices.Chunk(denied, 7)) { // the status shows eight refusals
-		last := fmt.Sprint("round", i) // a user whose refusal shows that the status is up to date
+		last := fmt.Sprint("round", i)                                                        // a user whose refusal shows that the status is up to date
 		suite.MustDo(t, s.leader, "ACL", "SETUSER", last, "on", "nopass", "+client|tracking") // or its AUTH would close the connection
 		suite.MustDo(t, s.leader, "ACL", "LOG", "RESET")
 		var lines [][]string
