@@ -32,14 +32,14 @@ func TestWeb(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	testTable(t, options{keys: 1000, web: true, before: binary})
+	testTable(t, options{web: true, before: binary})
 }
 
 // The same beside an open console.
-func TestConsole(t *testing.T) { testTable(t, options{keys: 1000, web: true, console: true}) }
+func TestConsole(t *testing.T) { testTable(t, options{web: true, console: true}) }
 
 // The same with an archive of the log.
-func TestArchive(t *testing.T) { testTable(t, options{keys: 1000, web: true, archive: true}) }
+func TestArchive(t *testing.T) { testTable(t, options{web: true, archive: true}) }
 
 // A report has a row for every load and a drawing. It leaves the rest of the page as it was.
 func TestReport(t *testing.T) {
@@ -48,7 +48,7 @@ func TestReport(t *testing.T) {
 	need.NodeModules(t, filepath.Join(harness.Root(), "examples", "express-login"))
 	dir := t.TempDir()
 	page, drawing := filepath.Join(dir, "page.md"), filepath.Join(dir, "page.svg")
-	o := options{keys: 1000, report: page, only: regexp.MustCompile("WEB|EXPRESS"), rounds: 1, turns: 2, duration: 50 * time.Millisecond, warmUp: 1, others: 1e9, dir: dir}
+	o := options{keys: 1000, sessions: 1000, report: page, only: regexp.MustCompile("WEB|EXPRESS"), rounds: 1, turns: 2, duration: 50 * time.Millisecond, warmUp: 1, others: 1e9, dir: dir}
 	for _, marks := range []string{"", beginMark, endMark + beginMark} {
 		writeFile(t, page, "before\n"+marks+"after\n")
 		if err := run(o, io.Discard); err == nil || !strings.Contains(err.Error(), "has no lines") {
@@ -67,8 +67,8 @@ func TestReport(t *testing.T) {
 		t.Errorf("the page:\n%s", text)
 	}
 	for row, want := range map[string]int{
-		`serves \d+ pages .* and \d+ on .*\nThe median .* ratios is \d`: 1,
-		`(?m)^\| web[^|]*( \| \d+, \d+\.\d\d ms){5} \|$`:                4,
+		`serves \d+ pages .* and \d+ on .*\nThe mean .* ratios is \d`: 1,
+		`(?m)^\| web[^|]*( \| \d+, \d+\.\d\d ms){5} \|$`:              4,
 	} {
 		if rows := regexp.MustCompile(row).FindAll(text, -1); len(rows) != want {
 			t.Errorf("%d rows like %s, want %d:\n%s", len(rows), row, want, text)
@@ -150,7 +150,7 @@ func testTable(t *testing.T, o options) {
 	t.Parallel()
 	need.Programs(t, "redis-server", "redis-benchmark")
 	var out strings.Builder
-	o.rounds, o.duration, o.warmUp, o.others, o.dir = 1, 50*time.Millisecond, 1, 1e9, t.TempDir()
+	o.sessions, o.rounds, o.duration, o.warmUp, o.others, o.dir = 1000, 1, 50*time.Millisecond, 1, 1e9, t.TempDir()
 	if err := run(o, &out); err != nil {
 		t.Fatal(err)
 	}
@@ -196,8 +196,8 @@ func TestMemory(t *testing.T) {
 			t.Fatalf("no row for %q:\n%s", stage.name, out.String())
 		}
 		for _, cost := range row[1:] {
-			if bytes, err := strconv.Atoi(cost); err != nil || bytes < 329 {
-				t.Errorf("%s: a session of 329 bytes is held in %s", stage.name, cost)
+			if bytes, err := strconv.Atoi(cost); err != nil || bytes < 310 {
+				t.Errorf("%s: a session of over 310 bytes is held in %s", stage.name, cost)
 			}
 		}
 	}
@@ -223,7 +223,7 @@ func TestOutages(t *testing.T) {
 	t.Parallel()
 	need.Programs(t, "redis-server", "redis-benchmark")
 	var out strings.Builder
-	if err := run(options{outages: true, rounds: 1, duration: 50 * time.Millisecond, sessions: 500, only: regexp.MustCompile("P16"), dir: t.TempDir()}, &out); err != nil {
+	if err := run(options{outages: true, rounds: 1, duration: 50 * time.Millisecond, sessions: 500, only: regexp.MustCompile("c800"), dir: t.TempDir()}, &out); err != nil {
 		t.Fatal(err)
 	}
 	row := ` +[1-9]\d* +[1-9]\d* +(\d+\.\d)? +\d+\.\d\d \(\d+\.\d\d \.\. \d+\.\d\d\), to reach 0\.[89]0: (reached|missed)\n`

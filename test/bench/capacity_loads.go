@@ -1,53 +1,68 @@
 package main
 
 import (
-	"errors"
-	"fmt"
 	"math/rand/v2"
 	"sync/atomic"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"holdfast/test/internal/sessions"
 	"holdfast/test/kit/harness"
 )
 
 // capacityLoad is what each of three applications sends in --capacity.
 type capacityLoad struct {
 	name, title string
+	kind        sessions.Kind
 	concurrent  int // requests of one application
 	run         func(addr string, s share) error
 }
 
-// minCapacityKeys gives each worker of any load a session of its own.
-const minCapacityKeys = 1000
+// minCapacitySessions gives each worker of any load a session of its own.
+const minCapacitySessions = 2000
 
 // share is one application's part of a run.
-type share struct{ zone, concurrent, requests, keys int }
+type share struct {
+	site
+	zone, concurrent, requests int
+}
 
 var capacityLoads = []capacityLoad{
-	{"express", "Express on one connection", 300, sendExpress},
-	{"pool", "A pool", 100, sendFromPool},
-	{"phpredis", "PHP with phpredis's handler", 32, sendPages(phpredis)},
-	{"handler", "PHP with the recipe", 32, sendPages(phpHandler)},
+	{"express", "Express on one connection", sessions.Express, 300, sendExpress},
+	{"pool", "Laravel with a pool", sessions.Laravel, 100, sendFromPool},
+	{"phpredis", "PHP with phpredis's handler", sessions.PHP, 32, sendPages(phpredis)},
+	{"handler", "PHP with the recipe", sessions.PHP, 32, sendPages(phpHandler)},
+	{"spring", "Spring on one connection", sessions.Spring, 100, sendSpring},
 }
 
-// Express has its own sessions, because its light client saves values that the other loads would not recognize.
-const expressPrefix, pooledPrefix = "key:", "pooled:"
-
-func pooledSession(number int) webSession {
-	return webSession{key: fmt.Sprintf("%s%012d", pooledPrefix, number), now: time.Now()}
-}
-
-func prepareCapacity(server *harness.Node, keys int) error {
-	save := func(i int) []string { return pooledSession(i).set().args }
-	return errors.Join(preparePHP(server), fill(server.Addr, keys), harness.Fill(server.Addr, keys, save))
+// capacitySite returns the sessions of a kind. Those of Spring are seven times as large as the others, so it has a quarter as
+// many, with which nine processes still fit into the memory of one machine.
+func capacitySite(kind sessions.Kind, o options) site {
+	if kind == sessions.Spring {
+		return site{kind: kind, count: o.sessions / 4}
+	}
+	return site{kind: kind, count: o.sessions}
 }
 
 func sendExpress(addr string, s share) error {
-	dice := rand.New(rand.NewPCG(uint64(s.zone), uint64(s.requests)))
-	a := &application{prefix: expressPrefix, keys: s.keys, saves: 10, left: s.requests, dice: dice}
+	a := &application{site: s.site, saves: 10, left: s.requests}
 	return a.run(addr, s.concurrent)
+}
+
+// sendSpring has all workers share a connection, as Lettuce does.
+func sendSpring(addr string, s share) error {
+	conn, err := harness.Dial(addr)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	c := connection{conn: conn, shared: true}
+	return s.inWorkers(func(next func() (webSession, bool)) (err error) {
+		for session, ok := next(); ok && err == nil; session, ok = next() {
+			err = c.converse(spring(session))
+		}
+		return err
+	})
 }
 
 func sendFromPool(addr string, s share) error {
@@ -84,10 +99,9 @@ func (s share) inWorkers(work func(next func() (webSession, bool)) error) error 
 	all := zoneCount * s.concurrent
 	for i := range s.concurrent {
 		worker := s.zone*s.concurrent + i
-		dice := rand.New(rand.NewPCG(uint64(worker), uint64(s.requests)))
 		workers.Go(func() error {
 			return work(func() (webSession, bool) {
-				return pooledSession(dice.IntN(s.keys/all)*all + worker), begun.Add(1) <= int64(s.requests)
+				return s.session(rand.IntN(s.count/all)*all + worker), begun.Add(1) <= int64(s.requests)
 			})
 		})
 	}

@@ -32,10 +32,10 @@ func outputBesideBefore(t *testing.T, o options) string {
 
 // Each load has the time of every process of each store. The test does not check the figures.
 func TestCapacity(t *testing.T) {
-	out := outputBesideBefore(t, options{capacity: true, keys: 1000, rounds: 1, turns: 2, warmUp: 1, duration: 20 * time.Millisecond})
+	out := outputBesideBefore(t, options{capacity: true, sessions: minCapacitySessions, rounds: 1, turns: 2, warmUp: 1, duration: 20 * time.Millisecond})
 	const (
-		ofRedis   = ` \| Redis \| \d+ \| [\d.]+ / [\d.]+ \|  \| \d+ \|`
-		ofCluster = ` \| (Holdfast|Previous build) \| \d+ \| [\d.]+ / [\d.]+ / [\d.]+ \| \d+\.\d\d \(\S+ to \S+\) \| \d+ / \d+ \|`
+		ofRedis   = ` \| Redis \| \d+ \| [\d.]+ / [\d.]+ \|  \| \d+ \|  \|`
+		ofCluster = ` \| (Holdfast|Previous build) \| \d+ \| [\d.]+ / [\d.]+ / [\d.]+ \| \d+\.\d\d \(\S+ to \S+\) \| \d+ / \d+ \| \d+ / \d+ \|`
 	)
 	for _, load := range capacityLoads {
 		for figures, want := range map[string]int{ofRedis: 1, ofCluster: 2} {

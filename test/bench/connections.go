@@ -95,7 +95,7 @@ func useConnection(addr string, secure bool) (net.Conn, error) {
 	}
 	c := harness.NewConn(conn)
 	_, readErr := c.Do("GET", "session")
-	_, saveErr := c.Do("SETEX", "session", webTTL, strings.Repeat("x", 1000))
+	_, saveErr := c.Do("SETEX", "session", ttlSeconds, strings.Repeat("x", 1000))
 	err = errors.Join(readErr, saveErr)
 	if err != nil {
 		conn.Close()

@@ -76,6 +76,19 @@ func cpuDuring(processes []*harness.Node, run func() error) (time.Duration, erro
 	return end - begin, err
 }
 
+// awaitRest returns when some processes have ended the work that a load has left them, such as a garbage collection or a
+// snapshot, or after a minute.
+func awaitRest(processes ...*harness.Node) error {
+	const interval = 25 * time.Millisecond
+	for range time.Minute / interval {
+		used, err := cpuDuring(processes, func() error { time.Sleep(interval); return nil })
+		if err != nil || used < interval/5 {
+			return err
+		}
+	}
+	return nil
+}
+
 // others returns how many CPUs other processes used since an earlier moment.
 func (t cpuTimes) others(since cpuTimes) float64 {
 	theirs := (t.total - since.total) - (t.servers - since.servers) - (t.clients - since.clients)

@@ -27,14 +27,14 @@ func draw(results map[benchmark][]sample) string {
 	for _, line := range lines {
 		fmt.Fprintf(&svg, `<path d="M%d,16h30" stroke-width="2.5" %s/><text x="%d" y="20">%s</text>`+"\n", line.legend, line.style, line.legend+38, line.name)
 	}
-	drawPanel(&svg, 60, "requests per second", results, sample.getRate)
-	drawPanel(&svg, 490, "latency in ms (p50)", results, sample.getP50)
+	drawPanel(&svg, 60, "requests per second", results, func(s []sample) float64 { return mean(s, sample.getRate) })
+	drawPanel(&svg, 490, "latency in ms (p50)", results, func(s []sample) float64 { return median(s, sample.getP50) })
 	svg.WriteString("</svg>\n")
 	return svg.String()
 }
 
 // drawPanel draws a line for each target. left is the x of the axis.
-func drawPanel(svg *strings.Builder, left float64, name string, results map[benchmark][]sample, of func(sample) float64) {
+func drawPanel(svg *strings.Builder, left float64, name string, results map[benchmark][]sample, of func([]sample) float64) {
 	const top, width, height = 70, 330, 210
 	var loads []load
 	least, most := math.Inf(1), 0.0
@@ -44,7 +44,7 @@ func drawPanel(svg *strings.Builder, left float64, name string, results map[benc
 		}
 		loads = append(loads, l)
 		for _, line := range lines {
-			value := median(results[benchmark{l, line.target}], of)
+			value := of(results[benchmark{l, line.target}])
 			least, most = min(least, value), max(most, value)
 		}
 	}
@@ -68,7 +68,7 @@ func drawPanel(svg *strings.Builder, left float64, name string, results map[benc
 	for _, line := range lines {
 		var points []string
 		for i, l := range loads {
-			points = append(points, fmt.Sprintf("%.1f,%.1f", x(i), y(median(results[benchmark{l, line.target}], of))))
+			points = append(points, fmt.Sprintf("%.1f,%.1f", x(i), y(of(results[benchmark{l, line.target}]))))
 		}
 		fmt.Fprintf(svg, `<polyline points="%s" fill="none" stroke-width="2.5" %s/>`+"\n", strings.Join(points, " "), line.style)
 	}

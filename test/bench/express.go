@@ -23,6 +23,9 @@ import (
 // and each of its requests reads and saves its session.
 var expressLoad = load{command: "EXPRESS", clients: 20, pipeline: 1}
 
+// websitePreset has the options of POLICY PRESET that the application's README gives.
+var websitePreset = []string{"PREFIX", "login:", "PATH", "user"}
+
 // website is one process of the application, with its own store.
 type website struct {
 	process  *harness.Node

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/test/internal/sessions"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/wait"
 )
@@ -31,7 +32,7 @@ func (f *fleet) underLoad(run func() error) ([]timedWrite, error) {
 	var writers sync.WaitGroup
 	for i, conn := range f.clients {
 		first := begin.Add(time.Duration(i) * gap)
-		writers.Go(func() { writes[i] = writeEvery(conn, session(i), first, interval, stop) })
+		writers.Go(func() { writes[i] = writeEvery(conn, sessions.Express.Create(i)[0], first, interval, stop) })
 	}
 	err := run()
 	close(stop)

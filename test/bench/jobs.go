@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/test/internal/sessions"
 	"holdfast/test/kit/harness"
 )
 
@@ -36,7 +37,7 @@ var jobs = []job{
 	{name: "revokeall", run: func(c *jobCluster) error { return c.want(c.left, "SESSION", "REVOKEALL") }},
 }
 
-// jobCluster is a cluster with Express sessions. The first of them belong to heavyUser, and the last third expires.
+// jobCluster is a cluster with Express sessions. The first third of them expires, and the last ones belong to heavyUser.
 type jobCluster struct {
 	contender
 	lead, victim *harness.Node // the victim is the follower that rejoins
@@ -50,8 +51,8 @@ type jobCluster struct {
 
 // measureJobs prints how long other clients wait during each job. Each round of each version gets a new cluster.
 func measureJobs(binary, dir string, o options, out io.Writer) error {
-	fmt.Fprintf(out, "%d sessions of %d bytes, of which %d belong to one user and %d expire at once; %s\n",
-		o.sessions, valueBytes, min(heavySessions, o.sessions/3), o.sessions/3, harness.Machine())
+	fmt.Fprintf(out, "%d Express sessions, of which %d belong to one user and %d expire at once; %s\n",
+		o.sessions, min(heavySessions, o.sessions/3), o.sessions/3, harness.Machine())
 	fmt.Fprintf(out, "waits in ms; the goals are a median below %d times the usual one, and no wait above %v\n", goalRatio, goalLongest)
 	for round := range o.rounds {
 		for _, v := range versions(binary, o) {
@@ -97,19 +98,19 @@ func runJobs(v version, dir string, o options, out io.Writer) (err error) {
 
 // fill stores the sessions, and creates an ACL user that has limited permissions, as an application's has.
 func (c *jobCluster) fill() error {
-	for _, line := range []string{"POLICY PRESET express", "ACL SETUSER app on nopass ~* +@all -@dangerous +session|revokeall"} {
-		if _, err := c.lead.Do(strings.Fields(line)...); err != nil {
-			return err
-		}
+	if _, err := c.lead.Do(strings.Fields("ACL SETUSER app on nopass ~* +@all -@dangerous +session|revokeall")...); err != nil {
+		return err
 	}
 	began := time.Now()
 	defer func() { c.fillTime = time.Since(began) }()
-	return harness.Fill(c.lead.Addr, c.sessions, func(i int) []string {
-		value := expressValue(i, c.sessions, 0)
-		if i < c.heavy {
-			value = value[:strings.LastIndex(value, `:"`)] + `:"` + heavyUser + `"}}`
-		}
-		return []string{"SET", expressKey(i), value, "EX", "86400"}
+	ordinary := c.sessions - c.heavy
+	if err := sessions.Express.Populate(c.lead, ordinary); err != nil {
+		return err
+	}
+	return harness.Fill(c.lead.Addr, c.heavy, func(i int) []string {
+		command := sessions.Express.Create(ordinary + i)[0]
+		command[2] = strings.Replace(command[2], sessions.Express.User(ordinary+i), heavyUser, 1)
+		return command
 	})
 }
 
@@ -213,11 +214,11 @@ func (c *jobCluster) rejoin() error {
 	return err
 }
 
-// scheduleExpiry gives the last third of the sessions one deadline, and returns when that has come.
+// scheduleExpiry gives the first third of the sessions one deadline, and returns when that has come.
 func (c *jobCluster) scheduleExpiry() error {
-	c.deadline = time.Now().Add(c.fillTime/2 + time.Second)
+	c.deadline = time.Now().Add(c.fillTime*2/3 + time.Second)
 	at := strconv.FormatInt(c.deadline.UnixMilli(), 10)
-	err := harness.Fill(c.lead.Addr, c.sessions/3, func(i int) []string { return []string{"PEXPIREAT", expressKey(c.sessions - 1 - i), at} })
+	err := harness.Fill(c.lead.Addr, c.sessions/3, func(i int) []string { return []string{"PEXPIREAT", sessions.Express.Key(i), at} })
 	if late := time.Since(c.deadline); err == nil && late > 0 {
 		return fmt.Errorf("the last deadline was set %v after it had passed", late)
 	}

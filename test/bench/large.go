@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"holdfast/test/internal/sessions"
 	"holdfast/test/kit/harness"
 )
 
@@ -110,7 +111,7 @@ func (c contender) addSessions(from, count int) (float64, error) {
 		return 0, err
 	}
 	start := time.Now()
-	err = harness.Fill(lead.Addr, count, func(i int) []string { return session(from + i) })
+	err = harness.Fill(lead.Addr, count, func(i int) []string { return sessions.Express.Create(from + i)[0] })
 	return time.Since(start).Seconds(), err
 }
 

@@ -20,6 +20,7 @@
 //   - idle.go, large.go, failover.go: idle nodes (--idle), and nodes with many sessions (--large)
 //   - jobs.go, jobs_waits.go: how long other clients wait during large work, such as a mass expiry (--jobs)
 //   - fleet.go, fleet_*.go: what many agents cost the nodes, when idle and after faults (--fleet)
+//   - sessions.go: the sessions of an application
 //   - servers.go, agents.go, cpu.go: the servers, and how busy the machine was
 package main
 
@@ -84,7 +85,7 @@ func main() {
 	only := flag.String("only", "", "run what matches a regular `expression`: \"SET c50 P16 leader\" is one run")
 	flag.IntVar(&o.rounds, "rounds", 3, "how often each run is repeated")
 	flag.IntVar(&o.turns, "turns", 1, "cut each run into so many turns, which alternate with those of the other servers, and take the means of their figures; for the default table, --web, --agent, --types, --capacity and --report without --zones")
-	flag.IntVar(&o.keys, "keys", 100_000, "how many keys there are")
+	flag.IntVar(&o.keys, "keys", 100_000, "how many keys the loads of redis-benchmark use, beside the sessions")
 	flag.Float64Var(&o.others, "others", float64(runtime.NumCPU()), "repeat a run, up to 300 times, while others take more than so many `CPUs`")
 	flag.BoolVar(&o.plain, "plain", false, "measure a second cluster as well, whose nodes do not encrypt their connections")
 	flag.StringVar(&o.before, "before", "", "measure a second cluster as well, which runs this `binary`: an earlier version")
@@ -93,12 +94,12 @@ func main() {
 	flag.BoolVar(&o.console, "console", false, "measure instead the load of --web through the leader, with and without a console polling it")
 	flag.BoolVar(&o.archive, "archive", false, "measure instead the load of --web through the leader, in a cluster with an archive of the log and one without; with --zones, archive the log of each cluster and report the bytes per second")
 	flag.BoolVar(&o.zones, "zones", false, "measure instead how long the requests of web frameworks wait across three zones, by default in 5 rounds of 0.7 seconds; \"express 5ms local\" is one run, and --report writes only this section")
-	flag.BoolVar(&o.capacity, "capacity", false, "measure instead the processor time of leader, followers and agents for a request at saturation, beside a Redis with two replicas, by default in 5 rounds of 4 turns; --only selects among \"express\", \"pool\", \"phpredis\" and \"handler\"")
+	flag.BoolVar(&o.capacity, "capacity", false, "measure instead the processor time of leader, followers and agents for a request at saturation, beside a Redis with two replicas, by default in 5 rounds of 4 turns; --only selects among \"express\", \"pool\", \"phpredis\", \"handler\" and \"spring\"")
 	flag.IntVar(&o.connections, "connections", 0, "measure instead the memory of an agent, a node and Redis with this `number` of idle connections")
 	flag.StringVar(&o.report, "report", "", "measure instead the throughput that docs/measurements.md shows, and write it into this `page`; a round has 37 runs")
 	flag.BoolVar(&o.types, "types", false, "measure the main commands of each data type instead, at pipeline 16")
 	flag.BoolVar(&o.memory, "memory", false, "measure memory instead: resident bytes per session")
-	flag.IntVar(&o.sessions, "sessions", 1_000_000, "how many sessions --memory, --large, --jobs and --policies store, and keys --outages")
+	flag.IntVar(&o.sessions, "sessions", 1_000_000, "how many sessions each store holds; --fleet, --idle, --connections, --elements and --eviction store none")
 	flag.BoolVar(&o.perElement, "elements", false, "measure memory instead: bytes per element of each data type")
 	flag.BoolVar(&o.eviction, "eviction", false, "measure instead how often keys are found when memory is full, under each maxmemory-policy")
 	flag.BoolVar(&o.outages, "outages", false, "measure instead what clients lose while another node is out, and while it catches up")
@@ -205,7 +206,7 @@ func run(o options, out io.Writer) error {
 	case o.zones:
 		return reportZones(binary, dir, o, page, out)
 	case o.capacity:
-		return measureCapacity(s, binary, dir, o, out)
+		return measureCapacity(binary, dir, o, out)
 	case o.connections > 0:
 		return measureConnections(s, binary, dir, o, out)
 	case o.memory:

@@ -14,6 +14,7 @@ import (
 	"holdfast/test/kit/harness"
 )
 
+// valueBytes is the size of the values that redis-benchmark writes.
 const valueBytes = 300
 
 // attempts bounds how often a disturbed run is repeated. The other guests of a shared host can stay busy for minutes.
@@ -130,7 +131,7 @@ func (s *servers) run(b benchmark, o options, requests int) (got sample, err err
 		if err != nil {
 			return got, err
 		}
-		if got, err = s.runOnce(before, b, o.keys, requests); err != nil {
+		if got, err = s.runOnce(before, b, o, requests); err != nil {
 			return got, fmt.Errorf("%s: %w", b, err)
 		}
 		after, err := s.addrs(b.target)
@@ -145,7 +146,7 @@ func (s *servers) run(b benchmark, o options, requests int) (got sample, err err
 	return got, fmt.Errorf("%s: no undisturbed run; at the last try others took %.2f CPUs", b, got.others)
 }
 
-func (s *servers) runOnce(addrs []string, b benchmark, keys, requests int) (got sample, err error) {
+func (s *servers) runOnce(addrs []string, b benchmark, o options, requests int) (got sample, err error) {
 	lead, other, err := s.nodes(b.target)
 	if err != nil {
 		return got, err
@@ -158,19 +159,26 @@ func (s *servers) runOnce(addrs []string, b benchmark, keys, requests int) (got 
 	if err != nil {
 		return got, err
 	}
+	keys := o.keys
+	if b.connections > 0 {
+		keys = o.sessions
+	}
 	run := func() (sample, error) { return runAt(addrs, b.load, keys, requests) }
 	if b.load == expressLoad {
-		site, err := s.website(addrs[0])
+		web, err := s.website(addrs[0])
 		if err != nil {
 			return got, err
 		}
-		run = func() (sample, error) { return site.visit(requests) }
+		run = func() (sample, error) { return web.visit(requests) }
 	}
 	begin, err := s.cpuTimes()
 	if err != nil {
 		return got, err
 	}
 	if got, err = run(); err != nil {
+		return got, err
+	}
+	if err := awaitRest(s.all()...); err != nil { // so that the rest of its work counts for this target, and delays no other
 		return got, err
 	}
 	end, err := s.cpuTimes()
@@ -198,6 +206,7 @@ func runAt(addrs []string, l load, keys, requests int) (sample, error) {
 		// If the clients cannot be divided evenly, the first addresses get one more.
 		share := l
 		share.clients = (l.clients + len(addrs) - 1 - i) / len(addrs)
+		share.connections = l.connections * share.clients / l.clients
 		n := max(requests*share.clients/l.clients, share.clients*l.pipeline)
 		total += n
 		go func() {

@@ -3,26 +3,13 @@ package main
 import (
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"runtime"
 	"slices"
-	"strings"
 	"time"
 
+	"holdfast/test/internal/sessions"
 	"holdfast/test/kit/harness"
 )
-
-// session returns the command that stores the i-th session. The key is like that of connect-redis,
-// and the TTL is a day.
-func session(i int) []string {
-	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
-	dice := rand.New(rand.NewPCG(1, uint64(i)))
-	id := make([]byte, 24)
-	for k := range id {
-		id[k] = letters[dice.IntN(len(letters))]
-	}
-	return []string{"SET", "sess:" + string(id), strings.Repeat(string(id[:20]), valueBytes/20), "EX", "86400"}
-}
 
 // stage is something that happens to the sessions. Memory is measured after it.
 type stage struct {
@@ -60,7 +47,7 @@ func measureMemory(s *servers, binary, dir string, o options, out io.Writer) err
 		}
 	}
 	fmt.Fprintf(out, "resident bytes per session, without those of an empty process; %d CPUs\n"+
-		"a session has %d bytes under a key of 29, and a deadline; ratio: the largest node to redis-server\n\n", runtime.NumCPU(), valueBytes)
+		"Express sessions, in the cluster under their preset; ratio: the largest node to redis-server\n\n", runtime.NumCPU())
 	fmt.Fprintf(out, "%-20s %9s %9s %9s %9s %13s %6s\n", "", "sessions", "leader", "follower", "follower", "redis-server", "ratio")
 	for _, stage := range stages {
 		if err := stage.run(m); err != nil {
@@ -95,13 +82,15 @@ func (m *memory) print(out io.Writer, name string) error {
 }
 
 func (m *memory) write() error {
-	if err := m.fill(session, m.sessions); err != nil {
-		return err
+	for _, n := range []*harness.Node{m.redis, m.cluster.Nodes[0]} { // the cluster is measured before it has had a rest
+		if err := sessions.Express.Populate(n, m.sessions); err != nil {
+			return fmt.Errorf("%s: %w", n, err)
+		}
 	}
 	return m.cluster.Agree()
 }
 
-// fill runs the same commands on redis-server and then on the cluster, which is measured before it has had a rest.
+// fill runs the same commands on redis-server and on the cluster.
 func (m *memory) fill(command func(i int) []string, count int) error {
 	for _, n := range []*harness.Node{m.redis, m.cluster.Nodes[0]} {
 		if err := harness.Fill(n.Addr, count, command); err != nil {
@@ -143,13 +132,13 @@ func (m *memory) restart() error {
 // expire gives every second session a short TTL, and waits until these sessions are gone.
 func (m *memory) expire() error {
 	half := m.sessions / 2
-	short := func(i int) []string { return []string{"PEXPIRE", session(2 * i)[1], "1000"} }
+	short := func(i int) []string { return []string{"PEXPIRE", sessions.Express.Key(2 * i), "1000"} }
 	if err := m.fill(short, half); err != nil {
 		return err
 	}
 	time.Sleep(time.Second)
 	// redis-server leaves a part of the keys that have expired until a client asks for them.
-	exists := func(i int) []string { return []string{"EXISTS", session(2 * i)[1]} }
+	exists := func(i int) []string { return []string{"EXISTS", sessions.Express.Key(2 * i)} }
 	if err := harness.Fill(m.redis.Addr, half, exists); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/test/internal/sessions"
 	"holdfast/test/kit/harness"
 )
 
@@ -32,15 +33,15 @@ var outages = []outage{
 	}},
 	// Every key is written again, in large entries, so that the log still has all of them.
 	{name: "a follower returns, behind", goal: 0.80, behind: func(_ *harness.Node, others []string, keys int) error {
-		return fill(others[0], keys)
+		return sessions.Express.Fill(others[0], keys)
 	}},
 }
 
-var outageLoads = []load{{"SET", 50, 1, 0}, {"SET", 50, 16, 0}}
+var outageLoads = []load{{"SAVE", 50, 1, 50}, {"SAVE", 800, 1, 50}}
 
 const (
 	phaseRuns    = 5   // length of a phase in runs: long enough for several snapshots
-	pieceSeconds = 0.5 // length of one run of redis-benchmark; a phase has many
+	pieceSeconds = 0.5 // length of one run of a load; a phase has many
 	catchUpLimit = 5 * time.Minute
 	saveLimit    = time.Minute
 )
@@ -72,7 +73,7 @@ func measureOutages(s *servers, binary, dir string, o options, out, progress io.
 	if err := s.fillSaved(o.sessions); err != nil {
 		return fmt.Errorf("fill: %w", err)
 	}
-	fmt.Fprintf(progress, "%d keys in %v\n", o.sessions, time.Since(start).Round(time.Second))
+	fmt.Fprintf(progress, "%d sessions in %v\n", o.sessions, time.Since(start).Round(time.Second))
 	results := map[trial][]cost{}
 	for round := range o.rounds {
 		for _, l := range outageLoads {
@@ -98,11 +99,14 @@ func measureOutages(s *servers, binary, dir string, o options, out, progress io.
 	return nil
 }
 
-// fillSaved stores the keys in more entries than stay behind a snapshot. Then each node takes a
+// fillSaved stores the sessions in more entries than stay behind a snapshot. Then each node takes a
 // snapshot. So an empty node needs a snapshot.
 func (s *servers) fillSaved(keys int) error {
 	lead, err := s.cluster.Leader()
 	if err != nil {
+		return err
+	}
+	if err := sessions.Express.SetPreset(lead); err != nil {
 		return err
 	}
 	const trailing = 5000 // a few more than the default
@@ -115,7 +119,7 @@ func (s *servers) fillSaved(keys int) error {
 	for first := 0; first < keys; first += part {
 		var commands [][]string
 		for i := first; i < min(first+part, keys); i++ {
-			commands = append(commands, setKey(i))
+			commands = append(commands, sessions.Express.Create(i)...)
 		}
 		if _, err := conn.Pipeline(commands...); err != nil {
 			return err
@@ -246,7 +250,7 @@ func rateUntil(addrs []string, l load, keys int, done func() bool) (float64, err
 }
 
 func printOutages(out io.Writer, o options, results map[trial][]cost) {
-	fmt.Fprintf(out, "%d-byte values, %d keys, %d CPUs, clients at the nodes that stay; medians of %d rounds, phases of %v\n", valueBytes, o.sessions, runtime.NumCPU(), o.rounds, phaseRuns*o.duration)
+	fmt.Fprintf(out, "%d Express sessions under their preset, %d CPUs, clients at the nodes that stay; medians of %d rounds, phases of %v\n", o.sessions, runtime.NumCPU(), o.rounds, phaseRuns*o.duration)
 	fmt.Fprintln(out, "steady: the mean of before and after; ratios within a round: median (least .. most)")
 	for _, l := range outageLoads {
 		headed := false

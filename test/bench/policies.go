@@ -11,20 +11,11 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"holdfast/test/internal/sessions"
 	"holdfast/test/kit/harness"
 )
-
-const sessionsOfUser = 10
-
-// expressKey returns the key of the i-th session, which is as long as those of connect-redis.
-func expressKey(i int) string { return fmt.Sprintf("sess:%032d", i) }
-
-// expressValue returns the i-th of so many sessions, with valueBytes. Each version differs from the others.
-func expressValue(i, sessions, version int) string {
-	const form = `{"cookie":{"originalMaxAge":86400000,"expires":"2030-01-01T00:00:00.000Z","httpOnly":true,"path":"/"},"views":"%08d","data":"%s","passport":{"user":"%d"}}`
-	user := i % max(1, sessions/sessionsOfUser)
-	return fmt.Sprintf(form, version, keyValue[len(fmt.Sprintf(form, version, "", user)):], user)
-}
 
 // twins are the leaders of two clusters with the same sessions: without policies, and with the preset express.
 type twins struct {
@@ -55,14 +46,15 @@ func measurePolicies(s *servers, binary, dir string, o options, out io.Writer) (
 		if empty[i], err = t.leaders[i].RSS(); err != nil {
 			return err
 		}
-		err := harness.Fill(t.leaders[i].Addr, o.sessions, func(i int) []string {
-			return []string{"SET", expressKey(i), expressValue(i, o.sessions, 0), "EX", "86400"}
-		})
-		if err != nil {
-			return err
-		}
 	}
-	fmt.Fprintf(out, "%d sessions of %d bytes, %d for each user; medians of %d rounds\n\n", o.sessions, valueBytes, sessionsOfUser, o.rounds)
+	var fills errgroup.Group
+	for _, n := range t.leaders {
+		fills.Go(func() error { return sessions.Express.Fill(n.Addr, o.sessions) })
+	}
+	if err := fills.Wait(); err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "%d Express sessions, %d for each user; the rate is the mean of %d rounds\n\n", o.sessions, sessions.PerUser, o.rounds)
 	if err := t.index(); err != nil {
 		return err
 	}
@@ -82,7 +74,7 @@ func (t *twins) index() error {
 	}
 	defer conn.Close()
 	began, longest := time.Now(), time.Duration(0)
-	_, err = conn.Do("POLICY", "PRESET", "express")
+	err = sessions.Express.SetPreset(t.leaders[1])
 	for indexed := false; err == nil && !indexed; {
 		sent := time.Now()
 		_, err = conn.Do("SESSION", "REVOKE", "USER", "nobody")
@@ -119,12 +111,15 @@ func (t *twins) memory(empty [2]int64) error {
 
 // web runs the load of --web on both clusters in turn.
 func (t *twins) web() error {
-	l := load{command: "SESSION", clients: 100, pipeline: 1, connections: 10}
+	l := web(100, 10)
 	var samples [2][]sample
 	requests := l.clients * 10 * t.o.warmUp
 	for round := -1; round < t.o.rounds; round++ { // the first finds the number of requests
 		for i, n := range t.leaders {
-			s, err := webRequests(n.Addr, l, t.o.sessions, requests+l.connections*(round+1)) // which is also the seed
+			s, err := webRequests(n.Addr, l, t.o.sessions, requests)
+			if err == nil {
+				err = awaitRest(t.clusters[i].Nodes...)
+			}
 			if err != nil {
 				return err
 			}
@@ -135,7 +130,7 @@ func (t *twins) web() error {
 			}
 		}
 	}
-	t.row("web requests per second", median(samples[0], sample.getRate), median(samples[1], sample.getRate), "at least 0.85")
+	t.row("web requests per second", mean(samples[0], sample.getRate), mean(samples[1], sample.getRate), "at least 0.85")
 	return nil
 }
 
@@ -151,13 +146,13 @@ func (t *twins) revoke() error {
 		defer conn.Close()
 		conns[i] = conn
 	}
-	users := max(1, t.o.sessions/sessionsOfUser)
-	for user := range min(users, 100*t.o.rounds) {
+	for user := range min(t.o.sessions/sessions.PerUser, 100*t.o.rounds) {
+		first := user * sessions.PerUser
 		del := []string{"DEL"}
-		for i := user; i < t.o.sessions; i += users {
-			del = append(del, expressKey(i))
+		for i := range sessions.PerUser {
+			del = append(del, sessions.Express.Key(first+i))
 		}
-		for i, command := range [][]string{del, {"SESSION", "REVOKE", "USER", strconv.Itoa(user)}} {
+		for i, command := range [][]string{del, {"SESSION", "REVOKE", "USER", sessions.Express.User(first)}} {
 			began := time.Now()
 			if ended, err := conns[i].Do(command...); err != nil || ended != int64(len(del)-1) {
 				return fmt.Errorf("%s of user %d ended %v of %d sessions: %v", command[0], user, ended, len(del)-1, err)

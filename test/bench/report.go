@@ -68,7 +68,7 @@ func (p page) write(o options, results map[benchmark][]sample) error {
 	text.WriteString("**Requests per second at the store alone,** with the median latency.\n\n")
 	text.WriteString(markdown(rates(results)))
 	fmt.Fprintf(&text, "\n![Requests per second and latency, by the number of concurrent requests](%s)\n", filepath.Base(drawing))
-	text.WriteString(method(o))
+	fmt.Fprintf(&text, "\nEach store has %d sessions. Rates are means of %d rounds of %v;%s marks a range above a fifth of the mean.\n", o.sessions, o.rounds, o.duration, unsteady)
 	fmt.Fprintf(&text, "Other processes took at most %.2f CPUs in a round. Machine: %s.\n", worstDisturbance(results), harness.Machine())
 	text.WriteString(endMark + p.after)
 	return errors.Join(os.WriteFile(drawing, []byte(draw(results)), 0o644), os.WriteFile(p.path, []byte(text.String()), 0o644))
@@ -81,7 +81,7 @@ func pages(results map[benchmark][]sample) string {
 		return ""
 	}
 	return fmt.Sprintf("**An Express application** serves %.0f pages per second through an agent at a follower, and %.0f on a default Redis.\n"+
-		"The median of the rounds' ratios is %s.\n\n", median(mine, sample.getRate), median(theirs, sample.getRate), withRange(compare(mine, theirs)))
+		"The mean of the rounds' ratios is %s.\n\n", mean(mine, sample.getRate), mean(theirs, sample.getRate), meanWithRange(compare(mine, theirs)))
 }
 
 // rates returns the rate and the latency of each load on each target.
@@ -94,7 +94,7 @@ func rates(results map[benchmark][]sample) [][]string {
 		row := []string{title(l)}
 		for _, t := range reportTargets {
 			samples := results[benchmark{l, t}]
-			row = append(row, fmt.Sprintf("%.0f, %.2f ms", median(samples, sample.getRate), median(samples, sample.getP50)))
+			row = append(row, fmt.Sprintf("%.0f, %.2f ms", mean(samples, sample.getRate), median(samples, sample.getP50)))
 		}
 		rows = append(rows, row)
 	}
@@ -115,10 +115,15 @@ func worstDisturbance(results map[benchmark][]sample) (most float64) {
 const unsteady = " †"
 
 // withRange returns the median of the ratios of some rounds, and their range.
-func withRange(ratios []float64) string {
+func withRange(ratios []float64) string { return around(middle(ratios), ratios) }
+
+// meanWithRange is like withRange, with their mean.
+func meanWithRange(ratios []float64) string { return around(average(ratios), ratios) }
+
+func around(centre float64, ratios []float64) string {
 	least, most := slices.Min(ratios), slices.Max(ratios)
-	text := fmt.Sprintf("%.2f (%.2f to %.2f)", middle(ratios), least, most)
-	if most-least > middle(ratios)/5 {
+	text := fmt.Sprintf("%.2f (%.2f to %.2f)", centre, least, most)
+	if most-least > centre/5 {
 		text += unsteady
 	}
 	return text

@@ -10,6 +10,9 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sync/errgroup"
+
+	"holdfast/test/internal/sessions"
 	"holdfast/test/kit/harness"
 )
 
@@ -166,35 +169,38 @@ func (s *servers) start(binary, dir string, o options) error {
 	} else if o.before != "" {
 		filled = append(filled, before)
 	}
+	var fills errgroup.Group
 	for _, t := range filled {
-		addrs, err := s.addrs(t)
-		if err != nil {
-			return err
-		}
-		if o.types {
-			err = fillTypes(addrs[0])
-		} else {
-			err = fill(addrs[0], o.keys)
-		}
-		if err == nil && o.web {
-			if err = fillTouched(addrs[0], s.redis[t] == nil); t == before {
-				err = nil // an earlier version may have no policies
+		fills.Go(func() error {
+			if err := s.fillTarget(t, o); err != nil {
+				return fmt.Errorf("fill %s: %w", t, err)
 			}
-		}
-		if err != nil {
-			return fmt.Errorf("fill %s: %w", t, err)
-		}
+			return nil
+		})
 	}
-	return nil
+	return fills.Wait()
 }
 
-// fill stores the keys that redis-benchmark reads.
-func fill(addr string, keys int) error {
-	return harness.Fill(addr, keys, setKey)
+// fillTarget stores Express sessions under their preset, and beside them what the loads of the options need.
+func (s *servers) fillTarget(t target, o options) error {
+	server, _, err := s.nodes(t)
+	if err == nil {
+		err = sessions.Express.Populate(server, o.sessions)
+	}
+	switch {
+	case err != nil:
+		return err
+	case o.types:
+		return fillTypes(server.Addr)
+	case o.web:
+		return fillTouched(server, s.redis[t] == nil)
+	}
+	return errors.Join(harness.Fill(server.Addr, o.keys, setKey), sessions.Express.SetPreset(server, websitePreset...))
 }
 
 var keyValue = strings.Repeat("x", valueBytes)
 
+// setKey returns the command that stores one of the keys that redis-benchmark reads.
 func setKey(i int) []string { return []string{"SET", fmt.Sprintf("key:%012d", i), keyValue} }
 
 // addrs returns the addresses for the clients of a target at this moment.

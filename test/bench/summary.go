@@ -85,14 +85,14 @@ func summary(results map[benchmark][]sample) [][]string {
 			compared = "time: " + compared
 		}
 		if earlier, ok := c.earlier(); ok && earlier.ratios(results) != nil {
-			previous = fmt.Sprintf("%.2f", middle(earlier.ratios(results)))
+			previous = fmt.Sprintf("%.2f", average(earlier.ratios(results)))
 		}
 		mine := results[benchmark{c.load, c.mine}]
 		rows = append(rows, []string{
-			title(c.load), compared, fmt.Sprintf("%.2f (%.2f to %.2f)", middle(ratios), slices.Min(ratios), slices.Max(ratios)), previous,
-			fmt.Sprintf("%.0f", median(mine, sample.getRate)),
-			fmt.Sprintf("%.1f / %.1f / %.1f", median(mine, sample.getAgent), median(mine, sample.getLeader), median(mine, sample.getFollower)),
-			c.verdict(middle(ratios)),
+			title(c.load), compared, fmt.Sprintf("%.2f (%.2f to %.2f)", average(ratios), slices.Min(ratios), slices.Max(ratios)), previous,
+			fmt.Sprintf("%.0f", mean(mine, sample.getRate)),
+			fmt.Sprintf("%.1f / %.1f / %.1f", mean(mine, sample.getAgent), mean(mine, sample.getLeader), mean(mine, sample.getFollower)),
+			c.verdict(average(ratios)),
 		})
 	}
 	return rows

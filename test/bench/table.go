@@ -45,15 +45,16 @@ func goalOf(b benchmark) (g goal, ok bool) {
 	return goal{always, goals[b.String()]}, true
 }
 
-// print prints the medians of all runs and the ratios.
+// print prints the figures of all runs and the ratios.
 func print(out io.Writer, o options, results map[benchmark][]sample) {
-	what := fmt.Sprintf("%d-byte values, %d keys", valueBytes, o.keys)
+	what := fmt.Sprintf("redis-benchmark has %d keys of %d bytes", o.keys, valueBytes)
 	if o.types {
 		what = fmt.Sprintf("%d collections of %d elements of each type", collections, elements)
 	}
-	fmt.Fprintf(out, "%s, %d CPUs, medians of %d rounds of %v; ratios within a round: median (least .. most)\n"+
+	fmt.Fprintf(out, "%d Express sessions under their preset; %s; %d CPUs\n"+
+		"means of %d rounds of %v, and medians of their latencies; ratios within a round: mean (least .. most)\n"+
 		"µs: CPU time per operation, of the leader / of one follower / of the agent\n",
-		what, runtime.NumCPU(), o.rounds, o.duration)
+		o.sessions, what, runtime.NumCPU(), o.rounds, o.duration)
 	printOthers(out, results)
 	for _, step := range o.plan() {
 		l, headed := step.load, false
@@ -67,7 +68,7 @@ func print(out io.Writer, o options, results map[benchmark][]sample) {
 				fmt.Fprintf(out, "\n%-34s %9s %8s %8s %21s   %s\n", title(l), "ops/s", "p50 ms", "p99 ms", "µs", "ratio")
 				headed = true
 			}
-			fmt.Fprintf(out, "  %-32s %9.0f %8.2f %8.2f %21s   %s\n", t, median(samples, sample.getRate), median(samples, sample.getP50),
+			fmt.Fprintf(out, "  %-32s %9.0f %8.2f %8.2f %21s   %s\n", t, mean(samples, sample.getRate), median(samples, sample.getP50),
 				median(samples, sample.getP99), costs(samples), ratio(b, results))
 		}
 	}
@@ -75,7 +76,7 @@ func print(out io.Writer, o options, results map[benchmark][]sample) {
 
 // printSummary prints the comparisons alone.
 func printSummary(out io.Writer, o options, results map[benchmark][]sample) {
-	fmt.Fprintf(out, "%d CPUs, medians of %d rounds of %v; ", runtime.NumCPU(), o.rounds, o.duration)
+	fmt.Fprintf(out, "%d Express sessions under their preset, %d CPUs, means of %d rounds of %v; ", o.sessions, runtime.NumCPU(), o.rounds, o.duration)
 	printOthers(out, results)
 	columns := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	for _, row := range summary(results) {
@@ -124,10 +125,10 @@ func ratio(b benchmark, results map[benchmark][]sample) string {
 		return "" // --only has left it out
 	}
 	ratios := compare(mine, theirs)
-	s := fmt.Sprintf("%.2f (%.2f .. %.2f) of %s", middle(ratios), slices.Min(ratios), slices.Max(ratios), g.of)
+	s := fmt.Sprintf("%.2f (%.2f .. %.2f) of %s", average(ratios), slices.Min(ratios), slices.Max(ratios), g.of)
 	switch {
 	case g.share == 0:
-	case middle(ratios) >= g.share:
+	case average(ratios) >= g.share:
 		s += fmt.Sprintf(", to reach %.2f: reached", g.share)
 	default:
 		s += fmt.Sprintf(", to reach %.2f: missed", g.share)
@@ -145,8 +146,8 @@ func compare(mine, theirs []sample) (ratios []float64) {
 
 // costs returns the CPU time per operation: of the leader, a follower and the agent, or of redis-server.
 func costs(samples []sample) string {
-	s := fmt.Sprintf("%.1f", median(samples, sample.getLeader))
-	follower, agent := median(samples, sample.getFollower), median(samples, sample.getAgent)
+	s := fmt.Sprintf("%.1f", mean(samples, sample.getLeader))
+	follower, agent := mean(samples, sample.getFollower), mean(samples, sample.getAgent)
 	if follower > 0 || agent > 0 {
 		s += fmt.Sprintf(" / %.1f", follower)
 	}
@@ -164,6 +165,16 @@ func (s sample) getFollower() float64 { return s.follower }
 func (s sample) getAgent() float64    { return s.agent }
 
 func middle(values []float64) float64 { return median(values, func(v float64) float64 { return v }) }
+
+func average(values []float64) float64 { return mean(values, func(v float64) float64 { return v }) }
+
+// mean is for rates and processor times. A large heap is collected in few of the rounds, so a median would hide that cost.
+func mean[T any](samples []T, of func(T) float64) (sum float64) {
+	for _, s := range samples {
+		sum += of(s)
+	}
+	return sum / float64(len(samples))
+}
 
 func median[T any](samples []T, of func(T) float64) float64 {
 	values := make([]float64, len(samples))

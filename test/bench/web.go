@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/test/internal/sessions"
 	"holdfast/test/kit/harness"
 )
 
@@ -19,7 +20,7 @@ import (
 
 // webLoads are the loads of --web: clients is the number of concurrent requests on all connections.
 // TOUCH is the same for a few active users, whose sessions have the policy touch. It saves one
-// session in a hundred.
+// session in a hundred. SAVE, which --outages uses, saves every session.
 var webLoads = []load{
 	web(1, 1), web(20, 1), web(100, 1), web(500, 1), web(20, 10), web(100, 10), web(500, 10),
 	{command: "TOUCH", clients: 100, pipeline: 1, connections: 1},
@@ -27,38 +28,34 @@ var webLoads = []load{
 
 func web(requests, connections int) load { return load{"WEB", requests, 1, connections} }
 
-// activeUsers have a session that begins with touched.
-const (
-	activeUsers = 1000
-	touched     = "sess:"
-)
+// activeUsers have the sessions of the load TOUCH.
+var activeUsers = site{kind: sessions.Express, prefix: "active:", count: 1000}
 
-const webTTL = "3600" // seconds
-
-// fillTouched stores the sessions of active users, and sets their policy: they may end 1 % later.
-func fillTouched(addr string, policies bool) error {
-	err := harness.Fill(addr, activeUsers, func(i int) []string {
-		return []string{"SET", fmt.Sprintf("%s%012d", touched, i), keyValue, "EX", webTTL}
-	})
-	if err != nil || !policies {
-		return err
+// fillTouched stores the sessions of active users. In a cluster they may end 1 % later.
+func fillTouched(server *harness.Node, policies bool) error {
+	if policies {
+		if err := setTouch(server, activeUsers.prefix, "1%"); err != nil {
+			return err
+		}
 	}
-	return harness.Fill(addr, 1, func(int) []string { return []string{"POLICY", "SET", touched, "TOUCH", "1%"} })
+	return activeUsers.storeInUse(server)
 }
 
-// webRequests runs a number of requests, on several connections at the same time.
-func webRequests(addr string, l load, keys, requests int) (s sample, err error) {
+// webRequests runs a number of requests for any of the stored Express sessions, on several connections at the same time.
+func webRequests(addr string, l load, stored, requests int) (s sample, err error) {
 	var mu sync.Mutex
 	var running sync.WaitGroup
 	var took []time.Duration
 	begun := time.Now()
-	for i := range l.connections {
+	for range l.connections {
 		running.Go(func() {
-			a := &application{prefix: "key:", keys: keys, saves: 10, left: max(1, requests/l.connections), dice: rand.New(rand.NewPCG(uint64(i), uint64(requests)))}
-			if l.command == "TOUCH" {
-				a.prefix, a.keys, a.saves = touched, activeUsers, 100
+			a := &application{site: expressSite(stored), saves: 10, left: max(1, requests/l.connections)}
+			switch l.command {
+			case "TOUCH":
+				a.site, a.saves = activeUsers, 100
+			case "SAVE":
+				a.saves = 1
 			}
-			a.express = l.command == "SESSION"
 			failed := a.run(addr, l.clients/l.connections)
 			mu.Lock()
 			defer mu.Unlock()
@@ -86,14 +83,11 @@ func sampleOf(took []time.Duration, elapsed time.Duration) (s sample) {
 
 // application is one connection with its requests.
 type application struct {
-	prefix  string // of its keys
-	express bool   // keys and values are those of --policies
-	keys    int
-	saves   int // one request in so many saves its session
-	left    int // requests to begin
-	dice    *rand.Rand
-	out     []byte
-	took    []time.Duration
+	site
+	saves int // one request in so many saves its session
+	left  int // requests to begin
+	out   []byte
+	took  []time.Duration
 
 	waiting []*request // for a reply, in the order of the commands
 }
@@ -113,7 +107,7 @@ func (a *application) run(addr string, concurrent int) error {
 	defer conn.Close()
 	in := bufio.NewReaderSize(conn, 256<<10)
 	for range concurrent {
-		if r := a.begin(); r != nil && a.dice.IntN(2) == 0 { // it has read its session already
+		if r := a.begin(); r != nil && rand.IntN(2) == 0 { // it has read its session already
 			a.save(r)
 		} else if r != nil {
 			a.send(r, "GET", r.key)
@@ -149,23 +143,17 @@ func (a *application) begin() *request {
 		return nil
 	}
 	a.left--
-	n := a.dice.IntN(a.keys)
-	if a.express {
-		return &request{key: expressKey(n), number: n, begun: time.Now()}
-	}
-	return &request{key: fmt.Sprintf("%s%012d", a.prefix, n), begun: time.Now()}
+	n := rand.IntN(a.count)
+	return &request{key: a.key(n), number: n, begun: time.Now()}
 }
 
 // save sends the second command of a request.
 func (a *application) save(r *request) {
 	r.read = true
-	switch {
-	case a.dice.IntN(a.saves) != 0:
-		a.send(r, "EXPIRE", r.key, webTTL)
-	case a.express:
-		a.send(r, "SET", r.key, expressValue(r.number, a.keys, a.left), "EX", webTTL)
-	default:
-		a.send(r, "SET", r.key, fmt.Sprintf("%08d", a.left)+keyValue[8:], "EX", webTTL)
+	if rand.IntN(a.saves) == 0 {
+		a.send(r, "SET", r.key, a.kind.Value(r.number, anyVersion()), "EX", ttlSeconds)
+	} else {
+		a.send(r, "EXPIRE", r.key, ttlSeconds)
 	}
 }
 

@@ -55,9 +55,13 @@ func measureZones(binary, dir string, o options, progress io.Writer) (*zoneResul
 		w := &world{setting: at, o: o}
 		err := w.start(binary, filepath.Join(dir, at.name()))
 		if err == nil {
+			err = w.populate()
+		}
+		if err == nil {
 			err = r.measure(w, progress)
 		}
 		w.close()
+		os.RemoveAll(w.dir) // so that the data of all settings need not fit on the disk
 		if err != nil {
 			return nil, err
 		}
@@ -86,7 +90,7 @@ func (r *zoneResults) measure(w *world, progress io.Writer) error {
 			byLoad = append(byLoad, []zoneTrial{t})
 		}
 	}
-	err := w.settle()
+	err := errors.Join(awaitRest(w.all()...), w.settle())
 	if err != nil {
 		return err
 	}

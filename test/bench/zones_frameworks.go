@@ -1,11 +1,13 @@
 package main
 
 import (
-	"crypto/rand"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"holdfast/test/internal/sessions"
 )
 
 // zoneLoad is what the applications of all zones send.
@@ -15,23 +17,23 @@ type zoneLoad struct {
 	lone        bool    // one request at a time in the whole cluster, in place of a rate
 	multiplexed bool    // all requests of a zone share one connection
 	php         bool    // each request opens a connection, and locks its session
-	hash        bool    // sessions are hashes
+	kind        sessions.Kind
 	request     func(webSession) []exchange
 }
 
 var zoneLoads = map[string]zoneLoad{
-	"django":  {title: "Django: a read", rate: 100, request: django},
-	"express": {title: "Express with a pool", rate: 100, request: express},
-	"laravel": {title: "Laravel", rate: 100, request: laravel},
-	"spring":  {title: "Spring", rate: 50, hash: true, request: spring},
-	"write":   {title: "A write among writes", rate: 200, request: saveOnly},
-	"lone":    {title: "A lone write", lone: true, request: saveOnly},
-	"reads":   {title: "Reads on one connection", rate: 200, multiplexed: true, request: django},
+	"django":  {title: "Django: a read", rate: 100, kind: sessions.Django, request: django},
+	"express": {title: "Express with a pool", rate: 100, kind: sessions.Express, request: express},
+	"laravel": {title: "Laravel", rate: 100, kind: sessions.Laravel, request: laravel},
+	"spring":  {title: "Spring", rate: 50, kind: sessions.Spring, request: spring},
+	"write":   {title: "A write among writes", rate: 200, kind: sessions.Laravel, request: saveOnly},
+	"lone":    {title: "A lone write", lone: true, kind: sessions.Laravel, request: saveOnly},
+	"reads":   {title: "Reads on one connection", rate: 200, multiplexed: true, kind: sessions.Django, request: django},
 
-	"phpredis-30":  {title: "PHP with phpredis's handler, 30/s", rate: 30, php: true, request: phpredis},
-	"phpredis-100": {title: "PHP with phpredis's handler, 100/s", rate: 100, php: true, request: phpredis},
-	"php-30":       {title: "PHP with the recipe, 30/s", rate: 30, php: true, request: phpHandler},
-	"php-100":      {title: "PHP with the recipe, 100/s", rate: 100, php: true, request: phpHandler},
+	"phpredis-30":  {title: "PHP with phpredis's handler, 30/s", rate: 30, php: true, kind: sessions.PHP, request: phpredis},
+	"phpredis-100": {title: "PHP with phpredis's handler, 100/s", rate: 100, php: true, kind: sessions.PHP, request: phpredis},
+	"php-30":       {title: "PHP with the recipe, 30/s", rate: 30, php: true, kind: sessions.PHP, request: phpHandler},
+	"php-100":      {title: "PHP with the recipe, 100/s", rate: 100, php: true, kind: sessions.PHP, request: phpHandler},
 
 	"multiplexed-100":  multiplexedExpress(100),
 	"multiplexed-200":  multiplexedExpress(200),
@@ -41,35 +43,30 @@ var zoneLoads = map[string]zoneLoad{
 
 // multiplexedExpress is the load of the deployment guide's recipe, which the tables of zones_express.go show.
 func multiplexedExpress(rate float64) zoneLoad {
-	return zoneLoad{title: fmt.Sprintf("Express on one connection, %.0f/s", rate), rate: rate, multiplexed: true, request: express}
+	return zoneLoad{title: fmt.Sprintf("Express on one connection, %.0f/s", rate), rate: rate, multiplexed: true, kind: sessions.Express, request: express}
 }
 
 func isMultiplexedExpress(load string) bool { return strings.HasPrefix(load, "multiplexed-") }
 
-// sessionTTL is so long that the slack of TOUCH 5% outlasts a run.
-const sessionTTL = 24 * time.Hour
-
-var ttlSeconds = strconv.Itoa(int(sessionTTL.Seconds()))
-
 // webSession is the session of a request.
 type webSession struct {
+	kind    sessions.Kind
 	key     string
-	now     time.Time
+	number  int
 	changed bool // Express saves it in place of the touch
 }
 
-// value returns valueBytes of JSON that begin with the key, and differ from request to request.
-func (s webSession) value() string {
-	const end = `"}`
-	fields := fmt.Sprintf(`%s"at":%d,"token":%q,"padding":"`, s.head(), s.now.UnixMilli(), rand.Text())
-	return fields + keyValue[len(fields)+len(end):] + end
+func (s site) session(number int) webSession {
+	return webSession{kind: s.kind, key: s.key(number), number: number}
 }
 
-func (s webSession) head() string { return `{"id":"` + s.key + `",` }
+// value returns a new version of the session.
+func (s webSession) value() string { return s.kind.Value(s.number, anyVersion()) }
 
+// isValue reports whether a reply is a string that names the session's user.
 func (s webSession) isValue(reply any) bool {
 	text, _ := reply.(string)
-	return len(text) == valueBytes && strings.HasPrefix(text, s.head())
+	return strings.Contains(text, s.kind.User(s.number))
 }
 
 // exchange is a command of a request, which waits for the reply before it sends the next.
@@ -106,29 +103,19 @@ func express(s webSession) []exchange {
 
 // spring is the least that Spring Session sends. It stores the time of every access.
 func spring(s webSession) []exchange {
+	access := s.kind.Save(s.number, anyVersion())[0]
+	access[1] = s.key
+	deadline := strconv.FormatInt(time.Now().Add(sessions.TTL).UnixMilli(), 10)
 	return []exchange{
 		{args: []string{"HGETALL", s.key}, valid: s.isHash},
 		{args: []string{"EXISTS", s.key}, valid: isOne},
-		{args: []string{"HMSET", s.key, "lastAccessedTime", millis(s.now)}, writes: true, valid: isOK},
-		{args: []string{"PEXPIREAT", s.key, millis(s.now.Add(sessionTTL))}, writes: true, valid: isOne},
+		{args: access, writes: true, valid: isOK},
+		{args: []string{"PEXPIREAT", s.key, deadline}, writes: true, valid: isOne},
 	}
-}
-
-func millis(t time.Time) string { return strconv.FormatInt(t.UnixMilli(), 10) }
-
-const springAttribute = "sessionAttr:SPRING_SECURITY_CONTEXT"
-
-// createHash returns the command that stores a session of Spring.
-func (s webSession) createHash() []string {
-	return []string{"HSET", s.key, "creationTime", millis(s.now), "lastAccessedTime", millis(s.now), "maxInactiveInterval", ttlSeconds, springAttribute, s.value()}
 }
 
 func (s webSession) isHash(reply any) bool {
 	pairs, _ := reply.([]any)
-	for i := 0; i+1 < len(pairs); i += 2 {
-		if pairs[i] == springAttribute {
-			return len(pairs) == 8 && s.isValue(pairs[i+1])
-		}
-	}
-	return false
+	name := slices.Index(pairs, any("sessionAttr:SPRING_SECURITY_CONTEXT"))
+	return name >= 0 && name+1 < len(pairs) && s.isValue(pairs[name+1])
 }

@@ -14,7 +14,7 @@ import (
 
 // runAcrossZones runs a trial in all zones. In one round, every store gets the same requests at the same moments.
 func (w *world) runAcrossZones(t zoneTrial, round int) (got outcome, err error) {
-	writes := slices.ContainsFunc(zoneLoads[t.load].request(t.session(0)), func(e exchange) bool { return e.writes })
+	writes := slices.ContainsFunc(zoneLoads[t.load].request(t.site().session(0)), func(e exchange) bool { return e.writes })
 	if writes && t.store == durableRedis {
 		ctx, stop := context.WithCancel(context.Background())
 		var prompts errgroup.Group
@@ -77,9 +77,6 @@ func (t zoneTrial) sendOneByOne(c pool, duration time.Duration, u users) (waits 
 	return waits, nil
 }
 
-// zoneSessions are used by each zone and by no other, as behind a load balancer that keeps a user in one zone.
-const zoneSessions = 200
-
 // users choose the sessions and the moments of a zone's requests.
 type users struct {
 	zone int
@@ -93,23 +90,25 @@ func newUsers(zone, seed int) users {
 // arrival is a scheduled request.
 type arrival struct {
 	after time.Duration // the start of the run
-	key   string
-	saves bool // if the framework is Express
+	webSession
 }
 
 // arrivals returns requests at random moments within a duration, in their order. One in ten saves.
 func (t zoneTrial) arrivals(requests int, duration time.Duration, u users) []arrival {
 	all := make([]arrival, requests)
 	for i := range all {
-		after := time.Duration(u.dice.Float64() * float64(duration))
-		session := t.session(u.zone*zoneSessions + u.dice.IntN(zoneSessions))
-		all[i] = arrival{after: after, key: session.key, saves: i%10 == 9}
+		all[i].after = time.Duration(u.dice.Float64() * float64(duration))
 	}
 	slices.SortFunc(all, func(a, b arrival) int { return cmp.Compare(a.after, b.after) })
-	if zoneLoads[t.load].php { // use the sessions in turn, so that no page waits for another's lock
-		for i := range all {
-			all[i].key = t.session(u.zone*zoneSessions + i%zoneSessions).key
+	site, inZone := t.site(), t.zoneSessions()
+	first := u.dice.IntN(inZone)
+	for i := range all {
+		number := u.dice.IntN(inZone)
+		if zoneLoads[t.load].php { // use the sessions in turn, so that no page waits for another's lock
+			number = (first + i) % inZone
 		}
+		all[i].webSession = site.session(u.zone*inZone + number)
+		all[i].changed = i%10 == 9
 	}
 	return all
 }

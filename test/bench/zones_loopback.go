@@ -2,7 +2,6 @@ package main
 
 import (
 	"math"
-	"math/rand/v2"
 	"time"
 )
 
@@ -20,16 +19,16 @@ var loopbackLoads = map[string]loopbackLoad{
 }
 
 // runOnLoopback runs a trial as fast as its store answers. A short first run warms it up and finds the number of requests.
-func (w *world) runOnLoopback(t zoneTrial, round int) (got outcome, err error) {
+func (w *world) runOnLoopback(t zoneTrial, _ int) (got outcome, err error) {
 	if w.rates[t] == 0 {
-		w.rates[t], err = w.saturate(t, 10*w.o.warmUp*loopbackRequests, round)
+		w.rates[t], err = w.saturate(t, 10*w.o.warmUp*loopbackRequests)
 		if err != nil {
 			return got, err
 		}
 	}
 	requests := max(1, int(w.rates[t]*w.o.duration.Seconds()))
 	got.log, err = w.logWorkDuring(t.store, func() (err error) {
-		got.rate, err = w.saturate(t, requests, round)
+		got.rate, err = w.saturate(t, requests)
 		return err
 	})
 	w.rates[t] = got.rate
@@ -37,14 +36,9 @@ func (w *world) runOnLoopback(t zoneTrial, round int) (got outcome, err error) {
 }
 
 // saturate runs a number of requests, and returns how many that were per second.
-func (w *world) saturate(t zoneTrial, requests, round int) (float64, error) {
+func (w *world) saturate(t zoneTrial, requests int) (float64, error) {
+	a := &application{site: t.site(), saves: loopbackLoads[t.load].saves, left: requests}
 	begun := time.Now()
-	err := t.sendAll(w.addr(t.store, 0), requests, round)
+	err := a.run(w.addr(t.store, 0), loopbackRequests)
 	return float64(requests) / time.Since(begun).Seconds(), err
-}
-
-func (t zoneTrial) sendAll(addr string, requests, round int) error {
-	dice := rand.New(rand.NewPCG(uint64(round), uint64(requests)))
-	a := &application{prefix: t.keyPrefix(), keys: activeUsers, saves: loopbackLoads[t.load].saves, left: requests, dice: dice}
-	return a.run(addr, loopbackRequests)
 }

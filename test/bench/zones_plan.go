@@ -77,7 +77,7 @@ func (s setting) stores(load string) []zoneStore {
 	return append([]zoneStore{defaultRedis, durableRedis}, policyStores...)
 }
 
-// zoneStore is a Redis, or a cluster with a policy. The policies of a cluster are those of different prefixes, so that they share
+// zoneStore is a Redis, or a cluster with presets and possibly a touch policy. The policies of a cluster are those of different prefixes, so that they share
 // the leader and the agents' choice of nodes.
 type zoneStore struct {
 	name, title string
@@ -90,12 +90,10 @@ var (
 	defaultRedis = zoneStore{name: "default", title: "Default Redis", redis: stock}
 	durableRedis = zoneStore{name: "waitaof", title: "Redis with `WAITAOF`", redis: "waitaof"}
 	syncingRedis = zoneStore{name: "always", title: "Redis with fsync", redis: always}
-	noPolicy     = zoneStore{name: "none", title: "No policy"}
+	noPolicy     = zoneStore{name: "none", title: "Preset alone"}
 	localTouches = zoneStore{name: "local", title: "`TOUCH 5%,local`", touch: "5%,local"}
 	policyStores = []zoneStore{noPolicy, {name: "touch", title: "`TOUCH 5%`", touch: "5%"}, localTouches}
 )
-
-func (s zoneStore) prefix() string { return s.name + ":" }
 
 // previous returns a store's counterpart on the build of --before. Only those of policyStores are measured.
 func (s zoneStore) previous() zoneStore {

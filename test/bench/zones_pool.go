@@ -71,7 +71,7 @@ func (p pool) offer(t zoneTrial, arrivals []arrival) ([]float64, error) {
 		}
 		requests.Go(func() error {
 			c := <-p
-			err := c.request(t, webSession{a.key, scheduled, a.saves})
+			err := c.request(t, a.webSession)
 			waits[i] = inMillis(time.Since(scheduled))
 			p <- c
 			return err

@@ -27,7 +27,7 @@ func TestZones(t *testing.T) {
 	}
 	page, rest := filepath.Join(dir, "page.md"), endMark+beginMark+"other results\n"+endMark
 	writeFile(t, page, "before\n"+zonesMark+"old\n"+rest)
-	o := options{zones: true, before: binary, report: page, rounds: 1, duration: 20 * time.Millisecond, warmUp: 1, others: 1e9, dir: dir}
+	o := options{zones: true, sessions: 1000, before: binary, report: page, rounds: 1, duration: 20 * time.Millisecond, warmUp: 1, others: 1e9, dir: dir}
 	o.only = regexp.MustCompile(`(0.4ms|1ms|20ms|loopback) (default|waitaof|always|none|local)$|express 1ms before-touch|1ms-slow`)
 	var out strings.Builder
 	err = run(o, &out)
@@ -47,7 +47,7 @@ func TestZones(t *testing.T) {
 	for _, trial := range o.trials(loopback) {
 		rows = append(rows, zoneRow(loopbackLoads[trial.load].title, trial.store, `\d+`+ratio))
 	}
-	rows = append(rows, "with phpredis's handler"+ratio, `fsyncs of 2 ms \| 400 \| No policy .*`+ratio+ratio)
+	rows = append(rows, "with phpredis's handler"+ratio, `fsyncs of 2 ms \| 400 \| Preset alone .*`+ratio+ratio)
 	const slowLog = `( \| [1-9]\d*){2} \| ([2-9]|\d\d+)\.\d\d \|` // entries, fsyncs, and at least 2 ms for each
 	rows = append(rows, `with fsyncs of 2 ms\.\*\*.*\n\n(\|.*\n){2}.*`+slowLog)
 	for _, row := range rows {
@@ -92,7 +92,7 @@ func TestZoneRatios(t *testing.T) {
 		"a read from the worst zone ÷ Redis in another zone | 2.00 (2.00 to 2.00) | 0.95 (0.75 to 1.15) † | unsupported |",
 		"mean of the zones ÷ Redis in another zone | 1.50 (1.50 to 1.50) | 0.82 (0.75 to 0.88) |",
 		"one in ten saves ÷ Redis with fsync | 0.50 (0.50 to 0.50) | 1.20 (1.20 to 1.20) | unsupported |",
-		"| Express with a pool | No policy | 8.00 / 16.00 / 12.00 | 99.00 | 0.00 | 1.00 (1.00 to 1.00) | 2.00 (2.00 to 2.00) | 1.50 (1.50 to 1.50) | 1.50 (1.50 to 1.50) | 0.50 (0.50 to 0.50) |",
+		"| Express with a pool | Preset alone | 8.00 / 16.00 / 12.00 | 99.00 | 0.00 | 1.00 (1.00 to 1.00) | 2.00 (2.00 to 2.00) | 1.50 (1.50 to 1.50) | 1.50 (1.50 to 1.50) | 0.50 (0.50 to 0.50) |",
 		"| Express with a pool | 2.00 / 6.00 / 10.00 | 20.00 / 24.00 / 28.00 | 8.00 / 16.00 / 12.00 | 6.00 / 6.00 / 9.20 |\n",
 	} {
 		if !strings.Contains(text, want) {
@@ -144,7 +144,7 @@ func TestExpressTables(t *testing.T) {
 	text := r.markdown(options{})
 	for _, want := range []string{
 		"| 0.4 ms | 2000 | 4.00; 5.0 | 6.00; 8.0 | 1.50 (1.50 to 1.50) | 2.00; 3.0 | 0.50 (0.50 to 0.50) | 0.33 / 2.00 / 1.00 |\n\n",
-		"| 0.4 ms | 2000 | No policy | 20.00; 30.0 | 5.00 (5.00 to 5.00) | 0.30 (0.30 to 0.30) | 0.50 (0.50 to 0.50) |\n",
+		"| 0.4 ms | 2000 | Preset alone | 20.00; 30.0 | 5.00 (5.00 to 5.00) | 0.30 (0.30 to 0.30) | 0.50 (0.50 to 0.50) |\n",
 		"| 0.4 ms | 2000 | `TOUCH 5%,local` | 5.00; 5.0 | 1.25 (1.25 to 1.25) | 0.40 (0.40 to 0.40) | 0.20 (0.20 to 0.20) |\n",
 	} {
 		if !strings.Contains(text, want) {
@@ -154,13 +154,13 @@ func TestExpressTables(t *testing.T) {
 }
 
 func TestEachZoneHasItsOwnSessions(t *testing.T) {
-	trial := zoneTrial{"multiplexed-2000", at1ms, noPolicy}
+	trial := zoneTrial{"multiplexed-100", at1ms, noPolicy}
 	keys := map[string]bool{}
 	for zone := range zoneCount {
-		for _, a := range trial.arrivals(5000, time.Second, newUsers(zone, 1)) {
+		for _, a := range trial.arrivals(30*trial.zoneSessions(), time.Second, newUsers(zone, 1)) {
 			keys[a.key] = true
 		}
-		want := (zone + 1) * zoneSessions
+		want := (zone + 1) * trial.zoneSessions()
 		if len(keys) != want {
 			t.Errorf("up to zone %d: got %d sessions, want %d", zone, len(keys), want)
 		}
@@ -171,7 +171,7 @@ func TestOneExpressRequestInTenSaves(t *testing.T) {
 	trial := zoneTrial{"multiplexed-200", at20ms, noPolicy}
 	sent := map[string]int{}
 	for _, a := range trial.arrivals(200, time.Second, newUsers(0, 1)) {
-		for _, e := range express(webSession{key: a.key, changed: a.saves}) {
+		for _, e := range express(a.webSession) {
 			sent[e.args[0]]++
 		}
 	}
@@ -203,7 +203,7 @@ func TestLostSessionsFail(t *testing.T) {
 			t.Errorf("%s: got %v, want a wrong answer", load, err)
 		}
 	}
-	_, err = w.saturate(zoneTrial{"extend", loopback, syncingRedis}, 1, 0)
+	_, err = w.saturate(zoneTrial{"extend", loopback, syncingRedis}, 1)
 	if err == nil || !strings.Contains(err.Error(), "answered") {
 		t.Errorf("on loopback: got %v, want a wrong answer", err)
 	}
