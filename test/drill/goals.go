@@ -15,8 +15,8 @@ import (
 // misses a goal does not fail, because the machine may be busy.
 type goal struct{ p50, p99 time.Duration }
 
-// goals are for leaders with a heap below goalHeap. When a larger process is killed, the kernel
-// needs more time to free its memory, and nobody notices its death before that.
+// goals hold at any size where the memory-keeper process runs. Elsewhere the kernel frees the memory of a killed leader before
+// anybody notices its death.
 var goals = map[string]goal{
 	"kill-leader":        {20 * time.Millisecond, 300 * time.Millisecond},
 	"kill-loaded-leader": {50 * time.Millisecond, 300 * time.Millisecond},
@@ -25,8 +25,6 @@ var goals = map[string]goal{
 	"stop-leader":        {20 * time.Millisecond, 100 * time.Millisecond},
 	"failover-leader":    {20 * time.Millisecond, 100 * time.Millisecond},
 }
-
-const goalHeap = 300 << 20
 
 // goalVerdict says which goals the pauses of a kind of fault reach; "" if there are none. Under full
 // load there are goals only for kills.
@@ -55,15 +53,15 @@ func goalVerdict(kind string, load bool, pauses drill.Pauses) string {
 	return strings.Join(parts, ", ")
 }
 
-// goals returns the goals for each kind of fault, and the state of the leader before. With stored
-// sessions or agents there are no goals.
+// goals returns the goals for each kind of fault, and the state of the leader before. With agents
+// there are no goals.
 func (o *options) goals(r *drill.Report, states map[string]state) (lines []string) {
 	for _, k := range kinds {
 		pauses := r.Pauses(k.name)
 		if len(pauses) == 0 {
 			continue
 		}
-		if text := goalVerdict(k.name, o.load, pauses); text != "" && o.stored == 0 && !o.agents {
+		if text := goalVerdict(k.name, o.load, pauses); text != "" && !o.agents {
 			lines = append(lines, fmt.Sprintf("%-18s goal: %s", k.name, text))
 		}
 		if m, ok := states[k.name]; ok {
@@ -111,10 +109,6 @@ func noteState(by map[string]state, k kind, n *harness.Node, wait time.Duration)
 }
 
 func (s state) String() string {
-	bound := "below"
-	if s.heap >= goalHeap {
-		bound = "NOT below"
-	}
-	return fmt.Sprintf("before the fault: the leader's heap at most %d MB (%s %d), resident %d MB; %.1f of %d CPUs busy",
-		s.heap>>20, bound, goalHeap>>20, s.resident>>20, s.busy/float64(s.faults), runtime.NumCPU())
+	return fmt.Sprintf("before the fault: the leader's heap at most %d MB, resident %d MB; %.1f of %d CPUs busy",
+		s.heap>>20, s.resident>>20, s.busy/float64(s.faults), runtime.NumCPU())
 }

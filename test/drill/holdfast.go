@@ -10,24 +10,26 @@ import (
 
 	"holdfast/internal/drill"
 	"holdfast/internal/lan"
+	"holdfast/test/internal/sessions"
 	"holdfast/test/kit/harness"
 )
 
 // holdfast is a cluster with the defaults of Holdfast. Its clients are spread over all nodes.
 type holdfast struct {
 	*harness.Cluster
-	lan  *lan.LAN // nil if the nodes share this machine's loopback
-	rand *rand.Rand
+	lan    *lan.LAN // nil if the nodes share this machine's loopback
+	rand   *rand.Rand
+	stored int // the number of sessions that fill stores
 }
 
 // startHoldfast starts three nodes. base is for their ports: see harness.Config. Close the result
 // even after an error.
-func startHoldfast(binary, dir string, base int, seed uint64, plain bool) (h holdfast, err error) {
-	h.rand = rand.New(rand.NewPCG(seed, 0))
+func startHoldfast(binary, dir string, base int, o *options) (h holdfast, err error) {
+	h.rand, h.stored = rand.New(rand.NewPCG(o.seed, 0)), o.stored
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return h, err
 	}
-	config := harness.Config{Binary: binary, Dir: dir, Base: base, Plain: plain, Flags: strings.Fields(os.Getenv("HOLDFAST_FLAGS"))}
+	config := harness.Config{Binary: binary, Dir: dir, Base: base, Plain: o.plain, Flags: strings.Fields(os.Getenv("HOLDFAST_FLAGS"))}
 	if lan.Inside() {
 		if h.lan, err = lan.New(4); err != nil {
 			return h, err
@@ -43,11 +45,33 @@ func startHoldfast(binary, dir string, base int, seed uint64, plain bool) (h hol
 func (holdfast) name() string               { return "Holdfast" }
 func (h holdfast) nodes() []*harness.Node   { return h.Nodes }
 func (holdfast) deadlines() bool            { return true }
-func (holdfast) heals() time.Duration       { return time.Second }
+func (h holdfast) heals() time.Duration     { return time.Second + h.loads() }
 func (h holdfast) equal() error             { return h.Agree() }
 func (holdfast) stop(n *harness.Node) error { return n.Stop() }
 
 func (holdfast) repair(_ *harness.Node, start func() error) error { return start() }
+
+// loads estimates how long a starting node takes to load the sessions.
+func (h holdfast) loads() time.Duration { return time.Duration(h.stored) * 5 * time.Microsecond }
+
+// fill stores the sessions under their preset.
+func (h holdfast) fill() error {
+	if h.stored == 0 {
+		return nil
+	}
+	lead, err := h.leader()
+	if err == nil {
+		err = sessions.Express.SetPreset(lead)
+	}
+	if err != nil {
+		return err
+	}
+	fill := func() error { return sessions.Express.Fill(lead.Addr, h.stored) }
+	if h.lan != nil {
+		return h.lan.Places[0].Enter(fill)
+	}
+	return fill()
+}
 
 func (h holdfast) hosts() (hosts []harness.Host) {
 	for _, p := range h.lan.Places {

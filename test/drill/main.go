@@ -79,7 +79,7 @@ func main() {
 	flag.DurationVar(&o.limit, "limit", 0, "end after the fault that is under way then, and tell of what was done; twice the estimate and a minute if not given")
 	flag.BoolVar(&o.peers, "peers", false, "beside Holdfast, do the same to Redis with Sentinel and to etcd; of the kinds only those of the leader")
 	flag.IntVar(&o.others, "peer-rounds", 0, "with --peers, in how many of the `rounds` the others take turns with Holdfast; all if not given")
-	flag.IntVar(&o.stored, "sessions", 0, "store so many `sessions` of 300 bytes first; not with --peers")
+	flag.IntVar(&o.stored, "sessions", 1_000_000, "store so many `sessions` of Express first, under their preset; with --peers, the other stores stay empty")
 	flag.Usage = func() {
 		fmt.Fprint(flag.CommandLine.Output(), usage)
 		flag.PrintDefaults()
@@ -107,8 +107,8 @@ of their own and HOLDFAST_BASE does not matter.
 }
 
 func (o *options) check() ([]kind, error) {
-	if o.stored < 0 || o.stored > 0 && o.peers {
-		return nil, errors.New("want no negative number of sessions, and none with --peers")
+	if o.stored < 0 {
+		return nil, errors.New("want no negative number of sessions")
 	}
 	if o.agents && o.peers {
 		return nil, errors.New("want --agents or --peers, not both")

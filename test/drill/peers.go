@@ -110,7 +110,7 @@ func (o *options) compare(ctx context.Context, dir string, chosen []kind) (good 
 	}()
 	for _, start := range []func(dir string) (store, drill.Settings, error){
 		func(dir string) (store, drill.Settings, error) {
-			h, err := startHoldfast(binary, dir, 0, o.seed, o.plain)
+			h, err := startHoldfast(binary, dir, 0, o)
 			return h, drill.Settings{{Name: "Holdfast in the comparison", Value: "three nodes; clients are go-redis with its defaults and three addresses, of which each begins at its own"}}, err
 		}, startSentinel, startEtcd,
 	} {
@@ -127,6 +127,10 @@ func (o *options) compare(ctx context.Context, dir string, chosen []kind) (good 
 		s = append(s, how...)
 	}
 	c.holdfast = c.peers[0].(holdfast)
+	if err := c.holdfast.fill(); err != nil {
+		return false, err
+	}
+	s.Add("Sessions stored beforehand", "%s in Holdfast, and none in the others", drill.Thousands(o.stored))
 	addNetwork(&s, lan.Inside())
 	fmt.Printf("drill: three stores of three nodes, %d clients of each, %s, seed %d\n", 3*o.clients, o.pace(), o.seed)
 	ctx, cancel := o.limited(ctx, c.estimate(chosen))

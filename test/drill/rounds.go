@@ -38,7 +38,7 @@ func (o *options) drill(ctx context.Context, dir string, chosen []kind) (good bo
 	d.degrader = newDegrader()
 	defer d.degrader.close()
 	base, _ := strconv.Atoi(os.Getenv("HOLDFAST_BASE"))
-	d.holdfast, err = startHoldfast(binary, dir, base, o.seed, o.plain)
+	d.holdfast, err = startHoldfast(binary, dir, base, o)
 	defer d.close()
 	if err == nil && chosen[0].isDegradation() {
 		err = d.degrader.prepare(d.holdfast)
@@ -57,10 +57,10 @@ func (o *options) drill(ctx context.Context, dir string, chosen []kind) (good bo
 	for _, k := range chosen {
 		estimate += k.lasts() * time.Duration(o.rounds)
 		if k.name != drill.NoFault && !k.silent && !k.planned { // the process reads its snapshot when it starts again
-			estimate += time.Duration(o.stored*o.rounds) * 3 * time.Microsecond
+			estimate += d.loads() * time.Duration(o.rounds)
 		}
 	}
-	if err := d.fill(o.stored); err != nil {
+	if err := d.fill(); err != nil {
 		return false, err
 	}
 	ctx, cancel := o.limited(ctx, estimate)
@@ -91,20 +91,6 @@ func (d *trial) dial(addr string) (drill.Conn, error) {
 		dialer.From = d.lan.At(addr).DialContext
 	}
 	return dialer.Dial(addr)
-}
-
-// fill stores sessions.
-func (d *trial) fill(sessions int) error {
-	value := strings.Repeat("session+", 300/8)
-	fill := func() error {
-		return harness.Fill(d.Nodes[0].Addr, sessions, func(i int) []string {
-			return []string{"SET", fmt.Sprintf("sess:%024d", i), value, "EX", "86400"}
-		})
-	}
-	if d.lan != nil {
-		return d.lan.Places[0].Enter(fill)
-	}
-	return fill()
 }
 
 // rounds makes each kind of fault once in each round, in random order.

@@ -405,7 +405,7 @@ var buildDrill = sync.OnceValues(func() ([]byte, error) {
 	return command.CombinedOutput()
 })
 
-// drill runs scripts/drill and returns what it prints, and its exit status.
+// drill runs scripts/drill with few sessions, and returns what it prints, and its exit status.
 func drill(t *testing.T, flags string, args ...string) (string, int) {
 	t.Helper()
 	if out, err := buildDrill(); err != nil {
@@ -413,7 +413,7 @@ func drill(t *testing.T, flags string, args ...string) (string, int) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	command := exec.CommandContext(ctx, drillScript(), args...)
+	command := exec.CommandContext(ctx, drillScript(), append([]string{"--sessions", "1000"}, args...)...)
 	command.Env = append(os.Environ(), "HOLDFAST_BIN="+suite.Binary, "HOLDFAST_FLAGS="+flags, "TMPDIR="+t.TempDir())
 	out, err := command.CombinedOutput()
 	if err != nil && command.ProcessState == nil {
