@@ -15,6 +15,7 @@ import (
 
 	"filippo.io/age"
 
+	"holdfast/test/internal/sessions"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/wait"
@@ -166,7 +167,7 @@ func TestFlushIsUndoneUnderLoad(t *testing.T) {
 			t.Fatalf("%+v is not in effect; the flush was at %v", w, flushed)
 		}
 	}
-	if got := fmt.Sprint(suite.MustDo(t, first, "SESSION", "COUNT", "user7"), suite.MustDo(t, first, "EXISTS", fmt.Sprintf("sess:%032d", 19_999))); got != "2 1" {
+	if got := fmt.Sprint(suite.MustDo(t, first, "SESSION", "COUNT", someUser), suite.MustDo(t, first, "EXISTS", sessions.Express.Key(19_999))); got != "3 1" {
 		t.Errorf("the sessions from before the flush: %s", got)
 	}
 }

@@ -4,8 +4,6 @@ package backups
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/base64"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -16,39 +14,29 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/test/internal/sessions"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 )
 
 // writeAlone sends each write in an entry of its own, as a few hundred a second would arrive. A session is saved by one request
 // in ten, and prolonged by the others.
-func writeAlone(t *testing.T, n *harness.Node, sessions, writes int) {
+func writeAlone(t *testing.T, n *harness.Node, stored, writes int) {
 	conn, dice := suite.DialNode(t, n), rand.New(rand.NewPCG(1, 2))
 	for i := range writes {
-		session := dice.IntN(sessions)
-		args := []string{"EXPIRE", sessionKey(session), "86400"}
+		session := dice.IntN(stored)
+		args := []string{"EXPIRE", sessions.Express.Key(session), "86400"}
 		if i%10 == 0 {
-			args = []string{"SET", sessionKey(session), sessionValue(session, dice.Uint64()), "EX", "86400"}
+			args = sessions.Express.Save(session, 1+i)[0]
 		}
 		conn.SetDeadline(time.Now().Add(time.Minute))
 		suite.Do(t, conn, args...)
 	}
 }
 
-// sessionKey returns an id that is as random as a real one, so that it does not compress.
-func sessionKey(i int) string {
-	sum := sha256.Sum256(fmt.Append(nil, i))
-	return "sess:" + base64.RawURLEncoding.EncodeToString(sum[:24])
-}
-
-func sessionValue(i int, token uint64) string {
-	return fmt.Sprintf(`{"cookie":{"originalMaxAge":86400000,"expires":"2030-01-02T03:04:05.678Z","httpOnly":true,"path":"/"},`+
-		`"passport":{"user":"user%d"},"csrf":"%x","locale":"en-GB","cart":[]}`, i/2, sha256.Sum256(fmt.Append(nil, token)))
-}
-
 // The figures of docs/measurements.md. One node writes the log, since that is twice as fast.
 func TestReplayOfAMillionWrites(t *testing.T) {
-	const sessions, writes = 1_000_000, 1_000_000
+	const stored, writes = 1_000_000, 1_000_000
 	c, s3, _ := clusterWithS3(t)
 	dir := t.TempDir()
 	if info, err := os.Stat("/dev/shm"); err == nil && info.IsDir() { // a million fsyncs
@@ -61,18 +49,17 @@ func TestReplayOfAMillionWrites(t *testing.T) {
 	suite.EndsWith(t, source)
 	check(t, source.Start())
 	n := source.Nodes[0]
-	suite.MustDo(t, n, "POLICY", "PRESET", "express")
-	check(t, harness.Fill(n.Addr, sessions, func(i int) []string { return []string{"SET", sessionKey(i), sessionValue(i, uint64(i)), "EX", "86400"} }))
+	fillSessions(t, n, stored)
 	n.Env = append(n.Env, c.Nodes[0].Env...)
 	n.Flags = append(n.Flags, "--backup-to", "s3://bucket/shop", "--backup-every", "3650d", "--backup-log-every", "1s")
 	check(t, n.Stop(), n.Start(), n.WaitReady(10*time.Minute))
 	for !strings.Contains(n.Log(), "backup verified") && n.Running() {
 		time.Sleep(100 * time.Millisecond)
 	}
-	writeAlone(t, n, sessions, writes/4)
+	writeAlone(t, n, stored, writes/4)
 	quarter, err := n.Index("raft_applied_index")
 	check(t, err)
-	writeAlone(t, n, sessions, writes*3/4)
+	writeAlone(t, n, stored, writes*3/4)
 	want := describeState(t, n)
 	check(t, n.Stop())
 	shop := filepath.Join(s3.root, "bucket", "shop")

@@ -17,6 +17,7 @@ import (
 
 	"filippo.io/age"
 
+	"holdfast/test/internal/sessions"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/wait"
@@ -96,18 +97,17 @@ func logsOf(c *harness.Cluster) (all string) {
 }
 
 func describeState(t *testing.T, n *harness.Node) (state string) {
-	for _, command := range []string{"DEBUG DIGEST", "ACL LIST", "POLICY LIST", "CONFIG GET maxmemory-policy", "SESSION COUNT user7", "SESSION CHECK"} {
+	for _, command := range []string{"DEBUG DIGEST", "ACL LIST", "POLICY LIST", "CONFIG GET maxmemory-policy", "SESSION COUNT " + someUser, "SESSION CHECK"} {
 		state += fmt.Sprintln(suite.MustDo(t, n, strings.Fields(command)...))
 	}
 	return state
 }
 
+// someUser has sessions among those of fillSessions.
+var someUser = sessions.Express.User(7)
+
 func fillSessions(t *testing.T, n *harness.Node, count int) {
-	suite.MustDo(t, n, "POLICY", "PRESET", "express")
-	check(t, harness.Fill(n.Addr, count, func(i int) []string {
-		return []string{"SET", fmt.Sprintf("sess:%032d", i), fmt.Sprintf(
-			`{"cookie":{"originalMaxAge":86400000,"httpOnly":true,"path":"/"},"passport":{"user":"user%d"},"cart":"%0150d"}`, i/2, i), "EX", "86400"}
-	}))
+	check(t, sessions.Express.Populate(n, count))
 }
 
 func TestBackupsToS3(t *testing.T) {
@@ -225,7 +225,7 @@ func TestBackupsToS3(t *testing.T) {
 		t.Errorf("visits is %v", got)
 	}
 	suite.Agree(t, c)
-	for _, secret := range []string{s3Secret, key, "app-password", "sess:0"} {
+	for _, secret := range []string{s3Secret, key, "app-password", sessions.Express.Key(0)} {
 		if strings.Contains(logsOf(c), secret) {
 			t.Errorf("a log has %q", secret)
 		}
@@ -304,7 +304,7 @@ func TestRestoreThroughKills(t *testing.T) {
 	destroy(t, c.Nodes...)
 	setEnv(c, "HOLDFAST_RESTORE_SESSIONS=no")
 	check(t, c.Start())
-	if got := fmt.Sprint(suite.MustDo(t, second, "KEYS", "*"), suite.MustDo(t, second, "SESSION", "COUNT", "user7")); got != "[other] 0" {
+	if got := fmt.Sprint(suite.MustDo(t, second, "KEYS", "*"), suite.MustDo(t, second, "SESSION", "COUNT", someUser)); got != "[other] 0" {
 		t.Errorf("without sessions: %.200s", got)
 	}
 }

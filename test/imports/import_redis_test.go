@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"holdfast/internal/keytext"
+	"holdfast/test/internal/sessions"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 )
@@ -458,7 +459,9 @@ func TestImportRedisRefusals(t *testing.T) {
 // The importer's memory does not grow with the number of keys. The log has the times, beside those of import rdb.
 func TestImportRedisMillion(t *testing.T) {
 	redis, ours := suite.StartRedis(t), suite.Start(t, "--maxmemory", "1gb").Nodes[0]
-	const session = `{"cookie":{"originalMaxAge":86400000,"expires":"2100-01-01T00:00:00.000Z","httpOnly":true,"path":"/"},"passport":{"user":"%s"}}`
+	if err := sessions.Express.SetPreset(ours); err != nil {
+		t.Fatal(err)
+	}
 	measure := func(keys int, args ...string) (peak int64) {
 		runLines(t, ours, "FLUSHALL")
 		ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
@@ -486,9 +489,9 @@ func TestImportRedisMillion(t *testing.T) {
 	}
 	var peaks []int64
 	for _, keys := range []int{100_000, 1_000_000} {
-		fillWith(t, redis, keys, func(i string) []string {
-			return []string{"SET", fmt.Sprintf("sess:%032s", i), fmt.Sprintf(session, i), "EX", "86400"}
-		})
+		if err := sessions.Express.Fill(redis.Addr, keys); err != nil {
+			t.Fatal(err)
+		}
 		peaks = append(peaks, measure(keys, "redis", redis.Addr))
 	}
 	if peaks[1] > peaks[0]+8<<20 {
