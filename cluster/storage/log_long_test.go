@@ -73,7 +73,7 @@ func TestUnappliedEntriesForRaft(t *testing.T) {
 	config, disk := testConfig(t), &failingDisk{FS: SystemFS{}, errno: syscall.EIO}
 	config.FS = disk
 	s := newMember(t, config, 0)
-	lengths := []int{shortEntry, shortEntry + 1, 1}
+	lengths := []int{shortEntry, shortEntry + 1, readAheadBytes, 1} // the third is never read ahead
 	for i, length := range lengths {
 		if err := s.Log.StoreLog(&raft.Log{Index: uint64(i + 1), Term: 7, Data: make([]byte, length)}); err != nil {
 			t.Fatal(err)
@@ -83,7 +83,7 @@ func TestUnappliedEntriesForRaft(t *testing.T) {
 	s = must(startMember(config))
 	defer s.Close()
 	log := s.ForRaft(func() uint64 { return 0 })
-	for i, want := range []int{shortEntry, 0, 1} {
+	for i, want := range []int{shortEntry, 0, 0, 1} {
 		l := new(raft.Log)
 		if err := log.GetLog(uint64(i+1), l); err != nil || len(l.Data) != want {
 			t.Errorf("raft reads entry %d with %d bytes, want %d; error %v", i+1, len(l.Data), want, err)
@@ -97,7 +97,7 @@ func TestUnappliedEntriesForRaft(t *testing.T) {
 	s.health.Fatal = func(err error) { fatal = err }
 	disk.failAt(1)
 	l := new(raft.Log)
-	if err := log.GetLog(1, l); err != nil || !errors.Is(fatal, syscall.EIO) {
+	if err := log.GetLog(3, l); err != nil || !errors.Is(fatal, syscall.EIO) {
 		t.Errorf("an unreadable entry: error %v, fatal error %v", err, fatal)
 	}
 	if _, err := s.WithData([]*raft.Log{l}, 0); err == nil {

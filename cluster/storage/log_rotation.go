@@ -92,7 +92,7 @@ func (r *rotatedLog) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, e
 // entirely on disk, and its writer can be released.
 func (r *rotatedLog) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
 	if r.tail != nil {
-		r.tail.finish(r.checkedSegments.Filer.Open)
+		r.tail.finish(r.segmentFiler.Open)
 	}
 	segment, err := r.checkedSegments.Create(info)
 	if err != nil {

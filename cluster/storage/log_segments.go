@@ -30,7 +30,7 @@ import (
 // write leaves. The last valid batch can therefore be followed only by the remains of one torn batch, with no valid
 // batch among them.
 type checkedSegments struct {
-	*segment.Filer
+	*segmentFiler
 	disk FS
 	dir  string
 	log  *slog.Logger
@@ -61,7 +61,7 @@ func (c checkedSegments) Open(info types.SegmentInfo) (types.SegmentReader, erro
 	if end := validEnd(data); uint64(end) <= info.IndexStart {
 		return nil, errDamaged("%s is damaged at offset %d", path, end)
 	}
-	return c.Filer.Open(info)
+	return c.segmentFiler.Open(info)
 }
 
 // RecoverTail verifies and opens the last segment, where the log continues. It zeroes what a torn write has left after
@@ -83,7 +83,8 @@ func (c checkedSegments) RecoverTail(info types.SegmentInfo) (types.SegmentWrite
 			return nil, errDamaged("%s is damaged at offset %d, and continues at offset %d", path, end, later)
 		}
 		c.log.Warn("truncated a torn write at the end of the log", "file", path, "offset", end, "bytes", torn)
-		if err := overwrite(c.disk, path, end, make([]byte, torn)); err != nil {
+		clear(data[end:])
+		if err := overwrite(c.disk, path, end, data[end:end+torn]); err != nil {
 			return nil, err
 		}
 	}
@@ -93,7 +94,7 @@ func (c checkedSegments) RecoverTail(info types.SegmentInfo) (types.SegmentWrite
 	if err := overwrite(c.disk, path, begin, data[begin:end]); err != nil {
 		return nil, err
 	}
-	return c.Filer.RecoverTail(info)
+	return c.recoverTail(info, data)
 }
 
 func (c checkedSegments) path(info types.SegmentInfo) string {
@@ -131,8 +132,7 @@ func findCommit(data []byte, at int) int {
 		}
 		switch frame[0] {
 		case entryFrame, indexFrame:
-			length := int(binary.LittleEndian.Uint32(frame[4:]))
-			at += frameAlign + (length+frameAlign-1)/frameAlign*frameAlign
+			at += frameBytes(int(binary.LittleEndian.Uint32(frame[4:])))
 		case commitFrame:
 			if at == start {
 				return -1 // a commit frame without a preceding frame is invalid, because no batch is empty
@@ -144,6 +144,9 @@ func findCommit(data []byte, at int) int {
 	}
 	return -1
 }
+
+// frameBytes returns the size of a frame whose payload has the given length.
+func frameBytes(length int) int { return frameAlign + (length+frameAlign-1)/frameAlign*frameAlign }
 
 // checksumMatches reports whether the commit frame at offset commit has the checksum of everything
 // between from and itself.

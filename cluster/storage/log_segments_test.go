@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
 	"holdfast/test/kit/need"
@@ -27,7 +26,7 @@ func TestTornOrDamaged(t *testing.T) {
 	dice := rand.New(rand.NewPCG(seed, 0))
 	dir := t.TempDir()
 	files := newSegmentFiles(SystemFS{}, filepath.Join(dir, "spare"), 256<<10, newLateSync(nil), &presence{}, &Health{})
-	checked := checkedSegments{segment.NewFiler(dir, files), SystemFS{}, dir, slog.New(slog.NewTextHandler(io.Discard, nil))}
+	checked := checkedSegments{newSegmentFiler(dir, files), SystemFS{}, dir, slog.New(slog.NewTextHandler(io.Discard, nil))}
 	for round := range uint64(need.Count(40, 150)) {
 		info := types.SegmentInfo{ID: round, BaseIndex: 1, MinIndex: 1, Codec: 1, SizeLimit: 256 << 10, CreateTime: time.Now()}
 		w, err := checked.Create(info)

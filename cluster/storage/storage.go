@@ -15,7 +15,6 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	wal "github.com/hashicorp/raft-wal"
-	"github.com/hashicorp/raft-wal/segment"
 )
 
 // Config says where and how a node stores its files. All fields are required.
@@ -159,7 +158,7 @@ func (s *Storage) openLog(c Config, begun bool) (raft.LogStore, error) {
 	s.segments.allowReserved()
 	rotated := &rotatedLog{
 		MetaStore:       &segmentList{disk: s.fs, begun: begun},
-		checkedSegments: checkedSegments{segment.NewFiler(dir, s.segments), s.fs, dir, c.Logger},
+		checkedSegments: checkedSegments{newSegmentFiler(dir, s.segments), s.fs, dir, c.Logger},
 		late:            s.late,
 		health:          s.health,
 	}
