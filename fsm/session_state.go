@@ -189,7 +189,7 @@ var sessionsPart = part{
 		if r.checksOnly {
 			return nil
 		}
-		return r.dbs[db].sessions.Decode(data)
+		return session.Loader{Index: &r.dbs[db].sessions}.Decode(data)
 	},
 	adopt: func(to *Machine, from *state) {
 		rules := from.compileRules(*from.policyList.Load())

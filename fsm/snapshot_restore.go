@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"holdfast/fsm/session"
 )
 
 // restorer reads an RDB file into a new machine.
@@ -54,6 +56,9 @@ func (m *Machine) KeysDropped() bool { return m.progress.keysDropped.Load() }
 // finish completes and validates the restored state once the whole file has been read.
 func (s *restorer) finish() error {
 	s.finishLoading()
+	for _, d := range s.dbs {
+		session.Loader{Index: &d.sessions}.Finish()
+	}
 	if db, what := s.lastInUse(); db >= s.wantedDatabases() {
 		return fmt.Errorf("database %d has %s, but only %d databases exist", db, what, s.wantedDatabases())
 	}

@@ -269,15 +269,20 @@ func (x *Index) Freeze() func(write func(piece []byte)) {
 	}
 }
 
-// Decode adds the content of a piece that Freeze has written to the index.
+// Decode adds the content of a piece that Freeze has written to the index. For a whole index, a Loader is faster.
 func (x *Index) Decode(piece []byte) error {
+	return x.decode(piece, func(r Record) { x.put(r) })
+}
+
+// decode adds the content of a piece to the index, except that it passes the records to put.
+func (x *Index) decode(piece []byte, put func(Record)) error {
 	d := decoder{wire.Decoder{Buf: piece}}
 	for d.Left() > 0 && d.Err == nil {
 		switch tag := d.Byte(); tag {
 		case 'p':
 			x.Pass = Pass{true, d.Bool(), d.hash()}
 		case 'r', 'R', 'E':
-			x.put(d.record(tag))
+			put(d.record(tag))
 		case 'c':
 			asSet(&x.checks).put(Check{d.time(), d.user()})
 		case 'v':
@@ -295,7 +300,9 @@ func (x *Index) Decode(piece []byte) error {
 
 // Clone returns an independent copy of the index.
 func (x *Index) Clone() (clone Index) {
-	x.Freeze()(func(piece []byte) { _ = clone.Decode(piece) })
+	loader := Loader{&clone}
+	x.Freeze()(func(piece []byte) { _ = loader.Decode(piece) })
+	loader.Finish()
 	return clone
 }
 

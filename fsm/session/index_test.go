@@ -91,10 +91,11 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		for _, piece := range pieces(x.Freeze()) {
-			if err := again.Decode(piece); err != nil {
+			if err := (Loader{&again}).Decode(piece); err != nil {
 				t.Fatal(err)
 			}
 		}
+		Loader{&again}.Finish()
 		if !again.Equal(&x) {
 			t.Error("it does not survive another round trip")
 		}

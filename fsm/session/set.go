@@ -97,6 +97,19 @@ func (s *set[T]) from(key T) iter.Seq[T] {
 	}
 }
 
+// all iterates in order over all items, which the caller must not change.
+func (s *set[T]) all() iter.Seq[*T] {
+	return func(yield func(*T) bool) {
+		for _, k := range s.chunks {
+			for i := range k.items {
+				if !yield(&k.items[i]) {
+					return
+				}
+			}
+		}
+	}
+}
+
 func (s *set[T]) newChunk(items []T) chunk[T] {
 	return chunk[T]{items[0].lead(), s.epoch, append(slices.Grow([]T(nil), len(items)+chunkStep), items...)}
 }
@@ -138,6 +151,20 @@ func (s *set[T]) put(item T) (old T, replaced bool) {
 		s.chunks = slices.Replace(s.chunks, c, c+1, s.newChunk(k.items[:half]), s.newChunk(k.items[half:]))
 	}
 	return old, false
+}
+
+// push is like put, but needs no search for an item that sorts after all others.
+func (s *set[T]) push(item T) {
+	if s.len > 0 {
+		k := &s.chunks[len(s.chunks)-1]
+		n := len(k.items)
+		if k.epoch == s.epoch && n < min(cap(k.items), chunkItems) && k.items[n-1].compare(item) < 0 {
+			k.items = append(k.items, item)
+			s.len++
+			return
+		}
+	}
+	s.put(item)
 }
 
 func (s *set[T]) delete(key T) (old T, found bool) {
