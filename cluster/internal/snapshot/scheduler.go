@@ -33,6 +33,7 @@ type Scheduler struct {
 	claimed       atomic.Bool
 	logged        atomic.Int64  // total size in bytes of the entries applied since the start
 	effort        atomic.Int64  // total replay cost of those entries, in bytes; at least their size
+	entries       atomic.Int64  // number of those entries
 	used          atomic.Int64  // memory that the keys took at the last check, in bytes
 	memoryShare   atomic.Int64  // bytes of its host's memory that this node may use; 0 if unknown
 	holdsSnapshot atomic.Bool   // whether a snapshot is being written, and keeps old values in memory
@@ -40,13 +41,12 @@ type Scheduler struct {
 
 	mu sync.Mutex
 
-	// The next six fields describe the newest snapshot, and are guarded by mu.
-	last             time.Time // when the newest snapshot was taken
-	index            uint64    // index of the last entry in the newest snapshot
-	size             int64     // size of the newest snapshot in bytes
-	usedAtSnapshot   int64     // memory that the keys took at the time, in bytes
-	loggedAtSnapshot int64     // value of logged when the newest snapshot was taken
-	effortAtSnapshot int64     // value of effort when the newest snapshot was taken
+	// The next five fields describe the newest snapshot, and are guarded by mu.
+	last           time.Time // when the newest snapshot was taken
+	index          uint64    // index of the last entry in the newest snapshot
+	size           int64     // size of the newest snapshot in bytes
+	usedAtSnapshot int64     // memory that the keys took at the time, in bytes
+	logAtSnapshot  logTotals // the totals when the newest snapshot was taken
 
 	// The next four fields describe the latest attempt to take a snapshot, and are guarded by mu.
 	saving  bool
@@ -93,6 +93,14 @@ func (s *Scheduler) Start() {
 func (s *Scheduler) NoteApplied(bytes, effort int) {
 	s.logged.Add(int64(bytes))
 	s.effort.Add(int64(effort))
+	s.entries.Add(1)
+}
+
+// logTotals holds the values of the Scheduler's counters of the same names at one moment.
+type logTotals struct{ logged, effort, entries int64 }
+
+func (s *Scheduler) totals() logTotals {
+	return logTotals{s.logged.Load(), s.effort.Load(), s.entries.Load()}
 }
 
 // SetMemory records how many bytes of memory this node may use.
@@ -114,7 +122,7 @@ func (s *Scheduler) installed() {
 	s.load()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.loggedAtSnapshot, s.effortAtSnapshot = s.logged.Load(), s.effort.Load()
+	s.logAtSnapshot = s.totals()
 }
 
 // Report describes the newest snapshot, and the latest attempt to take one.
@@ -189,6 +197,11 @@ func (s *Scheduler) due() bool {
 // 5.1.2).
 const logFactor = 4
 
+// minEntryBytes is the least that the log's entries count for on average, so that short ones cannot pile up in millions.
+// Entries are short when clients write one at a time, and the disk then writes a block of 4 KiB for each, so snapshots
+// still keep to logFactor. The batches of a busy node are longer, and bring no snapshot sooner.
+const minEntryBytes = 4 << 10 / logFactor
+
 // logHasGrown reports whether the log since the last snapshot has reached the given multiple of the size at which the
 // next one is due. The caller holds mu. Two conditions must hold:
 //
@@ -196,12 +209,13 @@ const logFactor = 4
 //     between once and logFactor times SnapshotBytes, because a restart has to replay the log, and is then capped by
 //     withinMemory.
 //  2. The log is as large as the next snapshot, so that snapshots write no more than clients do, however many keys
-//     there are. Entries that are very short or slow, such as scripts, could then take hours to replay, so logFactor
-//     times that size in replay cost is enough too.
+//     there are. Entries that are slow, such as scripts, could then take hours to replay, so logFactor times that size
+//     in replay cost is enough too. So is that size in entries of minEntryBytes.
 func (s *Scheduler) logHasGrown(times int64) bool {
-	logged, effort := s.logged.Load()-s.loggedAtSnapshot, s.effort.Load()-s.effortAtSnapshot
+	now, then := s.totals(), s.logAtSnapshot
+	logged, effort, entries := now.logged-then.logged, now.effort-then.effort, now.entries-then.entries
 	least := s.withinMemory(max(s.SnapshotBytes, logFactor*min(s.size, s.SnapshotBytes)))
-	return effort >= times*least && max(logged, effort/logFactor) >= times*s.nextSize()
+	return effort >= times*least && max(logged, effort/logFactor, entries*minEntryBytes) >= times*s.nextSize()
 }
 
 // nextSize estimates the size of the next snapshot in bytes, from the last one and the growth of the keys since. A
@@ -234,7 +248,7 @@ func (s *Scheduler) Save() error {
 	}
 	s.snapshotMu.Lock()
 	defer s.snapshotMu.Unlock()
-	logged, effort := s.logged.Load(), s.effort.Load()
+	totals := s.totals()
 	if err := s.setTrailing(r); err != nil {
 		return err
 	}
@@ -248,7 +262,7 @@ func (s *Scheduler) Save() error {
 	s.took = time.Since(s.began)
 	if err == nil {
 		s.saves++
-		s.loggedAtSnapshot, s.effortAtSnapshot, s.last = logged, effort, time.Now()
+		s.logAtSnapshot, s.last = totals, time.Now()
 	}
 	s.mu.Unlock()
 	s.load()
