@@ -82,7 +82,7 @@ func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest, response *r
 	}
 	// End the pipeline if the follower has a backlog, which raft would send through a pipeline no faster than new
 	// entries arrive.
-	backlog := requested >= MaxAppendEntries || len(request.Entries) < requested
+	backlog := requested >= MaxAppendEntries || len(request.Entries) < requested || t.needsRepeats(string(p.id), request)
 	last := backlog || !t.Distance.Plan().Distant
 	if !last && p.send(call) {
 		return call, nil

@@ -104,6 +104,9 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 			process, err = t.call(id, send)
 		}
 	}
+	for err == nil && resp.Success && t.awaitRepeat(string(id), args) {
+		process, err = t.call(id, send)
+	}
 	for again := t.retries(string(id), args.Term); !isHeartbeat && backsOff(args, resp, err) && again.await(canAppend, 0); {
 		args.Entries = args.Entries[:min(1, len(args.Entries))]
 		process, err = t.call(id, send)
@@ -116,11 +119,12 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 }
 
 // prepare adjusts an AppendEntries request before it is sent: it caps the commit index at what is on this node's disk,
-// and loads the entries' data, dropping the last entries beyond maxRequestBytes. It fails if the request has entries
-// and its term has ended.
+// loads the entries' data, drops the last entries beyond maxRequestBytes, and extends a short request to a follower that
+// is behind. It fails if the request has entries and its term has ended.
 func (t *Transport) prepare(args *raft.AppendEntriesRequest) (err error) {
 	args.LeaderCommitIndex = min(args.LeaderCommitIndex, t.Dir.Storage.Durable())
 	args.Entries, err = t.Dir.Storage.WithData(args.Entries, maxRequestBytes)
+	t.extend(args)
 	// Raft has read the request's entries one by one, and a new leader may have overwritten the log in between. This
 	// node's term rises before that can happen, so checking the term is enough.
 	if r := t.Group.Raft(); r != nil && len(args.Entries) > 0 && r.CurrentTerm() > args.Term {
