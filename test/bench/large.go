@@ -13,41 +13,16 @@ import (
 	"holdfast/test/kit/harness"
 )
 
-// measureLarge prints how clusters behave as they grow. --only selects among its parts: "restart" compares the
-// versions at a tenth of --sessions; "grow present" and "grow before" fill one cluster at a time, since two may not
-// fit into memory.
+// measureLarge prints how clusters behave as they grow. It fills one cluster at a time, since two may not fit into memory.
+// --only selects between "grow present" and "grow before".
 func measureLarge(binary, dir string, o options, out io.Writer) error {
-	wanted := func(part string) bool { return o.only == nil || o.only.MatchString(part) }
-	tenth := max(1, o.sessions/10)
-	fmt.Fprintf(out, "sessions of %d bytes; medians of %d rounds (least .. most); %s\n", valueBytes, o.rounds, harness.Machine())
-	if wanted("restart") {
-		err := withContenders(binary, dir, o, func(all []contender) error {
-			for _, c := range all {
-				if _, err := c.addSessions(0, tenth); err != nil {
-					return err
-				}
-				if err := c.awaitQuiet(); err != nil { // for a snapshot that has begun
-					return err
-				}
-			}
-			seconds, err := inTurns(all, o.rounds, func(c contender) (float64, error) {
-				defer c.killAll() // or its collections would disturb the other cluster's turn
-				return c.restart(tenth)
-			})
-			if err == nil {
-				fmt.Fprintln(out, sideBySide(fmt.Sprintf("restart of all with %d, s", tenth), all, seconds))
-			}
-			return err
-		})
-		if err != nil {
-			return err
-		}
-	}
+	fmt.Fprintf(out, "sessions of %s under its preset; medians of %d rounds (least .. most); %s\n", o.kind, o.rounds, harness.Machine())
 	for _, v := range versions(binary, o) {
-		if wanted("grow " + v.name) {
-			if err := grow(v, tenth, dir, o, out); err != nil {
-				return fmt.Errorf("%s: %w", v.name, err)
-			}
+		if o.only != nil && !o.only.MatchString("grow "+v.name) {
+			continue
+		}
+		if err := grow(v, max(1, o.sessions/10), dir, o, out); err != nil {
+			return fmt.Errorf("%s: %w", v.name, err)
 		}
 	}
 	return nil
@@ -63,7 +38,7 @@ func grow(v version, tenth int, dir string, o options, out io.Writer) error {
 	fmt.Fprintf(out, "\n%-10s %9s %9s %12s %9s   (memory and disk: the largest node, right after the step)\n", v.name, "seconds", "ratio", "resident MB", "disk MB")
 	var first float64
 	for step := range 10 {
-		seconds, err := full.addSessions(step*tenth, tenth)
+		seconds, err := full.addSessions(o.kind, step*tenth, tenth)
 		if err != nil {
 			return err
 		}
@@ -92,6 +67,10 @@ func grow(v version, tenth int, dir string, o options, out io.Writer) error {
 		return err
 	}
 	fmt.Fprintln(out, sideBySide("pause after SIGKILL, ms", both, pauses))
+	info, err := full.Nodes[0].Info("persistence")
+	if err != nil {
+		return err
+	}
 	seconds, err := full.restart(10 * tenth)
 	if err != nil {
 		return err
@@ -100,18 +79,22 @@ func grow(v version, tenth int, dir string, o options, out io.Writer) error {
 		return err
 	}
 	resident, _, err := full.footprint()
-	fmt.Fprintf(out, "restart of all, once: %.1f s; then %d MB resident\n", seconds, resident>>20)
+	fmt.Fprintf(out, "restart of all, once, with a log of %s batches: %.1f s; then %d MB resident\n", info["rdb_changes_since_last_save"], seconds, resident>>20)
 	return err
 }
 
-// addSessions writes sessions through the leader, and returns the seconds that this took.
-func (c contender) addSessions(from, count int) (float64, error) {
+// addSessions writes sessions through the leader, and returns the seconds that this took. It sets their preset before the first.
+func (c contender) addSessions(kind sessions.Kind, from, count int) (float64, error) {
 	lead, err := c.Leader()
+	if err == nil && from == 0 {
+		err = kind.SetPreset(lead)
+	}
 	if err != nil {
 		return 0, err
 	}
 	start := time.Now()
-	err = harness.Fill(lead.Addr, count, func(i int) []string { return sessions.Express.Create(from + i)[0] })
+	each := len(kind.Create(0)) // commands for a session
+	err = harness.Fill(lead.Addr, count*each, func(i int) []string { return kind.Create(from + i/each)[i%each] })
 	return time.Since(start).Seconds(), err
 }
 

@@ -18,6 +18,7 @@
 //   - policies.go: what session policies cost (--policies)
 //   - outages.go: what clients lose while another node is away or returns (--outages)
 //   - idle.go, large.go, failover.go: idle nodes (--idle), and nodes with many sessions (--large)
+//   - restart.go, restart_state.go: how long a node takes to restart, and a follower to catch up (--restart)
 //   - jobs.go, jobs_waits.go: how long other clients wait during large work, such as a mass expiry (--jobs)
 //   - fleet.go, fleet_*.go: what many agents cost the nodes, when idle and after faults (--fleet)
 //   - sessions.go: the sessions of an application
@@ -36,6 +37,7 @@ import (
 	"time"
 
 	"holdfast/internal/lan"
+	"holdfast/test/internal/sessions"
 	"holdfast/test/kit/harness"
 )
 
@@ -67,6 +69,8 @@ type options struct {
 	outages     bool
 	idle        bool
 	large       bool
+	restart     bool
+	kind        sessions.Kind
 	jobs        bool
 	policies    bool
 	fleet       bool
@@ -104,7 +108,12 @@ func main() {
 	flag.BoolVar(&o.eviction, "eviction", false, "measure instead how often keys are found when memory is full, under each maxmemory-policy")
 	flag.BoolVar(&o.outages, "outages", false, "measure instead what clients lose while another node is out, and while it catches up")
 	flag.BoolVar(&o.idle, "idle", false, "measure instead the processor time of idle nodes, and their failover, also through an agent")
-	flag.BoolVar(&o.large, "large", false, "measure instead writes, memory, disk, failover and restart as a cluster grows to --sessions; --only selects among \"restart\", \"grow present\" and \"grow before\"")
+	flag.BoolVar(&o.large, "large", false, "measure instead writes, memory, disk, failover and restart as a cluster grows to --sessions; --only selects between \"grow present\" and \"grow before\"")
+	flag.BoolVar(&o.restart, "restart", false, "measure instead how long a node with --sessions takes to restart; --only selects among the longest log of \"single\" writes, that of \"batches\", a \"snapshot\" alone beside Valkey, and a \"follower\" that catches up")
+	flag.Func("kind", "the `framework` whose sessions --restart and --large store (default express)", func(name string) (err error) {
+		o.kind, err = sessions.Parse(name)
+		return err
+	})
 	flag.BoolVar(&o.jobs, "jobs", false, "measure instead how long other clients wait during large jobs, by default in 1 round; --only selects among \"count\", \"list\", \"rejoin\", \"revoke\", \"expiry\" and \"revokeall\"")
 	flag.BoolVar(&o.policies, "policies", false, "measure instead what POLICY PRESET express costs, beside a cluster without policies (which runs the binary of --before, if given)")
 	flag.BoolVar(&o.fleet, "fleet", false, "measure instead what fleets of agents cost, by default in 1 round; --only selects among \"idle\", which lasts for --seconds (default 20), \"kill\" of the leader and \"stall\" of all nodes")
@@ -198,6 +207,7 @@ func run(o options, out io.Writer) error {
 	go func() {
 		if _, ok := <-interrupted; ok {
 			os.RemoveAll(dir)
+			os.RemoveAll(inMemoryDir(dir))
 			os.Exit(1) // the servers end with this process
 		}
 	}()
@@ -223,6 +233,8 @@ func run(o options, out io.Writer) error {
 		return measureIdle(binary, dir, o, out)
 	case o.large:
 		return measureLarge(binary, dir, o, out)
+	case o.restart:
+		return measureRestarts(binary, dir, o, out)
 	case o.jobs:
 		return measureJobs(binary, dir, o, out)
 	case o.outages:

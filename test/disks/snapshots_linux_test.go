@@ -14,41 +14,43 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/test/internal/sessions"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/wait"
 )
 
-// BenchmarkSnapshots fills a node with 1 GiB of memory to 90 % of its maxmemory, and saves the sessions again until it has
-// taken three snapshots. It reports what those write and what the directory takes, and the cost of a restart with the longest
-// log and with none. With HOLDFAST_BIN it measures another release.
+// BenchmarkSnapshots fills a node with 1 GiB of memory to 90 % of its maxmemory with Express sessions under their preset, and
+// saves them again in batches until it has taken three snapshots. It reports what those write, what the directory takes, and
+// the peak memory of a restart with the longest log. With HOLDFAST_BIN it measures another release.
 func BenchmarkSnapshots(b *testing.B) {
-	for _, size := range []int{300, 4000} {
-		b.Run(fmt.Sprint(size, "B"), func(b *testing.B) { measureSnapshots(b, size) })
-	}
+	b.Run("express", func(b *testing.B) { measureSnapshots(b, "") })
+	b.Run("express+4kB", func(b *testing.B) { measureSnapshots(b, `"draft":"`+strings.Repeat(rand.Text(), 200)[:4000]+`",`) })
 }
 
 // savingNode is a real node whose sessions are saved in turn.
 type savingNode struct {
 	*harness.Node
 	b        *testing.B
-	value    string
-	sessions int   // how many sessions there are; saves wrap around
-	saves    int   // how many were saved
-	peakDisk int64 // the largest size of the data directory so far, in bytes
+	extra    string // a further field of each session
+	sessions int    // how many sessions there are; saves wrap around
+	saves    int    // how many were saved
+	bytes    int64  // of their keys and values
+	peakDisk int64  // the largest size of the data directory so far, in bytes
 }
 
 const stepBytes = 4 << 20
 
-func measureSnapshots(b *testing.B, size int) {
+func measureSnapshots(b *testing.B, extra string) {
 	binary, err := harness.Build(b.TempDir())
 	must(b, err)
 	c, err := harness.New(harness.Config{Binary: binary, Dir: b.TempDir(), Nodes: 1})
 	must(b, err)
 	defer c.Close()
-	n := &savingNode{Node: c.Nodes[0], b: b, value: strings.Repeat(rand.Text(), size)[:size], sessions: 1 << 30}
+	n := &savingNode{Node: c.Nodes[0], b: b, extra: extra, sessions: 1 << 30}
 	n.Env = append(n.Env, "GOMEMLIMIT=1GiB")
 	n.restart()
 	wait.Until(b, "maxmemory", func() bool { return n.info("maxmemory") > 0 })
+	must(b, sessions.Express.SetPreset(n.Node))
 	limit := n.info("maxmemory")
 	for n.info("used_memory_dataset") < limit*9/10 {
 		n.step()
@@ -57,23 +59,19 @@ func measureSnapshots(b *testing.B, size int) {
 	n.snapshot()
 
 	const cycles = 3
-	steps := 0
+	steps, filled := 0, n.bytes
 	for last := n.info("rdb_saves") + cycles; n.info("rdb_saves") < last; steps++ {
 		n.step()
 	}
-	b.ReportMetric(cycles*float64(n.sessions)/float64(n.saves-n.sessions), "snapshot-B/saved-B")
+	snapshot, err := os.Stat(n.Snapshots()[0])
+	must(b, err)
+	b.ReportMetric(cycles*float64(snapshot.Size())/float64(n.bytes-filled), "snapshot-B/saved-B")
 	b.ReportMetric(float64(n.peakDisk)/float64(limit), "disk/maxmemory")
 
 	for range steps/cycles - 2 {
 		n.step()
 	}
-	took, memory := n.restart()
-	b.ReportMetric(took.Seconds(), "restart-cpu-s")
-	b.ReportMetric(memory, "restart-MiB")
-	n.snapshot()
-	took, memory = n.restart()
-	b.ReportMetric(took.Seconds(), "restart-without-log-cpu-s")
-	b.ReportMetric(memory, "restart-without-log-MiB")
+	b.ReportMetric(n.restart(), "restart-MiB")
 	b.ReportMetric(0, "ns/op")
 }
 
@@ -87,9 +85,12 @@ func (n *savingNode) info(name string) int64 {
 
 // step saves some megabytes of sessions, and waits for the snapshot that this may cause, as a day's traffic would allow.
 func (n *savingNode) step() {
-	count := stepBytes / len(n.value)
+	count := stepBytes / (400 + len(n.extra))
 	must(n.b, harness.Fill(n.Addr, count, func(i int) []string {
-		return []string{"SET", fmt.Sprintf("sess:%032d", (n.saves+i)%n.sessions), n.value, "EX", "86400"}
+		session, version := (n.saves+i)%n.sessions, (n.saves+i)/n.sessions
+		key, value := sessions.Express.Key(session), "{"+n.extra+sessions.Express.Value(session, version)[1:]
+		n.bytes += int64(len(key) + len(value))
+		return []string{"SET", key, value, "EX", "86400"}
 	}))
 	n.saves += count
 	wait.Until(n.b, "the snapshot", func() bool {
@@ -103,20 +104,18 @@ func (n *savingNode) snapshot() {
 	must(n.b, err)
 }
 
-// restart returns the processor time that the node takes to become ready again, and its peak memory in MiB.
-func (n *savingNode) restart() (time.Duration, float64) {
+// restart returns the peak memory in MiB with which the node becomes ready again.
+func (n *savingNode) restart() float64 {
 	if n.Running() {
 		must(n.b, n.Kill())
 	}
 	must(n.b, n.Start())
 	must(n.b, n.WaitReady(10*time.Minute))
-	took, err := harness.CPU(n.PID())
-	must(n.b, err)
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PID()))
 	must(n.b, err)
 	kilobytes, err := strconv.ParseFloat(string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)[1]), 64)
 	must(n.b, err)
-	return took, kilobytes / 1024
+	return kilobytes / 1024
 }
 
 // directorySize adds up the files below dir, and skips those that vanish meanwhile.

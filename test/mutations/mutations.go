@@ -21,4 +21,5 @@ var mutations = slices.Concat(durabilityMutations, consistencyMutations, offerMu
 	registrationMutations, fleetMutations, fullStoreMutations,
 	onceMutations, accessMutations, revocationMutations, sharingMutations, adviceMutations, logoutMutations, degradationMutations, overloadMutations, restartMutations, setupMutations, detectionMutations,
 	protocolMutations, membershipMutations, revokeMutations, turnMutations, contextMutations, replayMutations, copyMutations, checkMutations,
-	envelopeMutations, historyMutations, agentHealthMutations, consoleMutations, debugMutations, slownessMutations, exposureMutations, auditMutations)
+	envelopeMutations, historyMutations, agentHealthMutations, consoleMutations, debugMutations, slownessMutations, exposureMutations, auditMutations,
+	quickRestartMutations)
