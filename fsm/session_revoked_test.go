@@ -311,7 +311,7 @@ func TestRevokedSpringSessionExpires(t *testing.T) {
 	}
 }
 
-// BenchmarkLargeRevoke measures what a revoke in force adds to a read, and the time of a flush for each revoked session.
+// BenchmarkLargeRevoke measures what a revoke in force adds to a read.
 func BenchmarkLargeRevoke(b *testing.B) {
 	const sessions = 200_000
 	revoking := func(user string) *versioned {
@@ -328,13 +328,4 @@ func BenchmarkLargeRevoke(b *testing.B) {
 			}
 		})
 	}
-	b.Run("FLUSHDB", func(b *testing.B) {
-		for range b.N {
-			b.StopTimer()
-			m := revoking("eve")
-			b.StartTimer()
-			m.do("FLUSHDB")
-		}
-		b.ReportMetric(float64(b.Elapsed())/float64(b.N*sessions), "ns/session")
-	})
 }
