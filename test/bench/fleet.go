@@ -18,6 +18,7 @@ import (
 type fleetPart struct {
 	name    string // for --only
 	title   string
+	stored  int // sessions; none where the agents' share of the nodes' memory is measured
 	measure func(*fleet) ([]reading, error)
 }
 
@@ -58,10 +59,10 @@ func measureFleet(binary, dir string, o options, out io.Writer) error {
 func fleetParts(o options) (selected []fleetPart) {
 	t := o.fleetTimes
 	for _, part := range []fleetPart{
-		{"idle", fmt.Sprintf("idle for %v", o.duration), (*fleet).idle},
-		{"kill", fmt.Sprintf("%d writes/s, in the %v after the leader is killed", fleetWriteRate, t.afterKill), (*fleet).kill},
+		{"idle", fmt.Sprintf("idle for %v", o.duration), 0, (*fleet).idle},
+		{"kill", fmt.Sprintf("%d writes/s, in the %v after the leader is killed", fleetWriteRate, t.afterKill), o.sessions, (*fleet).kill},
 		{"stall", fmt.Sprintf("%d writes/s, nodes with %d %% of a core, from %v after all have stalled for %v",
-			fleetWriteRate, o.nodeCPU, t.recovery, t.stall), (*fleet).stall},
+			fleetWriteRate, o.nodeCPU, t.recovery, t.stall), o.sessions, (*fleet).stall},
 	} {
 		if o.only == nil || o.only.MatchString(part.name) {
 			selected = append(selected, part)
@@ -105,6 +106,9 @@ func (p fleetPart) measureOnce(build version, size int, dir string, o options) (
 	defer os.RemoveAll(f.dir)
 	defer f.close()
 	if err := f.startNodes(); err != nil {
+		return nil, err
+	}
+	if err := errors.Join(expressSite(p.stored).populate(f.cluster.Nodes[0]), awaitRest(f.cluster.Nodes...)); err != nil {
 		return nil, err
 	}
 	return p.measure(f)

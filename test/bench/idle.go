@@ -17,14 +17,20 @@ const calm = 1500 * time.Millisecond
 // measureIdle prints the processor time of nodes without clients, and how long their failover takes.
 func measureIdle(binary, dir string, o options, out io.Writer) error {
 	return withContenders(binary, dir, o, func(all []contender) error {
-		fmt.Fprintf(out, "idle clusters; medians of %d rounds of %v (least .. most)\n", o.rounds, o.duration)
+		fmt.Fprintf(out, "idle clusters with %d sessions; medians of %d rounds of %v (least .. most)\n", o.sessions, o.rounds, o.duration)
 		var nodes []*harness.Node // of each cluster the leader, then its two followers
 		for _, c := range all {
 			lead, err := c.Leader()
 			if err != nil {
 				return err
 			}
+			if err := expressSite(o.sessions).populate(lead); err != nil {
+				return err
+			}
 			nodes = append(append(nodes, lead), c.Others(lead)...)
+		}
+		if err := awaitRest(nodes...); err != nil {
+			return err
 		}
 		time.Sleep(calm)
 		leaders, followers := make([][]float64, len(all)), make([][]float64, len(all))

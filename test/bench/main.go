@@ -9,7 +9,7 @@
 //   - summary.go, express.go: what the path through an agent costs, also for a real application (--agent)
 //   - console.go: the same beside an open console (--console)
 //   - archive.go: the same with an archive of the log (--archive)
-//   - capacity.go, capacity_loads.go: the processor time of each process for a request, at saturation (--capacity)
+//   - capacity.go, capacity_*.go: the processor time of each process for a request, at saturation (--capacity)
 //   - connections.go: the memory of idle connections (--connections)
 //   - zones.go, zones_*.go: how long a request waits across three zones (--zones)
 //   - report.go, draw.go: the table and the drawing of docs/measurements.md (--report)
@@ -103,7 +103,7 @@ func main() {
 	flag.StringVar(&o.report, "report", "", "measure instead the throughput that docs/measurements.md shows, and write it into this `page`; a round has 37 runs")
 	flag.BoolVar(&o.types, "types", false, "measure the main commands of each data type instead, at pipeline 16")
 	flag.BoolVar(&o.memory, "memory", false, "measure memory instead: resident bytes per session")
-	flag.IntVar(&o.sessions, "sessions", 1_000_000, "how many sessions each store holds; --fleet, --idle, --connections, --elements and --eviction store none")
+	flag.IntVar(&o.sessions, "sessions", 1_000_000, "how many sessions each store holds; --connections, --elements, --eviction and the idle part of --fleet store none")
 	flag.BoolVar(&o.perElement, "elements", false, "measure memory instead: bytes per element of each data type")
 	flag.BoolVar(&o.eviction, "eviction", false, "measure instead how often keys are found when memory is full, under each maxmemory-policy")
 	flag.BoolVar(&o.outages, "outages", false, "measure instead what clients lose while another node is out, and while it catches up")
@@ -133,8 +133,8 @@ func main() {
 		o.rounds, *seconds = 1, 20
 		flag.Parse()
 	}
-	if o.capacity { // the speed of a shared machine changes within seconds
-		o.rounds, o.turns, *seconds = 5, 4, 2
+	if o.capacity { // the speed of a shared machine changes within seconds, and a large heap is seldom collected
+		o.rounds, o.turns, *seconds = 5, 4, 4
 		flag.Parse()
 	}
 	if o.jobs { // each round fills a cluster

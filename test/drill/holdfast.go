@@ -60,17 +60,10 @@ func (h holdfast) fill() error {
 		return nil
 	}
 	lead, err := h.leader()
-	if err == nil {
-		err = sessions.Express.SetPreset(lead)
-	}
 	if err != nil {
 		return err
 	}
-	fill := func() error { return sessions.Express.Fill(lead.Addr, h.stored) }
-	if h.lan != nil {
-		return h.lan.Places[0].Enter(fill)
-	}
-	return fill()
+	return sessions.Express.Populate(lead, h.stored)
 }
 
 func (h holdfast) hosts() (hosts []harness.Host) {

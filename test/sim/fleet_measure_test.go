@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -18,12 +19,16 @@ import (
 	"holdfast/cluster/agent"
 	"holdfast/fsm"
 	"holdfast/internal/agentproto"
+	"holdfast/test/internal/sessions"
 	"holdfast/test/kit/harness"
 )
 
 // measuringClients is how many clients keep a measured node busy. A node that sleeps between messages also pays for waking up, which
 // an overloaded one does not.
 const measuringClients = 32
+
+// measuredSessions are stored under their preset, and each request is for any of them.
+const measuredSessions = 1_000_000
 
 // BenchmarkFleetCosts measures the constants of fleet_costs_test.go at real nodes with TLS, on Linux. Each figure is a node's
 // processor time, from /proc, divided by a count.
@@ -59,6 +64,7 @@ func startMeasured(b *testing.B, binary string, nodes int) *measured {
 	m.must(m.cluster.Start())
 	m.leader, err = m.cluster.Leader()
 	m.must(err)
+	m.must(sessions.Express.Populate(m.leader, measuredSessions))
 	_, err = m.leader.Do("ACL", "SETUSER", "agent", "on", ">"+agentPassword, "~*", "&*", "+@all")
 	m.must(err)
 	return m
@@ -93,8 +99,8 @@ func (m *measured) measureClients() {
 	m.report("ping", 1500, command("PING"))
 	m.report("echo16kB", 400, command("ECHO", strings.Repeat("x", 16000)))
 	m.report("check", 1000, command(agentproto.Command, agentproto.NameOpen, ""))
-	m.report("write", 500, func(client int) error { return writeSession(agents[client], client) })
-	m.report("read", 1000, func(client int) error { return readSession(agents[client], client) })
+	m.report("write", 500, func(client int) error { return writeSession(agents[client]) })
+	m.report("read", 1000, func(client int) error { return readSession(agents[client]) })
 }
 
 // measureBus reports the processor time of the busier follower while one client sends one request at a time. For a read, the
@@ -104,10 +110,10 @@ func (m *measured) measureBus() {
 	a := m.openAgent()
 	defer a.Close()
 	followers := m.cluster.Others(m.leader)
-	for name, request := range map[string]func(*agent.Agent, int) error{"round": readSession, "entry": writeSession} {
+	for name, request := range map[string]func(*agent.Agent) error{"round": readSession, "entry": writeSession} {
 		first, second := m.used(followers[0]), m.used(followers[1])
 		for range count {
-			m.must(request(a, 0))
+			m.must(request(a))
 		}
 		used := max(m.used(followers[0])-first, m.used(followers[1])-second)
 		m.ReportMetric(float64(used.Microseconds())/count, "µs/"+name)
@@ -183,8 +189,8 @@ func (m *measured) openAgent() *agent.Agent {
 	return a
 }
 
-func writeSession(a *agent.Agent, session int) error {
-	set := call([]string{"SET", fmt.Sprint("sess:", session), strings.Repeat("x", 300), "EX", "3600"})
+func writeSession(a *agent.Agent) error {
+	set := call(sessions.Express.Save(rand.IntN(measuredSessions), 1)[0])
 	replies, err := a.Write(context.Background(), []fsm.Request{{Calls: []fsm.Call{set}}}, 1<<20)
 	if slices.ContainsFunc(replies, fsm.Reply.IsError) {
 		return fmt.Errorf("SET: %s", replies)
@@ -192,7 +198,7 @@ func writeSession(a *agent.Agent, session int) error {
 	return err
 }
 
-func readSession(a *agent.Agent, session int) error {
-	_, err := a.Read(context.Background(), []fsm.Call{call([]string{"GET", fmt.Sprint("sess:", session)})}, 1)
+func readSession(a *agent.Agent) error {
+	_, err := a.Read(context.Background(), []fsm.Call{call(sessions.Express.Read(rand.IntN(measuredSessions)))}, 1)
 	return err
 }

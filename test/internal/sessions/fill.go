@@ -21,7 +21,7 @@ func (k Kind) Populate(server *harness.Node, n int) error {
 	if err := k.SetPreset(server); err != nil {
 		return err
 	}
-	return k.Fill(server.Addr, n)
+	return k.fill(server.Dial, n)
 }
 
 // SetPreset sets the kind's preset with some further options, and does nothing at a Redis. It waits for a new cluster to raise
@@ -41,12 +41,15 @@ func (k Kind) SetPreset(server *harness.Node, options ...string) error {
 	})
 }
 
-// Fill stores sessions 0 to n-1 at a server, and sets no preset. It connects from the calling goroutine, which may therefore
-// be in a network namespace.
+// Fill stores sessions 0 to n-1 at a server, and sets no preset.
 func (k Kind) Fill(addr string, n int) error {
+	return k.fill(func() (*harness.Conn, error) { return harness.Dial(addr) }, n)
+}
+
+func (k Kind) fill(dial func() (*harness.Conn, error), n int) error {
 	var conns []*harness.Conn
 	for range fillConnections {
-		conn, err := harness.Dial(addr)
+		conn, err := dial()
 		if err != nil {
 			return err
 		}
