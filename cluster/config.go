@@ -168,6 +168,10 @@ type Config struct {
 	// Clock returns the node's own time in Unix milliseconds. Default: the system clock.
 	Clock func() int64
 
+	// MemoryUsed is called about once a second with the bytes that the keys use, as they count for maxmemory. It may
+	// be nil.
+	MemoryUsed func(bytes int64)
+
 	// MemoryShort reports whether this process is close to its memory limit. Default: always false.
 	MemoryShort func() bool
 

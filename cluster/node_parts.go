@@ -163,6 +163,7 @@ func (n *Node) wireControl() {
 	n.limiter = maxmemory.New(maxmemory.Deps{
 		Env: n.env, Peers: n.peers, Group: n.group, Leader: n.leader, Replica: n.replica, Versions: n.versions,
 		Writer: n.writer, Machine: n.machine, Memory: bus.Memory(n.config.Memory), OnShare: n.setMemoryShare,
+		OnUse: n.config.MemoryUsed,
 	})
 	n.leadership = leadership.New(leadership.Deps{
 		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Distance: n.distance,

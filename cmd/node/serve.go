@@ -136,6 +136,7 @@ func tuneMemory(c *cluster.Config, log *slog.Logger) {
 	gc := new(proc.GCTuner)
 	c.Restoring = gc.Pause
 	c.MemoryShare = proc.LimitHeap
+	c.MemoryUsed = gc.SetKeys
 	c.MemoryShort = gc.MemoryShort
 	gc.Watch()
 	go proc.Trim()

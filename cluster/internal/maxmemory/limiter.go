@@ -34,6 +34,7 @@ type Deps struct {
 	Machine  *fsm.Machine
 	Memory   bus.Memory
 	OnShare  func(bytes int64) // called when this node's share of its host's memory changes
+	OnUse    func(bytes int64) // called at each check with the bytes that the keys use; may be nil
 }
 
 // Writer replicates a command that this node itself issues, and returns its reply.
@@ -63,7 +64,11 @@ func (l *Limiter) watchMemory() {
 			l.OnShare(share)
 			before = share
 		}
-		warnings.check(l.Log, l.Machine.Memory())
+		memory := l.Machine.Memory()
+		if l.OnUse != nil {
+			l.OnUse(memory.Used)
+		}
+		warnings.check(l.Log, memory)
 		if l.Leader.IsSelf() && l.Replica.Formed() && l.Versions.Current() >= fsm.VersionMaxMemory {
 			if err := l.setMemoryLimit(members); err != nil {
 				l.LimitedLog.Warn("setting maxmemory failed", "error", err)

@@ -7,52 +7,47 @@ import (
 	"runtime/metrics"
 	"sync"
 	"time"
-
-	"holdfast/cluster/tick"
 )
 
-// These constants set how far the heap grows between two garbage collections: by headroom bytes, but by at least
-// minPercent and at most maxPercent. With Go's default of doubling, a keyspace of 1 GB would take 2 GB, and one of 10
-// MB would be collected ten times a second under load.
+// Each garbage collection marks every key, at the cost of a cache miss for each. Its cost per request thus stays the same
+// only if the room for garbage grows with the keys. A node has twice the size of its keys (see package maxmemory), so its
+// heap may grow to keysPercent of that size. The rest is for fragmentation, the runtime and the page cache.
 //
-// Measured with a million sessions and pipelines of 16 SETs:
-//
-//	growth in percent            15    20    60
-//	processor time of a SET, µs  8.1   6.8   6.5
-//	resident memory, MB          620   640   800
+// Where that leaves less, the heap grows by headroom bytes between two collections, but by at least minPercent of the live
+// heap, which also has the clients' buffers and the old values that a snapshot holds. It never grows by more than
+// maxPercent.
 const (
-	headroom   = 80 << 20
-	minPercent = 20
-	maxPercent = 400
+	keysPercent = 175
+	headroom    = 80 << 20
+	minPercent  = 20
+	maxPercent  = 400
 )
 
-// gcPercent returns the GOGC percentage for a heap with the given number of live bytes.
-func gcPercent(live uint64) int {
+// gcPercent returns the GOGC percentage for a heap with the given number of live bytes, in a process whose keys have the
+// given size.
+func gcPercent(live, keys int64) int {
 	if live == 0 {
 		return maxPercent
 	}
-	return int(min(max(headroom*100/live, minPercent), maxPercent))
+	room := max(headroom, keys*keysPercent/100-live)
+	return int(min(max(room*100/live, minPercent), maxPercent))
 }
-
-// A growing heap of at least largeHeap bytes may grow by growingPercent between two collections, since new keys are
-// about to need that memory anyway. A collection takes a cache miss for each key, and in a large heap a TLB miss too.
-// With only minPercent, the collector would mark each key about six times while the keyspace is being filled, which is
-// more than a third of a write's processor time.
-const (
-	largeHeap      = 512 << 20
-	growingPercent = 50
-)
-
-// growing reports whether the live heap is large and has grown by at least 5%. before and live are its sizes in bytes
-// after two successive collections.
-func growing(before, live uint64) bool { return live >= largeHeap && live >= before+before/20 }
 
 // GCTuner sets how far the heap grows between two garbage collections, unless GOGC is set.
 type GCTuner struct {
 	mu         sync.Mutex
 	paused     bool
-	live       uint64    // live heap bytes after the last collection
+	keys       int64     // size of the keys in bytes; 0 in an agent
+	percent    int       // the GOGC percentage that was last set
 	lastForced time.Time // when MemoryShort last forced a collection
+}
+
+// SetKeys tells the tuner how many bytes the node's keys take.
+func (t *GCTuner) SetKeys(bytes int64) {
+	t.mu.Lock()
+	t.keys = bytes
+	t.mu.Unlock()
+	t.adjust()
 }
 
 // Watch makes the tuner adjust the GOGC percentage after every collection from here on. It does not block.
@@ -89,16 +84,13 @@ func (t *GCTuner) Pause() (resume func()) {
 func (t *GCTuner) adjust() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	before := t.live
-	t.live = liveHeap()
-	switch {
-	case os.Getenv("GOGC") != "":
-	case t.paused:
-		debug.SetGCPercent(-1)
-	case growing(before, t.live):
-		debug.SetGCPercent(growingPercent)
-	default:
-		debug.SetGCPercent(gcPercent(t.live))
+	percent := gcPercent(int64(liveHeap()), t.keys)
+	if t.paused {
+		percent = -1
+	}
+	if percent != t.percent && os.Getenv("GOGC") == "" { // setting it stops the world
+		debug.SetGCPercent(percent)
+		t.percent = percent
 	}
 }
 
@@ -169,42 +161,6 @@ func (t *GCTuner) MemoryShort() bool {
 		runtime.GC()
 	}
 	return short()
-}
-
-// Trim returns the garbage of a busy period to the operating system once the process has been nearly idle for ten
-// seconds. It waits that long because taking memory back costs time, and work often comes in bursts. Trim never
-// returns, so run it in a goroutine.
-func Trim() {
-	const (
-		quiet = 4 << 20  // a second with fewer allocated bytes than this counts as idle
-		worth = 16 << 20 // growth of resident memory, in bytes, that makes another trim worthwhile
-	)
-	samples := []metrics.Sample{
-		{Name: "/gc/heap/allocs:bytes"},
-		{Name: "/memory/classes/total:bytes"},
-		{Name: "/memory/classes/heap/released:bytes"},
-	}
-	read := func() (allocated, resident uint64) {
-		metrics.Read(samples)
-		return samples[0].Value.Uint64(), samples[1].Value.Uint64() - samples[2].Value.Uint64()
-	}
-	before, trimmed := read()
-	seconds := 0 // consecutive idle seconds
-	for {
-		<-tick.Next(time.Second)
-		allocated, resident := read()
-		seconds++
-		if allocated-before >= quiet {
-			seconds = 0
-		}
-		if seconds >= 10 && resident > trimmed+worth {
-			debug.FreeOSMemory()
-			allocated, resident = read()
-			trimmed = resident
-		}
-		before = allocated
-		trimmed = min(trimmed, resident)
-	}
 }
 
 // liveHeap returns how many bytes the last collection found in use.

@@ -1,17 +1,62 @@
 package proc
 
 import (
+	"math/rand/v2"
 	"runtime"
 	"runtime/debug"
 	"testing"
 )
 
 func TestGCPercent(t *testing.T) {
-	for live, want := range map[uint64]int{1 << 20: maxPercent, 10 << 30: minPercent} {
-		if got := gcPercent(live); got != want {
-			t.Errorf("%d bytes: %d, want %d", live, got, want)
+	for _, test := range []struct {
+		name       string
+		live, keys int64 // MiB
+		want       int
+	}{
+		{"an empty node", 1, 0, maxPercent},
+		{"few keys", 40, 20, 200},
+		{"an agent", 10_000, 0, minPercent},
+		{"many keys", 1000, 1000, 75},
+		{"a snapshot holds old values", 1250, 1000, 40},
+		{"it holds nearly all", 1900, 1000, minPercent},
+	} {
+		if got := gcPercent(test.live<<20, test.keys<<20); got != test.want {
+			t.Errorf("%s: %d, want %d", test.name, got, test.want)
 		}
 	}
+}
+
+// Where the least room for garbage allows it, the heap stays within twice the keys, and uses most of that.
+func TestHeapUsesTheMemoryThatIsReservedForGarbage(t *testing.T) {
+	dice := rand.New(rand.NewPCG(1, 2))
+	for range 10_000 {
+		keys := 300<<20 + dice.Int64N(100<<30)
+		live := keys + dice.Int64N(keys*4/10)
+		goal := live + live*int64(gcPercent(live, keys))/100
+		if goal < keys*17/10 || goal > keys*18/10 {
+			t.Fatalf("with %d MiB of keys and %d live, the heap grows to %d", keys>>20, live>>20, goal>>20)
+		}
+	}
+}
+
+func TestTunerFollowsTheKeys(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(100))
+	var tuner GCTuner
+	ballast := make([]byte, 64<<20)
+	runtime.GC()
+	tuner.SetKeys(0)
+	few := currentPercent()
+	tuner.SetKeys(1 << 30)
+	if many := currentPercent(); few >= maxPercent || many != maxPercent {
+		t.Errorf("the heap grows by %d%% without keys, and by %d%% with many", few, many)
+	}
+	runtime.KeepAlive(ballast)
+}
+
+func currentPercent() int {
+	percent := debug.SetGCPercent(-1)
+	debug.SetGCPercent(percent)
+	return percent
 }
 
 func TestTargetLimitLeavesRoomForGarbage(t *testing.T) {
@@ -37,36 +82,23 @@ func TestLimitHeap(t *testing.T) {
 }
 
 func TestCollectionsPause(t *testing.T) {
-	share := func() int {
-		percent := debug.SetGCPercent(-1)
-		debug.SetGCPercent(percent)
-		return percent
-	}
-	usual := share()
+	usual := currentPercent()
 	defer debug.SetGCPercent(usual)
 	var c GCTuner
 	resume := c.Pause()
 	c.adjust() // as after a collection that had already begun
-	if got := share(); got != -1 {
+	if got := currentPercent(); got != -1 {
 		t.Errorf("the heap grows by %d%% until a collection", got)
 	}
 	resume()
 	runtime.GC()
-	if got := share(); got < minPercent || got > maxPercent {
+	if got := currentPercent(); got < minPercent || got > maxPercent {
 		t.Errorf("the heap grows by %d%% afterwards", got)
 	}
 	debug.SetGCPercent(50)
 	t.Setenv("GOGC", "50")
 	c.Pause()
-	if got := share(); got != 50 {
+	if got := currentPercent(); got != 50 {
 		t.Errorf("%d%% although GOGC is set to 50", got)
-	}
-}
-
-func TestOnlyLargeGrowingHeapsGetMoreRoom(t *testing.T) {
-	for live, want := range map[[2]uint64]bool{{100, 200}: false, {1000, 1100}: true, {1000, 1020}: false, {1000, 900}: false} {
-		if got := growing(live[0]<<20, live[1]<<20); got != want {
-			t.Errorf("from %d to %d MB: %v, want %v", live[0], live[1], got, want)
-		}
 	}
 }
