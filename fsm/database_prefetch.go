@@ -27,7 +27,7 @@ func (m *Machine) prefetch(calls []Call, elements bool) (sum uint64) {
 		call := &calls[i]
 		if keys, key := m.lookInto(int(call.DB)).keys, likelyKey(call.Args); keys.keys >= prefetchKeys && key != nil {
 			hash := hashOf(key)
-			lookups = append(lookups, prefetched{call: call, hash: hash, bucket: keys.directory[keys.index(hash)]})
+			lookups = append(lookups, prefetched{args: call.Args, hash: hash, bucket: keys.directory[keys.index(hash)]})
 		}
 	}
 	for _, l := range lookups {
@@ -45,7 +45,7 @@ func (m *Machine) prefetch(calls []Call, elements bool) (sum uint64) {
 			continue // do not prefetch from an oversized bucket, which needs a binary search: see bucket.find
 		}
 		if i := l.bucket.first(l.hash); i < len(l.bucket.slots) && l.bucket.slots[i].hash == l.hash {
-			lookups[found].call, lookups[found].object = l.call, l.bucket.slots[i].object
+			lookups[found].args, lookups[found].object = l.args, l.bucket.slots[i].object
 			found++
 		}
 	}
@@ -62,7 +62,7 @@ func (m *Machine) prefetch(calls []Call, elements bool) (sum uint64) {
 	}
 	collections := 0
 	for _, l := range lookups[:found] {
-		if string(l.call.Args[0]) == "EXPIRE" { // the usual touch of a session does not read the value
+		if string(l.args[0]) == "EXPIRE" { // the usual touch of a session does not read the value
 			continue
 		}
 		bytes, ok := bytesOf(l.object.value())
@@ -81,7 +81,7 @@ func (m *Machine) prefetch(calls []Call, elements bool) (sum uint64) {
 
 // prefetched holds what Machine.prefetch has found so far for the first key of a call.
 type prefetched struct {
-	call   *Call
+	args   [][]byte
 	hash   uint64
 	bucket *bucket
 	object *object

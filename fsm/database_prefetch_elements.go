@@ -31,7 +31,7 @@ func prefetchListEnds(keys []prefetched) (sum uint64) {
 		if !ok || len(l.chunks) == 0 {
 			continue
 		}
-		if next := key.call.Args[0]; string(next) != string(name) {
+		if next := key.args[0]; string(next) != string(name) {
 			name, hint = next, prefetchHintOf(next)
 		}
 		switch hint {
@@ -60,7 +60,7 @@ func prefetchMembers(keys []prefetched) (sum uint64) {
 	searches := memory[:0]
 	for _, key := range keys {
 		s, ok := key.object.value().(*set)
-		if args := key.call.Args; ok && s.form == treeForm && s.tree.Root() != nil && len(args) > 2 && len(args[2]) <= prefetchBytes {
+		if args := key.args; ok && s.form == treeForm && s.tree.Root() != nil && len(args) > 2 && len(args[2]) <= prefetchBytes {
 			searches = append(searches, s.search(hashOf(args[2])))
 			sum += prefetchOwner(s.tree.Owner())
 		}

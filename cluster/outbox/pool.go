@@ -10,9 +10,12 @@ type groupMemory struct {
 	end     func(error) // the group's completion callback, which sends to done
 }
 
-// maxSpareBytes is the largest buffer that the pool keeps, so that short requests do not retain the memory of long
-// ones.
-const maxSpareBytes = 16 << 10
+// The pool keeps any buffer of up to minSpareBytes. It keeps one of up to maxSpareBytes only while its groups fill a good
+// part of it, so that short requests do not retain the memory of long ones.
+const (
+	minSpareBytes = 16 << 10
+	maxSpareBytes = 256 << 10
+)
 
 // takeMemory returns a pooled groupMemory whose buffer has room for size bytes of encoded requests.
 func (o *Outbox) takeMemory(size int) *groupMemory {
@@ -25,8 +28,9 @@ func (o *Outbox) takeMemory(size int) *groupMemory {
 	return m
 }
 
-func (o *Outbox) releaseMemory(m *groupMemory) {
-	if cap(m.encoded) > maxSpareBytes {
+// releaseMemory returns m to the pool. size is that of the call to takeMemory.
+func (o *Outbox) releaseMemory(m *groupMemory, size int) {
+	if cap(m.encoded) > min(max(minSpareBytes, 4*size), maxSpareBytes) {
 		m.encoded = nil
 	}
 	o.memoryPool.Put(m)
