@@ -18,6 +18,7 @@
 //   - policies.go: what session policies cost (--policies)
 //   - outages.go: what clients lose while another node is away or returns (--outages)
 //   - idle.go, large.go, failover.go: idle nodes (--idle), and nodes with many sessions (--large)
+//   - full.go, full_limit.go: what a request costs a full node beside a nearly empty one, and its memory (--full)
 //   - restart.go, restart_state.go: how long a node takes to restart, and a follower to catch up (--restart)
 //   - jobs.go, jobs_waits.go: how long other clients wait during large work, such as a mass expiry (--jobs)
 //   - fleet.go, fleet_*.go: what many agents cost the nodes, when idle and after faults (--fleet)
@@ -70,6 +71,8 @@ type options struct {
 	idle        bool
 	large       bool
 	restart     bool
+	full        bool
+	container   int64 // bytes of the cgroup in --full
 	kind        sessions.Kind
 	jobs        bool
 	policies    bool
@@ -109,6 +112,7 @@ func main() {
 	flag.BoolVar(&o.outages, "outages", false, "measure instead what clients lose while another node is out, and while it catches up")
 	flag.BoolVar(&o.idle, "idle", false, "measure instead the processor time of idle nodes, and their failover, also through an agent")
 	flag.BoolVar(&o.large, "large", false, "measure instead writes, memory, disk, failover and restart as a cluster grows to --sessions; --only selects between \"grow present\" and \"grow before\"")
+	flag.BoolVar(&o.full, "full", false, "measure instead the processor time and the memory of one node with --sessions, beside one with a twentieth of them, by default in 5 rounds of 6 seconds and 6 turns; --only selects among \"express\", \"spring\" and \"limit\", which fills a cgroup of 1 GiB and needs root")
 	flag.BoolVar(&o.restart, "restart", false, "measure instead how long a node with --sessions takes to restart; --only selects among the longest log of \"single\" writes, that of \"batches\", a \"snapshot\" alone beside Valkey, and a \"follower\" that catches up")
 	flag.Func("kind", "the `framework` whose sessions --restart and --large store (default express)", func(name string) (err error) {
 		o.kind, err = sessions.Parse(name)
@@ -137,6 +141,10 @@ func main() {
 		o.rounds, o.turns, *seconds = 5, 4, 4
 		flag.Parse()
 	}
+	if o.full { // a round must include garbage collections
+		o.rounds, o.turns, *seconds = 5, 6, 6
+		flag.Parse()
+	}
 	if o.jobs { // each round fills a cluster
 		o.rounds = 1
 		flag.Parse()
@@ -153,6 +161,7 @@ func main() {
 	o.web = o.web || o.console || o.archive
 	o.flags = flag.Args()
 	o.warmUp, o.elements, o.sizes = 10, 300_000, []int{1, 10, 1000, 100_000}
+	o.container = 1 << 30
 	o.calm = 15 * time.Second
 	o.fleetTimes = defaultFleetTimes
 	if *only != "" {
@@ -233,6 +242,8 @@ func run(o options, out io.Writer) error {
 		return measureIdle(binary, dir, o, out)
 	case o.large:
 		return measureLarge(binary, dir, o, out)
+	case o.full:
+		return measureFull(binary, dir, o, out)
 	case o.restart:
 		return measureRestarts(binary, dir, o, out)
 	case o.jobs:

@@ -86,7 +86,8 @@ func (t target) String() string {
 // load.
 type servers struct {
 	cluster *harness.Cluster
-	second  *harness.Cluster // nil without --plain, --before and --archive
+	second  *harness.Cluster   // nil without --plain, --before and --archive
+	singles []*harness.Cluster // of one node each, for --full
 	redis   map[target]*harness.Node
 
 	dir      string
@@ -260,7 +261,7 @@ func (s *servers) close() {
 	for _, n := range s.all() {
 		n.Kill()
 	}
-	for _, c := range []*harness.Cluster{s.cluster, s.second} {
+	for _, c := range append(s.singles, s.cluster, s.second) {
 		if c != nil {
 			c.Close()
 		}

@@ -73,3 +73,14 @@ func (g *MemoryGroup) Close() error {
 	}
 	return err
 }
+
+// Wrap writes a script into dir that joins the group and then becomes the given program, and returns its path. A node must
+// start in its group, because it reads its limit only once.
+func (g *MemoryGroup) Wrap(program, dir string) (string, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return "", err
+	}
+	path := filepath.Join(dir, "in-"+filepath.Base(g.Dir))
+	script := fmt.Sprintf("#!/bin/sh\necho $$ > '%s/cgroup.procs' && exec '%s' \"$@\"\n", g.Dir, program)
+	return path, os.WriteFile(path, []byte(script), 0o700)
+}
