@@ -18,6 +18,8 @@ type cachedLog struct {
 	mu      sync.Mutex
 	entries []*raft.Log // the cached entries, with consecutive indexes, oldest first
 	bytes   int         // total size of the cached entries' data
+
+	scanned []commandSpan // what Storage.ScanCommands has found, in order; nil after any truncation
 }
 
 const (
@@ -90,6 +92,7 @@ func (c *cachedLog) add(entry raft.Log) {
 func (c *cachedLog) DeleteRange(first, last uint64) error {
 	err := c.LogStore.DeleteRange(first, last)
 	c.mu.Lock()
+	c.scanned = nil
 	c.entries = slices.DeleteFunc(c.entries, func(l *raft.Log) bool { return first <= l.Index && l.Index <= last })
 	c.bytes = 0
 	for _, entry := range c.entries {

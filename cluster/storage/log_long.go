@@ -9,12 +9,14 @@ import (
 )
 
 // raftLog is the log as Raft reads it: some commands come without their data, which Raft itself does not need. Whoever
-// sends or applies an entry must first add the data, with Storage.WithData. The data is omitted in three cases:
+// sends or applies an entry must first add the data, with Storage.WithData. The data is omitted in four cases:
 //
 //   - The entry is long, and Raft has applied it. To catch up a follower, Raft reads up to 64 entries at a time, which
 //     together could take more memory than the machine has.
 //   - The entry is not short, Raft has yet to apply it, and it is not among the newest. After a restart, a leader
 //     commits its whole log at once, and Raft queues thousands of entries for the state machine.
+//   - Raft has yet to apply the entry, and Storage.ScanCommands has seen it. At a start, Raft would read all those entries
+//     twice: to find the changes of membership, and to queue them.
 //   - Raft has yet to apply the entry, and it cannot be read. Raft would panic. It gets a command of term 0 instead,
 //     which is never sent or applied, because the node is stopping: see Health.Failure.
 type raftLog struct {
@@ -65,6 +67,10 @@ func (r *raftLog) GetLog(index uint64, l *raft.Log) error {
 func (r *raftLog) getUnapplied(index uint64, l *raft.Log) error {
 	if entry := r.find(index); entry != nil {
 		*l = *entry
+		return nil
+	}
+	if term, ok := r.scannedTerm(index); ok {
+		*l = raft.Log{Index: index, Term: term, Type: raft.LogCommand}
 		return nil
 	}
 	err := r.cachedLog.GetLog(index, l)

@@ -15,6 +15,10 @@ var quickRestartMutations = []mutation{
 		file: "cluster/storage/log_reads.go", old: "stored != index {", new: "stored != index && false {",
 		pkg: "cluster/storage", test: "TestDamagedFrameAfterTheStart",
 	}, {
+		name: "quick restart: keep the scanned terms of truncated entries",
+		file: "cluster/storage/log_cache.go", old: "c.scanned = nil", new: "",
+		pkg: "cluster/storage", test: "TestRaftAfterScan",
+	}, {
 		name: "quick restart: let short entries pile up",
 		file: "cluster/internal/snapshot/scheduler.go", old: "entries*minEntryBytes", new: "entries",
 		pkg: "cluster/internal/snapshot", test: "TestShortEntriesDoNotPileUp",

@@ -24,15 +24,10 @@ func checkStored(disk *storage.Storage) error {
 			}
 		}
 	}
-	last, _ := disk.Log.LastIndex()
-	var l raft.Log
-	for i := max(from, 1); i <= last && disk.Log.GetLog(i, &l) == nil; i++ {
-		if l.Type != raft.LogCommand {
-			continue
-		}
+	return disk.ScanCommands(max(from, 1), func(l *raft.Log) error {
 		if err := fsm.CheckEntry(l.Data); errors.Is(err, fsm.ErrUnsupported) {
-			return fmt.Errorf("entry %d of the log: %w", i, err)
+			return fmt.Errorf("entry %d of the log: %w", l.Index, err)
 		}
-	}
-	return nil
+		return nil
+	})
 }
