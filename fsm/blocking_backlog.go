@@ -47,6 +47,10 @@ func (m *Machine) answerDueWaiters() {
 		m.servedNow = append(m.servedNow, w.expire(now)...)
 	}
 	w.pruneServed(now, m.maxReplies())
+	if !w.hasBacklog() { // spares each entry the allocation of a Tx
+		m.noteBacklog(m.clock)
+		return
+	}
 	m.serveWaiters(&Tx{m: m, now: m.clock})
 }
 
