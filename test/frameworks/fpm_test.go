@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/test/internal/sessions"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 )
@@ -26,6 +27,7 @@ const fpmPassword = "the-password"
 // PHP-FPM connects for every page, and with phpredis's handler here also logs in. Through an agent it sees no error while the agent's
 // node is killed again and again, and neither the nodes' connections nor the agent's files and memory grow. HOLDFAST_FPM says for
 // how long. Default: 30s. The test also prints the pages per second of both recipes, beside those on redis-server.
+// Both stores hold a million other sessions.
 func TestPHPFPM(t *testing.T) {
 	duration := harness.Setting(t, "HOLDFAST_FPM", 30*time.Second, time.ParseDuration)
 	nodeTLS, agentTLS, err := harness.TLSFlags(t.TempDir())
@@ -38,6 +40,11 @@ func TestPHPFPM(t *testing.T) {
 	}
 	agent := suite.StartAgent(t, c, 1, append(agentTLS, "--password", fpmPassword)...)
 	redis := suite.StartRedis(t)
+	for _, store := range []*harness.Node{c.Nodes[0], redis} {
+		if err := sessions.PHP.Populate(store, 1_000_000); err != nil {
+			t.Fatal(err)
+		}
+	}
 	pools := []fpmPool{
 		recipePool(t, "phpredis-on-redis", "phpredis.php", "phpredis.ini", redis, ""),
 		recipePool(t, "handler-on-redis", "index.php", "php.ini", redis, ""),
