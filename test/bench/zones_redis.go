@@ -93,7 +93,7 @@ func newerRedis() string {
 func startNewerRedis(dir string, flags ...string) (*harness.Node, error) {
 	_, err := os.Stat(newerRedis())
 	if err != nil {
-		return nil, fmt.Errorf("WAITAOF needs the Redis that scripts/deps.d/waitaof installs: %w", err)
+		return nil, fmt.Errorf("WAITAOF needs the Redis that `scripts/deps bench` installs: %w", err)
 	}
 	return harness.StartRedisOf(newerRedis(), dir, flags...)
 }
