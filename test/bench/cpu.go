@@ -51,15 +51,20 @@ func (s *servers) cpuTimes() (t cpuTimes, err error) {
 // are too coarse for a short run under a light load.
 func cpuOf(processes ...*harness.Node) (used time.Duration, err error) {
 	for _, p := range processes {
-		clock := int32(^p.PID()<<3 | 2) // what clock_getcpuclockid(3) returns on Linux
-		var now unix.Timespec
-		err = unix.ClockGettime(clock, &now)
+		own, err := cpuOfProcess(p.PID())
 		if err != nil {
 			return 0, fmt.Errorf("read the processor time of %s: %w", p, err)
 		}
-		used += time.Duration(now.Nano())
+		used += own
 	}
 	return used, nil
+}
+
+func cpuOfProcess(pid int) (time.Duration, error) {
+	clock := int32(^pid<<3 | 2) // what clock_getcpuclockid(3) returns on Linux
+	var now unix.Timespec
+	err := unix.ClockGettime(clock, &now)
+	return time.Duration(now.Nano()), err
 }
 
 // cpuDuring calls run, and returns the processor time that some processes used meanwhile.

@@ -10,6 +10,7 @@
 //   - console.go: the same beside an open console (--console)
 //   - archive.go: the same with an archive of the log (--archive)
 //   - capacity.go, capacity_*.go: the processor time of each process for a request, at saturation (--capacity)
+//   - durable.go, durable_*.go: the rate beside other stores that put each write on two disks (--durable)
 //   - connections.go: the memory of idle connections (--connections)
 //   - zones.go, zones_*.go: how long a request waits across three zones (--zones)
 //   - report.go, draw.go: the table and the drawing of docs/measurements.md (--report)
@@ -58,6 +59,7 @@ type options struct {
 	archive     bool
 	zones       bool
 	capacity    bool
+	durable     bool
 	connections int           // how many --connections opens; 0 without it
 	calm        time.Duration // the time that agents get to choose their nodes, and that --connections leaves its connections idle
 	report      string        // a Markdown page
@@ -102,6 +104,7 @@ func main() {
 	flag.BoolVar(&o.archive, "archive", false, "measure instead the load of --web through the leader, in a cluster with an archive of the log and one without; with --zones, archive the log of each cluster and report the bytes per second")
 	flag.BoolVar(&o.zones, "zones", false, "measure instead how long the requests of web frameworks wait across three zones, by default in 5 rounds of 0.7 seconds; \"express 5ms local\" is one run, and --report writes only this section")
 	flag.BoolVar(&o.capacity, "capacity", false, "measure instead the processor time of leader, followers and agents for a request at saturation, beside a Redis with two replicas, by default in 5 rounds of 4 turns; --only selects among \"express\", \"pool\", \"phpredis\", \"handler\" and \"spring\"")
+	flag.BoolVar(&o.durable, "durable", false, "measure instead the rate with --sessions beside Valkey, Redis, PostgreSQL and etcd, all with each write on two disks, by default in 5 rounds of 1.5 seconds; \"separate 100 leader\" and \"batched 20 etcd\" are runs")
 	flag.IntVar(&o.connections, "connections", 0, "measure instead the memory of an agent, a node and Redis with this `number` of idle connections")
 	flag.StringVar(&o.report, "report", "", "measure instead the throughput that docs/measurements.md shows, and write it into this `page`; a round has 37 runs")
 	flag.BoolVar(&o.types, "types", false, "measure the main commands of each data type instead, at pipeline 16")
@@ -143,6 +146,10 @@ func main() {
 	}
 	if o.full { // a round must include garbage collections
 		o.rounds, o.turns, *seconds = 5, 6, 6
+		flag.Parse()
+	}
+	if o.durable { // it has many runs, and a range needs several rounds
+		o.rounds, *seconds = 5, 1.5
 		flag.Parse()
 	}
 	if o.jobs { // each round fills a cluster
@@ -226,6 +233,8 @@ func run(o options, out io.Writer) error {
 		return reportZones(binary, dir, o, page, out)
 	case o.capacity:
 		return measureCapacity(binary, dir, o, out)
+	case o.durable:
+		return measureDurable(binary, dir, o, out, os.Stderr)
 	case o.connections > 0:
 		return measureConnections(s, binary, dir, o, out)
 	case o.memory:
