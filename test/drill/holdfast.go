@@ -12,6 +12,7 @@ import (
 	"holdfast/internal/lan"
 	"holdfast/test/internal/sessions"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 // holdfast is a cluster with the defaults of Holdfast. Its clients are spread over all nodes.
@@ -54,7 +55,7 @@ func (holdfast) repair(_ *harness.Node, start func() error) error { return start
 // loads estimates how long a starting node takes to load the sessions.
 func (h holdfast) loads() time.Duration { return time.Duration(h.stored) * 5 * time.Microsecond }
 
-// fill stores the sessions under their preset.
+// fill stores the sessions under their preset. Each node then takes a snapshot, or every restart would replay all of them.
 func (h holdfast) fill() error {
 	if h.stored == 0 {
 		return nil
@@ -63,7 +64,19 @@ func (h holdfast) fill() error {
 	if err != nil {
 		return err
 	}
-	return sessions.Express.Populate(lead, h.stored)
+	if err := sessions.Express.Populate(lead, h.stored); err != nil {
+		return err
+	}
+	for _, n := range h.Nodes {
+		err := wait.Within(wait.Timeout, func() error { // SAVE fails during another snapshot
+			_, err := n.Do("SAVE")
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (h holdfast) hosts() (hosts []harness.Host) {
