@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -103,12 +104,12 @@ func (c *savedCluster) prepare(scratch string, write func(*savedCluster) error) 
 	return nil
 }
 
-// saveSessions saves count sessions, and waits for the replies after each batch of commands.
+// saveSessions saves count random sessions, and waits for the replies after each batch of commands.
 func (c *savedCluster) saveSessions(conn *harness.Conn, count, batch int) error {
 	var commands [][]string
 	for range count {
 		c.saves++
-		commands = append(commands, c.kind.Save(c.saves*7919%c.sessions, 1+c.saves/c.sessions)...)
+		commands = append(commands, c.kind.Save(rand.N(c.sessions), 1+c.saves/c.sessions)...)
 	}
 	for pipeline := range slices.Chunk(commands, batch) {
 		replies, err := conn.Pipeline(pipeline...)
