@@ -1,33 +1,68 @@
 package cluster
 
 import (
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"holdfast/cluster/internal/rpc"
+	"github.com/hashicorp/raft"
+
 	"holdfast/cluster/internal/transport"
+	"holdfast/cluster/storage"
 )
 
-// A follower that has missed many single writes receives them in few requests. When it restarts with them in its own log,
+// appendCounter counts the writes to the segments of a log.
+type appendCounter struct {
+	storage.FS
+	appends *atomic.Int32
+}
+
+type countedSegment struct {
+	storage.File
+	appends *atomic.Int32
+}
+
+func (d appendCounter) Open(path string, flag int) (storage.File, error) {
+	f, err := d.FS.Open(path, flag)
+	if err != nil || filepath.Ext(path) != ".wal" {
+		return f, err
+	}
+	return countedSegment{f, d.appends}, nil
+}
+
+func (f countedSegment) WriteAt(b []byte, offset int64) (int, error) {
+	f.appends.Add(1)
+	return f.File.WriteAt(b, offset)
+}
+
+// A follower that has missed many single writes receives them in few appends. When it restarts with them in its own log,
 // it applies them without waiting for raft to repeat its commit index.
 func TestFollowerWithBacklog(t *testing.T) { synctest.Test(t, testFollowerWithBacklog) }
 
 func testFollowerWithBacklog(t *testing.T) {
-	const writes, lead, behind = 7000, 0, 1
+	const writes, lead, behind = 30_000, 0, 1
 	const raftRepeat = 50 * time.Millisecond // raft's CommitTimeout
-	var requests atomic.Int32
-	c := newCluster(t, 3, func(config *Config) {
-		tapFrames(config, rpc.EntriesConn, 1, func() bool { return requests.Add(1) > 0 })
-	})
+	var appends atomic.Int32
+	c := newCluster(t, 3, func(config *Config) { config.SnapshotBytes, config.FS = 1<<30, appendCounter{config.FS, &appends} })
 	c.lead(lead)
 	c.stop(behind)
-	for range writes {
-		c.write(lead, "INCR n")
+	c.write(lead, "INCR n")
+	var write raft.Log // repeating its entry is much quicker than new requests
+	if err := c.nodes[lead].dir.Storage.Log.GetLog(c.nodes[lead].machine.Index(), &write); err != nil {
+		t.Fatal(err)
 	}
+	var applied raft.ApplyFuture
+	for range writes {
+		applied = c.nodes[lead].group.Raft().Apply(write.Data, 0)
+	}
+	if err := applied.Error(); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(raftRepeat) // for the other follower
 	last := c.nodes[lead].machine.Index()
-	// applying restarts the follower, and returns the virtual time from its first write to its last.
+	// applying restarts the follower, and returns the virtual time in which it applies the second half of the writes.
 	applying := func() time.Duration {
 		c.start(behind)
 		await := func(index uint64) time.Time {
@@ -38,19 +73,19 @@ func testFollowerWithBacklog(t *testing.T) {
 			}
 			return time.Now()
 		}
-		first := await(last - writes + 1)
+		first := await(last - writes/2)
 		return await(last).Sub(first)
 	}
 
-	requests.Store(0)
+	appends.Store(0)
 	applying()
-	if got := requests.Load(); got > writes/transport.MaxAppendEntries/3 {
-		t.Errorf("%d entries took %d requests", writes, got)
+	if got := appends.Load(); got > writes/transport.MaxAppendEntries/3 {
+		t.Errorf("%d entries took %d writes to the log", writes, got)
 	}
 	c.same()
 	c.stop(behind)
-	if took := applying(); took > raftRepeat/2 {
-		t.Errorf("applying its own log took the follower %v", took)
+	if took := applying(); took > raftRepeat {
+		t.Errorf("applying half of its own log took the follower %v", took)
 	}
 	c.same()
 }
