@@ -198,9 +198,9 @@ func (s *Scheduler) due() bool {
 const logFactor = 4
 
 // minEntryBytes is the least that the log's entries count for on average, so that short ones cannot pile up in millions.
-// Entries are that short when clients write one at a time. The disk then writes a block of 4 KiB for each, so snapshots add
-// at most an eighth to that. The batches of a busy node are longer, and bring no snapshot sooner.
-const minEntryBytes = 512
+// Entries are short when clients write one at a time, and the disk then writes a block of 4 KiB for each, so snapshots
+// still keep to logFactor. The batches of a busy node are longer, and bring no snapshot sooner.
+const minEntryBytes = 4 << 10 / logFactor
 
 // logHasGrown reports whether the log since the last snapshot has reached the given multiple of the size at which the
 // next one is due. The caller holds mu. Two conditions must hold:

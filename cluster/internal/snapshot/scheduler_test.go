@@ -53,7 +53,7 @@ func TestLogBetweenSnapshots(t *testing.T) {
 	}
 }
 
-// Single writes bring a large snapshot sooner than their bytes would, but it stays an eighth of the blocks that the disk has
+// Single writes bring a large snapshot sooner than their bytes would, but it stays a quarter of the blocks that the disk has
 // written for them. Neither batches nor the single writes to a small keyspace bring a snapshot sooner.
 func TestShortEntriesDoNotPileUp(t *testing.T) {
 	const perEntry, snapshotBytes = 512, 64 << 20
@@ -61,11 +61,11 @@ func TestShortEntriesDoNotPileUp(t *testing.T) {
 		name              string
 		size, entry, want int // bytes of the snapshot and of each entry; entries until the next snapshot
 	}{
-		{"single saves", 400 << 20, 350, 800 << 10},
-		{"single touches", 400 << 20, 64, 800 << 10},
-		{"ten touches at a time", 400 << 20, 640, 640 << 10},
+		{"single saves", 400 << 20, 512, 400 << 10},
+		{"single touches", 400 << 20, 64, 4 * snapshotBytes / (64 + perEntry)},
+		{"single touches of many sessions", 1600 << 20, 64, 1600 << 10},
 		{"batches", 400 << 20, 4 << 10, 100 << 10},
-		{"single saves of few sessions", 4 << 20, 350, snapshotBytes / (350 + perEntry)},
+		{"single saves of few sessions", 4 << 20, 512, snapshotBytes / (512 + perEntry)},
 	} {
 		s := &Scheduler{Deps: Deps{SnapshotBytes: snapshotBytes}, size: int64(test.size)}
 		got := 0
