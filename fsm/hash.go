@@ -10,13 +10,13 @@ import (
 //
 //   - A small hash is packed into one allocation, with its fields in insertion order. The size limits are Redis's
 //     defaults: see maxPackedFields and maxPackedBytes.
-//   - A large hash is a tree, ordered by the 64-bit hashes of the field names. If it becomes small again, it is packed
-//     in that order.
+//   - A large hash is ordered by the 64-bit hashes of the field names, and keeps that order if it becomes small again. It
+//     is a tree, unless it is flat: see hash_flat.go.
 type hash struct {
-	packed    container.Packed             // the fields of a small hash, one record each: see appendRecord
-	tree      *container.Tree[fieldByHash] // the fields of a large hash; nil while the hash is small
+	packed    container.Packed             // the fields of a small or a flat hash, one record each: see appendRecord
+	tree      *container.Tree[fieldByHash] // the fields of any other hash; otherwise nil
 	long      int                          // number of names and values longer than maxPackedBytes
-	bytes     int                          // memory of a large hash's records, rounded up to Go's size classes
+	bytes     int                          // memory of the tree's records, rounded up to Go's size classes
 	deadlines *fieldDeadlines              // index of the fields' deadlines; nil if no field has one
 }
 
@@ -44,14 +44,16 @@ func (h *hash) len() int {
 	return h.packed.Len()
 }
 
+func (h *hash) isSmall() bool { return h.tree == nil && h.long == 0 }
+
 func (h *hash) shape() shape {
-	if h.tree != nil {
+	if !h.isSmall() {
 		return shape{treeForm, h.len()}
 	}
 	return shape{packedForm, h.len()}
 }
 
-// find looks up a field in a small hash, and returns the byte offset of its record in h.packed. If the field is
+// find looks up a field in a packed hash, and returns the byte offset of its record in h.packed. If the field is
 // missing, the offset is the end of h.packed.
 func (h *hash) find(name []byte) (at int, f hashField, ok bool) {
 	for at < len(h.packed.Bytes()) {
@@ -86,15 +88,14 @@ func (h *hash) set(f hashField) (old Millis, replaced bool) {
 	}
 	if h.tree == nil {
 		at, found, ok := h.find(f.name)
-		if f.long() == 0 && (ok || h.packed.Len() < maxPackedFields) {
-			old = found.deadline
-			var buf [2*maxPackedBytes + 16]byte
-			removed := 0
-			if ok {
-				removed = 1
+		staysSmall := h.long == 0 && f.long() == 0 && (ok || h.packed.Len() < maxPackedFields)
+		if staysSmall || h.fitsFlat(f, found) {
+			if !staysSmall {
+				at = h.placeFlat(f.name)
 			}
-			h.packed.Splice(at, removed, appendRecord(buf[:0], f))
-			return old, ok
+			h.setPacked(at, ok, f)
+			h.long += f.long() - found.long()
+			return found.deadline, ok
 		}
 		h.toTree()
 	}
@@ -114,12 +115,26 @@ func (h *hash) set(f hashField) (old Millis, replaced bool) {
 	return old, replaced
 }
 
+// setPacked writes f at a byte offset of h.packed, where it replaces a field or is inserted.
+func (h *hash) setPacked(at int, replaces bool, f hashField) {
+	removed := 0
+	if replaces {
+		removed = 1
+	}
+	if f.long() > 0 {
+		h.packed.Splice(at, removed, appendRecord(make([]byte, 0, maxFlatBytes), f))
+		return
+	}
+	h.packed.Splice(at, removed, appendRecord(make([]byte, 0, 2*maxPackedBytes+16), f))
+}
+
 // delete deletes the named field, and returns the deadline that it had. ok is false if there is no such field.
 func (h *hash) delete(name []byte) (old Millis, ok bool) {
 	if h.tree == nil {
 		at, f, ok := h.find(name)
 		if ok {
 			old = f.deadline
+			h.long -= f.long()
 			h.packed.Splice(at, 1)
 		}
 		return old, ok
@@ -132,8 +147,8 @@ func (h *hash) delete(name []byte) (old Millis, ok bool) {
 	return old, ok
 }
 
-// noteRemoved updates the counters and the deadline index of a large hash after a field has been deleted or replaced in
-// its tree. It returns that field's deadline.
+// noteRemoved updates the counters and the deadline index after a field has been deleted or replaced in the hash's
+// tree. It returns that field's deadline.
 func (h *hash) noteRemoved(was fieldByHash) Millis {
 	f := was.field()
 	h.long -= f.long()
@@ -144,7 +159,7 @@ func (h *hash) noteRemoved(was fieldByHash) Millis {
 	return f.deadline
 }
 
-// toTree converts a small (packed) hash to the tree form.
+// toTree converts a packed hash to the tree form.
 func (h *hash) toTree() {
 	large := container.NewTree[fieldByHash]()
 	for f := range h.all() {
@@ -204,7 +219,7 @@ func (h *hash) at(rank int) hashField {
 	return readRecord(record)
 }
 
-// byRank returns a function equivalent to hash.at for repeated calls. For a small hash it decodes all fields once,
+// byRank returns a function equivalent to hash.at for repeated calls. For a packed hash it decodes all fields once,
 // instead of scanning for each call.
 func (h *hash) byRank() func(rank int) hashField {
 	if h.tree != nil {
@@ -220,8 +235,12 @@ func (h *hash) byRank() func(rank int) hashField {
 // scan implements one step of HSCAN, with cursors like those of Tx.scan. As in Redis, one call visits all fields of a
 // small hash.
 func (h *hash) scan(cursor uint64, count int, visit func(hashField)) (next uint64) {
+	visitItem := func(item fieldByHash) { visit(item.field()) }
 	if h.tree != nil {
-		return scanTree(h.tree, cursor, count, func(item fieldByHash) { visit(item.field()) })
+		return scanTree(h.tree, cursor, count, visitItem)
+	}
+	if !h.isSmall() {
+		return scanItems(h.flatFrom, cursor, count, visitItem)
 	}
 	for f := range h.all() {
 		visit(f)

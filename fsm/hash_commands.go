@@ -230,6 +230,10 @@ func hgetallCommand(tx *Tx, args [][]byte) (Reply, error) {
 		b.Map(0)
 		return b.Reply(), nil
 	}
+	if h.tree == nil { // allocate the reply once
+		const framing = 16 // bytes that RESP adds to a field's record, about
+		b.buf = make([]byte, 0, len(h.packed.Bytes())+framing*h.len())
+	}
 	b.Map(h.liveCount(tx))
 	for f := range h.liveFields(tx) {
 		b.Bulk(f.name)
@@ -394,7 +398,7 @@ func hscanCommand(tx *Tx, args [][]byte) (Reply, error) {
 	count := 0
 	visited := min(o.count, h.len())
 	tx.visits(visited)
-	if h.tree == nil { // HSCAN returns a small hash whole, whatever COUNT says
+	if h.isSmall() { // HSCAN returns a small hash whole, whatever COUNT says
 		tx.supplement(elementWork * (h.len() - visited))
 	}
 	next := h.scan(o.cursor, o.count, func(f hashField) {

@@ -84,9 +84,11 @@ func newFieldByHash(f hashField) fieldByHash {
 	return fieldByHash{hashOf(f.name), unsafe.String(unsafe.SliceData(record), len(record))}
 }
 
-func (a fieldByHash) field() hashField {
-	return readRecord(unsafe.Slice(unsafe.StringData(a.record), len(a.record)))
+func (a fieldByHash) recordBytes() []byte {
+	return unsafe.Slice(unsafe.StringData(a.record), len(a.record))
 }
+
+func (a fieldByHash) field() hashField { return readRecord(a.recordBytes()) }
 
 func (a fieldByHash) Compare(b fieldByHash) int {
 	if a.hash != b.hash {

@@ -135,6 +135,7 @@ func (r *rdbReader) hash(earliest *Millis) (value, error) {
 		return nil, err
 	}
 	b := newHashBuilder()
+	b.h.packed = r.fields.Emptied()
 	for range n {
 		var f hashField
 		if earliest != nil {
@@ -149,18 +150,22 @@ func (r *rdbReader) hash(earliest *Millis) (value, error) {
 				f.deadline = *earliest + Millis(after) - 1
 			}
 		}
-		f.name, err = r.String()
+		f.name, err = r.StringInto(r.field.name)
 		if err != nil {
 			return nil, err
 		}
-		f.value, err = r.String()
+		f.value, err = r.StringInto(r.field.value)
 		if err != nil {
 			return nil, err
 		}
 		if err := b.add(f); err != nil {
 			return nil, err
 		}
+		if cap(f.name)+cap(f.value) <= maxFlatBytes {
+			r.field = f
+		}
 	}
+	r.fields, b.h.packed = b.h.packed, b.h.packed.Copy()
 	return b.hash()
 }
 

@@ -57,13 +57,13 @@ func TestHash(t *testing.T) {
 			delete(model.values, field)
 			model.order = slices.DeleteFunc(model.order, func(f string) bool { return f == field })
 		}
-		forms[fmt.Sprint(h.tree == nil)]++
+		forms[fmt.Sprint(h.isSmall())]++
 		if !model.small() {
 			model.order = nil
 		} else if model.order == nil { // it keeps the order of the large form
 			model.order = fieldsOf(h)
 		}
-		if small := h.tree == nil; small != model.small() {
+		if small := h.isSmall(); small != model.small() {
 			t.Fatalf("step %d: small is %v", step, small)
 		}
 		if step%100 == 99 {
@@ -141,7 +141,7 @@ func TestHashRDB(t *testing.T) {
 				t.Fatal(err)
 			}
 			back, _, err := get[*hash](&tx, []byte("h"))
-			if err != nil || (back.tree == nil) != (h.tree == nil) || !slices.Equal(fieldsOf(back), fieldsOf(h)) {
+			if err != nil || back.isSmall() != h.isSmall() || !slices.Equal(fieldsOf(back), fieldsOf(h)) {
 				t.Errorf("%d fields of %d bytes: another hash, %v", n, width, err)
 			}
 			if !bytes.Equal(snapshotOf(t, m), file) {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"iter"
 	"slices"
 	"strconv"
 
@@ -191,12 +192,19 @@ type hashed[T any] interface {
 // scanTree implements one step of HSCAN, SSCAN or ZSCAN on a tree: it visits at least count items, unless it reaches
 // the end. Cursors are like those of Tx.scan.
 func scanTree[T hashed[T]](t *container.Tree[T], cursor uint64, count int, visit func(T)) (next uint64) {
+	from := func(least uint64) iter.Seq[T] {
+		return t.From(t.Search(func(item T) bool { return item.hashOf() < least }))
+	}
+	return scanItems(from, cursor, count, visit)
+}
+
+// scanItems is scanTree for any ordered items. from iterates over those that have at least the given hash.
+func scanItems[T hashed[T]](from func(least uint64) iter.Seq[T], cursor uint64, count int, visit func(T)) (next uint64) {
 	if cursor >= 1<<cursorBits {
 		return 0
 	}
-	from := cursor << (64 - cursorBits)
 	visited, last := 0, uint64(0)
-	for item := range t.From(t.Search(func(item T) bool { return item.hashOf() < from })) {
+	for item := range from(cursor << (64 - cursorBits)) {
 		position := item.hashOf() >> (64 - cursorBits)
 		if visited >= count && position != last {
 			return position

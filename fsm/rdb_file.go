@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 
+	"holdfast/fsm/internal/container"
 	"holdfast/fsm/internal/rdbenc"
 	"holdfast/internal/keytext"
 )
@@ -22,6 +23,10 @@ type rdbReader struct {
 	recounted bool // the last value read was a stream whose stored length was wrong
 
 	short str // buffer that is reused for short string values: see stringValue
+
+	// Buffers that are reused for each hash, because a node collects no garbage while it loads a snapshot.
+	field  hashField
+	fields container.Packed
 }
 
 func newRDBReader(r io.Reader, unpackLimit uint64) *rdbReader {

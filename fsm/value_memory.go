@@ -101,10 +101,10 @@ func (s *set) memory() int {
 }
 
 func (h *hash) memory() int {
-	if h.tree == nil {
+	if h.isSmall() {
 		return hashBytes + sizeClass(len(h.packed.Bytes()))
 	}
-	size := hashBytes + h.len()*fieldBytes + h.bytes
+	size := hashBytes + h.len()*fieldBytes + h.recordsMemory()
 	if h.deadlines != nil {
 		size += h.deadlines.byTime.Len() * timeBytes
 	}

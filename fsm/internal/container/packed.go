@@ -21,6 +21,12 @@ type Packed struct {
 // not be changed any more.
 func (p Packed) Clone() Packed { return Packed{b: p.b[:len(p.b):len(p.b)], n: p.n, shared: true} }
 
+// Copy returns an equal sequence with its own bytes, and no room to grow.
+func (p *Packed) Copy() Packed { return Packed{b: slices.Clone(p.b), n: p.n} }
+
+// Emptied returns an empty sequence that reuses the memory of p, which must not be shared or used any more.
+func (p *Packed) Emptied() Packed { return Packed{b: p.b[:0]} }
+
 // Len returns the number of elements.
 func (p *Packed) Len() int { return p.n }
 
@@ -88,9 +94,12 @@ func (p *Packed) Splice(offset, removed int, elements ...[]byte) {
 	growth := size - (end - offset)
 	fits := len(p.b)+growth <= cap(p.b)
 	if p.shared || !fits {
-		// Allocate only one eighth more than needed, because most collections are read more often than changed.
-		room := max(len(p.b), len(p.b)+growth)
-		p.b, p.shared = append(make([]byte, 0, room+room/8), p.b...), false
+		// Allocate at most one eighth more than needed, because most collections are read more often than changed.
+		room := len(p.b)
+		if growth > 0 {
+			room += growth + (room+growth)/8
+		}
+		p.b, p.shared = append(slices.Grow([]byte(nil), room), p.b...), false
 	}
 	tail := len(p.b) - end
 	if growth > 0 {
@@ -103,7 +112,9 @@ func (p *Packed) Splice(offset, removed int, elements ...[]byte) {
 	for _, s := range elements {
 		at = append(binary.AppendUvarint(at, uint64(len(s))), s...)
 	}
-	p.shrink()
+	if growth < 0 {
+		p.shrink()
+	}
 }
 
 // shrink reallocates the bytes if less than a quarter of their capacity is used.
