@@ -94,11 +94,9 @@ func (p *Packed) Splice(offset, removed int, elements ...[]byte) {
 	growth := size - (end - offset)
 	fits := len(p.b)+growth <= cap(p.b)
 	if p.shared || !fits {
-		// Allocate at most one eighth more than needed, because most collections are read more often than changed.
-		room := len(p.b)
-		if growth > 0 {
-			room += growth + (room+growth)/8
-		}
+		// Most collections are read more often than changed, so they get only the room to grow that Go's size classes
+		// leave, which are about an eighth apart.
+		room := max(len(p.b), len(p.b)+growth)
 		p.b, p.shared = append(slices.Grow([]byte(nil), room), p.b...), false
 	}
 	tail := len(p.b) - end
