@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -80,6 +81,26 @@ func testMemoryShare(t *testing.T) {
 		}
 		if got := fmt.Sprint(last); got != "map[n1:2 n2:2 n3:2]" {
 			return fmt.Errorf("the shares are %s GB", got)
+		}
+		return nil
+	})
+}
+
+// Each node tells its process the size of its keys, by which the garbage collector is paced.
+func TestMemoryUsed(t *testing.T) { synctest.Test(t, testMemoryUsed) }
+
+func testMemoryUsed(t *testing.T) {
+	const size = 100_000
+	var told sync.Map // the latest bytes of each node
+	c := newCluster(t, 3, func(config *Config) {
+		config.MemoryUsed = func(bytes int64) { told.Store(config.ID, bytes) }
+	})
+	c.write(0, "SET k "+strings.Repeat("x", size))
+	c.eventually(func() error {
+		for _, id := range []string{"n1", "n2", "n3"} {
+			if bytes, ok := told.Load(id); !ok || bytes.(int64) < size {
+				return fmt.Errorf("%s has reported %v bytes", id, bytes)
+			}
 		}
 		return nil
 	})
