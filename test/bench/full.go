@@ -42,7 +42,8 @@ func (s *servers) startSingleNode(binary, dir string, site site, o options) (*si
 	return &singleNode{Node: c.Nodes[0], site: site}, c.Start()
 }
 
-// serve sends requests for about the given time, and returns their number. Each reads a random session and saves it.
+// serve sends requests for about the given time, and returns their number. Each reads a random session and saves it. A
+// pipeline has all its reads first, because each HGETALL would end a log entry, whose cost would hide that of the keys.
 func (n *singleNode) serve(length time.Duration) (requests int, err error) {
 	conn, err := n.Dial()
 	if err != nil {
@@ -50,12 +51,13 @@ func (n *singleNode) serve(length time.Duration) (requests int, err error) {
 	}
 	defer conn.Close()
 	for end := time.Now().Add(length); requests == 0 || time.Now().Before(end); requests += fullPipeline {
-		var commands [][]string
+		var reads, saves [][]string
 		for range fullPipeline {
 			i := rand.IntN(n.site.count)
-			commands = append(commands, n.site.kind.Read(i))
-			commands = append(commands, n.site.kind.Save(i, anyVersion())...)
+			reads = append(reads, n.site.kind.Read(i))
+			saves = append(saves, n.site.kind.Save(i, anyVersion())...)
 		}
+		commands := append(reads, saves...)
 		sent := time.Now()
 		replies, err := conn.Pipeline(commands...)
 		if err != nil {
