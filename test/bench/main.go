@@ -104,7 +104,7 @@ func main() {
 	flag.BoolVar(&o.archive, "archive", false, "measure instead the load of --web through the leader, in a cluster with an archive of the log and one without; with --zones, archive the log of each cluster and report the bytes per second")
 	flag.BoolVar(&o.zones, "zones", false, "measure instead how long the requests of web frameworks wait across three zones, by default in 5 rounds of 0.7 seconds; \"express 5ms local\" is one run, and --report writes only this section")
 	flag.BoolVar(&o.capacity, "capacity", false, "measure instead the processor time of leader, followers and agents for a request at saturation, beside a Redis with two replicas, by default in 5 rounds of 4 turns; --only selects among \"express\", \"pool\", \"phpredis\", \"handler\" and \"spring\"")
-	flag.BoolVar(&o.durable, "durable", false, "measure instead the rate with --sessions beside Valkey, Redis, PostgreSQL and etcd, all with each write on two disks, by default in 5 rounds of 1.5 seconds; \"separate 100 leader\" and \"batched 20 etcd\" are runs")
+	flag.BoolVar(&o.durable, "durable", false, "measure instead the rate with --sessions beside Valkey, Redis, PostgreSQL and etcd, all with each write on two disks, by default in 5 rounds of 1.2 seconds; \"separate 100 leader\" and \"batched 20 etcd\" are runs")
 	flag.IntVar(&o.connections, "connections", 0, "measure instead the memory of an agent, a node and Redis with this `number` of idle connections")
 	flag.StringVar(&o.report, "report", "", "measure instead the throughput that docs/measurements.md shows, and write it into this `page`; a round has 37 runs")
 	flag.BoolVar(&o.types, "types", false, "measure the main commands of each data type instead, at pipeline 16")
@@ -149,7 +149,7 @@ func main() {
 		flag.Parse()
 	}
 	if o.durable { // it has many runs, and a range needs several rounds
-		o.rounds, *seconds = 5, 1.5
+		o.rounds, *seconds = 5, 1.2
 		flag.Parse()
 	}
 	if o.jobs { // each round fills a cluster
