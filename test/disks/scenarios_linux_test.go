@@ -116,7 +116,7 @@ var scenarios = []scenario{
 	},
 	{
 		name: "restart", partner: n2, whenFull: readsAfterRestart,
-		fault: "lasting EIO", at: "pread raft/wal/N.wal 70",
+		fault: "lasting EIO", at: "pread raft/wal/N.wal 8",
 		prepare: func(c *testCluster) {
 			c.form(n2)
 			c.save(n1)
