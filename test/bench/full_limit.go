@@ -67,7 +67,7 @@ func runAtLimit(group *host.MemoryGroup, binary, dir string, kind sessions.Kind,
 	snapshots := 0
 	snapshotter.Go(func() (err error) {
 		for ; err == nil && (snapshots == 0 || saving.Err() == nil); snapshots++ {
-			_, err = n.Do("SAVE")
+			err = save(n.Node)
 		}
 		return err
 	})
