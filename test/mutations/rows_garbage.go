@@ -16,7 +16,7 @@ var garbageMutations = []mutation{
 		pkg: "cluster", test: "TestMemoryUsed",
 	}, {
 		name: "garbage: trim a large heap every few seconds",
-		file: "cmd/node/internal/proc/trim.go", old: "s.delay == 0 && ", new: "",
+		file: "cmd/node/internal/proc/trim.go", old: "max(worthTrimming, now.live/liveDivisor)", new: "worthTrimming",
 		pkg: "cmd/node/internal/proc", test: "TestTrimsUnderLightTrafficMarkLittle",
 	}, {
 		name: "garbage: leave a flat hash in the order of insertion",

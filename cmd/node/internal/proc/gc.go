@@ -17,7 +17,7 @@ import (
 // heap, which also has the clients' buffers and the old values that a snapshot holds. It never grows by more than
 // maxPercent.
 const (
-	keysPercent = 175
+	keysPercent = 170
 	headroom    = 80 << 20
 	minPercent  = 20
 	maxPercent  = 400

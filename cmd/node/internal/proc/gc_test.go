@@ -16,8 +16,8 @@ func TestGCPercent(t *testing.T) {
 		{"an empty node", 1, 0, maxPercent},
 		{"few keys", 40, 20, 200},
 		{"an agent", 10_000, 0, minPercent},
-		{"many keys", 1000, 1000, 75},
-		{"a snapshot holds old values", 1250, 1000, 40},
+		{"many keys", 1000, 1000, 70},
+		{"a snapshot holds old values", 1250, 1000, 36},
 		{"it holds nearly all", 1900, 1000, minPercent},
 	} {
 		if got := gcPercent(test.live<<20, test.keys<<20); got != test.want {
@@ -33,7 +33,7 @@ func TestHeapUsesTheMemoryThatIsReservedForGarbage(t *testing.T) {
 		keys := 300<<20 + dice.Int64N(100<<30)
 		live := keys + dice.Int64N(keys*4/10)
 		goal := live + live*int64(gcPercent(live, keys))/100
-		if goal < keys*17/10 || goal > keys*18/10 {
+		if goal < keys*16/10 || goal > keys*17/10 {
 			t.Fatalf("with %d MiB of keys and %d live, the heap grows to %d", keys>>20, live>>20, goal>>20)
 		}
 	}

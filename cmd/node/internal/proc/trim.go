@@ -46,12 +46,10 @@ const (
 	idleSeconds = 10
 	idleBytes   = 4 << 20
 
-	// worthTrimming is the growth of resident memory, in bytes, that makes another trim worthwhile.
+	// Another trim is worthwhile when resident memory has grown by worthTrimming bytes, and by the live heap divided by
+	// liveDivisor. A trim marks every key, so light traffic would otherwise keep a large node collecting.
 	worthTrimming = 16 << 20
-
-	// A trim marks every key, and light traffic makes the next one worthwhile within seconds. Trims are therefore a second
-	// apart for each liveBytesPerSecond of the live heap, which holds them to about 1 % of a processor.
-	liveBytesPerSecond = 8 << 20
+	liveDivisor   = 8
 )
 
 // trimSchedule decides when to trim.
@@ -59,23 +57,20 @@ type trimSchedule struct {
 	allocated uint64 // heapState.allocated a second ago
 	trimmed   uint64 // the least resident bytes since the last trim
 	idle      int    // consecutive idle seconds
-	delay     uint64 // seconds until another trim is allowed
 }
 
 // due must be called once a second, and reports whether to trim now.
 func (s *trimSchedule) due(now heapState) bool {
 	s.idle++
-	s.delay -= min(s.delay, 1)
 	if now.allocated-s.allocated >= idleBytes {
 		s.idle = 0
 	}
 	s.allocated = now.allocated
 	s.trimmed = min(s.trimmed, now.resident)
-	return s.idle >= idleSeconds && s.delay == 0 && now.resident > s.trimmed+worthTrimming
+	return s.idle >= idleSeconds && now.resident > s.trimmed+max(worthTrimming, now.live/liveDivisor)
 }
 
 func (s *trimSchedule) noteTrim(after heapState) {
 	s.allocated = after.allocated
 	s.trimmed = after.resident
-	s.delay = after.live / liveBytesPerSecond
 }

@@ -21,11 +21,11 @@ func trimsOf(live uint64, garbage []uint64) (seconds []int) {
 	return seconds
 }
 
-func TestIdleProcessReturnsItsGarbageOnce(t *testing.T) {
-	busy := slices.Repeat([]uint64{50 << 20}, 30)
+func TestIdleProcessReturnsTheGarbageOfEachBurst(t *testing.T) {
+	busy, idle := slices.Repeat([]uint64{200 << 20}, 30), make([]uint64, 30)
 	for _, live := range []uint64{10 << 20, 500 << 20, 20 << 30} {
-		got := trimsOf(live, append(busy, make([]uint64, 3600)...))
-		if want := []int{len(busy) + idleSeconds - 1}; !slices.Equal(got, want) {
+		got := trimsOf(live, slices.Concat(busy, idle, busy, idle, idle))
+		if want := []int{30 + idleSeconds - 1, 90 + idleSeconds - 1}; !slices.Equal(got, want) {
 			t.Errorf("with %d MiB: trims in the seconds %v, want %v", live>>20, got, want)
 		}
 	}
@@ -36,7 +36,7 @@ func TestTrimsUnderLightTrafficMarkLittle(t *testing.T) {
 	light := slices.Repeat([]uint64{idleBytes - 1}, seconds)
 	for _, live := range []uint64{10 << 20, 500 << 20, 20 << 30} {
 		trims := uint64(len(trimsOf(live, light)))
-		if trims < 2 || (trims-1)*live > seconds*liveBytesPerSecond*11/10 {
+		if trims < 2 || trims*live > liveDivisor*seconds*idleBytes {
 			t.Errorf("with %d MiB: %d trims in %d s", live>>20, trims, seconds)
 		}
 	}
