@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
@@ -181,36 +182,37 @@ func fullRows(kind sessions.Kind, builds []version, dir string, o options) (rows
 // serveInTurns loads one node after the other, and returns what each has done. All that a node does during a round counts,
 // because a garbage collection or a snapshot outlasts the turn that has caused it.
 func serveInTurns(nodes []*singleNode, o options) ([]work, error) {
+	// A node is in its steady state once it has collected, because it takes all its memory from the kernel until then.
 	works := make([]work, len(nodes))
-	count := func(sign float64) error {
-		for i, n := range nodes {
-			var collections, snapshots float64
-			err := scrape(n.HTTP, map[string]*float64{"go_gc_duration_seconds_count": &collections, "holdfast_snapshots_total": &snapshots})
-			if err != nil {
-				return err
-			}
-			works[i].collections += sign * collections
-			works[i].snapshots += sign * snapshots
+	isCold := func(w work) bool { return w.collections == 0 }
+	for round := 0; round < o.warmUp && slices.ContainsFunc(works, isCold); round++ {
+		if err := serveRound(nodes, works, o); err != nil {
+			return nil, err
 		}
-		return nil
 	}
-	if err := count(-1); err != nil {
-		return nil, err
-	}
+	clear(works)
 	for range o.rounds {
 		if err := serveRound(nodes, works, o); err != nil {
 			return nil, err
 		}
 	}
-	return works, count(1)
+	return works, nil
+}
+
+// readMeter returns the leader's part of a meter.
+func (n *singleNode) readMeter() (m meter, err error) {
+	m.leader, err = cpuOf(n.Node)
+	counters := map[string]*float64{"go_gc_duration_seconds_count": &m.collections, "holdfast_snapshots_total": &m.snapshots}
+	err = errors.Join(err, scrape(n.HTTP, counters))
+	return m, err
 }
 
 // serveRound adds a round to the work of each node.
 func serveRound(nodes []*singleNode, works []work, o options) (err error) {
-	before := make([]time.Duration, len(nodes))
+	before := make([]meter, len(nodes))
 	requests := make([]int, len(nodes))
 	for i, n := range nodes {
-		if before[i], err = cpuOf(n.Node); err != nil {
+		if before[i], err = n.readMeter(); err != nil {
 			return err
 		}
 	}
@@ -225,12 +227,14 @@ func serveRound(nodes []*singleNode, works []work, o options) (err error) {
 		}
 	}
 	for i, n := range nodes {
-		after, err := cpuOf(n.Node)
+		after, err := n.readMeter()
 		if err != nil {
 			return err
 		}
 		works[i].requests = append(works[i].requests, requests[i])
-		works[i].used = append(works[i].used, after-before[i])
+		works[i].used = append(works[i].used, after.leader-before[i].leader)
+		works[i].collections += after.collections - before[i].collections
+		works[i].snapshots += after.snapshots - before[i].snapshots
 	}
 	return nil
 }
