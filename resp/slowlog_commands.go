@@ -4,6 +4,8 @@ import (
 	"container/list"
 	"fmt"
 	"math"
+	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -36,7 +38,7 @@ type slowEntry struct {
 	id            int64
 	at            time.Time
 	took          time.Duration
-	args          []string // the command line, within the limits slowLogArguments and slowLogBytes
+	args          [][]byte // the command line, within the limits slowLogArguments and slowLogBytes
 	address, name string
 }
 
@@ -46,14 +48,16 @@ const (
 	slowLogBytes     = 128
 )
 
-// shortened returns a copy of a command line within the limits slowLogArguments and slowLogBytes.
-func shortened(args [][]byte) []string {
-	kept := make([]string, 0, min(len(args), slowLogArguments))
-	for i, arg := range args {
-		if i == slowLogArguments-1 && len(args) > slowLogArguments {
-			return append(kept, fmt.Sprintf("... (%d more arguments)", len(args)-i))
-		}
-		kept = append(kept, truncated(arg, slowLogBytes))
+// shortened returns a copy of a command line within the limits slowLogArguments and slowLogBytes. It reuses the memory
+// of an earlier result, which may be nil.
+func shortened(earlier, args [][]byte) [][]byte {
+	n := min(len(args), slowLogArguments)
+	kept := slices.Grow(earlier[:0], n)[:n]
+	for i := range kept {
+		kept[i] = appendTruncated(kept[i][:0], args[i], slowLogBytes)
+	}
+	if len(args) > n {
+		kept[n-1] = fmt.Appendf(kept[n-1][:0], "... (%d more arguments)", len(args)-n+1)
 	}
 	return kept
 }
@@ -61,19 +65,31 @@ func shortened(args [][]byte) []string {
 // truncated returns text if it is within the given limit in bytes. Otherwise it cuts the text at the limit, and appends
 // the number of omitted bytes. It keeps long texts out of the slow log and the ACL log.
 func truncated[T string | []byte](text T, most int) string {
-	if len(text) <= most {
-		return string(text)
-	}
-	return fmt.Sprintf("%s... (%d more bytes)", text[:most], len(text)-most)
+	return string(appendTruncated(nil, text, most))
 }
 
+func appendTruncated[T string | []byte](b []byte, text T, most int) []byte {
+	if len(text) <= most {
+		return append(b, text...)
+	}
+	b = append(b, text[:most]...)
+	b = append(b, "... ("...)
+	b = strconv.AppendInt(b, int64(len(text)-most), 10)
+	return append(b, " more bytes)"...)
+}
+
+// add reuses the memory of the entry that it displaces, because at a saturated node every command is slow.
 func (l *slowLog) add(from caller, args [][]byte, took time.Duration, most int64) {
-	e := &slowEntry{at: time.Now(), took: took, args: shortened(args), address: from.address, name: from.name}
+	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	e.id = l.lastID
+	if int64(l.entries.Len()) < max(most, 1) {
+		l.entries.PushBack(new(slowEntry))
+	}
+	l.entries.MoveToFront(l.entries.Back())
+	e := l.entries.Front().Value.(*slowEntry)
+	*e = slowEntry{id: l.lastID, at: now, took: took, args: shortened(e.args, args), address: from.address, name: from.name}
 	l.lastID++
-	l.entries.PushFront(e)
 	for int64(l.entries.Len()) > most {
 		l.entries.Remove(l.entries.Back())
 	}
@@ -106,7 +122,10 @@ func slowLogGet(c *conn, args [][]byte) (fsm.Reply, error) {
 		b.Int(e.id)
 		b.Int(e.at.Unix())
 		b.Int(e.took.Microseconds())
-		b.Append(bulkStrings(e.args))
+		b.Array(len(e.args))
+		for _, arg := range e.args {
+			b.Bulk(arg)
+		}
 		b.BulkString(e.address)
 		b.BulkString(e.name)
 	}
