@@ -28,7 +28,8 @@ type share struct {
 }
 
 var capacityLoads = []capacityLoad{
-	{"express", "Express on one connection", sessions.Express, 300, sendExpress},
+	{"express", "Express on one connection", sessions.Express, 300, sendExpress(10)},
+	{"saving", "Express that saves on every page", sessions.Express, 300, sendExpress(1)},
 	{"pool", "Laravel with a pool", sessions.Laravel, 100, sendFromPool},
 	{"phpredis", "PHP with phpredis's handler", sessions.PHP, 32, sendPages(phpredis)},
 	{"handler", "PHP with the recipe", sessions.PHP, 32, sendPages(phpHandler)},
@@ -44,9 +45,12 @@ func capacitySite(kind sessions.Kind, o options) site {
 	return site{kind: kind, count: o.sessions}
 }
 
-func sendExpress(addr string, s share) error {
-	a := &application{site: s.site, saves: 10, left: s.requests}
-	return a.run(addr, s.concurrent)
+// sendExpress has one request in so many save its session, and the others extend theirs.
+func sendExpress(saves int) func(string, share) error {
+	return func(addr string, s share) error {
+		a := &application{site: s.site, saves: saves, left: s.requests}
+		return a.run(addr, s.concurrent)
+	}
 }
 
 // sendSpring has all workers share a connection, as Lettuce does.
