@@ -31,11 +31,7 @@ func (h *hash) fitsFlat(f, old hashField) bool {
 // of a flat one.
 func (h *hash) placeFlat(name []byte) (at int) {
 	if h.isSmall() {
-		var sorted container.Packed
-		for _, item := range slices.SortedFunc(h.flatFrom(0), fieldByHash.Compare) {
-			sorted.Push(item.recordBytes())
-		}
-		h.packed = sorted
+		h.sortPacked()
 	}
 	at, _, ok := h.find(name)
 	if ok {
@@ -50,6 +46,20 @@ func (h *hash) placeFlat(name []byte) (at int) {
 		at += container.PackedLen(item.recordBytes())
 	}
 	return at
+}
+
+// sortPacked orders the packed fields by hash. Those from a snapshot are in order already, and keep the loader's buffer.
+func (h *hash) sortPacked() {
+	items := slices.AppendSeq(make([]fieldByHash, 0, maxFlatFields), h.flatFrom(0))
+	if slices.IsSortedFunc(items, fieldByHash.Compare) {
+		return
+	}
+	slices.SortFunc(items, fieldByHash.Compare)
+	var sorted container.Packed
+	for _, item := range items {
+		sorted.Push(item.recordBytes())
+	}
+	h.packed = sorted
 }
 
 // flatFrom iterates over the packed fields whose names have at least the given hash. The items are valid until the hash

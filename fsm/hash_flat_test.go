@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -141,5 +142,24 @@ func TestLoadedHashesShareNoMemory(t *testing.T) {
 	}
 	if !bytes.Equal(snapshotOf(t, m.Machine), file) {
 		t.Error("the loaded hashes differ from the saved ones")
+	}
+}
+
+// A node collects no garbage while it loads a snapshot, so loading must allocate little more than it keeps.
+func TestLoadingFlatHashesLeavesLittleGarbage(t *testing.T) {
+	m := newTimedMachine()
+	long := strings.Repeat("v", 300)
+	for i := range 3000 {
+		m.write(fmt.Sprintf("HSET h%d a 1 b %[2]s c %[2]s d 2 e %[2]s f %[2]s g %[2]s h %[2]s", i, long))
+	}
+	file := snapshotOf(t, m.Machine)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	if err := m.Restore(bytes.NewReader(file)); err != nil {
+		t.Fatal(err)
+	}
+	runtime.ReadMemStats(&after)
+	if allocated := int(after.TotalAlloc - before.TotalAlloc); allocated > m.usedMemory()*3/2 {
+		t.Errorf("loading %d bytes of keys allocated %d", m.usedMemory(), allocated)
 	}
 }

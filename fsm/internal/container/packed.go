@@ -21,7 +21,7 @@ type Packed struct {
 // not be changed any more.
 func (p Packed) Clone() Packed { return Packed{b: p.b[:len(p.b):len(p.b)], n: p.n, shared: true} }
 
-// Copy returns an equal sequence with its own bytes, and no room to grow.
+// Copy returns an equal sequence with its own bytes.
 func (p *Packed) Copy() Packed { return Packed{b: slices.Clone(p.b), n: p.n} }
 
 // Emptied returns an empty sequence that reuses the memory of p, which must not be shared or used any more.
