@@ -37,7 +37,7 @@ func (f *segmentFiler) Open(info types.SegmentInfo) (types.SegmentReader, error)
 		return binary.LittleEndian.Uint32(offset[:]), nil
 	}
 	last := func() uint64 { return info.MaxIndex }
-	return fullSegment{full, &entryReader{opener.file, &f.ahead, info.MinIndex, last, offsetOf}}, nil
+	return fullSegment{full, &entryReader{opener.file, &f.ahead, f.ahead.readers.Add(1), info.MinIndex, last, offsetOf}}, nil
 }
 
 type fullSegment struct {
@@ -65,7 +65,7 @@ func (f *segmentFiler) openTail(info types.SegmentInfo, open func(*segment.Filer
 		return nil, err
 	}
 	w := opened.(*segment.Writer)
-	return growingSegment{w, &entryReader{opener.file, &f.ahead, info.MinIndex, w.LastIndex, w.OffsetForFrame}}, nil
+	return growingSegment{w, &entryReader{opener.file, &f.ahead, f.ahead.readers.Add(1), info.MinIndex, w.LastIndex, w.OffsetForFrame}}, nil
 }
 
 type growingSegment struct {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
@@ -20,6 +21,7 @@ import (
 type entryReader struct {
 	file     io.ReaderAt
 	ahead    *readAhead
+	id       uint64                             // unique among the readers of ahead
 	first    uint64                             // log index of the segment's first entry
 	last     func() uint64                      // returns the log index of the segment's last entry
 	offsetOf func(index uint64) (uint32, error) // returns the file offset of an entry's frame
@@ -65,7 +67,7 @@ func (r *entryReader) fill(run *entryRun, index, last uint64) error {
 			return err
 		}
 	}
-	run.reader, run.first, run.entries = r, index, appendEntries(run.entries[:0], frames, index, last)
+	run.reader, run.first, run.entries = r.id, index, appendEntries(run.entries[:0], frames, index, last)
 	if len(run.entries) == 0 {
 		return fmt.Errorf("%w: entry %d is not at offset %d of its segment", types.ErrCorrupt, index, offset)
 	}
@@ -103,21 +105,23 @@ func appendEntries(entries [][]byte, frames []byte, index, last uint64) [][]byte
 
 // entryRun holds consecutive entries of one segment.
 type entryRun struct {
-	reader  *entryReader // identifies the segment
-	first   uint64       // log index of entries[0]
-	entries [][]byte     // slices of block, unless long is set
-	long    bool         // the run is a single entry that does not fit into block
+	reader  uint64   // the id of its entryReader; a pointer would keep the buffers of a finished segment's writer in memory
+	first   uint64   // log index of entries[0]
+	entries [][]byte // slices of block, unless long is set
+	long    bool     // the run is a single entry that does not fit into block
 	block   []byte
 	lent    types.PooledBuffer // what GetLog returns; closing it gives the run back to its readAhead
 }
 
 func (r *entryRun) has(reader *entryReader, index uint64) bool {
-	return r.reader == reader && r.first <= index && index-r.first < uint64(len(r.entries))
+	return r.reader == reader.id && r.first <= index && index-r.first < uint64(len(r.entries))
 }
 
 // readAhead caches the runs of entries that were read last from any segment of a log. A run is out of the cache while
 // it is in use, so no reader waits for another's disk read.
 type readAhead struct {
+	readers atomic.Uint64 // the last id of an entryReader
+
 	mu   sync.Mutex
 	runs []*entryRun // at most maxRuns, the most recently used first
 }

@@ -8,7 +8,7 @@ var quickRestartMutations = []mutation{
 		pkg: "cluster/storage", test: "TestSequentialReadsOfTheLog",
 	}, {
 		name: "quick restart: serve a truncated entry that was read ahead",
-		file: "cluster/storage/log_reads.go", old: "r.reader == reader && ", new: "",
+		file: "cluster/storage/log_reads.go", old: "r.reader == reader.id && ", new: "",
 		pkg: "cluster/storage", test: "TestReadsAgainstModel",
 	}, {
 		name: "quick restart: take the entry after a damaged length for the next",
