@@ -12,9 +12,9 @@ import (
 // file lifts two such limits: of the entries that the follower receives, and of those that it applies.
 
 const (
-	// backlogBytes is the size up to which a request is extended. A link of 1 Mbit/s delivers about as much within the
-	// DeliveryTimeout.
-	backlogBytes  = 256 << 10
+	// backlogBytes is the size up to which a request is extended. It must be well within what a slow link delivers in the
+	// DeliveryTimeout, or every request to a follower that is behind would fail. At 1 Mbit/s it takes a quarter of that.
+	backlogBytes  = 64 << 10
 	entryOverhead = 64 // bytes that an entry counts for beside its data
 
 	// commitRepeat is the pause between two requests that let a follower apply more of its backlog. It is shorter than
@@ -57,7 +57,7 @@ func (t *Transport) needsRepeats(id string, request *raft.AppendEntriesRequest) 
 
 // awaitRepeat reports whether a request that the follower id has acknowledged should be sent again, and first waits for
 // the time to do so. Raft itself repeats its commit index only every 50 to 100 ms. awaitRepeat returns false as soon as
-// the log grows.
+// the log grows or more of it is committed.
 func (t *Transport) awaitRepeat(id string, request *raft.AppendEntriesRequest) bool {
 	if !t.needsRepeats(id, request) {
 		return false
@@ -68,7 +68,7 @@ func (t *Transport) awaitRepeat(id string, request *raft.AppendEntriesRequest) b
 	}
 	select {
 	case <-time.After(commitRepeat):
-		return t.retries(id, request.Term).replicates()
+		return t.Group.CommitIndex() <= request.LeaderCommitIndex && t.retries(id, request.Term).replicates()
 	case <-changed:
 	case <-t.Ctx.Done():
 	}
