@@ -129,7 +129,7 @@ func TestReadmittedBootstrapperDoesNotElectItself(t *testing.T) {
 		bootstrapper := w.hosts[0]
 		bootstrapper.run()
 		for range 200 {
-			w.set(t, bootstrapper, "old")
+			w.set(t, bootstrapper, strings.Repeat("old", 400)) // so that the log needs several requests
 		}
 		w.mustBeReady(t)
 		w.set(t, bootstrapper, "new")
