@@ -156,12 +156,14 @@ func fullRows(kind sessions.Kind, builds []version, dir string, o options) (rows
 	if err != nil {
 		return nil, err
 	}
-	time.Sleep(min(2*settle, 8*o.duration))
 	for i, b := range builds {
 		few, all, full := works[2*i], works[2*i+1], nodes[2*i+1]
 		var ratios []float64
 		for round := range o.rounds {
 			ratios = append(ratios, all.micros(round, round+1)/few.micros(round, round+1))
+		}
+		if err := awaitTrim(o, full.Node); err != nil {
+			return nil, err
 		}
 		keys, keysErr := full.keysMiB()
 		peak, peakErr := peakMiB(full.Node)

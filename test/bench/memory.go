@@ -155,6 +155,29 @@ func (m *memory) expire() error {
 // settle is the time in which nodes return free memory to the system.
 const settle = 12 * time.Second
 
+// awaitTrim waits until each node has been idle for long enough to return its garbage to the system. A snapshot can begin
+// long after the writes that made it due, and then starts that period anew. A run with short rounds waits less.
+func awaitTrim(o options, nodes ...*harness.Node) error {
+	const attempts, idleDivisor = 5, 25
+	period := min(settle, 6*o.duration)
+	pause := func() error {
+		time.Sleep(period)
+		return nil
+	}
+	for _, n := range nodes {
+		for range attempts {
+			used, err := cpuDuring([]*harness.Node{n}, pause)
+			if err != nil {
+				return err
+			}
+			if used < period/idleDivisor {
+				break
+			}
+		}
+	}
+	return nil
+}
+
 func (m *memory) rest() error { time.Sleep(settle); return nil }
 
 // waitKeys waits until a server has a number of keys.

@@ -88,7 +88,9 @@ func (t *twins) index() error {
 
 func (t *twins) memory(empty [2]int64) error {
 	var resident, counted [2]float64
-	time.Sleep(min(settle*4/3, 8*t.o.duration)) // until then, garbage dominates
+	if err := awaitTrim(t.o, t.leaders[:]...); err != nil {
+		return err
+	}
 	for i, n := range t.leaders {
 		rss, err := n.RSS()
 		if err != nil {
