@@ -456,12 +456,10 @@ func TestImportRedisRefusals(t *testing.T) {
 	}
 }
 
-// The importer's memory does not grow with the number of keys. The log has the times, beside those of import rdb.
+// The importer keeps no values. Without policies its memory does not grow with the number of keys, and under a preset it
+// only records the rank of each session. The log has the times.
 func TestImportRedisMillion(t *testing.T) {
 	redis, ours := suite.StartRedis(t), suite.Start(t, "--maxmemory", "1gb").Nodes[0]
-	if err := sessions.Express.SetPreset(ours); err != nil {
-		t.Fatal(err)
-	}
 	measure := func(keys int, args ...string) (peak int64) {
 		runLines(t, ours, "FLUSHALL")
 		ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
@@ -487,16 +485,22 @@ func TestImportRedisMillion(t *testing.T) {
 			}
 		}
 	}
+	const keys, bytesPerRank = 1_000_000, 200 // the mean value alone has 286 bytes
 	var peaks []int64
-	for _, keys := range []int{100_000, 1_000_000} {
-		if err := sessions.Express.Fill(redis.Addr, keys); err != nil {
+	for _, count := range []int{keys / 10, keys} {
+		if err := sessions.Express.Fill(redis.Addr, count); err != nil {
 			t.Fatal(err)
 		}
-		peaks = append(peaks, measure(keys, "redis", redis.Addr))
+		peaks = append(peaks, measure(count, "redis", redis.Addr))
 	}
 	if peaks[1] > peaks[0]+8<<20 {
 		t.Errorf("ten times the keys took %d bytes instead of %d", peaks[1], peaks[0])
 	}
+	runLines(t, ours, "FLUSHALL;POLICY PRESET express")
 	runLines(t, redis, "SAVE")
-	measure(1_000_000, "rdb", filepath.Join(redis.Dir, "dump.rdb"))
+	for _, source := range [][]string{{"redis", redis.Addr}, {"rdb", filepath.Join(redis.Dir, "dump.rdb")}} {
+		if peak := measure(keys, source...); peak > peaks[0]+keys*bytesPerRank {
+			t.Errorf("import %s under a preset took %d bytes, from %d", source[0], peak, peaks[0])
+		}
+	}
 }
