@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -46,7 +45,7 @@ func measureCapacity(binary, dir string, o options, out io.Writer) error {
 		rows = append(rows, more...)
 	}
 	if len(rows) == 1 {
-		return errors.New("nothing to run")
+		return errNothingToRun
 	}
 	fmt.Fprintf(out, "%s\nEach store has %d sessions, or %d of Spring. Means of %d rounds of %v, with their range;%s marks a range above a fifth of the mean.\nMachine: %s.\n",
 		markdown(rows), o.sessions, capacitySite(sessions.Spring, o).count, o.rounds, o.duration, unsteady, harness.Machine())
@@ -56,7 +55,7 @@ func measureCapacity(binary, dir string, o options, out io.Writer) error {
 // capacityRows measures the loads of one framework, on new stores that hold only its sessions.
 func capacityRows(kind sessions.Kind, binary, dir string, o options) (rows [][]string, err error) {
 	loads := slices.DeleteFunc(slices.Clone(capacityLoads), func(l capacityLoad) bool {
-		return l.kind != kind || o.only != nil && !o.only.MatchString(l.name)
+		return l.kind != kind || !o.selects(l.name)
 	})
 	if len(loads) == 0 {
 		return nil, nil

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,6 +18,14 @@ import (
 // measureConnections prints the private resident memory of each kind of server with many idle connections, each of which has read
 // and saved a session of 1 kB.
 func measureConnections(s *servers, binary, dir string, o options, out io.Writer) error {
+	targets := []target{inMemory, leaderAgent, leader}
+	if o.before != "" {
+		targets = append(targets, beforeLeaderAgent, before)
+	}
+	targets = slices.DeleteFunc(targets, func(t target) bool { return !o.selects(string(t)) })
+	if len(targets) == 0 {
+		return errNothingToRun
+	}
 	err := s.startClusters(binary, dir, o)
 	if err != nil {
 		return err
@@ -25,15 +34,8 @@ func measureConnections(s *servers, binary, dir string, o options, out io.Writer
 	if err != nil {
 		return err
 	}
-	targets := []target{inMemory, leaderAgent, leader}
-	if o.before != "" {
-		targets = append(targets, beforeLeaderAgent, before)
-	}
 	rows := [][]string{{fmt.Sprintf("Private MiB with %d idle connections", o.connections), "Without them", "After a second", "After " + o.calm.String()}}
 	for _, t := range targets {
-		if o.only != nil && !o.only.MatchString(string(t)) {
-			continue
-		}
 		cells, err := s.memoryWithConnections(t, o)
 		if err != nil {
 			return fmt.Errorf("%s: %w", t, err)

@@ -38,7 +38,7 @@ func measureDurable(binary, dir string, o options, out, progress io.Writer) erro
 	}
 	plan := durablePlan(entrants(binary, o), o)
 	if len(plan) == 0 {
-		return errors.New("nothing to run")
+		return errNothingToRun
 	}
 	c := &durableContest{o: o, progress: progress, results: map[durableTrial][]sample{}}
 	defer c.close()
@@ -63,7 +63,7 @@ func durablePlan(all []*entrant, o options) (plan [][]durableTrial) {
 			var trials []durableTrial
 			for _, c := range all {
 				t := durableTrial{durable.Load{Style: style, InFlight: inFlight, Sessions: o.sessions}, c}
-				if o.only == nil || o.only.MatchString(t.String()) {
+				if o.selects(t.String()) {
 					trials = append(trials, t)
 				}
 			}

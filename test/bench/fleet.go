@@ -64,7 +64,7 @@ func fleetParts(o options) (selected []fleetPart) {
 		{"stall", fmt.Sprintf("%d writes/s, nodes with %d %% of a core, from %v after all have stalled for %v",
 			fleetWriteRate, o.nodeCPU, t.recovery, t.stall), o.sessions, (*fleet).stall},
 	} {
-		if o.only == nil || o.only.MatchString(part.name) {
+		if o.selects(part.name) {
 			selected = append(selected, part)
 		}
 	}

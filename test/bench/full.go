@@ -110,7 +110,7 @@ func measureFull(binary, dir string, o options, out io.Writer) error {
 		"Keys, MiB", "Peak memory", "When idle",
 	}}
 	for _, kind := range fullKinds {
-		if o.only != nil && !o.only.MatchString(kind.String()) {
+		if !o.selects(kind.String()) {
 			continue
 		}
 		more, err := fullRows(kind, builds, filepath.Join(dir, kind.String()), o)
@@ -123,12 +123,12 @@ func measureFull(binary, dir string, o options, out io.Writer) error {
 		fmt.Fprintf(out, "%s\nA node has %d sessions or all %d. Means of %d rounds of %v, with their range. The columns after the ratio are those of the full node.\n\n",
 			markdown(rows), o.sessions/fewDivisor, o.sessions, o.rounds, o.duration)
 	}
-	if o.only == nil || o.only.MatchString("limit") {
+	if o.selects("limit") {
 		if err := measureAtLimit(builds, dir, o, out); err != nil {
 			return err
 		}
 	} else if len(rows) == 1 {
-		return errors.New("nothing to run")
+		return errNothingToRun
 	}
 	fmt.Fprintf(out, "Machine: %s.\n", harness.Machine())
 	return nil

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -51,6 +52,9 @@ type jobCluster struct {
 
 // measureJobs prints how long other clients wait during each job. Each round of each version gets a new cluster.
 func measureJobs(binary, dir string, o options, out io.Writer) error {
+	if !slices.ContainsFunc(jobs, func(j job) bool { return o.selects(j.name) }) {
+		return errNothingToRun
+	}
 	fmt.Fprintf(out, "%d Express sessions, of which %d belong to one user and %d expire at once; %s\n",
 		o.sessions, min(heavySessions, o.sessions/3), o.sessions/3, harness.Machine())
 	fmt.Fprintf(out, "waits in ms; the goals are a median below %d times the usual one, and no wait above %v\n", goalRatio, goalLongest)
@@ -86,7 +90,7 @@ func runJobs(v version, dir string, o options, out io.Writer) (err error) {
 		return fmt.Errorf("fill: %w", err)
 	}
 	for _, j := range jobs {
-		if o.only != nil && !o.only.MatchString(j.name) {
+		if !o.selects(j.name) {
 			continue
 		}
 		if err := c.measure(j, o.duration, out); err != nil {

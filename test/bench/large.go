@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -16,11 +17,12 @@ import (
 // measureLarge prints how clusters behave as they grow. It fills one cluster at a time, since two may not fit into memory.
 // --only selects between "grow present" and "grow before".
 func measureLarge(binary, dir string, o options, out io.Writer) error {
+	builds := slices.DeleteFunc(versions(binary, o), func(v version) bool { return !o.selects("grow " + v.name) })
+	if len(builds) == 0 {
+		return errNothingToRun
+	}
 	fmt.Fprintf(out, "sessions of %s under its preset; medians of %d rounds (least .. most); %s\n", o.kind, o.rounds, harness.Machine())
-	for _, v := range versions(binary, o) {
-		if o.only != nil && !o.only.MatchString("grow "+v.name) {
-			continue
-		}
+	for _, v := range builds {
 		if err := grow(v, max(1, o.sessions/10), dir, o, out); err != nil {
 			return fmt.Errorf("%s: %w", v.name, err)
 		}

@@ -2,7 +2,7 @@
 // All servers run on the same machine at the same time. Each load gets several rounds, in which the
 // targets take turns. A ratio compares two runs of the same round.
 //
-//   - main.go: flags
+//   - main.go, usage.go: the flags, and which of them can be combined
 //   - rounds.go, measure.go, table.go: the order of the runs, operations per second, and the table of results
 //   - types.go: the commands of each data type (--types)
 //   - web.go: the requests of a web application (--web)
@@ -91,7 +91,10 @@ type options struct {
 func main() {
 	var o options
 	seconds := flag.Float64("seconds", 2, "how long one run lasts, about")
-	only := flag.String("only", "", "run what matches a regular `expression`: \"SET c50 P16 leader\" is one run")
+	flag.Func("only", "run what matches a regular `expression`: \"SET c50 P16 leader\" is one run", func(pattern string) (err error) {
+		o.only, err = regexp.Compile(pattern)
+		return err
+	})
 	flag.IntVar(&o.rounds, "rounds", 3, "how often each run is repeated")
 	flag.IntVar(&o.turns, "turns", 1, "cut each run into so many turns, which alternate with those of the other servers, and take the means of their figures; for the default table, --web, --agent, --types, --capacity and --report without --zones")
 	flag.IntVar(&o.keys, "keys", 100_000, "how many keys the loads of redis-benchmark use, beside the sessions")
@@ -156,24 +159,17 @@ func main() {
 		o.rounds = 1
 		flag.Parse()
 	}
-	if o.plain && o.before != "" || o.archive && !o.zones && (o.plain || o.before != "") {
-		fmt.Fprintln(os.Stderr, "bench: --plain, --before and --archive cannot be combined")
-		os.Exit(2)
-	}
-	if o.report != "" && o.before != "" {
-		fmt.Fprintln(os.Stderr, "bench: a report shows one build, so --report and --before cannot be combined")
-		os.Exit(2)
-	}
 	o.duration = time.Duration(*seconds * float64(time.Second))
+	if err := o.check(); err != nil {
+		fmt.Fprintln(os.Stderr, "bench:", err)
+		os.Exit(2)
+	}
 	o.web = o.web || o.console || o.archive
 	o.flags = flag.Args()
 	o.warmUp, o.elements, o.sizes = 10, 300_000, []int{1, 10, 1000, 100_000}
 	o.container = 1 << 30
 	o.calm = 15 * time.Second
 	o.fleetTimes = defaultFleetTimes
-	if *only != "" {
-		o.only = regexp.MustCompile(*only)
-	}
 	err := isolate(o)
 	if err == nil {
 		err = run(o, os.Stdout)

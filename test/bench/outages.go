@@ -78,7 +78,7 @@ func measureOutages(s *servers, binary, dir string, o options, out, progress io.
 	for round := range o.rounds {
 		for _, l := range outageLoads {
 			for _, event := range outages {
-				if name := l.String() + " " + event.name; o.only != nil && !o.only.MatchString(name) {
+				if name := l.String() + " " + event.name; !o.selects(name) {
 					continue
 				}
 				got, err := s.outage(l, event, o, round)
@@ -93,7 +93,7 @@ func measureOutages(s *servers, binary, dir string, o options, out, progress io.
 		}
 	}
 	if len(results) == 0 {
-		return errors.New("nothing to run")
+		return errNothingToRun
 	}
 	printOutages(out, o, results)
 	return nil

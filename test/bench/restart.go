@@ -36,9 +36,12 @@ var restartParts = []restartPart{
 
 // measureRestarts prints how long a node with --sessions takes to serve again, for each part that --only selects.
 func measureRestarts(binary, dir string, o options, out io.Writer) error {
+	if !slices.ContainsFunc(restartParts, func(p restartPart) bool { return o.selects(p.name) }) {
+		return errNothingToRun
+	}
 	fmt.Fprintf(out, "%d sessions of %s under its preset; medians of %d rounds (least .. most); %s\n", o.sessions, o.kind, o.rounds, harness.Machine())
 	for _, part := range restartParts {
-		if o.only != nil && !o.only.MatchString(part.name) {
+		if !o.selects(part.name) {
 			continue
 		}
 		if err := part.measure(versions(binary, o), filepath.Join(dir, part.name), inMemoryDir(dir), o, out); err != nil {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -32,7 +31,7 @@ func measure(s *servers, o options, progress io.Writer) (map[benchmark][]sample,
 		}
 	}
 	if len(results) == 0 {
-		return nil, errors.New("nothing to run")
+		return nil, errNothingToRun
 	}
 	return results, nil
 }
@@ -47,7 +46,7 @@ type contest struct {
 
 // enter warms up a benchmark and adds it, unless --only leaves it out.
 func (c *contest) enter(b benchmark) error {
-	if c.o.only != nil && !c.o.only.MatchString(b.String()) {
+	if !c.o.selects(b.String()) {
 		return nil
 	}
 	requests := c.o.warmUp * max(20, b.clients*b.pipeline)

@@ -67,7 +67,7 @@ func measureZones(binary, dir string, o options, progress io.Writer) (*zoneResul
 		}
 	}
 	if len(r.conditions) == 0 {
-		return nil, errors.New("nothing to run")
+		return nil, errNothingToRun
 	}
 	return r, nil
 }

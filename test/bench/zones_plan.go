@@ -131,7 +131,7 @@ func (o options) trials(at setting) (trials []zoneTrial) {
 	for _, load := range at.loads() {
 		for _, s := range o.onEachBuild(at.stores(load)) {
 			t := zoneTrial{load, at, s}
-			if o.only == nil || o.only.MatchString(t.String()) {
+			if o.selects(t.String()) {
 				trials = append(trials, t)
 			}
 		}
