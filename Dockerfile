@@ -1,5 +1,5 @@
 # GO_IMAGE needs only `go` in its PATH. Its default is RELEASE_GO of the Makefile.
-ARG GO_IMAGE=golang:1.26.12
+ARG GO_IMAGE=golang:1.27.5
 FROM ${GO_IMAGE} AS build
 ENV CGO_ENABLED=0
 # This makes the directory that the volumes begin with.

@@ -28,7 +28,7 @@
 #     GO_IMAGE               image with the Go toolchain that builds it
 x-build: &build
   context: .
-  args: {GO_IMAGE: "${GO_IMAGE:-golang:1.26.12}"}
+  args: {GO_IMAGE: "${GO_IMAGE:-golang:1.27.5}"}
 
 x-node: &node
   image: ${HOLDFAST_IMAGE:-holdfast}

@@ -119,11 +119,11 @@ func TestDefaultLimitsAdmitBulkWork(t *testing.T) {
 // No setting gives a script more memory than the smallest node has for it, also after a restart.
 func TestScriptMemoryFollowsMaxMemory(t *testing.T) {
 	for settings, want := range map[string]string{
-		"script-max-memory|2000000000":                                               "50331648 bytes of memory (script-max-memory, capped by maxmemory)",
-		"node-memory|400000000":                                                      "200000000 bytes of memory (script-max-memory, capped by maxmemory)",
-		"node-memory|400000000|maxmemory|300000000":                                  "150000000 bytes",
+		"script-max-memory|2000000000":              "50331648 bytes of memory (script-max-memory, capped by maxmemory)",
+		"node-memory|400000000":                     "200000000 bytes of memory (script-max-memory, capped by maxmemory)",
+		"node-memory|400000000|maxmemory|300000000": "150000000 bytes",
 		"node-memory|400000000|maxmemory|99000000000|script-max-memory|999999999999": "200000000 bytes",
-		"node-memory|4000000000":                                                     "805306368 bytes of memory (script-max-memory)",
+		"node-memory|4000000000": "805306368 bytes of memory (script-max-memory)",
 	} {
 		m := newVersioned(Version3)
 		m.do("CONFIG|SET|script-limits|1|" + settings)

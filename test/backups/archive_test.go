@@ -174,7 +174,7 @@ func TestFlushIsUndoneUnderLoad(t *testing.T) {
 
 func TestNodesThatDisagree(t *testing.T) {
 	c, _, _ := clusterWithS3(t, "--backup-to", "s3://bucket/shop")
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	otherKey := filepath.Join(t.TempDir(), "age.key")
 	check(t, err, os.WriteFile(otherKey, []byte(identity.String()), 0o600), c.Start())
 	odd := c.Nodes[2]

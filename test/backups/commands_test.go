@@ -84,7 +84,7 @@ func awaitFinding(t *testing.T, n *harness.Node, want string) {
 func TestBackupCommands(t *testing.T) {
 	dir := t.TempDir()
 	shop, key, config := filepath.Join(dir, "shop"), filepath.Join(dir, "age.key"), filepath.Join(dir, "holdfast.conf")
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	check(t, err, os.WriteFile(key, []byte(identity.String()), 0o600))
 	check(t, os.WriteFile(config, fmt.Appendf(nil, "backup-to %q\nbackup-key-file %q\nbackup-log-every 1s\nbackup-every 3650d\n", shop, key), 0o600))
 	with := func(args ...string) []string { return append(args, "--config", config) }

@@ -57,7 +57,7 @@ func clusterWithS3(t *testing.T, flags ...string) (c *harness.Cluster, s3 s3Serv
 	s3 = s3Server{harness.NewProcess("rclone", fmt.Sprintf("127.0.0.1:%d", c.Base+1008), dir, rclone), filepath.Join(dir, "s3")}
 	t.Cleanup(func() { s3.Kill() })
 	suite.EndsWith(t, c)
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	check(t, err, os.MkdirAll(filepath.Join(s3.root, "bucket"), 0o700))
 	check(t, os.WriteFile(filepath.Join(dir, "age.key"), []byte(identity.String()+"\n"), 0o600))
 	s3.start(t, s3Secret)

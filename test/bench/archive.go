@@ -13,6 +13,7 @@ const archiveInterval = time.Second
 // archiveFlags make a cluster archive its log, encrypted, to a directory. The interval is the shortest, so that the work falls
 // into the run that has caused it.
 func archiveFlags(dir string) ([]string, error) {
+	//lint:ignore SA1019 holdfast init makes this kind of key.
 	identity, err := age.GenerateX25519Identity()
 	if err != nil {
 		return nil, err

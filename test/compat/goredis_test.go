@@ -74,12 +74,8 @@ func (c goRedis) commands(ctx context.Context) error {
 		return nil
 	})
 	check.equal("MULTI", replies[len(keys)].(*redis.IntCmd).Val(), 201, err)
-	var seen []string
 	scan := c.Scan(ctx, 0, "many:*", 20).Iterator()
-	for scan.Next(ctx) {
-		seen = append(seen, scan.Val())
-	}
-	slices.Sort(seen)
+	seen := slices.Sorted(scan.Vals(ctx))
 	check.equal("SCAN", seen, keys, scan.Err())
 	count, err := c.Unlink(ctx, append(keys, "s")...).Result()
 	check.equal("UNLINK", count, 201, err)

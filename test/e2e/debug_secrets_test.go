@@ -88,7 +88,7 @@ func startMarkedCluster(t *testing.T) *markedCluster {
 		fmt.Fprintf(w, "<Error><Code>%s</Code><Message>%s</Message></Error>", keyID, r.Header.Get("Authorization"))
 	}))
 	t.Cleanup(s3.Close)
-	backupKey, err := age.GenerateX25519Identity()
+	backupKey, err := age.GenerateHybridIdentity()
 	must(t, err)
 	m["backup key"] = strings.TrimPrefix(backupKey.String(), "AGE-SECRET-KEY-")
 	flags, tls, err := harness.TLSFlags(dir)

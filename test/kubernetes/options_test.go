@@ -25,7 +25,7 @@ func backUpAndRestore(t *testing.T, dir string) {
 	const password = "p4ssw0rd-of-the-test"
 	first, second := release{t, "holdfast-tls"}, release{t, "holdfast-restored"}
 	createTLSSecret(first, dir)
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	if err != nil {
 		t.Fatal(err)
 	}

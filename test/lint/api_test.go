@@ -3,9 +3,8 @@
 package lint
 
 import (
+	"archive/zip"
 	"bytes"
-	"compress/gzip"
-	"errors"
 	"flag"
 	"go/token"
 	"go/types"
@@ -23,8 +22,9 @@ import (
 	"holdfast/test/kit/harness"
 )
 
-// apiRecord has the types of the last release's public packages, as a bundle of gcexportdata.
-const apiRecord = "testdata/api.gz"
+// apiRecord has a file of gcexportdata for each public package of the last release. If a newer golang.org/x/tools cannot read it,
+// record the same commit again.
+const apiRecord = "testdata/api.zip"
 
 var recordAPI = flag.String("record-api", "", "write "+apiRecord+" from this commit of a release before it is checked")
 
@@ -290,18 +290,28 @@ func publicPackages(t *testing.T, dir string) (public []*types.Package) {
 
 func encodeAPI(t *testing.T, dir string) []byte {
 	var record bytes.Buffer
-	w := gzip.NewWriter(&record)
-	// An empty file set keeps this machine's paths out of the record.
-	err := gcexportdata.WriteBundle(w, token.NewFileSet(), publicPackages(t, dir))
-	must(t, errors.Join(err, w.Close()))
+	archive := zip.NewWriter(&record)
+	for _, pkg := range publicPackages(t, dir) {
+		file, err := archive.Create(pkg.Path())
+		must(t, err)
+		// An empty file set keeps this machine's paths out of the record.
+		must(t, gcexportdata.Write(file, token.NewFileSet(), pkg))
+	}
+	must(t, archive.Close())
 	return record.Bytes()
 }
 
-func decodeAPI(t *testing.T, record []byte) []*types.Package {
-	r, err := gzip.NewReader(bytes.NewReader(record))
+func decodeAPI(t *testing.T, record []byte) (public []*types.Package) {
+	archive, err := zip.NewReader(bytes.NewReader(record), int64(len(record)))
 	must(t, err)
-	public, err := gcexportdata.ReadBundle(r, token.NewFileSet(), map[string]*types.Package{})
-	must(t, err)
+	imports := map[string]*types.Package{} // shared, so that a type is the same in every package that uses it
+	for _, file := range archive.File {
+		data, err := file.Open()
+		must(t, err)
+		pkg, err := gcexportdata.Read(data, token.NewFileSet(), imports, file.Name)
+		must(t, err)
+		public = append(public, pkg)
+	}
 	return public
 }
 

@@ -17,12 +17,12 @@ type Scale struct{ Set string }
 
 // SplitOrdinal splits a node id of the form SET-ORDINAL.
 func SplitOrdinal(id string) (set string, ordinal int, ok bool) {
-	dash := strings.LastIndexByte(id, '-')
-	ordinal, err := strconv.Atoi(id[dash+1:])
-	if dash < 1 || err != nil || strconv.Itoa(ordinal) != id[dash+1:] {
+	set, digits, _ := strings.CutLast(id, "-")
+	ordinal, err := strconv.Atoi(digits)
+	if set == "" || err != nil || strconv.Itoa(ordinal) != digits {
 		return "", 0, false
 	}
-	return id[:dash], ordinal, true
+	return set, ordinal, true
 }
 
 // Excludes reports whether the orchestrator stops the node id at the given replica count. It is false for counts below

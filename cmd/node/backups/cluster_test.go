@@ -317,7 +317,7 @@ func keyFile(t *testing.T, lines ...string) Access {
 }
 
 func newKey() string {
-	identity, _ := age.GenerateX25519Identity()
+	identity, _ := age.GenerateHybridIdentity()
 	return identity.String()
 }
 

@@ -14,6 +14,7 @@ import (
 )
 
 func TestKeyFileAsPeopleSaveIt(t *testing.T) {
+	//lint:ignore SA1019 holdfast init makes this kind of key.
 	identity, _ := age.GenerateX25519Identity()
 	key := identity.String()
 	powerShell, _ := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\ufeff# created\r\n"+key+"\r\n")))
@@ -29,7 +30,7 @@ func TestKeyFileAsPeopleSaveIt(t *testing.T) {
 }
 
 func TestRestoreFromArmoredFile(t *testing.T) {
-	identity, _ := age.GenerateX25519Identity()
+	identity, _ := age.GenerateHybridIdentity()
 	c, path := withKey(t, "c1"), filepath.Join(t.TempDir(), "monday.rdb.age")
 	var file bytes.Buffer
 	armored := armor.NewWriter(&file)

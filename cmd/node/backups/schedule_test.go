@@ -225,7 +225,7 @@ func TestSettingsAreRefusedWithoutEcho(t *testing.T) {
 }
 
 func TestRecipientIsNoKey(t *testing.T) {
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	if err != nil {
 		t.Fatal(err)
 	}

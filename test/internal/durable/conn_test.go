@@ -61,9 +61,9 @@ func TestPostgresSaveNeedsItsCommit(t *testing.T) {
 	read := message('2', "") + message('D', "\x00\x01\x00\x00\x00\x03old") + message('C', "SELECT 1\x00")
 	updated, ready := message('C', "UPDATE 1\x00"), message('Z', "I")
 	for answers, want := range map[string]string{
-		read + updated + ready:                      "",
-		read + updated:                              "EOF",
-		read + message('C', "UPDATE 0\x00") + ready: "UPDATE 0",
+		read + updated + ready: "",
+		read + updated:         "EOF",
+		read + message('C', "UPDATE 0\x00") + ready:                           "UPDATE 0",
 		read + updated + message('E', "SERROR\x00Mdisk full\x00\x00") + ready: "answered: disk full",
 	} {
 		requests := readAndSave()

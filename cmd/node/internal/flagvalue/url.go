@@ -59,11 +59,11 @@ func ParseURL(value string) (URL, error) {
 		}
 		rest = rest[len(m[0]):]
 	}
-	if at := strings.LastIndexByte(rest, '@'); at >= 0 {
-		if err := u.setCredentials(rest[:at]); err != nil {
+	if credentials, address, found := strings.CutLast(rest, "@"); found {
+		if err := u.setCredentials(credentials); err != nil {
 			return URL{}, err
 		}
-		rest = rest[at+1:]
+		rest = address
 	}
 	if strings.Contains(rest, "#") {
 		return URL{}, errors.New("the URL has a # that no @host follows: in a parameter, write %23")

@@ -85,7 +85,7 @@ func TestFirstBackupKey(t *testing.T) {
 	c := Command{Out: t.TempDir(), Hosts: three}
 	mustRun(t, c)
 	generated := contents(t, c.Out)["private/backup.key"]
-	own, err := age.GenerateX25519Identity()
+	own, err := age.GenerateHybridIdentity()
 	must(t, err)
 	c.BackupTo, c.BackupKeyFile = "/mnt/b", fileWith(t, own.String())
 	mustRun(t, c)

@@ -75,6 +75,7 @@ func (v *vault) addBackupKey() (err error) {
 	if err != nil {
 		return fmt.Errorf("%s: %w", v.path(backupKeyFile), err)
 	}
+	//lint:ignore SA1019 A post-quantum key adds 1.5 KB to every segment of an archive, and age before 1.3 cannot decrypt with it.
 	identity, err := age.GenerateX25519Identity()
 	v.put(backupKeyFile, fmt.Appendf(nil, "%v\n%s", identity, plain))
 	return err
