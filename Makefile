@@ -4,8 +4,8 @@
 .PHONY: build program install dist up down check docs fmt test test-long test-kubernetes api upgrade race lint platforms deps drill bench clean
 
 PREFIX ?= /usr/local
-# Releases get the newest patch. go.mod names an older one, so that `make up` seldom has to download a toolchain.
-RELEASE_GO = go1.26.12
+# Releases get the newest patch. go.mod may name an older one, so that `make up` seldom has to download a toolchain.
+RELEASE_GO = go1.27.5
 PLATFORMS = linux/amd64,linux/arm64,darwin/amd64,darwin/arm64
 CROSS = linux/arm64 darwin/arm64 freebsd/amd64
 
@@ -13,8 +13,7 @@ CROSS = linux/arm64 darwin/arm64 freebsd/amd64
 PKG =
 RUN =
 
-# scripts/deps installs redis-server and Node.js here if it may not use the system's packages.
-tools = deps=$${XDG_CACHE_HOME:-$$HOME/.cache}/holdfast-deps; PATH="$$deps/redis/bin:$$deps/node/bin:$$PATH"
+tools = PATH="$$(scripts/deps.d/path)"
 
 go = scripts/go
 gotest = $(tools) REQUIRE_TEST_DEPS=1 $(go) test -vet off -count 1 -timeout 30m

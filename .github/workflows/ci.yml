@@ -31,10 +31,10 @@ jobs:
           fetch-depth: 0 # the upgrade tests build the previous release
       - uses: actions/setup-go@v7
         with:
-          go-version: 1.26.12
+          go-version: 1.27.5
       - uses: actions/setup-node@v7
         with:
-          node-version: 22
+          node-version: 26
       # Root installs the linters.
       - run: sudo git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: sudo env "PATH=$PATH" .ci/run

@@ -32,10 +32,10 @@ jobs:
           fetch-depth: 0 # the upgrade tests build the previous release
       - uses: actions/setup-go@v7
         with:
-          go-version: 1.26.12
+          go-version: 1.27.5
       - uses: actions/setup-node@v7
         with:
-          node-version: 22
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v3
       # Root installs packages and creates namespaces and cgroups.
       - run: sudo git config --global --add safe.directory "$GITHUB_WORKSPACE"
@@ -48,10 +48,10 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with:
-          go-version: 1.26.12
+          go-version: 1.27.5
       - uses: actions/setup-node@v7
         with:
-          node-version: 22
+          node-version: 26
       - run: sudo git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: sudo env "PATH=$PATH" make --keep-going platforms race PKG="./cluster/... ./cmd/... ./internal/... ./resp/..."
 
@@ -62,9 +62,10 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with:
-          go-version: 1.26.12
+          go-version: 1.27.5
       - uses: actions/setup-node@v7
         with:
-          node-version: 22
+          node-version: 26
+      - uses: mamba-org/setup-micromamba@v3
       - run: sudo git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: sudo env "PATH=$PATH" scripts/test-latest
