@@ -90,6 +90,10 @@ type Config struct {
 	// the release of that version. Default 0: no limit.
 	MaxClusterVersion int
 
+	// RollbackWindow is how long the cluster version stays after the last node has been upgraded, so that the nodes can
+	// be rolled back. A new cluster does not wait, nor does one whose MaxClusterVersion is lifted. Default 24 h; 0 or more.
+	RollbackWindow time.Duration
+
 	// CommitTimeout is the longest wait for the outcome of a write, or for a linearizable read. Default 10 s; 100 ms to
 	// 10 min.
 	CommitTimeout time.Duration
@@ -204,6 +208,7 @@ type Memory struct {
 // DefaultConfig returns a Config with all defaults. The caller must still set Dir and Bus.
 func DefaultConfig() Config {
 	return Config{
+		RollbackWindow:  24 * time.Hour,
 		CommitTimeout:   10 * time.Second,
 		ElectionTimeout: 500 * time.Millisecond,
 		MaxClockSkew:    time.Second,
@@ -256,6 +261,8 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("stateful-set needs join, and bootstrap-expect %d: its first pods form the cluster", member.MinReplicas)
 	case c.MaxClusterVersion < 0:
 		return fmt.Errorf("max-cluster-version %d: want a version, or 0 for no limit", c.MaxClusterVersion)
+	case c.RollbackWindow < 0:
+		return fmt.Errorf("rollback window %v: want 0 or more", c.RollbackWindow)
 	case c.CommitTimeout < 100*time.Millisecond || c.CommitTimeout > 10*time.Minute:
 		return fmt.Errorf("commit-timeout %v: want 100ms to 10m", c.CommitTimeout)
 	case c.ElectionTimeout < 50*time.Millisecond || c.ElectionTimeout > time.Minute:

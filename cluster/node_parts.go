@@ -92,7 +92,7 @@ func (n *Node) wireReplication(socket net.Listener) {
 	n.replica = replica.New(replica.Deps{Env: n.env, Dir: n.dir, Leader: n.leader, Machine: n.machine})
 	n.versions = version.New(version.Deps{
 		Env: n.env, Dir: n.dir, Peers: n.peers, Group: n.group, Machine: n.machine,
-		MaxClusterVersion: n.config.MaxClusterVersion,
+		MaxClusterVersion: n.config.MaxClusterVersion, RollbackWindow: n.config.RollbackWindow, Clock: n.config.Clock,
 	})
 	n.forks = forkguard.New(forkguard.Deps{Env: n.env, Dir: n.dir, Group: n.group, Leader: n.leader})
 	n.peerStatus = peerstatus.New(peerstatus.Deps{
@@ -205,7 +205,7 @@ func (n *Node) wireControl() {
 		Versions: n.versions, Timeline: n.timeline, Clocks: n.clocks, Proposer: n.proposer, Index: n.index, PeerFilter: n.peerFilter,
 		Bootstrap: n.bootstrap, Machine: n.machine, Scale: n.config.scale(n.env.NodeID), Ready: n.checker.Ready,
 		HandOver: n.leadership.Transfer.Within, BootstrapExpect: n.config.BootstrapExpect,
-		Replicas: n.config.Replicas,
+		Replicas: n.config.Replicas, Writer: n.writer,
 	})
 	n.applier = apply.New(apply.Deps{
 		Env: n.env, Listener: n.listener, Dir: n.dir, Group: n.group, Leader: n.leader, Replica: n.replica,

@@ -30,6 +30,9 @@ func (n *Node) Status() status.Status {
 			s.HeldBackBy = append(s.HeldBackBy, m.ID)
 		}
 	}
+	if s.Version < fsm.LatestVersion {
+		s.WindowEnd = time.UnixMilli(int64(n.versions.WindowEnd()))
+	}
 	v2 := s.Version >= fsm.VersionMaxMemory
 	s.LimitsMemory, s.LimitsEncodings, s.KnowsMoves = v2, v2, v2
 	for _, clients := range n.machine.Waiters() {

@@ -359,6 +359,9 @@ func infoRaft(s *Server, status *Status, add adder) {
 	}
 	add("raft_digest_state", state)
 	add("raft_version_held_back_by", strings.Join(status.HeldBackBy, " "))
+	if !status.WindowEnd.IsZero() {
+		add("raft_rollback_until", status.WindowEnd.Unix())
+	}
 	infoPeers(status, add)
 }
 

@@ -50,6 +50,7 @@ type Status struct {
 	Version      fsm.Version   // the cluster version
 	MaxStaged    int64         // limit in bytes for transactions that span several log entries: see fsm.Machine.MaxStaged
 	HeldBackBy   []string      // ids of the members that keep Version below fsm.LatestVersion
+	WindowEnd    time.Time     // the earliest time at which Version rises by itself; zero if it is fsm.LatestVersion
 	LogAhead     time.Duration // how far the log's clock is ahead of the voters' clocks; 0 within --max-clock-skew
 	ClockSetBack time.Duration // the sum of all corrections of the log's clock
 

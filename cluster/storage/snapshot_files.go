@@ -108,7 +108,7 @@ func dropUnfinished(disk FS, dir string, logger *slog.Logger) error {
 		return err
 	}
 	for _, name := range names {
-		if strings.HasSuffix(name, unfinishedSuffix) {
+		if strings.HasSuffix(name, unfinishedSuffix) && name != upgradeFile {
 			logger.Info("removing an unfinished snapshot", "name", name)
 			if err := disk.RemoveAll(filepath.Join(dir, name)); err != nil {
 				return err

@@ -1,4 +1,4 @@
-// Package timetext formats durations for people to read.
+// Package timetext formats durations and times for people to read.
 package timetext
 
 import (
@@ -18,6 +18,9 @@ func Duration(d time.Duration) string {
 	}
 	return fmt.Sprintf("%d ms", d.Milliseconds())
 }
+
+// Minute formats a time in UTC, such as "2027-01-31 14:05 UTC". It truncates the seconds.
+func Minute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }
 
 // twoUnits formats count, a number of small units, as large and small units, where 60 small units make a large one.
 func twoUnits(count int64, large, small string) string {

@@ -181,6 +181,7 @@ func (h *host) config() cluster.Config {
 		c.Join = nil
 	}
 	c.CommitTimeout = 5 * time.Second
+	c.RollbackWindow = time.Duration(h.world.seed%4) * time.Second // a replaced disk starts it again
 	// Segments and snapshots are small and many. A node that was away needs a snapshot to catch
 	// up, because the entries are gone from the log.
 	c.SegmentBytes, c.SnapshotBytes, c.TrailingLogs = 64<<10, 16<<10, 20

@@ -64,6 +64,10 @@ type Hello struct {
 	// Seed and Ports are zero in the hello of release 0.2.0 and earlier.
 	Seed  string // the sender's encoded cluster.Config.SeedSettings: see EncodeSeed
 	Ports status.Ports
+
+	// WindowStart and WindowEnd are the sender's rollback window: see version.Tracker.WindowEnd. They are zero in the
+	// hello of a release before cluster version 8.
+	WindowStart, WindowEnd fsm.Millis
 }
 
 // Memory describes the memory that a node can use. Its fields are those of cluster.Memory.
@@ -155,6 +159,8 @@ func (h Hello) Encode() []byte {
 	e.String(h.Ports.Sentinel.TLS)
 	e.String(h.Ports.Announce)
 	e.String(h.Ports.Host)
+	e.Uint(uint64(h.WindowStart))
+	e.Uint(uint64(h.WindowEnd))
 	return e.Buf
 }
 
@@ -190,6 +196,9 @@ func DecodeHello(b []byte) (Hello, error) {
 		h.Ports.Sentinel = status.Listeners{Plain: d.String(), TLS: d.String()}
 		h.Ports.Announce = d.String()
 		h.Ports.Host = d.String()
+	}
+	if d.Left() > 0 {
+		h.WindowStart, h.WindowEnd = fsm.Millis(d.Uint()), fsm.Millis(d.Uint())
 	}
 	return h, d.Err
 }

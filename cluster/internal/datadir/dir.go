@@ -175,6 +175,11 @@ func (d *Dir) RecordVersion(v fsm.Version) error {
 	return nil
 }
 
+// LoadUpgrade, SaveUpgrade and ClearUpgrade keep the directory's storage.Upgrade record.
+func (d *Dir) LoadUpgrade() storage.Upgrade        { return storage.LoadUpgrade(d.config) }
+func (d *Dir) SaveUpgrade(u storage.Upgrade) error { return u.Save(d.config) }
+func (d *Dir) ClearUpgrade() error                 { return storage.ClearUpgrade(d.config) }
+
 // MarkSuperseded records that the directory's files must not vote again, so that the node asks to be readmitted at its
 // next start.
 func (d *Dir) MarkSuperseded(record storage.Superseded) error {

@@ -74,6 +74,9 @@ func (m *Manager) removeMemberIf(id, why string, check func(raft.Server) error) 
 	if err := check(server); err != nil {
 		return err
 	}
+	if err := m.holdForRemoval(); err != nil {
+		return err
+	}
 	removal := r.RemoveServer(raft.ServerID(id), 0, configTimeout)
 	if err := m.awaitChange(removal, status.Remove, id, why); err != nil {
 		return err

@@ -18,7 +18,7 @@ func (m *Manager) declareFormed() error {
 	if err := m.checkAgreement(); err != nil {
 		return err
 	}
-	if err := m.raiseVersion(); err != nil {
+	if err := m.raiseVersion(newCluster); err != nil {
 		return err
 	}
 	if err := m.commitFirstUsers(); err != nil {

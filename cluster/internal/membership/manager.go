@@ -50,6 +50,7 @@ type Deps struct {
 	Timeline   *events.SharedTimeline
 	Clocks     Clock
 	Proposer   Proposer
+	Writer     Writer
 	Index      Quorum
 	PeerFilter PeerFilter
 	Bootstrap  Bootstrap
@@ -74,6 +75,11 @@ type Proposer interface {
 	Depart(name string) error
 	Notify()
 	ProposeAndWait(encode func(at fsm.Millis) []byte) error
+}
+
+// Writer replicates a command that this node itself issues, and returns its reply.
+type Writer interface {
+	WriteCommand(ctx context.Context, call fsm.Call) (fsm.Reply, error)
 }
 
 // Quorum confirms with a majority that this node still leads, and waits until it has applied all committed entries.
@@ -103,6 +109,8 @@ func New(deps Deps) *Manager {
 	m.Bus.Register(rpc.Join, bus.Waits, m.handleJoin)
 	m.Bus.Register(rpc.Forget, bus.Waits, m.handleForget)
 	m.Bus.Register(rpc.Leave, bus.Waits, m.handleLeave)
+	m.Bus.Register(rpc.FinishUpgrade, bus.Waits, m.handleFinishUpgrade)
+	m.Bus.Register(rpc.ConfirmVersion, bus.Waits, m.handleConfirmVersion)
 	return m
 }
 
@@ -110,6 +118,9 @@ func New(deps Deps) *Manager {
 // running.
 func (m *Manager) Start() {
 	m.followConfiguration()
+	if m.Dir.WasMember() || m.Versions.Allowed() < fsm.LatestVersion { // any other node may be about to form a new cluster
+		m.Versions.RecordUpgrade()
+	}
 	go m.reconcileMembers()
 	go m.watchVersion()
 	go m.followReplicas()

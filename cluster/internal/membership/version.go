@@ -1,9 +1,11 @@
 package membership
 
 import (
+	"context"
 	"fmt"
 	"time"
 
+	"holdfast/cluster/internal/base"
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/tick"
 	"holdfast/fsm"
@@ -11,9 +13,9 @@ import (
 
 const versionInterval = 250 * time.Millisecond // time between the leader's attempts to raise the cluster version
 
-// raiseVersion commits and applies the highest cluster version that all members and the joining nodes allow. It
-// succeeds only at the leader. The caller holds the lock m.admitting, so that no other node is admitted meanwhile.
-func (m *Manager) raiseVersion(joining ...bus.Hello) error {
+// raiseVersion commits and applies the highest cluster version that all members and the joining nodes allow, and logs
+// why. It succeeds only at the leader. The caller holds the lock m.admitting, so that no other node is admitted meanwhile.
+func (m *Manager) raiseVersion(why string, joining ...bus.Hello) error {
 	to := m.Versions.Agreed(joining...)
 	if to <= m.Machine.Version() {
 		return nil
@@ -24,21 +26,32 @@ func (m *Manager) raiseVersion(joining ...bus.Hello) error {
 	if err != nil {
 		return fmt.Errorf("raise the cluster version to %d: %w", to, err)
 	}
-	m.Log.Info("cluster version committed", "version", m.Machine.Version())
+	m.Log.Info("cluster version committed", "version", m.Machine.Version(), "reason", why)
 	return nil
 }
 
-// watchVersion raises the cluster version whenever this node leads a bootstrapped cluster and all members allow a
-// higher one. It returns when the version has reached the highest that this node allows, or the node closes.
+// newCluster is the reason for raising the version of a cluster that has not formed, which has nothing to roll back to.
+const newCluster = "the cluster is new"
+
+// watchVersion raises the cluster version whenever this node leads a bootstrapped cluster, all members allow a higher
+// one, and the rollback window has ended. It returns when the version has reached the highest that this node allows, or
+// the node closes.
 func (m *Manager) watchVersion() {
+	var logged fsm.Millis
 	for m.Machine.Version() < m.Versions.Allowed() {
-		if m.Leader.IsSelf() && m.Replica.Formed() && m.Versions.Agreed() > m.Machine.Version() {
-			m.admitting.Lock()
-			err := m.raiseVersion()
-			m.admitting.Unlock()
-			if err != nil {
+		if m.Replica.Formed() {
+			m.Versions.RecordUpgrade()
+		}
+		switch end := m.Versions.WindowEnd; {
+		case !m.Leader.IsSelf() || !m.Replica.Formed() || m.Versions.Agreed() <= m.Machine.Version():
+		case m.Clocks.Now() >= end():
+			if err := m.raiseAfterWindow(); err != nil {
 				m.Log.Debug("cluster version not raised", "error", err)
 			}
+		case logged != end():
+			logged = end()
+			m.Log.Info("all members allow a higher cluster version; a rollback works until it rises",
+				"version", m.Machine.Version(), "until", time.UnixMilli(int64(logged)).UTC())
 		}
 		select {
 		case <-tick.Next(versionInterval):
@@ -46,6 +59,34 @@ func (m *Manager) watchVersion() {
 			return
 		}
 	}
+	if m.Machine.Version() == fsm.LatestVersion {
+		m.Versions.ForgetUpgrade()
+	}
+}
+
+func (m *Manager) raiseAfterWindow() error {
+	return m.withCurrentVersion(func() error {
+		if m.Clocks.Now() < m.Versions.WindowEnd() {
+			return nil
+		}
+		return m.raiseVersion("the rollback window has ended")
+	})
+}
+
+// withCurrentVersion calls decide at the leader, while the cluster version cannot change. It first applies all committed
+// entries, because a new leader may otherwise not know of a hold.
+func (m *Manager) withCurrentVersion(decide func() error) error {
+	if !m.Leader.IsSelf() {
+		return base.ErrNotLeader
+	}
+	m.admitting.Lock()
+	defer m.admitting.Unlock()
+	ctx, cancel := context.WithTimeout(m.Ctx, configTimeout)
+	defer cancel()
+	if err := m.Index.CatchUp(ctx); err != nil {
+		return err
+	}
+	return decide()
 }
 
 // recordsDirectories reports whether the applied cluster version allows the identities of data directories in the Raft

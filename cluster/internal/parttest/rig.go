@@ -91,7 +91,7 @@ func newRig(t *testing.T, voters int) *Rig {
 	r.Leader = route.NewLeader(route.LeaderDeps{Env: r.Env, Bus: r.Bus, Peers: r.Peers})
 	r.Distance = route.NewDistance(route.DistanceDeps{Env: r.Env, Peers: r.Peers, Group: r.Group, Leader: r.Leader, OwnWrite: r.Dir.Health.TypicalWrite})
 	r.Replica = replica.New(replica.Deps{Env: r.Env, Dir: r.Dir, Leader: r.Leader, Machine: r.Machine})
-	r.Versions = version.New(version.Deps{Env: r.Env, Dir: r.Dir, Peers: r.Peers, Group: r.Group, Machine: r.Machine})
+	r.Versions = version.New(version.Deps{Env: r.Env, Dir: r.Dir, Peers: r.Peers, Group: r.Group, Machine: r.Machine, Clock: func() int64 { return 1 }})
 	r.Forks = forkguard.New(forkguard.Deps{Env: r.Env, Dir: r.Dir, Group: r.Group, Leader: r.Leader})
 	r.PeerStatus = peerstatus.New(peerstatus.Deps{
 		Env: r.Env, Dir: r.Dir, Bus: r.Bus, Peers: r.Peers, Group: r.Group, Replica: r.Replica, Forks: r.Forks, Machine: r.Machine,

@@ -49,6 +49,9 @@ const (
 	ForwardedBroadcasts
 
 	Poll // ask the layers above the cluster a question: question -> their answer
+
+	FinishUpgrade  // raise the cluster version without waiting for the rollback window: nothing -> nothing, once it is the latest
+	ConfirmVersion // check that a hold has come in time: the held cluster version -> nothing, unless the version has risen
 )
 
 // These are the kinds of connections between nodes that carry something other than RPCs.

@@ -26,6 +26,9 @@ type Tracker struct {
 	Deps
 
 	stopped atomic.Bool // an entry could not be applied, so no later entry may be; never reset
+
+	upgrade    storage.Upgrade // what this process announces about the rollback window: see window.go
+	isRecorded bool            // the data directory has that record
 }
 
 // Deps lists the dependencies of a Tracker.
@@ -36,19 +39,24 @@ type Deps struct {
 	Group   *consensus.Group
 	Machine *fsm.Machine
 
-	// MaxClusterVersion is the setting of the same name in cluster.Config.
+	// MaxClusterVersion and the following fields are the settings of the same names in cluster.Config.
 	MaxClusterVersion int
+	RollbackWindow    time.Duration
+	Clock             func() int64
 }
 
 // New returns a Tracker, which needs no goroutine and is ready for use.
 func New(deps Deps) *Tracker {
-	return &Tracker{Deps: deps}
+	t := &Tracker{Deps: deps}
+	t.upgrade = t.ownUpgrade(t.Dir.LoadUpgrade())
+	return t
 }
 
 // Describe fills in the fields of a hello that concern versions.
 func (t *Tracker) Describe(h *bus.Hello) {
 	h.Version, h.MaxSupported = bus.Version, uint64(fsm.LatestVersion)
 	h.MaxAllowed, h.Runs = uint64(t.Allowed()), uint64(t.Reached())
+	t.announceWindow(h)
 }
 
 // Allowed returns the highest cluster version that this node permits: the latest that it supports, or
@@ -118,6 +126,29 @@ func (t *Tracker) Agreed(joining ...bus.Hello) fsm.Version {
 		}
 	}
 	return agreed
+}
+
+// CheckLatest returns an error that names a member which keeps the cluster from rising to the latest version, if any does.
+func (t *Tracker) CheckLatest() error {
+	const limited = "%s has max-cluster-version %d: remove that setting, and restart the node"
+	switch {
+	case t.Current() == fsm.LatestVersion:
+		return nil
+	case t.Allowed() < fsm.LatestVersion:
+		return fmt.Errorf(limited, t.NodeID, t.Allowed())
+	}
+	for _, id := range t.Group.MemberIDs() {
+		switch l := t.Peers.Link(id); {
+		case id == t.NodeID:
+		case l == nil:
+			return fmt.Errorf("%s is not connected, and could return with an earlier release: start it, or remove it from the cluster", id)
+		case l.Peer.Supports() < fsm.LatestVersion:
+			return fmt.Errorf("%s runs an earlier release: upgrade it first", id)
+		case l.Peer.Allows() < fsm.LatestVersion:
+			return fmt.Errorf(limited, id, l.Peer.Allows())
+		}
+	}
+	return nil
 }
 
 // StopIfUnsupported stops the node, and the applying of entries, if err says that the cluster uses something that this

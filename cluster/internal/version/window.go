@@ -1,0 +1,99 @@
+package version
+
+import (
+	"fmt"
+	"time"
+
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/storage"
+	"holdfast/fsm"
+)
+
+// The rollback window is the time for which the cluster version stays although all members allow a higher one. It needs
+// no support from the earlier release, which may lead until the last node is upgraded:
+//
+//  1. Each node records when this release first ran on its data directory, and its hello says when a window from then
+//     ends. An earlier release deletes the record, so an upgrade after a rollback gets a whole window again.
+//  2. A node that is restarted with a higher max-cluster-version, or none, instead announces a window that ends at once.
+//  3. The member whose announcement is the most recent decides.
+//  4. A hold, which is the replicated setting holdSetting, can only prolong the result.
+
+// holdSetting has a cluster version, and the Unix milliseconds until which the cluster stays at that version. Earlier
+// releases store and ignore it.
+const holdSetting = "version-hold"
+
+// ownUpgrade returns the record for this start of the node, given the one in its data directory.
+func (t *Tracker) ownUpgrade(stored storage.Upgrade) storage.Upgrade {
+	u := storage.Upgrade{Supported: uint64(fsm.LatestVersion), Allowed: uint64(t.Allowed()), At: t.Clock()}
+	switch {
+	case stored.Supported != u.Supported: // this is the release's first start
+	case stored.Allowed < u.Allowed:
+		u.Lifted = true
+	default:
+		u.At, u.Lifted = stored.At, stored.Lifted
+	}
+	return u
+}
+
+// RecordUpgrade stores this node's announcement, so that a restart repeats it. It does nothing once it has succeeded.
+// Only one goroutine may call it at a time.
+func (t *Tracker) RecordUpgrade() {
+	if t.isRecorded || t.Reached() == fsm.LatestVersion {
+		return
+	}
+	err := t.Dir.SaveUpgrade(t.upgrade)
+	t.isRecorded = err == nil
+	if err != nil {
+		t.LimitedLog.Warn("time of the upgrade not stored; a restart would prolong the rollback window", "error", err)
+	}
+}
+
+// ForgetUpgrade removes the record of an upgrade that is finished.
+func (t *Tracker) ForgetUpgrade() {
+	if err := t.Dir.ClearUpgrade(); err != nil {
+		t.Log.Debug("record of the upgrade not removed", "error", err)
+	}
+}
+
+func (t *Tracker) announceWindow(h *bus.Hello) {
+	h.WindowStart, h.WindowEnd = fsm.Millis(t.upgrade.At), fsm.Millis(t.upgrade.At)
+	if !t.upgrade.Lifted {
+		h.WindowEnd += fsm.Millis(t.RollbackWindow / time.Millisecond)
+	}
+}
+
+// WindowEnd returns the time before which the cluster version does not rise by itself. The result is final only while
+// Agreed is higher than the version, because another member's upgrade starts a new window.
+func (t *Tracker) WindowEnd() fsm.Millis {
+	if t.Current() == fsm.Version1 { // the release of that version cannot be rolled back to
+		return t.HeldUntil()
+	}
+	var latest bus.Hello
+	t.announceWindow(&latest)
+	for _, id := range t.Group.MemberIDs() {
+		h := t.Peers.LastHello(id)
+		if l := t.Peers.Link(id); l != nil { // the hello that Agreed judges
+			h = l.Peer
+		}
+		if h.WindowStart > latest.WindowStart {
+			latest = h
+		}
+	}
+	return max(latest.WindowEnd, t.HeldUntil())
+}
+
+// HeldUntil returns the end of the hold on the present cluster version, or 0 if there is none.
+func (t *Tracker) HeldUntil() (until fsm.Millis) {
+	value, _ := t.Machine.Setting(holdSetting)
+	var held fsm.Version
+	if _, err := fmt.Sscan(value, &held, &until); err != nil || held != t.Current() {
+		return 0
+	}
+	return until
+}
+
+// HoldCall returns the command that holds the cluster at its present version until a time.
+func (t *Tracker) HoldCall(until fsm.Millis) fsm.Call {
+	value := fmt.Appendf(nil, "%d %d", t.Current(), until)
+	return fsm.Call{Args: [][]byte{[]byte("CONFIG"), []byte("SET"), []byte(holdSetting), value}}
+}
