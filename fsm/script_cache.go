@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"holdfast/fsm/wire"
 )
@@ -24,6 +25,9 @@ type script struct {
 	hash   string
 	source string
 	loaded bool // the script was added with SCRIPT LOAD, so it is never evicted
+
+	// ranAt is the time of the last entry that has run the script since this node cached it. It is not part of the state.
+	ranAt atomic.Int64
 }
 
 const (
@@ -58,6 +62,24 @@ func scriptHash(source []byte) string {
 }
 
 func (s *scripts) get(hash string) *script { return s.byHash[strings.ToLower(hash)] }
+
+// ScriptRanAt returns the time of the last entry that has run a script, or 0 if none has since this node loaded a
+// snapshot, or the script is not cached.
+func (m *Machine) ScriptRanAt(source string) Millis {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if known := m.scripts.get(scriptHash([]byte(source))); known != nil {
+		return Millis(known.ranAt.Load())
+	}
+	return 0
+}
+
+// noteRun records for ScriptRanAt that the current command runs a script, which is nil if it is not cached.
+func (tx *Tx) noteRun(s *script) {
+	if s != nil && !tx.readOnly {
+		s.ranAt.Store(int64(tx.now))
+	}
+}
 
 // add caches a script, and evicts the oldest scripts from EVAL to make room. loaded means that it comes from SCRIPT
 // LOAD, which also protects an already cached script from eviction. overhead says whether scriptOverhead counts against

@@ -47,6 +47,7 @@ func evalCommand(byHash, readOnly bool) Handler {
 			if known == nil {
 				return nil, errNoScript
 			}
+			tx.noteRun(known)
 			return tx.runScript(known.hash, known.source, keys, rest, readOnly)
 		}
 		hash := scriptHash(args[1])
@@ -59,6 +60,7 @@ func evalCommand(byHash, readOnly bool) Handler {
 				return nil, err
 			}
 		}
+		tx.noteRun(tx.m.scripts.get(hash))
 		return tx.runScript(hash, string(args[1]), keys, rest, readOnly)
 	}
 }

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"strings"
+
 	"holdfast/fsm/session"
 	"holdfast/fsm/session/preset"
 	"holdfast/internal/detect"
@@ -36,7 +38,16 @@ type SessionAudit struct {
 	Gaps     []preset.Gap // the coverage gaps found in a sample of the keys
 	Sampled  SampleSize   // what that sample was
 
+	Unsafe []UnsafePolicy
+
 	policies *policies // those that Gaps was found under
+}
+
+// UnsafePolicy is a session policy that can harm users whatever the sessions look like, and that the operator has not
+// accepted. Problem and Remedy are whole sentences.
+type UnsafePolicy struct {
+	Problem, Remedy string
+	AwaitsVersion   bool // the remedy needs a higher cluster version
 }
 
 // AuditPolicies returns the result of checking each session policy, which is the field Policies of AuditSessions("").
@@ -80,7 +91,20 @@ func (m *Machine) auditSessions(user string, earlier SessionAudit) SessionAudit 
 			}
 		}
 	}
-	return SessionAudit{audits, gaps, size, current}
+	return SessionAudit{audits, gaps, size, unsafePolicies(&store), current}
+}
+
+func unsafePolicies(store *detect.Store) (all []UnsafePolicy) {
+	for _, rule := range store.Rules.All() {
+		for _, issue := range store.UnsafePolicies(rule) {
+			if !issue.Accepted {
+				problem := issue.Problem()
+				sentence := strings.ToUpper(problem[:1]) + problem[1:] + "."
+				all = append(all, UnsafePolicy{sentence, issue.Remedy(detect.Inline), issue.AwaitsVersion})
+			}
+		}
+	}
+	return all
 }
 
 func (m *Machine) gatherAudits() (audits []PolicyAudit, store detect.Store) {

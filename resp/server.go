@@ -51,6 +51,7 @@ type Server struct {
 	placement  placement
 	askedNames askedNames
 	start      startParameters
+	reviewed   reviewCache
 	reports    clientReports            // at a node, the named clients that its agents have reported
 	renamed    chan struct{}            // wakes an agent's reportClients when the named clients change
 	silences   atomic.Pointer[silences] // at a node, the agents that have fallen silent: see WatchAgents

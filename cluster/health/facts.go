@@ -7,6 +7,7 @@
 //	verdict.go   the overall level and summary
 //	findings.go  every cause, its threshold, text and order; findings_*.go cover backups, the network, slowness,
 //	             the set-up, ACLs and agents
+//	upgrade*.go  until when a rollback works, and what is left to do after an upgrade
 //
 // A new finding needs a fact in facts.go, and a Cause and a check in findings.go.
 package health
@@ -27,6 +28,7 @@ type Facts struct {
 	Disputed   bool          // the nodes' keyspaces differ, and no majority agrees on one
 	LogAhead   time.Duration // how far the log's clock is ahead of the voters' clocks
 	HeldBackBy []string      // ids of the members that allow no higher cluster version, although Self supports one
+	Versions   Versions
 	Memory     Memory
 
 	MemoryShares []MemoryShare // what uses the memory, largest first; may be empty unless Memory.IsTight
@@ -56,6 +58,7 @@ type Member struct {
 // Report holds the health facts that only a node itself knows. Nodes exchange it as JSON, so fields can be added but
 // not renamed.
 type Report struct {
+	Release            string // the node's release number; "" from release 0.5.0 and earlier
 	Uptime             time.Duration
 	Stopping           bool
 	Quarantined        bool   // the node's keyspace has diverged; after a restart only the node itself knows that
@@ -72,6 +75,7 @@ type Report struct {
 	Ignored       []string // one sentence for each configured setting that has no effect
 	Backups       *Backups // state of the scheduled backups; nil if the node has no schedule
 	Refusals      []Refusal
+	ACL           ACLReview
 	// ThrottlesHandshakes means that the node has delayed or refused the TLS handshake of a client within
 	// ThrottlingTime.
 	ThrottlesHandshakes bool
@@ -188,6 +192,9 @@ type Sessions struct {
 	LastReadEvicted  time.Time // when ANONYMOUS evict last removed a session that may have been read; zero if it never did
 	Policies         []SessionPolicy
 	LacksUnread      bool // the cluster version is too low for ANONYMOUS unread
+
+	Unsafe            []UnsafePolicy
+	LastOldPHPHandler time.Time // when the PHP session handler of release 0.5.0 last saved a session; zero if that is unknown
 }
 
 // SessionPolicy describes the session policies of one prefix, as far as they decide what takes memory.

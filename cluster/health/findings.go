@@ -63,6 +63,10 @@ const (
 	CertificateUnfit    Cause = "certificate_unfit"
 	AddressShared       Cause = "address_shared"
 	HeldBack            Cause = "version_held_back"
+	ACLFileDiffers      Cause = "acl_file_differs"
+	UnsafeRule          Cause = "acl_rule_unsafe"
+	PolicyUnsafe        Cause = "policy_unsafe"
+	OutdatedRecipe      Cause = "recipe_outdated"
 	CommandsRefused     Cause = "commands_refused"
 	HandshakesThrottled Cause = "handshakes_throttled"
 	MaxClientsReached   Cause = "maxclients_reached"
@@ -114,7 +118,7 @@ func (f *Facts) findings() []Finding {
 	e.checkBackups()
 	e.checkSessions()
 	e.checkSettings()
-	e.checkVersion()
+	e.checkUpgrade()
 	e.checkRefusals()
 	return append(e.criticals, e.warnings...)
 }
@@ -357,14 +361,5 @@ func (e *examination) compare(flags func(Member) map[string]string, show func(va
 			e.warn(SettingsDiffer, "", "Give all nodes the same value, and restart them one at a time.",
 				"The nodes differ in --%s: %s.", name, strings.Join(holders[name], ", "))
 		}
-	}
-}
-
-// checkVersion warns if the cluster version has been held back for more than holdBackTime. The uptime of this node
-// serves as the duration: the version never falls, so if it is too low now, it has been since this node started.
-func (e *examination) checkVersion() {
-	if self, _ := e.Member(e.Self); len(e.HeldBackBy) > 0 && self.Uptime > holdBackTime {
-		e.warn(HeldBack, "", "Once no rollback is wanted, finish the upgrade and drop --max-cluster-version.",
-			"The cluster version has been held back for over a day, by %s.", strings.Join(e.HeldBackBy, ", "))
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"holdfast/internal/release"
 )
 
 // Agent is what a node knows about one of its agents. It has at most one of the states that status.AgentState explains.
@@ -126,20 +128,22 @@ func (e *examination) checkMaxClients(m Member) {
 	}
 }
 
-// AgentHints names the agents that run another release than their node, and those that are gone. Neither is a finding,
-// because releases differ in every upgrade, and hosts are removed on purpose.
+// otherRelease says in a sentence that the group runs the release of a key of Agents.Releases.
+func (g AgentGroup) otherRelease(name string) string {
+	if name == otherReleases {
+		name = "various others"
+	}
+	return g.subject("runs another release than its node", "run another release than their nodes") + ": " + release.Name(name) + "."
+}
+
+// AgentHints names the agents that run another release than their node, except the older ones that Upgrade lists, and
+// those that are gone. Neither is a finding, because releases differ in every upgrade, and hosts are removed on purpose.
 func (f *Facts) AgentHints() (hints []string) {
 	fleet := f.fleet()
-	for _, release := range slices.Sorted(maps.Keys(fleet.Releases)) {
-		name := release
-		switch release {
-		case "":
-			name = "0.5.0 or earlier"
-		case otherReleases:
-			name = "various others"
+	for _, name := range slices.Sorted(maps.Keys(fleet.Releases)) {
+		if !release.Older(name, f.newestRelease()) {
+			hints = append(hints, fleet.Releases[name].otherRelease(name))
 		}
-		subject := fleet.Releases[release].subject("runs another release than its node", "run another release than their nodes")
-		hints = append(hints, subject+": "+name+".")
 	}
 	if fleet.Gone.Count > 0 {
 		hints = append(hints, fleet.Gone.subject("has", "have")+" been silent for over ten minutes, as after the removal of a host.")

@@ -26,7 +26,10 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 		r.Stopping = r.Stopping || server.Leaving()
 		maps.Copy(r.Settings, shared)
 		r.Secrets = map[string]string{"requirepass": fingerprint(node.Membership().ClusterID, s.Requirepass)}
-		r.Announce = s.Announce
+		r.Release, r.Announce = version, s.Announce
+		if cluster := node.Membership(); !cluster.Loading && !cluster.Replaying && !cluster.LeftBehind { // else the users may be outdated
+			r.ACL = health.ACLReview(server.ReviewUsers())
+		}
 		r.Load = recentLoad(server)
 		if secure != nil {
 			r.Certificates = append(r.Certificates, secure().Certificates...)

@@ -133,14 +133,30 @@ func (e *Evidence) checkStore(store *Store, planned []Application, found []strin
 		if rule.User != "" && rule.App == rule.Prefix && isSampled && isIdle {
 			all = append(all, Issue{Code: IdlePolicy, Prefix: rule.Prefix})
 		}
-		if !strings.EqualFold(store.valueAt(rule.Prefix, "anonymous"), "evict") || !isSampled && !strings.HasPrefix(prefix, rule.Prefix) {
-			continue
+		if isSampled || strings.HasPrefix(prefix, rule.Prefix) {
+			all = append(all, store.UnsafePolicies(rule)...)
 		}
-		evicts := Issue{Code: EvictsAll, Prefix: rule.Prefix, Path: strconv.Itoa(versionUnread), Other: strconv.Itoa(session.YoungMillis / 60_000)}
-		if store.runs(versionUnread) {
-			evicts.Fix = Command{"POLICY", "SET", rule.Prefix, "ANONYMOUS", "unread"}
+	}
+	return all
+}
+
+// UnsafePolicies returns the issues of a rule's own policies that earlier releases have set or advised, and that can harm
+// users whatever the sessions look like.
+func (s *Store) UnsafePolicies(rule *session.Rule) (all []Issue) {
+	if strings.EqualFold(s.valueAt(rule.Prefix, "anonymous"), "evict") {
+		all = append(all, Issue{Code: EvictsAll, Other: strconv.Itoa(session.YoungMillis / 60_000), AwaitsVersion: !s.runs(versionUnread),
+			Fix: Command{"POLICY", "SET", rule.Prefix, "ANONYMOUS", "unread"}})
+	}
+	if rule.FenceAll && rule.User == "" && rule.Shape.String() == "" && s.valueAt(rule.Prefix, "fence") != "" {
+		all = append(all, Issue{Code: UnshapedFence})
+	}
+	accepted := s.valueAt(rule.Prefix, "accept")
+	for i := range all {
+		issue := &all[i]
+		issue.Prefix, issue.Accepted = rule.Prefix, slices.Contains(strings.Split(accepted, ","), issue.Name)
+		if s.runs(versionEnvelopes) && !s.Hidden {
+			issue.Accept = Command{"POLICY", "SET", rule.Prefix, "ACCEPT", strings.TrimPrefix(accepted+","+issue.Name, ",")}
 		}
-		all = append(all, evicts)
 	}
 	return all
 }

@@ -44,6 +44,8 @@ type Issue struct {
 	Fix      Command // a command that ends it, which is for the operator to decide; or nil
 	Accept   Command // the command by which the operator accepts it; or nil
 
+	AwaitsVersion bool // Fix is refused until the cluster version has risen
+
 	label string // its name in the policy ACCEPT, if that is not the code's
 	scope string // the option that limits holdfast sessions detect to the prefix, for a shell; or ""
 }
@@ -62,6 +64,9 @@ func (i Issue) Problem() string { return i.fill(i.problem) }
 // Remedy says in whole sentences what the operator can do, or is "". run ends the sentence that gives Fix.
 func (i Issue) Remedy(run func(Command) string) string {
 	text := i.fill(i.remedy)
+	if i.AwaitsVersion {
+		text = "Finish the upgrade first. " + text
+	}
 	if i.Fix != nil {
 		text += " " + i.fix + ", " + run(i.Fix)
 	}
@@ -200,7 +205,7 @@ var (
 	Trial           = &Code{Name: "trial", effect: objects, problem: "a trial is running, which drops no late write", remedy: "The preset without OBSERVE ends it."}
 	FenceOff        = &Code{Name: "fence-off", effect: objects, problem: "the policy in force has FENCE off, so a slow request can undo a logout"}
 	DeletesAtLogout = &Code{Name: "deletes-at-logout", problem: "the policy in force deletes what a logout leaves in the session, which marks make unnecessary"}
-	OldCluster      = &Code{Name: "old-cluster", effect: withdraws, problem: "these policies need cluster version {other}", remedy: "Finish the upgrade, and run this again."}
+	OldCluster      = &Code{Name: "old-cluster", effect: withdraws, problem: "these policies need cluster version {other}", remedy: "Run this again after holdfast upgrade finish."}
 	OtherPath       = &Code{Name: "other-path", effect: doubts, isAnswered: true, problem: "the policy in force has found users in another place, whom the new one might miss",
 		remedy: logIn}
 	ReplacesShape = &Code{Name: "replaces-shape", effect: withdraws, problem: "the policy in force has another SHAPE, whose sessions would lose their protection"}
@@ -225,8 +230,11 @@ var (
 	IdlePolicy     = &Code{Name: "idle-policy", problem: "the policy in force for the prefix {prefix} matches no sampled session"}
 	EvictsAll      = &Code{Name: "evicts-all", problem: "the prefix {prefix} has ANONYMOUS evict. When memory is full, that also removes sessions " +
 		"which browsers have come back to, so it empties carts, and logs out people whose login the policy cannot see", fix: "To evict only sessions that were never read",
-		remedy: "Only a crawler that keeps its cookie needs it. ANONYMOUS unread needs cluster version {path}. If memory is full, " +
-			"wait until {other} minutes after that upgrade, so that enough of a crawler's sessions are known to be unread."}
+		remedy: "Only a crawler that keeps its cookie needs it. If memory is full, change it no earlier than {other} minutes after the " +
+			"cluster version has risen, so that enough of a crawler's sessions are known to be unread."}
+	UnshapedFence = &Code{Name: "unshaped-fence", problem: "the prefix {prefix} has a FENCE with the option all but no SHAPE, so it can drop writes " +
+		"to other records under the prefix, such as an identity provider's logout",
+		remedy: "Add a SHAPE that fits only the session ids: see docs/reference/sessions.md#session-setuser."}
 )
 
 // LoginRemedy says in whole sentences what an operator can do if a rule's fence drops real logins.

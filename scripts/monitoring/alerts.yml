@@ -239,6 +239,14 @@ groups:
           summary: "The cluster version of {{ $labels.job }} has been held back for over a day."
           runbook: docs/operate/upgrade.md#hold-back-and-rollback
 
+      - alert: HoldfastStepLeft
+        expr: max by (job, namespace, cause) (holdfast_health{cause=~"acl_file_differs|acl_rule_unsafe|policy_unsafe|recipe_outdated"})
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "An ACL file, rule, policy or recipe of {{ $labels.job }} needs a change ({{ $labels.cause }}); holdfast upgrade names it."
+          runbook: docs/operate/upgrade.md#what-is-left-to-do
+
       - alert: HoldfastSessionsEvicted
         expr: max by (job, namespace) (holdfast_health{cause="sessions_evicted"})
         labels: {severity: warning}

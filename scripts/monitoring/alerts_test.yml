@@ -322,6 +322,18 @@ tests:
           - exp_labels: {job: holdfast, namespace: ns, severity: warning}
             exp_annotations: {summary: "The cluster version of holdfast has been held back for over a day.", runbook: "docs/operate/upgrade.md#hold-back-and-rollback"}
 
+  - name: StepLeft
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_health{job="holdfast", namespace="ns", instance="a", level="warning", cause="policy_unsafe"}', values: '_x11 1x80'}
+    alert_rule_test:
+      - {alertname: HoldfastStepLeft, eval_time: 60m, exp_alerts: []}
+      - alertname: HoldfastStepLeft
+        eval_time: 80m
+        exp_alerts:
+          - exp_labels: {job: holdfast, namespace: ns, severity: warning, cause: policy_unsafe}
+            exp_annotations: {summary: "An ACL file, rule, policy or recipe of holdfast needs a change (policy_unsafe); holdfast upgrade names it.", runbook: "docs/operate/upgrade.md#what-is-left-to-do"}
+
   - name: SessionsEvicted
     interval: 1m
     input_series:

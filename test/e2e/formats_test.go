@@ -45,7 +45,7 @@ func (f fixture) path(suffix string) string {
 }
 
 // The data directory of every release opens with the content that the release served, and keeps it
-// through a snapshot and a restart. The first release's --log-store is accepted as a flag, as a
+// through a snapshot, a restart and the rise of the cluster version. The first release's --log-store is accepted as a flag, as a
 // variable and in the settings file.
 func TestDataFormats(t *testing.T) {
 	t.Parallel()
@@ -73,6 +73,9 @@ func TestDataFormats(t *testing.T) {
 			for i, more := range [][]string{{"--log-store", f.logStore}, {"--config", settings}} {
 				n.Flags = append(flags, more...)
 				conn := startSingleNode(t, c)
+				if i > 0 {
+					finishUpgrade(t, c)
+				}
 				wantLines(t, fmt.Sprintf("start %d", i+1), f.content(t, conn), strings.Split(strings.TrimSpace(string(want)), "\n"))
 				wait.For(t, func() error { // refused while the node takes a snapshot of its own
 					_, err := conn.Do("SAVE")

@@ -21,6 +21,13 @@ func recordedVersion(t *testing.T, n *harness.Node) uint64 {
 	return id.ClusterVersion
 }
 
+// finishUpgrade ends the rollback window, as soon as the nodes have found each other.
+func finishUpgrade(t *testing.T, c *harness.Cluster) {
+	t.Helper()
+	awaitAnswer(t, c.Nodes[0], "upgrade finish", 0, "is in force")
+	waitForLatestVersion(t, c)
+}
+
 func waitForLatestVersion(t *testing.T, c *harness.Cluster) {
 	t.Helper()
 	for _, n := range c.Nodes {

@@ -43,7 +43,7 @@ func TestUpgradeWhileCrawlerFillsMemory(t *testing.T) {
 			s.check(s.Start())
 		})
 	}
-	s.duringLogins(func() { waitForLatestVersion(t, s.Cluster) })
+	s.duringLogins(func() { finishUpgrade(t, s.Cluster) })
 	s.addUnseenLogin()
 	s.duringLogins(s.narrowPolicy)
 	s.hasPolicy("anonymous unread")

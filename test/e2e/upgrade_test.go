@@ -76,7 +76,7 @@ func testRollingUpgrade(t *testing.T, old release) {
 		u.replace(n, suite.Binary, i%2 == 0)
 		u.everyNodeLeads()
 	}
-	waitForLatestVersion(t, u.Cluster)
+	finishUpgrade(t, u.Cluster)
 	if old.version < storage.LatestVersion {
 		u.wantLockedOut(old)
 	}
@@ -99,8 +99,9 @@ func (u *upgrade) wantLockedOut(old release) {
 	u.everyNodeLeads()
 }
 
-// While the cluster version is held back, the previous release can take over again: from the new
-// one's log, from its snapshot, and from a directory that the new one has created.
+// During the rollback window, the previous release can take over again: from the new one's log with a hold in it, from
+// its snapshot, and from a directory that the new one has created. It deletes the record of the upgrade, so that the next
+// attempt gets a whole window.
 func TestRollingDowngrade(t *testing.T) {
 	fromReleases(t, append(olderReleases, lastRelease), testRollingDowngrade)
 }
@@ -108,8 +109,8 @@ func TestRollingDowngrade(t *testing.T) {
 func testRollingDowngrade(t *testing.T, old release) {
 	u := startReleased(t, old)
 	for i, n := range u.Nodes {
-		n.Env = []string{fmt.Sprint("HOLDFAST_MAX_CLUSTER_VERSION=", old.version)}
 		u.replace(n, suite.Binary, i%2 == 1)
+		awaitAnswer(t, n, "upgrade hold 3d", 0, "A rollback works until")
 	}
 	u.stop(u.Nodes[2])
 	u.check(u.Nodes[2].Wipe())
@@ -118,8 +119,12 @@ func testRollingDowngrade(t *testing.T, old release) {
 	_, err := u.Nodes[1].Do("SAVE")
 	u.check(err)
 	for i, n := range u.Nodes {
-		n.Env = nil
+		disk := storage.Config{Dir: n.Dir, FS: storage.SystemFS{}}
+		wait.Until(t, "the record of the upgrade", func() bool { return storage.LoadUpgrade(disk).At != 0 })
 		u.replace(n, old.binary(t), i%2 == 0)
+		if left := storage.LoadUpgrade(disk); left.At != 0 {
+			t.Errorf("the earlier release has kept %+v", left)
+		}
 		u.everyNodeLeads()
 	}
 	u.finish()

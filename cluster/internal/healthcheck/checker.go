@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -121,6 +122,7 @@ func (c *Checker) Health(ctx context.Context) *health.Facts {
 	s := c.Status()
 	f := c.KnownFacts(&s)
 	c.describeKeyspace(f, &s)
+	c.describeUpgrade(f, &s)
 	f.WriteError = errorText(writeErr)
 	f.Waiting = c.Bootstrap.String()
 	if old := c.Dir.Superseded; old != nil && (strings.HasPrefix(old.Reason, member.OldCopy) || strings.HasPrefix(old.Reason, member.Outdated)) {
@@ -134,7 +136,7 @@ func (c *Checker) Health(ctx context.Context) *health.Facts {
 		}
 		m.Diverged = m.Diverged || m.Quarantined
 	}
-	f.Hints = append(f.Hints, f.AgentHints()...)
+	f.Hints = slices.Concat(f.UpgradeHints(), f.Hints, f.AgentHints())
 	return f
 }
 

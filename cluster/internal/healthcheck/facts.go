@@ -55,8 +55,7 @@ func (c *Checker) describeSelf(m *health.Member, leader string) {
 	}
 }
 
-// describeKeyspace adds the facts that come from this node's copy of the keyspace: memory, sessions, the log's clock
-// and the cluster version.
+// describeKeyspace adds the facts that come from this node's copy of the keyspace: memory, sessions and the log's clock.
 func (c *Checker) describeKeyspace(f *health.Facts, s *status.Status) {
 	f.LogAhead = s.LogAhead
 	f.Hints = c.Machine.AuditTouches()
@@ -86,10 +85,8 @@ func (c *Checker) describeKeyspace(f *health.Facts, s *status.Status) {
 	for _, gap := range audit.Gaps {
 		f.Sessions.Gaps = append(f.Sessions.Gaps, health.Gap{Problem: gap.String(), Remedy: gap.Remedy})
 	}
-	for _, m := range s.Members {
-		if m.Reachable && s.Version < fsm.LatestVersion && m.Allows <= s.Version {
-			f.HeldBackBy = append(f.HeldBackBy, m.ID)
-		}
+	for _, issue := range audit.Unsafe {
+		f.Sessions.Unsafe = append(f.Sessions.Unsafe, health.UnsafePolicy(issue))
 	}
 }
 

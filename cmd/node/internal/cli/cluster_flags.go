@@ -30,6 +30,8 @@ type ClusterFlags struct {
 	sources  map[string]source // where each flag of the subcommand got its value, by flag name
 	local    localProcess
 	used     []portkind.Port // the ports that Run probes if the subcommand fails: see WillUse
+	release  string          // the release of this binary, which Run sets
+	isWarned bool            // CompareRelease has printed its warning
 }
 
 const (

@@ -28,8 +28,12 @@ func (r *ClusterFlags) WillUse(server keycopy.Server) { r.used = ClientPorts(ser
 // Run runs the subcommand that kong has parsed. If a tool fails because of a wrong kind of port or wrong TLS settings,
 // the returned error says so.
 func Run(ctx *kong.Context) error {
+	r := clusterFlagsOf(ctx)
+	if r != nil {
+		r.release = strings.TrimPrefix(ctx.Model.Vars()["version"], "holdfast ")
+	}
 	err := ctx.Run()
-	if r := clusterFlagsOf(ctx); r != nil && err != nil {
+	if r != nil && err != nil {
 		return portkind.Explain(context.Background(), explainTLS(err), r.used...)
 	}
 	return err

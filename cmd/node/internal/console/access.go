@@ -16,6 +16,7 @@ import (
 	"holdfast/fsm"
 	"holdfast/internal/audit"
 	"holdfast/internal/errcode"
+	"holdfast/internal/release"
 )
 
 // checkOrigin refuses requests that a foreign web page can make a browser send. own is the console's URL, and names are
@@ -98,6 +99,7 @@ func authenticated(h handler) handler {
 			return nil, err
 		}
 		r.console.Authorized(r.Request)
+		r.w.Header().Set(release.Header, r.console.Version)
 		return h(r)
 	}
 }

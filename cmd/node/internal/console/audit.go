@@ -27,6 +27,8 @@ var auditedRoutes = map[string]auditRule{
 	"POST /api/v1/policies/preset":  {parameters: []string{"name", "prefix", "path", "guest", "shape"}},
 	"POST /api/v1/cluster/leader":   {parameters: []string{"id"}},
 	"POST /api/v1/cluster/forget":   {parameters: []string{"id"}},
+	"POST /api/v1/upgrade/finish":   {},
+	"POST /api/v1/upgrade/hold":     {parameters: []string{"for"}},
 	"POST /api/v1/debug":            {},
 	"POST /api/v1/backup":           {},
 	"POST /api/v1/backups":          {parameters: []string{"takeOver"}},

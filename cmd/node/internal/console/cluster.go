@@ -94,9 +94,10 @@ func describeCluster(r *request) (any, error) {
 	if record := r.console.migration(); record.Phase != "" {
 		migration = &record
 	}
+	hints := append(r.console.olderToolHints(r.Request), facts.Hints...)
 	return object{"at": time.Now().UnixMilli(), "health": facts.Judge(), "failuresTolerated": facts.FailuresTolerated(),
-		"members": members, "events": events, "traffic": traffic, "hints": facts.Hints, "checked": facts.Sessions.Checked,
-		"migration": migration, "copy": r.console.isCopy()}, nil
+		"members": members, "events": events, "traffic": traffic, "hints": hints, "checked": facts.Sessions.Checked,
+		"upgrade": facts.Upgrade(), "migration": migration, "copy": r.console.isCopy()}, nil
 }
 
 func (c *Console) migration() status.Migration {

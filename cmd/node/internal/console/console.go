@@ -122,6 +122,8 @@ func (c *Console) routes() {
 		"POST /api/v1/policies/preset":  ifAuthoritative(setPreset),
 		"POST /api/v1/cluster/leader":   moveLeader,
 		"POST /api/v1/cluster/forget":   forgetMember,
+		"POST /api/v1/upgrade/finish":   finishUpgrade,
+		"POST /api/v1/upgrade/hold":     holdUpgrade,
 		"POST /api/v1/debug":            collectDebug,
 		"POST /api/v1/backup":           sendBackup,
 		"GET /api/v1/backups":           withSchedule("info", showBackups),

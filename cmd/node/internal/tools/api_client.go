@@ -14,7 +14,9 @@ import (
 	"time"
 
 	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/portkind"
+	"holdfast/internal/release"
 )
 
 // nodeAPI is a client of a node's HTTP API (docs/reference/api.md), with its flags. Subcommands embed it. The flags
@@ -28,6 +30,8 @@ type nodeAPI struct {
 	// givesVerdict is set by subcommands whose exit status scripts act on. They never fall back from the default
 	// address to the cluster of "holdfast local".
 	givesVerdict bool
+
+	minRelease string // if set, nodes of an earlier release among --nodes are skipped
 
 	// nodes caches the resolved --nodes, because resolving reads files that may be pipes. It is nil before the flag is
 	// resolved, and stays nil if --http is used instead.
@@ -101,7 +105,13 @@ func (a *nodeAPI) find(ctx context.Context) (*endpoint, error) {
 		}
 		a.nodes = &nodes
 	}
-	return firstAnswer(ctx, a.nodes.Server(), findEndpoint)
+	return firstAnswer(ctx, a.nodes.Server(), func(ctx context.Context, node keycopy.Server) (*endpoint, error) {
+		at, err := findEndpoint(ctx, node)
+		if err == nil && release.Older(at.release, a.minRelease) {
+			return nil, fmt.Errorf("%s runs release %s, and this command needs a node of %s or later", node.URLs[0].Address, terminalSafe(at.release), a.minRelease)
+		}
+		return at, err
+	})
 }
 
 // post sends an action to a node's API, at most once, and decodes the JSON response into answer. It first verifies that
@@ -134,6 +144,7 @@ func (a *nodeAPI) call(ctx context.Context, method, route string, form url.Value
 		return err
 	}
 	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	request.Header.Set(release.Header, a.Release())
 	if a.at.user != "" || a.at.password != "" {
 		request.SetBasicAuth(cmp.Or(a.at.user, "default"), a.at.password)
 	}
@@ -144,6 +155,7 @@ func (a *nodeAPI) call(ctx context.Context, method, route string, form url.Value
 		return noResponseError(ctx, target, err)
 	}
 	defer response.Body.Close()
+	a.CompareRelease(response.Header.Get(release.Header))
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes))
 	if err != nil {
 		return fmt.Errorf("read the answer of %s: %w", target.Host, err)

@@ -24,6 +24,7 @@ type endpoint struct {
 	base           url.URL     // root URL of the routes; its path is any prefix that a proxy requires
 	tls            *tls.Config // forces HTTPS if set; if nil, the scheme of base decides
 	user, password string
+	release        string // the node's release; "" unless findEndpoint has found it
 }
 
 func (e *endpoint) url(route string) url.URL {
@@ -103,7 +104,7 @@ func findEndpoint(ctx context.Context, node keycopy.Server) (*endpoint, error) {
 	if err != nil {
 		return nil, explainLogin(err)
 	}
-	at := &endpoint{tls: node.TLS.Clone(), user: client.User, password: client.Password}
+	at := &endpoint{tls: node.TLS.Clone(), user: client.User, password: client.Password, release: info.fields["holdfast_version"]}
 	address, err := info.httpAddress(client.Address)
 	if err != nil {
 		return nil, fmt.Errorf("%s %w", client.Address, err)

@@ -14,6 +14,7 @@ import (
 	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/local"
+	"holdfast/internal/infotext"
 )
 
 // servers returns the servers that a tool connects to. flag names the tool's own address flag, such as "to", and urls
@@ -34,7 +35,29 @@ func servers(clusterFlags *cli.ClusterFlags, flag string, urls []string) (keycop
 		nodes, err = clusterFlags.Resolve()
 	}
 	clusterFlags.WillUse(nodes.Server())
+	if err == nil {
+		compareRelease(clusterFlags, nodes.Server())
+	}
 	return nodes.Server(), err
+}
+
+// compareRelease warns if this tool is older than the cluster. It ignores failures, which the tool itself will report.
+func compareRelease(clusterFlags *cli.ClusterFlags, cluster keycopy.Server) {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*hedgeDelay)
+	defer cancel()
+	ofNode, _ := firstAnswer(ctx, cluster, func(ctx context.Context, node keycopy.Server) (string, error) {
+		conn, err := node.Connect(ctx)
+		if cli.IsLoginRefusal(err) {
+			return "", nil // every node would log the same failure
+		}
+		if err != nil {
+			return "", err
+		}
+		defer conn.Close()
+		info, _ := redis.String(redis.DoContext(conn, ctx, "INFO", "server"))
+		return infotext.Field(info, "holdfast_version"), ctx.Err()
+	})
+	clusterFlags.CompareRelease(ofNode)
 }
 
 // defaultAddress returns the HOST:PORT in the default value of --to or --from.
@@ -91,7 +114,11 @@ func serversAt(clusterFlags *cli.ClusterFlags, flag string, urls []string) (serv
 		clusterFlags.WithoutTLS()
 	}
 	clusterFlags.WillUse(server)
-	return server, addClusterLogin(clusterFlags, server)
+	if err := addClusterLogin(clusterFlags, server); err != nil {
+		return server, err
+	}
+	compareRelease(clusterFlags, server)
+	return server, nil
 }
 
 // addClusterLogin fills the cluster's credentials into the URLs of server. A URL may name any Redis, so it first probes

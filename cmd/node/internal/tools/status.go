@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"text/tabwriter"
+
+	"holdfast/cluster/health"
 )
 
 // statusCommand is "holdfast status", which prints the cluster's health and members, like the web console's overview.
@@ -52,7 +54,8 @@ type clusterView struct {
 		Findings               []struct{ Level, Summary, Remedy string }
 	}
 	Hints             []string
-	Checked           string // what the coverage check of the session policies has read
+	Upgrade           *health.Upgrade // nil if the answering node is of release 0.5.0 or earlier
+	Checked           string          // what the coverage check of the session policies has read
 	Members           []memberView
 	FailuresTolerated int // how many more voters may fail; negative without a majority
 	raw               json.RawMessage

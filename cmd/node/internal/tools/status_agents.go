@@ -1,13 +1,13 @@
 package tools
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"holdfast/cluster/status"
+	"holdfast/internal/release"
 )
 
 // agentView is an agent in a member's report, which has an equal entry for each ACL user of that agent.
@@ -42,7 +42,7 @@ func agentReleases(members []memberView) string {
 		if a.State == "" {
 			counts["unknown release, at nodes that do not report it"]++
 		} else {
-			counts["release "+terminalSafe(cmp.Or(a.Release, "0.5.0 or earlier"))]++
+			counts["release "+terminalSafe(release.Name(a.Release))]++
 		}
 	}
 	if len(counts) == 0 {
@@ -53,9 +53,9 @@ func agentReleases(members []memberView) string {
 	slices.SortStableFunc(releases, func(a, b string) int { return counts[b] - counts[a] })
 	var parts []string
 	left := len(agents)
-	for _, release := range releases[:min(len(releases), maxReleases)] {
-		parts = append(parts, fmt.Sprintf("%d of %s", counts[release], release))
-		left -= counts[release]
+	for _, name := range releases[:min(len(releases), maxReleases)] {
+		parts = append(parts, fmt.Sprintf("%d of %s", counts[name], name))
+		left -= counts[name]
 	}
 	if left > 0 {
 		parts = append(parts, fmt.Sprintf("%d of further releases", left))

@@ -15,10 +15,11 @@ type Commands struct {
 	MayStop  mayStopCommand  `cmd:"" group:"operate" help:"Check whether writes can continue without a node; exit with status 1 if not."`
 	PreStop  preStopCommand  `cmd:"" group:"operate" help:"Keep a deleted Kubernetes pod running until its node may stop."`
 	Member   memberCommand   `cmd:"" group:"operate" help:"List or remove members, or transfer leadership."`
+	Upgrade  upgradeCommand  `cmd:"" group:"operate" help:"List what is left of an upgrade, finish it, or keep a rollback possible for longer."`
 	Import   importCommand   `cmd:"" group:"data" help:"Import keys from another store into a cluster."`
 	Migrate  migrateCommand  `cmd:"" group:"data" help:"Migrate an application from Redis to the cluster, or back, without downtime."`
 	Backup   backupCommand   `cmd:"" group:"data" help:"Write a consistent snapshot to an RDB file."`
 	Backups  backupsCommand  `cmd:"" group:"data" help:"List, trigger or verify the scheduled backups."`
-	Sessions sessionsCommand `cmd:"" group:"operate" help:"Find the session preset that fits a store's keys, or revoke a user's sessions."`
+	Sessions sessionsCommand `cmd:"" group:"operate" help:"Find the session preset that fits a store's keys, or list or revoke a user's sessions."`
 	Recover  recoverCommand  `cmd:"" group:"data" help:"Rebuild a cluster from a surviving node after the majority is permanently lost."`
 }
