@@ -259,13 +259,14 @@ func objectRefcountCommand(tx *Tx, args [][]byte) (Reply, error) {
 }
 
 func objectHelpCommand(tx *Tx, args [][]byte) (Reply, error) {
+	if !tx.since(ownHelp) {
+		return objectHelpV7(), nil
+	}
 	return helpReply(
 		"OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
-		"ENCODING <key>", "    Return the kind of internal representation used in order to store the value", "    associated with a <key>.",
-		"FREQ <key>", "    Return the access frequency index of the <key>. The returned integer is",
-		"    proportional to the logarithm of the recent access frequency of the key.",
-		"IDLETIME <key>", "    Return the idle time of the <key>, that is the approximated number of",
-		"    seconds elapsed since the last access to the key.",
-		"REFCOUNT <key>", "    Return the number of references of the value associated with the specified", "    <key>.",
-		"HELP", "    Prints this help."), nil
+		"ENCODING <key>", "    Names the encoding that Redis would choose on loading the value.", "    Holdfast's own layout in memory may differ.",
+		"FREQ <key>", "    Rates how often the key is used, from 0 to 255.", "    Fails without an LFU maxmemory-policy.",
+		"IDLETIME <key>", "    Tells for how many seconds the key has gone unused.", "    Needs an LRU maxmemory-policy: the LFU ones fail, and the others give 0.",
+		"REFCOUNT <key>", "    Returns 1 for any key that exists,", "    and nil for a missing one.",
+		"HELP", "    Lists the subcommands."), nil
 }

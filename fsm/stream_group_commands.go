@@ -198,14 +198,17 @@ func xgroupDelconsumerCommand(tx *Tx, args [][]byte) (Reply, error) {
 }
 
 func xgroupHelpCommand(tx *Tx, args [][]byte) (Reply, error) {
+	if !tx.since(ownHelp) {
+		return xgroupHelpV7(), nil
+	}
 	return helpReply(
 		"XGROUP <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
-		"CREATE <key> <groupname> <id|$> [option]", "    Create a new consumer group. Options are:",
-		"    * MKSTREAM", "      Create the empty stream if it does not exist.",
-		"    * ENTRIESREAD entries_read", "      Set the group's entries_read counter (internal use).",
-		"CREATECONSUMER <key> <groupname> <consumer>", "    Create a new consumer in the specified group.",
-		"DELCONSUMER <key> <groupname> <consumer>", "    Remove the specified consumer.",
-		"DESTROY <key> <groupname>", "    Remove the specified group.",
-		"SETID <key> <groupname> <id|$> [ENTRIESREAD entries_read]", "    Set the current group ID and entries_read counter.",
-		"HELP", "    Prints this help."), nil
+		"CREATE <key> <groupname> <id|$> [option]", "    Adds a group that will deliver the entries after the id; $ stands for the last one.",
+		"    * MKSTREAM", "      Treats a missing key as a stream without entries, and stores that.",
+		"    * ENTRIESREAD entries_read", "      Says how many entries the group has read, from which its lag follows.",
+		"CREATECONSUMER <key> <groupname> <consumer>", "    Registers a consumer name with the group ahead of its first read.",
+		"DELCONSUMER <key> <groupname> <consumer>", "    Drops the consumer, and returns how many pending entries went with it.",
+		"DESTROY <key> <groupname>", "    Drops the group, along with its consumers and pending entries.",
+		"SETID <key> <groupname> <id|$> [ENTRIESREAD entries_read]", "    Makes the group continue with the entries after the id.",
+		"HELP", "    Lists the subcommands."), nil
 }

@@ -213,10 +213,13 @@ func atMost(n int, count int64) int {
 }
 
 func xinfoHelpCommand(tx *Tx, args [][]byte) (Reply, error) {
+	if !tx.since(ownHelp) {
+		return xinfoHelpV7(), nil
+	}
 	return helpReply(
 		"XINFO <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
-		"CONSUMERS <key> <groupname>", "    Show consumers of <groupname>.",
-		"GROUPS <key>", "    Show the stream consumer groups.",
-		"STREAM <key> [FULL [COUNT <count>]", "    Show information about the stream.",
-		"HELP", "    Prints this help."), nil
+		"CONSUMERS <key> <groupname>", "    Shows the pending count and idle time of each consumer in the group.",
+		"GROUPS <key>", "    Shows each group's consumer count, pending count, position and lag.",
+		"STREAM <key> [FULL [COUNT <count>]", "    Shows the length, ids and outermost entries; FULL adds the entries and groups.",
+		"HELP", "    Lists the subcommands."), nil
 }

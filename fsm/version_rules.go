@@ -132,6 +132,7 @@ const (
 	slacklessEviction = Version8 // volatile-ttl orders sessions by last use if only a touch policy's slack separates their deadlines
 	atomicRevokes     = Version8 // a large revoke ends all its sessions in one entry: see session_revoked.go
 	orderedServing    = Version8 // nothing overtakes blocked clients that take several entries to serve: see servingBacklog
+	ownHelp           = Version8 // OBJECT, XGROUP and XINFO explain their subcommands in Holdfast's words
 
 	VersionEnvelopes  = Version8 // a policy's path can have the step @data, which puts the fencing token into a nested map
 	VersionShapeLists = Version8 // the policy SHAPE can have alternatives

@@ -283,6 +283,10 @@ func casesOfVersion8() []ruleCase {
 			return m.do(after)
 		}
 	}
+	storedHelp := func(command string) trial {
+		return replyTo("EVAL|local lines = redis.call('" + command + "','help') for i = 1, #lines do lines[i] = lines[i].ok end " +
+			`redis.call('set','k',redis.sha1hex(table.concat(lines,'\n')))|0;GET|k`)
+	}
 	return []ruleCase{
 		{"VersionUnread", replyTo("POLICY|SET|s|USER|@text|ANONYMOUS|unread"), "-ERR ANONYMOUS: the value is neither evict nor keep", "+OK"},
 		{"VersionUnread", admits(requestOf("POLICY|SET|s|ANONYMOUS|Unread")), "false", "true"},
@@ -322,6 +326,9 @@ func casesOfVersion8() []ruleCase {
 		{"VersionSessionHistory", admits(requestOf("SESSION|HISTORY|ann")), "false", "true"},
 		{"VersionSessionHistory", admits(Request{Calls: requestOf("FLUSHALL").Calls, Author: "admin"}), "false", "true"},
 		{"VersionClients", admits(Request{Calls: requestOf("EVAL|return 1|0").Calls, Client: "10.0.0.1:9"}), "false", "true"},
+		{"ownHelp", storedHelp("OBJECT"), "$40 b3f4c3ff37a2", "$40"},
+		{"ownHelp", storedHelp("XGROUP"), "$40 78abdc4c3149", "$40"},
+		{"ownHelp", storedHelp("XINFO"), "$40 dd8c49c535f5", "$40"},
 	}
 }
 
