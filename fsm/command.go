@@ -11,9 +11,9 @@ type Command struct {
 	Keys    KeySpec // the positions of the key arguments
 	Group   string  // "string", "generic", "server", "connection", ...: as in COMMAND DOCS
 	Since   string  // the Redis version that introduced the command, or notInRedis
-	Summary string  // one sentence, shown by COMMAND DOCS
+	Summary string  // one sentence in our own words, shown by COMMAND DOCS: see TestProseIsOurOwn
 	Syntax  string  // the arguments as on the Redis command page: "key value [NX | XX] [GET]"
-	Cost    string  // the complexity as on the Redis command page: "O(1)"
+	Cost    string  // the time complexity: "O(1)", "O(N) for N keys"
 
 	// KeyFlags are the flags of Redis's key specifications, with a comma between key ranges: "RO access, OW update".
 	// The default is "RW update" for a Write and "RO access" for other commands.

@@ -12,19 +12,20 @@ const (
 	areaSyntax = "<FROMMEMBER member | FROMLONLAT longitude latitude> <BYRADIUS radius <M | KM | FT | MI> | BYBOX width height <M | KM | FT | MI>> [ASC | DESC] [COUNT count [ANY]]"
 	withSyntax = " [WITHCOORD] [WITHDIST] [WITHHASH]"
 	unitSyntax = " radius <M | KM | FT | MI>" + withSyntax + " [COUNT count [ANY]] [ASC | DESC]"
-	searchCost = "O(N+log(M)) where N is the number of members in the cells of the map around the area, and M the size of the result"
+	searchCost = "O(N+M*log(M)) for N members in the cells around the area, and M sorted results"
 )
 
 var geoCommands = []Command{
 	{Name: "GEOADD", Arity: -5, Flags: Write | DenyOOM | Partial, Keys: firstKey, Group: "geo", Since: "3.2.0",
 		Summary: "Adds members with positions to a sorted set, or moves them.", Syntax: "key [NX | XX] [CH] longitude latitude member [longitude latitude member ...]",
-		Cost: "O(log(N)) for each member, where N is the number of members in the set", Run: geoaddCommand},
+		Cost: "O(M*log(N)) to add M members to N", Run: geoaddCommand},
 	{Name: "GEODIST", Arity: -4, Flags: ReadOnly | Partial, Keys: firstKey, Group: "geo", Since: "3.2.0",
-		Summary: "Returns the distance between two members.", Syntax: "key member1 member2 [M | KM | FT | MI]", Cost: "O(1)", Run: geodistCommand},
+		Summary: "Measures how far apart two members are along a great circle, in meters by default.",
+		Syntax:  "key member1 member2 [M | KM | FT | MI]", Cost: "O(1)", Run: geodistCommand},
 	{Name: "GEOHASH", Arity: -2, Flags: ReadOnly | Partial, Keys: firstKey, Group: "geo", Since: "3.2.0",
-		Summary: "Returns the positions of members as geohash strings.", Syntax: "key [member [member ...]]", Cost: "O(1) for each member", Run: geohashCommand},
+		Summary: "Encodes each member's position as a geohash of 11 characters.", Syntax: "key [member [member ...]]", Cost: "O(N) for N members", Run: geohashCommand},
 	{Name: "GEOPOS", Arity: -2, Flags: ReadOnly | Partial, Keys: firstKey, Group: "geo", Since: "3.2.0",
-		Summary: "Returns the longitudes and latitudes of members.", Syntax: "key [member [member ...]]", Cost: "O(1) for each member", Run: geoposCommand},
+		Summary: "Decodes each member's score into a longitude and a latitude.", Syntax: "key [member [member ...]]", Cost: "O(N) for N members", Run: geoposCommand},
 	{Name: "GEORADIUS", Arity: -6, Flags: Write | DenyOOM | Partial | LongValue, Keys: KeySpec{First: 1, Last: 1, Step: 1, Store: true, StoreFrom: 6}, KeyFlags: "RO access, OW update, OW update", Group: "geo", Since: "3.2.0",
 		Summary: "Finds the members around a position, and can store them.", Syntax: "key longitude latitude" + unitSyntax + " [STORE key | STOREDIST key]",
 		Cost: searchCost, Run: searchCommand(byPosition, ifAsked)},

@@ -8,14 +8,14 @@ import (
 
 var hyperloglogCommands = []Command{
 	{Name: "PFADD", Arity: -2, Flags: Write | DenyOOM | Fast, Keys: firstKey, KeyFlags: "RW insert", Group: "hyperloglog", Since: "2.8.9",
-		Summary: "Adds elements to a HyperLogLog, a cardinality estimator.", Syntax: "key [element [element ...]]",
-		Cost: "O(1) to add every element", Run: pfaddCommand},
+		Summary: "Records elements in a HyperLogLog, and returns 1 if that has changed it.", Syntax: "key [element [element ...]]",
+		Cost: "O(N) for N elements", Run: pfaddCommand},
 	{Name: "PFCOUNT", Arity: -2, Flags: ReadOnly | MayReplicate | ChecksReply, Keys: allKeys, KeyFlags: "RW access", Group: "hyperloglog", Since: "2.8.9",
 		Summary: "Estimates the cardinality of the union of one or more HyperLogLogs.", Syntax: "key [key ...]",
 		Cost: "O(1), or O(N) for N keys", Run: pfcountCommand, Touch: pfcountTouch},
 	{Name: "PFMERGE", Arity: -2, Flags: Write | DenyOOM, Keys: allKeys, KeyFlags: "RW access insert, RO access", Group: "hyperloglog", Since: "2.8.9",
 		Summary: "Merges HyperLogLogs into the first one.", Syntax: "destkey [sourcekey [sourcekey ...]]",
-		Cost: "O(N) to merge N HyperLogLogs", Run: pfmergeCommand},
+		Cost: "O(N) for N keys", Run: pfmergeCommand},
 }
 
 var (

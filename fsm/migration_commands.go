@@ -17,7 +17,7 @@ var migrationCommands = []Command{
 	{Name: "GETMIGRATION", Arity: 1, Flags: ReadOnly | Internal, Group: "server", Since: notInRedis,
 		Summary: "Returns the record of the migration.", Cost: "O(1)", Run: getMigrationCommand},
 	{Name: "GETSCRIPTS", Arity: 1, Flags: ReadOnly | Internal | LongReply, Group: "server", Since: notInRedis, Version: Version4,
-		Summary: "Returns the sources of the cached scripts.", Cost: "O(N) where N is their size", Run: getScriptsCommand},
+		Summary: "Returns the sources of the cached scripts.", Cost: "O(N) for N bytes of code", Run: getScriptsCommand},
 	{Name: "SETMIGRATION", Arity: 3, Flags: Write | Internal, Group: "server", Since: notInRedis,
 		Summary: "Replaces the record of the migration if it begins with some words, and returns it.", Syntax: "words record", Cost: "O(1)", Run: setMigrationCommand},
 }

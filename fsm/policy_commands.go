@@ -11,20 +11,20 @@ import (
 
 var policyCommands = []Command{
 	{Name: "POLICY", Arity: -2, Group: "server", Since: notInRedis,
-		Summary: "Manages key-prefix policies.", Cost: "Depends on subcommand.", Subcommands: []Command{
+		Summary: "Manages key-prefix policies.", Cost: "See each subcommand", Subcommands: []Command{
 			{Name: "DEL", Arity: -3, Flags: Write | Admin | NoScript | NoMulti, Group: "server", Since: notInRedis,
 				Summary: "Deletes the policies of a prefix, or some kinds of them.", Syntax: "prefix [kind ...]",
-				Cost: "O(N) where N is the number of policies", Run: policyDelCommand, OptionsVersion: policyDelVersion},
+				Cost: "O(N) for N policies", Run: policyDelCommand, OptionsVersion: policyDelVersion},
 			{Name: "LIST", Arity: 2, Flags: ReadOnly | Admin | NoScript, Group: "server", Since: notInRedis,
 				Summary: "Lists the prefix, the kind and the value of all policies.",
-				Cost:    "O(N) where N is the number of policies", Run: policyListCommand},
+				Cost:    "O(N) for N policies", Run: policyListCommand},
 			{Name: "SET", Arity: -5, Flags: Write | Admin | NoScript | NoMulti, Group: "server", Since: notInRedis,
 				Summary: "Sets policies for all keys that begin with a prefix. If several prefixes match, the longest one applies. TOUCH: a key may expire later than asked, by at most this percentage, so that fewer commands have to write; with ,local behind it, an agent or node answers a touch from the read before it. EVICT: at maxmemory, a key is evicted before all others (first), or never. ACCEPT: a comma-separated list of the issues of session detection that you have accepted, which affects no key. The other kinds concern sessions; an empty value deletes such a policy.",
 				Syntax:  "prefix <TOUCH percentage | EVICT class | ACCEPT issues | USER path | GUEST user | FIELD field | ENDED field | SHAPE shape | FENCE duration | MARK when | LIFETIME duration | IDLE duration | CAP count | PROBATION duration | ANONYMOUS action> [kind value ...]",
-				Cost:    "O(N) where N is the number of policies", Run: policySetCommand, OptionsVersion: policySetVersion},
+				Cost:    "O(N) for N policies", Run: policySetCommand, OptionsVersion: policySetVersion},
 			{Name: "TEST", use: managesKey, Arity: 3, Flags: ReadOnly | Fast, Keys: KeySpec{First: 2, Last: 2, Step: 1}, Group: "server", Since: notInRedis,
 				Summary: "Returns the policies that apply to a key, in the form of POLICY LIST.", Syntax: "key",
-				Cost: "O(log N) where N is the number of policies", Run: policyTestCommand},
+				Cost: "O(log N) for N policies", Run: policyTestCommand},
 		}},
 }
 

@@ -12,7 +12,7 @@ import (
 var grantCommands = []Command{
 	{Name: GrantName, Arity: -3, Flags: ReadOnly | Internal | Fast | NoTouch | SkipMonitor | SkipSlowlog, Keys: KeySpec{First: 2, Last: -1, Step: 1},
 		Group: "generic", Since: notInRedis, Summary: "Returns what decides the local touches of some keys.", Syntax: "rights key [key ...]",
-		Cost: "O(N) where N is the number of keys", Run: grantCommand},
+		Cost: "O(N) for N keys", Run: grantCommand},
 }
 
 // GrantName is the name of the internal command that returns a Grant for each of its keys. The keyspace ignores the

@@ -6,23 +6,27 @@ import (
 
 var scriptCommands = []Command{
 	{Name: "EVAL", Arity: -3, Flags: Write | NoScript | Stale | SkipMonitor | NoMandatoryKeys | LongReply, Keys: KeySpec{NumKeys: 2}, KeyFlags: "RW access update", Group: "scripting", Since: "2.6.0",
-		Summary: "Runs a Lua script.", Syntax: "script numkeys [key [key ...]] [arg [arg ...]]", Cost: "Depends on the script that is executed.", Run: evalCommand(false, false)},
+		Summary: "Runs a Lua script.",
+		Syntax:  "script numkeys [key [key ...]] [arg [arg ...]]", Cost: "That of the script, within the limits on its work", Run: evalCommand(false, false)},
 	{Name: "EVALSHA", Arity: -3, Flags: Write | NoScript | Stale | SkipMonitor | NoMandatoryKeys | LongReply, Keys: KeySpec{NumKeys: 2}, KeyFlags: "RW access update", Group: "scripting", Since: "2.6.0",
-		Summary: "Runs a cached Lua script by its SHA-1.", Syntax: "sha1 numkeys [key [key ...]] [arg [arg ...]]", Cost: "Depends on the script that is executed.", Run: evalCommand(true, false)},
+		Summary: "Runs a cached Lua script by its SHA-1.",
+		Syntax:  "sha1 numkeys [key [key ...]] [arg [arg ...]]", Cost: "That of the script, within the limits on its work", Run: evalCommand(true, false)},
 	{Name: "EVALSHA_RO", Arity: -3, Flags: ReadOnly | NoScript | Stale | SkipMonitor | NoMandatoryKeys, Keys: KeySpec{NumKeys: 2}, Group: "scripting", Since: "7.0.0",
-		Summary: "Runs a cached read-only Lua script by its SHA-1.", Syntax: "sha1 numkeys [key [key ...]] [arg [arg ...]]", Cost: "Depends on the script that is executed.", Run: evalCommand(true, true)},
+		Summary: "Runs a cached read-only Lua script by its SHA-1.",
+		Syntax:  "sha1 numkeys [key [key ...]] [arg [arg ...]]", Cost: "That of the script, within the limits on its work", Run: evalCommand(true, true)},
 	{Name: "EVAL_RO", Arity: -3, Flags: ReadOnly | NoScript | Stale | SkipMonitor | NoMandatoryKeys, Keys: KeySpec{NumKeys: 2}, Group: "scripting", Since: "7.0.0",
-		Summary: "Runs a read-only Lua script.", Syntax: "script numkeys [key [key ...]] [arg [arg ...]]", Cost: "Depends on the script that is executed.", Run: evalCommand(false, true)},
+		Summary: "Runs a read-only Lua script.",
+		Syntax:  "script numkeys [key [key ...]] [arg [arg ...]]", Cost: "That of the script, within the limits on its work", Run: evalCommand(false, true)},
 	{Name: "SCRIPT", Arity: -2, Group: "scripting", Since: "2.6.0",
-		Summary: "Manages the script cache.", Cost: "Depends on subcommand.", Subcommands: []Command{
+		Summary: "Manages the script cache.", Cost: "See each subcommand", Subcommands: []Command{
 			{Name: "EXISTS", Arity: -3, Flags: ReadOnly | NoScript, Group: "scripting", Since: "2.6.0",
-				Summary: "Checks which scripts are cached.", Syntax: "sha1 [sha1 ...]", Cost: "O(N) with N being the number of scripts to check", Run: scriptExistsCommand},
+				Summary: "Checks which scripts are cached.", Syntax: "sha1 [sha1 ...]", Cost: "O(N) for N digests", Run: scriptExistsCommand},
 			{Name: "FLUSH", Arity: -2, Flags: Write | NoScript, Group: "scripting", Since: "2.6.0",
-				Summary: "Empties the script cache on every node.", Syntax: "[ASYNC | SYNC]", Cost: "O(N) with N being the number of scripts in cache", Run: scriptFlushCommand},
+				Summary: "Empties the script cache on every node.", Syntax: "[ASYNC | SYNC]", Cost: "O(N) for N cached scripts", Run: scriptFlushCommand},
 			{Name: "KILL", Arity: 2, Flags: ReadOnly | NoScript | AllowBusy, Group: "scripting", Since: "2.6.0",
 				Summary: "Does nothing: scripts are bounded by deterministic limits.", Cost: "O(1)", Run: scriptKillCommand},
 			{Name: "LOAD", Arity: 3, Flags: Write | NoScript | Stale, Group: "scripting", Since: "2.6.0",
-				Summary: "Adds a script to the cache on every node.", Syntax: "script", Cost: "O(N) with N being the length in bytes of the script body.", Run: scriptLoadCommand},
+				Summary: "Adds a script to the cache on every node.", Syntax: "script", Cost: "O(N) for N bytes of code", Run: scriptLoadCommand},
 		}},
 }
 

@@ -8,7 +8,7 @@ import (
 // scriptOnlyCommands are the variants of PING, SELECT, PUBLISH and similar commands that scripts call. When a client
 // sends such a command, its connection in package resp answers it instead.
 var scriptOnlyCommands = []Command{
-	{Name: "ECHO", Arity: 2, Flags: ReadOnly | Internal | ScriptOnly, Group: "connection", Since: "1.0.0", Summary: "Returns the given string.", Cost: "O(1)",
+	{Name: "ECHO", Arity: 2, Flags: ReadOnly | Internal | ScriptOnly, Group: "connection", Since: "1.0.0", Summary: "Replies with its argument.", Cost: "O(1)",
 		Run: func(_ *Tx, args [][]byte) (Reply, error) { return Bulk(args[1]), nil }},
 	{Name: "PING", Arity: -1, Flags: ReadOnly | Internal | ScriptOnly, Group: "connection", Since: "1.0.0", Summary: "Returns PONG, or the given message.", Cost: "O(1)",
 		Run: func(_ *Tx, args [][]byte) (Reply, error) {
@@ -20,7 +20,8 @@ var scriptOnlyCommands = []Command{
 			}
 			return nil, ErrArity("ping")
 		}},
-	{Name: "PUBLISH", Arity: 3, Flags: MayReplicate | Internal | ScriptOnly, Group: "pubsub", Since: "2.0.0", Summary: "Publishes a message to a channel.", Cost: "O(1)", Run: publishCommand(false)},
+	{Name: "PUBLISH", Arity: 3, Flags: MayReplicate | Internal | ScriptOnly, Group: "pubsub", Since: "2.0.0",
+		Summary: "Has every node deliver a message to a channel's subscribers, and returns 0.", Cost: "O(1)", Run: publishCommand(false)},
 	{Name: "SELECT", Arity: 2, Flags: ReadOnly | Internal | ScriptOnly, Group: "connection", Since: "1.0.0", Summary: "Selects the database for the rest of the script.", Cost: "O(1)",
 		Run: func(tx *Tx, args [][]byte) (Reply, error) {
 			db, err := tx.databaseArg(args[1])
@@ -29,7 +30,8 @@ var scriptOnlyCommands = []Command{
 			}
 			return OK, err
 		}},
-	{Name: "SPUBLISH", Arity: 3, Flags: MayReplicate | Internal | ScriptOnly, Group: "pubsub", Since: "7.0.0", Summary: "Publishes a message to a shard channel.", Cost: "O(1)", Run: publishCommand(true)},
+	{Name: "SPUBLISH", Arity: 3, Flags: MayReplicate | Internal | ScriptOnly, Group: "pubsub", Since: "7.0.0",
+		Summary: "Has every node deliver a message to a shard channel's subscribers, and returns 0.", Cost: "O(1)", Run: publishCommand(true)},
 	{Name: "TIME", Arity: 1, Flags: ReadOnly | Internal | ScriptOnly, Group: "server", Since: "2.6.0", Summary: "Returns the time that the script runs at.", Cost: "O(1)",
 		Run: func(tx *Tx, _ [][]byte) (Reply, error) {
 			tx.supplement(elementWork)

@@ -5,17 +5,17 @@ var serverCommands = []Command{
 	// is in package resp.
 	{Name: "CONFIG", Arity: -4, Flags: Write | Admin | Internal, Group: "server", Since: "2.0.0",
 		Summary: "Stores settings of the cluster.", Syntax: "SET parameter value [parameter value ...] | REPLACE parameter old value",
-		Cost: "O(N) where N is the number of settings", Run: configCommand, OptionsVersion: configVersion},
+		Cost: "O(N) for N settings", Run: configCommand, OptionsVersion: configVersion},
 	{Name: "DBSIZE", Arity: 1, Flags: ReadOnly | Fast, Group: "server", Since: "1.0.0",
 		Summary: "Counts the keys of a database.", Cost: "O(1)", Run: dbsizeCommand},
 	{Name: "FLUSHALL", Arity: -1, Flags: Write | Dangerous, Group: "server", Since: "1.0.0",
-		Summary: "Deletes all keys of all databases.", Syntax: "[ASYNC | SYNC]", Cost: "O(1)", Run: flushallCommand},
+		Summary: "Empties every database.", Syntax: "[ASYNC | SYNC]", Cost: "O(1)", Run: flushallCommand},
 	{Name: "FLUSHDB", Arity: -1, Flags: Write | Dangerous, Group: "server", Since: "1.0.0",
-		Summary: "Deletes all keys of a database.", Syntax: "[ASYNC | SYNC]", Cost: "O(1)", Run: flushdbCommand},
+		Summary: "Empties the selected database.", Syntax: "[ASYNC | SYNC]", Cost: "O(1)", Run: flushdbCommand},
 	{Name: "USED", Arity: 2, Flags: Write | Internal, Group: "server", Since: notInRedis, Version: Version2,
-		Summary: "Records accesses to keys that a node has read.", Syntax: "hashes", Cost: "O(N) where N is the number of keys", Run: usedCommand},
+		Summary: "Records accesses to keys that a node has read.", Syntax: "hashes", Cost: "O(N) for N keys", Run: usedCommand},
 	{Name: "SWAPDB", Arity: 3, Flags: Write | Fast | Dangerous | LongValue, Group: "server", Since: "4.0.0",
-		Summary: "Swaps two databases.", Syntax: "index1 index2", Cost: "O(1)", Run: swapdbCommand},
+		Summary: "Exchanges the contents of two databases atomically, for all clients.", Syntax: "index1 index2", Cost: "O(1)", Run: swapdbCommand},
 }
 
 // configCommand handles the internal CONFIG, which stores settings. CONFIG REPLACE is a compare-and-set: it replies

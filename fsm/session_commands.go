@@ -11,7 +11,7 @@ import (
 
 const (
 	sessionScope = "[PREFIX prefix] [DB index]"
-	sessionsCost = "O(N) where N is the number of the user's sessions"
+	sessionsCost = "O(N) for a user with N sessions"
 )
 
 // foundKeys is the KeySpec of commands that find their keys in the session index. It makes connections send the
@@ -20,12 +20,12 @@ var foundKeys = KeySpec{Derived: true}
 
 var sessionCommands = []Command{
 	{Name: "SEEN", Arity: 2, Flags: Write | Internal, Group: "server", Since: notInRedis,
-		Summary: "Records reads of sessions that a node has answered.", Syntax: "hashes", Cost: "O(N) where N is the number of keys", Run: seenCommand},
+		Summary: "Records reads of sessions that a node has answered.", Syntax: "hashes", Cost: "O(N) for N keys", Run: seenCommand},
 	{Name: "SESSION", Arity: -2, Group: "server", Since: notInRedis,
-		Summary: "Finds and ends the sessions of users.", Cost: "Depends on subcommand.", Subcommands: []Command{
+		Summary: "Finds and ends the sessions of users.", Cost: "See each subcommand", Subcommands: []Command{
 			{Name: "CHECK", Arity: 2, Flags: ReadOnly | Admin | NoScript | NoMulti, Group: "server", Since: notInRedis,
 				Summary: "Verifies the session index against a scan of all keys, and returns the number of keys in it.",
-				Cost:    "O(N) where N is the number of keys", Run: sessionCheckCommand},
+				Cost:    "O(N) for N keys", Run: sessionCheckCommand},
 			{Name: "COUNT", use: managesKey, Arity: -3, Flags: ReadOnly | Partial | ChecksReply, Keys: foundKeys, Group: "server", Since: notInRedis,
 				Summary: "Counts a user's sessions.", Syntax: "user " + sessionScope, Cost: sessionsCost,
 				Run: sessionCountCommand, OptionsVersion: sessionQueryVersion},
@@ -34,12 +34,12 @@ var sessionCommands = []Command{
 				Cost:    "O(1)", Run: sessionDroppedCommand},
 			{Name: "EXPLAIN", use: managesKey, Arity: 3, Flags: ReadOnly | Partial, Keys: secondKey, Group: "server", Since: notInRedis, Version: Version4,
 				Summary: "Shows a key's policies, its user or why it has none, its limits, its fences, and how its sessions have ended.", Syntax: "key",
-				Cost: "O(N) where N is the size of the value", Run: sessionExplainCommand},
+				Cost: "O(N) for a value of N bytes", Run: sessionExplainCommand},
 			{Name: "HANDLE", use: managesKey, Arity: 3, Flags: ReadOnly | Fast, Keys: secondKey, Group: "server", Since: notInRedis,
 				Summary: "Returns the handle that stands for a key in SESSION LIST and SESSION REVOKE.", Syntax: "key", Cost: "O(1)", Run: sessionHandleCommand},
 			{Name: "HISTORY", use: managesKey, Arity: -3, Flags: ReadOnly | Partial | ChecksReply, Keys: foundKeys, Group: "server", Since: notInRedis,
 				Summary: "Lists a user's live sessions, and when and why the earlier ones have ended.", Version: VersionSessionHistory,
-				Syntax: "user [LIMIT count] " + sessionScope, Cost: "O(N+M) where N is the number of the user's sessions and M the size of the history",
+				Syntax: "user [LIMIT count] " + sessionScope, Cost: "O(N+M) for a user with N sessions and a history of size M",
 				Run: sessionHistoryCommand},
 			{Name: "LIST", use: managesKey, Arity: -3, Flags: ReadOnly | Partial | ChecksReply, Keys: foundKeys, Group: "server", Since: notInRedis,
 				Summary: "Lists a user's sessions: handle, login, last use and deadlines. LIMIT keeps only the latest logins.",
@@ -47,7 +47,7 @@ var sessionCommands = []Command{
 			{Name: "RESTORE", use: managesKey, Arity: -6, Flags: Write | DenyOOM | Dangerous | Partial | LongValue | NoScript, Keys: secondKey,
 				KeyFlags: "OW update", Group: "server", Since: notInRedis, Version: restoredSessions,
 				Summary: "Stores a key of a backup with what the session index knew of it, for holdfast import backup.",
-				Syntax:  "key unix-time-milliseconds value record [DUMP] [REPLACE] [DRYRUN]", Cost: "O(N) where N is the size of the value",
+				Syntax:  "key unix-time-milliseconds value record [DUMP] [REPLACE] [DRYRUN]", Cost: "O(N) for a value of N bytes",
 				Run: sessionRestoreCommand, isDryRun: isRestoreDryRun},
 			{Name: "REVOKE", use: managesKey, Arity: -4, Flags: Write | Partial, Keys: foundKeys, Group: "server", Since: notInRedis,
 				Summary: "Deletes and fences a user's sessions, or one by its handle, and returns how many. BLOCK also drops the user's new sessions for a time.",
@@ -55,17 +55,17 @@ var sessionCommands = []Command{
 				Cost:    sessionsCost, Run: sessionRevokeCommand, OptionsVersion: sessionRevokeVersion},
 			{Name: "REVOKEALL", use: managesKey, Arity: -2, Flags: Write | Partial | Dangerous | NoScript | NoMulti, Keys: foundKeys, Group: "server", Since: notInRedis,
 				Summary: "Deletes and fences the sessions of all users, or those that began before a time, and returns how many.",
-				Syntax:  "[EXCEPT handle] [BEFORE unix-time-milliseconds] " + sessionScope, Cost: "O(N) where N is the number of sessions, in short steps",
+				Syntax:  "[EXCEPT handle] [BEFORE unix-time-milliseconds] " + sessionScope, Cost: "O(N) for N sessions, in short steps",
 				Run: sessionRevokeAllCommand, OptionsVersion: sessionRevokeVersion},
 			{Name: "SETUSER", use: managesKey, Arity: 4, Flags: Write | Fast, Keys: secondKey, KeyFlags: "RW access update", Group: "server", Since: notInRedis,
 				Summary: "Names the user of a session whose value names none; an empty user logs it out. Returns 0 if the key does not exist.",
-				Syntax:  "key user", Cost: "O(log N) where N is the number of sessions", Run: sessionSetUserCommand},
+				Syntax:  "key user", Cost: "O(log N) for N sessions", Run: sessionSetUserCommand},
 			{Name: "STATS", Arity: 2, Flags: ReadOnly | Admin | NoScript, Group: "server", Since: notInRedis, Version: Version4,
 				Summary: "Counts the keys, users, anonymous and unreadable values and dropped writes of each prefix.",
-				Cost:    "O(N) where N is the number of policies", Run: sessionStatsCommand},
+				Cost:    "O(N) for N policies", Run: sessionStatsCommand},
 			{Name: "UNFENCE", Arity: 4, Flags: Write | Admin | NoScript, Group: "server", Since: notInRedis, Version: Version4,
 				Summary: "Lifts the fence of the key with a handle, or the block of a user, and returns how many it lifted.",
-				Syntax:  "<HANDLE handle | USER user>", Cost: "O(N) where N is the number of the key's fences, or of all blocks", Run: sessionUnfenceCommand},
+				Syntax:  "<HANDLE handle | USER user>", Cost: "O(N) for a key with N fences, or for N blocks in all", Run: sessionUnfenceCommand},
 		}},
 }
 

@@ -6,12 +6,12 @@ var streamCommands = []Command{
 	{Name: "XADD", Arity: -5, Flags: Write | DenyOOM | Fast, Keys: firstKey, Group: "stream", Since: "5.0.0",
 		Summary: "Adds an entry to a stream, and optionally trims it.",
 		Syntax:  "key [NOMKSTREAM] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> field value [field value ...]",
-		Cost:    "O(1) when adding a new entry, O(N) when trimming where N being the number of entries evicted.", Run: xaddCommand},
+		Cost:    "O(log(N)) for a stream of N entries, plus the cost of XTRIM if it trims", Run: xaddCommand},
 	{Name: "XDEL", Arity: -3, Flags: Write | Fast, Keys: firstKey, KeyFlags: "RW delete", Group: "stream", Since: "5.0.0",
-		Summary: "Deletes entries of a stream.", Syntax: "key id [id ...]",
-		Cost: "O(1) for each single item to delete in the stream, regardless of the stream size.", Run: xdelCommand},
+		Summary: "Deletes stream entries by id, and returns how many existed.", Syntax: "key id [id ...]",
+		Cost: "O(M*log(N)) to delete M of N entries", Run: xdelCommand},
 	{Name: "XLEN", Arity: 2, Flags: ReadOnly | Fast, Keys: firstKey, KeyFlags: "RO", Group: "stream", Since: "5.0.0",
-		Summary: "Returns the number of entries of a stream.", Syntax: "key", Cost: "O(1)", Run: xlenCommand},
+		Summary: "Counts a stream's entries; a missing key has 0.", Syntax: "key", Cost: "O(1)", Run: xlenCommand},
 	{Name: "XRANGE", Arity: -4, Flags: ReadOnly | Partial, Keys: firstKey, Group: "stream", Since: "5.0.0",
 		Summary: "Returns the entries of a stream with ids in a range.", Syntax: "key start end [COUNT count]", Cost: xrangeCost, Run: xrangeCommand(false)},
 	{Name: "XREVRANGE", Arity: -4, Flags: ReadOnly | Partial, Keys: firstKey, Group: "stream", Since: "5.0.0",
@@ -21,11 +21,11 @@ var streamCommands = []Command{
 		Syntax:  "key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]", Cost: "O(1)", Run: xsetidCommand},
 	{Name: "XTRIM", Arity: -4, Flags: Write | Partial, Keys: firstKey, KeyFlags: "RW delete", Group: "stream", Since: "5.0.0",
 		Summary: "Trims old entries from a stream.", Syntax: "key <MAXLEN | MINID> [= | ~] threshold [LIMIT count]",
-		Cost: "O(N), with N being the number of evicted entries. Constant times are very small however, since entries are organized in macro nodes containing multiple entries that can be released with a single deallocation.",
+		Cost: "O(B*log(N)) to drop B of the stream's N blocks",
 		Run:  xtrimCommand},
 }
 
-const xrangeCost = "O(N) with N being the number of elements returned. If N is constant (e.g. always asking for the first 10 elements with COUNT), you can consider it O(1)."
+const xrangeCost = "O(log(N)+M) to read M of N entries"
 
 // xaddOptions are the options of XADD and XTRIM.
 type xaddOptions struct {

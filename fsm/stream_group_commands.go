@@ -2,19 +2,21 @@ package fsm
 
 var streamGroupCommands = []Command{
 	{Name: "XGROUP", Arity: -2, Group: "stream", Since: "5.0.0",
-		Summary: "Manages the consumer groups of a stream.", Cost: "Depends on subcommand.", Subcommands: []Command{
+		Summary: "Changes consumer groups and their consumers.", Cost: "See each subcommand", Subcommands: []Command{
 			{Name: "CREATE", Arity: -5, Flags: Write | DenyOOM | Partial, Keys: secondKey, KeyFlags: "RW insert", Group: "stream", Since: "5.0.0",
-				Summary: "Creates a consumer group.", Syntax: "key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read]", Cost: "O(1)", Run: xgroupCreateCommand},
+				Summary: "Adds a group that will deliver the stream's entries after an id.",
+				Syntax:  "key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read]", Cost: "O(1)", Run: xgroupCreateCommand},
 			{Name: "CREATECONSUMER", Arity: 5, Flags: Write | DenyOOM | Partial, Keys: secondKey, KeyFlags: "RW insert", Group: "stream", Since: "6.2.0",
-				Summary: "Creates a consumer in a group.", Syntax: "key group consumer", Cost: "O(1)", Run: xgroupCreateconsumerCommand},
+				Summary: "Registers a consumer name with a group ahead of its first read.", Syntax: "key group consumer", Cost: "O(1)", Run: xgroupCreateconsumerCommand},
 			{Name: "DELCONSUMER", Arity: 5, Flags: Write, Keys: secondKey, KeyFlags: "RW delete", Group: "stream", Since: "5.0.0",
 				Summary: "Deletes a consumer of a group, and discards its pending entries.", Syntax: "key group consumer", Cost: "O(1)", Run: xgroupDelconsumerCommand},
 			{Name: "DESTROY", Arity: 4, Flags: Write, Keys: secondKey, KeyFlags: "RW delete", Group: "stream", Since: "5.0.0",
-				Summary: "Deletes a consumer group.", Syntax: "key group", Cost: "O(N) where N is the number of entries in the group's pending entries list (PEL).", Run: xgroupDestroyCommand},
+				Summary: "Drops a group, along with its consumers and pending entries.",
+				Syntax:  "key group", Cost: "O(N*log(N)) for N pending entries and consumers", Run: xgroupDestroyCommand},
 			{Name: "HELP", Arity: 2, Flags: Loading | Stale, Group: "stream", Since: "5.0.0",
-				Summary: "Explains XGROUP.", Cost: "O(1)", Run: xgroupHelpCommand},
+				Summary: "Lists the subcommands.", Cost: "O(1)", Run: xgroupHelpCommand},
 			{Name: "SETID", Arity: -5, Flags: Write | Partial, Keys: secondKey, Group: "stream", Since: "5.0.0",
-				Summary: "Sets a group's last delivered id.", Syntax: "key group <id | $> [ENTRIESREAD entries-read]", Cost: "O(1)", Run: xgroupSetidCommand},
+				Summary: "Makes a group continue with the entries after an id.", Syntax: "key group <id | $> [ENTRIESREAD entries-read]", Cost: "O(1)", Run: xgroupSetidCommand},
 		}},
 }
 

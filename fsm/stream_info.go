@@ -2,15 +2,16 @@ package fsm
 
 var streamInfoCommands = []Command{
 	{Name: "XINFO", Arity: -2, Group: "stream", Since: "5.0.0",
-		Summary: "Inspects streams and their consumer groups.", Cost: "Depends on subcommand.", Subcommands: []Command{
+		Summary: "Inspects streams and their consumer groups.", Cost: "See each subcommand", Subcommands: []Command{
 			{Name: "CONSUMERS", Arity: 4, Flags: ReadOnly, Keys: secondKey, Group: "stream", Since: "5.0.0",
-				Summary: "Describes the consumers of a group.", Syntax: "key group", Cost: "O(1)", Run: xinfoConsumersCommand},
+				Summary: "Shows the pending count and idle time of each consumer in a group.", Syntax: "key group", Cost: "O(1)", Run: xinfoConsumersCommand},
 			{Name: "GROUPS", Arity: 3, Flags: ReadOnly, Keys: secondKey, Group: "stream", Since: "5.0.0",
-				Summary: "Describes the consumer groups of a stream.", Syntax: "key", Cost: "O(1)", Run: xinfoGroupsCommand},
+				Summary: "Shows each group's consumer count, pending count, position and lag.", Syntax: "key", Cost: "O(1)", Run: xinfoGroupsCommand},
 			{Name: "HELP", Arity: 2, Flags: Loading | Stale, Group: "stream", Since: "5.0.0",
-				Summary: "Explains XINFO.", Cost: "O(1)", Run: xinfoHelpCommand},
+				Summary: "Lists the subcommands.", Cost: "O(1)", Run: xinfoHelpCommand},
 			{Name: "STREAM", Arity: -3, Flags: ReadOnly, Keys: secondKey, Group: "stream", Since: "5.0.0",
-				Summary: "Describes a stream.", Syntax: "key [FULL [COUNT count]]", Cost: "O(1)", Run: xinfoStreamCommand},
+				Summary: "Shows a stream's length, ids and outermost entries; FULL adds its entries and groups.",
+				Syntax:  "key [FULL [COUNT count]]", Cost: "O(1)", Run: xinfoStreamCommand},
 		}},
 }
 

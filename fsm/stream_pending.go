@@ -7,17 +7,18 @@ import (
 
 var streamPendingCommands = []Command{
 	{Name: "XACK", Arity: -4, Flags: Write | Fast, Keys: firstKey, KeyFlags: "RW update", Group: "stream", Since: "5.0.0",
-		Summary: "Acknowledges pending entries of a consumer group.", Syntax: "key group id [id ...]", Cost: "O(1) for each message ID processed.", Run: xackCommand},
+		Summary: "Acknowledges pending entries of a consumer group.",
+		Syntax:  "key group id [id ...]", Cost: "O(M*log(N)) to acknowledge M of N pending entries", Run: xackCommand},
 	{Name: "XAUTOCLAIM", Arity: -6, Flags: Write | Fast | LongReply, Keys: firstKey, KeyFlags: "RW delete", Group: "stream", Since: "6.2.0",
 		Summary: "Transfers idle pending entries to another consumer.",
-		Syntax:  "key group consumer min-idle-time start [COUNT count] [JUSTID]", Cost: "O(1) if COUNT is small.", Run: xautoclaimCommand},
+		Syntax:  "key group consumer min-idle-time start [COUNT count] [JUSTID]", Cost: "O(M*log(N)) for a COUNT of M and N pending entries", Run: xautoclaimCommand},
 	{Name: "XCLAIM", Arity: -6, Flags: Write | Fast | LongReply, Keys: firstKey, Group: "stream", Since: "5.0.0",
 		Summary: "Transfers the given pending entries to another consumer.",
 		Syntax:  "key group consumer min-idle-time id [id ...] [IDLE milliseconds] [TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID last-id]",
-		Cost:    "O(log N) with N being the number of messages in the PEL of the consumer group.", Run: xclaimCommand},
+		Cost:    "O(M*log(N)) to claim M of N pending entries", Run: xclaimCommand},
 	{Name: "XPENDING", Arity: -3, Flags: ReadOnly | Partial, Keys: firstKey, Group: "stream", Since: "5.0.0",
 		Summary: "Returns the pending entries of a consumer group.", Syntax: "key group [[IDLE min-idle-time] start end count [consumer]]",
-		Cost: "O(N) with N being the number of elements returned, so asking for a small fixed number of entries per call is O(1).", Run: xpendingCommand},
+		Cost: "O(log(N)+M) to examine M of N pending entries", Run: xpendingCommand},
 }
 
 // getGroup returns the stream at a key, and its consumer group with the given name. ok is false if the key or the group

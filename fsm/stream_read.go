@@ -15,12 +15,12 @@ var streamReadCommands = []Command{
 		Cost: "As XREAD.", Run: xawaitCommand},
 	{Name: "XREAD", Arity: -4, Flags: ReadOnly | Blocking | Partial, Keys: KeySpec{Streams: 1}, Group: "stream", Since: "5.0.0",
 		Summary: "Returns the entries of streams after given ids.", Syntax: "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
-		Cost: "For each stream mentioned: O(N) with N being the number of elements being returned, it means that XREAD-ing with a fixed COUNT is O(1).",
+		Cost: "O(log(N)+M) per stream, to read M of its N entries",
 		Run:  xreadCommand},
 	{Name: "XREADGROUP", Arity: -7, Flags: Write | Blocking | Partial | LongReply, Keys: KeySpec{Streams: 4}, KeyFlags: "RO access", Group: "stream", Since: "5.0.0",
 		Summary: "Returns new entries for a consumer of a group, or its pending ones.",
 		Syntax:  "GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]",
-		Cost:    "For each stream mentioned: O(M) with M being the number of elements returned. If M is constant (e.g. always asking for the first 10 elements with COUNT), you can consider it O(1).",
+		Cost:    "O(M*log(N)) per stream, to deliver M entries with N pending",
 		Run:     xreadgroupCommand},
 }
 

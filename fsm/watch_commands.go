@@ -9,7 +9,7 @@ var watchCommands = []Command{
 	{Name: "UNWATCH", Arity: 2, Flags: Write | Internal, Group: "transactions", Since: "2.2.0",
 		Summary: "Clears a client's watched keys.", Syntax: "number", Cost: "O(1)", Run: unwatchCommand},
 	{Name: "WATCH", Arity: -3, Flags: Write | Internal, Group: "transactions", Since: "2.2.0",
-		Summary: "Watches keys for a client.", Syntax: "number key [key ...]", Cost: "O(1) for every key", Run: watchCommand},
+		Summary: "Watches keys for a client.", Syntax: "number key [key ...]", Cost: "O(N) for N keys", Run: watchCommand},
 }
 
 func (tx *Tx) parseClientID(arg []byte) (clientID, error) {

@@ -17,7 +17,7 @@ import (
 // commands to a node's client port, with the permissions of the ACL user that it has logged in as.
 var agentCommands = []localCommand{{
 	Command: fsm.Command{Name: agentproto.Command, Arity: -2, Group: "connection", Since: "7.2.0",
-		Summary: "Carries the internal protocol of holdfast agent.", Cost: "Depends on subcommand."},
+		Summary: "Carries the internal protocol of holdfast agent.", Cost: "See each subcommand"},
 	subs: []localCommand{
 		agentGreeting(agentproto.NameKeepalive, "Makes a node send signs of life while it works on an agent's request.", agentKeepalive),
 		agentGreeting(agentproto.NameResume, "Logs an agent in with a ticket.", agentResume),

@@ -9,18 +9,18 @@ import (
 
 var configCommands = []localCommand{{
 	Command: fsm.Command{Name: "CONFIG", Arity: -2, Group: "server", Since: "2.0.0",
-		Summary: "Reads and sets configuration parameters.", Cost: "Depends on subcommand."},
+		Summary: "Reads and sets configuration parameters.", Cost: "See each subcommand"},
 	subs: []localCommand{
 		{Command: fsm.Command{Name: "GET", Arity: -3, Flags: adminFlags | fsm.Loading | fsm.Stale, Group: "server", Since: "2.0.0",
 			Summary: "Returns the parameters whose names match.", Syntax: "parameter [parameter ...]",
-			Cost: "O(N) when N is the number of configuration parameters provided"}, run: configGet, retry: repeatable},
+			Cost: "O(N) for N parameters"}, run: configGet, retry: repeatable},
 		{Command: fsm.Command{Name: "RESETSTAT", Arity: 2, Flags: adminFlags | fsm.Loading | fsm.Stale, Group: "server", Since: "2.0.0",
 			Summary: "Resets the counters of this node's INFO.", Cost: "O(1)"}, run: configResetStat, retry: sentOnce},
 		{Command: fsm.Command{Name: "REWRITE", Arity: 2, Flags: adminFlags | fsm.Loading | fsm.Stale, Group: "server", Since: "2.8.0",
 			Summary: "Does nothing: CONFIG SET already persists its changes on every node.", Cost: "O(1)"}, run: okCommand, retry: repeatable},
 		{Command: fsm.Command{Name: "SET", Arity: -4, Flags: adminFlags | fsm.Loading | fsm.Stale, Group: "server", Since: "2.0.0",
 			Summary: "Changes parameters of the whole cluster.", Syntax: "parameter value [parameter value ...]",
-			Cost: "O(N) when N is the number of configuration parameters provided"}, run: changeEverywhere, toRequest: configSet, retry: withID},
+			Cost: "O(N) for N parameters"}, run: changeEverywhere, toRequest: configSet, retry: withID},
 	},
 }}
 

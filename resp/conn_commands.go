@@ -17,17 +17,17 @@ const (
 
 var connectionCommands = []localCommand{
 	{Command: fsm.Command{Name: "AUTH", Arity: -2, Flags: noAuthFlags, Group: "connection", Since: "1.0.0",
-		Summary: "Authenticates the connection.", Syntax: "[username] password",
-		Cost: "O(N) where N is the number of passwords"}, run: authCommand, retry: atAgent},
+		Summary: "Logs in with a password, as the named user or else as default.", Syntax: "[username] password",
+		Cost: "O(N) for N passwords"}, run: authCommand, retry: atAgent},
 	{Command: fsm.Command{Name: "ECHO", Arity: 2, Flags: anytimeFlags, Group: "connection", Since: "1.0.0",
-		Summary: "Returns the given string.", Syntax: "message", Cost: "O(1)"}, run: echoCommand, retry: atAgent, early: true},
+		Summary: "Replies with its argument.", Syntax: "message", Cost: "O(1)"}, run: echoCommand, retry: atAgent, early: true},
 	{Command: fsm.Command{Name: "HELLO", Arity: -1, Flags: noAuthFlags, Group: "connection", Since: "6.0.0",
 		Summary: "Negotiates the protocol version and describes the server.",
 		Syntax:  "[protover [AUTH username password] [SETNAME clientname]]", Cost: "O(1)"}, run: helloCommand, retry: atAgent},
 	{Command: fsm.Command{Name: "PING", Arity: -1, Flags: fsm.Fast, Group: "connection", Since: "1.0.0",
 		Summary: "Returns PONG, or the given message.", Syntax: "[message]", Cost: "O(1)"}, run: pingCommand, retry: atAgent, early: true},
 	{Command: fsm.Command{Name: "QUIT", Arity: -1, Flags: noAuthFlags, Group: "connection", Since: "1.0.0",
-		Summary: "Closes the connection.", Cost: "O(1)"}, run: quitCommand, retry: atAgent},
+		Summary: "Replies OK and then disconnects.", Cost: "O(1)"}, run: quitCommand, retry: atAgent},
 	{Command: fsm.Command{Name: "READONLY", Arity: -1, Flags: anytimeFlags, Group: "cluster", Since: "3.0.0",
 		Summary: "Allows this connection stale reads from the node's local copy; with the cluster mode emulated, only with STALE.",
 		Syntax:  "[STALE]", Cost: "O(1)"}, run: readOnlyCommand, retry: atAgent},
@@ -36,7 +36,7 @@ var connectionCommands = []localCommand{
 	{Command: fsm.Command{Name: "RESET", Arity: 1, Flags: noAuthFlags, Group: "connection", Since: "6.2.0",
 		Summary: "Resets the connection to its initial state.", Cost: "O(1)"}, run: resetCommand, retry: atAgent},
 	{Command: fsm.Command{Name: "SELECT", Arity: 2, Flags: anytimeFlags, Group: "connection", Since: "1.0.0",
-		Summary: "Changes the database of the connection.", Syntax: "index", Cost: "O(1)"}, run: selectCommand, retry: atAgent, early: true},
+		Summary: "Chooses, by number, the database that later commands use.", Syntax: "index", Cost: "O(1)"}, run: selectCommand, retry: atAgent, early: true},
 }
 
 var (

@@ -12,7 +12,7 @@ import (
 // debugCommands has DEBUG, which is a single row as in Redis: its subcommands have no rows of their own.
 var debugCommands = []localCommand{{
 	Command: fsm.Command{Name: "DEBUG", Arity: -2, Flags: adminFlags | fsm.Loading | fsm.Stale, Group: "server", Since: "1.0.0",
-		Summary: "Commands for debugging.", Syntax: "<DIGEST | SLEEP seconds | HELP>", Cost: "Depends on subcommand."},
+		Summary: "Hashes the keyspace or stalls the connection, for tests.", Syntax: "<DIGEST | SLEEP seconds | HELP>", Cost: "See each subcommand"},
 	run: debugCommand, retry: repeatable,
 }}
 
@@ -24,9 +24,9 @@ func debugCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 			"DIGEST",
 			"    Returns a hash of the whole keyspace, equal on nodes that applied the same entries.",
 			"SLEEP <seconds>",
-			"    Blocks this connection only. Decimals allowed.",
+			"    Blocks this connection only, for a time that may have a fraction.",
 			"HELP",
-			"    Prints this help.",
+			"    Lists the subcommands.",
 		}), nil
 	case sub == "digest" && len(args) == 2:
 		digest, err := c.server.node.Digest(c.ctx)

@@ -10,7 +10,7 @@ import (
 
 var latencyCommands = []localCommand{{
 	Command: fsm.Command{Name: "LATENCY", Arity: -2, Group: "server", Since: "2.8.13",
-		Summary: "Inspects this node's latency.", Cost: "Depends on subcommand."},
+		Summary: "Inspects this node's latency.", Cost: "See each subcommand"},
 	subs: []localCommand{
 		{Command: fsm.Command{Name: "DOCTOR", Arity: 2, Flags: inspectFlags | fsm.NoScript, Group: "server", Since: "2.8.13",
 			Summary: "Reports latency problems, with advice.", Cost: "O(1)"}, run: latencyDoctor, retry: atAgent},
@@ -18,11 +18,11 @@ var latencyCommands = []localCommand{{
 			Summary: "Draws the history of an event.", Syntax: "event", Cost: "O(1)"}, run: latencyGraph, retry: atAgent},
 		{Command: fsm.Command{Name: "HISTOGRAM", Arity: -2, Flags: inspectFlags | fsm.NoScript, Group: "server", Since: "7.0.0",
 			Summary: "Returns latency histograms by command.", Syntax: "[command [command ...]]",
-			Cost: "O(N) where N is the number of commands with latency information being retrieved."}, run: latencyHistogram, retry: atAgent},
+			Cost: "O(N) for N commands"}, run: latencyHistogram, retry: atAgent},
 		{Command: fsm.Command{Name: "HISTORY", Arity: 3, Flags: inspectFlags | fsm.NoScript, Group: "server", Since: "2.8.13",
-			Summary: "Returns the samples of an event.", Syntax: "event", Cost: "O(1)"}, run: latencyHistory, retry: atAgent},
+			Summary: "Lists when an event's spikes occurred, and how many milliseconds each took.", Syntax: "event", Cost: "O(1)"}, run: latencyHistory, retry: atAgent},
 		{Command: fsm.Command{Name: "LATEST", Arity: 2, Flags: inspectFlags | fsm.NoScript, Group: "server", Since: "2.8.13",
-			Summary: "Returns the latest sample of each event.", Cost: "O(1)"}, run: latencyLatest, retry: atAgent},
+			Summary: "Shows the newest and the longest spike of each event.", Cost: "O(1)"}, run: latencyLatest, retry: atAgent},
 		{Command: fsm.Command{Name: "RESET", Arity: -2, Flags: inspectFlags | fsm.NoScript, Group: "server", Since: "2.8.13",
 			Summary: "Deletes the samples of some events, or of all.", Syntax: "[event [event ...]]", Cost: "O(1)"}, run: latencyReset, retry: atAgent},
 	},

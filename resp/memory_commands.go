@@ -12,7 +12,7 @@ import (
 // memoryCommands has the subcommands of MEMORY that describe the process. The keyspace answers MEMORY USAGE.
 var memoryCommands = []localCommand{{
 	Command: fsm.Command{Name: "MEMORY", Arity: -2, Group: "server", Since: "4.0.0",
-		Summary: "Inspects memory use.", Cost: "Depends on subcommand."},
+		Summary: "Inspects memory use.", Cost: "See each subcommand"},
 	subs: []localCommand{
 		{Command: fsm.Command{Name: "DOCTOR", Arity: 2, Group: "server", Since: "4.0.0",
 			Summary: "Reports this node's memory problems.", Cost: "O(1)"}, run: memoryDoctor, retry: repeatable},
@@ -20,7 +20,7 @@ var memoryCommands = []localCommand{{
 			Summary: "Returns the Go runtime's memory statistics.", Cost: "O(1)"}, run: memoryMallocStats, retry: repeatable},
 		{Command: fsm.Command{Name: "PURGE", Arity: 2, Group: "server", Since: "4.0.0",
 			Summary: "Collects garbage and returns free memory to the operating system.",
-			Cost:    "O(N) where N is the memory in use"}, run: memoryPurge, retry: repeatable},
+			Cost:    "O(N) for a heap of N bytes"}, run: memoryPurge, retry: repeatable},
 		{Command: fsm.Command{Name: "STATS", Arity: 2, Group: "server", Since: "4.0.0",
 			Summary: "Returns how much memory each part of this node uses.", Cost: "O(1)"}, run: memoryStats, retry: repeatable},
 	},

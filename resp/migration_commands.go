@@ -14,7 +14,7 @@ import (
 // docs/internals/transfer.md#migration.
 var migrationCommands = []localCommand{{
 	Command: fsm.Command{Name: "MIGRATION", Arity: -2, Group: "server", Since: "Holdfast",
-		Summary: "Carries the internal protocol of holdfast migrate.", Cost: "Depends on subcommand."},
+		Summary: "Carries the internal protocol of holdfast migrate.", Cost: "See each subcommand"},
 	subs: []localCommand{
 		migrationCommand("AGENTS", 2, "", "Lists the agents of all nodes, each with the source that it migrates from.", migrationAgents),
 		migrationCommand("CHANGES", 2, "",

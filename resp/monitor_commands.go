@@ -13,7 +13,7 @@ import (
 
 var monitorCommands = []localCommand{
 	{Command: fsm.Command{Name: "MONITOR", Arity: 1, Flags: adminFlags | fsm.Loading | fsm.Stale, Group: "server", Since: "1.0.0",
-		Summary: "Streams the commands that this node's clients run.", Cost: "O(N) for each command, where N is the number of monitors"},
+		Summary: "Streams the commands that this node's clients run.", Cost: "O(N) added to every command, for N monitors"},
 		run: monitorCommand, retry: atAgent},
 }
 

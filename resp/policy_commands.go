@@ -19,7 +19,7 @@ var policyCommands = []localCommand{{
 			Group: "server", Since: "Holdfast",
 			Summary: "Sets the policies that index and fence the sessions of a web framework. With OBSERVE, the fence only counts and lists what it would drop.",
 			Syntax:  "framework [PREFIX prefix] [PATH path] [GUEST user] [SHAPE shape] [OBSERVE]",
-			Cost:    "O(N) where N is the number of keys, in the background"}, run: changeCluster, toRequest: policyPreset, retry: withID},
+			Cost:    "O(N) for N keys, in the background"}, run: changeCluster, toRequest: policyPreset, retry: withID},
 		{Command: keyspaceCommand("POLICY", "SET"), run: changeCluster, toRequest: policySet, retry: withID},
 	},
 }, {

@@ -18,13 +18,13 @@ import (
 var replicationCommands = []localCommand{
 	{Command: fsm.Command{Name: "PSYNC", Arity: -3, Flags: adminFlags | fsm.NoMulti, Group: "server", Since: "2.8.0",
 		Summary: "Sends the log position, then all keys as an RDB file.", Syntax: "replicationid offset",
-		Cost: "O(N) where N is the total number of keys in all databases"}, run: psyncCommand, retry: atAgent},
+		Cost: "O(N) for a store with N keys"}, run: psyncCommand, retry: atAgent},
 	{Command: fsm.Command{Name: "REPLCONF", Arity: -1, Flags: adminFlags | fsm.Loading | fsm.Stale | fsm.AllowBusy,
 		Group: "server", Since: "3.0.0",
 		Summary: "Sets options for the SYNC or PSYNC that follows.", Syntax: "[option value [option value ...]]",
 		Cost: "O(1)"}, run: replconfCommand, retry: atAgent},
 	{Command: fsm.Command{Name: "SYNC", Arity: 1, Flags: adminFlags | fsm.NoMulti, Group: "server", Since: "1.0.0",
-		Summary: "Sends all keys as an RDB file.", Cost: "O(N) where N is the total number of keys in all databases"}, run: syncCommand, retry: atAgent},
+		Summary: "Sends all keys as an RDB file.", Cost: "O(N) for a store with N keys"}, run: syncCommand, retry: atAgent},
 }
 
 // maxDumps limits how many RDB files are sent at a time, because each keeps an old state of the keyspace in memory.

@@ -9,7 +9,7 @@ import (
 // scriptCommands are the scripting commands that do not involve the keyspace.
 var scriptCommands = []localCommand{{
 	Command: fsm.Command{Name: "SCRIPT", Arity: -2, Group: "scripting", Since: "2.6.0",
-		Summary: "Manages the script cache.", Cost: "Depends on subcommand."},
+		Summary: "Manages the script cache.", Cost: "See each subcommand"},
 	subs: []localCommand{
 		{Command: fsm.Command{Name: "DEBUG", Arity: 3, Flags: fsm.NoScript, Group: "scripting", Since: "3.2.0",
 			Summary: "Accepts only NO: script debugging is not supported.", Syntax: "<YES | SYNC | NO>", Cost: "O(1)"}, run: scriptDebug, retry: atAgent},

@@ -14,7 +14,7 @@ import (
 // leader changes nothing for clients, unless the nodes emulate Redis Cluster.
 var sentinelCommands = []localCommand{{
 	Command: fsm.Command{Name: "SENTINEL", Arity: -2, Group: "sentinel", Since: "2.8.4",
-		Summary: "Tells clients which node to use, as Redis Sentinel does.", Cost: "Depends on subcommand."},
+		Summary: "Tells clients which node to use, as Redis Sentinel does.", Cost: "See each subcommand"},
 	subs: []localCommand{
 		{Command: fsm.Command{Name: "CKQUORUM", Arity: 3, Flags: sentinelFlags, Group: "sentinel", Since: "2.8.4",
 			Summary: "Checks whether a majority of the nodes accepts clients.", Syntax: "master-name", Cost: "O(1)"}, run: sentinelQuorum, retry: repeatable},
@@ -24,18 +24,18 @@ var sentinelCommands = []localCommand{{
 			Summary: "Describes the node that this client should use.", Syntax: "master-name", Cost: "O(1)"}, run: sentinelMaster, retry: repeatable},
 		{Command: fsm.Command{Name: "MASTERS", Arity: 2, Flags: sentinelFlags, Group: "sentinel", Since: "2.8.4",
 			Summary: "Describes the same node under each name in sentinel-names, and those that clients have asked for.",
-			Cost:    "O(N) where N is the number of names"}, run: sentinelMasters, retry: repeatable},
+			Cost:    "O(N) for N names"}, run: sentinelMasters, retry: repeatable},
 		{Command: fsm.Command{Name: "MYID", Arity: 2, Flags: sentinelFlags, Group: "sentinel", Since: "6.2.0",
-			Summary: "Returns the id of this node.", Cost: "O(1)"}, run: clusterMyID, retry: repeatable},
+			Summary: "Tells which id this node has in CLUSTER NODES.", Cost: "O(1)"}, run: clusterMyID, retry: repeatable},
 		{Command: fsm.Command{Name: "REPLICAS", Arity: 3, Flags: sentinelFlags, Group: "sentinel", Since: "5.0.0",
 			Summary: "Lists the nodes other than the primary, with the cluster mode emulated.", Syntax: "master-name",
-			Cost: "O(N) where N is the number of nodes"}, run: sentinelReplicas, retry: repeatable},
+			Cost: "O(N) for N nodes"}, run: sentinelReplicas, retry: repeatable},
 		{Command: fsm.Command{Name: "SENTINELS", Arity: 3, Flags: sentinelFlags, Group: "sentinel", Since: "2.8.4",
 			Summary: "Lists the other nodes that answer these commands on the same kind of port.", Syntax: "master-name",
-			Cost: "O(N) where N is the number of nodes"}, run: sentinelSentinels, retry: repeatable},
+			Cost: "O(N) for N nodes"}, run: sentinelSentinels, retry: repeatable},
 		{Command: fsm.Command{Name: "SLAVES", Arity: 3, Flags: sentinelFlags, Group: "sentinel", Since: "2.8.0",
 			Summary: "Lists the nodes other than the primary, with the cluster mode emulated.", Syntax: "master-name",
-			Cost: "O(N) where N is the number of nodes"}, run: sentinelReplicas, retry: repeatable},
+			Cost: "O(N) for N nodes"}, run: sentinelReplicas, retry: repeatable},
 	},
 }}
 

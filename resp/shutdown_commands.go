@@ -11,7 +11,7 @@ var shutdownCommands = []localCommand{
 		Group: "server", Since: "1.0.0",
 		Summary: "Stops this node as SIGTERM does: it transfers leadership and drains its clients.",
 		Syntax:  "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
-		Cost:    "O(N) when saving, where N is the total number of keys in all databases"}, run: shutdownCommand, retry: atAgent},
+		Cost:    "O(1), or O(N) to SAVE a store with N keys"}, run: shutdownCommand, retry: atAgent},
 }
 
 type shutdownOptions struct{ save, noSave, force, abort bool }

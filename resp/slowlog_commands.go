@@ -14,15 +14,15 @@ import (
 
 var slowLogCommands = []localCommand{{
 	Command: fsm.Command{Name: "SLOWLOG", Arity: -2, Group: "server", Since: "2.2.12",
-		Summary: "Inspects this node's slow log.", Cost: "Depends on subcommand."},
+		Summary: "Inspects this node's slow log.", Cost: "See each subcommand"},
 	subs: []localCommand{
 		{Command: fsm.Command{Name: "GET", Arity: -2, Flags: inspectFlags, Group: "server", Since: "2.2.12",
-			Summary: "Returns the newest entries of the slow log.", Syntax: "[count]",
-			Cost: "O(N) where N is the number of entries returned"}, run: slowLogGet, retry: atAgent},
+			Summary: "Lists the slow commands that this node has logged, newest first.", Syntax: "[count]",
+			Cost: "O(N) for N entries returned"}, run: slowLogGet, retry: atAgent},
 		{Command: fsm.Command{Name: "LEN", Arity: 2, Flags: inspectFlags, Group: "server", Since: "2.2.12",
-			Summary: "Returns the length of the slow log.", Cost: "O(1)"}, run: slowLogLen, retry: atAgent},
+			Summary: "Counts the entries in this node's slow log.", Cost: "O(1)"}, run: slowLogLen, retry: atAgent},
 		{Command: fsm.Command{Name: "RESET", Arity: 2, Flags: inspectFlags, Group: "server", Since: "2.2.12",
-			Summary: "Empties the slow log.", Cost: "O(N) where N is the number of entries in the slowlog"}, run: slowLogReset, retry: atAgent},
+			Summary: "Empties the slow log.", Cost: "O(N) for N entries"}, run: slowLogReset, retry: atAgent},
 	},
 }}
 

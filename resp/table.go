@@ -131,7 +131,7 @@ func (r *row) addHelp() {
 	if r.subs["HELP"] == nil {
 		r.subs["HELP"] = localRow(localCommand{
 			Command: fsm.Command{Name: "HELP", Arity: 2, Flags: fsm.Loading | fsm.Stale, Group: r.Group,
-				Since: "5.0.0", Summary: "Prints this help.", Cost: "O(1)", Container: r.Name},
+				Since: "5.0.0", Summary: "Lists the subcommands.", Cost: "O(1)", Container: r.Name},
 			run:   func(*conn, [][]byte) (fsm.Reply, error) { return r.help(), nil },
 			retry: atAgent,
 		})
@@ -230,5 +230,5 @@ func (r *row) help() fsm.Reply {
 			lines = append(lines, strings.TrimSpace(sub.Name+" "+sub.Syntax), "    "+sub.Summary)
 		}
 	}
-	return statusLines(append(lines, "HELP", "    Prints this help."))
+	return statusLines(append(lines, "HELP", "    Lists the subcommands."))
 }

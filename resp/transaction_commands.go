@@ -11,19 +11,19 @@ const transactionFlags = anytimeFlags | fsm.NoScript | fsm.AllowBusy
 var transactionCommands = []localCommand{
 	{Command: fsm.Command{Name: "DISCARD", Arity: 1, Flags: transactionFlags, Group: "transactions", Since: "2.0.0",
 		Summary: "Discards the commands queued since MULTI, and ends WATCH.",
-		Cost:    "O(N), when N is the number of queued commands"}, run: discardCommand, retry: atAgent},
+		Cost:    "O(N) for N queued commands"}, run: discardCommand, retry: atAgent},
 	{Command: fsm.Command{Name: "EXEC", Arity: 1, Flags: fsm.Loading | fsm.Stale | fsm.NoScript | fsm.SkipSlowlog,
 		Group: "transactions", Since: "1.2.0",
 		Summary: "Runs the commands queued since MULTI atomically, unless a watched key has changed.",
-		Cost:    "Depends on commands in the transaction"}, run: execCommand, retry: atAgent},
+		Cost:    "The sum over the queued commands"}, run: execCommand, retry: atAgent},
 	{Command: fsm.Command{Name: "MULTI", Arity: 1, Flags: transactionFlags, Group: "transactions", Since: "1.2.0",
 		Summary: "Queues the commands that follow, up to EXEC.", Cost: "O(1)"}, run: multiCommand, retry: atAgent},
 	{Command: fsm.Command{Name: "UNWATCH", Arity: 1, Flags: transactionFlags, Group: "transactions", Since: "2.2.0",
-		Summary: "Forgets the watched keys.", Cost: "O(1)"}, run: unwatchCommand, retry: atAgent},
+		Summary: "Ends WATCH, so that no earlier change aborts the next EXEC.", Cost: "O(1)"}, run: unwatchCommand, retry: atAgent},
 	{Command: fsm.Command{Name: "WATCH", Arity: -2, Flags: transactionFlags, Keys: fsm.KeySpec{First: 1, Last: -1, Step: 1}, KeyFlags: "RO",
 		Group: "transactions", Since: "2.2.0",
 		Summary: "Watches keys, so that the next EXEC aborts if one of them changes.", Syntax: "key [key ...]",
-		Cost: "O(1) for every key."}, run: watchCommand, retry: atAgent},
+		Cost: "O(N) for N keys"}, run: watchCommand, retry: atAgent},
 }
 
 // runsInMulti lists the commands that run at once after MULTI. All others are queued.
