@@ -152,29 +152,33 @@ func versionsSection() string {
 	return text
 }
 
+// docsOf returns the fields that COMMAND DOCS has for each command and subcommand of a server, by full name.
+func docsOf(t *testing.T, n *harness.Node) map[string]map[string]any {
+	t.Helper()
+	docs := map[string]map[string]any{}
+	var add func(commands []any)
+	add = func(commands []any) {
+		for command := range slices.Chunk(commands, 2) {
+			fields := map[string]any{}
+			for field := range slices.Chunk(command[1].([]any), 2) {
+				fields[field[0].(string)] = field[1]
+			}
+			docs[command[0].(string)] = fields
+			subcommands, _ := fields["subcommands"].([]any)
+			add(subcommands)
+		}
+	}
+	add(suite.MustDo(t, n, "COMMAND", "DOCS").([]any))
+	return docs
+}
+
 // commandsOf returns the group of each command and subcommand of a server, by full name.
 func commandsOf(t *testing.T, n *harness.Node) map[string]string {
 	t.Helper()
-	reply, err := n.Do("COMMAND", "DOCS")
-	if err != nil {
-		t.Fatal(err)
-	}
 	groups := map[string]string{}
-	var add func(docs []any)
-	add = func(docs []any) {
-		for i := 0; i+1 < len(docs); i += 2 {
-			name, fields := docs[i].(string), docs[i+1].([]any)
-			for k := 0; k+1 < len(fields); k += 2 {
-				switch fields[k] {
-				case "group":
-					groups[name] = fields[k+1].(string)
-				case "subcommands":
-					add(fields[k+1].([]any))
-				}
-			}
-		}
+	for name, fields := range docsOf(t, n) {
+		groups[name] = fields["group"].(string)
 	}
-	add(reply.([]any))
 	for name := range groups { // without HELP, and without containers: their subcommands are listed
 		container, sub, _ := strings.Cut(name, "|")
 		if sub == "help" || container == "agent" || container == "migration" { // people do not send what an agent or holdfast migrate sends
