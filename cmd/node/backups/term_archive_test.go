@@ -290,7 +290,7 @@ func TestListOfFlushes(t *testing.T) {
 	})
 }
 
-// The figures of docs/measurements.md, for an hour.
+// Object stores charge for requests, so this counts those of an hour.
 func TestRequestsToTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, dir := withKey(t, "c1"), t.TempDir()
