@@ -38,7 +38,7 @@ import (
 	"holdfast/test/kit/wait"
 )
 
-// application is a row of the table in docs/guide/frameworks.md.
+// application is a row of the table in without_preset.md.
 type application struct {
 	name    string
 	options string // of POLICY PRESET, as `holdfast sessions detect` must print them
@@ -147,7 +147,7 @@ func spring(t *testing.T) string {
 		" --spring.data.redis.port=$REDIS_PORT ${KEY_PREFIX:+--spring.session.data.redis.namespace=$KEY_PREFIX}"
 }
 
-// Start runs the application of a row of the guide's table, and returns when it listens. It ends with the test.
+// Start runs the application of a row of without_preset.md, and returns when it listens. It ends with the test.
 func Start(t *testing.T, name string, port int, store string, env ...string) {
 	t.Helper()
 	a := applications[slices.IndexFunc(applications, func(a application) bool { return a.name == name })]

@@ -1,6 +1,7 @@
 package frameworks
 
 import (
+	_ "embed"
 	"fmt"
 	"net"
 	"os"
@@ -19,11 +20,14 @@ import (
 
 const user, otherUser = "4711", "815"
 
+//go:embed without_preset.md
+var outcomesWithoutPreset string
+
 // CheckExpressPreset is CheckOtherPresets for Express, which needs only Node.js.
 func CheckExpressPreset(t *testing.T) { checkPresets(t, need.Cases(1, expressApplications...)...) }
 
 // CheckOtherPresets runs the applications through an agent: first without a policy and then
-// with the commands that `holdfast sessions detect` prints. What happens without it must be what docs/guide/frameworks.md says.
+// with the commands that `holdfast sessions detect` prints. What happens without it must be what without_preset.md says.
 func CheckOtherPresets(t *testing.T) { checkPresets(t, applications...) }
 
 func checkPresets(t *testing.T, applications ...application) {
@@ -39,8 +43,8 @@ func checkPresets(t *testing.T, applications ...application) {
 		t.Run(a.name, func(t *testing.T) {
 			deletePolicies(t, agent)
 			r := run{a, a.start(t, port, agent), agent, c.Nodes[0]}
-			if row := r.withoutPreset(); !strings.Contains(string(guide), row) {
-				t.Errorf("the guide lacks the row\n%s", row)
+			if row := r.withoutPreset(); !strings.Contains(outcomesWithoutPreset, row) {
+				t.Errorf("without_preset.md lacks the row\n%s", row)
 			}
 			r.withPreset()
 			r.withRecipe(string(guide))
@@ -63,7 +67,7 @@ type run struct {
 	node  *harness.Node // behind the store
 }
 
-// withoutPreset returns the application's row in the guide.
+// withoutPreset returns the application's row in without_preset.md.
 func (r run) withoutPreset() string {
 	r.everydayUse()
 	afterLogout, deleteKey := "waits", r.deleteAllButLocks
