@@ -49,7 +49,7 @@ func endedSession(t *testing.T) (n *harness.Node, id string, write func()) {
 	}
 }
 
-// The figures of "How long an ended session stays" in docs/operate/storage.md.
+// The amounts of writes behind "How long an ended session stays" in docs/operate/storage.md.
 func TestEndedSessionLeavesTheDisk(t *testing.T) {
 	t.Run("by itself", func(t *testing.T) {
 		n, id, write := endedSession(t)
