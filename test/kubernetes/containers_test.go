@@ -104,12 +104,11 @@ func TestEveryContainerHasResources(t *testing.T) {
 	}
 }
 
-// restricted is what the Pod Security level "restricted" and OpenShift's constraint restricted-v2 both accept in a container.
-var restricted = map[string]string{
-	"securityContext.runAsNonRoot":             "true",
+// unprivileged is what the Pod Security level "restricted" and all of OpenShift's constraints accept in a container.
+var unprivileged = map[string]string{
+	"securityContext.readOnlyRootFilesystem":   "true",
 	"securityContext.allowPrivilegeEscalation": "false",
 	"securityContext.capabilities":             "map[drop:[ALL]]",
-	"securityContext.seccompProfile.type":      "RuntimeDefault",
 	"securityContext.privileged":               "<nil>",
 	"securityContext.seLinuxOptions":           "<nil>",
 }
@@ -124,11 +123,15 @@ func TestEveryPodIsRestricted(t *testing.T) {
 	} {
 		t.Run(values, func(t *testing.T) {
 			specs := podSpecs(t, everyOption, "--set=extraVolumes=null,"+values)
-			checkContainers(t, specs, restricted)
+			checkContainers(t, specs, unprivileged)
 			checkContainers(t, specs, map[string]string{"securityContext.runAsUser": id, "securityContext.runAsGroup": id})
 			for _, spec := range specs {
 				checkPod(t, spec, id)
 			}
+			if id == "<nil>" {
+				specs = specs[:len(specs)-1] // OpenShift adds these two to the sidecar: see TestSidecarKeepsAdmission
+			}
+			checkContainers(t, specs, map[string]string{"securityContext.runAsNonRoot": "true", "securityContext.seccompProfile.type": "RuntimeDefault"})
 		})
 	}
 }

@@ -11,6 +11,10 @@ var setupMutations = []mutation{
 		file: "scripts/chart/templates/_helpers.tpl", old: "{{- if not $openShift }}65532{{ end }}", new: "65532",
 		pkg: "test/kubernetes", test: "TestEveryPodIsRestricted",
 	}, {
+		name: "chart: print the nodes' security context for the sidecar on OpenShift",
+		file: "scripts/chart/templates/NOTES.txt", old: "holdfast.sidecarSecurityContext", new: "holdfast.securityContext",
+		pkg: "test/kubernetes", test: "TestSidecarKeepsAdmission",
+	}, {
 		name: "installer: look for data only in the usual directory",
 		file: "cmd/node/internal/install/settings.go", old: `return filepath.Clean(s.values["dir"])`, new: "return precheck.StateDir",
 		pkg: "test/setup", test: "TestCarelessOperator",

@@ -49,17 +49,34 @@ refuses others. With --reuse-values, a release of an earlier chart lacks the val
 {{- if not $openShift }}65532{{ end }}
 {{- end }}
 
-{{/* The ids repeat the image's user, because a sidecar would otherwise inherit those of its pod, which may be root's. */}}
+{{/* The part of a container's security context that every policy accepts. */}}
+{{- define "holdfast.unprivileged" -}}
+readOnlyRootFilesystem: true
+allowPrivilegeEscalation: false
+capabilities: {drop: [ALL]}
+{{- end }}
+
+{{/*
+The ids repeat the image's user, because a sidecar would otherwise inherit those of its pod, which may be root's. On OpenShift, the
+seccomp profile keeps the nodes from the constraint anyuid, which has priority over restricted-v2 but assigns no fsGroup.
+*/}}
 {{- define "holdfast.securityContext" -}}
 runAsNonRoot: true
 {{- with include "holdfast.id" . }}
 runAsUser: {{ . }}
 runAsGroup: {{ . }}
 {{- end }}
-readOnlyRootFilesystem: true
-allowPrivilegeEscalation: false
-capabilities: {drop: [ALL]}
+{{ include "holdfast.unprivileged" . }}
 seccompProfile: {type: RuntimeDefault}
+{{- end }}
+
+{{/*
+On OpenShift, the sidecar takes its user and seccomp profile from its pod and that pod's constraint, even if the nodes keep their ids.
+anyuid, nonroot and restricted refuse any profile, and with runAsNonRoot the sidecar would not start in a pod that runs as root.
+*/}}
+{{- define "holdfast.sidecarSecurityContext" -}}
+{{- $openShift := or (.Capabilities.APIVersions.Has "security.openshift.io/v1") (not (include "holdfast.id" .)) }}
+{{- include (ternary "holdfast.unprivileged" "holdfast.securityContext" $openShift) . }}
 {{- end }}
 
 {{/* The flags of a node as a JSON object. Nothing here may depend on replicas, or scaling would also restart every node. */}}
