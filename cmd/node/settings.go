@@ -37,7 +37,7 @@ type settings struct {
 	BootstrapExpect   int           `group:"Cluster" help:"Bootstrap a cluster once this many new nodes have discovered each other. Default: 3 with --join, otherwise 1." placeholder:"N"`
 	BootstrapForce    bool          `group:"Cluster" help:"Bootstrap a cluster even if an address in --join hangs or fails the handshake."`
 	StatefulSet       bool          `group:"Cluster" help:"Follow the replica count of the Kubernetes StatefulSet whose pod --id names: nodes leave the cluster on scale-down, and rejoin on scale-up."`
-	MaxClusterVersion int           `group:"Cluster" help:"Keep the cluster version from rising above N, so that a rollback stays possible. Set it before the first upgraded start. Default: no limit." placeholder:"N"`
+	MaxClusterVersion int           `group:"Cluster" help:"Keep the cluster version from rising above N. holdfast upgrade hold does that without a restart. Removing this setting finishes an upgrade at once. Default: no limit." placeholder:"N"`
 	LogStore          string        `group:"Cluster" hidden:"" help:"Ignored: the log is a WAL, and a Bolt log is migrated at the first start." placeholder:"wal|bolt"`
 	CommitTimeout     time.Duration `group:"Cluster" help:"Fail a command with CLUSTERDOWN or UNCERTAIN when it has waited this long for its outcome." default:"${commitTimeout}"`
 	ElectionTimeout   time.Duration `group:"Cluster" help:"Elect another leader when the current one has been silent for this long at most. If its heartbeats were regular, three quarters of this suffice." default:"${electionTimeout}"`

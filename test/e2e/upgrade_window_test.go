@@ -74,7 +74,7 @@ func TestVersionRisesAfterADay(t *testing.T) {
 	began = time.Now()
 	awaitAnswer(t, n, "upgrade hold 2d", 0, "A rollback works until")
 	awaitAnswer(t, n, "upgrade hold 1h", 0, "A rollback works until")
-	suite.WaitLog(t, n, "action=upgrade/hold", "for=48h")
+	suite.WaitLog(t, n, `"action":"upgrade/hold"`, `"for":"48h0m0s"`)
 	restartAfter(70 * time.Hour)
 	wantWindow(began, 71*time.Hour)
 

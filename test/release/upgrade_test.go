@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	previousVersion = "0.4.0"
+	previousVersion = "0.5.0"
 	bobsKey         = "sess:bob0Y3hbmHLWqxybPxIz3Nf538b8pUF1" // has the SHAPE of Express
 	bobsSession     = bobsKey + ` '{"cookie":{},"user":"bob"}' EX 86400`
 	gracesKey       = "blog:sess:graceY3hbmHLWqxybPxIz3Nf538b8pUF"
@@ -28,7 +28,7 @@ const (
 )
 
 // takeUpgrade repeats each step on db1 for the other nodes, as the page tells its reader to.
-func takeUpgrade(t *testing.T, g *guide) (upgrade, rollback, finish, after []step) {
+func takeUpgrade(t *testing.T, g *guide) (upgrade, rollback, finish []step) {
 	take := func(section string) (steps []step) {
 		for _, st := range g.take(t, section) {
 			steps = append(steps, st)
@@ -38,21 +38,20 @@ func takeUpgrade(t *testing.T, g *guide) (upgrade, rollback, finish, after []ste
 		}
 		return steps
 	}
-	return take("Upgrade from " + previousVersion + " to " + releaseVersion), take("Hold-back and rollback"),
-		take("Finish the upgrade"), take("After the upgrade")
+	return take("Upgrade from " + previousVersion), take("Hold-back and rollback"), take("Finish the upgrade")
 }
 
 // restorePoint is a stage of the upgrade in the archive.
 type restorePoint struct{ stage, index, policies string }
 
 // testUpgrade follows docs/operate/upgrade.md at a cluster that the previous release has set up, with policies, two applications, agents
-// and an archive: an upgrade that is held back, its rollback, and the upgrade for good. A drill runs throughout at each application's
+// and an archive: an upgrade, its rollback, and the upgrade for good. A drill runs throughout at each application's
 // agent. The one on app1 is upgraded and rolled back with the nodes, and the one on db4 is never upgraded.
 func testUpgrade(t *testing.T, shared string) {
 	t.Parallel()
-	previousPackage := buildPackage(t, shared, previousVersion, harness.Format6Release)
+	previousPackage := buildPackage(t, shared, previousVersion, harness.Format7Release)
 	s := bootSite(t, shared)
-	upgrade, rollback, finish, after := takeUpgrade(t, s.page("operate/upgrade.md"))
+	upgrade, rollback, finish := takeUpgrade(t, s.page("operate/upgrade.md"))
 	s.deployPrevious(previousPackage)
 	policies := s.do("admin", listPolicies)
 	first := regexp.MustCompile(`holdfast-\S+\.age`).FindString(s.do("db1", "holdfast backups now"+nodeConfig))
@@ -68,29 +67,29 @@ func testUpgrade(t *testing.T, shared string) {
 		points = append(points, restorePoint{stage, index, policies})
 		return index
 	}
-	reach("before", previousVersion, "6")
-	s.follow(upgrade)
-	heldBack := reach("held-back", releaseVersion, "6")
+	const oldAgent, oldPolicy = "runs another release than its node", "POLICY SET blog:sess: ANONYMOUS unread"
+	previous, latest := fmt.Sprint(storage.LatestVersion-1), fmt.Sprint(storage.LatestVersion)
+	reach("before", previousVersion, previous)
+	s.do("admin", "dpkg --install holdfast_"+releaseVersion+"_linux_"+runtime.GOARCH+".deb")
+	s.follow(upgrade, "when the version rises by itself")
+	upgraded := reach("upgraded", releaseVersion, previous)
+	s.on["admin"].await("holdfast status"+asOperator, "A rollback works until", oldAgent, oldPolicy)
+	s.on["db4"].await("holdfast status --config /etc/holdfast/agent.env", "older than the cluster")
 
 	s.follow(rollback)
-	reach("rolled-back", previousVersion, "6")
-	s.do("db1", "holdfast backups verify"+nodeConfig+" --until "+heldBack) // the old binary reads the new one's archive
-	s.do("db1", "sh db1/install.sh; cat /etc/holdfast/holdfast.conf", "Changed files: none", "max-cluster-version 6")
+	reach("rolled-back", previousVersion, previous)
+	s.do("db1", "holdfast backups verify"+nodeConfig+" --until "+upgraded) // the old binary reads the new one's archive
+	s.do("db1", "sh db1/install.sh", "Changed files: none")
 
-	s.follow(upgrade)
-	s.follow(finish[:len(nodeHosts)])
-	latest := fmt.Sprint(storage.LatestVersion)
-	s.do("admin", "for n in db1 db2 db3; do until redis-cli -h $n INFO raft | grep cluster_version:"+latest+"; do sleep 1; done; done")
-	s.follow(finish[len(nodeHosts):], "raft_members_holding_version:0")
-	reach("upgraded", releaseVersion, latest)
-
-	s.do("admin", "! "+asBlog+"SCAN 0", "NOPERM")
-	s.follow(after, "holdfast keeps running. Changed files: users.acl.", "Set: POLICY SET sess: ANONYMOUS unread")
+	s.follow(upgrade, "when the version rises by itself")
+	s.follow(finish, oldAgent, oldPolicy)
+	s.do("admin", "holdfast status", oldPolicy) // the page shows the command for one prefix
+	s.do("admin", "redis-cli -h db1 "+oldPolicy)
 	if keys := s.do("admin", asBlog+"--scan", gracesKey); strings.Count(keys, "sess:") != 1 {
 		t.Errorf("the blog sees other sessions than its own:\n%s", keys)
 	}
-	policies = s.do("admin", listPolicies, "{32}", "5%,local", "idle", "anonymous")
-	reach("detected", releaseVersion, latest)
+	policies = s.do("admin", listPolicies, "{32}", "5%,local", "idle", "unread")
+	reach("finished", releaseVersion, latest)
 	endShopsDrill()
 	endBlogsDrill()
 	s.wantNewInstallers()
@@ -151,8 +150,7 @@ func (s site) wantRelease(release, clusterVersion string) {
 	s.wantServing()
 }
 
-// wantNewInstallers checks that they work with the previous release and refuse an outdated folder, and that the hold-back has left
-// no edit behind.
+// wantNewInstallers checks that they work with the previous release and refuse an outdated folder.
 func (s site) wantNewInstallers() {
 	s.do("db1", "mv db1 outdated")
 	s.do("admin", "holdfast init --out shop --backup-s3-addressing path; scp -r shop/db1 db1:; scp -r shop/blog db4:")
