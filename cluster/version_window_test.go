@@ -202,48 +202,51 @@ func TestHoldAtTheEndOfTheWindow(t *testing.T) {
 	}
 }
 
+func (r *upgradeRig) liftLimit(i int) {
+	r.isLimited[nodeName(i)] = false
+	r.restartAs(i, false)
+}
+
 func TestLiftingTheLimitFinishesAtOnce(t *testing.T) {
-	lift := func(r *upgradeRig, nodes ...int) {
-		for _, i := range nodes {
-			r.isLimited[nodeName(i)] = false
-			r.restartAs(i, false)
+	synctest.Test(t, func(t *testing.T) {
+		r := newUpgradeRig(t, 3)
+		r.isLimited["n1"] = true
+		r.upgradeAll()
+		r.liftLimit(0)
+		time.Sleep(2 * time.Second)
+		if v := r.nodes[0].machine.Version(); v != fsm.LatestVersion {
+			t.Errorf("the version is %d", v)
 		}
-	}
-	for name, test := range map[string]func(*upgradeRig){
-		"at the only node that has it": func(r *upgradeRig) {
-			r.upgradeAll()
-			lift(r, 0)
-			time.Sleep(2 * time.Second)
-			if v := r.nodes[0].machine.Version(); v != fsm.LatestVersion {
-				r.t.Errorf("the version is %d", v)
+	})
+}
+
+func TestLiftingTheLimitBeforeTheLastUpgrade(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newUpgradeRig(t, 3)
+		r.isLimited["n1"] = true
+		r.restartAs(0, false)
+		r.liftLimit(0)
+		time.Sleep(time.Second)
+		r.restartAs(1, false)
+		r.restartAs(2, false)
+		r.risesAt(time.Now().Add(testWindow))
+	})
+}
+
+func TestLiftingTheLimitDuringAHold(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newUpgradeRig(t, 3)
+		r.isLimited["n1"] = true
+		r.upgradeAll()
+		end := time.Now().Add(testWindow / 2)
+		for _, duration := range []time.Duration{testWindow / 2, time.Second} {
+			if err := r.nodes[0].HoldVersion(t.Context(), duration); err != nil {
+				t.Fatal(err)
 			}
-		},
-		"but not before the last node is upgraded": func(r *upgradeRig) {
-			r.restartAs(0, false)
-			lift(r, 0)
-			time.Sleep(time.Second)
-			r.restartAs(1, false)
-			r.restartAs(2, false)
-			r.risesAt(time.Now().Add(testWindow))
-		},
-		"nor during a hold": func(r *upgradeRig) {
-			r.upgradeAll()
-			if err := r.nodes[0].HoldVersion(r.t.Context(), 2*testWindow); err != nil {
-				r.t.Fatal(err)
-			}
-			end := time.Now().Add(2 * testWindow)
-			lift(r, 0)
-			r.risesAt(end)
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				r := newUpgradeRig(t, 3)
-				r.isLimited["n1"] = true
-				test(r)
-			})
-		})
-	}
+		}
+		r.liftLimit(0)
+		r.risesAt(end)
+	})
 }
 
 // The removal of the last older member is the end of the nodes' upgrade, however long ago the others have begun.

@@ -143,4 +143,6 @@ const (
 	VersionSessionHistory = Version8
 
 	VersionClients = Version8 // the log and the agents' messages encode Request.Client
+
+	VersionRollbackWindow = Version8 // nodes announce a rollback window, and a leader confirms holds and finishes upgrades
 )

@@ -95,7 +95,8 @@ func namesOf(users []*fsm.User, matches func(*fsm.User) bool) (names []string) {
 		if !matches(user) {
 			continue
 		}
-		if count++; count <= maxNames {
+		count++
+		if count <= maxNames {
 			names = append(names, strconv.Quote(truncated(user.Name, maxNameBytes)))
 		}
 	}

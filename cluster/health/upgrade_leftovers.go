@@ -65,7 +65,7 @@ func (f *Facts) aclFileSteps() (steps []Finding) {
 		}
 	}
 	for i := range steps {
-		steps[i].Summary = "The ACL file of " + strings.Join(nodes[i], ", ") + " " + steps[i].Summary
+		steps[i].Summary = "The ACL file of " + strings.Join(slices.Sorted(slices.Values(nodes[i])), ", ") + " " + steps[i].Summary
 	}
 	return steps
 }
@@ -108,7 +108,8 @@ func (f *Facts) ruleSteps() (steps []Finding) {
 		}
 	}
 	add(self.ACL.Unconfined, "These applications can learn the others' session ids through CLIENT TRACKING: %s.",
-		"Name each again in holdfast init --application, install the nodes' folders, and run ACL LOAD."+seeAfterUpgrade)
+		"Name each again in holdfast init --application, install the nodes' folders, and run ACL LOAD. "+
+			"Without init, give each the selector (+scan|confined)."+seeAfterUpgrade)
 	add(self.ACL.Flushers, "These ACL users may run FLUSHDB in every database, which can log everybody out: %s.",
 		"In the ACL file, replace +flushdb with (+flushdb db=1), or whichever database the cache has, and run ACL LOAD."+seeAfterUpgrade)
 	return steps

@@ -192,7 +192,7 @@ func valueOf(f *kong.Flag) string {
 		return "=DURATION"
 	case f.Target.Type() == reflect.TypeFor[cli.Size]():
 		return "=SIZE"
-	case cli.IsText(f):
+	case cli.IsText(f), strings.HasSuffix(f.Target.Type().String(), "string"):
 		return "=TEXT"
 	}
 	return "=N"

@@ -21,7 +21,7 @@ var auditedRoutes = map[string]string{
 	"POST slowlog/reveal": "", "POST keys/reveal": "ref=MARK", "POST sessions/revoke": "user=sess:MARK&handle=sess:MARK",
 	"POST sessions/unfence": "user=sess:MARK", "POST policies": "prefix=sess:&kind=cap&value=9", "POST policies/delete": "prefix=sess:&kind=cap",
 	"POST policies/preset": "name=express", "POST cluster/leader": "id=nobody", "POST cluster/forget": "id=nobody", "POST debug": "",
-	"POST backup": "", "POST backups": "",
+	"POST backup": "", "POST backups": "", "POST upgrade/finish": "", "POST upgrade/hold": "for=sess:MARK",
 }
 
 // unauditedRoutes change nothing in the cluster, and show neither a session's key nor its value. The logins have lines of

@@ -19,7 +19,7 @@ func TestStatusNamesRefusedCommands(t *testing.T) {
 	leader, err := c.Leader()
 	must(t, err)
 	used, asked := c.Others(leader)[0], c.Others(leader)[1]
-	suite.MustDo(t, leader, strings.Fields("ACL SETUSER shop on >word ~shop:* +@all -@dangerous +info +role")...)
+	suite.MustDo(t, leader, strings.Fields("ACL SETUSER shop on >word ~shop:* +@all -@dangerous +info +role -client|tracking")...)
 	agent, err := c.StartAgentAt(used, "--nearest", "no")
 	must(t, err)
 	defer agent.Kill()

@@ -56,7 +56,7 @@ var otherTools = map[string]string{
 	"it reads only keys of its own":  "drill",
 	"its own test plants secrets":    "debug",
 	"it reads no key": "local,init,check,install,health,may-stop,pre-stop,member list,member remove,member handover,recover," +
-		"version,template,completion",
+		"upgrade,upgrade status,upgrade finish,upgrade hold,version,template,completion",
 }
 
 func TestEveryToolHasADecisionOnSessionIDs(t *testing.T) {

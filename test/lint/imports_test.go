@@ -58,6 +58,7 @@ func placeOf(pkg string) int {
 // allowed are the exceptions.
 var allowed = []struct{ from, to, why string }{
 	{"holdfast/cluster/health", "holdfast/internal/timetext", "pure functions that word the findings"},
+	{"holdfast/cluster/health", "holdfast/internal/release", "pure functions that compare release numbers"},
 	{"holdfast/internal/agentproto", "holdfast/fsm", "the messages carry its calls, requests and replies"},
 	{"holdfast/internal/agentproto", "holdfast/fsm/wire", "it encodes the fields"},
 	{"holdfast/internal/agentproto", "holdfast/cluster/status", "plain data that the messages carry"},

@@ -46,7 +46,7 @@ func TestPromiseOnlyToBootstrapperThatSeedsAlike(t *testing.T) {
 
 func TestNoRestoreWithNodeThatTellsNoSettings(t *testing.T) {
 	present := bus.Hello{NodeID: "n1", Seed: bus.EncodeSeed(nil)}.Encode()
-	earlier := present[:len(present)-8] // without Seed and Ports
+	earlier := present[:len(present)-10] // without Seed and the later fields
 	for _, c := range []struct {
 		hello []byte
 		seed  func(context.Context) (*fsm.Machine, error)

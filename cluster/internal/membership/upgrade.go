@@ -55,7 +55,7 @@ func (m *Manager) HoldVersion(ctx context.Context, duration time.Duration) error
 		return err
 	}
 	leader, _ := m.Leader.Current()
-	if l := m.Peers.Link(leader); l != nil && l.Peer.Supports() < fsm.Version8 {
+	if l := m.Peers.Link(leader); l != nil && l.Peer.Supports() < fsm.VersionRollbackWindow {
 		return nil // the leader lacks the next RPC, but cannot be raising the version to this release's either
 	}
 	var e wire.Encoder

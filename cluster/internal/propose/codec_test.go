@@ -91,7 +91,7 @@ func testBatchesOfOlderVersions(t *testing.T) {
 	}
 	said := bus.Hello{NodeID: "n1", Version: 1, Memory: bus.Memory{Bytes: 1, Host: "h", Keys: 1}}
 	encoded := said.Encode()
-	for cut, want := range map[int]bus.Hello{0: said, 6: said, 7: said, 13: said, 14: said, 23: said, 27: {NodeID: "n1", Version: 1}, 28: {NodeID: "n1"}} {
+	for cut, want := range map[int]bus.Hello{0: said, 2: said, 8: said, 9: said, 15: said, 16: said, 25: said, 29: {NodeID: "n1", Version: 1}, 30: {NodeID: "n1"}} {
 		if h, err := bus.DecodeHello(encoded[:len(encoded)-cut]); err != nil || h != want {
 			t.Errorf("hello without the last %d bytes: %+v, %v, want %+v", cut, h, err, want)
 		}

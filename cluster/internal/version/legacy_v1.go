@@ -15,3 +15,7 @@ func (t *Tracker) beforeFirstEntry() fsm.Version {
 	}
 	return v
 }
+
+// canRollBack reports whether the release of the present cluster version could take over again. That of version 1 cannot,
+// because it lacks the encrypted bus.
+func (t *Tracker) canRollBack() bool { return t.Current() > fsm.Version1 }

@@ -65,7 +65,7 @@ func (t *Tracker) announceWindow(h *bus.Hello) {
 // WindowEnd returns the time before which the cluster version does not rise by itself. The result is final only while
 // Agreed is higher than the version, because another member's upgrade starts a new window.
 func (t *Tracker) WindowEnd() fsm.Millis {
-	if t.Current() == fsm.Version1 { // the release of that version cannot be rolled back to
+	if !t.canRollBack() {
 		return t.HeldUntil()
 	}
 	var latest bus.Hello

@@ -35,8 +35,8 @@ type detectCommand struct {
 	cli.ClusterFlags
 	From    string        `help:"Sample this node, agent or Redis server, instead of one of --nodes. Write rediss:// for TLS. Without DB, all databases are sampled. Default: ${default}." default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
 	Apply   bool          `env:"-" help:"Set the preset, the eviction at maxmemory of sessions that have no user and were never read, and the touch policy where it saves writes. An issue can block each of them."`
-	UserID  []string      `name:"user-id" env:"-" sep:"none" help:"Search all keys for this id of a user who is logged in, and take the path that holds it. Repeat it for several logins. --user ID does the same if ID cannot log in as an ACL user." placeholder:"ID"`
-	Prefix  *string       `env:"-" help:"Sample only the keys under this prefix, and treat it as the session prefix. Give it if sessions are rare among the keys." placeholder:"PREFIX"`
+	UserID  []string      `name:"user-id" env:"-" sep:"none" help:"Search all keys for this id of a user who is logged in, and take the path that holds it. Repeat it for several logins. --user ID does the same if ID cannot log in as an ACL user."`
+	Prefix  *string       `env:"-" help:"Sample only the keys under this prefix, and treat it as the session prefix. Give it if sessions are rare among the keys."`
 	Samples int           `env:"-" help:"Sample at most this many keys." default:"2000"`
 	Timeout time.Duration `env:"-" help:"Give up when the store sends nothing for this long." default:"1m"`
 }

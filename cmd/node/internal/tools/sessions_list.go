@@ -17,7 +17,7 @@ import (
 type listCommand struct {
 	nodeAPI
 	ID     string  `arg:"" name:"user-id" help:"List the sessions of the user with this id. Write it exactly as the application stores it in the session."`
-	Prefix *string `env:"-" help:"List only the sessions of the application whose policy has exactly this prefix." placeholder:"PREFIX"`
+	Prefix *string `env:"-" help:"List only the sessions of the application whose policy has exactly this prefix."`
 }
 
 func (listCommand) Help() string {

@@ -1,0 +1,34 @@
+package main
+
+// upgradeMutations end the rollback window early, or hide a step that an upgrade has left.
+var upgradeMutations = []mutation{
+	{
+		name: "raise the version without a rollback window",
+		file: "cluster/internal/version/window.go", old: "if !t.upgrade.Lifted {", new: "if false {",
+		pkg: "cluster", test: "TestRollbackWindow",
+	}, {
+		name: "count the window from the leader's own upgrade",
+		file: "cluster/internal/version/window.go", old: "h.WindowStart > latest.WindowStart", new: "false",
+		pkg: "cluster", test: "TestRollbackWindow",
+	}, {
+		name: "begin the window again at each restart",
+		file: "cluster/storage/snapshot_files.go", old: " && name != upgradeFile", new: "",
+		pkg: "cluster", test: "TestNewDirectoriesStartTheWindow",
+	}, {
+		name: "wait although max-cluster-version was removed",
+		file: "cluster/internal/version/window.go", old: "u.Lifted = true", new: "",
+		pkg: "cluster", test: "TestLiftingTheLimitFinishesAtOnce",
+	}, {
+		name: "let a short hold replace a long one",
+		file: "cluster/internal/membership/upgrade.go", old: "until <= m.Versions.HeldUntil()", new: "false",
+		pkg: "cluster", test: "TestLiftingTheLimitDuringAHold",
+	}, {
+		name: "raise the version at the removal of the last older member",
+		file: "cluster/internal/membership/upgrade.go", old: "if window == 0 ||", new: "if true ||",
+		pkg: "cluster", test: "TestRemovalStartsTheWindow",
+	}, {
+		name: "compare the ACL file only when the users change",
+		file: "resp/acl_review.go", old: " && isUnchanged(file, c.file)", new: "",
+		pkg: "resp", test: "TestReviewOfACLFile",
+	},
+}
