@@ -12,8 +12,12 @@ var upgradeMutations = []mutation{
 		pkg: "cluster", test: "TestRollbackWindow",
 	}, {
 		name: "begin the window again at each restart",
-		file: "cluster/storage/snapshot_files.go", old: " && name != upgradeFile", new: "",
+		file: "cluster/internal/version/window.go", old: "u.At, u.Lifted = stored.At, stored.Lifted", new: "",
 		pkg: "cluster", test: "TestNewDirectoriesStartTheWindow",
+	}, {
+		name: "take a restarted cluster for a new one",
+		file: "cluster/internal/membership/formed.go", old: "m.checkAgreement(); err != nil || m.Replica.Formed()", new: "m.checkAgreement(); err != nil",
+		pkg: "cluster/internal/membership", test: "TestRestartedClusterIsNotNew",
 	}, {
 		name: "wait although max-cluster-version was removed",
 		file: "cluster/internal/version/window.go", old: "u.Lifted = true", new: "",

@@ -15,7 +15,7 @@ import (
 func (m *Manager) declareFormed() error {
 	m.admitting.Lock()
 	defer m.admitting.Unlock()
-	if err := m.checkAgreement(); err != nil {
+	if err := m.checkAgreement(); err != nil || m.Replica.Formed() {
 		return err
 	}
 	if err := m.raiseVersion(newCluster); err != nil {
@@ -34,14 +34,10 @@ func (m *Manager) declareFormed() error {
 }
 
 // checkAgreement returns an error if the cluster has not formed yet and its nodes, including those in joining, disagree
-// about its initial state. Before it reports a disagreement it catches up with the log, because only then does a new
-// leader know that the cluster has not formed.
+// about its initial state. It first catches up with the log, because only then does a new leader know whether the
+// cluster has formed. So after it has succeeded, the caller can rely on Replica.Formed.
 func (m *Manager) checkAgreement(joining ...bus.Hello) error {
 	if m.Replica.Formed() {
-		return nil
-	}
-	disagreement := m.Bootstrap.Disagreement(joining...)
-	if disagreement == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(m.Ctx, configTimeout)
@@ -49,7 +45,7 @@ func (m *Manager) checkAgreement(joining ...bus.Hello) error {
 	if err := m.Index.CatchUp(ctx); err != nil || m.Replica.Formed() {
 		return err
 	}
-	return disagreement
+	return m.Bootstrap.Disagreement(joining...)
 }
 
 // firstUsersOrigin is the sender name under which the request that creates the first ACL users is registered. No node
