@@ -16,6 +16,7 @@ import (
 // releases. Its fields are those of health.ACLReview.
 type UserReview struct {
 	FileError     string
+	FileMissing   bool
 	Differ        []string
 	OnlyInCluster []string
 	OpensDefault  bool
@@ -47,6 +48,7 @@ func (s *Server) ReviewUsers() UserReview {
 		return c.review
 	}
 	c.users, c.file, c.review = users, file, UserReview{}
+	c.review.FileMissing = s.cfg.ACLFile != "" && errors.Is(err, fs.ErrNotExist)
 	if file != nil {
 		s.reviewFile(&c.review, users)
 	}
@@ -65,9 +67,7 @@ func isUnchanged(a, b fs.FileInfo) bool {
 func (s *Server) reviewFile(r *UserReview, users *fsm.Users) {
 	inFile, err := readACLFile(s.cfg.ACLFile, s.table)
 	if err != nil {
-		if !errors.Is(err, fs.ErrNotExist) {
-			r.FileError = err.Error()
-		}
+		r.FileError = err.Error()
 		return
 	}
 	find := func(users *fsm.Users, name string) *fsm.User {

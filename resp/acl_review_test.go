@@ -56,7 +56,7 @@ func TestReviewOfACLFile(t *testing.T) {
 	if err := os.Remove(s.cfg.ACLFile); err != nil {
 		t.Fatal(err)
 	}
-	if r := s.ReviewUsers(); r.FileError != "" || r.OnlyInCluster != nil {
+	if r := s.ReviewUsers(); !r.FileMissing || r.FileError != "" || r.OnlyInCluster != nil {
 		t.Errorf("without a file: %+v", r)
 	}
 }

@@ -15,8 +15,12 @@ import (
 type Versions struct {
 	Current, Latest int       // the version in force, and the highest that Facts.Self supports
 	WindowEnd       time.Time // the earliest time at which Current rises by itself; zero if it is Latest
-	Older           []string  // ids of the connected members whose release lacks Latest
-	Limited         []string  // ids of the other connected members that have a lower max-cluster-version
+	HeldUntil       time.Time // the end of an operator's hold; zero if there is none
+
+	// For a member that is absent, the next fields have what it has last said.
+	Older   []string // ids of the members whose release lacks Latest
+	Limited []string // ids of the other members that have a lower max-cluster-version
+	Unknown bool     // a member has said nothing since Facts.Self started
 }
 
 // Upgrade says how far an upgrade has come, and what is left to do.
@@ -84,21 +88,23 @@ func (f *Facts) rollback() string {
 			absent = append(absent, m.ID)
 		}
 	}
-	until := timetext.Minute(v.WindowEnd)
-	atLeast := ""
-	if v.WindowEnd.After(f.Now) {
-		atLeast = ", and at least until " + until
+	certain, atLeast := v.WindowEnd, ""
+	if len(v.Limited) > 0 || v.Unknown { // the removal of max-cluster-version ends the window, but no hold
+		certain = v.HeldUntil
+	}
+	if certain.After(f.Now) {
+		atLeast = ", and at least until " + timetext.Minute(certain)
 	}
 	begin := fmt.Sprintf("The upgrade from cluster version %d to %d is not finished. A rollback works ", v.Current, v.Latest)
 	switch {
 	case len(v.Limited) > 0:
-		return begin + "until max-cluster-version is removed from all nodes."
+		return begin + "until max-cluster-version is removed from all nodes" + atLeast + "."
 	case len(v.Older) > 0:
 		return begin + "until a day after the last node is upgraded" + atLeast + "."
 	case len(absent) > 0:
 		return begin + "until the cluster reaches " + strings.Join(absent, ", ") + " again" + atLeast + "."
 	}
-	return begin + "until " + until + ", when the version rises by itself. Run holdfast upgrade finish to raise it now, " +
+	return begin + "until " + timetext.Minute(v.WindowEnd) + ", when the version rises by itself. Run holdfast upgrade finish to raise it now, " +
 		"or holdfast upgrade hold 7d to keep it for longer."
 }
 
@@ -142,8 +148,12 @@ func (f *Facts) limitSteps() []Finding {
 	if !f.isUpgrading() || len(f.Versions.Limited) == 0 {
 		return nil
 	}
+	remedy := "To finish the upgrade, remove that setting, and restart the nodes one at a time."
+	if f.Versions.HeldUntil.After(f.Now) {
+		remedy += " Then run holdfast upgrade finish, or wait for the end of the hold."
+	}
 	return []Finding{{Level: OK, Cause: versionLimited, Summary: "max-cluster-version holds the version at " + strings.Join(f.Versions.Limited, ", ") + ".",
-		Remedy: "To finish the upgrade, remove that setting, and restart the nodes one at a time."}}
+		Remedy: remedy}}
 }
 
 // checkUpgrade warns of what earlier releases have left behind, and if members have held the cluster version back for

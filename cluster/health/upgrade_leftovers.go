@@ -13,6 +13,7 @@ import (
 // is sorted, and has the quoted names of the first few users, followed by a count of any others.
 type ACLReview struct {
 	FileError     string   // why the file cannot be loaded; "" if it can, or if the node has none
+	FileMissing   bool     // the node has acl-file, but nothing exists at that path
 	Differ        []string // the file's users that the cluster lacks, or has with other rules or passwords
 	OnlyInCluster []string // the users that loading the file would delete or reset
 	OpensDefault  bool     // loading the file would take away the password of the user default
@@ -81,11 +82,15 @@ func (a ACLReview) fileStep() Finding {
 	if len(a.OnlyInCluster) > 0 {
 		load += ", which deletes or resets " + strings.Join(a.OnlyInCluster, ", ")
 	}
-	step.Remedy = load + ". Otherwise correct the file, because an ACL LOAD or a restore would apply it."
+	step.Remedy = load + ". If the cluster is right, as after a user or password was revoked only there, correct the file instead, " +
+		"because an ACL LOAD or a restore would apply it."
 	switch {
 	case a.FileError != "":
 		step.Summary = "cannot be loaded: " + a.FileError + "."
 		step.Remedy = "Correct the file, and run ACL LOAD at that node. The cluster keeps its users meanwhile."
+	case a.FileMissing:
+		step.Level, step.Summary = OK, "is missing."
+		step.Remedy = "Correct the setting acl-file, or write the cluster's users to that file with ACL SAVE."
 	case len(a.Differ) > 0:
 		step.Summary = "is not in force: it differs from the cluster for " + strings.Join(a.Differ, ", ") + "."
 	case len(a.OnlyInCluster) > 0:

@@ -51,6 +51,7 @@ type Status struct {
 	MaxStaged    int64         // limit in bytes for transactions that span several log entries: see fsm.Machine.MaxStaged
 	HeldBackBy   []string      // ids of the members that keep Version below fsm.LatestVersion
 	WindowEnd    time.Time     // the earliest time at which Version rises by itself; zero if it is fsm.LatestVersion
+	HeldUntil    time.Time     // the end of an operator's hold on Version, which WindowEnd includes; zero if there is none
 	LogAhead     time.Duration // how far the log's clock is ahead of the voters' clocks; 0 within --max-clock-skew
 	ClockSetBack time.Duration // the sum of all corrections of the log's clock
 

@@ -147,7 +147,8 @@ func (s *Store) UnsafePolicies(rule *session.Rule) (all []Issue) {
 		all = append(all, Issue{Code: EvictsAll, Other: strconv.Itoa(session.YoungMillis / 60_000), AwaitsVersion: !s.runs(versionUnread),
 			Fix: Command{"POLICY", "SET", rule.Prefix, "ANONYMOUS", "unread"}})
 	}
-	if rule.FenceAll && rule.User == "" && rule.Shape.String() == "" && s.valueAt(rule.Prefix, "fence") != "" {
+	// The preset for Spring, whose sessions have a FIELD, sets such a fence on a prefix that has nothing else.
+	if rule.FenceAll && rule.Field == "" && rule.Shape.String() == "" && s.valueAt(rule.Prefix, "fence") != "" {
 		all = append(all, Issue{Code: UnshapedFence})
 	}
 	accepted := s.valueAt(rule.Prefix, "accept")

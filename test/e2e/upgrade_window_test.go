@@ -68,7 +68,7 @@ func TestVersionRisesAfterADay(t *testing.T) {
 	restartAfter(23 * time.Hour)
 	wantWindow(began, 24*time.Hour)
 
-	for _, mistake := range []string{"7", "0", "30m"} {
+	for _, mistake := range []string{"7", "0", "30m", "7000d"} {
 		awaitAnswer(t, n, "upgrade hold "+mistake, 1, "at least 1h")
 	}
 	began = time.Now()

@@ -18,20 +18,25 @@ return reply`
 func (c *Checker) describeUpgrade(f *health.Facts, s *status.Status) {
 	withCRLF := strings.ReplaceAll(oldPHPScript, "\n", "\r\n")
 	f.Sessions.LastOldPHPHandler = timeOf(max(c.Machine.ScriptRanAt(oldPHPScript), c.Machine.ScriptRanAt(withCRLF)))
-	f.Versions = health.Versions{Latest: int(fsm.LatestVersion), WindowEnd: s.WindowEnd}
+	f.Versions = health.Versions{Latest: int(fsm.LatestVersion), WindowEnd: s.WindowEnd, HeldUntil: s.HeldUntil}
 	if c.Replica.Formed() || c.Dir.RecordedVersion() == fsm.LatestVersion { // until then, Status only assumes a version
 		f.Versions.Current = int(s.Version)
 	}
 	for _, m := range s.Members {
-		if !m.Reachable || m.Allows >= fsm.LatestVersion {
-			continue
+		hello := c.Peers.LastHello(m.ID) // that of an absent member too
+		supports, allows := hello.Supports(), hello.Allows()
+		if m.Self {
+			supports, allows = fsm.LatestVersion, m.Allows
 		}
-		if l := c.Peers.Link(m.ID); l != nil && l.Peer.Supports() < fsm.LatestVersion {
+		switch {
+		case !m.Self && hello.NodeID == "":
+			f.Versions.Unknown = true
+		case supports < fsm.LatestVersion:
 			f.Versions.Older = append(f.Versions.Older, m.ID)
-		} else {
+		case allows < fsm.LatestVersion:
 			f.Versions.Limited = append(f.Versions.Limited, m.ID)
 		}
-		if s.Version < fsm.LatestVersion && m.Allows <= s.Version {
+		if m.Reachable && s.Version < fsm.LatestVersion && m.Allows <= s.Version {
 			f.HeldBackBy = append(f.HeldBackBy, m.ID)
 		}
 	}

@@ -21,8 +21,8 @@ func holdUpgrade(r *request) (any, error) {
 		return nil, err
 	}
 	duration, err := time.ParseDuration(r.Form.Get("for"))
-	if err != nil || duration < time.Hour { // "7" means seconds to the tool, and was probably meant as days
-		return nil, badRequest("a hold needs a duration of at least 1h, with its unit, such as 72h")
+	if err != nil || duration < time.Hour || duration > 365*24*time.Hour { // "7" means seconds to the tool, and was probably meant as days
+		return nil, badRequest("a hold needs a duration of at least 1h and at most a year, with its unit, such as 72h")
 	}
 	return object{}, r.console.Node.HoldVersion(r.Context(), duration)
 }
