@@ -82,7 +82,9 @@ func TestCarelessUpgrade(t *testing.T) {
 			if skipped.name == "n1" {
 				upgraded = s.Nodes[1]
 			}
-			wait.For(t, func() error { return lacks(runTool(t, s.tool, 0, "status", "--nodes", upgraded.Addr), []string{skipped.named}) })
+			wait.For(t, func() error {
+				return lacks(runTool(t, s.tool, 0, "status", "--nodes", upgraded.Addr), []string{skipped.named})
+			})
 			left := runTool(t, suite.Binary, 0, "upgrade", "--nodes", strings.Join(s.Addrs(), ","))
 			if isDone := strings.Contains(left, "Nothing is left to do."); isDone != (skipped.name == "none") {
 				t.Errorf("holdfast upgrade says:\n%s", left)
