@@ -269,6 +269,7 @@ func run(o options, out io.Writer) error {
 		print(out, o, results)
 	}
 	if o.report != "" {
+		fmt.Fprintf(out, "Other processes took at most %.2f CPUs in a round. Publish only the figures of a quiet machine.\n", worstDisturbance(results))
 		return page.write(o, results)
 	}
 	return nil

@@ -69,7 +69,7 @@ func (p page) write(o options, results map[benchmark][]sample) error {
 	text.WriteString(markdown(rates(results)))
 	fmt.Fprintf(&text, "\n![Requests per second and latency, by the number of concurrent requests](%s)\n", filepath.Base(drawing))
 	fmt.Fprintf(&text, "\nEach store has %d sessions. Rates are means of %d rounds of %v;%s marks a range above a fifth of the mean.\n", o.sessions, o.rounds, o.duration, unsteady)
-	fmt.Fprintf(&text, "Other processes took at most %.2f CPUs in a round. Machine: %s.\n", worstDisturbance(results), harness.Machine())
+	fmt.Fprintf(&text, "Machine: %s.\n", harness.Machine())
 	text.WriteString(endMark + p.after)
 	return errors.Join(os.WriteFile(drawing, []byte(draw(results)), 0o644), os.WriteFile(p.path, []byte(text.String()), 0o644))
 }

@@ -53,7 +53,12 @@ func (r *zoneResults) ratioTo(t zoneTrial, mine figure, other zoneTrial, theirs 
 func (r *zoneResults) markdown(o options) string {
 	summaries := []string{compact(r.express()), compact(r.expressByPrevious()), compact(r.headlines(o))}
 	summaries = slices.DeleteFunc(summaries, func(table string) bool { return table == "" })
-	return strings.Join(summaries, "\n") + r.bySetting(o, r.acrossZones)
+	text := strings.Join(summaries, "\n") + r.bySetting(o, r.acrossZones)
+	all := slices.Concat(slices.Collect(maps.Values(r.outcomes))...)
+	if len(all) > 0 {
+		text += fmt.Sprintf("Other processes took %.2f CPUs.\n", median(all, outcome.getOthers))
+	}
+	return text
 }
 
 // bySetting returns a table for each setting, which is acrossZones or waits, and then the method.
@@ -68,10 +73,6 @@ func (r *zoneResults) bySetting(o options, table func(options, setting) [][]stri
 		fmt.Fprintf(&text, "\n**On loopback.** %s\n\n%s", r.conditions[loopback], compact(r.onLoopback(o)))
 	}
 	text.WriteString(method(o))
-	all := slices.Concat(slices.Collect(maps.Values(r.outcomes))...)
-	if len(all) > 0 {
-		fmt.Fprintf(&text, "Other processes took %.2f CPUs. ", median(all, outcome.getOthers))
-	}
 	fmt.Fprintf(&text, "Machine: %s.\n", harness.Machine())
 	return text.String()
 }
