@@ -70,11 +70,11 @@ func testUpgrade(t *testing.T, shared string) {
 	const oldAgent, oldPolicy = "runs another release than its node", "POLICY SET blog:sess: ANONYMOUS unread"
 	previous, latest := fmt.Sprint(storage.LatestVersion-1), fmt.Sprint(storage.LatestVersion)
 	reach("before", previousVersion, previous)
-	s.do("admin", "dpkg --install holdfast_"+releaseVersion+"_linux_"+runtime.GOARCH+".deb")
+	s.do("admin", "cp /usr/bin/holdfast /root/old-holdfast; dpkg --install holdfast_"+releaseVersion+"_linux_"+runtime.GOARCH+".deb")
 	s.follow(upgrade, "when the version rises by itself")
 	upgraded := reach("upgraded", releaseVersion, previous)
 	s.on["admin"].await("holdfast status"+asOperator, "A rollback works until", oldAgent, oldPolicy)
-	s.on["db4"].await("holdfast status --config /etc/holdfast/agent.env", "older than the cluster")
+	s.do("admin", "./old-holdfast status", "older than the cluster")
 
 	s.follow(rollback)
 	reach("rolled-back", previousVersion, previous)
