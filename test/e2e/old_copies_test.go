@@ -32,7 +32,7 @@ func testTwoHistories(t *testing.T, old release) {
 		n.SetBinary(suite.Binary)
 	}
 	must(t, c.Start())
-	waitForLatestVersion(t, c)
+	finishUpgrade(t, c)
 	setSoon(t, keeper, "kept")
 	wait.For(t, func() error { // until the keeper has saved that the others have committed the write
 		index, err := keeper.Index("raft_commit_index")
