@@ -30,6 +30,8 @@ var steadyFaults = map[string]action{
 const (
 	stalled  = 30 * time.Second // how long an fsync takes
 	settling = 8 * time.Second  // until a fault counts as steady
+
+	slownessShown = 30 * time.Second // how long the status goes on reporting that the cluster was slow
 )
 
 func (h *host) setSyncLatency(latency time.Duration) {
@@ -133,6 +135,9 @@ func (c *statusCheck) round(busy bool, hits ...hit) {
 	c.Repair()
 	if stalls {
 		time.Sleep(stalled) // for the fsync that has begun
+	}
+	if slices.ContainsFunc(hits, func(h hit) bool { return h.fault == "stall" || h.fault == "delay" }) {
+		time.Sleep(slownessShown)
 	}
 	if c.Ready() {
 		c.wantAllWell(situation)
