@@ -334,14 +334,15 @@ func casesOfVersion8() []ruleCase {
 
 // rulesOfNodes decide only what a node proposes or sends, so no Machine can show them. Their tests are in and below package cluster.
 var rulesOfNodes = []string{
-	"VersionMaxMemory",    // TestNoMemoryLimitAtVersion1
-	"VersionFullBus",      // TestMessagesShareRPCs, TestEntriesToEarlierVersion, TestUsersOfNodeThatIsBehind
-	"VersionDirectories",  // TestDirectoriesAreRecordedByVersion
-	"VersionHistory",      // TestEventsGoToPeersThatKnowThem
-	"VersionExactAuthors", // TestScriptsChangesAtAgent
-	"VersionTrials",       // TestRoundsBesideEarlierRelease
-	"VersionCommitOffers", // TestConditions
-	"VersionReadOrIndex",  // TestDistantFollowerAsksByVersion
+	"VersionMaxMemory",      // TestNoMemoryLimitAtVersion1
+	"VersionFullBus",        // TestMessagesShareRPCs, TestEntriesToEarlierVersion, TestUsersOfNodeThatIsBehind
+	"VersionRollbackWindow", // TestRollingDowngrade
+	"VersionDirectories",    // TestDirectoriesAreRecordedByVersion
+	"VersionHistory",        // TestEventsGoToPeersThatKnowThem
+	"VersionExactAuthors",   // TestScriptsChangesAtAgent
+	"VersionTrials",         // TestRoundsBesideEarlierRelease
+	"VersionCommitOffers",   // TestConditions
+	"VersionReadOrIndex",    // TestDistantFollowerAsksByVersion
 }
 
 func ruleCases() map[Version][]ruleCase {
