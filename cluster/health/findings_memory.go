@@ -92,7 +92,7 @@ func (e *examination) narrowingRemedy(commands []string) string {
 	case commands == nil:
 		return "That policy has since been changed."
 	case e.Sessions.LacksUnread:
-		return "Add memory. Or run holdfast upgrade finish, which then says how to narrow the policy."
+		return "Add memory. Or, if you will not roll back, run holdfast upgrade finish, which then says how to narrow the policy."
 	}
 	return fmt.Sprintf("Add memory. Or evict only sessions that were never read: run %s.", strings.Join(commands[:min(len(commands), namedShares)], ", "))
 }

@@ -76,7 +76,7 @@ func (e *examination) unreadRemedy() string {
 	const apply = "holdfast sessions detect --apply, so that the sessions which a crawler creates from then on can be evicted. " +
 		"It leaves a policy ANONYMOUS keep in place."
 	if e.Sessions.LacksUnread {
-		return "Finish the upgrade to cluster version 8, and run " + apply
+		return "Finish the upgrade to cluster version 8 if you will not roll back, and run " + apply
 	}
 	return "Run " + apply
 }

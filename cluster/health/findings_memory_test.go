@@ -91,5 +91,8 @@ func TestMemoryFindings(t *testing.T) {
 		if verdict.Level != test.level || !strings.Contains(said, test.says) || strings.Contains(said, test.avoids) {
 			t.Errorf("%s: the level is %s, with\n%s", test.name, verdict.Level, said)
 		}
+		if strings.Contains(strings.ToLower(said), "finish") && !strings.Contains(said, "roll back") {
+			t.Errorf("%s: the advice to finish the upgrade does not mention the rollback:\n%s", test.name, said)
+		}
 	}
 }

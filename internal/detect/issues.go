@@ -205,7 +205,7 @@ var (
 	Trial           = &Code{Name: "trial", effect: objects, problem: "a trial is running, which drops no late write", remedy: "The preset without OBSERVE ends it."}
 	FenceOff        = &Code{Name: "fence-off", effect: objects, problem: "the policy in force has FENCE off, so a slow request can undo a logout"}
 	DeletesAtLogout = &Code{Name: "deletes-at-logout", problem: "the policy in force deletes what a logout leaves in the session, which marks make unnecessary"}
-	OldCluster      = &Code{Name: "old-cluster", effect: withdraws, problem: "these policies need cluster version {other}", remedy: "Run this again after holdfast upgrade finish."}
+	OldCluster      = &Code{Name: "old-cluster", effect: withdraws, problem: "these policies need cluster version {other}", remedy: "Run this again after holdfast upgrade finish, which ends the possibility of a rollback."}
 	OtherPath       = &Code{Name: "other-path", effect: doubts, isAnswered: true, problem: "the policy in force has found users in another place, whom the new one might miss",
 		remedy: logIn}
 	ReplacesShape = &Code{Name: "replaces-shape", effect: withdraws, problem: "the policy in force has another SHAPE, whose sessions would lose their protection"}
