@@ -185,7 +185,12 @@ func TestOlderToolSaysSo(t *testing.T) {
 	n := c.Nodes[0]
 	own := strings.Fields(runTool(t, suite.Binary, 0, "version"))[1]
 	newer := "9" + own[1:]
-	for _, line := range []string{"status --http %[2]s", "backup " + filepath.Join(t.TempDir(), "b.rdb") + " --from redis://%[1]s", "import rdb %[3]s --to redis://%[1]s"} {
+	for _, line := range []string{
+		"status --http %[2]s",
+		"backup " + filepath.Join(t.TempDir(), "b.rdb") + " --from redis://%[1]s",
+		"import rdb %[3]s --to redis://%[1]s",
+		"drill --nodes %[1]s --for 1s",
+	} {
 		for release, warnings := range map[string]int{own: 0, newer: 1} {
 			file := filepath.Join(t.TempDir(), "dump.rdb")
 			runTool(t, suite.Binary, 0, "backup", file, "--from", "redis://"+n.Addr)

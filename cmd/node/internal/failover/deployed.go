@@ -35,6 +35,9 @@ func (c *Command) drillDeployed() (*drill.Report, error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, release := range s.releases {
+		c.CompareRelease(release)
+	}
 	faults, err := c.newFaultInjector(s, cluster)
 	if err != nil {
 		return nil, err

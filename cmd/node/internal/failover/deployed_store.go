@@ -19,6 +19,7 @@ import (
 type store struct {
 	servers  []server
 	nodes    []string // addresses of the servers that are not agents
+	releases []string // the release that each of the Holdfast servers reports
 	kind     storeKind
 	probeKey string         // key that the drill uses for its preflight and liveness checks
 	evicted  map[string]int // evicted_keys counter at the start of the drill, keyed by address
@@ -67,6 +68,7 @@ func (s *store) add(at server) {
 	switch {
 	case info["holdfast_version"] != "":
 		s.kind = holdfastKind
+		s.releases = append(s.releases, info["holdfast_version"])
 	case info["run_id"] != "":
 		s.kind = max(s.kind, redisKind)
 	}
