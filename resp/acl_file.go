@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -137,12 +136,20 @@ func parseACLLine(line plain.Line, commands fsm.CommandNames) (*fsm.User, error)
 
 // SameUsers reports whether two sets of users mean the same at this node, which supplies the user "default" where it is missing.
 func (s *Server) SameUsers(a, b *fsm.Users) bool {
-	describe := func(users *fsm.Users) map[string]string {
-		lines := map[string]string{"default": s.accounts.defaultUser.String()}
-		for _, user := range users.All() {
-			lines[user.Name] = user.String()
-		}
-		return lines
+	differs := func(u *fsm.User) bool { return s.userDiffers(a, b, u.Name) }
+	return !slices.ContainsFunc(a.All(), differs) && !slices.ContainsFunc(b.All(), differs)
+}
+
+// userDiffers reports whether one of two sets lacks the named user, or has it with other rules or passwords.
+func (s *Server) userDiffers(a, b *fsm.Users, name string) bool {
+	inA, inB := s.userIn(a, name), s.userIn(b, name)
+	return inA == nil || inB == nil || inA.String() != inB.String()
+}
+
+// userIn returns the named user of a set, or nil. A set without the user "default" gets this node's.
+func (s *Server) userIn(users *fsm.Users, name string) *fsm.User {
+	if user := users.Get(name); user != nil || name != "default" {
+		return user
 	}
-	return maps.Equal(describe(a), describe(b))
+	return s.accounts.defaultUser
 }

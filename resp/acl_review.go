@@ -70,18 +70,9 @@ func (s *Server) reviewFile(r *UserReview, users *fsm.Users) {
 		r.FileError = err.Error()
 		return
 	}
-	find := func(users *fsm.Users, name string) *fsm.User {
-		if user := users.Get(name); user != nil || name != "default" {
-			return user
-		}
-		return s.accounts.defaultUser
-	}
 	isOpen := func(u *fsm.User) bool { return u.Enabled && u.NoPass }
-	differs := func(name string) bool {
-		a, b := find(inFile, name), find(users, name)
-		return a == nil || b == nil || a.String() != b.String()
-	}
-	r.OpensDefault = isOpen(find(inFile, "default")) && !isOpen(find(users, "default"))
+	differs := func(name string) bool { return s.userDiffers(inFile, users, name) }
+	r.OpensDefault = isOpen(s.userIn(inFile, "default")) && !isOpen(s.userIn(users, "default"))
 	// A new cluster with requirepass ignores the usual line of sample files, "user default on nopass", on purpose.
 	r.Differ = namesOf(inFile.All(), func(u *fsm.User) bool { return differs(u.Name) && !(u.Name == "default" && r.OpensDefault) })
 	r.OnlyInCluster = namesOf(users.All(), func(u *fsm.User) bool { return inFile.Get(u.Name) == nil && differs(u.Name) })
