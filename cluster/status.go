@@ -32,9 +32,9 @@ func (n *Node) Status() status.Status {
 	}
 	if s.Version < fsm.LatestVersion {
 		s.WindowEnd = time.UnixMilli(int64(n.versions.WindowEnd()))
-	}
-	if until := n.versions.HeldUntil(); until != 0 {
-		s.HeldUntil = time.UnixMilli(int64(until))
+		if until := n.versions.HeldUntil(); until != 0 {
+			s.HeldUntil = time.UnixMilli(int64(until))
+		}
 	}
 	v2 := s.Version >= fsm.VersionMaxMemory
 	s.LimitsMemory, s.LimitsEncodings, s.KnowsMoves = v2, v2, v2
