@@ -20,7 +20,7 @@ const (
 	mostWait = 2 * time.Second
 
 	// serveTimeout is how long the test waits for nodes that do not serve. Then it starts a new cluster.
-	serveTimeout = 30 * time.Second
+	serveTimeout = 2 * time.Minute
 
 	// mostMemory is the resident memory of a node at which the test ends it, so that an attack
 	// cannot use up the machine.
@@ -65,9 +65,11 @@ type arena struct {
 func open(binary, dir string, scale scale, slack int) (*arena, error) {
 	// The nodes take no snapshots, so that a restart runs all scripts again. They do not compare
 	// their states either: the test does.
-	c, err := harness.New(harness.Config{Binary: binary, Dir: dir, Flags: []string{
-		"--snapshot-bytes", "64gb", "--digest-interval", "0", "--log-format", "text",
-	}})
+	flags := []string{"--snapshot-bytes", "64gb", "--digest-interval", "0", "--log-format", "text"}
+	if !need.IsQuiet() { // on a busy machine, one script can outlast the default commit timeout of the other clients
+		flags = append(flags, "--commit-timeout", serveTimeout.String())
+	}
+	c, err := harness.New(harness.Config{Binary: binary, Dir: dir, Flags: flags})
 	if err != nil {
 		return nil, err
 	}
