@@ -442,7 +442,8 @@ func TestScriptsDrill(t *testing.T) {
 	if text, err := os.ReadFile(page); err != nil || !strings.Contains(string(text), "PASSED") || strings.Count(string(text), `class="band cut leader"`) != 4 {
 		t.Errorf("the report: %v:\n%s", err, text) // each panel of the run and of the close-up has the cut
 	}
-	out, status = drill(t, "--commit-timeout 100ms", "--rounds", "1", "--clients", "4", "--kinds", "pause-leader", "--report", page)
+	// On a busy machine, storing sessions would exceed this timeout before the drill begins.
+	out, status = drill(t, "--commit-timeout 100ms", "--sessions", "0", "--rounds", "1", "--clients", "4", "--kinds", "pause-leader", "--report", page)
 	if status != 1 || !strings.Contains(out, "errors at surviving nodes") || !strings.Contains(out, "the outcome was not known in time") || !strings.Contains(out, "FAIL. A guarantee was broken") {
 		t.Errorf("a drill of nodes with a short timeout: status %d:\n%s", status, out)
 	}
