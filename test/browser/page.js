@@ -63,4 +63,4 @@ process.kill(Number(victim), 'SIGKILL')
 await sees('down', '[aria-label="Node n3"]')
 
 assert.deepEqual(problems, [])
-await browser.close()
+process.exit() // browser.close() would empty the document, into which a poll that is in flight still renders
