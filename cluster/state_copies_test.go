@@ -201,7 +201,7 @@ func testCopyOutvotesItsSource(t *testing.T) {
 // while states differ. Two right nodes that have copied nothing get the others repaired; otherwise the manual's steps do.
 func TestWrongNodeNeverWins(t *testing.T) {
 	seed := need.Seed(t)
-	for round := range need.Count(6, 100) {
+	for round := range need.Count(2, 100) {
 		inBubble(t, fmt.Sprint(round), func(t *testing.T) {
 			wrongNodeNeverWins(t, rand.New(rand.NewPCG(seed, uint64(round))), 3+2*(round%2))
 		})

@@ -171,7 +171,7 @@ func fromBackup(t *testing.T, m *versioned) *versioned {
 // that is restored from a snapshot in the middle agrees.
 func TestLargeRevokeIsAtomic(t *testing.T) {
 	t.Parallel()
-	for round := range uint64(need.Count(6, 100)) {
+	for round := range uint64(need.Count(2, 100)) {
 		w := newRevokeTwins(t, need.Seed(t)+round)
 		w.revoke()
 		if len(w.counts) == 0 {

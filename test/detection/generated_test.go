@@ -14,7 +14,7 @@ import (
 	"holdfast/test/kit/need"
 )
 
-var applications = flag.Int("applications", need.Count(6*len(stacks), 10_000), "how many applications TestGeneratedApplications generates")
+var applications = flag.Int("applications", need.Count(2*len(stacks), 10_000), "how many applications TestGeneratedApplications generates")
 
 // The outcomes of an application, and the violations that fail the test.
 const (

@@ -105,7 +105,7 @@ func errorsIn(reply any) (found []harness.Error) {
 }
 
 // A user who is limited to database 1 runs every row of the command table with each of its options, alone and in a
-// transaction, and gets the same replies at an agent as at a node.
+// transaction, and gets the same replies at an agent as at a node. `make test` tries only the first option of each row.
 func TestDatabaseUserAtAgent(t *testing.T) {
 	t.Parallel()
 	dice := rand.New(rand.NewPCG(need.Seed(t), 0))
@@ -122,7 +122,8 @@ func TestDatabaseUserAtAgent(t *testing.T) {
 		session := fmt.Sprint("sess:", i) // a new one, because an earlier command may have fenced the last
 		keys := append(slices.Clone(keys), "SET "+session+" ada PXAT 4000000000000")
 		table.guesses["key"] = strings.Fields("string list set hash zset stream missing " + session)
-		for _, option := range slices.Repeat(append(optionsOf(r.arguments), ""), need.Count(1, 10)) {
+		options := slices.Repeat(append(optionsOf(r.arguments), ""), 10)
+		for _, option := range need.Cases(1, options...) {
 			line := append(strings.Split(r.name, "|"), table.randomArguments(dice, r.arguments, option)...)
 			for _, commands := range [][][]string{{line}, {{"MULTI"}, line, {"EXEC"}}} {
 				direct.transact(keys...)

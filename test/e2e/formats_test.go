@@ -14,6 +14,7 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 	"holdfast/test/kit/wait"
 )
 
@@ -49,7 +50,8 @@ func (f fixture) path(suffix string) string {
 // variable and in the settings file.
 func TestDataFormats(t *testing.T) {
 	t.Parallel()
-	for _, f := range fixtures {
+	skipped := len(fixtures) - need.Count(2, len(fixtures)) // `make upgrade` also opens the older formats
+	for _, f := range fixtures[skipped:] {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
 			if *writeFixture == f.name {

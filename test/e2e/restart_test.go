@@ -11,6 +11,7 @@ import (
 	"holdfast/test/internal/loadgen"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 	"holdfast/test/kit/wait"
 )
 
@@ -18,16 +19,17 @@ import (
 // Keys that expired meanwhile are gone, and the other deadlines have not changed.
 func TestRestartOfAllNodes(t *testing.T) {
 	t.Parallel()
-	for _, test := range []struct {
+	tests := []struct {
 		name     string
 		flags    []string
 		snapshot bool // taken under load, so that the log has lost its first entries
 		wiped    bool // one node loses its disk
 	}{
-		{name: "wal"},
-		{name: "snapshot", flags: []string{"--trailing-logs", "16"}, snapshot: true},
 		{name: "snapshot and an emptied disk", flags: []string{"--trailing-logs", "16"}, snapshot: true, wiped: true},
-	} {
+		{name: "snapshot", flags: []string{"--trailing-logs", "16"}, snapshot: true},
+		{name: "wal"},
+	}
+	for _, test := range need.Cases(1, tests...) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			c := suite.Start(t, test.flags...)

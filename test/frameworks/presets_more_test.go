@@ -26,3 +26,13 @@ func TestCrawlers(t *testing.T) {
 }
 
 func TestThousandLogoutRaces(t *testing.T) { presets.CheckLogoutRace(t, 1000, 20) }
+
+func TestLoginThatClears(t *testing.T) {
+	t.Parallel()
+	presets.CheckLoginThatClears(t)
+}
+
+func TestOpenIDConnect(t *testing.T) {
+	t.Parallel()
+	presets.CheckOpenIDConnect(t, inGuide(t, "OpenID Connect", `(?m)^    (POLICY .*\n)`)[0])
+}

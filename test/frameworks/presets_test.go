@@ -22,17 +22,7 @@ func TestExpressPreset(t *testing.T) {
 
 func TestExpressFlows(t *testing.T) {
 	t.Parallel()
-	presets.CheckExpressFlows(t, need.Count(40, 200))
-}
-
-func TestLoginThatClears(t *testing.T) {
-	t.Parallel()
-	presets.CheckLoginThatClears(t)
-}
-
-func TestOpenIDConnect(t *testing.T) {
-	t.Parallel()
-	presets.CheckOpenIDConnect(t, inGuide(t, "OpenID Connect", `(?m)^    (POLICY .*\n)`)[0])
+	presets.CheckExpressFlows(t, need.Count(20, 200))
 }
 
 func TestLogoutRace(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // recordedSession is a row of testdata/recorded_sessions.txt.
@@ -28,8 +29,8 @@ type replay struct {
 // `sessions detect` may decline the sessions of a library that it does not know, but it misreads none, and with --user it protects them.
 func TestRecordedSessions(t *testing.T) {
 	t.Parallel()
-	for _, library := range []string{"tower", "actix-0.11", "actix-0.12"} {
-		for _, idType := range []string{"integer", "string"} {
+	for _, library := range need.Cases(1, "tower", "actix-0.11", "actix-0.12") {
+		for _, idType := range need.Cases(1, "integer", "string") {
 			t.Run(library+"-"+idType, func(t *testing.T) {
 				r := &replay{t: t, node: suite.Start(t).Nodes[0]}
 				r.store(library + "-" + idType)

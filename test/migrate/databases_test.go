@@ -13,43 +13,6 @@ import (
 	"holdfast/test/kit/wait"
 )
 
-// Every import refuses before its first write, and names the setting. With that, the keys arrive and survive a restart.
-func TestImportOfHighDatabases(t *testing.T) {
-	dir := t.TempDir()
-	s := newDirectStage(t, suite.Start, "--databases", "256", "--appendonly", "yes", "--dir", dir)
-	s.dial(s.redis).says("SET k 0", "OK", "SELECT 28", "OK", "SET k 28", "OK", "SELECT 200", "OK", "SET k 200", "OK", "SAVE", "OK")
-	sources := [][]string{{"redis", s.from[0]}, {"rdb", filepath.Join(dir, "appendonlydir")}, {"rdb", filepath.Join(dir, "dump.rdb")}}
-	node, agent := s.dial(s.cluster.Nodes[0]), suite.StartAgent(t, s.cluster, 1)
-	for _, source := range sources {
-		s.holdfast("import", source[0], source[1], "--to", s.clusterURL()).fails("CONFIG SET databases 201", "nothing was written")
-		node.says("DBSIZE", "0")
-	}
-	node.says("CONFIG SET databases 201", "OK")
-	arrived := func(n *harness.Node) {
-		t.Helper()
-		s.dial(n).says("SELECT 200", "OK", "GET k", "200", "SELECT 28", "OK", "GET k", "28", "SELECT 201", "-DB index is out of range")
-	}
-	for _, source := range sources {
-		node.says("FLUSHALL", "OK")
-		s.holdfast("import", source[0], source[1], "--to", "redis://"+agent.Addr).succeeds("3 taken")
-		arrived(agent)
-	}
-	node.says("SAVE", "OK") // the others replay their logs
-	for _, n := range s.cluster.Nodes {
-		n.Kill()
-	}
-	if err := s.cluster.Start(); err != nil {
-		t.Fatal(err)
-	}
-	for _, n := range s.cluster.Nodes {
-		arrived(n)
-	}
-	suite.Agree(t, s.cluster)
-	if info, _ := s.cluster.Nodes[1].Info("keyspace"); info["db200"] == "" {
-		t.Errorf("INFO keyspace: %v", info)
-	}
-}
-
 func TestMigrateHighDatabases(t *testing.T) {
 	s := newPlainStage(t, "--databases", "64")
 	old, node := s.dial(s.redis), s.dial(s.cluster.Nodes[0])

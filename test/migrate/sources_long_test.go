@@ -12,6 +12,7 @@ import (
 
 	"holdfast/internal/keytext"
 	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
 	"holdfast/test/kit/wait"
 )
@@ -168,4 +169,73 @@ func TestBusyLargeKey(t *testing.T) {
 	s.setTrap([]string{"\r\nZSCAN\r\n"})
 	release()
 	switching.fails("gave up", keytext.Of("ranking")+" of length 150000")
+}
+
+// One application leaves a Redis that it shares, and comes back, while its neighbours go on.
+func TestSharedSource(t *testing.T) {
+	s := newPlainStage(t)
+	neighbour, whole := s.dial(s.redis), s.from[0]
+	s.from = []string{whole + "/4"}
+	c := s.dial(s.agent(1))
+	neighbour.says("SET order open", "OK")
+	c.says("GET order", "-names only database 4", "PUBLISH c m", "0", "SELECT 4", "OK", "MSET k 1 out x", "OK", "WATCH k", "OK", "MULTI", "OK", "INCR k", "QUEUED", "EXEC", "[2]")
+	s.migrate("start").succeeds("Only database 4 moves", "Copied 2 keys")
+	neighbour.says("KEYS *", "[order]", "SET order paid", "OK")
+	s.migrate("switch", "--hold", "1m").succeeds("Switched")
+	neighbour.says("SET second x", "OK")
+	s.migrate("status").succeeds("No write to the old Redis")
+	s.holdfast("import", "redis", whole+"/0", "--to", s.clusterURL()+"/9").succeeds("2 taken")
+	s.migrate("back").fails("2 keys in database 9")
+	s.dial(s.cluster.Nodes[0]).says("SELECT 9", "OK", "FLUSHDB", "OK", "PING", "PONG")
+
+	forgotten := s.dial(s.redis)
+	forgotten.says("SELECT 4", "OK")
+	wait.For(t, func() error { // idle times count in seconds
+		forgotten.says("SET k 7", "OK", "PING", "PONG")
+		if out := s.migrate("status").result(); !strings.Contains(out, "read or written 1 key: "+keytext.Of("k")) {
+			return fmt.Errorf("status says %s", out)
+		}
+		return nil
+	})
+	c.says("DEL out", "1")
+	s.holdfast("migrate", "back", "--from", whole, "--to", s.clusterURL(), "--force", "--discard").fails("name the same database")
+	s.goBack("--discard")
+	neighbour.says("MGET order second", "[paid x]", "SELECT 4", "OK", "MGET k out", "[2 <nil>]")
+}
+
+// Every import refuses before its first write, and names the setting. With that, the keys arrive and survive a restart.
+func TestImportOfHighDatabases(t *testing.T) {
+	dir := t.TempDir()
+	s := newDirectStage(t, suite.Start, "--databases", "256", "--appendonly", "yes", "--dir", dir)
+	s.dial(s.redis).says("SET k 0", "OK", "SELECT 28", "OK", "SET k 28", "OK", "SELECT 200", "OK", "SET k 200", "OK", "SAVE", "OK")
+	sources := [][]string{{"redis", s.from[0]}, {"rdb", filepath.Join(dir, "appendonlydir")}, {"rdb", filepath.Join(dir, "dump.rdb")}}
+	node, agent := s.dial(s.cluster.Nodes[0]), suite.StartAgent(t, s.cluster, 1)
+	for _, source := range sources {
+		s.holdfast("import", source[0], source[1], "--to", s.clusterURL()).fails("CONFIG SET databases 201", "nothing was written")
+		node.says("DBSIZE", "0")
+	}
+	node.says("CONFIG SET databases 201", "OK")
+	arrived := func(n *harness.Node) {
+		t.Helper()
+		s.dial(n).says("SELECT 200", "OK", "GET k", "200", "SELECT 28", "OK", "GET k", "28", "SELECT 201", "-DB index is out of range")
+	}
+	for _, source := range sources {
+		node.says("FLUSHALL", "OK")
+		s.holdfast("import", source[0], source[1], "--to", "redis://"+agent.Addr).succeeds("3 taken")
+		arrived(agent)
+	}
+	node.says("SAVE", "OK") // the others replay their logs
+	for _, n := range s.cluster.Nodes {
+		n.Kill()
+	}
+	if err := s.cluster.Start(); err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range s.cluster.Nodes {
+		arrived(n)
+	}
+	suite.Agree(t, s.cluster)
+	if info, _ := s.cluster.Nodes[1].Info("keyspace"); info["db200"] == "" {
+		t.Errorf("INFO keyspace: %v", info)
+	}
 }

@@ -16,7 +16,6 @@ import (
 	"holdfast/internal/keytext"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
-	"holdfast/test/kit/wait"
 )
 
 // Each obstacle is named with its fix, by check and by start, and nothing changes.
@@ -110,38 +109,6 @@ func startHiddenShards(t *testing.T, redis *harness.Node) (address string) {
 	}
 	t.Cleanup(func() { l.Close() })
 	return l.Addr().String()
-}
-
-// One application leaves a Redis that it shares, and comes back, while its neighbours go on.
-func TestSharedSource(t *testing.T) {
-	s := newPlainStage(t)
-	neighbour, whole := s.dial(s.redis), s.from[0]
-	s.from = []string{whole + "/4"}
-	c := s.dial(s.agent(1))
-	neighbour.says("SET order open", "OK")
-	c.says("GET order", "-names only database 4", "PUBLISH c m", "0", "SELECT 4", "OK", "MSET k 1 out x", "OK", "WATCH k", "OK", "MULTI", "OK", "INCR k", "QUEUED", "EXEC", "[2]")
-	s.migrate("start").succeeds("Only database 4 moves", "Copied 2 keys")
-	neighbour.says("KEYS *", "[order]", "SET order paid", "OK")
-	s.migrate("switch", "--hold", "1m").succeeds("Switched")
-	neighbour.says("SET second x", "OK")
-	s.migrate("status").succeeds("No write to the old Redis")
-	s.holdfast("import", "redis", whole+"/0", "--to", s.clusterURL()+"/9").succeeds("2 taken")
-	s.migrate("back").fails("2 keys in database 9")
-	s.dial(s.cluster.Nodes[0]).says("SELECT 9", "OK", "FLUSHDB", "OK", "PING", "PONG")
-
-	forgotten := s.dial(s.redis)
-	forgotten.says("SELECT 4", "OK")
-	wait.For(t, func() error { // idle times count in seconds
-		forgotten.says("SET k 7", "OK", "PING", "PONG")
-		if out := s.migrate("status").result(); !strings.Contains(out, "read or written 1 key: "+keytext.Of("k")) {
-			return fmt.Errorf("status says %s", out)
-		}
-		return nil
-	})
-	c.says("DEL out", "1")
-	s.holdfast("migrate", "back", "--from", whole, "--to", s.clusterURL(), "--force", "--discard").fails("name the same database")
-	s.goBack("--discard")
-	neighbour.says("MGET order second", "[paid x]", "SELECT 4", "OK", "MGET k out", "[2 <nil>]")
 }
 
 // A source at maxmemory serves through an agent what it serves directly, and can be left.

@@ -1,3 +1,5 @@
+//go:build long
+
 package sim
 
 import (
@@ -14,7 +16,6 @@ import (
 	"holdfast/fsm"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
-	"holdfast/test/kit/need"
 	"holdfast/test/kit/wait"
 )
 
@@ -33,7 +34,7 @@ func TestApplyHarmsNobody(t *testing.T) {
 	trials := []evictionTrial{{"volatile-lru", crawlers{}}, {"noeviction", crawlers{withoutCookies: true}}}
 	old := slices.Clone(policies)
 	old[slices.Index(old, "unread")] = "evict"
-	for i, want := range need.Cases(0, slowForm+" complete", unseenLogin+" were logged out") {
+	for i, want := range []string{slowForm + " complete", unseenLogin + " were logged out"} {
 		t.Run("release 0.5.0", func(t *testing.T) {
 			const seed = 2 // one with which sessions last a day, so that the store fills without a crawler
 			if harms := trials[i].compare(t, seed, old, fsm.Version7); !strings.Contains(harms, want) {
@@ -48,7 +49,7 @@ func TestApplyHarmsNobody(t *testing.T) {
 			}
 		}
 	}
-	for i, trial := range need.Cases(2, trials...) {
+	for i, trial := range trials {
 		t.Run(fmt.Sprintf("%s %+v", trial.eviction, trial.crawlers), func(t *testing.T) {
 			seed := harness.Seed(t) + uint64(i)
 			if harms := trial.compare(t, seed, policies, fsm.LatestVersion); harms != "" {

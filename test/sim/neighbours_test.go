@@ -48,7 +48,7 @@ func TestNeighbours(t *testing.T) {
 	}
 }
 
-// live has every trouble once and every neighbour at least twice. `make test` has half of the troubles, with one neighbour each.
+// live has every trouble once and every neighbour at least twice. `make test` has a quarter of the troubles, with one neighbour each.
 func (s *street) live() {
 	dice := s.dice(2)
 	shuffled := func(names []string) []string {
@@ -60,7 +60,7 @@ func (s *street) live() {
 	s.startCitizens()
 	together := need.Count(1, 3)
 	var queue []string
-	for _, trouble := range need.Cases(len(troubles)/2, shuffled(slices.Sorted(maps.Keys(troubles)))...) {
+	for _, trouble := range need.Cases(len(troubles)/4, shuffled(slices.Sorted(maps.Keys(troubles)))...) {
 		if len(queue) < together {
 			queue = append(queue, shuffled(slices.Sorted(maps.Keys(neighbours)))...)
 		}

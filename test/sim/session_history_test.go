@@ -60,7 +60,7 @@ func endSessionsInEveryWay(s *street, dice *rand.Rand) {
 	s.admin("CONFIG", "SET", "maxmemory-policy", "volatile-lru")
 	s.admin("EVAL", "for i=1,30 do redis.call('setrange','ballast'..i,200000,'x') end", "0")
 	want := map[string]string{}
-	for i, n := range dice.Perm(len(waysToEnd)) {
+	for i, n := range need.Cases(4, dice.Perm(len(waysToEnd))...) {
 		way, user := waysToEnd[n], fmt.Sprint("user", i)
 		address, author, password := s.agent.ip, "shop", "first"
 		if i%2 == 0 {

@@ -21,7 +21,7 @@ func TestSlowEverywhere(t *testing.T) {
 	slowLinks := func(r *region) {
 		r.network.Degrade(virtual.Degradation{Delay: 40 * time.Millisecond}, between(addresses(r.hosts), addresses(r.hosts))...)
 	}
-	for _, test := range []struct {
+	tests := []struct {
 		name     string
 		nodes    int
 		idle     bool
@@ -33,7 +33,8 @@ func TestSlowEverywhere(t *testing.T) {
 		{"idle-disks", 3, true, slowDisks, health.Disk, health.DisksSlow},
 		{"single-node", 1, false, slowDisks, health.Disk, health.DisksSlow},
 		{"idle-links", 3, true, slowLinks, health.Network, health.NetworkSlow},
-	} {
+	}
+	for _, test := range need.Cases(1, tests...) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			alter := func(c *cluster.Config) { c.ProbeIdleDisk, c.DigestInterval = test.idle, 0 }
