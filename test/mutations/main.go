@@ -119,13 +119,15 @@ func (e edit) apply(text string) (string, error) {
 // timeout bounds one run of a test, with its compilation. It leaves room for a slow or busy machine.
 const timeout = 20 * time.Minute
 
+// quickBuild turns optimization off, because compiling takes longer than most tests, and five times less without it.
+// The flags go into the environment, so that they also apply where a test builds the node.
+const quickBuild = "-trimpath '-gcflags=holdfast/...=-N -l -dwarf=false' -ldflags=-w"
+
 // try runs the mutation's test. An error contains its output.
 func (m mutation) try(dir string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	args := []string{"test", "-trimpath", "-vet=off", "-count=1", "-tags=long", "-failfast", "-timeout", timeout.String(), "-run", "^" + m.test + "$"}
-	// Compiling takes longer than the test, and five times less without optimization.
-	args = append(args, "-gcflags=holdfast/...=-N -l -dwarf=false", "-ldflags=-w")
+	args := []string{"test", "-vet=off", "-count=1", "-tags=long", "-failfast", "-timeout", timeout.String(), "-run", "^" + m.test + "$"}
 	cmd := exec.CommandContext(ctx, "go", append(args, "./"+m.pkg)...)
 	cmd.Dir = dir
 	for _, entry := range os.Environ() {
@@ -133,6 +135,7 @@ func (m mutation) try(dir string) error {
 			cmd.Env = append(cmd.Env, entry)
 		}
 	}
+	cmd.Env = append(cmd.Env, "CGO_ENABLED=0", "GOFLAGS="+os.Getenv("GOFLAGS")+" "+quickBuild)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("%w\n%s", err, out)
