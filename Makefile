@@ -63,8 +63,8 @@ test-kubernetes:
 api: # the exported Go API is compatible with the last release
 	$(go) test -vet off -count 1 -tags long -run '^TestAPI' ./test/lint
 
-upgrade: program # every stored format, and a rolling upgrade from the last release unless the git history lacks that
-	HOLDFAST_BIN="$(CURDIR)/bin/holdfast" $(go) test -vet off -count 1 -timeout 30m -tags long -v -run '^Test(DataFormats|RollingUpgrade)$$' ./test/e2e
+upgrade: program # every stored format, the rollback window, and a rolling upgrade from the last release unless the git history lacks that
+	HOLDFAST_BIN="$(CURDIR)/bin/holdfast" $(go) test -vet off -count 1 -timeout 30m -tags long -v -run '^Test(DataFormats|VersionRisesAfterADay|RollingUpgrade)$$' ./test/e2e
 
 race: deps # the unit tests of the packages with concurrency of their own, under the race detector
 	@$(tools) scripts/test race '$(PKG)' '$(RUN)'

@@ -8,6 +8,7 @@ import (
 	"unicode"
 
 	"holdfast/fsm/session"
+	"holdfast/test/kit/need"
 )
 
 const id = "Zk3Qx9Lm2Vb7Rt5Yw8Nc4Hd6Jf1Gs0Pa"
@@ -86,7 +87,8 @@ func sessionIDs(random *rand.Rand) []string {
 
 // An id may begin with something like a word and a separator. That is rare, and leaves too much of it to guess.
 func TestRandomIDsStayHidden(t *testing.T) {
-	const rounds, few = 2000, 4
+	const few = 4
+	rounds := need.Count(500, 2000)
 	random := rand.New(rand.NewPCG(1, 2))
 	moreThanFew := map[int]int{} // by the kind of id
 	for range rounds {

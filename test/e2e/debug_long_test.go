@@ -3,8 +3,10 @@
 package e2e
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"holdfast/test/internal/suite"
@@ -64,5 +66,40 @@ func TestDebugWithRelease050(t *testing.T) {
 	must(t, lacks(files["contents.txt"], []string{"Missing: n1, which hangs, or runs a release without this command"}))
 	if _, said, err := runDebug(t.TempDir(), "--nodes", c.Nodes[0].Addr); err == nil || !strings.Contains(said, "earlier release") {
 		t.Errorf("at the old node alone: got %v, %q", err, said)
+	}
+}
+
+// Two runs at once, in one directory and through different nodes, each get a whole archive of their own.
+func TestDebugTwiceAtOnce(t *testing.T) {
+	t.Parallel()
+	c := suite.Start(t)
+	withoutHTTP := c.Nodes[2].With("--http", "")
+	must(t, c.Nodes[2].Stop())
+	must(t, withoutHTTP.Start())
+	defer withoutHTTP.Kill()
+	awaitAnswer(t, c.Nodes[0], "status", 0, "Healthy")
+	awaitAnswer(t, c.Nodes[1], "status", 0, "Healthy")
+
+	dir := t.TempDir()
+	var runs sync.WaitGroup
+	for _, args := range [][]string{{"--nodes", strings.Join(c.Addrs(), ",")}, {"--http", c.Nodes[1].HTTP}} {
+		runs.Go(func() {
+			if said, complaints, err := runDebug(dir, args...); err != nil || !strings.HasSuffix(said, ".zip\nIncluded: n1, n2, n3\n") {
+				t.Errorf("%v: %s%s", err, said, complaints)
+			}
+		})
+	}
+	runs.Wait()
+	names, _ := filepath.Glob(filepath.Join(dir, "*"))
+	if len(names) != 2 {
+		t.Fatalf("got the files %q, want two", names)
+	}
+	for _, name := range names {
+		if info, err := os.Stat(name); err != nil || info.Mode().Perm() != 0o600 {
+			t.Errorf("%s is not private: %v, %v", name, info.Mode(), err)
+		}
+		archive, err := os.ReadFile(name)
+		must(t, err)
+		wantReports(t, unpack(t, archive), c.Nodes...)
 	}
 }

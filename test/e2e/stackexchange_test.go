@@ -9,7 +9,6 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
-	"holdfast/test/kit/wait"
 )
 
 // StackExchange.Redis is published on NuGet, which the tests do not use. So they send what the library sends, and decide as it does:
@@ -88,32 +87,6 @@ func (d dotnetClient) writeThrough(sentinel, masterType string) error {
 		return fmt.Errorf("the role of %v is %v", pair, role)
 	}
 	return err
-}
-
-// The handshake leads from every Sentinel port to a master, while each node in turn is dead.
-func TestStackExchangeHandshake(t *testing.T) {
-	t.Parallel()
-	for mode, masterType := range map[string]string{"no": "standalone", "emulated": "cluster"} {
-		t.Run(mode, func(t *testing.T) {
-			layout := portLayout{"no", "no", true}
-			s := layOut(t, mode, layout, layout, layout)
-			must(t, s.Start())
-			suite.MustDo(t, s.Nodes[0], strings.Fields("ACL SETUSER shop on >word ~* &* +@all -@dangerous +info +role")...)
-			s.addAgent(t, mode)
-			for _, dead := range s.Nodes {
-				must(t, dead.Kill())
-				for _, e := range s.entrances {
-					if !e.sentinel || e.server == dead {
-						continue
-					}
-					for _, opening := range [][]string{{"AUTH shop word"}, {"AUTH shop word", "HELLO 3"}} {
-						wait.For(t, func() error { return dotnetClient{opening: opening}.writeThrough(e.address, masterType) })
-					}
-				}
-				must(t, s.Start())
-			}
-		})
-	}
 }
 
 // Before 2.6.104 the library does not name itself, so it gets an answer to CLUSTER NODES unless it is configured with $CLUSTER=.

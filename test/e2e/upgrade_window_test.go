@@ -8,10 +8,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
@@ -27,62 +25,6 @@ func runTool(t *testing.T, binary string, status int, args ...string) string {
 		t.Fatalf("%v: exit status %d, want %d: %s", args, got, status, out)
 	}
 	return string(out)
-}
-
-// A node with the data of the last release keeps its version for a day, through restarts, or for as long as it is told.
-func TestVersionRisesAfterADay(t *testing.T) {
-	t.Parallel()
-	clock := filepath.Join(t.TempDir(), "clock")
-	c := newSingleNode(t, suite.Binary, "--unsafe-clock", clock)
-	n := c.Nodes[0]
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	check(os.Mkdir(n.Dir, 0o700))
-	tar(t, "-xzf", fixture{name: "format7"}.path(".tar.gz"), "-C", n.Dir)
-	restartAfter := func(d time.Duration) {
-		check(n.Stop())
-		check(os.WriteFile(clock, []byte(fmt.Sprint(d.Milliseconds())), 0o600))
-		check(c.Start())
-	}
-	wantWindow := func(from time.Time, d time.Duration) {
-		t.Helper()
-		info, err := n.Info("raft")
-		check(err)
-		seconds, _ := strconv.ParseInt(info["raft_rollback_until"], 10, 64)
-		end := time.Unix(seconds, 0)
-		if end.Before(from.Add(d-time.Second)) || end.After(time.Now().Add(d)) || info["raft_cluster_version"] != "7" {
-			t.Fatalf("version %s until %v, want 7 for %v", info["raft_cluster_version"], end, d)
-		}
-		until := "A rollback works until " + end.UTC().Format("2006-01-02 15:04")
-		awaitAnswer(t, n, "status", 0, until)
-		awaitAnswer(t, n, "upgrade", 0, until, "holdfast upgrade finish")
-	}
-
-	began := time.Now()
-	check(c.Start())
-	wantWindow(began, 24*time.Hour)
-	restartAfter(23 * time.Hour)
-	wantWindow(began, 24*time.Hour)
-
-	for _, mistake := range []string{"7", "0", "30m", "7000d"} {
-		awaitAnswer(t, n, "upgrade hold "+mistake, 1, "at least 1h")
-	}
-	began = time.Now()
-	awaitAnswer(t, n, "upgrade hold 2d", 0, "A rollback works until")
-	awaitAnswer(t, n, "upgrade hold 1h", 0, "A rollback works until")
-	suite.WaitLog(t, n, `"action":"upgrade/hold"`, `"for":"48h0m0s"`)
-	restartAfter(70 * time.Hour)
-	wantWindow(began, 71*time.Hour)
-
-	restartAfter(72 * time.Hour)
-	waitForLatestVersion(t, c)
-	suite.WaitLog(t, n, "the rollback window has ended")
-	awaitAnswer(t, n, "upgrade finish", 0, "is in force")
-	awaitAnswer(t, n, "upgrade hold 1d", 1, "already in force")
 }
 
 // The status and holdfast upgrade name what earlier releases have left behind, and each remedy ends its warning.

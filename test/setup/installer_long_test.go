@@ -4,6 +4,9 @@ package setup
 
 import (
 	"testing"
+	"time"
+
+	"holdfast/test/kit/harness"
 )
 
 func TestRenewalNeedsNoCmp(t *testing.T) {
@@ -132,4 +135,50 @@ func TestSocketGroup(t *testing.T) {
 	s.follow("--out shop --socket-group ''", "h9")
 	s.await("ssh h9 redis-cli ACL WHOAMI", "application")
 	s.run("test ! -e hosts/h9/etc/systemd/system/holdfast-agent.service.d/socket-group.conf")
+}
+
+func TestWrongFolders(t *testing.T) {
+	s := oneNode(t)
+	s.run("holdfast init --out other --hosts h1,h2,h3; holdfast init --out ips --hosts 10.0.0.4,10.0.0.2,10.0.0.3; ssh h2 true")
+	s.wantRefusal("other/h1", "h1", "another cluster")
+	s.wantRefusal("shop/h2", "h1", "install the folder h1")
+	s.wantRefusal("shop/h3", "h2", "this host is h2")
+	s.wantRefusal("ips/10.0.0.3", "h2", "this host is 10.0.0.2")
+	s.wantRefusal("shop/application", "h1", "in use")
+	s.run("! ssh h1 holdfast install /mnt/shop/operator", "not the folder of one node")
+
+	ca, err := harness.NewCA(s.dir, "ca")
+	s.must(err)
+	_, _, err = ca.Issue(s.path("expired"), "h1", -time.Hour)
+	s.must(err)
+	s.write("expired.conf", "tls-cert /mnt/expired.crt\ntls-key /mnt/expired.key\nannounce h2:6379\n")
+	s.run("holdfast check --config expired.conf", "has expired", "not h2")
+	for edit, want := range map[string]string{
+		"cp /mnt/shop/h2/node.crt .":                                  "does not match",
+		"cp /mnt/expired.crt node.crt; cp /mnt/expired.key node.key":  "has expired",
+		"sed -i 's#^dir .*#dir /var/lib/holdfast/new#' holdfast.conf": "would restart without it",
+		"echo HOLDFAST_DIR=/var/lib/holdfast/new > s3.env":            "would restart without it",
+		"echo export AWS_SECRET_ACCESS_KEY=hush > s3.env":             "systemd would ignore line 1",
+		"echo maxmemory plenty >> holdfast.conf":                      "/home/h1/holdfast.conf line",
+		"cp /mnt/ips/10.0.0.2/node.[ck]* .":                           "would refuse",
+		": > cluster.secret":                                          "no secret",
+		": > node.manifest":                                           "damaged",
+	} {
+		s.run("rm -rf edited hosts/h1/home/h1; cp -r shop edited; cd edited/h1; " + edit)
+		s.wantRefusal("edited/h1", "h1", want)
+	}
+
+	s.run("rm -r hosts/h1/home/h1; cp -r shop old; echo a-secret-after-a-whole-rotation > shop/private/cluster.secret")
+	s.run("holdfast init --out shop", "refuse each other")
+	s.run("export HOLDFAST_DIR=/nowhere HOLDFAST_ID=x; "+install("shop/h1", "h1"), "Changed files: cluster.secret.")
+	s.wantRefusal("old/h1", "h1", "older")
+	s.run("holdfast init --out old --renew; holdfast init --out old --renew")
+	s.wantRefusal("old/h1", "h1", "outdated copy")
+
+	s.run("ssh h1 'systemctl stop holdfast; mv /var/lib/holdfast /var/lib/kept; echo maxmemory 1gb >> /etc/holdfast/holdfast.conf'")
+	s.run("holdfast init --out shop --restore-from /mnt/backups")
+	s.wantRefusal("shop/h1", "h1", "would not restore")
+	s.run("echo maxmemory 1gb >> shop/h2/holdfast.conf; holdfast init --out shop --restore-from /mnt/other")
+	s.wantRefusal("shop/h2", "h2", "would not restore /mnt/other")
+	s.run(install("other/h1", "h1")+"; cmp other/h1/holdfast.conf "+etc("h1", "holdfast.conf"), "cluster.secret.old", "has started")
 }

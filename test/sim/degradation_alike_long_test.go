@@ -183,3 +183,27 @@ func TestNothingPilesUpAtHungDisk(t *testing.T) {
 		}
 	})
 }
+
+// A leader that has lost its lease leaves the next term to the others, although its log is at least as long as theirs.
+func TestFormerLeaderDefers(t *testing.T) {
+	inRegion(t, need.Seed(t), 3, nil, func(r *region) {
+		wires := between(addresses(r.hosts), addresses(r.hosts))
+		const rounds = 20
+		again := 0
+		for range rounds {
+			former := r.leader()
+			writer := r.dialNode(former)
+			r.network.Degrade(virtual.Degradation{Delay: 700 * time.Millisecond}, wires...)
+			writer.send("INCR", "k")
+			within(time.Second, func() bool { return r.leading() == nil })
+			r.network.Degrade(virtual.Degradation{}, wires...)
+			time.Sleep(5 * time.Second)
+			if r.leader() == former {
+				again++
+			}
+		}
+		if again > rounds/4 {
+			r.find("the former leader has won %d of %d elections", again, rounds)
+		}
+	})
+}

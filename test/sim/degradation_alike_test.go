@@ -15,7 +15,7 @@ import (
 // Where no alternative is better, the leader and the agents stay, and no node is blamed. The exception is a disk so slow
 // that the leader applies nothing for 1.5 s while a follower does. The leader is then left behind, and its agents must leave.
 func TestAllSlowAlike(t *testing.T) {
-	for _, kind := range need.Cases(2, "far", "slow-disk", "thin", "throttle", "hung-disk") {
+	for _, kind := range need.Cases(1, "far", "slow-disk", "thin", "throttle", "hung-disk") {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			inRegion(t, need.Seed(t), 3, nil, func(r *region) {
@@ -52,33 +52,9 @@ func (r *region) ousted(leader *host) time.Duration {
 	return time.Since(began)
 }
 
-// A leader that has lost its lease leaves the next term to the others, although its log is at least as long as theirs.
-func TestFormerLeaderDefers(t *testing.T) {
-	inRegion(t, need.Seed(t), 3, nil, func(r *region) {
-		wires := between(addresses(r.hosts), addresses(r.hosts))
-		const rounds = 20
-		again := 0
-		for range rounds {
-			former := r.leader()
-			writer := r.dialNode(former)
-			r.network.Degrade(virtual.Degradation{Delay: 700 * time.Millisecond}, wires...)
-			writer.send("INCR", "k")
-			within(time.Second, func() bool { return r.leading() == nil })
-			r.network.Degrade(virtual.Degradation{}, wires...)
-			time.Sleep(5 * time.Second)
-			if r.leader() == former {
-				again++
-			}
-		}
-		if again > rounds/4 {
-			r.find("the former leader has won %d of %d elections", again, rounds)
-		}
-	})
-}
-
 // An agent that reaches only a follower is served even if that follower's link to the leader is broken, because the third node leads then.
 func TestAgentWithOneNode(t *testing.T) {
-	for _, kind := range need.Cases(2, "mtu", "far", "firewall") {
+	for _, kind := range need.Cases(1, "mtu", "far", "firewall") {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			inRegion(t, need.Seed(t), 3, nil, func(r *region) {

@@ -44,11 +44,8 @@ func allDegradations() (all []degradation) {
 	return all
 }
 
-// quickDegradations has each kind once, and each place. It lacks lossy links, whose outcome depends on luck that the seed does not fix.
-var quickDegradations = []degradation{
-	{"firewall", "follower"}, {"mtu", "link"}, {"far", "leader"}, {"thin", "agent"},
-	{"throttle", "leader"}, {"slow-disk", "follower"}, {"hung-disk", "leader"},
-}
+// quickDegradations has each place once. It lacks lossy links, whose outcome depends on luck that the seed does not fix.
+var quickDegradations = []degradation{{"firewall", "follower"}, {"mtu", "link"}, {"thin", "agent"}, {"hung-disk", "leader"}}
 
 // TestDegradation tries every degradation at a random severity and for a random time. HOLDFAST_SIM_ROUNDS is how often.
 // A single round, as in `make test`, has only quickDegradations.

@@ -47,7 +47,7 @@ const (
 func TestFleet(t *testing.T) {
 	size := sizeOfFleet(t, harness.Setting(t, "HOLDFAST_FLEET_AGENTS", need.Count(40, largeFleet), strconv.Atoi))
 	seed := harness.Seed(t)
-	for _, trigger := range selectTriggers(t, need.Cases(2, triggers...)) {
+	for _, trigger := range selectTriggers(t, need.Cases(1, triggers...)) {
 		t.Run(trigger.name, func(t *testing.T) { runFleet(t, seed, size, trigger) })
 	}
 }

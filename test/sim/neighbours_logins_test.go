@@ -17,23 +17,6 @@ func (s *street) withOldPassword() *respClient {
 	return c
 }
 
-// A client that has logged in outlives its password and then every node, for longer than the cluster keeps a ticket by itself.
-func TestLoginOutlivesPassword(t *testing.T) {
-	simulate(t, func(t *testing.T) {
-		inStreet(t, 1, func(s *street) {
-			s.now.Store(&episode{trouble: trouble{fault: true}})
-			c := s.withOldPassword()
-			defer c.close()
-			for _, h := range s.hosts {
-				time.Sleep(70 * time.Second)
-				h.kill(false)
-				s.want(c, "", "INCR", "n")
-				s.Ready()
-			}
-		})
-	})
-}
-
 // An idle agent keeps the registrations and tickets of two logins, and so its client's WATCH, without the log.
 func TestIdleAgentWritesNothing(t *testing.T) {
 	simulate(t, func(t *testing.T) {

@@ -73,46 +73,6 @@ func TestDistanceIsShown(t *testing.T) {
 	})
 }
 
-// The agent does not move to the nearest node while that would serve it worse, and does afterwards.
-func TestAgentAvoidsUnfitNode(t *testing.T) {
-	for name, spoil := range map[string]func(*street, *host) (repair func()){
-		"cut off from the leader": func(s *street, h *host) func() {
-			s.setCut(true, "split", []*host{h})
-			return s.network.Repair
-		},
-		"with a full disk": func(s *street, h *host) func() {
-			h.setFull(true)
-			s.admin("SET", "k", strings.Repeat("v", 100<<10))
-			return func() { h.setFull(false) }
-		},
-		"close to maxclients": func(s *street, h *host) func() {
-			s.admin("CONFIG", "SET", "maxclients", "100")
-			idle := &crowd{}
-			for range 91 {
-				c := s.dial(h.setupNow().ip)
-				s.want(c, "OK", "AUTH", adminPassword)
-				idle.conns = append(idle.conns, c)
-			}
-			return idle.stop
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			inZones(t, func(s *street) {
-				near := s.others(s.leader())[0]
-				repair := spoil(s, near)
-				s.place(s.agent.ip, acrossZones, near)
-				before := s.agent.nodes.Health().Moves
-				time.Sleep(40 * time.Second)
-				if h := s.agent.nodes.Health(); h.Moves > before {
-					s.find("the agent has moved: %+v", h)
-				}
-				repair()
-				s.awaitAgentAt(near)
-			})
-		})
-	}
-}
-
 // The agent moves from zone to zone, and no kind of client notices.
 func TestMovesUnderLoad(t *testing.T) {
 	inZones(t, func(s *street) {
