@@ -28,7 +28,7 @@ var revokeMutations = []mutation{
 		pkg: "fsm", test: "TestLargeRevokeIsAtomic",
 	}, {
 		name: "atomic revoke: set no fences before a flush",
-		file: "fsm/tx.go", old: "tx.m.fenceRevoked(db, true)", new: "",
+		file: "fsm/tx.go", old: "revoked := tx.m.fenceRevoked(db, true)", new: "revoked := 0",
 		pkg: "fsm", test: "TestLargeRevokeIsAtomic",
 	},
 }
