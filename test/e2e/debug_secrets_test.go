@@ -88,6 +88,7 @@ func startMarkedCluster(t *testing.T) *markedCluster {
 		fmt.Fprintf(w, "<Error><Code>%s</Code><Message>%s</Message></Error>", keyID, r.Header.Get("Authorization"))
 	}))
 	t.Cleanup(s3.Close)
+	m["error of a backup"] = "S3 answers 403" // unlike the key id, it is outside quotation marks, which would hide it anyway
 	backupKey, err := age.GenerateHybridIdentity()
 	must(t, err)
 	m["backup key"] = strings.TrimPrefix(backupKey.String(), "AGE-SECRET-KEY-")
@@ -176,7 +177,8 @@ func TestDebugArchiveHasNoSecrets(t *testing.T) {
 	}
 	wait.Until(t, "the nodes' own logs to have marks", func() bool {
 		logs := c.Nodes[0].Log() + c.Nodes[1].Log() + c.Nodes[2].Log()
-		return strings.Contains(logs, c.of("user id 1")) && strings.Contains(logs, c.of("S3 key id"))
+		return strings.Contains(logs, c.of("user id 1")) && strings.Contains(logs, c.of("S3 key id")) &&
+			strings.Contains(logs, c.of("error of a backup"))
 	})
 
 	files := debugArchive(t, append(c.tls, "--nodes", leader.Addr, "--user", "operator", "--password", c.of("operator's password"))...)
