@@ -117,7 +117,7 @@ func (e edit) apply(text string) (string, error) {
 }
 
 // timeout bounds one run of a test, with its compilation. It leaves room for a slow or busy machine.
-const timeout = 20 * time.Minute
+const timeout = time.Hour
 
 // quickBuild turns optimization off, because compiling takes longer than most tests, and five times less without it.
 // The flags go into the environment, so that they also apply where a test builds the node.
