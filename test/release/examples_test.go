@@ -45,6 +45,9 @@ func TestExamplesFromArchive(t *testing.T) {
 				need.NodeModules(t, original)
 				noError(t, os.Symlink(filepath.Join(original, "node_modules"), filepath.Join(dir, "node_modules")))
 			}
+			if _, err := os.Stat(filepath.Join(dir, "main.go")); err == nil {
+				mustRun(t, dir, "go", "build", "-o", os.DevNull) // downloads and compiles before the limited wait for the example begins
+			}
 			page, err := os.ReadFile(filepath.Join(dir, "README.md"))
 			noError(t, err)
 			script := exampleScript(string(page), logins[example.Name()])
