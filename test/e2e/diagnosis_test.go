@@ -96,14 +96,19 @@ func (p *patient) diagnose() (found []diagnosis, summary string, err error) {
 }
 
 // awaitDiagnosis returns nil once the status has steadily named one of the right diagnoses, or, if there are none, has named
-// nothing for healthyTime. Any other diagnosis is an error at once.
+// nothing for healthyTime. Any other diagnosis is an error at once, except that a greedy user can really degrade the node that
+// serves it. That finding is ignored, so the status must still name the user.
 func (p *patient) awaitDiagnosis(right []diagnosis) error {
+	isGreedy := slices.ContainsFunc(right, func(d diagnosis) bool { return d.User != "" })
 	began := time.Now()
 	missed := began // when the status last lacked the right diagnosis
 	escalated := began
 	for time.Since(began) < diagnosisTimeout {
 		time.Sleep(500 * time.Millisecond)
 		found, summary, err := p.diagnose()
+		if isGreedy {
+			found = slices.DeleteFunc(found, func(d diagnosis) bool { return d.Cause == health.MemberSlow })
+		}
 		switch {
 		case err != nil:
 			return err
