@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -133,59 +131,4 @@ func (p *patient) repeat(step func()) {
 func (p *patient) stopLoad() {
 	p.endLoad()
 	p.running.Wait()
-}
-
-// machineWatch times what the machine itself does for a test: its wakeups, and syncs beside the nodes' directories.
-type machineWatch struct {
-	mu             sync.Mutex
-	wakeups, syncs []time.Duration
-}
-
-const machineWatchInterval = 200 * time.Millisecond
-
-func watchMachine(t *testing.T) *machineWatch {
-	file, err := os.Create(filepath.Join(t.TempDir(), "watch"))
-	must(t, err)
-	w := &machineWatch{}
-	var running sync.WaitGroup
-	t.Cleanup(running.Wait)
-	running.Go(func() {
-		defer file.Close()
-		for t.Context().Err() == nil {
-			due := time.Now().Add(machineWatchInterval)
-			time.Sleep(machineWatchInterval)
-			woken := time.Now()
-			file.WriteAt([]byte{1}, 0)
-			file.Sync()
-			w.mu.Lock()
-			w.wakeups, w.syncs = append(w.wakeups, woken.Sub(due)), append(w.syncs, time.Since(woken))
-			w.mu.Unlock()
-		}
-	})
-	return w
-}
-
-// slowness says how the machine was slow, or returns "". Its limits are half of a node's, and a quarter of the samples
-// of any 8 s suffices.
-func (w *machineWatch) slowness() string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	switch {
-	case oftenReach(w.wakeups, 10*time.Millisecond):
-		return "the test itself had to wait for a processor"
-	case oftenReach(w.syncs, 25*time.Millisecond):
-		return "the machine's own disk was slow"
-	}
-	return ""
-}
-
-func oftenReach(times []time.Duration, limit time.Duration) bool {
-	const window = int(8 * time.Second / machineWatchInterval)
-	for i := range times {
-		long := slices.DeleteFunc(slices.Clone(times[i:min(i+window, len(times))]), func(d time.Duration) bool { return d < limit })
-		if len(long) >= window/4 {
-			return true
-		}
-	}
-	return false
 }

@@ -50,8 +50,8 @@ func TestBlindDiagnosis(t *testing.T) {
 }
 
 func diagnoseFault(t *testing.T, inject func(*patient) []diagnosis, seed uint64) (conclusive bool) {
-	machine := watchMachine(t)
 	p := startPatient(t, seed)
+	machine := watchMachine(p)
 	want := inject(p)
 	err := p.awaitDiagnosis(want)
 	if slow := machine.slowness(); err != nil && slow != "" {
