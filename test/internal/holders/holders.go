@@ -5,6 +5,7 @@
 package holders
 
 import (
+	"bufio"
 	"bytes"
 	"crypto/rand"
 	"errors"
@@ -64,7 +65,7 @@ type Config struct {
 	Admin bool
 
 	// IdleStay means that idle connections may stay open without permissions, as do the clients of an agent that have
-	// not sent AUTH.
+	// not sent AUTH. A blocked connection is idle too once its command has been refused.
 	IdleStay bool
 
 	Without []string // names of kinds to leave out, such as "CLIENT TRACKING"
@@ -176,9 +177,26 @@ func (h *Holder) AwaitMark(t testing.TB, do Do) {
 func (h *Holder) AwaitClosed(t testing.TB) {
 	t.Helper()
 	for _, c := range h.conns {
-		if !h.IdleStay || !c.isIdle() {
+		switch {
+		case h.IdleStay && c.isIdle():
+		case h.IdleStay && c.waits != "":
+			h.awaitRefusal(t, c)
+		default:
 			h.readToEnd(t, c)
 		}
+	}
+}
+
+// awaitRefusal waits until a blocked command has got NOAUTH, or the server has closed its connection.
+func (h *Holder) awaitRefusal(t testing.TB, c *conn) {
+	t.Helper()
+	c.SetDeadline(time.Now().Add(wait.Timeout))
+	reply, err := bufio.NewReader(c).ReadString('\n')
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatalf("%s, %s: the connection is still blocked", h.Name, c.name)
+	}
+	if err == nil && !strings.HasPrefix(reply, "-NOAUTH ") {
+		t.Fatalf("%s, %s: got %q, want NOAUTH", h.Name, c.name, reply)
 	}
 }
 
