@@ -24,8 +24,9 @@ type login struct {
 
 // liveLogin is what the model knows of a live session, from commands that do not read the history.
 type liveLogin struct {
-	expires, fieldExpires fsm.Millis
-	limitedBy             string
+	expires      fsm.Millis
+	fieldsExpire []fsm.Millis
+	limitedBy    string
 }
 
 // historyModel derives the endings that the history must have from the sessions that SESSION LIST stops listing.
@@ -40,6 +41,8 @@ type historyModel struct {
 }
 
 var modelUsers = []string{"a", "b", "c"}
+
+const historyLifetime = 9000 // the LIFETIME of the prefix s, in milliseconds
 
 func fieldsOf(v conversation.Value) map[string]conversation.Value {
 	fields := map[string]conversation.Value{}
@@ -74,8 +77,9 @@ func (h *historyModel) listLive() map[login]liveLogin {
 			l := h.loginOf(user, fieldsOf(item))
 			explained := fieldsOf(h.read(l.db, "SESSION", "EXPLAIN", l.key))
 			known := liveLogin{expires: fsm.Millis(numberOf(explained["expires"])), limitedBy: explained["limited-by"].Text}
-			if deadlines := h.read(l.db, "HPEXPIRETIME", l.key, "FIELDS", "1", "a").Items; len(deadlines) > 0 {
-				known.fieldExpires = fsm.Millis(max(0, numberOf(deadlines[0])))
+			for _, field := range h.read(l.db, "HKEYS", l.key).Items {
+				deadline := h.read(l.db, "HPEXPIRETIME", l.key, "FIELDS", "1", field.Text).Items[0]
+				known.fieldsExpire = append(known.fieldsExpire, fsm.Millis(numberOf(deadline)))
 			}
 			live[l] = known
 		}
@@ -139,7 +143,7 @@ func (h *historyModel) pass(time fsm.Millis) {
 				return "", ""
 			case was.expires == next && was.limitedBy != "$":
 				return was.limitedBy, ""
-			case was.expires == next || was.fieldExpires == next:
+			case was.expires == next || slices.Contains(was.fieldsExpire, next):
 				return "ttl", ""
 			}
 			return "cap", ""
@@ -152,6 +156,16 @@ func (h *historyModel) hasUser(at place) bool {
 	return explained["state"].Text == "user"
 }
 
+// renamesPastLifetime reports whether a command renames a session to the prefix s, whose lifetime it has already exceeded.
+// The model cannot follow that, because SESSION LIST never lists the result: see TestRenamePastLifetime.
+func (h *historyModel) renamesPastLifetime(db uint8, name string, args []string) bool {
+	if !strings.HasPrefix(name, "rename") || !strings.HasPrefix(args[2], "s") {
+		return false
+	}
+	began := fsm.Millis(numberOf(fieldsOf(h.read(db, "SESSION", "EXPLAIN", args[1]))["began"]))
+	return began > 0 && began+historyLifetime <= h.m.Clock
+}
+
 // write runs a command, and reports whether it was a write that the model can follow.
 func (h *historyModel) write(db uint8, args ...string) bool {
 	request := callOf(db, args...)
@@ -161,6 +175,9 @@ func (h *historyModel) write(db uint8, args ...string) bool {
 		return false
 	}
 	h.pass(1 + fsm.Millis(h.IntN(30)))
+	if h.renamesPastLifetime(db, cmd.FullName(), args) {
+		return false
+	}
 	request.Author = fmt.Sprint("admin", h.IntN(3))
 	h.m.Write(request)
 	h.check(args, func(l login, isGone bool) (string, string) {
@@ -241,10 +258,25 @@ func TestHistoryModelKnowsSessionCommands(t *testing.T) {
 	}
 }
 
-func followEndings(t *testing.T, seed uint64, causes map[string]int) {
+// A session that is renamed to a prefix whose lifetime it has exceeded ends at that moment, and the history says why.
+func TestRenamePastLifetime(t *testing.T) {
+	h := newHistoryModel(t, 1, map[string]int{})
+	h.write(0, "SET", "l0", "a")
+	h.write(0, "SESSION", "SETUSER", "l0", "a")
+	h.pass(historyLifetime)
+	h.m.Run(0, []string{"RENAME", "l0", "s0"})
+	renamed := h.m.Clock
+	h.m.Reap()
+	want := entryText(renamed, login{place{0, "s0"}, "a"}, "lifetime", "")
+	if got := h.entriesSince(renamed, 8); !slices.Contains(got, want) {
+		t.Errorf("the history has %q, want %q among them", got, want)
+	}
+}
+
+func newHistoryModel(t *testing.T, seed uint64, causes map[string]int) *historyModel {
 	h := &historyModel{T: t, Source: random.New(seed), m: conversation.NewMachine(), keys: map[string]string{}, causes: causes}
 	h.Near, h.Sessions = true, true
-	policies := map[rune]string{'s': "USER @text LIFETIME 9s FENCE 100ms", 'h': "FIELD a IDLE 8s CAP 1"}
+	policies := map[rune]string{'s': fmt.Sprintf("USER @text LIFETIME %dms FENCE 100ms", historyLifetime), 'h': "FIELD a IDLE 8s CAP 1"}
 	for _, prefix := range "shlezxpgy" {
 		line := fmt.Sprintf("POLICY SET %c SHAPE [0-3]{1} %s", prefix, policies[prefix])
 		if reply := h.m.Run(0, strings.Fields(line)); reply.IsError() {
@@ -255,6 +287,11 @@ func followEndings(t *testing.T, seed uint64, causes map[string]int) {
 			h.keys[session.HandleOf([]byte(key)).String()] = key
 		}
 	}
+	return h
+}
+
+func followEndings(t *testing.T, seed uint64, causes map[string]int) {
+	h := newHistoryModel(t, seed, causes)
 	h.write(0, "CONFIG", "SET", "maxmemory-policy", "volatile-random")
 	for step := range 1200 {
 		switch {
