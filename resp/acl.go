@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -61,10 +60,6 @@ func (a *accounts) user(name string) *fsm.User {
 		return fsm.NewUser(name)
 	}
 	return nil
-}
-
-func (a *accounts) isProtectedFrom(client net.Addr) bool {
-	return !isLocal(client) && a.role.isOpen() && a.env.settings.Load().protectedMode
 }
 
 // HasCommand reports whether a command with a full name such as "config|get" exists. It implements fsm.CommandNames,
