@@ -44,6 +44,7 @@ type agentCommand struct {
 
 	Nearest       string        `help:"With yes, the agent moves to the nearest node, or to the leader if they tie. With no, the agent keeps a node until it fails." enum:"yes,no" default:"yes"`
 	ProtectedMode string        `help:"With yes, the agent refuses remote clients. With no, they get the permissions of --user without a password." enum:"yes,no" default:"yes"`
+	LocalUsers    []string      `help:"Admit these local accounts without a password, besides root and the agent's own: names, numbers, @GROUP, all or none. Default: none." sep:"none" placeholder:"ACCOUNT"`
 	CommitTimeout time.Duration `help:"Fail a command with CLUSTERDOWN or UNCERTAIN when it has waited this long for its outcome." default:"${commitTimeout}"`
 	MaxClients    int           `help:"Admit at most this many clients, or fewer if the limit of open files is too low." default:"${maxClients}"`
 	LogLevel      string        `help:"Log from this level up: debug, info, warn or error. The audit trail is logged at every level." default:"info" enum:"debug,info,warn,error"`

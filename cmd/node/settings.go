@@ -57,6 +57,7 @@ type settings struct {
 
 	Requirepass   string        `group:"Clients" help:"Require this password of the default ACL user. Prefer the variable or the settings file, because flags are visible in the process list." placeholder:"PASSWORD"`
 	ProtectedMode string        `group:"Clients" help:"Refuse non-loopback clients while no password is set. Default: yes, unless --published-ip is a loopback address." enum:",yes,no" default:"" placeholder:"yes|no"`
+	LocalUsers    []string      `group:"Clients" help:"Admit these local accounts without a password, besides root and the node's own: names, numbers, @GROUP, all or none. Default: none." sep:"none" placeholder:"ACCOUNT"`
 	PublishedIP   string        `group:"Clients" name:"published-ip" aliases:"publish" help:"Tell a node in a container on which IP address of the host its ports are published. Unless it is a loopback address, the node refuses to start without a password." placeholder:"IP"`
 	AuthTimeout   time.Duration `group:"Clients" help:"Close a connection that has not authenticated within this time." default:"${authTimeout}"`
 	ACLFile       string        `group:"Clients" name:"acl-file" help:"Take a new cluster's ACL users from this file, which ACL LOAD and ACL SAVE also use. ACL users are replicated and durable without one." placeholder:"FILE"`
