@@ -21,7 +21,7 @@ import (
 )
 
 // version is the release number. scripts/chart/Chart.yaml must have the same number.
-var version = "0.6.0"
+var version = "0.7.0"
 
 // commands is the grammar of the whole command line, in the struct tags of the parser kong. Each field with the tag cmd
 // is a subcommand.

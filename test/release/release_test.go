@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	releaseVersion = "0.6.0"
+	releaseVersion = "0.7.0"
 	nextVersion    = "99.0.0"
 	releaseName    = "holdfast_" + releaseVersion + "_linux_" + runtime.GOARCH
 )

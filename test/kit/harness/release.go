@@ -17,6 +17,7 @@ const (
 	Format5Release = "b01ad56a1771a96cec35ef36b2d533f3ae4f53eb"
 	Format6Release = "62670d8e4211718c66fff850618cf8c8a3f1d72a"
 	Format7Release = "7b68bbebb28d2996c99ffcdb9772c85d724f1bd5"
+	Format8Release = "bc590e1235ad810bbe9d9a3be70b91e477248d56"
 )
 
 // ErrNoHistory means that this copy of the source lacks a release's commit, as an archive or a shallow clone does.
