@@ -21,12 +21,13 @@ const (
 // "@". All and None stand alone. An empty List admits the same accounts as None, but says that nobody has chosen.
 type List []string
 
-// Parse joins comma-separated values into a List without duplicates. It checks only their syntax: see List.Check.
+// Parse joins values, whose entries are separated by commas or blanks, into a List without duplicates. None beside other
+// entries names nobody, so that a line can always be added to a settings file. Parse checks only the syntax: see
+// List.Check.
 func Parse(values ...string) (List, error) {
 	var list List
-	for entry := range strings.SplitSeq(strings.Join(values, ","), ",") {
-		entry = strings.TrimSpace(entry)
-		if entry == "" || slices.Contains(list, entry) {
+	for entry := range strings.FieldsSeq(strings.ReplaceAll(strings.Join(values, " "), ",", " ")) {
+		if slices.Contains(list, entry) {
 			continue
 		}
 		if !isValid(entry) {
@@ -35,16 +36,16 @@ func Parse(values ...string) (List, error) {
 		list = append(list, entry)
 	}
 	switch {
-	case slices.Contains(list, None) && len(list) > 1:
-		return nil, errors.New("none excludes other accounts")
-	case slices.Contains(list, All):
+	case list.AdmitsAll():
 		return List{All}, nil
+	case len(list) > 1:
+		return list.entries(), nil
 	}
 	return list, nil
 }
 
 // isValid reports whether an entry could name an account or a group. Names from a directory service may contain
-// spaces, "@" and "\".
+// "@" and "\".
 func isValid(entry string) bool {
 	name := strings.TrimPrefix(entry, "@")
 	if strings.Trim(name, "0123456789") == "" {
@@ -83,18 +84,19 @@ func (l List) entries() List {
 }
 
 // Check returns an error for each name in the list that this host does not know. A number needs no account.
-func (l List) Check() error {
-	_, err := l.resolve(system{})
-	return err
-}
+func (l List) Check() error { return ids{unresolved: l.entries()}.resolve(system{}).err }
 
 // ids holds the numbers of a List's accounts and groups.
-type ids struct{ users, groups []uint32 }
+type ids struct {
+	users, groups []uint32
+	unresolved    List  // the entries whose numbers are not known
+	err           error // why they are not
+}
 
-// resolve looks up the list's names. It returns the ids that it has found, even together with an error.
-func (l List) resolve(d directory) (found ids, err error) {
-	var failures []error
-	for _, entry := range l.entries() {
+// resolve returns a copy of known in which the unresolved entries have been looked up.
+func (known ids) resolve(d directory) ids {
+	found := ids{users: slices.Clone(known.users), groups: slices.Clone(known.groups)}
+	for _, entry := range known.unresolved {
 		lookup, into := d.user, &found.users
 		name, isGroup := strings.CutPrefix(entry, "@")
 		if isGroup {
@@ -102,10 +104,16 @@ func (l List) resolve(d directory) (found ids, err error) {
 		}
 		id, err := lookup(name)
 		if err != nil {
-			failures = append(failures, fmt.Errorf("%s: %w", entry, err))
+			found.unresolved = append(found.unresolved, entry)
+			found.err = errors.Join(found.err, fmt.Errorf("%s: %w", entry, err))
 			continue
 		}
 		*into = append(*into, id)
 	}
-	return found, errors.Join(failures...)
+	return found
+}
+
+// hasGroup reports whether one of the gids is in the list.
+func (known ids) hasGroup(gids []uint32) bool {
+	return slices.ContainsFunc(gids, func(gid uint32) bool { return slices.Contains(known.groups, gid) })
 }

@@ -16,7 +16,8 @@ func TestParse(t *testing.T) {
 		{nil, ""},
 		{[]string{""}, ""},
 		{[]string{"www-data, 1000", "@web,@33,www-data,"}, "www-data,1000,@web,@33"},
-		{[]string{`ada@example.com,@domain users,SHOP\ada`}, `ada@example.com,@domain users,SHOP\ada`},
+		{[]string{`ada@example.com, SHOP\ada`}, `ada@example.com,SHOP\ada`},
+		{[]string{"none", "ada bob"}, "ada,bob"},
 		{[]string{"none", "none"}, "none"},
 		{[]string{"www-data,all"}, "all"},
 	} {
@@ -24,7 +25,7 @@ func TestParse(t *testing.T) {
 			t.Errorf("Parse(%q) = %q, %v, want %q", test.values, got, err, test.want)
 		}
 	}
-	for _, value := range []string{"@", "-1", "--help", "4294967295", "99999999999", "33:33", "*", "a\nb", "none,ada", "all,none"} {
+	for _, value := range []string{"@", "-1", "--help", "4294967295", "99999999999", "33:33", "*", "a\x00b"} {
 		if got, err := Parse(value); err == nil {
 			t.Errorf("Parse(%q) = %q, want an error", value, got)
 		}
