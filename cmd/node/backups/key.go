@@ -14,6 +14,9 @@ import (
 	"holdfast/resp/text"
 )
 
+// NoKey is the value of backup-key-file with which an operator chooses backups without encryption.
+const NoKey = "none"
+
 // identities reads the age identities from the key file, and also returns the recipient of the first identity, which is
 // used to encrypt. Both are nil if no key file is configured. Errors quote neither the path nor the file's text,
 // because either may be a secret key.

@@ -81,7 +81,7 @@ func parseSettings(ctx *kong.Context, path string, data []byte) (settingsFile, e
 			"CONFIG SET is replicated and durable, so run it once, on any node", path))
 	}
 	f.unknown = errors.Join(unknown...)
-	return f, nil
+	return f, f.addLocalFile(flags)
 }
 
 // settingNamed returns the flag with the given name or alias. It returns nil if there is none, and for config and help,

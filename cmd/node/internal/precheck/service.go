@@ -26,7 +26,8 @@ const (
 	PackagedUser     = "holdfast"
 	PackagedSettings = "/etc/holdfast"
 	StateDir         = "/var/lib/holdfast"
-	runtimeDir       = "/run/holdfast-agent"
+	AgentRuntimeDir  = "/run/holdfast-agent"
+	AgentVariables   = PackagedSettings + "/agent.env"
 	agentUnit        = "holdfast-agent.service"
 )
 
@@ -79,7 +80,7 @@ func isMissing(path string) bool {
 
 // willBeCreated reports whether dir is missing, but systemd will create it when it starts the service.
 func (s Service) willBeCreated(dir string) bool {
-	return s.packaged != nil && (dir == StateDir || dir == runtimeDir) && isMissing(dir)
+	return s.packaged != nil && (dir == StateDir || dir == AgentRuntimeDir) && isMissing(dir)
 }
 
 // CanCreateIn returns an error if the service could not create a file in dir.
