@@ -16,7 +16,7 @@ import (
 )
 
 // reachesNoCluster lists the commands, with their subcommands, that do without cli.ClusterFlags. Any other has to embed it.
-var reachesNoCluster = []string{"serve", "check", "recover", "backups list", "backups verify", "version", "template", "completion", "local", "init", "install"}
+var reachesNoCluster = []string{"serve", "check", "recover", "backups list", "backups verify", "backups keygen", "version", "template", "completion", "local", "init", "install"}
 
 // forEachCommand passes a function that parses a command with some flags, and with whatever it requires.
 func forEachCommand(t *testing.T, test func(t *testing.T, command *kong.Node, parse func(flags ...string))) {

@@ -52,7 +52,7 @@ func allTools(t *testing.T, s shell, source *harness.Node) (all []tool) {
 
 // startSource starts a node for allTools.
 func startSource(t *testing.T, s shell, flags ...string) *harness.Node {
-	flags = append(flags, "--backup-to", filepath.Join(s.dir, "backups"), "--backup-every", "3650d")
+	flags = append(flags, "--backup-to", filepath.Join(s.dir, "backups"), "--backup-key-file", "none", "--backup-every", "3650d")
 	return startNodes(t, harness.Config{Nodes: 1, Plain: true}, func(*harness.Node) []string { return flags }).Nodes[0]
 }
 

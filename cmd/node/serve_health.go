@@ -106,7 +106,7 @@ func (s *settings) sharedSettings() map[string]string {
 		shared["backup-every"] = s.BackupEvery.String()
 		shared["backup-keep"] = strconv.Itoa(s.BackupKeep)
 		shared["backup-log-every"] = s.BackupLogEvery.String()
-		shared["backup-key-file"] = presenceOf(s.BackupKeyFile)
+		shared["backup-key-file"] = presenceOf(s.KeyFile())
 	}
 	if store.IsS3(s.BackupTo) {
 		shared["backup-s3-endpoint"] = s.BackupS3Endpoint

@@ -33,6 +33,13 @@ const (
 	defaultBackupKeep  = 48
 )
 
+var errNoBackupKey = errors.New(`backup-to needs backup-key-file, because whoever reads a backup can hijack its sessions. ` +
+	`Run "holdfast backups keygen FILE" once, and give every node that file. For backups in plaintext, set backup-key-file to none`)
+
+// lacksBackupKey reports whether backups are scheduled although nobody has decided on their encryption. A key is not
+// generated silently, because one that nobody has saved is lost with the cluster.
+func (s *backupSettings) lacksBackupKey() bool { return s.BackupTo != "" && s.BackupKeyFile == "" }
+
 // backups validates the backup flags and returns the backup schedule, or nil without --backup-to. With --restore-from
 // it also sets c.Seed, from which a new cluster loads its first state.
 func (s *backupSettings) backups(c *cluster.Config, log *slog.Logger) (*backups.Schedule, error) {
@@ -44,6 +51,8 @@ func (s *backupSettings) backups(c *cluster.Config, log *slog.Logger) (*backups.
 		return nil, errors.New("restore-until needs restore-from: without it a new cluster would start empty")
 	case s.BackupLogEvery != 0 && s.BackupTo == "":
 		return nil, errors.New("backup-log-every needs backup-to")
+	case s.lacksBackupKey():
+		return nil, errNoBackupKey
 	}
 	s.RestoreUntil = until.String() // normalize the spelling, because the nodes compare this setting as text
 	c.SeedSettings = backups.NoRestore()
@@ -93,7 +102,7 @@ func (s *backupSettings) ignoredSettings() (sentences []string) {
 		note(s.BackupKeep != defaultBackupKeep, "backup-keep", "backup-to")
 	}
 	if s.BackupTo == "" && s.RestoreFrom == "" {
-		note(s.BackupKeyFile != "", "backup-key-file", "backup-to or restore-from")
+		note(s.KeyFile() != "", "backup-key-file", "backup-to or restore-from")
 	}
 	if s.RestoreFrom == "" {
 		note(s.RestoreSessions == "no", "restore-sessions", "restore-from")

@@ -194,7 +194,7 @@ func TestNodesThatDisagree(t *testing.T) {
 
 func TestRecoverComparesTheBackups(t *testing.T) {
 	shop := t.TempDir()
-	c := suite.Start(t, "--backup-to", shop, "--backup-log-every", "1s")
+	c := suite.Start(t, "--backup-to", shop, "--backup-key-file", "none", "--backup-log-every", "1s")
 	leader, err := c.Leader()
 	check(t, err)
 	old := c.Others(leader)[0]

@@ -66,7 +66,7 @@ var (
 func flushFullShop(t *testing.T, anonymous string) shop {
 	t.Parallel()
 	dir := t.TempDir()
-	n := startOne(t, "--backup-to", dir, "--backup-log-every", "1s", "--backup-every", "3650d")
+	n := startOne(t, "--backup-to", dir, "--backup-key-file", "none", "--backup-log-every", "1s", "--backup-every", "3650d")
 	wait.For(t, func() error {
 		_, err := n.Do("POLICY", "SET", "sess:", "USER", "@json.user", "ANONYMOUS", "unread") // it needs cluster version 8
 		return err

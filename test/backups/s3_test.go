@@ -242,7 +242,7 @@ func TestRestoreThroughKills(t *testing.T) {
 	suite.MustDo(t, first, "SET", "other", "key")
 	want := describeState(t, first)
 	check(t, first.Stop(), second.Stop(), c.Nodes[2].Stop())
-	setEnv(c, "HOLDFAST_BACKUP_TO="+dir)
+	setEnv(c, "HOLDFAST_BACKUP_TO="+dir, "HOLDFAST_BACKUP_KEY_FILE=none")
 	check(t, c.Start())
 	awaitBackupMetric(t, first, "size_bytes", func(size float64) bool { return size > 0 })
 	destroy(t, c.Nodes...)

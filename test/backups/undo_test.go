@@ -21,7 +21,7 @@ type shop struct {
 func openShop(t *testing.T, flags ...string) shop {
 	t.Parallel()
 	dir := t.TempDir()
-	n := startOne(t, append(flags, "--backup-to", dir, "--backup-log-every", "1s", "--backup-every", "3650d")...)
+	n := startOne(t, append(flags, "--backup-to", dir, "--backup-key-file", "none", "--backup-log-every", "1s", "--backup-every", "3650d")...)
 	wait.For(t, func() error {
 		_, err := n.Do("POLICY", "SET", "sess:", "USER", "@json.user", "FENCE", "1d", "MARK", "logout") // it needs cluster version 4
 		return err

@@ -54,7 +54,7 @@ func TestArchiveInConsole(t *testing.T) {
 	if err := os.Symlink(t.TempDir(), destination); err != nil {
 		t.Fatal(err)
 	}
-	c := startCluster(t, "--backup-to", destination, "--backup-log-every", "1s")
+	c := startCluster(t, "--backup-to", destination, "--backup-key-file", "none", "--backup-log-every", "1s")
 	runScript(t, &stage{t: t, c: c, unload: func() {}}, "archive.js", destination)
 }
 

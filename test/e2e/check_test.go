@@ -29,7 +29,8 @@ var (
 		"id", "id other", "dir $D/new/data", "dir $D/ca.crt", "dir $D/ca.crt/data", "maxmemory lots", "maxmemory 1", "maxmemory 64mb",
 		"bus $BUSY", "bus $OWN", "tls-listen", "tls-listen $OWN", "bootstrap-expect 10", "max-cluster-version 1", "databases 999",
 		"secret short", "secret-file $D/new/secret", "secret-file $D/none/secret", "secret-file $D/operator.password", "peer-ca $D/ca.crt",
-		"acl-file $D/none", "acl-file $D/ca.crt", "backup-to $D/new/backups", "backup-keep 0", "backup-key-file $D/ca.crt",
+		"acl-file $D/none", "acl-file $D/ca.crt", "backup-to $D/new/backups", "backup-keep 0", "backup-key-file",
+		"backup-key-file $D/ca.crt",
 		"restore-until 5", "restore-from $D/none", "console-url ftp://a", "tls yes", "election-timeout 50ms", "trailing-logs 0",
 	}
 	agentEdits = []string{

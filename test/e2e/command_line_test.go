@@ -55,7 +55,7 @@ func TestHelpIsACommand(t *testing.T) {
 func TestCommandsAtOneKey(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c := unstarted(t, 1, "--backup-to", dir, "--backup-every", "3650d")
+	c := unstarted(t, 1, "--backup-to", dir, "--backup-key-file", "none", "--backup-every", "3650d")
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -35,7 +35,7 @@ func newSite(t *testing.T, nodes int) *site {
 	users := writeText(t, s.path("users.acl"), "user operator on >p@ss/%41 ~* &* +@all\n")
 	writeText(t, s.path("operator.password"), "p@ss/%41\n")
 	s.Cluster = unstarted(t, nodes, "--tls-cert", cert, "--tls-key", key, "--requirepass", "hunter2", "--acl-file", users,
-		"--backup-to", s.path("backups"), "--backup-every", "3650d")
+		"--backup-to", s.path("backups"), "--backup-key-file", "none", "--backup-every", "3650d")
 	for _, n := range s.Nodes {
 		lines := "tls-listen " + n.Addr + "\n"
 		for pair := range slices.Chunk(n.Flags, 2) {

@@ -30,7 +30,7 @@ func TestNoSecretInAnyOutput(t *testing.T) {
 	s3 := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }))
 	defer s3.Close()
 	dir := t.TempDir()
-	file := writeText(t, dir+"/node.conf", fmt.Sprintf("requirepass %s\nacl-file %s\nbackup-to s3://bucket/a\nbackup-s3-endpoint %s\n",
+	file := writeText(t, dir+"/node.conf", fmt.Sprintf("requirepass %s\nacl-file %s\nbackup-to s3://bucket/a\nbackup-key-file none\nbackup-s3-endpoint %s\n",
 		marker, writeText(t, dir+"/users.acl", "user app on >"+marker+"-app ~* &* +@all\n"), s3.URL))
 	c := unstarted(t, 1, "--config", file, "--requirepass", marker, "--log-level", "debug", "--pprof",
 		"--secret-file", writeText(t, dir+"/secret", marker+"-0123456789abcdefghijklmnopqrstuvwxyz"))

@@ -97,7 +97,7 @@ func TestNothingPrintsASessionID(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	plantFiles(t, dir)
-	c := unstarted(t, 1, "--log-level", "debug", "--backup-to", filepath.Join(dir, "backups"))
+	c := unstarted(t, 1, "--log-level", "debug", "--backup-to", filepath.Join(dir, "backups"), "--backup-key-file", "none")
 	must(t, c.Start())
 	node, redis := c.Nodes[0], suite.StartRedis(t)
 	agent := suite.StartAgent(t, c, 1, "--log-level", "debug", "--http", suite.AgentHTTP(c))

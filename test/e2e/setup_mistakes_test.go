@@ -75,7 +75,7 @@ func testJoinAddedLate(t *testing.T, secretOf func(*harness.Node) string) {
 	s := newSite(t, 3)
 	join := "join"
 	for _, n := range s.Nodes {
-		editFile(t, s.fileOf(n), "join", "bootstrap-expect", "tls-listen", "backup-to", "backup-every", "secret-file "+s.path(secretOf(n)))
+		editFile(t, s.fileOf(n), "join", "bootstrap-expect", "tls-listen", "backup-to", "backup-key-file", "backup-every", "secret-file "+s.path(secretOf(n)))
 		n.Password = "hunter2"
 		join += " " + n.Bus
 	}

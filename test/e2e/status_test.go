@@ -82,7 +82,8 @@ func TestStatusNamesFilesAndSettings(t *testing.T) {
 	c := suite.Start(t)
 	asked, odd := c.Nodes[0], c.Nodes[1]
 	must(t, odd.Stop())
-	odd = odd.With("--tls-cert", cert, "--tls-key", key, "--backup-to", filepath.Join(dir, "backups"), "--requirepass", "hush-hush")
+	odd = odd.With("--tls-cert", cert, "--tls-key", key, "--backup-to", filepath.Join(dir, "backups"), "--backup-key-file", "none",
+		"--requirepass", "hush-hush")
 	must(t, odd.Start())
 	defer odd.Kill()
 	awaitAnswer(t, asked, "status", 0, "expires within 14 days: --tls-cert", "differ in --backup-to", "differ in --requirepass: ", odd.Name+" has value ")

@@ -101,6 +101,9 @@ func (u *backedUp) roll(program string, variables ...string) {
 			}
 		}
 		n.Env = variables
+		if program == suite.Binary { // the old release would take none for a file
+			n.Env = append(n.Env, "HOLDFAST_BACKUP_KEY_FILE=none")
+		}
 		u.replace(n, program, i%2 == 0)
 	}
 }

@@ -11,7 +11,7 @@ import (
 // BackupAccess holds the flags that are needed to read or write a backup destination: the encryption key and the S3
 // settings.
 type BackupAccess struct {
-	BackupKeyFile       string `group:"Backups" help:"Read keys of the encryption tool age from this file. The first one encrypts backups, and all of them decrypt." placeholder:"FILE"`
+	BackupKeyFile       string `group:"Backups" help:"Encrypt backups with the first key in this file, which holdfast backups keygen writes; all its keys decrypt. --backup-to needs a file, or none for backups in plaintext." placeholder:"FILE"`
 	BackupS3Endpoint    string `group:"Backups" name:"backup-s3-endpoint" env:"HOLDFAST_BACKUP_S3_ENDPOINT" help:"Use this S3 server. Default: AWS." placeholder:"https://HOST[:PORT]"`
 	BackupS3Region      string `group:"Backups" name:"backup-s3-region" env:"HOLDFAST_BACKUP_S3_REGION" help:"Sign S3 requests for this region. Default: AWS_REGION, or the bucket's." placeholder:"REGION"`
 	BackupS3Addressing  string `group:"Backups" name:"backup-s3-addressing" env:"HOLDFAST_BACKUP_S3_ADDRESSING" help:"Name the bucket in the path, or with virtual in the host name. Default: auto, which is virtual at AWS, Google and Alibaba." enum:"auto,path,virtual" default:"auto" placeholder:"auto|path|virtual"`
@@ -21,9 +21,17 @@ type BackupAccess struct {
 	BackupS3SSEKMSKeyID string `group:"Backups" name:"backup-s3-sse-kms-key-id" env:"HOLDFAST_BACKUP_S3_SSE_KMS_KEY_ID" help:"With aws:kms, ask for this KMS key. Default: the key that the provider manages." placeholder:"ARN|ID"`
 }
 
+// KeyFile returns the path of the backup keys, or "" if there are none.
+func (a *BackupAccess) KeyFile() string {
+	if a.BackupKeyFile == backups.NoKey {
+		return ""
+	}
+	return a.BackupKeyFile
+}
+
 // Access converts the flags for the backup key and for S3 to a backups.Access.
 func (a *BackupAccess) Access() backups.Access {
-	return backups.Access{KeyFile: a.BackupKeyFile, S3: store.S3{
+	return backups.Access{KeyFile: a.KeyFile(), S3: store.S3{
 		Endpoint:   a.BackupS3Endpoint,
 		Region:     a.BackupS3Region,
 		Addressing: a.BackupS3Addressing,

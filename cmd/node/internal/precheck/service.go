@@ -17,6 +17,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"strconv"
 
 	"golang.org/x/sys/unix"
 )
@@ -71,6 +72,21 @@ func (s Service) Enter(dataDir string) error {
 		return os.Chdir("/")
 	}
 	return os.Chdir(StateDir)
+}
+
+// LetRead lets the packaged service read a new file that only its owner may read so far. It does nothing for another service.
+func (s Service) LetRead(f *os.File) error {
+	if s.packaged == nil {
+		return nil
+	}
+	gid, err := strconv.Atoi(s.packaged.Gid)
+	if err != nil {
+		return err
+	}
+	if err := f.Chown(-1, gid); err != nil {
+		return err
+	}
+	return f.Chmod(0o640)
 }
 
 func isMissing(path string) bool {

@@ -6,8 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"filippo.io/age"
-
+	"holdfast/cmd/node/backups"
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/fsm"
 	"holdfast/resp"
@@ -75,9 +74,8 @@ func (v *vault) addBackupKey() (err error) {
 	if err != nil {
 		return fmt.Errorf("%s: %w", v.path(backupKeyFile), err)
 	}
-	//lint:ignore SA1019 A post-quantum key adds 1.5 KB to every segment of an archive, and age before 1.3 cannot decrypt with it.
-	identity, err := age.GenerateX25519Identity()
-	v.put(backupKeyFile, fmt.Appendf(nil, "%v\n%s", identity, plain))
+	key, err := backups.NewKey()
+	v.put(backupKeyFile, fmt.Appendf(nil, "%s\n%s", key, plain))
 	return err
 }
 

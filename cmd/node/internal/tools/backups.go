@@ -23,6 +23,7 @@ type backupsCommand struct {
 	List   backupsList   `cmd:"" help:"Show the backups, the times that can be restored, and each flush."`
 	Now    backupsNow    `cmd:"" help:"Have the leader make a backup, and wait until it is verified."`
 	Verify backupsVerify `cmd:"" help:"Restore into memory, as a new cluster would."`
+	Keygen backupsKeygen `cmd:"" help:"Write a new key for --backup-key-file."`
 }
 
 func (backupsCommand) Help() string {
