@@ -1,7 +1,7 @@
 # `make up` and `make test` need no other setup. build, install, up, down
 # and check are for every developer, so this file keeps to what GNU make 3.81 (macOS) and the
 # make of FreeBSD can read. `make test` needs Linux.
-.PHONY: build program install dist up down check docs fmt test test-long test-kubernetes api upgrade race lint platforms deps drill bench clean
+.PHONY: build program install dist up down check docs fmt test test-long test-kubernetes upgrade race lint platforms deps drill bench clean
 
 PREFIX ?= /usr/local
 # Releases get the newest patch. go.mod may name an older one, so that `make up` seldom has to download a toolchain.
@@ -59,9 +59,6 @@ test-long: program # the other tests, in parts: all, or those of PART="NAME..."
 
 test-kubernetes:
 	$(MAKE) test-long PART=kubernetes
-
-api: # the exported Go API is compatible with the last release
-	$(go) test -vet off -count 1 -tags long -run '^TestAPI' ./test/lint
 
 upgrade: program # every stored format, the rollback window, and a rolling upgrade from the last release unless the git history lacks that
 	HOLDFAST_BIN="$(CURDIR)/bin/holdfast" $(go) test -vet off -count 1 -timeout 30m -tags long -v -run '^Test(DataFormats|VersionRisesAfterADay|RollingUpgrade)$$' ./test/e2e

@@ -38,7 +38,7 @@ var fixtures = []fixture{
 	{"format5", 5, harness.Format5Release, "wal"},
 	{"format6", 6, harness.Format6Release, "wal"},
 	{"format7", 7, harness.Format7Release, "wal"},
-	{"format8", 8, "", "wal"},
+	{"format8", 8, harness.Format8Release, "wal"},
 }
 
 func (f fixture) path(suffix string) string {
