@@ -28,7 +28,8 @@ type Config struct {
 	Nodes    []string                         // the nodes' client addresses: at least one, and the agent learns the others
 	User     string                           // the agent's own ACL user; "" means "default"
 	Password func() (string, error)           // returns the current password, or "" for none; called before each AUTH
-	TLS      func(address string) *tls.Config // returns the TLS settings for a node; nil disables TLS
+	TLS      func(address string) *tls.Config // returns the TLS settings for a node; nil if nodes are not verified
+	StartTLS bool                             // without TLS, encrypt the connections to nodes that agree: see package starttls
 	Name     string                           // name of the agent's connections in a node's CLIENT LIST
 	// Source is set only during a migration from Redis, to that Redis's URL, "#" and the id of the agent's process.
 	Source   string

@@ -15,6 +15,7 @@ import (
 	"holdfast/internal/agentproto"
 	"holdfast/internal/errcode"
 	"holdfast/internal/infotext"
+	"holdfast/internal/starttls"
 )
 
 // welcome is a node's answer to AGENT OPEN, with what the agent derives from it.
@@ -67,7 +68,12 @@ func (a *Agent) openConn(ctx context.Context, n *node, keepalives bool, begin fu
 	c.idleTimeout = attempt.connected(a.nodes.timeout(timeout), a.nodes.inUse(n))
 	stop := context.AfterFunc(ctx, func() { c.socket.Close() })
 	self := agentproto.Process{Host: a.config.Host, Port: a.config.Port, Release: a.config.Release}
-	err = c.greet(keepalives, agentproto.Keepalive{Process: self, Client: agentproto.ClientOf(ctx)})
+	if a.config.StartTLS && a.config.TLS == nil {
+		err = c.offerTLS()
+	}
+	if err == nil {
+		err = c.greet(keepalives, agentproto.Keepalive{Process: self, Client: agentproto.ClientOf(ctx)})
+	}
 	if err == nil {
 		attempt.greeted(c.runID)
 		err = begin(c)
@@ -103,6 +109,23 @@ func (a *Agent) dialNode(n *node, timeout time.Duration) (*conn, error) {
 	}
 	c.resp = respconn.New(nc)
 	return c, nil
+}
+
+// offerTLS encrypts a new connection if the node agrees.
+func (c *conn) offerTLS() error {
+	c.socket.SetIdleTimeout(c.idleTimeout)
+	nc, err := starttls.OfferRESP(c.socket)
+	if refusal, ok := err.(starttls.Refusal); ok {
+		return decodeError(fsm.Reply("-" + refusal + "\r\n"))
+	}
+	if err == starttls.ErrForeign {
+		err = respconn.ErrMalformed
+	}
+	if err != nil {
+		return broken(err)
+	}
+	c.resp = respconn.New(nc)
+	return nil
 }
 
 // greet sends AGENT PULSE, the first request on a connection, which asks for keepalives and needs no login. A node of

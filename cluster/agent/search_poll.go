@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 
 	"holdfast/internal/ctxtime"
 	"holdfast/internal/jitter"
+	"holdfast/internal/starttls"
 )
 
 // pollResult is news from pollAddress about one address.
@@ -102,6 +104,9 @@ func (s *nodes) try(ctx context.Context, address string, authTimeout time.Durati
 		if errors.Is(err, io.EOF) {
 			// The address may be a node's bus port, which closes a client's connection, so suggest checking the port.
 			err = fmt.Errorf("it closed the connection: is this its client port, and does that require TLS? (%w)", err)
+		}
+		if failure, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && starttls.IsSelfMade(failure.UnverifiedCertificates) {
+			err = errors.New("it has no tls-cert, which --tls needs: give it one, or leave out --tls")
 		}
 		s.agent.limitedLog.Warn("cannot use a node", "node", address, "error", err)
 	}

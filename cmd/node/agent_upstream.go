@@ -18,6 +18,7 @@ func (a *agentCommand) upstreamConfig(log *slog.Logger) (c agent.Config, err err
 		Release:  version,
 		User:     a.User,
 		Password: a.password,
+		StartTLS: true,
 		Stay:     a.Nearest == "no",
 		Timeout:  a.CommitTimeout,
 		MaxBytes: 64 << 20,
@@ -36,7 +37,7 @@ func (a *agentCommand) upstreamConfig(log *slog.Logger) (c agent.Config, err err
 	}
 	if !a.TLS {
 		if len(a.TLSFiles()) > 0 {
-			log.Warn("tls-ca, tls-cert and tls-key are ignored without --tls, so the connections to the nodes are not encrypted")
+			log.Warn("tls-ca, tls-cert and tls-key are ignored without --tls, so the nodes are not verified")
 		}
 		return c, nil
 	}

@@ -30,7 +30,7 @@ func Fetch(ctx context.Context, from string, secure *tls.Config, timeout time.Du
 	if err != nil {
 		return fmt.Errorf("--from is no URL: %w", err)
 	}
-	nc, err := keycopy.Dial(ctx, u, secure)
+	nc, err := keycopy.Dial(ctx, u, secure, timeout)
 	if err != nil {
 		return fmt.Errorf("connect to %s: %w", u, err)
 	}

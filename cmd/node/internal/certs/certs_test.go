@@ -91,7 +91,7 @@ func TestEitherKind(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l = current.Wrap(l, Configs.ForClients, true)
+	l = Port{TLS: current.Select(Configs.ForClients), SelfMade: new(tls.Config)}.Wrap(l)
 	echo(t, l)
 	address := l.Addr().String()
 	dial := func() net.Conn {

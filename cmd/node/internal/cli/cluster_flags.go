@@ -23,7 +23,7 @@ type ClusterFlags struct {
 	User         string   `help:"Log in as this ACL user. Default: ${default}." default:"default" placeholder:"NAME"`
 	Password     string   `help:"Log in with this password. Prefer the variable or a file, because flags are visible in the process list." placeholder:"PASSWORD"`
 	PasswordFile string   `help:"Read the password from this file." placeholder:"FILE"`
-	TLS          bool     `name:"tls" help:"Connect to the nodes with TLS."`
+	TLS          bool     `name:"tls" help:"Require TLS, and verify the nodes' certificates. Without it, links to nodes are encrypted but not verified."`
 	ClientTLS
 
 	readings *Readings
@@ -46,7 +46,7 @@ type Cluster struct {
 	Nodes    []string    // the nodes' client addresses as HOST:PORT; at least one
 	User     string      // the ACL user; "" for the default user
 	Password string      // "" if there is no password
-	TLS      *tls.Config // TLS is nil for plaintext. If it has no ServerName, the dialer uses the node's host name, as tls.Dial does.
+	TLS      *tls.Config // TLS is nil if nodes are not verified. If it has no ServerName, the dialer uses the node's host name, as tls.Dial does.
 }
 
 // Server converts c to a keycopy.Server, which can connect to the nodes and log in.
@@ -91,7 +91,7 @@ func (r *ClusterFlags) Resolve() (c Cluster, err error) {
 	case r.TLS, r.local.certificate != "" && r.sources["tls"] == nowhere:
 		c.TLS, err = r.Secure()
 	case r.sources["tls-ca"] == commandLine && r.sources["tls"] == nowhere && len(r.Nodes) > 0:
-		err = errors.New("--tls-ca needs --tls: without it, the password would be sent in the clear")
+		err = errors.New("--tls-ca needs --tls: without it, the nodes would not be verified")
 	default:
 		r.WithoutTLS()
 	}

@@ -55,7 +55,7 @@ func (rs *Readings) warnOfAgentLines() {
 	}
 }
 
-// WithoutTLS warns that the TLS settings have no effect; a tool calls it when it connects in plaintext. Certificate
+// WithoutTLS warns that the TLS settings have no effect; a tool calls it when it connects without --tls. Certificate
 // settings from a node's file or environment get no warning, since they are meant for the node itself.
 func (r *ClusterFlags) WithoutTLS() {
 	if r.TLS && r.sources["tls"] == variable {
@@ -64,7 +64,7 @@ func (r *ClusterFlags) WithoutTLS() {
 	for _, name := range []string{"tls-ca", "tls-cert", "tls-key"} {
 		isForTool := r.sources[name] == commandLine || len(r.Nodes) > 0 && !r.local.isNode
 		if isForTool && r.sources[name] > r.sources["tls"] {
-			r.readings.ignore(name, "the connection has no TLS without --tls")
+			r.readings.ignore(name, "the connection uses no certificates without --tls")
 		}
 	}
 }

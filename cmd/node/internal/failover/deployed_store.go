@@ -3,6 +3,7 @@ package failover
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +11,8 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/flagvalue"
+	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/plural"
 	"holdfast/cmd/node/internal/portkind"
 	"holdfast/internal/drill"
@@ -39,6 +42,11 @@ const (
 func openStore(cluster cli.Cluster, prefix string) (*store, error) {
 	s := &store{probeKey: prefix + "probe", evicted: map[string]int{}}
 	dialer := drill.Dialer{User: cluster.User, Password: cluster.Password, TLS: cluster.TLS, Timeout: replyTimeout}
+	if cluster.TLS == nil {
+		dialer.From = func(ctx context.Context, _, addr string) (net.Conn, error) {
+			return keycopy.Dial(ctx, flagvalue.URL{Address: addr}, nil, replyTimeout)
+		}
+	}
 	for _, addr := range slices.Compact(slices.Sorted(slices.Values(cluster.Nodes))) {
 		at := server{addr: addr, dialer: dialer}
 		count, err := at.tryCommands(s.probeKey)

@@ -14,10 +14,12 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"holdfast/cluster/respconn"
 	"holdfast/cluster/socket"
 	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/retry"
 	"holdfast/internal/keytext"
+	"holdfast/internal/starttls"
 )
 
 const (
@@ -68,7 +70,7 @@ func (s Server) dial(ctx context.Context, u flagvalue.URL) (net.Conn, error) {
 	if s.Dial != nil {
 		return s.Dial(ctx, u.Address)
 	}
-	return Dial(ctx, u, s.TLS)
+	return Dial(ctx, u, s.TLS, s.Timeout)
 }
 
 func authenticate(conn redis.Conn, u flagvalue.URL) (err error) {
@@ -112,11 +114,15 @@ func ExplainHangUp(u flagvalue.URL, err error) error {
 	return err
 }
 
-// Dial connects to a server, with TLS if the URL says so. config may be nil.
-func Dial(ctx context.Context, u flagvalue.URL, config *tls.Config) (net.Conn, error) {
+// Dial opens a tool's connection to a server. If the URL asks for TLS, it verifies the server with config, which may be
+// nil. Otherwise it encrypts if the server agrees within timeout, for which 0 means 30 seconds: see package starttls.
+func Dial(ctx context.Context, u flagvalue.URL, config *tls.Config, timeout time.Duration) (net.Conn, error) {
 	nc, err := socket.DialContext(ctx, u.Address, connectTimeout)
-	if err != nil || !u.TLS {
-		return nc, err
+	if err != nil {
+		return nil, err
+	}
+	if !u.TLS {
+		return offerTLS(ctx, nc, u, cmp.Or(timeout, replyTimeout))
 	}
 	host, _, _ := net.SplitHostPort(u.Address) // cannot fail: ParseURL built the address from a host and a port
 	config = cmp.Or(config, &tls.Config{}).Clone()
@@ -132,4 +138,26 @@ func Dial(ctx context.Context, u flagvalue.URL, config *tls.Config) (net.Conn, e
 		return nil, err
 	}
 	return secure, nil
+}
+
+// offerTLS returns the connection to use in place of nc, a new one to u. It closes nc after an error.
+func offerTLS(ctx context.Context, nc net.Conn, u flagvalue.URL, timeout time.Duration) (net.Conn, error) {
+	nc.SetDeadline(time.Now().Add(timeout))
+	stop := context.AfterFunc(ctx, func() { nc.Close() })
+	link, err := starttls.OfferRESP(nc)
+	if stillOpen := stop(); !stillOpen {
+		return nil, ctx.Err()
+	}
+	if err == nil {
+		nc.SetDeadline(time.Time{})
+		return link, nil
+	}
+	nc.Close()
+	if refusal, ok := err.(starttls.Refusal); ok {
+		return nil, LoginError(u, string(refusal))
+	}
+	if err == starttls.ErrForeign {
+		return nil, respconn.ErrMalformed
+	}
+	return nil, ExplainHangUp(u, err)
 }

@@ -176,7 +176,7 @@ func (s Source) askSentinel(ctx context.Context, address string) (string, error)
 func (s Source) connect(ctx context.Context, address string) (*conn, error) {
 	u := s.URL
 	u.Address = address
-	nc, err := keycopy.Dial(ctx, u, s.TLS)
+	nc, err := keycopy.Dial(ctx, u, s.TLS, dialTimeout)
 	if err != nil {
 		return nil, err
 	}

@@ -86,7 +86,7 @@ func mismatch(got, want Port) error {
 	case got.TLS && !want.TLS:
 		return fmt.Errorf("%s requires TLS: %s", want.Address, advice[want.Kind].withTLS)
 	case !got.TLS && want.TLS:
-		return fmt.Errorf("%s does not offer TLS: %s", want.Address, advice[want.Kind].withoutTLS)
+		return fmt.Errorf("%s does not offer TLS with a certificate to verify: %s", want.Address, advice[want.Kind].withoutTLS)
 	}
 	return nil
 }

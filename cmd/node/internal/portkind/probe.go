@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/cluster/socket"
+	"holdfast/internal/starttls"
 )
 
 // request is the probe, which both HTTP and Redis servers answer. A client port takes it for the inline command GET
@@ -82,7 +83,10 @@ func probe(ctx context.Context, address string, secure bool) (r reply) {
 	if secure {
 		conn = tls.Client(raw, &tls.Config{
 			InsecureSkipVerify: true, // safe, because the probe sends no secret and its result only selects a message
-			VerifyConnection: func(tls.ConnectionState) error {
+			VerifyConnection: func(state tls.ConnectionState) error {
+				if starttls.IsSelfMade(state.PeerCertificates) {
+					return errors.New("self-made certificate") // of no use to a client that verifies
+				}
 				r.isTLS = true
 				return nil
 			},

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -149,7 +150,7 @@ func (a *nodeAPI) call(ctx context.Context, method, route string, form url.Value
 		request.SetBasicAuth(cmp.Or(a.at.user, "default"), a.at.password)
 	}
 	// Use the transport directly, because an http.Client would follow redirects.
-	transport := http.Transport{TLSClientConfig: a.at.tls, DisableKeepAlives: true}
+	transport := a.at.transport(func(address string) (net.Conn, error) { return dialWithin(ctx, address, a.Timeout) })
 	response, err := transport.RoundTrip(request)
 	if err != nil {
 		return noResponseError(ctx, target, err)

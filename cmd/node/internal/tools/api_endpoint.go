@@ -10,13 +10,16 @@ import (
 	"net/http"
 	"net/url"
 	"path"
+	"time"
 
 	"github.com/gomodule/redigo/redis"
 
+	"holdfast/cluster/socket"
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/portkind"
 	"holdfast/internal/infotext"
+	"holdfast/internal/starttls"
 )
 
 // endpoint is the HTTP port of a node or an agent, with the TLS configuration and the credentials for it.
@@ -34,6 +37,29 @@ func (e *endpoint) url(route string) url.URL {
 	}
 	u.Path = path.Join("/", u.Path, route)
 	return u
+}
+
+// transport returns a transport for one request to the endpoint. dial opens a TCP connection with a deadline. Unless the
+// endpoint has HTTPS, the transport encrypts if the server agrees: see package starttls.
+func (e *endpoint) transport(dial func(address string) (net.Conn, error)) *http.Transport {
+	isHTTPS := e.url("").Scheme == "https"
+	dialLink := func(_ context.Context, _, address string) (net.Conn, error) {
+		if isHTTPS {
+			return dial(address)
+		}
+		return starttls.DialHTTP(func() (net.Conn, error) { return dial(address) })
+	}
+	return &http.Transport{TLSClientConfig: e.tls, DialContext: dialLink, DisableKeepAlives: true}
+}
+
+// dialWithin connects to address, and gives the connection a deadline. The timeout starts only after the name lookup, so
+// that a slow DNS server does not fail a health check.
+func dialWithin(ctx context.Context, address string, timeout time.Duration) (net.Conn, error) {
+	c, err := socket.DialContext(ctx, address, timeout)
+	if err != nil {
+		return nil, err
+	}
+	return c, c.SetDeadline(time.Now().Add(timeout))
 }
 
 // baseURL returns the root URL of the HTTP routes at address, which may also be a listen address such as ":8080".
@@ -128,7 +154,7 @@ type serverInfo struct {
 func askServerInfo(ctx context.Context, node keycopy.Server) (serverInfo, error) {
 	var info serverInfo
 	node.Dial = func(ctx context.Context, _ string) (net.Conn, error) {
-		c, err := keycopy.Dial(ctx, node.URLs[0], node.TLS)
+		c, err := keycopy.Dial(ctx, node.URLs[0], node.TLS, node.Timeout)
 		if err == nil {
 			remote := c.RemoteAddr().(*net.TCPAddr).IP
 			info.sameHost = remote.IsLoopback() || remote.Equal(c.LocalAddr().(*net.TCPAddr).IP)

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/cluster/socket"
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/local"
@@ -77,7 +76,8 @@ func (h *healthCommand) askNodes() error {
 
 func (h *healthCommand) ask(at *endpoint) error {
 	target := at.url("readyz")
-	client := http.Client{Transport: &http.Transport{TLSClientConfig: at.tls, DialContext: h.dial}}
+	dial := func(address string) (net.Conn, error) { return dialWithin(context.Background(), address, h.Timeout) }
+	client := http.Client{Transport: at.transport(dial)}
 	response, err := client.Get(target.String())
 	if err != nil {
 		// Unwrap the error, because its wrapper quotes the URL, which may hold a credential.
@@ -125,14 +125,4 @@ func readyURL(address string) (u url.URL, err error) {
 	u.Path = path.Join("/", strings.TrimSuffix(prefix, "readyz"), "readyz")
 	u.Host, err = flagvalue.Address(host, port)
 	return u, err
-}
-
-// dial connects to address, and gives the connection a deadline of --timeout. The timeout starts only after the name
-// lookup, so that a slow DNS server does not fail the check.
-func (h *healthCommand) dial(ctx context.Context, _, address string) (net.Conn, error) {
-	c, err := socket.DialContext(ctx, address, h.Timeout)
-	if err != nil {
-		return nil, err
-	}
-	return c, c.SetDeadline(time.Now().Add(h.Timeout))
 }

@@ -96,7 +96,7 @@ func newWebNode(t *testing.T, password string, withTLS bool) *webNode {
 			l = farListener{l}
 		}
 		if withTLS {
-			l = secure.Wrap(l, certs.Configs.ForHTTP, true)
+			l = certs.Port{TLS: secure.Select(certs.Configs.ForHTTP), SelfMade: new(tls.Config)}.Wrap(l)
 		}
 		go httpServer.Serve(l)
 	}

@@ -41,7 +41,7 @@ func TestConsoleNeedsMandatoryClientCertificate(t *testing.T) {
 		ok := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
 		server := NewServer(WithConsole(ok, ok, source), log, 8)
 		server.ReadHeaderTimeout, server.ReadTimeout = 0, 0
-		go server.Serve(source.Wrap(l, certs.Configs.ForHTTP, true))
+		go server.Serve(certs.Port{TLS: source.Select(certs.Configs.ForHTTP), SelfMade: new(tls.Config)}.Wrap(l))
 		defer server.Close()
 		for name, pair := range pairs {
 			client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true,
