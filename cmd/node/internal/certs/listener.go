@@ -63,6 +63,9 @@ type redirectConn struct {
 
 func (c *redirectConn) Read(p []byte) (int, error) { return c.reader.Read(p) }
 
+// NetConn returns the underlying connection, like tls.Conn.NetConn.
+func (c *redirectConn) NetConn() net.Conn { return c.Conn }
+
 // RedirectReads takes all later reads from r. It must not run concurrently with Read.
 func (c *redirectConn) RedirectReads(r io.Reader) { c.reader = r }
 
