@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
@@ -13,13 +14,14 @@ import (
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/conf"
 	"holdfast/cmd/node/internal/precheck"
+	"holdfast/internal/localusers"
 	"holdfast/resp/text"
 )
 
 // checkCommand is "holdfast check". It performs those steps of a node's or an agent's startup that change nothing, to
 // predict whether the start will succeed.
 type checkCommand struct {
-	Config string `unread:"" help:"Check this file: a node's settings, an agent's settings, or an agent's variables." placeholder:"FILE"`
+	Config string `unread:"" help:"Check this file: a node's settings, an agent's settings, or an agent's variables. Default: those of the package's services." placeholder:"FILE"`
 }
 
 func (checkCommand) Help() string {
@@ -29,12 +31,17 @@ directory and the ports. It changes nothing and logs in to no other node, so run
     sudo holdfast check --config /etc/holdfast/holdfast.conf
 
 Run by root, it checks as the service's user: holdfast for a file in /etc/holdfast, and otherwise the
-owner of the node's data. The exit status is 1 if the start would fail. Warnings leave it 0.`
+owner of the node's data. The package's services are checked with the arguments and variables of
+their systemd units.
+
+The command also prints the settings that an upgrade needs, so run the new release's binary before you
+install it. The exit status is 1 if the start would fail, or if a service of the package lacks such a
+setting. Warnings leave it 0.`
 }
 
 func (c *checkCommand) Run(ctx *kong.Context) error {
 	if c.Config == "" {
-		return errors.New("name the file to check with --config")
+		return checkHost()
 	}
 	file, err := filepath.Abs(c.Config)
 	if err != nil {
@@ -42,32 +49,63 @@ func (c *checkCommand) Run(ctx *kong.Context) error {
 	}
 	log, queue := newLogger(os.Stderr, "text", "warn")
 	defer queue.Flush(exitFlushTimeout)
-	r := startCheck{file: file, service: precheck.ServiceOf(file), log: log}
+	r := &startCheck{file: file, service: precheck.ServiceOf(file), log: log}
 	args, err := r.commandLine(ctx.Model)
 	if err != nil {
 		return fmt.Errorf("--config: %w", err)
 	}
 	what, err := r.run(args)
-	if err != nil {
-		return fmt.Errorf("the start would fail (checked as the user %s): %w", precheck.UserName(), err)
-	}
 	queue.Flush(exitFlushTimeout)
+	for _, m := range r.missing {
+		fmt.Print(m)
+	}
+	switch {
+	case err != nil:
+		return fmt.Errorf("the start would fail (checked as the user %s): %w", precheck.UserName(), err)
+	case r.unknownAccounts != nil:
+		return fmt.Errorf("%s: %w", cli.LocalUsers, r.unknownAccounts)
+	case len(r.missing) > 0 && r.start != nil:
+		return fmt.Errorf("the service with %s lacks the settings above", c.Config)
+	}
 	fmt.Printf("%s can start with %s (checked as the user %s).\n", what, c.Config, precheck.UserName())
 	return nil
 }
 
 // startCheck holds the state of one run of "holdfast check".
 type startCheck struct {
-	file    string // absolute path of the file that is checked
+	file    string         // absolute path of the file that is checked
+	envFile string         // absolute path of the file with the process's variables; "" if there is none
+	start   *packagedStart // nil unless a service of the package reads the checked file
 	service precheck.Service
 	sandbox precheck.Sandbox
 	log     *slog.Logger
+	missing []missingSetting // what run has found
+
+	// unknownAccounts fails the check, although a start only warns of them: a directory service may be late at boot, but here
+	// an unknown name is most likely a typo that would lock the application out.
+	unknownAccounts error
 }
 
 // commandLine returns the arguments that would start a node or an agent with the checked file. If the file is an
-// agent's env file rather than a settings file, commandLine also replaces this process's environment with the file's
-// variables.
-func (r startCheck) commandLine(app *kong.Application) ([]string, error) {
+// agent's env file, or belongs to a packaged service, commandLine also replaces this process's environment with the
+// variables of that start.
+func (r *startCheck) commandLine(app *kong.Application) ([]string, error) {
+	args, err := r.commandLineOfFile(app)
+	if err == nil && r.service.IsPackaged() && !r.service.IsStaged() {
+		r.start = packagedStartWith(r.file)
+	}
+	if r.start == nil {
+		return args, err
+	}
+	r.envFile = r.start.envFile
+	setEnvironment(r.start.variables)
+	if r.file == precheck.NodeSettings && !slices.Contains(r.start.arguments, r.file) {
+		r.log.Warn("the systemd unit does not name this file, so the unit's own arguments are checked")
+	}
+	return r.start.arguments, nil
+}
+
+func (r *startCheck) commandLineOfFile(app *kong.Application) ([]string, error) {
 	if info, err := os.Stat(r.file); err == nil && !info.Mode().IsRegular() {
 		return nil, errors.New("want a regular file")
 	}
@@ -76,15 +114,15 @@ func (r startCheck) commandLine(app *kong.Application) ([]string, error) {
 		return nil, err
 	}
 	if precheck.IsEnvFile(r.file, data) {
+		r.envFile = r.file
 		return []string{string(cli.AgentRole)}, r.replaceEnvironment(app, data)
 	}
 	lines, err := conf.Parse(data)
 	return []string{string(cli.RoleOf(app, lines)), "--config", r.file}, err
 }
 
-// replaceEnvironment replaces this process's whole environment with the variables in data, the contents of an env file,
-// because the service does not inherit the operator's variables.
-func (r startCheck) replaceEnvironment(app *kong.Application, data []byte) error {
+// replaceEnvironment replaces this process's whole environment with the variables in data, the contents of an env file.
+func (r *startCheck) replaceEnvironment(app *kong.Application, data []byte) error {
 	variables, ignored, err := precheck.ParseEnvFile(data)
 	if err != nil {
 		return err
@@ -92,12 +130,7 @@ func (r startCheck) replaceEnvironment(app *kong.Application, data []byte) error
 	for _, line := range ignored {
 		r.log.Warn("systemd ignores a line: write NAME=VALUE, without export or a BOM", "line", line)
 	}
-	path := os.Getenv("PATH")
-	os.Clearenv()
-	os.Setenv("PATH", path) // for systemctl; no setting depends on it
-	for name, value := range variables {
-		os.Setenv(name, value) // cannot fail: ParseEnvFile returns only valid names and values
-	}
+	setEnvironment(variables)
 	for _, name := range cli.UnknownEnvironment(app, os.Environ()) {
 		r.log.Warn("ignoring an unknown variable", "name", name)
 	}
@@ -106,41 +139,46 @@ func (r startCheck) replaceEnvironment(app *kong.Application, data []byte) error
 
 // run checks the start with the command line args, and returns the subject for the success message, such as "The
 // agent". It reads the settings twice: first to learn which user the service runs as, and again as that user.
-func (r startCheck) run(args []string) (what string, err error) {
-	c, _, err := readCommandLine(args)
+func (r *startCheck) run(args []string) (what string, err error) {
+	p, err := readStart(args)
 	if err != nil {
 		return "", err
 	}
-	isAgent := args[0] == string(cli.AgentRole)
-	dataDir := c.Serve.Dir
-	if isAgent {
+	dataDir := p.Serve.Dir
+	if p.isAgent {
 		dataDir = ""
 	}
-	r.sandbox, err = r.service.Sandbox(isAgent)
+	r.sandbox, err = r.service.Sandbox(p.isAgent)
 	if err != nil {
 		r.log.Warn("not checked: whether systemd lets the service use its files", "error", err)
 	}
 	if err := r.service.Enter(dataDir); err != nil {
 		return "", err
 	}
-	c, flags, err := readCommandLine(args)
-	if err == nil {
-		err = r.checkFilesVisible(flags)
+	p, err = readStart(args)
+	if err != nil {
+		return "", err
+	}
+	if !r.service.IsStaged() { // the installer asks for the accounts itself
+		r.missing = r.missingSettings(p)
+	}
+	accounts, _ := localusers.Parse(p.localUsers()...) // the steps of the start report an error in the syntax
+	r.unknownAccounts = accounts.Check()
+	if err := r.checkFilesVisible(p.flags); err != nil {
+		return "", err
 	}
 	switch {
-	case err != nil:
-		return "", err
-	case isAgent:
-		return "The agent", r.agent(&c.Agent)
-	case cli.HoldsNode(c.Serve.Dir):
-		return "The node", r.node(&c.Serve.settings)
+	case p.isAgent:
+		return "The agent", r.agent(&p.Agent)
+	case cli.HoldsNode(p.Serve.Dir):
+		return "The node", r.node(&p.Serve.settings)
 	}
-	return "A new node, without data,", r.node(&c.Serve.settings)
+	return "A new node, without data,", r.node(&p.Serve.settings)
 }
 
 // checkFilesVisible returns an error if a flag names a file that the start needs but that the systemd sandbox hides
 // from the service.
-func (r startCheck) checkFilesVisible(flags []*kong.Flag) error {
+func (r *startCheck) checkFilesVisible(flags []*kong.Flag) error {
 	for _, flag := range flags {
 		mayBeMissing := flag.Name == "acl-file" || flag.Name == "unix-socket"
 		if flag.PlaceHolder != "FILE" || flag.Target.IsZero() || mayBeMissing {
@@ -154,12 +192,37 @@ func (r startCheck) checkFilesVisible(flags []*kong.Flag) error {
 }
 
 func readCommandLine(args []string) (*commands, []*kong.Flag, error) {
-	c := new(commands)
-	ctx, err := newParser(c).Parse(args)
+	p, err := readStart(args)
+	return p.commands, p.flags, err
+}
+
+// parsed holds the settings of a node's or an agent's start, and where they come from.
+type parsed struct {
+	*commands
+	isAgent  bool
+	flags    []*kong.Flag
+	readings *cli.Readings
+}
+
+func readStart(args []string) (p parsed, err error) {
+	p.commands = new(commands)
+	ctx, err := newParser(p.commands).Parse(args)
 	if err != nil {
-		return nil, nil, err
+		return p, err
 	}
-	return c, ctx.Flags(), resolve(ctx, c)
+	p.isAgent, p.flags = ctx.Command() == string(cli.AgentRole), ctx.Flags()
+	p.readings, err = cli.Read(ctx, func(string) {}) // resolve prints the warnings
+	if err != nil {
+		return p, err
+	}
+	return p, resolve(ctx, p.commands)
+}
+
+func (p parsed) localUsers() []string {
+	if p.isAgent {
+		return p.Agent.LocalUsers
+	}
+	return p.Serve.LocalUsers
 }
 
 // readValues parses a command line as a start would, and returns the values of its string and list flags by name. It

@@ -18,7 +18,7 @@ import (
 )
 
 // node checks whether a node could start with the settings s. It mirrors the steps of serveCommand.Run.
-func (r startCheck) node(s *settings) error {
+func (r *startCheck) node(s *settings) error {
 	if err := r.substituteSecret(s); err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (r startCheck) node(s *settings) error {
 
 // warnOfCertificates warns of certificates that do not prevent the node's start, but that clients or other nodes will
 // refuse, or that expire soon.
-func (r startCheck) warnOfCertificates(s *settings, setup *nodeSetup) {
+func (r *startCheck) warnOfCertificates(s *settings, setup *nodeSetup) {
 	warn := func(name string, expiry time.Time) {
 		warner := peertls.ExpiryWarner{Log: r.log.With("certificate", name), Soon: "certificate expires soon", Expired: "certificate has expired"}
 		warner.Check(expiry)
@@ -68,7 +68,7 @@ func (r startCheck) warnOfCertificates(s *settings, setup *nodeSetup) {
 
 // substituteSecret keeps "holdfast check" from creating a missing --secret-file, which settings.setUp would otherwise
 // do. It verifies that the service could create the file, and puts a throwaway secret into s instead.
-func (r startCheck) substituteSecret(s *settings) error {
+func (r *startCheck) substituteSecret(s *settings) error {
 	if !s.generatesSecret() {
 		return nil
 	}
@@ -108,7 +108,7 @@ func isListening(address string) bool {
 }
 
 // agent checks whether an agent could start with the settings a. It mirrors the steps of agentCommand.Run.
-func (r startCheck) agent(a *agentCommand) error {
+func (r *startCheck) agent(a *agentCommand) error {
 	setup, err := a.setUp(r.log)
 	if err != nil {
 		return err

@@ -26,7 +26,7 @@ contents:
   - {src: scripts/monitoring/alerts.yml, dst: /usr/share/holdfast/alerts.yml, file_info: *public}
   - {src: scripts/monitoring/dashboard.json, dst: /usr/share/holdfast/dashboard.json, file_info: *public}
 scripts:
-  preinstall: scripts/packaging/preinstall.sh
+  preinstall: scripts/packaging/preinstall.sh # after upgrade-guard.sh
   postinstall: scripts/packaging/postinstall.sh
   preremove: scripts/packaging/preremove.sh
   postremove: scripts/packaging/postremove.sh

@@ -22,10 +22,14 @@ func (r *release) linuxPackage(p platform, format string) error {
 	}
 	_, arch := p.split()
 	name := r.name(p) + "." + format
+	config, err := r.writeConfig(name)
+	if err != nil {
+		return err
+	}
 	settings := []string{"VERSION=" + r.version, "ARCH=" + arch, "PROGRAM=" + binary, "GENERATED=" + r.work,
 		"SOURCE_DATE_EPOCH=" + strconv.FormatInt(r.date.Unix(), 10), "GOFLAGS=-trimpath"}
 	if _, err := run(append(settings, host.environment()...), "go", "run", nfpm, "package",
-		"--config", "scripts/packaging/nfpm.yaml", "--packager", format, "--target", filepath.Join(r.work, name)); err != nil {
+		"--config", config, "--packager", format, "--target", filepath.Join(r.work, name)); err != nil {
 		return err
 	}
 	data, err := os.ReadFile(filepath.Join(r.work, name))
@@ -33,6 +37,22 @@ func (r *release) linuxPackage(p platform, format string) error {
 		return err
 	}
 	return r.write(name, data)
+}
+
+// writeConfig returns the path of nfpm's configuration for the package with this file name. It is a copy of nfpm.yaml that
+// names a generated preinstall script, because nfpm expands no variables in the paths of scripts.
+func (r *release) writeConfig(name string) (string, error) {
+	const preinstall = "scripts/packaging/preinstall.sh"
+	guard, guardErr := os.ReadFile("scripts/packaging/upgrade-guard.sh")
+	rest, restErr := os.ReadFile(preinstall)
+	config, configErr := os.ReadFile("scripts/packaging/nfpm.yaml")
+	if err := errors.Join(guardErr, restErr, configErr); err != nil {
+		return "", err
+	}
+	scriptPath, configPath := filepath.Join(r.work, "preinstall.sh"), filepath.Join(r.work, "nfpm.yaml")
+	script := strings.ReplaceAll(string(guard), "@PACKAGE@", name) + strings.TrimPrefix(string(rest), "#!/bin/sh")
+	generated := strings.Replace(string(config), preinstall, strconv.Quote(scriptPath), 1)
+	return configPath, errors.Join(os.WriteFile(scriptPath, []byte(script), 0o644), os.WriteFile(configPath, []byte(generated), 0o644))
 }
 
 // generate writes into the work directory the package files that nfpm cannot take straight from the checkout: the

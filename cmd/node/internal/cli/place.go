@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/precheck"
 )
 
@@ -14,6 +15,8 @@ import (
 type Place struct {
 	name    string
 	source  source
+	isSet   bool // whether the source has the setting already
+	isList  bool
 	file    string // the absolute path of the settings file, or of the env file with the variable; "" if unknown
 	present string // the list that the variable has so far
 }
@@ -22,9 +25,9 @@ type Place struct {
 // would be overridden. For an unset setting, it is the settings file, or without one, the source of the other settings.
 func (rs *Readings) PlaceOf(name string) Place {
 	r := rs.of(name)
-	p := Place{name: name, source: r.source}
+	p := Place{name: name, source: r.source, isSet: r.source != nowhere, isList: r.flag.IsSlice()}
 	switch {
-	case r.source != nowhere:
+	case p.isSet:
 	case rs.file.path != "":
 		p.source = fileLine
 	case slices.ContainsFunc(rs.all, func(other *reading) bool { return other.source == variable }):
@@ -38,28 +41,32 @@ func (rs *Readings) PlaceOf(name string) Place {
 	if p.source == variable && os.Getenv("RUNTIME_DIRECTORY") == precheck.AgentRuntimeDir {
 		p.file = precheck.AgentVariables
 	}
-	if p.source == variable && r.flag.IsSlice() {
+	if p.source == variable && p.isList {
 		p.present = r.value
 	}
 	return p
 }
 
-// InEnvFile returns p for a process whose variables come from the env file at path.
+// InEnvFile returns p for a process whose variables come from the env file at path, which is "" if there is none.
 func (p Place) InEnvFile(path string) Place {
-	if p.source == variable {
-		p.file = path
+	isFree := p.source == commandLine && !p.isSet
+	if path != "" && (p.source == variable || isFree) {
+		p.source, p.file = variable, path
 	}
 	return p
 }
+
+// HasLine reports whether the settings file has a line for the setting, beside which it would refuse another.
+func (p Place) HasLine() bool { return p.source == fileLine && p.isSet && !p.isList }
 
 // Line returns the text that adds value to the setting, and the file to which it must be appended. file is "" for a flag, and
 // for a variable whose file is unknown.
 func (p Place) Line(value string) (line, file string) {
 	switch {
 	case p.source == variable:
-		return variableOf(p.name) + "=" + quoted(strings.TrimPrefix(p.present+","+value, ",")), p.file
+		return variableOf(p.name) + "=" + flagvalue.ShellWord(strings.TrimPrefix(p.present+","+value, ",")), p.file
 	case p.source != fileLine:
-		return "--" + p.name + " " + quoted(value), ""
+		return "--" + p.name + " " + flagvalue.ShellWord(value), ""
 	case belongsInLocalFile(p.name, value):
 		return p.name + " " + value, p.file + LocalSuffix
 	}
@@ -76,12 +83,4 @@ func (p Place) HowToAdd(value string) string {
 		return "set " + line
 	}
 	return "add " + line
-}
-
-// quoted protects a value from a shell and from systemd. The names of a directory service may have spaces and backslashes.
-func quoted(value string) string {
-	if strings.ContainsAny(value, ` \`) {
-		return "'" + value + "'"
-	}
-	return value
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -26,29 +27,36 @@ func (t *TemplateCommand) Run(ctx *kong.Context) error {
 
 const nodePreface = `## The settings of a Holdfast node: NAME VALUE, quoted as in redis.conf. A change needs a restart.
 ##
-## Unchanged, this file runs a single node for this host alone. "holdfast init" writes the files
-## for a cluster. To do that by hand, set id, listen, join, secret and requirepass BEFORE the first
-## start: a node without join bootstraps its own cluster.
+## Unchanged, this file runs a single node for root and the accounts in local-users.
+## "holdfast init" writes the files for a cluster. To do that by hand, set id, listen, join, secret
+## and requirepass BEFORE the first start: a node without join bootstraps its own cluster.
 ## Only the id differs between the hosts. "openssl rand -base64 24" makes a secret.
 ## "holdfast check --config FILE" tells whether the node can start with this file.
 `
 
 const agentPreface = `## The environment of a Holdfast agent: NAME=VALUE. A change needs a restart.
 ##
-## Set HOLDFAST_NODES, and HOLDFAST_PASSWORD if the nodes have one. The service may create a Unix
-## socket in /run/holdfast-agent.
+## Set HOLDFAST_NODES, HOLDFAST_PASSWORD if the nodes have one, and HOLDFAST_LOCAL_USERS to the
+## application's account. The service may create a Unix socket in /run/holdfast-agent.
 `
 
 // nodeEssentials and agentEssentials name the settings that a deployment has to change. The sample settings files list
 // them first.
 var (
 	nodeEssentials  = []string{"id", "listen", "http", "join", "secret", "requirepass"}
-	agentEssentials = []string{"nodes", "user", "password", "tls", "tls-ca"}
+	agentEssentials = []string{"nodes", "user", "password", "tls", "tls-ca", LocalUsers}
 )
 
 // packaged holds, by flag name, the values that a node's sample settings file sets because the flag's default does not
 // suit a system service.
 var packaged = map[string]string{"dir": "/var/lib/holdfast", "http": "127.0.0.1:8080"}
+
+// PackagedValues returns what Readings.Values returns for a node that reads its unchanged sample settings from file.
+func PackagedValues(file string) map[string]string {
+	values := maps.Clone(packaged)
+	values["config"] = file
+	return values
+}
 
 // SettingsTemplate returns the sample settings file for role, "node" or "agent". Each setting follows its help text,
 // and is commented out with its default or placeholder.

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -32,38 +31,23 @@ type settings struct {
 	locate    func(path string) string
 }
 
-var (
-	// These patterns parse the properties ExecStart and Environment in the output of systemctl show.
-	shownArguments = regexp.MustCompile(`argv\[\]=.*? ((?:serve|agent|--)[^;]*);`)
-	shownVariable  = regexp.MustCompile(`"(\w+)=([^"]*)"|(\w+)=(\S*)`)
-)
-
 // settings returns the values that the systemd service would read from the version of its configuration files that the
 // given fileLocator finds. It includes the arguments and variables that an operator has added to the systemd unit; a
 // nil unit stands for the packaged one.
 func (i installation) settings(unit precheck.Unit, files fileLocator) settings {
-	s := settings{variables: map[string]string{}}
+	var s settings
 	s.locate = func(path string) string {
 		if dir := filepath.Dir(path); dir == etc || dir == i.folder {
 			return files(filepath.Base(path))
 		}
 		return path
 	}
-	for _, m := range shownVariable.FindAllStringSubmatch(unit["Environment"], -1) {
-		s.variables[m[1]+m[3]] = m[2] + m[4]
-	}
-	for path := range strings.FieldsSeq(onHost(i.envFile) + " " + unit["EnvironmentFiles"]) {
-		// Read errors are ignored, because systemd's property EnvironmentFiles also has words that are not paths.
-		data, _ := text.ReadFile(s.locate(path))
-		inFile, _, _ := precheck.ParseEnvFile(data)
-		maps.Copy(s.variables, inFile)
+	s.variables = unit.Variables(onHost(i.envFile), s.locate)
+	args := unit.Arguments(s.variables)
+	if args == nil {
+		args = slices.Clone(i.arguments)
 	}
 	maps.DeleteFunc(s.variables, func(name, _ string) bool { return !strings.HasPrefix(name, "HOLDFAST_") })
-
-	args := slices.Clone(i.arguments)
-	if m := shownArguments.FindStringSubmatch(unit["ExecStart"]); m != nil {
-		args = strings.Fields(strings.Replace(m[1], "--config=", "--config ", 1))
-	}
 	for n := range args {
 		args[n] = s.locate(args[n])
 	}

@@ -2,33 +2,10 @@ package precheck
 
 import (
 	"errors"
-	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 )
-
-// Unit holds the properties of a systemd unit by name, including its drop-ins. The values of a repeated property are
-// joined with spaces.
-type Unit map[string]string
-
-// ShowUnit returns a unit's properties from systemctl show. The result is empty on a host without systemctl.
-func ShowUnit(name string) (Unit, error) {
-	show := exec.Command("systemctl", "show", name)
-	show.Env = slices.DeleteFunc(os.Environ(), MayBeSecret)
-	shown, err := show.Output()
-	if err != nil && !errors.Is(err, exec.ErrNotFound) {
-		return nil, fmt.Errorf("systemctl show %s: %w", name, err)
-	}
-	unit := Unit{}
-	for line := range strings.Lines(string(shown)) {
-		property, value, _ := strings.Cut(line, "=")
-		unit[property] = strings.TrimSpace(unit[property] + " " + value)
-	}
-	return unit, nil
-}
 
 // Sandbox describes how systemd restricts a unit's access to files. A nil Sandbox restricts nothing.
 type Sandbox Unit

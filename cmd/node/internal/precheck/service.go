@@ -4,9 +4,11 @@
 //	service  the user and the directories that the process gets
 //	user     the accounts of the host
 //	group    the groups to which an agent can give its socket
+//	unit     the arguments and variables that its systemd unit gives it
 //	sandbox  the files that its systemd unit hides or makes read-only
 //	envfile  its environment variables
 //	ports    whether it can listen once the old process has stopped
+//	clients  the accounts that use its port
 package precheck
 
 import (
@@ -28,6 +30,8 @@ const (
 	PackagedSettings = "/etc/holdfast"
 	StateDir         = "/var/lib/holdfast"
 	AgentRuntimeDir  = "/run/holdfast-agent"
+	NodeSettings     = PackagedSettings + "/holdfast.conf"
+	NodeVariables    = PackagedSettings + "/s3.env"
 	AgentVariables   = PackagedSettings + "/agent.env"
 	agentUnit        = "holdfast-agent.service"
 )
@@ -51,6 +55,12 @@ func ServiceOf(file string) (s Service) {
 	}
 	return s
 }
+
+// IsPackaged reports whether the settings are in the package's directory, on a host that has the package's user.
+func (s Service) IsPackaged() bool { return s.packaged != nil }
+
+// IsStaged reports whether the settings are those that "holdfast install" is about to install.
+func (s Service) IsStaged() bool { return s.isStaged }
 
 // Enter switches this process to the service's working directory and, if the process runs as root, to the service's
 // user, since root can read files that the service cannot. If no packaged systemd unit runs the service, the working
