@@ -13,6 +13,7 @@ import (
 
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/conf"
+	"holdfast/cmd/node/internal/install"
 	"holdfast/cmd/node/internal/precheck"
 	"holdfast/internal/localusers"
 	"holdfast/resp/text"
@@ -60,6 +61,8 @@ func (c *checkCommand) Run(ctx *kong.Context) error {
 		fmt.Print(m)
 	}
 	switch {
+	case errors.Is(err, install.ErrNoAccounts):
+		return err
 	case err != nil:
 		return fmt.Errorf("the start would fail (checked as the user %s): %w", precheck.UserName(), err)
 	case r.unknownAccounts != nil:
@@ -159,8 +162,10 @@ func (r *startCheck) run(args []string) (what string, err error) {
 	if err != nil {
 		return "", err
 	}
-	if !r.service.IsStaged() { // the installer asks for the accounts itself
+	if !r.service.IsStaged() {
 		r.missing = r.missingSettings(p)
+	} else if p.isAgent && r.lacksLocalUsers(p) {
+		return "", install.ErrNoAccounts
 	}
 	accounts, _ := localusers.Parse(p.localUsers()...) // the steps of the start report an error in the syntax
 	r.unknownAccounts = accounts.Check()

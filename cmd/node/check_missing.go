@@ -39,14 +39,18 @@ func (m missingSetting) String() string {
 
 // missingSettings returns the settings that the node or agent in p lacks.
 func (r *startCheck) missingSettings(p parsed) (missing []missingSetting) {
-	accounts, err := localusers.Parse(p.localUsers()...)
-	if err == nil && len(accounts) == 0 && r.needsLocalUsers(p) {
+	if r.lacksLocalUsers(p) {
 		missing = append(missing, r.missingAccounts(p))
 	}
 	if p.Serve.lacksBackupKey() {
 		missing = append(missing, r.missingBackupKey(p))
 	}
 	return missing
+}
+
+func (r *startCheck) lacksLocalUsers(p parsed) bool {
+	accounts, err := localusers.Parse(p.localUsers()...)
+	return err == nil && len(accounts) == 0 && r.needsLocalUsers(p)
 }
 
 var aclRuleNopass = regexp.MustCompile(`(?im)^[^#\n]*\snopass(\s|$)`)

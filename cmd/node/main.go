@@ -128,7 +128,7 @@ func resolve(ctx *kong.Context, c *commands) error {
 		c.Recover.Upgrade = readings.ApplyFormerRules()
 	case "init":
 		c.Init.ChooseSources(readings)
-	case "install <folder>":
+	case "install <folder>", "install <folder> <account>":
 		c.Install.Read = readValues
 	}
 	if err := readings.Apply(); err != nil {

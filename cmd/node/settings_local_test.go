@@ -63,6 +63,7 @@ func TestAdviceNamesTheSourceThatCounts(t *testing.T) {
 		{"", "--config " + file, `add the line "local-users php" to ` + file + ".local"},
 		{"HOLDFAST_AGENT_CONFIG=" + file, "", `add the line "local-users php" to ` + file + ".local"},
 		{"HOLDFAST_LOCAL_USERS=33", "--config " + file, "set HOLDFAST_LOCAL_USERS=33,php"},
+		{"HOLDFAST_LOCAL_USERS=none", "", "set HOLDFAST_LOCAL_USERS=php"},
 		{"HOLDFAST_NODES=a", "", "set HOLDFAST_LOCAL_USERS=php"},
 		{"HOLDFAST_NODES=a RUNTIME_DIRECTORY=/run/holdfast-agent", "", `add the line "HOLDFAST_LOCAL_USERS=php" to /etc/holdfast/agent.env`},
 		{"HOLDFAST_NODES=a", "--local-users 33", "add --local-users php"},

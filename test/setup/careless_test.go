@@ -116,7 +116,7 @@ func (o *operator) plan(c *cluster, flags string) (report string) {
 		switch words := strings.Fields(step); {
 		case words[0] == "scp":
 			c.skipped[strings.TrimSuffix(words[3], ":")] = words[2]
-		case !strings.HasSuffix(step, "/install.sh") && !slices.Contains(c.commands, step):
+		case !strings.Contains(step, "/install.sh") && !slices.Contains(c.commands, step):
 			c.commands = append(c.commands, step)
 		}
 	}

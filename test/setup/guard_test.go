@@ -206,14 +206,24 @@ func TestGuardAgreesWithCheck(t *testing.T) {
 			if upgrades || strings.Contains(refusal, "By hand") || strings.Contains(refusal, "Remove the") {
 				return
 			}
+			before := h.checkOf060()
 			h.run("umask 077\n" + strings.Join(steps(refusal, ""), "\n"))
 			h.run(upgradeFrom06 + "; holdfast check")
-			if need.IsLong {
-				old := suite.Release(t, harness.Format8Release) + " check --config /etc/holdfast/"
-				h.run(old + "holdfast.conf; ! grep -q ^HOLDFAST /etc/holdfast/agent.env || " + old + "agent.env")
+			if after := h.checkOf060(); after != before {
+				t.Errorf("0.6.0 said\n%sand now says\n%s", before, after)
 			}
 		})
 	}
+}
+
+// checkOf060 returns the lines in which release 0.6.0 says that a service can start. Only the long part has that release.
+func (h guardedHost) checkOf060() string {
+	if !need.IsLong {
+		return ""
+	}
+	check := suite.Release(h.T, harness.Format8Release) + " check --config /etc/holdfast/$file 2>&1"
+	said, _ := h.try("for file in holdfast.conf agent.env; do " + check + " | grep 'can start' || true; done")
+	return said
 }
 
 func TestGuardRefusesOnlyUpgradesOfConfiguredServices(t *testing.T) {

@@ -84,7 +84,7 @@ func TestUserFromDirectory(t *testing.T) {
 	s.run("holdfast init --out shop --hosts h1,h2,h3; ssh h9 true; sed -i /^holdfast/d hosts/h9/etc/passwd")
 	s.wantRefusal("shop/application", "h9", "its user is missing")
 	s.write("getent", "#!/bin/sh\necho 'holdfast:*:990:990:Holdfast:/:/bin/false'\n")
-	s.run("chmod +x getent; mount --bind getent /usr/bin/getent; "+install("shop/application", "h9"), "as the user holdfast", "has started")
+	s.run("chmod +x getent; mount --bind getent /usr/bin/getent; "+install("shop/application", "h9")+" www-data", "as the user holdfast", "has started")
 }
 
 func TestStepsOfLockOut(t *testing.T) {
@@ -144,7 +144,7 @@ func TestWrongFolders(t *testing.T) {
 	s.wantRefusal("shop/h2", "h1", "install the folder h1")
 	s.wantRefusal("shop/h3", "h2", "this host is h2")
 	s.wantRefusal("ips/10.0.0.3", "h2", "this host is 10.0.0.2")
-	s.wantRefusal("shop/application", "h1", "in use")
+	s.wantRefusal("shop/application", "h1", "in use", "www-data")
 	s.run("! ssh h1 holdfast install /mnt/shop/operator", "not the folder of one node")
 
 	ca, err := harness.NewCA(s.dir, "ca")

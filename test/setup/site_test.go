@@ -154,10 +154,10 @@ func (s *site) state(host string) string {
 }
 
 // wantRefusal also checks that nothing has changed on the host.
-func (s *site) wantRefusal(folder, host, want string) {
+func (s *site) wantRefusal(folder, host, want string, accounts ...string) {
 	s.Helper()
 	before := s.state(host)
-	said, err := s.try(install(folder, host))
+	said, err := s.try(install(folder, host) + " " + strings.Join(accounts, " "))
 	if err == nil || !strings.Contains(said, want) || s.state(host) != before {
 		s.Fatalf("%s on %s: want %q and no change, got %v:\n%s", folder, host, want, err, said)
 	}

@@ -7,8 +7,8 @@ shift
 if test ! -d "$root"; then
     mkdir -p "$root/etc/holdfast" "$root/lib" "$root/home"
     cp -a /etc/ld.so.cache /etc/hosts "$root/etc"
-    printf 'root:x:0:0::/:/bin/sh\nholdfast:x:990:990::/:/bin/false\n' > "$root/etc/passwd"
-    printf 'root:x:0:\nholdfast:x:990:\n' > "$root/etc/group"
+    printf 'root:x:0:0::/:/bin/sh\nholdfast:x:990:990::/:/bin/false\nwww-data:x:33:33::/:/bin/false\ncron:x:40:40::/:/bin/false\n' > "$root/etc/passwd"
+    printf 'root:x:0:\nholdfast:x:990:\nwww-data:x:33:\njobs:x:40:\n' > "$root/etc/group"
     holdfast template node > "$root/etc/holdfast/holdfast.conf"
     holdfast template agent > "$root/etc/holdfast/agent.env"
     ip netns add "$name"

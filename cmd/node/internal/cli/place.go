@@ -8,6 +8,7 @@ import (
 
 	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/precheck"
+	"holdfast/internal/localusers"
 )
 
 // Place is where a value for a setting has to be written so that a node or an agent reads it at its next start: in a
@@ -41,7 +42,7 @@ func (rs *Readings) PlaceOf(name string) Place {
 	if p.source == variable && os.Getenv("RUNTIME_DIRECTORY") == precheck.AgentRuntimeDir {
 		p.file = precheck.AgentVariables
 	}
-	if p.source == variable && p.isList {
+	if p.source == variable && p.isList && r.value != localusers.None {
 		p.present = r.value
 	}
 	return p

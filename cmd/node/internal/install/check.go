@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/pemfile"
 	"holdfast/cmd/node/internal/precheck"
 )
@@ -48,8 +49,11 @@ func (i installation) check(files fileSet, result settings) error {
 	for name, value := range result.variables {
 		check.Env = append(check.Environ(), name+"="+redirect.Replace(value))
 	}
+	if i.hasAccountsFlag() { // the check does not see the unit's arguments
+		check.Env = append(check.Environ(), accountsVariable+"="+result.values[cli.LocalUsers])
+	}
 	said, err := check.CombinedOutput()
-	verdict := strings.NewReplacer(append(toSource, precheck.StagedSettings, etc, "holdfast: the start", "the start")...).Replace(string(said))
+	verdict := strings.NewReplacer(append(toSource, precheck.StagedSettings, etc, "holdfast: the ", "the ", "holdfast: local-users", "local-users")...).Replace(string(said))
 	if err != nil {
 		return errors.New(cmp.Or(strings.TrimSpace(verdict), err.Error()))
 	}

@@ -12,14 +12,16 @@ import (
 
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/precheck"
+	"holdfast/internal/localusers"
 )
 
 const etc = precheck.PackagedSettings
 
 // Command is "holdfast install", which installs one folder from "holdfast init" on this host.
 type Command struct {
-	Folder string `arg:"" help:"The folder of this host's node or application."`
-	Step   int    `env:"-" help:"Install only the first or second step of a folder from holdfast init --lock-out, which prints when to do so." placeholder:"1|2"`
+	Folder   string   `arg:"" help:"The folder of this host's node or application."`
+	Accounts []string `arg:"" optional:"" name:"account" sep:"none" help:"The accounts that may use the application's agent: names, numbers, @GROUP, all or none. Default: those of the last installation."`
+	Step     int      `env:"-" help:"Install only the first or second step of a folder from holdfast init --lock-out, which prints when to do so." placeholder:"1|2"`
 
 	Read Reader `kong:"-"`
 }
@@ -32,9 +34,10 @@ func (*Command) Help() string {
 // installation holds the state of one run of "holdfast install".
 type installation struct {
 	service
-	folder string // absolute path of the folder to install
-	read   Reader
-	step   step
+	folder   string // absolute path of the folder to install
+	read     Reader
+	step     step
+	accounts localusers.List // empty if the host keeps those that it has
 }
 
 // Run installs the folder, enables its service, and starts the service if it is stopped. It changes none of the
@@ -53,6 +56,10 @@ func (c *Command) Run() error {
 		return err
 	}
 	i := installation{folder: folder, read: c.Read, step: step(c.Step)}
+	i.accounts, err = localusers.Parse(c.Accounts...)
+	if err != nil {
+		return err
+	}
 	i.service, err = serviceFor(folder)
 	if err != nil {
 		return err
@@ -82,6 +89,7 @@ func (c *Command) Run() error {
 		fmt.Printf("Step %d is installed. Changed files: %s.\n", i.step, listOf(files.changed()))
 		return nil
 	}
+	i.printAccounts()
 	if i.awaitsCluster() && files.mayHaveNewSettings() {
 		// The node serves nobody, and could wait forever with its previous settings, such as a mistyped restore-from.
 		systemctl("stop", i.name) // the error is ignored, because the service then counts as running
@@ -122,6 +130,13 @@ func (i installation) prepare() (fileSet, error) {
 	}
 	files = i.step.of(files)
 	result := i.settings(i.unit, files.source)
+	if len(i.accounts) > 0 {
+		local, err := i.accountsFile(result)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, local)
+	}
 	if !i.isNode() {
 		if err := i.check(files, result); err != nil {
 			return nil, err

@@ -6,6 +6,7 @@
 //	manifest  which cluster a folder belongs to, and how old it is
 //	settings  the settings that the service would read from each version of the files
 //	identity  whether the folder belongs on this host
+//	accounts  who may use an agent
 //	check     whether the service can start with the result
 //	files     replacing files without losing manual edits
 //	service   controlling the systemd units

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"holdfast/cmd/node/internal/cli"
 	"holdfast/internal/atomicfile"
 	"holdfast/resp/text"
 )
@@ -39,7 +40,7 @@ type file struct {
 type fileSet []file
 
 func isSettings(name string) bool {
-	return filepath.Ext(name) == ".conf" || filepath.Ext(name) == ".env"
+	return slices.Contains([]string{".conf", ".env", cli.LocalSuffix}, filepath.Ext(name))
 }
 
 func checksum(data []byte) []byte { return fmt.Appendf(nil, "%x  -\n", sha256.Sum256(data)) }

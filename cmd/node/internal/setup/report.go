@@ -85,17 +85,26 @@ func (d *deployment) ToRestart() []host {
 	return hosts
 }
 
-// Agents returns the shell-quoted paths of the applications' folders that have to be installed, by application. With
-// isCreated it returns the new folders, and otherwise the changed ones. A new certificate issuer counts as a change of
-// every folder, because an agent that has missed the new CA would be locked out.
-func (d *deployment) Agents(isCreated bool) map[string]string {
-	paths := map[string]string{}
+// agentFolder is an application's folder that has to be installed.
+type agentFolder struct {
+	Path string // quoted for a shell
+	// NeedsAccounts says that the installer needs the application's accounts, because the hosts are new or have relied on a
+	// socket's group. Other hosts keep theirs.
+	NeedsAccounts bool
+}
+
+// Agents returns the applications' folders that have to be installed, by application. With isCreated it returns the new
+// folders, and otherwise the changed ones. A new certificate issuer counts as a change of every folder, because an agent
+// that has missed the new CA would be locked out.
+func (d *deployment) Agents(isCreated bool) map[string]agentFolder {
+	folders := map[string]agentFolder{}
 	for _, name := range d.applications() {
 		if (d.HasChanged(name) || d.Affects("issuer")) && d.isCreated(name) == isCreated {
-			paths[name] = d.Path(name)
+			isFirst := isCreated || slices.Contains(d.Moved(), name)
+			folders[name] = agentFolder{d.Path(name), isFirst && d.SocketGroups[name] == ""}
 		}
 	}
-	return paths
+	return folders
 }
 
 // Contact returns the node that the commands in the report connect to. It is the oldest host, so it is already running.
