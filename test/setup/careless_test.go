@@ -154,7 +154,11 @@ func (o *operator) merge(dir, message string) {
 }
 
 func (o *operator) complete(c *cluster, host string) {
-	said := o.run(o.strays() + install(c.skipped[host], host))
+	script := install(c.skipped[host], host)
+	if host == c.agent {
+		script += " www-data"
+	}
+	said := o.run(o.strays() + script)
 	o.Logf("%s on %s: %s", c.skipped[host], host, said)
 	o.merge(etc(host, ""), said)
 	o.touched[host] = true
