@@ -48,7 +48,7 @@ func (f *Facts) recipeSteps() []Finding {
 	return []Finding{{Level: Warning, Cause: OutdatedRecipe,
 		Summary: "An application has used PHP's SessionHandler.php of release 0.5.0, last at " + timetext.Minute(last) +
 			". It logs out a user whose browser sends a request during the login.",
-		Remedy: "Replace that file, and the lines that set it up. The warning ends an hour later. See docs/operate/upgrade.md#update-your-recipes."}}
+		Remedy: "Replace that file, and the lines that set it up. The warning ends an hour later. See docs/operate/upgrade-older.md#update-your-recipes."}}
 }
 
 // aclFileSteps has one step for all nodes whose files differ from the cluster's users in the same way.

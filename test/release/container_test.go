@@ -11,7 +11,9 @@ import (
 
 // testContainer follows the recipe for an application in a container, with a Docker engine on the application's host.
 func (s site) testContainer(steps []step) {
-	if os.Getenv("HOLDFAST_NO_DOCKER") != "" {
+	if os.Getenv("HOLDFAST_NO_DOCKER") != "" { // the agent sees only the uid, so a plain process stands in for the container
+		s.follow(steps[:len(steps)-1])
+		s.on["app1"].run("setpriv --reuid 1000 "+agentClient+" ACL WHOAMI", "application")
 		return
 	}
 	const (

@@ -49,15 +49,22 @@ func testDeployment(t *testing.T, shared string) {
 	admin.run("holdfast drill --for 10s --handover"+asOperator, "PASS.")
 	s.testDrill(g.take(t, "A failover test"))
 	app.run(browser, "ada")
-	app.run("useradd www-data; useradd other")
-	s.follow(g.take(t, "An agent for the application alone"))
-	const whoAmI = " --regid 65534 --init-groups redis-cli -s /run/holdfast-agent/agent.sock ACL WHOAMI"
-	app.run("setpriv --reuid www-data"+whoAmI, "application")
-	app.run("! setpriv --reuid other"+whoAmI, "Permission denied")
-	app.run("! redis-cli PING", "Connection refused")
+	s.testSocketGroup()
 	if len(g.steps) > 0 {
 		t.Errorf("no test runs %v", g.steps)
 	}
+}
+
+// testSocketGroup checks that the agent's unit can give its socket to the group of init --socket-group.
+func (s site) testSocketGroup() {
+	app := s.on["app1"]
+	app.run("groupadd sessions; useradd --groups sessions member; useradd other")
+	s.do("admin", "holdfast init --out shop --socket-group sessions; scp -r shop/application app1:")
+	s.do("app1", "sh application/install.sh; systemctl restart holdfast-agent")
+	const whoAmI = " --regid 65534 --init-groups " + agentClient + " ACL WHOAMI"
+	app.run("setpriv --reuid member"+whoAmI, "application")
+	app.run("! setpriv --reuid other"+whoAmI, "Permission denied")
+	app.run("! redis-cli PING", "Connection refused")
 }
 
 // wantFaultlessStarts allows only the warning that these machines keep their files in memory.
@@ -81,6 +88,7 @@ func (s site) wantClosedDoors() {
 	app.run("! redis-cli -e -h db1 PING")
 	app.run("redis-cli -h db1 --tls --cacert /etc/holdfast/ca.crt GET k", "NOAUTH")
 	app.run("redis-cli FLUSHALL", "NOPERM")
+	app.run("! setpriv --reuid 4242 redis-cli -e DBSIZE", "DENIED", "/etc/holdfast/agent.conf.local")
 	for _, m := range []machine{app, s.on["db1"]} {
 		if open := m.run("find /etc/holdfast -maxdepth 1 -type f -perm /027 ! -name '*.crt'"); open != "" {
 			s.t.Errorf("others have access to %s", open)
@@ -113,8 +121,8 @@ func (s site) testLaterChanges(steps, newNode []step) {
 	s.follow([]step{
 		at("admin", "holdfast init --hosts db1,db2,db3 --out other"), at("admin", "scp -r other db1:"), at("db1", "! sh other/db1/install.sh"),
 	}, "another secret")
-	s.follow([]step{at("admin", "scp -r shop/application db1:"), at("db1", "! sh application/install.sh")}, "in use")
-	db1.run("sed -i 's/^listen .*/listen 127.0.0.1:6380/' /root/application/agent.conf; sh /root/application/install.sh; redis-cli -p 6380 DBSIZE", "\n1\n")
+	s.follow([]step{at("admin", "scp -r shop/application db1:"), at("db1", "! sh application/install.sh none")}, "in use")
+	db1.run("sed -i 's/^listen .*/listen 127.0.0.1:6380/' /root/application/agent.conf; sh /root/application/install.sh none; redis-cli -p 6380 DBSIZE", "\n1\n")
 
 	// The agent on the node's host sees no secret, even one that is replaced while it runs.
 	db1.run("openssl rand -hex 16 >> /root/db1/cluster.secret; sh /root/db1/install.sh", "Changed files: cluster.secret.")

@@ -25,6 +25,7 @@ type machine struct {
 	*host.Host
 	t    *testing.T
 	init int // systemd's pid
+	boot int // the pid of boot.sh
 }
 
 func bootMachines(t *testing.T, count int, shared string) (machines []machine) {
@@ -47,7 +48,7 @@ func bootMachine(t *testing.T, h *host.Host, shared string) machine {
 	cmd := exec.Command("bash", "testdata/boot.sh", dir, shared)
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = filepath.Join(harness.Root(), "test", "release"), log, log, harness.EndWith(syscall.SIGKILL)
 	noError(t, h.Enter(cmd.Start))
-	m := machine{Host: h, t: t}
+	m := machine{Host: h, t: t, boot: cmd.Process.Pid}
 	t.Cleanup(func() {
 		if t.Failed() {
 			console, _ := os.ReadFile(log.Name())
@@ -61,10 +62,17 @@ func bootMachine(t *testing.T, h *host.Host, shared string) machine {
 			wait.For(t, func() error { return removeCgroup(strings.TrimSpace(group)) }) // its processes are still ending
 		}
 	})
-	wait.For(t, func() error {
+	m.awaitBoot()
+	return m
+}
+
+// awaitBoot waits until another systemd than m.init runs, and sets m.init to it.
+func (m *machine) awaitBoot() {
+	previous := m.init
+	wait.For(m.t, func() error {
 		m.init = 0
-		for pid := cmd.Process.Pid; pid != 0; pid = firstChild(pid) {
-			if name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid)); string(name) == "systemd\n" {
+		for pid := m.boot; pid != 0; pid = firstChild(pid) {
+			if name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid)); string(name) == "systemd\n" && pid != previous {
 				m.init = pid
 				break
 			}
@@ -72,6 +80,13 @@ func bootMachine(t *testing.T, h *host.Host, shared string) machine {
 		_, err := m.try("systemctl is-active systemd-journald")
 		return err
 	})
+}
+
+// reboot restarts the machine and its enabled services, and returns it with its new first process.
+func (m machine) reboot() machine {
+	m.try("systemctl --no-block reboot") // the reboot may kill the command
+	m.awaitBoot()
+	m.run("systemctl start multi-user.target")
 	return m
 }
 

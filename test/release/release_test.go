@@ -71,6 +71,7 @@ func TestRelease(t *testing.T) {
 	t.Run("deployment", func(t *testing.T) { testDeployment(t, shared) })
 	t.Run("manual", func(t *testing.T) { testManual(t, shared) })
 	t.Run("upgrade", func(t *testing.T) { testUpgrade(t, shared) })
+	t.Run("unprepared upgrade", func(t *testing.T) { testUnpreparedUpgrade(t, shared) })
 	t.Run("agent restart", func(t *testing.T) { testAgentRestart(t, shared) })
 	t.Run("backup directory", func(t *testing.T) { testBackupDirectory(t, shared) })
 	t.Run("packages", func(t *testing.T) {

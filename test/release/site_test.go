@@ -3,6 +3,7 @@
 package release
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,18 +13,21 @@ import (
 	"syscall"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
 )
 
 const (
-	asOperator = " --config /root/shop/operator/cluster.conf"
-	browser    = "curl --silent --fail --cookie /tmp/jar --cookie-jar /tmp/jar http://127.0.0.1:3000"
-	s3Port     = ":9000"
-	s3Endpoint = " --backup-s3-endpoint http://admin" + s3Port
-	manualDir  = "/usr/share/doc/holdfast/docs/"
-	nodeConfig = " --config /etc/holdfast/holdfast.conf"
+	asOperator    = " --config /root/shop/operator/cluster.conf"
+	browser       = "curl --silent --fail --cookie /tmp/jar --cookie-jar /tmp/jar http://127.0.0.1:3000"
+	s3Port        = ":9000"
+	s3Endpoint    = " --backup-s3-endpoint http://admin" + s3Port
+	manualDir     = "/usr/share/doc/holdfast/docs/"
+	addWebAccount = "groupadd --gid 33 www-data; useradd --uid 33 --gid 33 www-data"
+	nodeConfig    = " --config /etc/holdfast/holdfast.conf"
 )
 
 var nodeHosts = []string{"db1", "db2", "db3"}
@@ -46,6 +50,7 @@ func bootSite(t *testing.T, shared string) site {
 	}
 	for name, m := range s.on { // Debian resolves a host's own name to a loopback address
 		m.run("echo '" + strings.Replace(hosts, m.IP+" "+name, "127.0.1.1 "+name, 1) + "' > /etc/hosts; echo 'hosts: files' > /etc/nsswitch.conf")
+		m.run(addWebAccount)
 	}
 	buckets := t.TempDir()
 	noError(t, os.Mkdir(filepath.Join(buckets, "backups"), 0o700))
@@ -59,7 +64,7 @@ func bootSite(t *testing.T, shared string) site {
 
 // serve runs a program of this machine in a host's network.
 func (s site) serve(host string, cmd *exec.Cmd) {
-	cmd.SysProcAttr = harness.EndWith(syscall.SIGKILL)
+	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, harness.EndWith(syscall.SIGKILL))
 	noError(s.t, s.on[host].Enter(cmd.Start))
 	s.t.Cleanup(func() {
 		cmd.Process.Kill()
@@ -127,10 +132,13 @@ func (s site) page(name string) *guide {
 	return readGuide(s.t, s.path("admin", manualDir+name))
 }
 
-// logIn starts the Express application, and logs ada in.
+// logIn starts the Express application as www-data, and logs ada in.
 func (s site) logIn() {
 	express := exec.Command("node", filepath.Join(harness.Root(), "test/internal/frameworks/express/app.js"))
 	express.Env = []string{"PORT=3000"}
+	express.SysProcAttr = harness.EndWith(syscall.SIGKILL)
+	express.SysProcAttr.Credential = &syscall.Credential{Uid: 33, Gid: 33}
+	express.SysProcAttr.AmbientCaps = []uintptr{unix.CAP_DAC_OVERRIDE} // Node.js and the checkout may be in root's home
 	s.serve("app1", express)
 	s.on["app1"].await(browser+" --data user=ada", "welcome")
 }

@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"holdfast/cluster/storage"
@@ -18,7 +19,7 @@ import (
 )
 
 const (
-	previousVersion = "0.5.0"
+	previousVersion = "0.6.0"
 	bobsKey         = "sess:bob0Y3hbmHLWqxybPxIz3Nf538b8pUF1" // has the SHAPE of Express
 	bobsSession     = bobsKey + ` '{"cookie":{},"user":"bob"}' EX 86400`
 	gracesKey       = "blog:sess:graceY3hbmHLWqxybPxIz3Nf538b8pUF"
@@ -28,7 +29,7 @@ const (
 )
 
 // takeUpgrade repeats each step on db1 for the other nodes, as the page tells its reader to.
-func takeUpgrade(t *testing.T, g *guide) (upgrade, rollback, finish []step) {
+func takeUpgrade(t *testing.T, g *guide) (prepare, upgrade, rollback, finish []step) {
 	take := func(section string) (steps []step) {
 		for _, st := range g.take(t, section) {
 			steps = append(steps, st)
@@ -38,7 +39,7 @@ func takeUpgrade(t *testing.T, g *guide) (upgrade, rollback, finish []step) {
 		}
 		return steps
 	}
-	return take("Upgrade from " + previousVersion), take("Hold-back and rollback"), take("Finish the upgrade")
+	return take("Prepare an upgrade"), take("Upgrade from " + previousVersion), take("Hold-back and rollback"), take("Finish the upgrade")
 }
 
 // restorePoint is a stage of the upgrade in the archive.
@@ -46,12 +47,13 @@ type restorePoint struct{ stage, index, policies string }
 
 // testUpgrade follows docs/operate/upgrade.md at a cluster that the previous release has set up, with policies, two applications, agents
 // and an archive: an upgrade, its rollback, and the upgrade for good. A drill runs throughout at each application's
-// agent. The one on app1 is upgraded and rolled back with the nodes, and the one on db4 is never upgraded.
+// agent. The one on app1 is upgraded and rolled back with the nodes, and the one on db4 is never upgraded. The shop
+// runs as www-data, and must still serve its user after all hosts have rebooted.
 func testUpgrade(t *testing.T, shared string) {
 	t.Parallel()
-	previousPackage := buildPackage(t, shared, previousVersion, harness.Format7Release)
+	previousPackage := buildPackage(t, shared, previousVersion, harness.Format8Release)
 	s := bootSite(t, shared)
-	upgrade, rollback, finish := takeUpgrade(t, s.page("operate/upgrade.md"))
+	prepare, upgrade, rollback, finish := takeUpgrade(t, s.page("operate/upgrade.md"))
 	s.deployPrevious(previousPackage)
 	policies := s.do("admin", listPolicies)
 	first := regexp.MustCompile(`holdfast-\S+\.age`).FindString(s.do("db1", "holdfast backups now"+nodeConfig))
@@ -67,13 +69,15 @@ func testUpgrade(t *testing.T, shared string) {
 		points = append(points, restorePoint{stage, index, policies})
 		return index
 	}
-	const oldAgent, oldPolicy = "runs another release than its node", "POLICY SET blog:sess: ANONYMOUS unread"
+	const oldAgent = "runs another release than its node"
 	previous, latest := fmt.Sprint(storage.LatestVersion-1), fmt.Sprint(storage.LatestVersion)
 	reach("before", previousVersion, previous)
 	s.do("admin", "cp /usr/bin/holdfast /root/old-holdfast; dpkg --install holdfast_"+releaseVersion+"_linux_"+runtime.GOARCH+".deb")
+	s.follow(prepare)
+	s.do("app1", "systemctl restart holdfast-agent") // the previous release starts with the new settings
 	s.follow(upgrade, "when the version rises by itself")
 	upgraded := reach("upgraded", releaseVersion, previous)
-	s.on["admin"].await("holdfast status"+asOperator, "A rollback works until", oldAgent, oldPolicy)
+	s.on["admin"].await("holdfast status"+asOperator, "A rollback works until", oldAgent)
 	s.do("admin", "./old-holdfast status", "older than the cluster")
 
 	s.follow(rollback)
@@ -82,9 +86,7 @@ func testUpgrade(t *testing.T, shared string) {
 	s.do("db1", "sh db1/install.sh", "Changed files: none")
 
 	s.follow(upgrade, "when the version rises by itself")
-	s.follow(finish, oldAgent, oldPolicy)
-	s.do("admin", "holdfast status", oldPolicy) // the page shows the command for one prefix
-	s.do("admin", "redis-cli -h db1 "+oldPolicy)
+	s.follow(finish, oldAgent)
 	if keys := s.do("admin", asBlog+"--scan", gracesKey); strings.Count(keys, "sess:") != 1 {
 		t.Errorf("the blog sees other sessions than its own:\n%s", keys)
 	}
@@ -92,6 +94,11 @@ func testUpgrade(t *testing.T, shared string) {
 	reach("finished", releaseVersion, latest)
 	endShopsDrill()
 	endBlogsDrill()
+	for _, name := range append(slices.Clone(nodeHosts), "app1") {
+		s.on[name] = s.on[name].reboot()
+		s.wantServing()
+	}
+	s.on["app1"].run("! setpriv --reuid 4242 redis-cli -e DBSIZE", "DENIED")
 	s.wantNewInstallers()
 
 	for _, point := range points {
@@ -99,13 +106,23 @@ func testUpgrade(t *testing.T, shared string) {
 	}
 }
 
-// buildPackage builds the Debian package of an earlier release into a directory, and returns the file's name.
+var buildingPackage sync.Mutex
+
+// buildPackage builds the Debian and RPM packages of an earlier release into a directory, unless they are there, and returns the
+// name of the former.
 func buildPackage(t *testing.T, dir, version, commit string) string {
+	buildingPackage.Lock()
+	defer buildingPackage.Unlock()
 	name := "holdfast_" + version + "_linux_" + runtime.GOARCH + ".deb"
+	if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
+		return name
+	}
 	source := t.TempDir()
 	noError(t, harness.UnpackRelease(commit, source))
 	mustRun(t, source, "make", "dist", "PLATFORMS=linux/"+runtime.GOARCH)
-	noError(t, os.Rename(filepath.Join(source, "dist", name), filepath.Join(dir, name)))
+	for _, file := range []string{name, strings.TrimSuffix(name, "deb") + "rpm"} {
+		noError(t, os.Rename(filepath.Join(source, "dist", file), filepath.Join(dir, file)))
+	}
 	return name
 }
 
@@ -154,6 +171,7 @@ func (s site) wantRelease(release, clusterVersion string) {
 func (s site) wantNewInstallers() {
 	s.do("db1", "mv db1 outdated")
 	s.do("admin", "holdfast init --out shop --backup-s3-addressing path; scp -r shop/db1 db1:; scp -r shop/blog db4:")
+	s.do("db4", "! sh blog/install.sh www-data", "upgrade the package first")
 	s.do("db4", "sh blog/install.sh", "Changed files: none")
 	s.do("db1", "sh db1/install.sh", "Changed files: holdfast.conf.")
 	s.do("db1", "! sh outdated/install.sh", "older")

@@ -33,6 +33,8 @@ tr -d - < /proc/sys/kernel/random/uuid > $root/etc/machine-id # without one, sys
 # Only the journal runs, and whatever the test starts.
 idle=()
 for wants in /usr/lib/systemd/system/*.wants; do idle+=("--tmpfs=$wants"); done
-exec unshare --pid --fork --kill-child --mount-proc \
+# systemd-nspawn exits with the status 133 at a reboot.
+# shellcheck disable=SC2016 # the inner shell expands them
+exec unshare --pid --fork --kill-child --mount-proc sh -c 'while "$@"; test $? = 133; do :; done' sh \
     systemd-nspawn --quiet --directory $root --register no --keep-unit --console pipe --link-journal no --resolv-conf off --timezone off \
     --bind-ro "$shared:/shared" "${idle[@]}" --boot systemd.unit=systemd-journald.service
