@@ -20,7 +20,8 @@ USER 65532:65532
 VOLUME /data
 
 # Flags, and variables that are set for the container, override these. HOLDFAST_IMAGE_LISTEN yields to HOLDFAST_LISTEN,
-# and an agent follows it only with protected mode off.
+# and an agent follows it only with protected mode off. It also tells the program that it runs in this image, where
+# local-users defaults to all, because the container is the boundary.
 ENV HOLDFAST_DIR=/data HOLDFAST_IMAGE_LISTEN=:6379 HOLDFAST_HTTP=:8080
 # There is no /tmp, and an import from a pipe needs a temporary file.
 ENV TMPDIR=/data

@@ -162,6 +162,10 @@ type Config struct {
 	// connections between nodes are not encrypted.
 	Credentials func() *peertls.Credentials
 
+	// CheckPlainPeer authenticates the other end of each accepted or dialled bus connection if there are no Credentials.
+	// It may wait until deadline. Default: every peer is trusted.
+	CheckPlainPeer func(conn net.Conn, deadline time.Time) error
+
 	// FS is the file system where the node keeps its files. Default: the operating system's.
 	FS storage.FS
 

@@ -81,7 +81,7 @@ func (n *Node) wireReplication(socket net.Listener) {
 	})
 	n.bus = bus.New(bus.Deps{
 		Env: n.env, Address: n.address, Socket: socket, LoadCredentials: n.config.Credentials,
-		MaxHandshakes: n.config.MaxHandshakes, Connect: n.config.Dial,
+		CheckPlain: n.config.CheckPlainPeer, MaxHandshakes: n.config.MaxHandshakes, Connect: n.config.Dial,
 	})
 	n.peers = bus.NewPeers(bus.PeersDeps{Env: n.env, Bus: n.bus})
 	n.group = consensus.New(consensus.Deps{Env: n.env, Dir: n.dir})

@@ -52,7 +52,7 @@ type agentHandler func(c *conn, message []byte) ([]byte, error)
 func agentCommand(name string, flags fsm.Flags, summary string, run agentHandler) localCommand {
 	return agentRow(name, flags, summary, func(c *conn, message []byte) ([]byte, error) {
 		if !c.login.authenticated {
-			return nil, errNoAuth
+			return nil, c.login.orDenied(errNoAuth)
 		}
 		return run(c, message)
 	})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/localusers"
 )
 
 // Config configures a Server, mainly the limits for its clients. Some fields name a Redis parameter in parentheses.
@@ -133,6 +134,13 @@ type Config struct {
 	// SocketAccess describes who may connect to an agent's Unix socket, or is "" if everybody may. Server.Attach refuses
 	// the socket's connections that were admitted under another description. Default "".
 	SocketAccess string
+
+	// LocalUsers decides which accounts of this host protected mode admits without a password. Default nil: all of them.
+	LocalUsers *localusers.Gate
+
+	// SocketAdmits exempts the clients of the Unix socket from LocalUsers, because the operator has chosen the socket's
+	// permissions. Default false.
+	SocketAdmits bool
 
 	// SentinelNames are comma-separated master names for Sentinel clients. At its start, a node adds them to the names
 	// that the cluster has stored (sentinel-names). Default "".

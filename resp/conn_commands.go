@@ -174,7 +174,7 @@ func helloCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 		}
 	}
 	if !c.login.authenticated {
-		return nil, errHelloAuth
+		return nil, c.login.orDenied(errHelloAuth)
 	}
 	if name != nil {
 		c.setName(name)

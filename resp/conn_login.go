@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"crypto/x509"
 	"slices"
 	"time"
@@ -16,6 +17,7 @@ type login struct {
 	registry *connRegistry
 	sock     *socket
 	profile  *profile
+	guest    guest // who the client is without a credential
 
 	user          *fsm.User  // the connection's ACL user, never nil; login.profile has a copy of its name
 	users         *fsm.Users // the set of all users at the last refresh; user is at least as new
@@ -30,24 +32,26 @@ type login struct {
 	upstreams []Upstream // at an agent, the results of Upstream.Login on which Leave has yet to be called
 }
 
-// begin initializes the login of a new connection, before the connRegistry has it. A connection that needs a TLS
-// handshake stays unauthenticated until restart is called after the handshake.
+// begin initializes the login of a new connection, before the connRegistry has it. It does not block, so a
+// connection that needs a TLS handshake or a lookup of its account stays unauthenticated until restart is called.
 func (l *login) begin(needsHandshake bool) {
+	l.guest = newGuest(&l.env.cfg, l.sock.raw)
 	l.users = l.accounts.store.Users()
-	needsNoAuth := l.useInitialUser()
+	needsNoAuth := l.useInitialUser(l.accounts.knowsGuest)
 	l.authenticated = needsNoAuth && !needsHandshake
 	l.attributeLoad()
 }
 
 // restart returns the login to its state before AUTH.
 func (l *login) restart() error {
-	needsNoAuth := l.useInitialUser()
+	needsNoAuth := l.useInitialUser(func(g guest) bool { return l.accounts.checkGuest(l.sock.ctx, g) == nil })
 	defer l.attributeLoad()
 	return l.setAuthenticated(needsNoAuth)
 }
 
-// useInitialUser switches to the user that the connection has before AUTH, and reports whether that user needs no AUTH.
-func (l *login) useInitialUser() (needsNoAuth bool) {
+// useInitialUser switches to the user that the connection has before AUTH, and reports whether the client needs no
+// AUTH. admits decides on a client without a certificate.
+func (l *login) useInitialUser(admits func(guest) bool) (needsNoAuth bool) {
 	l.provisional = !l.accounts.current.Load()
 	if l.certificate != nil && l.env.cfg.CertificateUsers {
 		if user := l.accounts.user(l.certificate.Subject.CommonName); user != nil && user.Enabled {
@@ -58,7 +62,7 @@ func (l *login) useInitialUser() (needsNoAuth bool) {
 	}
 	l.setUser(l.accounts.user(l.accounts.role.initialUserName()))
 	l.setProof(proof{})
-	needsNoAuth = l.accounts.role.isOpen() && !l.isProtected()
+	needsNoAuth = l.accounts.role.isOpen() && (l.certificate != nil || admits(l.guest))
 	if !needsNoAuth {
 		l.profile.proof.Store(nil)
 	}
@@ -78,6 +82,39 @@ func (l *login) isProtected() bool {
 	return l.certificate == nil && l.accounts.isProtectedFrom(l.sock.nc.RemoteAddr())
 }
 
+// mayBecomeGuest reports whether restart could authenticate a connection that begin has not.
+func (l *login) mayBecomeGuest() bool { return !l.authenticated && l.accounts.role.isOpen() }
+
+// admitAsGuest returns an error unless the client may do without a password.
+func (l *login) admitAsGuest() error {
+	if l.certificate != nil {
+		return nil
+	}
+	return l.accounts.admitGuest(l.sock.ctx, l.guest)
+}
+
+// orDenied returns the error for a client that has not authenticated. That is err, unless only the client's account
+// keeps it out: NOAUTH would not tell it what to change.
+func (l *login) orDenied(err error) error {
+	if !l.mayBecomeGuest() {
+		return err
+	}
+	return cmp.Or(l.admitAsGuest(), err)
+}
+
+// checkPassword returns the user with this name and password, at a node. A user without a password accepts any, so its
+// client has to be admitted as a guest.
+func (l *login) checkPassword(name, pass string) (*fsm.User, error) {
+	if user := l.accounts.user(name); user != nil && user.NoPass && !l.accounts.current.Load() && !l.accounts.knowsGuest(l.guest) {
+		l.accounts.learnUsers(l.sock.ctx) // before a refusal, check whether this node has missed a newly set password
+	}
+	user, err := l.accounts.login(l.sock.ctx, l.sock.nc.RemoteAddr(), name, pass)
+	if err == nil && user.NoPass {
+		err = l.admitAsGuest()
+	}
+	return user, err
+}
+
 // byPassword authenticates the connection with a user name and a password, at a node.
 func (l *login) byPassword(name, pass string) error {
 	current := l.accounts.current.Load()
@@ -88,7 +125,7 @@ func (l *login) byPassword(name, pass string) error {
 	repeats := sameLogin && user != nil && user.Enabled && hasPasswordHash(user, hash)
 	if !repeats {
 		var err error
-		user, err = l.accounts.login(l.sock.ctx, l.sock.nc.RemoteAddr(), name, pass)
+		user, err = l.checkPassword(name, pass)
 		if err != nil {
 			l.accounts.aclLog.add("auth", "toplevel", "AUTH", name, l.profile.describe(time.Now()))
 			return err

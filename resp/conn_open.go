@@ -4,8 +4,8 @@ import (
 	"holdfast/fsm"
 )
 
-// open prepares a connection for its first command: the TLS handshake, the login by certificate, the check of protected
-// mode, and at the Sentinel port the wait for a master.
+// open prepares a connection for its first command: the TLS handshake, the login by certificate, the checks of
+// protected mode, and at the Sentinel port the wait for a master.
 func (c *conn) open() error {
 	secure, ok := c.nc.(tlsConn)
 	if ok {
@@ -22,7 +22,7 @@ func (c *conn) open() error {
 		c.server.accounts.learnUsers(c.ctx)
 	}
 	var err error
-	if ok || unknown {
+	if ok || unknown || c.login.mayBecomeGuest() {
 		err = c.restart()
 	}
 	if c.login.isProtected() {

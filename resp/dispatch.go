@@ -37,7 +37,7 @@ func (c *conn) dispatch(args [][]byte, size int) {
 		err = c.server.role.confirm(c, row)
 	}
 	if err == nil && !c.login.authenticated && row.Flags&fsm.NoAuth == 0 {
-		err = errNoAuth
+		err = c.login.orDenied(errNoAuth)
 	}
 	if err == nil {
 		err = c.checkACL(row, args)

@@ -45,8 +45,8 @@ const (
 //     (isDetachable). Otherwise its client would rely on something that is gone.
 //  3. If a connection is slow to reach the barrier, the barrier is lifted until that connection has stopped, and is
 //     then raised again. Otherwise one client in WAIT would stall all the others.
-//  4. The successor logs a connection in anew, and closes it if the address or the user has changed (connState.check).
-//     Otherwise the connection could have permissions that a new one lacks.
+//  4. The successor logs a connection in anew, and closes it if the address or the user has changed (connState.check),
+//     or its account is not admitted. Otherwise the connection could have permissions that a new one lacks.
 //
 // TestAgentRestartsLikeNoRestart in test/e2e, TestAgentRestartBesideSlowClient in test/sim and
 // TestRestartCoversConnection guard this.
@@ -222,9 +222,20 @@ func (s *Server) Attach(d Detached, clients, sentinel []net.Listener) error {
 	if err == nil {
 		err = state.check(&s.cfg, s.role.initialUserName(), clients)
 	}
+	if err == nil {
+		err = s.checkAttachedAccount(d.Conn)
+	}
 	if err != nil {
 		d.Conn.Close()
 		return err
 	}
 	return s.accept(d.Conn, state.port(), state.Listener, state)
+}
+
+// checkAttachedAccount returns an error if this agent does not admit the local account of a detached connection.
+func (s *Server) checkAttachedAccount(nc net.Conn) error {
+	if !isLocal(nc.RemoteAddr()) {
+		return nil // conn.open applies protected mode
+	}
+	return s.accounts.checkGuest(s.background, newGuest(&s.cfg, nc))
 }

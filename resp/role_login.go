@@ -70,7 +70,7 @@ func (r *nodeRole) authenticate(c *conn, name, password string, needsPassword bo
 	case err != nil:
 		return err
 	case needsPassword && r.server.accounts.user(name).NoPass:
-		return errNoPassword
+		return c.login.orDenied(errNoPassword)
 	}
 	return c.login.byPassword(name, password)
 }
@@ -105,10 +105,18 @@ func (r *agentRole) authenticate(c *conn, name, password string, needsPassword b
 	if err != nil {
 		return err
 	}
-	if needsPassword && accounts.user(name).NoPass {
-		// Check for NoPass after the login, before which the agent may not know this ACL user's rules.
+	// Check for NoPass after the login, before which the agent may not know this ACL user's rules.
+	switch user := accounts.user(name); {
+	case user == nil:
+		err = errWrongPass
+	case user.NoPass && needsPassword:
+		err = c.login.orDenied(errNoPassword)
+	case user.NoPass: // the node has admitted the agent's account, which says nothing about the client's
+		err = c.login.admitAsGuest()
+	}
+	if err != nil {
 		store.Leave()
-		return errNoPassword
+		return err
 	}
 	if err := c.login.byUpstream(store, name); err != nil {
 		return err

@@ -25,7 +25,7 @@ type agentCommand struct {
 	cli.ClusterFlags `set:"configVariable=HOLDFAST_AGENT_CONFIG"`
 
 	Listen          string `help:"Listen for the application at this address; 127.0.0.1 includes ::1. With none, clients have only --unix-socket. Default: ${default}." default:"127.0.0.1:6379" placeholder:"HOST:PORT|none"`
-	UnixSocket      string `help:"Also listen at this Unix socket. Without a group or a mode, it is open to every local user who can enter its directory." placeholder:"FILE"`
+	UnixSocket      string `help:"Also listen at this Unix socket. It admits the accounts of --local-users, or with a group or a mode, whoever those let connect." placeholder:"FILE"`
 	UnixSocketGroup string `help:"Give the Unix socket to this group, of which the agent must be a member. Default: none." placeholder:"NAME|GID"`
 	UnixSocketMode  string `help:"Give the Unix socket these permissions; a client needs write permission. Default: 660 with a group, and otherwise 777." placeholder:"OCTAL"`
 	// Announce is not read from HOLDFAST_ANNOUNCE: an agent that shares its environment with a node would send its
@@ -43,18 +43,20 @@ type agentCommand struct {
 	cli.SourceTLS
 
 	Nearest       string        `help:"With yes, the agent moves to the nearest node, or to the leader if they tie. With no, the agent keeps a node until it fails." enum:"yes,no" default:"yes"`
-	ProtectedMode string        `help:"With yes, the agent refuses remote clients. With no, they get the permissions of --user without a password." enum:"yes,no" default:"yes"`
-	LocalUsers    []string      `help:"Admit these local accounts without a password, besides root and the agent's own: names, numbers, @GROUP, all or none. Default: none." sep:"none" placeholder:"ACCOUNT"`
+	ProtectedMode string        `help:"With yes, a client without a password has to be on this host, under an account of --local-users. With no, anybody gets the permissions of --user." enum:"yes,no" default:"yes"`
+	LocalUsers    []string      `help:"Let these accounts of this host, such as the application's, use the agent's login, besides root and the agent's own. List names, numbers or @GROUP with commas, or give all or none. Default: none, but all in the container image." sep:"none" placeholder:"ACCOUNT"`
 	CommitTimeout time.Duration `help:"Fail a command with CLUSTERDOWN or UNCERTAIN when it has waited this long for its outcome." default:"${commitTimeout}"`
 	MaxClients    int           `help:"Admit at most this many clients, or fewer if the limit of open files is too low." default:"${maxClients}"`
 	LogLevel      string        `help:"Log from this level up: debug, info, warn or error. The audit trail is logged at every level." default:"info" enum:"debug,info,warn,error"`
 	LogFormat     string        `help:"Write the log as text or as json. With auto, a terminal gets text and anything else json." default:"auto" enum:"auto,text,json"`
+
+	localUsersPlace cli.Place // where the operator adds an account to LocalUsers
 }
 
 func (agentCommand) Help() string {
 	return `An agent runs as a sidecar, and the application connects to it as to a local Redis:
 
-    holdfast agent --nodes a,b,c
+    holdfast agent --nodes a,b,c --local-users www-data
 
 The agent stores no data. It proxies to the nearest node and fails over when that node
 dies: the application's connections stay open, no command fails, and none runs twice.
@@ -133,6 +135,7 @@ func (a *agentCommand) serve(d *daemon, store *systemd.Store) error {
 	httpServer := web.NewServer(web.AgentHandler(health, server), log, agentHTTPConns)
 	defer httpServer.Close()
 	failed := ports.serve(server, httpServer)
+	logLocalUsers(&setup.resp, log)
 	log.Info("serving", "version", version, "clients", ports.clients.String(), "nodes", strings.Join(setup.upstream.Nodes, ","))
 	err = d.wait(server.ShutdownAsked(), nil, failed)
 	if err := drainClients(server, store, log); err != nil {

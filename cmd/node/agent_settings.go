@@ -76,6 +76,11 @@ func (a *agentCommand) respConfig() (r resp.Config, err error) {
 	r.EmulateCluster = a.ClusterMode == "emulated"
 	r.Migrating = a.MigrateFrom != ""
 	r.ProtectedMode = a.ProtectedMode == "yes"
+	r.SocketAdmits = a.hasSocketAccess()
+	r.LocalUsers, err = openGate(a.LocalUsers, a.localUsersPlace, "agent")
+	if err != nil {
+		return r, err
+	}
 	r.MaxClients = a.MaxClients
 	r.CommitTimeout = a.CommitTimeout
 	r.AuthTimeout = min(r.AuthTimeout+a.CommitTimeout, time.Hour) // a client's login may have to wait for a node

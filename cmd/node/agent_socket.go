@@ -66,10 +66,16 @@ func (a *agentCommand) checkListenNone() error {
 	return nil
 }
 
-// socketAccess validates --unix-socket-group and --unix-socket-mode, and warns if they restrict less than they seem to.
+// hasSocketAccess reports whether the operator has said who may use the Unix socket. Otherwise anybody can connect to it,
+// and --local-users decides.
+func (a *agentCommand) hasSocketAccess() bool {
+	return a.UnixSocketGroup != "" || a.UnixSocketMode != ""
+}
+
+// socketAccess validates --unix-socket-group and --unix-socket-mode, and warns if they contradict each other.
 func (a *agentCommand) socketAccess(log *slog.Logger) (access socketAccess, err error) {
 	access = openToAll
-	if a.UnixSocketGroup == "" && a.UnixSocketMode == "" {
+	if !a.hasSocketAccess() {
 		return access, nil
 	}
 	if a.UnixSocket == "" {
@@ -92,8 +98,6 @@ func (a *agentCommand) socketAccess(log *slog.Logger) (access socketAccess, err 
 		log.Warn("unix-socket-mode admits every local user, whatever unix-socket-group is; 660 admits only the group")
 	case access.gid >= 0 && mode&0o020 == 0:
 		log.Warn("unix-socket-mode does not admit unix-socket-group, which needs write permission, as in 660")
-	case !othersMayConnect && a.tcpAddress() != "":
-		log.Warn("the Unix socket is restricted, but every local user can connect to the TCP port; listen none closes it")
 	}
 	return access, nil
 }

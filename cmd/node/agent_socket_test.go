@@ -17,7 +17,7 @@ func TestSocketSettings(t *testing.T) {
 		"--unix-socket=s": "",
 		"--unix-socket=s --listen=NONE --unix-socket-group=7":                        "gid=7,mode=660",
 		"--unix-socket=s --listen=none --unix-socket-mode=0600":                      "gid=-1,mode=600",
-		"--unix-socket=s --unix-socket-group=7":                                      "warning",
+		"--unix-socket=s --unix-socket-group=7":                                      "gid=7,mode=660",
 		"--unix-socket=s --listen=none --unix-socket-group=7 --unix-socket-mode=666": "warning",
 		"--unix-socket=s --listen=none --unix-socket-group=7 --unix-socket-mode=640": "warning",
 		"--listen=none":          "error",

@@ -13,7 +13,7 @@ import (
 
 // credentials returns a function that yields the node's current credentials for the bus (the connections between
 // nodes), or nil if the bus is unencrypted. Unlike cli.BusCredentials.Load, it generates a missing secret file. It
-// fails without credentials unless bus, the listen address, is a loopback address.
+// fails without credentials unless bus, the listen address, is a loopback address, where plainPeerCheck guards it.
 func (s *settings) credentials(log *slog.Logger, bus string) (func() *peertls.Credentials, error) {
 	if s.generatesSecret() {
 		if err := cli.MakeSecret(log, s.SecretFile); err != nil {
@@ -25,9 +25,6 @@ func (s *settings) credentials(log *slog.Logger, bus string) (func() *peertls.Cr
 		return credentials, err
 	}
 	if cli.IsLoopback(bus) {
-		if len(s.Join) > 0 {
-			log.Warn("connections between nodes are not encrypted: give --secret-file to all of them", "bus", bus)
-		}
 		return nil, nil
 	}
 	return nil, fmt.Errorf(`the port for other nodes (%s) can be reached from outside, and whoever reaches it could read all keys.

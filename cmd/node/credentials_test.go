@@ -14,7 +14,7 @@ import (
 	"holdfast/test/kit/harness"
 )
 
-// A node that others can reach needs a secret or certificates. On loopback it says that it has none.
+// A node that others can reach needs a secret or certificates.
 func TestPlainOnlyOnLoopback(t *testing.T) {
 	for bus, allowed := range map[string]bool{
 		"127.0.0.1:16379": true, "127.0.0.2:16379": true, "[::1]:16379": true, "localhost:16379": true,
@@ -25,7 +25,7 @@ func TestPlainOnlyOnLoopback(t *testing.T) {
 		switch {
 		case c != nil:
 			t.Errorf("%q: credentials out of nothing", bus)
-		case allowed && (err != nil || !strings.Contains(log.String(), "not encrypted: give --secret-file")):
+		case allowed && (err != nil || log.Len() > 0):
 			t.Errorf("%q: %v, logged %q", bus, err, &log)
 		case !allowed && (err == nil || !strings.Contains(err.Error(), "holdfast --secret-file FILE")):
 			t.Errorf("%q: %v", bus, err)

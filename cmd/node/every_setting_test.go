@@ -125,7 +125,7 @@ func TestNoSettingIsDroppedSilently(t *testing.T) {
 	}
 	// These take effect elsewhere, or replace a function.
 	unseen := []string{"config", "log-level", "log-format", "unix-socket", "unix-socket-group", "unix-socket-mode", "http", "sentinel-listen",
-		"unsafe-clock"}
+		"unsafe-clock", "local-users"}
 	for _, line := range [][]string{{"serve"}, {"agent", "--nodes=c"}} {
 		usual, _ := configure(line...)
 		for _, flag := range commandNamed(parser.Model, line[0]).Flags {

@@ -124,6 +124,9 @@ func resolve(ctx *kong.Context, c *commands) error {
 	case "serve":
 		c.Serve.Upgrade = readings.ApplyFormerRules()
 		c.Serve.given = slices.Sorted(maps.Keys(readings.Values()))
+		c.Serve.localUsersPlace = readings.PlaceOf(cli.LocalUsers)
+	case "agent":
+		c.Agent.localUsersPlace = readings.PlaceOf(cli.LocalUsers)
 	case "recover":
 		c.Recover.Upgrade = readings.ApplyFormerRules()
 	case "init":

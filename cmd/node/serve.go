@@ -122,6 +122,7 @@ func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 		go setup.certificates.WatchClientCAs(ctx, server.TrustClients)
 		go certs.WarnOfExpiry(ctx, log, names, func() time.Time { return setup.certificates().Expiry })
 	}
+	logLocalUsers(&setup.resp, log)
 	log.Info("serving", "version", version, "clients", ports.clients.String(), "tls", setup.certificates != nil, "dir", s.Dir)
 
 	err = d.wait(server.ShutdownAsked(), node.Done(), failed)

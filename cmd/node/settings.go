@@ -56,8 +56,8 @@ type settings struct {
 	UnsafeClock string `group:"Cluster" hidden:"" help:"For tests only: file with the error of the node's clock in milliseconds." placeholder:"FILE"`
 
 	Requirepass   string        `group:"Clients" help:"Require this password of the default ACL user. Prefer the variable or the settings file, because flags are visible in the process list." placeholder:"PASSWORD"`
-	ProtectedMode string        `group:"Clients" help:"Refuse non-loopback clients while no password is set. Default: yes, unless --published-ip is a loopback address." enum:",yes,no" default:"" placeholder:"yes|no"`
-	LocalUsers    []string      `group:"Clients" help:"Admit these local accounts without a password, besides root and the node's own: names, numbers, @GROUP, all or none. Default: none." sep:"none" placeholder:"ACCOUNT"`
+	ProtectedMode string        `group:"Clients" help:"With yes, a client without a password has to come from loopback and from an account of --local-users. With no, anybody may. Default: yes, unless --published-ip is a loopback address." enum:",yes,no" default:"" placeholder:"yes|no"`
+	LocalUsers    []string      `group:"Clients" help:"While no password is set, admit these accounts of this host besides root and the node's own. List names, numbers or @GROUP with commas, or give all or none. Default: none, but all in the container image." sep:"none" placeholder:"ACCOUNT"`
 	PublishedIP   string        `group:"Clients" name:"published-ip" aliases:"publish" help:"Tell a node in a container on which IP address of the host its ports are published. Unless it is a loopback address, the node refuses to start without a password." placeholder:"IP"`
 	AuthTimeout   time.Duration `group:"Clients" help:"Close a connection that has not authenticated within this time." default:"${authTimeout}"`
 	ACLFile       string        `group:"Clients" name:"acl-file" help:"Take a new cluster's ACL users from this file, which ACL LOAD and ACL SAVE also use. ACL users are replicated and durable without one." placeholder:"FILE"`
@@ -92,7 +92,8 @@ type settings struct {
 
 	backupSettings
 
-	given []string // names of the flags that were set explicitly, even if to their default values
+	given           []string  // names of the flags that were set explicitly, even if to their default values
+	localUsersPlace cli.Place // where the operator adds an account to LocalUsers
 }
 
 // defaults returns the default values of packages cluster and resp, which replace the ${name} references in the flags'
@@ -136,7 +137,15 @@ func (s *settings) configs() (cluster.Config, resp.Config, error) {
 		return c, resp.Config{}, err
 	}
 	r, err := s.respConfig(c.Memory.Bytes)
-	return c, r, err
+	if err != nil {
+		return c, r, err
+	}
+	r.LocalUsers, err = openGate(s.LocalUsers, s.localUsersPlace, "node")
+	if err != nil {
+		return c, r, err
+	}
+	c.CheckPlainPeer = plainPeerCheck(r.LocalUsers, len(c.Join) == 0)
+	return c, r, nil
 }
 
 // busAddress returns the address at which the node listens for other nodes: --bus, or by default --listen with its port

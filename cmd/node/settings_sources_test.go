@@ -38,7 +38,7 @@ func TestEverySourceMeansTheSame(t *testing.T) {
 	parser := newParser(c)
 	parse := func(args ...string) (settings, error) {
 		err := parseWith(parser, c, args)
-		c.Serve.given = nil // only the values are compared
+		c.Serve.given, c.Serve.localUsersPlace = nil, cli.Place{} // only the values are compared
 		return c.Serve.settings, err
 	}
 	unset, _ := parse()

@@ -30,6 +30,7 @@ func parseWith(parser *kong.Kong, c *commands, args []string) error {
 func parse(t *testing.T, args ...string) (settings, error) {
 	t.Helper()
 	c, err := parseAll(t, args...)
+	c.Serve.localUsersPlace = cli.Place{} // it depends on where the values come from
 	return c.Serve.settings, err
 }
 

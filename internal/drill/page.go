@@ -106,7 +106,7 @@ func CheckWritable(file string) error {
 		return nil
 	}
 	_, missing := os.Lstat(file)
-	f, err := os.OpenFile(file, os.O_CREATE|os.O_WRONLY, 0o666)
+	f, err := os.OpenFile(file, os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return fmt.Errorf("--report: %w", err)
 	}
@@ -118,7 +118,7 @@ func CheckWritable(file string) error {
 
 // WritePage renders a page as HTML and writes it to file.
 func WritePage(file string, p Page) error {
-	f, err := os.Create(file)
+	f, err := os.OpenFile(file, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}

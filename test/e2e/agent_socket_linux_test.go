@@ -7,15 +7,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"holdfast/test/internal/suite"
+	"holdfast/test/kit/account"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/wait"
 )
@@ -32,15 +30,13 @@ func needRoot(t *testing.T) {
 	}
 }
 
-// dialAs connects to a Unix socket with the file permissions of another user and group.
-func dialAs(id int, path string) (net.Conn, error) {
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	unix.Setfsgid(id)
-	defer unix.Setfsgid(os.Getegid())
-	unix.Setfsuid(id)
-	defer unix.Setfsuid(0)
-	return net.Dial("unix", path)
+// dialAs connects to a TCP address or a Unix socket as another user and group.
+func dialAs(id int, address string) (nc net.Conn, err error) {
+	err = account.Run(account.ID(id), func() (err error) {
+		nc, err = dialAny(address)
+		return err
+	})
+	return nc, err
 }
 
 func (s *service) connectAs(id int) *harness.Conn {
@@ -63,11 +59,12 @@ func TestAgentAdmitsOnlyItsGroup(t *testing.T) {
 	needRoot(t)
 	s := startService(t)
 	must(t, os.Chmod(filepath.Dir(s.socket), 0o755))
+	s.restart("LOCAL_USERS=all")
 	tcp, stranger := s.dial(s.Addr, "GET k"), s.connectAs(strangerID)
 	s.want(stranger, "GET k", "<nil>")
 	must(t, s.Stop())
 	waiting := s.connectAs(strangerID)
-	s.start("LISTEN=none", "AGENT_SENTINEL_LISTEN=", "UNIX_SOCKET_GROUP=61001")
+	s.start("LOCAL_USERS=", "LISTEN=none", "AGENT_SENTINEL_LISTEN=", "UNIX_SOCKET_GROUP=61001")
 	for _, c := range []*harness.Conn{tcp, stranger, waiting} {
 		s.want(c, "GET k", "closed")
 	}
@@ -97,7 +94,7 @@ func TestAgentAdmitsOnlyItsGroup(t *testing.T) {
 	owner := s.dial(s.socket, "GET k")
 	s.restart("UNIX_SOCKET_MODE=", "UNIX_SOCKET_GROUP=")
 	s.want(owner, "GET k", "v")
-	s.want(s.connectAs(applicationID), "GET k", "v")
+	s.want(s.connectAs(applicationID), "GET k", "DENIED")
 }
 
 func TestAgentNeedsMembershipOfItsGroup(t *testing.T) {

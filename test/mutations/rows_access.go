@@ -4,11 +4,11 @@ package main
 var accessMutations = []mutation{
 	{
 		name: "let clients of other machines in without a password",
-		file: "resp/acl.go", old: "return !isLocal(client) && a.role.isOpen()", new: "return false && !isLocal(client) && a.role.isOpen()",
+		file: "resp/acl_guests.go", old: "return !isLocal(client) && a.role.isOpen()", new: "return false && !isLocal(client) && a.role.isOpen()",
 		pkg: "resp", test: "TestProtectedMode",
 	}, {
 		name: "let a made-up password past protected mode",
-		file: "resp/acl_login.go", old: "if user.NoPass && s.accounts.isProtectedFrom(client) {", new: "if false {",
+		file: "resp/acl_guests.go", old: "isGuest = user.NoPass", new: "isGuest = false",
 		pkg: "cmd/node/internal/web", test: "TestMetricsWithMadeUpPassword",
 	}, {
 		name: "count a library's probes as refused commands",

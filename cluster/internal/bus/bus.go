@@ -46,9 +46,10 @@ type Deps struct {
 	Address *Address
 	Socket  net.Listener
 
-	// LoadCredentials, MaxHandshakes and Connect are the settings Credentials, MaxHandshakes and Dial of
-	// cluster.Config.
+	// LoadCredentials, CheckPlain, MaxHandshakes and Connect are the settings Credentials, CheckPlainPeer, MaxHandshakes
+	// and Dial of cluster.Config.
 	LoadCredentials func() *peertls.Credentials
+	CheckPlain      func(conn net.Conn, deadline time.Time) error
 	MaxHandshakes   int
 	Connect         func(address string, timeout time.Duration) (net.Conn, error)
 }
@@ -160,8 +161,7 @@ func (b *Bus) accept(raw net.Conn, greeted func()) error {
 // greet performs the TLS handshake on an accepted connection, and reads its kind and the dialling node's hello.
 func (b *Bus) greet(raw net.Conn) (conn *Conn, kind byte, theirs Hello, err error) {
 	idletimeout.SetDeliveryTimeout(raw, b.DeliveryTimeout())
-	raw.SetDeadline(time.Now().Add(b.Scaled(HelloTimeout)))
-	conn, err = b.secure(raw, true)
+	conn, err = b.secure(raw, true, time.Now().Add(b.Scaled(HelloTimeout)))
 	insecure := err != nil
 	if err == nil {
 		kind, err = readPreamble(conn)

@@ -7,6 +7,7 @@ import (
 
 	"holdfast/cluster/internal/idletimeout"
 	"holdfast/cluster/peertls"
+	"holdfast/internal/localusers"
 )
 
 // QueryTimeout is how long to wait for the response to an RPC that the caller will repeat anyway, such as a poll.
@@ -31,7 +32,7 @@ func (b *Bus) Dial(kind byte, address, to string, timeout time.Duration) (*Conn,
 		return check(theirs)
 	})
 	err = peertls.Explain(err)
-	if errors.As(err, new(*peertls.Error)) {
+	if errors.As(err, new(*peertls.Error)) || errors.Is(err, localusers.ErrOtherAccount) {
 		b.LimitedLog.Warn("cluster bus connection refused", "to", address, "error", err)
 	}
 	return conn, theirs, err
@@ -83,8 +84,7 @@ func (b *Bus) connect(address string, timeout time.Duration, greet func(net.Conn
 	}
 	idletimeout.SetDeliveryTimeout(raw, b.DeliveryTimeout())
 	b.Address.noteLocalAddress(raw) // record the local IP address before sending the hello, which may advertise it
-	raw.SetDeadline(time.Now().Add(max(timeout, 100*time.Millisecond)))
-	conn, err := b.secure(raw, false)
+	conn, err := b.secure(raw, false, time.Now().Add(max(timeout, 100*time.Millisecond)))
 	if err == nil {
 		err = greet(conn)
 	}

@@ -66,13 +66,17 @@ func (c *Conn) verify() error {
 // Close closes the underlying connection. It does not send TLS's closing alert, because that could block.
 func (c *Conn) Close() error { return c.queue.Conn.Close() }
 
-// secure wraps a new connection, and performs the TLS handshake if this node has credentials; accepted selects the
-// server side. The caller must have set a deadline.
-func (b *Bus) secure(raw net.Conn, accepted bool) (*Conn, error) {
+// secure wraps a new connection, sets its deadline, and authenticates the other side: by a TLS handshake if this node
+// has credentials, and otherwise with Deps.CheckPlain. accepted selects the server side.
+func (b *Bus) secure(raw net.Conn, accepted bool, deadline time.Time) (*Conn, error) {
+	raw.SetDeadline(deadline)
 	queue := newQueuedConn(raw)
 	conn := &Conn{Conn: queue, joiner: recordJoiner{Conn: queue}, queue: queue, bus: b, began: time.Now()}
 	credentials := b.credentials.Load()
-	if credentials == nil {
+	switch {
+	case credentials == nil && b.CheckPlain != nil:
+		return conn, b.CheckPlain(raw, deadline)
+	case credentials == nil:
 		return conn, nil
 	}
 	secure, err := credentials.Handshake(&conn.joiner, accepted)

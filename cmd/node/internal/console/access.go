@@ -61,7 +61,7 @@ func (r *request) admit() error {
 		return &apiError{http.StatusForbidden, "DENIED the client's address is unknown"}
 	}
 	r.client = net.TCPAddrFromAddrPort(from)
-	if err := r.may("ping"); errcode.Has(err, "DENIED") {
+	if !from.Addr().Unmap().IsLoopback() && errcode.Has(r.may("ping"), "DENIED") {
 		return &apiError{http.StatusForbidden, "DENIED protected mode: without a password the console serves only this machine; set --requirepass"}
 	}
 	if err := r.ParseForm(); err != nil {

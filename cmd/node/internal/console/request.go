@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/gomodule/redigo/redis"
+
+	"holdfast/internal/localusers"
 )
 
 // request is one call of the API, with the in-process Redis connection that it opens on demand.
@@ -114,7 +116,7 @@ func (l *pipeListener) Close() error {
 func (l *pipeListener) dial(ctx context.Context, client net.Addr) (*clientEnd, error) {
 	ours, theirs := net.Pipe()
 	select {
-	case l.accepted <- serverEnd{theirs, client}:
+	case l.accepted <- serverEnd{theirs, client, localusers.PeerIn(ctx)}:
 		context.AfterFunc(ctx, func() { ours.Close() })
 		return &clientEnd{Conn: ours, left: maxReplyBytes}, nil
 	case <-l.closed:
@@ -125,9 +127,13 @@ func (l *pipeListener) dial(ctx context.Context, client net.Addr) (*clientEnd, e
 type serverEnd struct {
 	net.Conn
 	client net.Addr
+	peer   *localusers.Peer
 }
 
 func (e serverEnd) RemoteAddr() net.Addr { return e.client }
+
+// Peer returns the other end of the HTTP connection, whose account decides whether a password is needed.
+func (e serverEnd) Peer() *localusers.Peer { return e.peer }
 
 // clientEnd is the console's end of an in-process connection. It buffers writes, and sends them in the background at
 // the next Read. A net.Pipe has no buffer, so with pipelined commands both ends would otherwise block in a write.

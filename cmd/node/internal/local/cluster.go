@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -173,4 +174,17 @@ func (c *cluster) printStatus() error {
 		fmt.Printf(fullRow, n.name, pid, status["role"], status["term"], status["applied"], status["keys"])
 	}
 	return nil
+}
+
+// restrictFiles takes other accounts' access to the logs and pid files away, which release 0.6.0 has left open. The
+// directory itself keeps its mode, since it may hold the user's own files. Errors are ignored: a file may be missing, or
+// belong to the account that runs the cluster.
+func (c *cluster) restrictFiles() {
+	for _, p := range c.all() {
+		for _, file := range []string{p.file(".log"), p.file(".pid")} {
+			if info, err := os.Lstat(file); err == nil && info.Mode().IsRegular() {
+				os.Chmod(file, 0o600)
+			}
+		}
+	}
 }

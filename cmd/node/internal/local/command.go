@@ -45,6 +45,7 @@ agent has port BASE. All listen on loopback only. These variables change the def
     HOLDFAST_DIR          the directory of data and logs (./data)
     HOLDFAST_FLAGS        extra flags for every node
     HOLDFAST_BIN          the binary of the nodes and the agent (this one)
+    HOLDFAST_LOCAL_USERS  other accounts that may connect without a password
     HOLDFAST_PATIENCE     how many seconds a command waits (60)
     HOLDFAST_REQUIREPASS  the password of clients
 
@@ -82,7 +83,7 @@ func (Command) Run(ctx *kong.Context) error {
 	}
 	verb := ctx.Selected()
 	if verb.Name == "up" || verb.Name == "start" {
-		if err := os.MkdirAll(s.dir, 0o777); err != nil {
+		if err := os.MkdirAll(s.dir, 0o700); err != nil {
 			return err
 		}
 	}
@@ -105,6 +106,7 @@ func (Command) Run(ctx *kong.Context) error {
 	}
 	s.base = cmp.Or(base, s.base)
 	c := newCluster(s)
+	c.restrictFiles()
 	if slices.Contains([]string{"agent", "wait", "leader"}, verb.Name) && len(running(c.nodes...)) == 0 {
 		return fmt.Errorf("no node runs in %s; start them with %s up", c.dir, invocation())
 	}

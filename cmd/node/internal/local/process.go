@@ -85,20 +85,20 @@ func start(processes ...*process) error {
 }
 
 func (p *process) launch() error {
-	log, err := os.OpenFile(p.file(".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o666)
+	log, err := os.OpenFile(p.file(".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
 	defer log.Close()
 	cmd := exec.Command(p.binary, p.args...)
-	cmd.Env = slices.Concat(inherited(harmless), inherited(tuning), p.env)
+	cmd.Env = slices.Concat(inherited(harmless), inherited(tuning), p.env, []string{localUsersVariable()})
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // A new session shields the process from Ctrl-C and from the terminal's hangup.
 	if err := cmd.Start(); err != nil {
 		return err
 	}
 	p.child = cmd.Process
-	return os.WriteFile(p.file(".pid"), fmt.Appendln(nil, p.child.Pid), 0o666)
+	return os.WriteFile(p.file(".pid"), fmt.Appendln(nil, p.child.Pid), 0o600)
 }
 
 // reportExit prints the last log lines of a process that has exited, and returns a retry.Final error that says so.

@@ -15,6 +15,7 @@ import (
 
 	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/internal/atomicfile"
+	"holdfast/internal/localusers"
 )
 
 const (
@@ -132,6 +133,13 @@ var (
 		`SENTINEL_NAMES|TRAILING_LOGS|DIGEST_INTERVAL|KEEP_ALIVE|NEAREST|PPROF)=`)
 	forS3 = regexp.MustCompile(`^(AWS_\w+|(?i:https?|no)_(?i:proxy))=`)
 )
+
+// localUsersVariable returns the variable HOLDFAST_LOCAL_USERS for a process. It is always set, so that a refused client
+// is told to change the variable, rather than a flag that this command does not take.
+func localUsersVariable() string {
+	const name = "HOLDFAST_LOCAL_USERS"
+	return name + "=" + cmp.Or(os.Getenv(name), localusers.None)
+}
 
 func inherited(names *regexp.Regexp) []string {
 	return slices.DeleteFunc(os.Environ(), func(entry string) bool { return !names.MatchString(entry) })

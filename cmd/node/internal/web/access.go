@@ -14,6 +14,7 @@ import (
 
 	"holdfast/cluster/lograte"
 	"holdfast/internal/errcode"
+	"holdfast/internal/localusers"
 	"holdfast/resp"
 )
 
@@ -31,7 +32,7 @@ func NewServer(handler http.Handler, logger *slog.Logger, maxConns int) *http.Se
 		ErrorLog:          log.New(errorLog{lograte.Limit(logger)}, "", 0),
 		ConnState:         conns.update,
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			return context.WithValue(ctx, peer{}, &peer{c, conns})
+			return context.WithValue(localusers.WithPeer(ctx, c), peer{}, &peer{c, conns})
 		},
 	}
 }

@@ -1,0 +1,2 @@
+// Package account lets a test that runs as root on Linux act as another account.
+package account
