@@ -20,8 +20,6 @@ import (
 	"holdfast/test/kit/harness"
 )
 
-func TestMain(m *testing.M) { suite.Main(m) }
-
 // start starts a cluster with a treasure, and returns an attacker who knows all but its credentials.
 func start(t *testing.T, dir string, flags func(name string) []string) (*harness.Cluster, *Attacker) {
 	t.Helper()

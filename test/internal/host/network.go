@@ -23,7 +23,7 @@ type Network struct {
 
 const mtu = 1500
 
-// NewNetwork makes hosts, each with an empty disk of diskBytes. The disks' images and mount
+// NewNetwork makes hosts, each with an empty disk of diskBytes, or none for 0. The disks' images and mount
 // points are in dir. The seed decides which packets the wires lose, double or delay.
 func NewNetwork(dir string, hosts int, diskBytes int64, seed uint64) (*Network, error) {
 	n := &Network{dir: dir, seed: seed}
@@ -43,7 +43,10 @@ func (n *Network) add(name string, diskBytes int64) error {
 		return err
 	}
 	n.Hosts = append(n.Hosts, h)
-	if h.Disk, err = newDisk(h, filepath.Join(n.dir, name), diskBytes); err != nil {
+	if diskBytes > 0 {
+		h.Disk, err = newDisk(h, filepath.Join(n.dir, name), diskBytes)
+	}
+	if err != nil {
 		return fmt.Errorf("disk of %s: %w", name, err)
 	}
 	port, err := h.plug()

@@ -1,0 +1,9 @@
+package attack
+
+import (
+	"testing"
+
+	"holdfast/test/internal/suite"
+)
+
+func TestMain(m *testing.M) { suite.Main(m) }
