@@ -7,10 +7,16 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: [] # [{name: ...}]
 
-# A Secret with the keys "secret" (between nodes), "password" (of the user default) and, for serviceMonitor, "username"
-# (the word default). Without one, the chart generates and keeps it. Tools that only render the chart, such as Argo CD,
-# need one.
+# A Secret with the keys "secret" (between nodes) and "password" (of the administrator, the user default). Without one, the
+# chart generates and keeps it. Tools that only render the chart, such as Argo CD, need one, and both logins below.
 existingSecret: ""
+
+# The ACL users of the sidecar and of Prometheus. Without existingSecret, the chart generates and keeps the Secrets
+# NAME-application and NAME-monitoring. To bring your own, name a Secret with the keys "username" (the login's name) and
+# "password", and give the SHA-256 of that password in hex.
+logins:
+  application: {secret: "", sha256: ""}
+  monitoring: {secret: "", sha256: ""}
 
 # Flags of a node, without the dashes: {maxmemory: 200mb, log-level: debug}.
 settings: {}
@@ -62,7 +68,7 @@ serviceMonitor:
   enabled: false
   labels: {}
   interval: 15s
-  secret: "" # with the keys "username" and "password"; default: the nodes' Secret
+  secret: "" # the "username" and "password" of an ACL user that you have made; default: the login monitoring
 alerts:
   # The rules cover every cluster that a Prometheus scrapes, so enable them in one release. Only HoldfastAbsent (all pods
   # are gone) watches just that release, or without serviceMonitor whether any cluster is left.
@@ -74,7 +80,7 @@ backup:
   every: 1h
   keep: 48
   logEvery: "" # such as 10s: also archive the log, so that any moment can be restored
-  keySecret: "" # a Secret whose key "key" holds age identities; backups are then encrypted
+  keySecret: "" # a Secret whose key "key" is a file from "holdfast backups keygen", or none for unencrypted backups
   s3:
     endpoint: ""
     region: ""

@@ -17,7 +17,33 @@ holdfast/{{ .Release.Namespace }}/{{ include "holdfast.name" . }}-nodes
 {{ .Values.existingSecret | default (include "holdfast.name" .) }}
 {{- end }}
 
+{{/* The Secret with the keys username and password of a login. The arguments are the root and the login's name. */}}
+{{- define "holdfast.login" -}}
+{{- $root := first . }}
+{{- $root.Values.logins | default dict | dig (last .) "secret" "" | default (printf "%s-%s" (include "holdfast.name" $root) (last .)) }}
+{{- end }}
+
+{{/* What to do if the chart may not generate a login. */}}
+{{- define "holdfast.loginSteps" -}}
+{{- $secret := include "holdfast.login" (list .root .user) -}}
+logins.{{ .user }} needs secret and sha256, because the chart generates no password if either of them or existingSecret is set. Run these commands, and add the value that they print:
+  password=$(openssl rand -hex 16)
+  kubectl --namespace {{ .root.Release.Namespace }} create secret generic {{ $secret }} --from-literal=username={{ .user }} --from-literal=password=$password &&
+  echo "logins.{{ .user }}.secret={{ $secret }},logins.{{ .user }}.sha256=$(printf %s $password | openssl dgst -sha256 -r | cut -c 1-64)"
+{{- end }}
+
+{{/* "yes" if the operator gives the nodes a flag through settings or extraEnv. The arguments are the root and the flag's name. */}}
+{{- define "holdfast.has" -}}
+{{- $values := (first .).Values }}
+{{- $variable := print "HOLDFAST_" (last . | upper | replace "-" "_") }}
+{{- if get ($values.settings | default dict) (last .) }}yes{{ end }}
+{{- range $values.extraEnv }}{{ if eq .name $variable }}yes{{ end }}{{ end }}
+{{- end }}
+
 {{- define "holdfast.image" -}}
+{{- if regexMatch `^0\.[0-6]\.\d` (.Values.image.tag | default "") }}
+  {{- fail (printf "image.tag %s: this chart needs an image of 0.7.0 or later. Unset image.tag, or go back with helm rollback." .Values.image.tag) }}
+{{- end -}}
 {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- end }}
 
@@ -79,6 +105,13 @@ anyuid, nonroot and restricted refuse any profile, and with runAsNonRoot the sid
 {{- include (ternary "holdfast.unprivileged" "holdfast.securityContext" $openShift) . }}
 {{- end }}
 
+{{- define "holdfast.backupKeySteps" -}}
+{{- $secret := print (include "holdfast.name" .) "-backup-key" -}}
+backups contain every session, so backup.to needs a key. Run these commands, keep a copy of backup.key elsewhere, and set backup.keySecret={{ $secret }}. For unencrypted backups, set backup.keySecret=none.
+  holdfast backups keygen backup.key
+  kubectl --namespace {{ .Release.Namespace }} create secret generic {{ $secret }} --from-file=key=backup.key
+{{- end }}
+
 {{/* The flags of a node as a JSON object. Nothing here may depend on replicas, or scaling would also restart every node. */}}
 {{- define "holdfast.settings" -}}
 {{- $domain := include "holdfast.domain" . }}
@@ -87,10 +120,18 @@ anyuid, nonroot and restricted refuse any profile, and with runAsNonRoot the sid
   {{- $s = merge $s (dict "tls-cert" "/tls/tls.crt" "tls-key" "/tls/tls.key" "announce" (printf "$(POD_NAME).%s:6379" $domain)) }}
   {{- if not .Values.tls.allowPlaintext }}{{ $s = set $s "tls-listen" ":6379" }}{{ end }}
 {{- end }}
+{{- if not (include "holdfast.has" (list . "acl-file")) }}{{ $s = set $s "acl-file" "/acl/users.acl" }}{{ end }}
 {{- with .Values.backup }}
   {{- if .to }}{{ $s = merge $s (dict "backup-to" .to "backup-every" .every "backup-keep" .keep) }}{{ end }}
   {{- if .logEvery }}{{ $s = set $s "backup-log-every" .logEvery }}{{ end }}
-  {{- if .keySecret }}{{ $s = set $s "backup-key-file" "/backup-key/key" }}{{ end }}
+  {{- $writes := or .to (include "holdfast.has" (list $ "backup-to")) }}
+  {{- if and .keySecret (ne .keySecret "none") }}
+    {{- $s = set $s "backup-key-file" "/backup-key/key" }}
+  {{- else if and $writes .keySecret }}
+    {{- $s = set $s "backup-key-file" "none" }}
+  {{- else if and $writes (not (include "holdfast.has" (list $ "backup-key-file"))) }}
+    {{- fail (include "holdfast.backupKeySteps" $) }}
+  {{- end }}
   {{- range $name := list "endpoint" "region" "addressing" "iam" "sse" }}
     {{- with get $.Values.backup.s3 $name }}{{ $s = set $s (print "backup-s3-" $name) . }}{{ end }}
   {{- end }}

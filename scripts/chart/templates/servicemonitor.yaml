@@ -1,6 +1,6 @@
 {{- if .Values.serviceMonitor.enabled }}
 {{- $name := include "holdfast.name" . }}
-{{- $secret := .Values.serviceMonitor.secret | default (include "holdfast.secret" .) | quote -}}
+{{- $secret := .Values.serviceMonitor.secret | default (include "holdfast.login" (list . "monitoring")) | quote -}}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
@@ -16,13 +16,20 @@ spec:
       basicAuth:
         username: {name: {{ $secret }}, key: username}
         password: {name: {{ $secret }}, key: password}
-      {{- with .Values.tls.secret }}
       scheme: https
+      {{- with .Values.tls.secret }}
       tlsConfig:
         ca: {secret: {name: {{ quote . }}, key: ca.crt}}
         serverName: {{ $name }}.{{ $.Release.Namespace }}.svc
+      {{- else }}
+      tlsConfig: {insecureSkipVerify: true} # each node makes its own certificate
       {{- end }}
-      relabelings: # the alerts want one job per cluster, and a pod's address changes
+      relabelings:
+        {{- if not .Values.tls.secret }}
+        # During the upgrade from 0.6, the pods that still run it have no TLS.
+        - {action: replace, targetLabel: __scheme__, replacement: http, sourceLabels: [__meta_kubernetes_pod_label_app_kubernetes_io_version], regex: '0\.6\..*'}
+        {{- end }}
+        # The alerts want one job per cluster, and a pod's address changes.
         - {action: replace, targetLabel: job, replacement: {{ include "holdfast.job" . }}}
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
 {{- end }}

@@ -91,6 +91,8 @@ spec:
           securityContext:
             {{- include "holdfast.securityContext" . | nindent 12 }}
           {{- $secrets := dict "tls" .Values.tls.secret "backup-key" .Values.backup.keySecret "secret" (include "holdfast.secret" .) }}
+          {{- if eq .Values.backup.keySecret "none" }}{{ $secrets = unset $secrets "backup-key" }}{{ end }}
+          {{- if not (include "holdfast.has" (list . "acl-file")) }}{{ $secrets = set $secrets "acl" (print $name "-acl") }}{{ end }}
           volumeMounts:
             - {name: data, mountPath: /data}
             {{- range $volume, $secret := $secrets }}
