@@ -61,6 +61,10 @@ const everyOption = "--set=tls.secret=tls,antiAffinity=required,storage.classNam
 	"backup.to=s3://b/p,backup.keySecret=age,backup.s3.endpoint=https://s3,backup.s3.region=r,backup.s3.iam=true,backup.s3.addressing=virtual,backup.logEvery=10s,backup.s3.credentialsSecret=aws," +
 	"restore.from=s3://b/p,restore.until=123456789,restore.sessions=false,extraEnv[0].name=A,extraVolumes[0].name=v,extraVolumeMounts[0].name=v"
 
+// ownSecrets are the values with which the chart generates nothing.
+var ownSecrets = "--set=existingSecret=s,logins.application.secret=a,logins.monitoring.secret=m," +
+	"logins.application.sha256=" + strings.Repeat("a", 64) + ",logins.monitoring.sha256=" + strings.Repeat("b", 64)
+
 func TestChartLint(t *testing.T) {
 	need.Programs(t, helm)
 	run(t, helm, "lint", "--strict", chart)
@@ -96,6 +100,14 @@ func TestChartConditions(t *testing.T) {
 		{"replicas=3", `absent(up{job="holdfast/ns/db-holdfast-nodes"})`, true},
 		{"serviceMonitor.enabled=false", `absent(up{job=~"holdfast.*"`, true},
 		{"replicas=0", "absent(", false},
+		{"tls.secret=", "scheme: https\n      tlsConfig: {insecureSkipVerify: true}", true},
+		{"replicas=3", "insecureSkipVerify", false},
+		{"replicas=3", "__scheme__", false},
+		{"serviceMonitor.secret=mine", `password: {name: "mine"`, true},
+		{"backup.keySecret=none", "HOLDFAST_BACKUP_KEY_FILE\n              value: \"none\"", true},
+		{"backup.keySecret=none", "mountPath: /backup-key", false},
+		{"backup.keySecret=,settings.backup-key-file=/mine", `value: "/mine"`, true},
+		{"settings.acl-file=/mine,logins.application.secret=a,logins.monitoring.secret=m", "holdfast-acl", false},
 		{"terminationGracePeriodSeconds=null", "terminationGracePeriodSeconds: 240", true},
 		{"terminationGracePeriodSeconds=3600000", "terminationGracePeriodSeconds: 3600000", true},
 	} {
@@ -110,7 +122,7 @@ func TestChartConditions(t *testing.T) {
 func TestChartScalesWithoutRestart(t *testing.T) {
 	need.Programs(t, helm)
 	render := func(replicas string) string {
-		return run(t, helm, "template", "db", chart, everyOption, "--set=existingSecret=s,alerts.enabled=false,replicas="+replicas)
+		return run(t, helm, "template", "db", chart, everyOption, ownSecrets, "--set=alerts.enabled=false,replicas="+replicas)
 	}
 	if strings.Replace(render("0"), "replicas: 0", "replicas: 9", 1) != render("9") {
 		t.Error("replicas changes more than the StatefulSet's count")
@@ -122,6 +134,9 @@ func TestChartRefuses(t *testing.T) {
 	for value, want := range map[string]string{
 		"replicas=1": "want 3 to 9", "replicas=2": "want 3 to 9", "replicas=null": "replicas", "replicaCount=5": "replicaCount", "settings.id=a": "sets this flag itself",
 		"terminationGracePeriodSeconds=30": "terminationGracePeriodSeconds", "openShift=yes": "openShift",
+		"backup.to=/b": "holdfast backups keygen", "settings.backup-to=/b": "holdfast backups keygen", "image.tag=0.6.0": "helm rollback",
+		"existingSecret=s": "logins.application needs", "logins.monitoring.secret=m": "logins.monitoring needs",
+		"logins.application.sha256=password": "sha256", "settings.acl-file=/mine": "logins.application.secret",
 	} {
 		if _, err := try("", helm, "template", "db", chart, "--set="+value); err == nil || !strings.Contains(strings.SplitN(err.Error(), "\n", 2)[1], want) {
 			t.Errorf("%s: got %v, want %q", value, err, want)

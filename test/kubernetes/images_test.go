@@ -29,9 +29,9 @@ func buildImages(t *testing.T, dir string) {
 	}))
 }
 
-// buildReleased writes the source of 0.1.0 to dir/released, and its image to dir/images.
+// buildReleased writes the source of 0.6.0 to dir/released, and its image to dir/images.
 func buildReleased(t *testing.T, dir string) {
-	run(t, "git", "-c", "safe.directory=*", "archive", "--output="+dir+"/released.tar", "--prefix=released/", harness.Format3Release)
+	run(t, "git", "-c", "safe.directory=*", "archive", "--output="+dir+"/released.tar", "--prefix=released/", harness.Format8Release)
 	run(t, "tar", "--extract", "--file="+dir+"/released.tar", "--directory="+dir)
 	run(t, "go", "-C", dir+"/released", "run", "./scripts/packaging", "-out", dir+"/images", "-platforms", "linux/"+runtime.GOARCH, "image")
 }

@@ -45,7 +45,7 @@ func inKubernetes(t *testing.T, test func(dir string), prepare ...func(t *testin
 }
 
 func TestKubernetes(t *testing.T) {
-	inKubernetes(t, func(dir string) {
+	inKubernetes(t, func(string) {
 		r := release{t, "holdfast"}
 		run(t, helm, "install", r.name, chart)
 		r.awaitVoters(3)
@@ -53,7 +53,6 @@ func TestKubernetes(t *testing.T) {
 		operate(r, app)
 		interrupt(r, app)
 		run(t, helm, "uninstall", r.name)
-		backUpAndRestore(t, dir)
 	})
 }
 

@@ -23,8 +23,11 @@ type release struct {
 }
 
 type pod struct {
-	Metadata struct{ Name, UID, DeletionTimestamp string }
-	Status   struct {
+	Metadata struct {
+		Name, UID, DeletionTimestamp string
+		Labels                       map[string]string
+	}
+	Status struct {
 		PodIP             string
 		ContainerStatuses []struct {
 			Ready        bool
@@ -47,10 +50,12 @@ func (r release) upgrade(values string) {
 	run(r.t, helm, "upgrade", r.name, chart, "--reuse-values", "--set="+values)
 }
 
-func (r release) secret(key string) string {
-	value, err := base64.StdEncoding.DecodeString(run(r.t, "kubectl", "get", "secret", r.name, "--output=jsonpath={.data."+key+"}"))
+func (r release) secret(key string) string { return secretValue(r.t, r.name, key) }
+
+func secretValue(t *testing.T, name, key string) string {
+	value, err := base64.StdEncoding.DecodeString(run(t, "kubectl", "get", "secret", name, "--output=jsonpath={.data."+key+"}"))
 	if err != nil {
-		r.t.Fatal(err)
+		t.Fatal(err)
 	}
 	return string(value)
 }

@@ -14,9 +14,9 @@ const heldFor = 20 * time.Second
 
 // A pod stays while the majority needs it, and only then.
 func TestRollout(t *testing.T) {
-	inKubernetes(t, func(dir string) {
+	inKubernetes(t, func(string) {
 		r := release{t, "holdfast"}
-		run(t, helm, "install", r.name, dir+"/released/scripts/chart")
+		run(t, helm, "install", r.name, chart)
 		r.awaitVoters(3)
 		counter := count(t, r.startApp(), "exact")
 		unnoticed := func(name string, do func()) {
@@ -33,7 +33,6 @@ func TestRollout(t *testing.T) {
 			counter.Reset()
 		}
 
-		unnoticed("upgrade from 0.1.0", func() { r.upgrade("replicas=3") })
 		unnoticed("rollout that repairs a pod", func() {
 			r.breakPod(0)
 			r.awaitNeeded()
@@ -89,7 +88,7 @@ func TestRollout(t *testing.T) {
 			run(t, helm, "uninstall", r.name)
 			run(t, "kubectl", "wait", "pods", r.selector(), "--for=delete", "--timeout=5m")
 		})
-	}, buildReleased)
+	})
 }
 
 // breakPod gives a pod an image that is no node, so that it stays down until it is replaced.

@@ -1,6 +1,7 @@
 package main
 
-// linkMutations put passwords or sessions on the network in plaintext, on the links of agents and tools.
+// linkMutations put passwords or sessions on the network in plaintext, on the links of agents and tools, or give
+// the chart's clients more than their own logins.
 var linkMutations = []mutation{
 	{
 		name: "let an agent talk to its node in plaintext",
@@ -26,5 +27,13 @@ var linkMutations = []mutation{
 		name: "take a self-made certificate for the operator's",
 		file: "cmd/node/internal/certs/listener_optional.go", old: " && c.withOperators.Load()", new: "",
 		pkg: "cmd/node", test: "TestClientsOfASelfMadeCertificateNoRace",
+	}, {
+		name: "chart: give the sidecar the administrator's login",
+		file: "scripts/chart/templates/NOTES.txt", old: `include "holdfast.login" (list . "application")`, new: `include "holdfast.secret" .`,
+		pkg: "test/kubernetes", test: "TestChartKeepsTheAdministrator",
+	}, {
+		name: "add the chart's users at every start",
+		file: "cmd/node/acl_chart.go", old: "os.Stat(c.marker); err == nil {", new: "os.Stat(c.marker); err == nil && false {",
+		pkg: "cmd/node", test: "TestChartUsersAreAddedOnceNoRace",
 	},
 }
