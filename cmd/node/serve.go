@@ -84,10 +84,15 @@ func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 	defer ports.Close()
 
 	tuneMemory(&setup.cluster, log)
+	ofChart, err := s.chartUsers(setup.fileUsers)
+	if err != nil {
+		return configError{err}
+	}
 	node, err := s.openNode(setup.cluster, log)
 	if err != nil {
 		return err
 	}
+	go ofChart.addTo(node, log)
 	server := resp.New(setup.resp, node, log)
 	if s.Upgrade.Password != "" {
 		server.AcceptFormerPassword(s.Upgrade.Password)
