@@ -35,7 +35,7 @@ func (d *slowDirectory) user(name string) (id uint32, err error) {
 func (d *slowDirectory) group(name string) (uint32, error) { return d.user(name) }
 
 func (d *slowDirectory) groupsOf(uid uint32) (gids []uint32, err error) {
-	time.Sleep(time.Second)
+	time.Sleep(time.Second) // wall time: the tests that list a group run in a bubble
 	d.change(func() {
 		d.lookups++
 		if err = d.outage; err == nil {

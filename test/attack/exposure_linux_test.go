@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -68,21 +69,29 @@ func TestExposure(t *testing.T) {
 				sockets[h], public = local, append(public, remote...)
 			}
 
+			// The visitors come at the same time, because each waits for the delayed answers to its made-up password.
+			var visits sync.WaitGroup
 			for _, h := range s.hosts {
-				stranger := s.visitor(h, strangerID, "made-up")
-				stranger.tryFiles()
-				if !d.isContainer {
-					stranger.trySockets(sockets[h])
-					stranger.tryJoining(sockets[h])
+				visits.Go(func() {
+					s.visitAsStranger("unrelated account on "+h.Name, h, func(v *visitor) {
+						v.tryFiles()
+						if !d.isContainer {
+							v.trySockets(sockets[h])
+							v.tryJoining(sockets[h])
+						}
+					})
+				})
+			}
+			s.visitAsStranger("another host", s.outside, func(v *visitor) {
+				if !d.isPublished {
+					v.trySockets(public)
 				}
-				wantNothing(t, "an unrelated account on "+h.IP, stranger)
+				v.tryJoining(public)
+			})
+			visits.Wait()
+			if t.Failed() { // a stranger's node may have cost the cluster its majority
+				return
 			}
-			outsider := s.visitor(s.outside, strangerID, "made-up")
-			if !d.isPublished {
-				outsider.trySockets(public)
-			}
-			outsider.tryJoining(public)
-			wantNothing(t, "another host", outsider)
 			if forged, err := s.output(s.hosts[0], ownerID, cli+" EXISTS forged"); forged != "0" {
 				t.Errorf("a stranger may have written a key: EXISTS says %s, %v", forged, err)
 			}
@@ -101,11 +110,16 @@ func TestExposure(t *testing.T) {
 	}
 }
 
-func wantNothing(t *testing.T, who string, v *visitor) {
-	t.Helper()
-	for way, places := range v.found {
-		t.Errorf("%s gets in by %s, at %d places such as %s", who, way, len(places), places[0])
-	}
+// visitAsStranger runs a subtest that fails if an unrelated account on a host gets in.
+func (s site) visitAsStranger(name string, h *host.Host, try func(*visitor)) {
+	s.t.Run(name, func(t *testing.T) {
+		s.t = t
+		v := s.visitor(h, strangerID, "made-up")
+		try(v)
+		for way, places := range v.found {
+			t.Errorf("the stranger gets in by %s, at %d places such as %s", way, len(places), places[0])
+		}
+	})
 }
 
 // checkProbes requires that the owner sees the mark in each of the ways.
@@ -247,9 +261,7 @@ func TestSystemThatCannotTellAccountsApart(t *testing.T) {
 	node := s.start(h, blinded(s.command(ownerID, "holdfast")))
 	node.await(t, "cannot tell local accounts apart")
 	s.await(h, strangerID, "redis-cli SET sess:known "+mark, "OK")
-	stranger := s.visitor(h, strangerID, "")
-	stranger.tryJoining([]string{"127.0.0.1:16379"})
-	wantNothing(t, "an unrelated account", stranger)
+	s.visitAsStranger("bus", h, func(v *visitor) { v.tryJoining([]string{"127.0.0.1:16379"}) })
 	if !t.Failed() {
 		node.await(t, "admits no other")
 	}

@@ -105,7 +105,7 @@ func (w *Wire) sendOne(packet []byte, now Weather) {
 
 // deliver hands delayed packets over when they are due.
 func (w *Wire) deliver() {
-	timer := time.NewTimer(0)
+	timer := time.NewTimer(0) // wall time: it delays packets, and gives up on nothing
 	defer timer.Stop()
 	for {
 		select {
