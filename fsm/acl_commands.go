@@ -10,7 +10,7 @@ import (
 // validated the rules and hashed the passwords. The ACL command that clients call is in package resp.
 var aclCommands = []Command{
 	{Name: "ACL", Arity: -2, Flags: Write | Internal | Admin, Group: "server", Since: "6.0.0",
-		Summary: "Changes users.", Syntax: "SETUSER username [rule ...] | DELUSER username [username ...] | LOAD line [line ...]",
+		Summary: "Changes users.", Syntax: "SETUSER username [rule ...] | DELUSER username [username ...] | LOAD line [line ...] | REPLACE old line",
 		Cost: "O(N)", Run: aclCommand, OptionsVersion: aclRulesVersion},
 }
 
@@ -19,6 +19,8 @@ func aclRulesVersion(args [][]byte) Version {
 	var rules [][]byte
 	switch {
 	case len(args) < 3:
+	case is(args[1], "REPLACE"):
+		return VersionPasswords
 	case is(args[1], "SETUSER") && len(args) > 3:
 		rules = args[3:]
 	case is(args[1], "LOAD"):
@@ -52,7 +54,7 @@ func aclCommand(tx *Tx, args [][]byte) (Reply, error) {
 		if err != nil {
 			return nil, ErrRule(bad, err)
 		}
-		tx.m.users.set(&tx.m.rollback, users.with(changed))
+		tx.setUsers(users.with(changed))
 		return OK, nil
 	case is(args[1], "DELUSER"):
 		deleted := 0
@@ -62,15 +64,38 @@ func aclCommand(tx *Tx, args [][]byte) (Reply, error) {
 				deleted++
 			}
 		}
-		tx.m.users.set(&tx.m.rollback, users)
+		tx.setUsers(users)
 		return Int(int64(deleted)), nil
 	case is(args[1], "LOAD"):
 		loaded, err := parseUsers(words, dialect)
 		if err != nil {
 			return nil, NewError("ERR", err.Error())
 		}
-		tx.m.users.set(&tx.m.rollback, loaded)
+		if kept := users.Get("default"); kept != nil && loaded.Get("default") == nil && tx.since(VersionPasswords) {
+			loaded = loaded.with(kept)
+		}
+		tx.setUsers(loaded)
 		return OK, nil
+	case is(args[1], "REPLACE") && len(words) == 2 && tx.since(VersionPasswords):
+		return replaceUser(tx, words[0], words[1])
 	}
 	return nil, ErrSyntax
+}
+
+// replaceUser is a compare-and-set of the user that line describes. It replies with a null, and stores nothing, unless
+// the user's present line is old. An empty old matches a user that does not exist.
+func replaceUser(tx *Tx, old, line string) (Reply, error) {
+	user, err := ParseUser(line)
+	if err != nil {
+		return nil, NewError("ERR", err.Error())
+	}
+	users, present := tx.m.users.Load(), ""
+	if stored := users.Get(user.Name); stored != nil {
+		present = stored.String()
+	}
+	if present != old {
+		return Nil, nil
+	}
+	tx.setUsers(users.with(user))
+	return OK, nil
 }

@@ -32,10 +32,6 @@ func LoadBase(r io.Reader) (m *Machine, isBase bool, err error) {
 	return m, isBase, err
 }
 
-// ReplaceUsers replaces the ACL users of a state from which a new cluster is about to be bootstrapped. The users of a
-// running cluster change only through its log.
-func (m *Machine) ReplaceUsers(users *Users) { m.users.set(nil, users) }
-
 // Detach prepares the state for bootstrapping a new cluster, by dropping everything that a full backup omits. It
 // first finishes the large revokes, so that the cluster has their whole effect. A non-empty note becomes the value of
 // RestoreNoteSetting, and adds the restore to the history of sessions.

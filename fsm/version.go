@@ -24,10 +24,11 @@ const (
 	Version6
 	Version7 // large fleets of agents; large revokes in steps; the policy ANONYMOUS; ACL rules for databases
 	Version8 // ANONYMOUS unread; the protection of young sessions from eviction; the history of endings
+	Version9 // a record of removed passwords
 
 	// LatestVersion is the highest cluster version that this release can run. A version never changes once it is
 	// released: see docs/internals/formats.md#adding-a-version.
-	LatestVersion = Version8
+	LatestVersion = Version9
 )
 
 // ErrUnsupported is wrapped by errors about an entry or a snapshot that a later release has written. A node must stop

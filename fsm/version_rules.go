@@ -145,4 +145,8 @@ const (
 	VersionClients = Version8 // the log and the agents' messages encode Request.Client
 
 	VersionRollbackWindow = Version8 // nodes announce a rollback window, and a leader confirms holds and finishes upgrades
+
+	// From VersionPasswords on, the state records RemovedPasswords, ACL LOAD keeps the user "default" unless it names that
+	// user, and the internal ACL has the option REPLACE.
+	VersionPasswords = Version9
 )

@@ -332,6 +332,19 @@ func casesOfVersion8() []ruleCase {
 	}
 }
 
+func casesOfVersion9() []ruleCase {
+	removes := func(m *versioned) string {
+		m.do("ACL|SETUSER|ann|nopass;ACL|DELUSER|ann")
+		return fmt.Sprint(m.RemovedPasswords().Has(PasswordID("ann", NoPassword)))
+	}
+	return []ruleCase{
+		{"VersionPasswords", removes, "false", "true"},
+		{"VersionPasswords", replyTo("ACL|SETUSER|default|on;ACL|LOAD|user ann;ACL|DELUSER|default"), ":0", ":1"},
+		{"VersionPasswords", replyTo("ACL|REPLACE||user ann"), "-ERR syntax", "+OK"},
+		{"VersionPasswords", admits(requestOf("ACL|REPLACE||user ann")), "false", "true"},
+	}
+}
+
 // rulesOfNodes decide only what a node proposes or sends, so no Machine can show them. Their tests are in and below package cluster.
 var rulesOfNodes = []string{
 	"VersionMaxMemory",      // TestNoMemoryLimitAtVersion1
@@ -348,7 +361,7 @@ var rulesOfNodes = []string{
 func ruleCases() map[Version][]ruleCase {
 	return map[Version][]ruleCase{
 		Version2: casesOfVersion2(), Version3: casesOfVersion3(), Version4: casesOfVersion4(), Version5: casesOfVersion5(), Version6: casesOfVersion6(),
-		Version7: append(casesOfVersion7(), fleetCases()...), Version8: casesOfVersion8(),
+		Version7: append(casesOfVersion7(), fleetCases()...), Version8: casesOfVersion8(), Version9: casesOfVersion9(),
 	}
 }
 

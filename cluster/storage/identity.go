@@ -10,7 +10,7 @@ import (
 )
 
 // LatestVersion is the highest cluster version whose data this release can read.
-const LatestVersion = 8
+const LatestVersion = 9
 
 // Identity says which node a data directory belongs to. It is written at the node's first start, at
 // its admission to a cluster, when the cluster version rises, and by Recovery.

@@ -39,6 +39,7 @@ var fixtures = []fixture{
 	{"format6", 6, harness.Format6Release, "wal"},
 	{"format7", 7, harness.Format7Release, "wal"},
 	{"format8", 8, harness.Format8Release, "wal"},
+	{"format9", 9, "", "wal"},
 }
 
 func (f fixture) path(suffix string) string {
