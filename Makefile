@@ -61,7 +61,7 @@ test-kubernetes:
 	$(MAKE) test-long PART=kubernetes
 
 upgrade: program # every stored format, the rollback window, and a rolling upgrade from the last release unless the git history lacks that
-	HOLDFAST_BIN="$(CURDIR)/bin/holdfast" $(go) test -vet off -count 1 -timeout 30m -tags long -v -run '^Test(DataFormats|VersionRisesAfterADay|RollingUpgrade)$$' ./test/e2e
+	HOLDFAST_BIN="$(CURDIR)/bin/holdfast" $(go) test -vet off -count 1 -timeout 30m -tags long -v -run '^Test(DataFormats|VersionRisesAfterADay|RollingUpgrade|PasswordsThroughUpgrade)$$' ./test/e2e
 
 race: deps # the unit tests of the packages with concurrency of their own, under the race detector
 	@$(tools) scripts/test race '$(PKG)' '$(RUN)'

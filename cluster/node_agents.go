@@ -35,35 +35,27 @@ func (n *Node) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit in
 	return n.agents.WriteForAgent(ctx, group, limit)
 }
 
-// RenewAgent extends the named agent's registration, and its ticket for an ACL user, without a log entry. It returns
+// RenewAgent extends the named agent's registration, and the named ticket of an ACL user, without a log entry. It returns
 // their numbers, with 0 for one that it has not extended. See [agents.Service.RenewAgent].
-func (n *Node) RenewAgent(name, user string) (incarnation, ticket uint64, err error) {
-	return n.agents.RenewAgent(name, user)
+func (n *Node) RenewAgent(name, ticketName, user string) (incarnation, ticket uint64, err error) {
+	return n.agents.RenewAgent(name, ticketName, user)
 }
 
-// RenewTicket extends the ticket with which the named agent may reconnect as an ACL user after a change of password. If
-// issue is set, it creates a missing ticket. It returns the ticket's number, or 0 if the agent has none. See
-// [agents.Service.RenewTicket].
-func (n *Node) RenewTicket(ctx context.Context, name, user string, issue bool) (ticket uint64, err error) {
-	return n.agents.RenewTicket(ctx, name, user, issue)
+// RenewTicket issues or extends the named ticket, with which an agent may reconnect as an ACL user. It returns the
+// ticket's number, or 0 if there is no room for it. See [agents.Service.RenewTicket].
+func (n *Node) RenewTicket(ctx context.Context, name, user string) (ticket uint64, err error) {
+	return n.agents.RenewTicket(ctx, name, user)
 }
 
-// HasTicket reports whether, in this node's copy of the state, ticket is the named agent's valid reconnection ticket
-// for the given ACL user.
+// HasTicket reports whether, in this node's copy of the state, the named ticket of an ACL user has the given number.
 func (n *Node) HasTicket(name, user string, ticket uint64) bool {
 	return n.agents.HasTicket(name, user, ticket)
 }
 
-// RevokeTickets revokes the named agent's reconnection ticket for an ACL user, or that user's tickets of all agents if
-// name is "". See [agents.Service.RevokeTickets].
+// RevokeTickets revokes the named ticket of an ACL user, or all of that user's tickets if name is "". See
+// [agents.Service.RevokeTickets].
 func (n *Node) RevokeTickets(ctx context.Context, name, user string) error {
 	return n.agents.RevokeTickets(ctx, name, user)
-}
-
-// RevokeAppliedTickets is like RevokeTickets, but revokes only the tickets that this node has already applied. See
-// [agents.Service.RevokeAppliedTickets].
-func (n *Node) RevokeAppliedTickets(ctx context.Context, name, user string) error {
-	return n.agents.RevokeAppliedTickets(ctx, name, user)
 }
 
 // AnswersFor subscribes onReply to the replies for the blocked clients of the agent with this incarnation, until stop

@@ -30,7 +30,7 @@ func (a *fleetAgent) start(ctx context.Context, n *Node) (err error) {
 	if a.incarnation, err = n.RegisterAgent(ctx, a.name, "app"); err != nil {
 		return err
 	}
-	if a.ticket, err = n.RenewTicket(ctx, a.name, "app", true); err == nil && a.ticket == 0 {
+	if a.ticket, err = n.RenewTicket(ctx, a.name, "app"); err == nil && a.ticket == 0 {
 		err = fmt.Errorf("%s gets no ticket", a.name)
 	}
 	return err
@@ -45,9 +45,9 @@ func (a *fleetAgent) write(ctx context.Context, n *Node, line string) error {
 
 // renew returns ErrForgotten if the registration or the ticket is gone.
 func (a *fleetAgent) renew(ctx context.Context, n *Node) error {
-	incarnation, ticket, err := n.RenewAgent(a.name, "app")
+	incarnation, ticket, err := n.RenewAgent(a.name, a.name, "app")
 	if err == nil && ticket != a.ticket {
-		ticket, err = n.RenewTicket(ctx, a.name, "app", false)
+		ticket, err = n.RenewTicket(ctx, a.name, "app")
 	}
 	switch {
 	case err != nil:

@@ -11,7 +11,7 @@ import (
 // issueTicket returns a new ticket of the agent "a" for the ACL user "app".
 func (c *testCluster) issueTicket(i int) uint64 {
 	c.t.Helper()
-	ticket, err := c.nodes[i].RenewTicket(c.t.Context(), "a", "app", true)
+	ticket, err := c.nodes[i].RenewTicket(c.t.Context(), "a", "app")
 	if ticket == 0 || err != nil {
 		c.t.Fatalf("got ticket %d, %v", ticket, err)
 	}
@@ -41,21 +41,6 @@ func testRevokeAtLaggingFollower(t *testing.T) {
 	ticket := c.issueTicket(c.leader())
 	time.AfterFunc(time.Second, release)
 	c.revokeTicket(follower, ticket)
-}
-
-func TestLaggingFollowerSparesLaterTickets(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3, undisturbed)
-		follower := (c.leader() + 1) % 3
-		release := c.stall(follower)
-		ticket := c.issueTicket(c.leader())
-		time.AfterFunc(time.Second, release)
-		err := c.nodes[follower].RevokeAppliedTickets(t.Context(), "", "app")
-		c.caughtUp()
-		if err != nil || !c.nodes[follower].HasTicket("a", "app", ticket) {
-			t.Errorf("the ticket is gone, or the revoke has failed: %v", err)
-		}
-	})
 }
 
 // A follower that never catches up cannot know the tickets, and says so.

@@ -1,9 +1,9 @@
 package resp
 
 import (
+	"context"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,9 +20,10 @@ type accounts struct {
 	store Store
 	role  guestRole
 
+	awaitOwnPassword func(context.Context) error // see Server.awaitOwnPassword
+
 	defaultUser   *fsm.User                 // the user "default" that Config defines; used until the cluster stores one
 	enforcedUsers atomic.Pointer[fsm.Users] // the users that enforceACL last checked the connections against
-	ticketHolders sync.Map                  // set of the names of users whose agents may hold login tickets: see revokeDeleted
 	loginThrottle loginthrottle.Throttle
 	aclLog        aclLog
 
@@ -132,9 +133,6 @@ func (s *Server) enforceACL() {
 	if before == users {
 		return
 	}
-	s.accounts.noteUsers(users)
-	// Revoke the login tickets of deleted users, in case the node that deleted a user died before doing so.
-	go s.revokeDeleted(s.background)
 	for _, c := range s.clients.all() {
 		user := s.accounts.user(c.profile.currentInfo().user)
 		mayStay := user != nil

@@ -196,7 +196,6 @@ func aclDelUser(s *Server, args [][]byte) ([]commandLine, error) {
 			return nil, fsm.NewError("ERR", "The 'default' user cannot be removed")
 		}
 	}
-	s.accounts.noteUsers(s.store.Users())
 	return []commandLine{append([][]byte{[]byte("ACL"), []byte("DELUSER")}, args[2:]...)}, nil
 }
 

@@ -49,6 +49,9 @@ func (a *accounts) fetchUsers() <-chan singleflight.Result {
 		ctx, cancel := context.WithTimeout(a.env.background, a.learnTimeout())
 		defer cancel()
 		caughtUp, err := a.store.LearnUsers(ctx)
+		if err == nil && !a.known.Load() {
+			err = a.awaitOwnPassword(ctx)
+		}
 		if err == nil {
 			a.current.Store(caughtUp)
 			a.known.Store(true)
@@ -101,7 +104,7 @@ func (a *accounts) mayReadStale() bool { return a.leaderless.Load() != 0 && a.kn
 // confirmLogin rechecks a provisional login at a node. If the login has become invalid, the connection returns to its
 // state before AUTH. stale means that the next command is a read under READONLY.
 func (c *conn) confirmLogin(stale bool) error {
-	valid, err := c.login.recheck(c.server.node, stale)
+	valid, err := c.login.recheck(stale)
 	if err != nil && stale && !c.server.accounts.known.Load() {
 		return errLoading
 	}

@@ -34,7 +34,7 @@ func aclSave(c *conn, _ [][]byte) (fsm.Reply, error) {
 }
 
 // aclLoad translates ACL LOAD into a request for the log, which replaces the users of the whole cluster by those in
-// this node's ACL file.
+// this node's ACL file. The user "default" stays unless the file names it.
 func aclLoad(s *Server, _ [][]byte) ([]commandLine, error) {
 	path := s.cfg.ACLFile
 	if path == "" {
@@ -47,8 +47,27 @@ func aclLoad(s *Server, _ [][]byte) ([]commandLine, error) {
 	if err != nil {
 		return nil, fsm.NewError("ERR", err.Error()+". WARNING: ACL errors detected, no change to the previously active ACL rules was performed")
 	}
-	s.accounts.noteUsers(s.store.Users())
-	return []commandLine{users.LoadCommand()}, nil
+	present, inFile := s.store.Users().Get("default"), users.Get("default")
+	if s.undoesRequirePass(inFile) {
+		return nil, errUndoesRequirePass
+	}
+	line := users.LoadCommand()
+	if present != nil && inFile == nil && s.store.Status().Version < fsm.VersionPasswords { // the keyspace would delete the user
+		line = append(line, []byte(present.String()))
+	}
+	return []commandLine{line}, nil
+}
+
+var errUndoesRequirePass = fsm.NewError("ERR", "the ACL file would replace requirepass by nopass or by a removed password: "+
+	"correct or delete its line for the user default. No user was changed")
+
+// undoesRequirePass reports whether the user "default" of an ACL file, which may be nil, would replace this node's
+// requirepass by no password, or by one that has been removed. Sample files and those of an earlier ACL SAVE have such lines.
+func (s *Server) undoesRequirePass(inFile *fsm.User) bool {
+	if !s.hasOwnPassword() || inFile == nil || !inFile.Enabled {
+		return false
+	}
+	return inFile.NoPass || slices.ContainsFunc(inFile.PasswordIDs(), s.removedPasswords().Has)
 }
 
 // ReadACLFile reads users in the format of Redis's aclfile. An error names the line but does not quote it, since any wrong word may
@@ -134,7 +153,7 @@ func parseACLLine(line plain.Line, commands fsm.CommandNames) (*fsm.User, error)
 	return user, nil
 }
 
-// SameUsers reports whether two sets of users mean the same at this node, which supplies the user "default" where it is missing.
+// SameUsers reports whether two sets of users mean the same at this node, where a missing user "default" stands for the one in force.
 func (s *Server) SameUsers(a, b *fsm.Users) bool {
 	differs := func(u *fsm.User) bool { return s.userDiffers(a, b, u.Name) }
 	return !slices.ContainsFunc(a.All(), differs) && !slices.ContainsFunc(b.All(), differs)
@@ -146,10 +165,10 @@ func (s *Server) userDiffers(a, b *fsm.Users, name string) bool {
 	return inA == nil || inB == nil || inA.String() != inB.String()
 }
 
-// userIn returns the named user of a set, or nil. A set without the user "default" gets this node's.
+// userIn returns the named user of a set, or nil. A set without the user "default" gets the one in force.
 func (s *Server) userIn(users *fsm.Users, name string) *fsm.User {
 	if user := users.Get(name); user != nil || name != "default" {
 		return user
 	}
-	return s.accounts.defaultUser
+	return s.accounts.user(name)
 }

@@ -60,10 +60,10 @@ func TestACLFileFaults(t *testing.T) {
 }
 
 func TestSameUsers(t *testing.T) {
-	s := &Server{accounts: accounts{defaultUser: fsm.DefaultUser(fsm.PasswordHash("a"))}}
-	open := &Server{accounts: accounts{defaultUser: fsm.DefaultUser("")}}
+	s := &Server{accounts: accounts{store: newMemoryStore(), defaultUser: fsm.DefaultUser(fsm.PasswordHash("a"))}}
+	open := &Server{accounts: accounts{store: newMemoryStore(), defaultUser: fsm.DefaultUser("")}}
 	saved, _ := fsm.ParseUsers([]string{s.accounts.defaultUser.String()})
 	if none := new(fsm.Users); !s.SameUsers(saved, none) || open.SameUsers(saved, none) {
-		t.Error("a saved default user must equal that of requirepass, and no other")
+		t.Error("a saved default user must equal the one in force, and no other")
 	}
 }

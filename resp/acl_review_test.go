@@ -31,7 +31,7 @@ func reviewingServer(t *testing.T, lines string) (*Server, func(string)) {
 		t.Fatal(err)
 	}
 	s := &Server{cfg: Config{ACLFile: file}, table: newTable(), store: usersStore{users: users}}
-	s.accounts.defaultUser = fsm.DefaultUser("")
+	s.accounts.store, s.accounts.defaultUser = s.store, fsm.DefaultUser("")
 	return s, write
 }
 
@@ -44,7 +44,7 @@ func TestReviewOfACLFile(t *testing.T) {
 		{"user ada on >other ~* +get\n" + root, `["ada"] [] false`},
 		{ada + root + "user bob\n", `["bob"] [] false`},
 		{root, `[] ["ada"] false`},
-		{ada, `[] ["default"] true`},
+		{ada, `[] [] false`},
 		{ada + "user default on nopass ~* &* +@all\n", `[] [] true`},
 	} {
 		write(c.file)

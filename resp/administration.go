@@ -92,7 +92,7 @@ func (r *nodeRole) settle(c *conn) error {
 	}
 	r.server.loadSettings()
 	r.server.enforceACL()
-	return r.server.revokeDeleted(c.ctx)
+	return nil
 }
 
 // change sends the command to the agent's node under a request id. It does not use Store.Write, which during a

@@ -24,7 +24,7 @@ var agentCommands = []localCommand{{
 		agentGreeting(agentproto.NamePing, "Lets an agent measure its distance from a node.", agentPing),
 		agentCommand(agentproto.NameReady, fsm.Stale, "Tells an agent whether it may move to a node.", agentReady),
 		agentCommand(agentproto.NameProbe, fsm.Stale, "Lets an agent time its way through a node to the leader.", agentProbe),
-		agentCommand(agentproto.NameTicket, 0, "Gives an agent a ticket, which outlives a change of the password.", agentTicket),
+		agentCommand(agentproto.NameTicket, 0, "Gives an agent a ticket, which stands for its password.", agentTicket),
 		agentCommand(agentproto.NameOpen, fsm.Stale, "Tells an agent about its user and the nodes.", agentOpen),
 		agentCommand(agentproto.NameRegister, 0, "Gives an agent the number that the ids of its requests begin with.", agentRegister),
 		agentCommand(agentproto.NameRenew, 0, "Extends an agent's registration and ticket without a log entry.", agentRenew),
@@ -167,7 +167,7 @@ func agentRegister(c *conn, message []byte) ([]byte, error) {
 // renewer is the optional method of a Node that extends an agent's registration and ticket without a log entry. It
 // returns their numbers, with 0 for one that it has not extended.
 type renewer interface {
-	RenewAgent(name, user string) (incarnation, ticket uint64, err error)
+	RenewAgent(name, ticketName, user string) (incarnation, ticket uint64, err error)
 }
 
 func agentRenew(c *conn, message []byte) ([]byte, error) {
@@ -177,7 +177,11 @@ func agentRenew(c *conn, message []byte) ([]byte, error) {
 	}
 	var renewed agentproto.Renewed
 	if node, ok := c.server.node.(renewer); ok {
-		renewed.Incarnation, renewed.Ticket, err = node.RenewAgent(agentName(m.Secret), c.login.user.Name)
+		ticket := ""
+		if c.login.hasValidPassword() {
+			ticket = ticketName(m.Secret, c.login.proof.password)
+		}
+		renewed.Incarnation, renewed.Ticket, err = node.RenewAgent(agentName(m.Secret), ticket, c.login.user.Name)
 	}
 	return renewed.Encode(), err
 }
@@ -189,9 +193,9 @@ func agentEnd(c *conn, message []byte) ([]byte, error) {
 	if err != nil {
 		return nil, errAgentMessage
 	}
-	name := agentName(m.Secret)
+	name, ticket := agentName(m.Secret), ticketName(m.Secret, c.login.proof.password)
 	var removals errgroup.Group
 	removals.Go(func() error { return c.server.node.ForgetAgent(c.ctx, name) })
-	removals.Go(func() error { return c.server.node.RevokeTickets(c.ctx, name, c.login.user.Name) })
+	removals.Go(func() error { return c.server.node.RevokeTickets(c.ctx, ticket, c.login.user.Name) })
 	return nil, removals.Wait()
 }

@@ -2,16 +2,18 @@ package resp
 
 import (
 	"context"
+	"slices"
 
 	"holdfast/fsm"
 	"holdfast/internal/agentproto"
 )
 
-// ticket replaces a password on an agent's new connections, so that its clients survive a password rotation: see
-// AgentStore.RenewTicket.
-type ticket struct {
-	name   string // the agent's name: see agentName
-	number uint64 // the ticket's number; 0 if the connection has not logged in with a ticket
+// A ticket lets an agent log further connections in without the delay that the login throttle may impose on its host. It
+// stands for the one password with which it was issued, so it is neither accepted nor renewed once that is removed.
+
+// ticketName returns the name under which the cluster stores an agent's ticket for the password with the given hash.
+func ticketName(secret []byte, hash string) string {
+	return agentName(slices.Concat(secret, []byte(hash)))
 }
 
 var (
@@ -19,9 +21,8 @@ var (
 	errLaterTicket = fsm.NewError("CLUSTERDOWN", "this node has not caught up with a leader; the command did not run")
 )
 
-// agentTicket answers AGENT TICKET: it issues or renews the ticket of the connection's user, and returns the ticket's
-// number, or 0. A new ticket requires a password that is still valid, so an agent whose ticket and password were both
-// revoked cannot get back in.
+// agentTicket answers AGENT TICKET: it issues or renews the ticket for the connection's password, and returns the
+// ticket's number, or 0 if that password is not valid any more.
 func agentTicket(c *conn, message []byte) ([]byte, error) {
 	m, err := agentproto.DecodeIdentity(message)
 	if err != nil || len(m.Secret) < agentproto.MinSecretBytes {
@@ -34,10 +35,16 @@ func agentTicket(c *conn, message []byte) ([]byte, error) {
 	if _, err := c.login.store.LearnUsers(ctx); err != nil {
 		return nil, err
 	}
-	exists := c.login.refresh()
-	valid := exists && c.login.user.Enabled && !c.login.user.NoPass && hasPasswordHash(c.login.user, c.login.proof.password)
-	number, err := c.server.node.RenewTicket(c.ctx, agentName(m.Secret), c.login.user.Name, valid)
+	if !c.login.hasValidPassword() {
+		return agentproto.Number(0).Encode(), nil
+	}
+	number, err := c.server.node.RenewTicket(c.ctx, ticketName(m.Secret, c.login.proof.password), c.login.user.Name)
 	return agentproto.Number(number).Encode(), err
+}
+
+// hasValidPassword reports whether the password with which the connection has logged in would log it in again.
+func (l *login) hasValidPassword() bool {
+	return l.refresh() && l.user.Enabled && hasPasswordHash(l.user, l.proof.password)
 }
 
 // agentResume answers AGENT RESUME, which logs the connection in with a ticket.
@@ -46,33 +53,41 @@ func agentResume(c *conn, message []byte) ([]byte, error) {
 	if err != nil {
 		return nil, errAgentMessage
 	}
-	return nil, c.login.byTicket(c.server.node, m.User, ticket{agentName(m.Secret), m.Ticket})
+	return nil, c.login.byTicket(c.server.node, m)
 }
 
-// admits reports whether the ticket is valid for a user that exists and is enabled. user may be nil.
-func (t ticket) admits(user *fsm.User, tickets AgentStore) bool {
-	return t.number != 0 && user != nil && user.Enabled && tickets.HasTicket(t.name, user.Name, t.number)
-}
-
-// noteUsers remembers the names of the users, so that revokeDeleted notices when one is deleted.
-func (a *accounts) noteUsers(users *fsm.Users) {
-	for _, user := range users.All() {
-		a.ticketHolders.Store(user.Name, nil)
+// byTicket authenticates an agent's connection at a node, as if it had sent the password for which its ticket stands.
+func (l *login) byTicket(tickets AgentStore, m agentproto.Resume) error {
+	// load this "users are up to date" flag before the user, so that the user cannot be older than the flag claims
+	current := l.accounts.current.Load()
+	user := l.accounts.user(m.User)
+	hash, valid := passwordOfTicket(user, tickets, m)
+	switch {
+	case valid:
+	case current:
+		return errNoTicket
+	default:
+		return errLaterTicket
 	}
-}
-
-// revokeDeleted revokes the tickets of deleted users, so that they are not valid for a new user of the same name.
-func (s *Server) revokeDeleted(ctx context.Context) error {
-	for key := range s.accounts.ticketHolders.Range {
-		name := key.(string)
-		if s.store.Users().Get(name) != nil {
-			continue
-		}
-		if err := s.role.RevokeAppliedTickets(ctx, "", name); err != nil {
-			return err
-		}
-		s.accounts.ticketHolders.Delete(name)
+	if err := l.setAuthenticated(true); err != nil {
+		return err
 	}
-	s.accounts.noteUsers(s.store.Users()) // remember the current user names, since a deleted user may have been created again meanwhile
+	l.provisional = !current
+	l.setUser(user)
+	l.setProof(proof{password: hash})
 	return nil
+}
+
+// passwordOfTicket returns the hash of the password for which a ticket stands, if user is enabled and still has that
+// password. user may be nil.
+func passwordOfTicket(user *fsm.User, tickets AgentStore, m agentproto.Resume) (hash string, valid bool) {
+	if user == nil || !user.Enabled {
+		return "", false
+	}
+	for _, hash := range user.Passwords {
+		if tickets.HasTicket(ticketName(m.Secret, hash), user.Name, m.Ticket) {
+			return hash, true
+		}
+	}
+	return "", false
 }

@@ -24,12 +24,7 @@ func (s *thawedStore) LearnUsers(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-func (*thawedStore) RenewTicket(_ context.Context, _, _ string, issue bool) (uint64, error) {
-	if issue {
-		return 1, nil
-	}
-	return 0, nil
-}
+func (*thawedStore) RenewTicket(context.Context, string, string) (uint64, error) { return 1, nil }
 
 func TestLateTicketNeedsPresentPassword(t *testing.T) {
 	store := &thawedStore{memoryStore: newMemoryStore()}

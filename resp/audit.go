@@ -36,6 +36,12 @@ func (c *conn) originFor(reported string) origin {
 	return o
 }
 
+// auditSetting records that this node has committed the value of one of its flags for the whole cluster.
+func (s *Server) auditSetting(parameter string) {
+	details := []slog.Attr{slog.String("parameter", parameter)}
+	s.audit.Record(audit.Event{Source: audit.NodeStart, Action: "config|set", User: audit.Unknown, Client: s.placement.self, Outcome: audit.OK, Details: details})
+}
+
 // plainAddress makes the address that an agent has reported harmless to a log.
 func plainAddress(address string) string {
 	const maxBytes = 128

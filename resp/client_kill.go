@@ -28,7 +28,7 @@ func clientKill(c *conn, args [][]byte) (fsm.Reply, error) {
 	if !filter.isWholeUser() {
 		return fsm.Int(int64(killed)), nil
 	}
-	// Kill again after the revocation, because some agents may have reconnected with their tickets meanwhile.
+	// Kill again after the revocation, because a login may have been in the middle of its check.
 	c.server.noteEndedLogins()
 	if err := c.server.role.revokeLogins(c.ctx, filter.user); err != nil {
 		return nil, errUnfinished

@@ -14,9 +14,12 @@ import (
 // Config configures a Server, mainly the limits for its clients. Some fields name a Redis parameter in parentheses.
 // CONFIG GET shows such a field, and a value from CONFIG SET takes precedence over it.
 type Config struct {
-	// RequirePass is the password of the user "default" (requirepass). At most 512 bytes.
-	// Default "": no password is needed.
+	// RequirePass is the password that the node gives to the cluster's user "default" (requirepass): see givenValues. At
+	// most 512 bytes. Default "": the node changes nothing, and a new cluster needs no password.
 	RequirePass string
+
+	// Given has the names of the flags that the operator has set for a node, such as "max-clients". Default none.
+	Given []string
 
 	// ProtectedMode refuses clients from other machines while the user "default" needs no password
 	// (protected-mode). Default true.

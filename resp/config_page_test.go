@@ -14,7 +14,10 @@ func TestParametersPage(t *testing.T) {
 	const (
 		supported = "### Supported parameters\n\nThese work as in Redis, except that `CONFIG GET maxmemory` shows only what `CONFIG SET` has set, and\n" +
 			"otherwise 0. `INFO memory` shows the [limit in force](../operate/sizing.md#how-the-cluster-sets-maxmemory), which also\n" +
-			"follows `--maxmemory` and the nodes' memory.\n"
+			"follows `--maxmemory` and the nodes' memory. `CONFIG GET requirepass` shows the password's hash.\n\n" +
+			"A value from `CONFIG SET` overrides a node's flag for the same limit, such as `--max-clients`, and the status then warns of that flag. If you change the\n" +
+			"flag, its node commits the new value for the whole cluster at its next start, as it does for [`requirepass`](../operate/security.md#the-setting-requirepass). Only\n" +
+			"`--maxmemory` waits for `CONFIG SET maxmemory 0`, because it could exceed the memory of the other nodes.\n"
 		ignored  = "### Ignored parameters\n\nThe value is stored and shown, but has no effect.\n"
 		constant = "### Fixed parameters\n\nAny value but the current one is refused.\n"
 		refused  = "### Immutable parameters\n\nRedis refuses to change these too.\n"

@@ -296,14 +296,9 @@ var mostAllowed = map[string]int64{"acllog-max-len": 1 << 16, "maxclients": 1e6,
 // maxParameterBytes limits the length of a parameter's value, because every node keeps the values in memory.
 const maxParameterBytes = 1024
 
-// requirePass returns the password of the default user. A password from CONFIG SET is stored
-// only as a hash, so the hash is returned.
+// requirePass returns the hash of the default user's first password, or "" if it has none.
 func (s *Server) requirePass() string {
-	user := s.store.Users().Get("default")
-	switch {
-	case user == nil:
-		return s.cfg.RequirePass
-	case len(user.Passwords) > 0:
+	if user := s.accounts.user("default"); len(user.Passwords) > 0 {
 		return "#" + user.Passwords[0]
 	}
 	return ""

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/ctxtime"
 )
 
 // Config.SentinelNames and Config.Databases are the start parameters: cluster-wide settings that a node stores when it
@@ -19,50 +20,78 @@ import (
 // read. Below cluster version 4 the log has no compare-and-set, so a node can overwrite another's names until that node
 // starts again. IgnoredSettings reports the missing names meanwhile.
 
-// startParameters tracks a node's progress in storing Config.SentinelNames and Config.Databases in the cluster.
-type startParameters struct {
+// startProgress tracks a node's progress in storing some of its settings in the cluster.
+type startProgress struct {
 	stored atomic.Bool
-	err    atomic.Pointer[error] // why the attempts to store the parameters keep failing, or nil
+	err    atomic.Pointer[error] // why the attempts to store the settings keep failing, or nil
 	known  chan struct{}         // closed once the outcome is known: either the field stored or the field err has been set
 }
 
-// startRetry is the pause between two attempts to store Config.SentinelNames and Config.Databases in the cluster.
+// startRetry is the pause between two attempts to store a node's settings in the cluster.
 const startRetry = 100 * time.Millisecond
 
-// startWarnAfter is how many attempts to store Config.SentinelNames and Config.Databases in the cluster may fail before
-// the node warns. A new cluster needs a moment to agree on its version.
+// startWarnAfter is how many attempts to store a node's settings in the cluster may fail before the node warns. A new
+// cluster needs a moment to agree on its version.
 const startWarnAfter = 5
 
-// storeStartParameters runs until the cluster has the parameters that this node was started with, or the server stops.
-func (s *Server) storeStartParameters() {
-	known := sync.OnceFunc(func() { close(s.start.known) })
+// pursue calls attempt, whenever the node is ready, until that is done or the server stops. what names the settings for
+// the log.
+func (s *Server) pursue(p *startProgress, what string, attempt func() (done bool, err error)) {
+	known := sync.OnceFunc(func() { close(p.known) })
 	defer known()
-	defer s.start.stored.Store(true)
-	defer s.start.err.Store(nil)
-	if s.cfg.SentinelNames == "" && s.cfg.Databases <= fsm.Databases {
-		return
-	}
 	for failures := 0; ; {
-		done, err := s.raiseParameter()
+		var err error
+		done := false
+		if s.node.Ready() == nil {
+			done, err = attempt()
+		}
 		if done {
+			p.err.Store(nil)
+			p.stored.Store(true)
 			return
 		}
 		if err != nil {
 			failures++
 			if failures >= startWarnAfter {
-				s.start.err.Store(&err)
+				p.err.Store(&err)
 				known()
 			}
 			if failures == startWarnAfter {
-				s.log.Warn("sentinel-names or databases is not in effect yet; retrying", "error", err)
+				s.log.Warn("settings are not stored in the cluster yet; retrying", "settings", what, "error", err)
 			}
 		}
-		select {
-		case <-s.draining.Done():
+		if !ctxtime.Sleep(s.draining, startRetry) {
 			return
-		case <-time.After(startRetry):
 		}
 	}
+}
+
+// commitOwn replicates a command of the server itself. It returns false without an error for a compare-and-set that
+// has stored nothing.
+func (s *Server) commitOwn(line commandLine) (stored bool, err error) {
+	replies, err := s.store.Write(s.draining, []fsm.Request{requestOf(serverCall(line))}, s.cfg.GroupBytes)
+	if err != nil {
+		return false, err
+	}
+	s.loadSettings()
+	return bytes.Equal(replies[0], fsm.OK), replyError(replies[0])
+}
+
+// lineOf returns the command line that consists of words.
+func lineOf(words ...string) (line commandLine) {
+	for _, word := range words {
+		line = append(line, []byte(word))
+	}
+	return line
+}
+
+// storeStartParameters runs until the cluster has the parameters that this node was started with, or the server stops.
+func (s *Server) storeStartParameters() {
+	if s.cfg.SentinelNames == "" && s.cfg.Databases <= fsm.Databases {
+		close(s.start.known)
+		return
+	}
+	s.pursue(&s.start, "sentinel-names and databases", s.raiseParameter)
 }
 
 // awaitDatabase waits, for a limited time, while this node is still raising the cluster's number of databases to
@@ -81,7 +110,12 @@ func (c *conn) awaitDatabase(db uint8) {
 
 // IgnoredSettings returns a sentence for each parameter that this node was started with and that is not in effect,
 // because the cluster refuses it, or has another value from CONFIG SET or from another node.
-func (s *Server) IgnoredSettings() (ignored []string) {
+func (s *Server) IgnoredSettings() []string {
+	return append(s.ignoredFlags(), s.ignoredStartParameters()...)
+}
+
+// ignoredStartParameters is the part of IgnoredSettings that concerns Config.SentinelNames and Config.Databases.
+func (s *Server) ignoredStartParameters() (ignored []string) {
 	if err := s.start.err.Load(); err != nil {
 		return []string{fmt.Sprintf("--sentinel-names or --databases is not in effect: %v", *err)}
 	}
@@ -108,9 +142,6 @@ func (s *Server) IgnoredSettings() (ignored []string) {
 // raiseParameter stores one start parameter that the cluster lacks. done is true only if none was missing, so the
 // caller checks again after each write, which may have lost a race with another node.
 func (s *Server) raiseParameter() (done bool, err error) {
-	if s.node.Ready() != nil {
-		return false, nil
-	}
 	if err := s.node.Settle(s.background); err != nil {
 		return false, err
 	}
@@ -126,18 +157,11 @@ func (s *Server) raiseParameter() (done bool, err error) {
 		checked := call[len(call)-1]
 		call = [][]byte{[]byte("CONFIG"), []byte("REPLACE"), []byte(name), []byte(old), checked}
 	}
-	replies, err := s.store.Write(s.background, []fsm.Request{requestOf(serverCall(call))}, s.cfg.GroupBytes)
-	if err != nil {
-		return false, err
-	}
-	if replies[0].IsError() {
-		return false, replyError(replies[0])
-	}
-	s.loadSettings()
-	if bytes.Equal(replies[0], fsm.OK) {
+	stored, err := s.commitOwn(call)
+	if stored {
 		s.log.Info("setting stored in the cluster", "name", name, "value", value)
 	}
-	return false, nil
+	return false, err
 }
 
 // missingParameter returns a start parameter whose stored value falls short of this node's Config, with the stored

@@ -140,28 +140,6 @@ func (l *login) byPassword(name, pass string) error {
 	return nil
 }
 
-// byTicket authenticates an agent's connection at a node with a ticket, the token that lets the agent reconnect after
-// its user's password has changed.
-func (l *login) byTicket(tickets AgentStore, name string, t ticket) error {
-	// load this "users are up to date" flag before the user, so that the user cannot be older than the flag claims
-	current := l.accounts.current.Load()
-	user := l.accounts.user(name)
-	switch {
-	case t.admits(user, tickets):
-	case current:
-		return errNoTicket
-	default:
-		return errLaterTicket
-	}
-	if err := l.setAuthenticated(true); err != nil {
-		return err
-	}
-	l.provisional = !current
-	l.setUser(user)
-	l.setProof(proof{ticket: t})
-	return nil
-}
-
 // byUpstream authenticates a client at an agent, after a node has accepted the password. The login takes over the duty
 // to call upstream.Leave.
 func (l *login) byUpstream(upstream Upstream, name string) error {
@@ -181,7 +159,7 @@ func (l *login) byUpstream(upstream Upstream, name string) error {
 // recheck validates, at a node, a login that was accepted against possibly outdated ACL users (see login.provisional).
 // It first brings the users up to date. It skips that update only if the next command is a read under READONLY (the
 // parameter stale) and accounts.mayReadStale allows the outdated users.
-func (l *login) recheck(tickets AgentStore, stale bool) (valid bool, err error) {
+func (l *login) recheck(stale bool) (valid bool, err error) {
 	if !stale || !l.accounts.mayReadStale() {
 		if err := l.accounts.learnUsers(l.sock.ctx); err != nil {
 			return false, err
@@ -189,8 +167,8 @@ func (l *login) recheck(tickets AgentStore, stale bool) (valid bool, err error) 
 		l.provisional = false
 	}
 	user := l.accounts.user(l.user.Name)
-	hasLoggedIn := l.proof.password != "" || l.proof.ticket.number != 0 // otherwise conn.restart decides anew
-	if hasLoggedIn && l.proof.admits(user, tickets) {
+	hasLoggedIn := l.proof.password != "" // otherwise conn.restart decides anew
+	if hasLoggedIn && l.proof.admits(user) {
 		l.setUser(user)
 		return true, nil
 	}

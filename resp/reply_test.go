@@ -24,9 +24,8 @@ func (s *fadingStore) step() error {
 	return nil
 }
 
-func (s *fadingStore) Settle(context.Context) error                               { return s.step() }
-func (s *fadingStore) RevokeAppliedTickets(context.Context, string, string) error { return s.step() }
-func (s *fadingStore) RevokeTickets(context.Context, string, string) error        { return s.step() }
+func (s *fadingStore) Settle(context.Context) error                        { return s.step() }
+func (s *fadingStore) RevokeTickets(context.Context, string, string) error { return s.step() }
 
 func (s *fadingStore) Write(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error) {
 	if err := s.step(); err != nil {
@@ -46,7 +45,7 @@ func TestLeaderLostBetweenSteps(t *testing.T) {
 		{"CONFIG SET timeout 5", 1, "-UNCERTAIN "},
 		{"CONFIG SET timeout 5 requirepass secret", 1, "-UNCERTAIN "},
 		{"ACL SETUSER app off", 1, "-UNCERTAIN "},
-		{"ACL DELUSER app", 2, "-UNCERTAIN "},
+		{"ACL DELUSER app", 1, "-UNCERTAIN "},
 		{"CLIENT KILL USER app", 0, "-UNCERTAIN "},
 	} {
 		store := &fadingStore{memoryStore: newMemoryStore()}

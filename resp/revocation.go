@@ -16,15 +16,15 @@ import (
 
 // revocations carries CLIENT KILL USER from the node that has run it to all other nodes and to the agents.
 //
-// Removing a password closes no connection, so that a rotation is harmless. To revoke it, the operator then runs CLIENT
-// KILL USER, which closes the user's connections at one node. These rules end the password's use everywhere else:
+// As in Redis, removing a password closes no direct client's connection (for agents, see agentLockOut). The operator runs
+// CLIENT KILL USER for that, which closes the user's connections at one node. These rules end the password's use everywhere else:
 //
 //  1. The node adds the user to a replicated revocationList. A message would miss a node that is cut off, and the
 //     operator would have to repeat the command there.
 //  2. A node that sees a new entry closes those connections of the user that could not log in again (see proof.admits).
 //     The others stay, so the command costs clients with a valid password nothing at the other nodes.
 //  3. It keeps closing them for sweepTime, counted from when its users are up to date. Otherwise it would miss a login
-//     that was being checked, or a ticket whose removal it had yet to apply.
+//     that was being checked.
 //  4. A node counts each time that it ends logins, also those of deleted users, and sends the count with each answer to
 //     a health check. When the count changes, an agent checks the logins of its clients, and calls Server.CloseRefused.
 //     Otherwise a client that needs no node, as under MONITOR, would stay.
@@ -89,8 +89,8 @@ func (l revocationList) mayHave(user string) bool {
 	return l.count > uint64(len(l.users)) || slices.Contains(l.users, userDigest(user))
 }
 
-// revokeLogins revokes the tickets with which a user's agents would log in again, and adds the user to the
-// revocationList. It returns when every reachable node has applied both.
+// revokeLogins adds a user to the revocationList. It also revokes the user's tickets, because a node of release 0.6.0
+// accepts them whatever has become of their password. It returns when every reachable node has applied both.
 func (r *nodeRole) revokeLogins(ctx context.Context, user string) error {
 	if err := r.RevokeTickets(ctx, "", user); err != nil || r.Status().Version < fsm.VersionConfigReplace {
 		return err
@@ -138,7 +138,7 @@ func (s *Server) enforceRevocations(now time.Time) {
 		}
 		// A client may have subscribed under the revoked login, and then logged in as another user.
 		user := s.accounts.user(p.user)
-		if !p.admits(user, s.node) && r.swept.mayHave(p.user) || user != nil && !s.hub.enforce(c.socket, user) {
+		if !p.admits(user) && r.swept.mayHave(p.user) || user != nil && !s.hub.enforce(c.socket, user) {
 			s.endLogin(c)
 		}
 	}
@@ -164,17 +164,16 @@ func (s *Server) endedLogins() agentproto.Setting {
 // proof is what a connection has logged in with, at a node. It never changes, so other goroutines may read it.
 type proof struct {
 	user        string
-	password    string // the password's hash; "" for other logins
-	ticket      ticket // zero for other logins
+	password    string // the hash of the password, for which a ticket may have stood; "" for other logins
 	certificate bool   // the client's certificate names the user
 }
 
 // admits reports whether a new connection could log in with the proof. user is the present state of p.user, or nil.
-func (p *proof) admits(user *fsm.User, tickets AgentStore) bool {
+func (p *proof) admits(user *fsm.User) bool {
 	if user == nil || !user.Enabled {
 		return false
 	}
-	return p.certificate || user.NoPass || hasPasswordHash(user, p.password) || p.ticket.admits(user, tickets)
+	return p.certificate || user.NoPass || hasPasswordHash(user, p.password)
 }
 
 // CloseRefused closes, at an agent, the connections that depend on a login that the nodes have stopped accepting. Those

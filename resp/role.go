@@ -32,6 +32,7 @@ type agentRole struct {
 func (r *nodeRole) start() {
 	r.server.wg.Go(r.server.runPlacement)
 	r.server.wg.Go(r.server.storeStartParameters)
+	r.server.wg.Go(r.server.storeGivenValues)
 }
 
 func (r *agentRole) start() { r.server.wg.Go(r.reportClients) }

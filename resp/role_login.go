@@ -48,10 +48,6 @@ type loginRole interface {
 	// revokeLogins ends those logins of an ACL user, at all nodes and agents, whose password has been removed: see
 	// revocations. At an agent it does nothing.
 	revokeLogins(ctx context.Context, user string) error
-
-	// RevokeAppliedTickets revokes the tickets with which agents reconnect as an ACL user: see the method of Node. At an
-	// agent it does nothing, because its clients have no tickets.
-	RevokeAppliedTickets(ctx context.Context, name, user string) error
 }
 
 func (*nodeRole) initialUserName() string { return "default" }
@@ -165,5 +161,3 @@ func (*agentRole) learnRights(c *conn, kind waitKind) bool {
 	c.waits.end(kind)
 	return err == nil
 }
-
-func (*agentRole) RevokeAppliedTickets(context.Context, string, string) error { return nil }

@@ -40,6 +40,7 @@ type Server struct {
 	grants   grant.Cache
 
 	revocations revocations
+	lockOut     agentLockOut
 	clientCAs   atomic.Pointer[clientCAs] // nil before the first call of TrustClients
 
 	hub           *hub
@@ -50,7 +51,8 @@ type Server struct {
 
 	placement  placement
 	askedNames askedNames
-	start      startParameters
+	start      startProgress // of storeStartParameters
+	givenStart startProgress // of storeGivenValues
 	reviewed   reviewCache
 	reports    clientReports            // at a node, the named clients that its agents have reported
 	renamed    chan struct{}            // wakes an agent's reportClients when the named clients change
@@ -137,7 +139,8 @@ func newServer(cfg Config, store Store, table *table, log *slog.Logger) *Server 
 		runID:         randomHex(20),
 		renamed:       make(chan struct{}, 1),
 		started:       time.Now(),
-		start:         startParameters{known: make(chan struct{})},
+		start:         startProgress{known: make(chan struct{})},
+		givenStart:    startProgress{known: make(chan struct{})},
 		shutdownAsked: make(chan struct{}),
 	}
 	s.draining, s.startDraining = context.WithCancel(context.Background())
@@ -158,6 +161,7 @@ func (s *Server) setRole(r role) {
 	if s.cfg.RequirePass != "" {
 		s.accounts.defaultUser = fsm.DefaultUser(fsm.PasswordHash(s.cfg.RequirePass))
 	}
+	s.accounts.awaitOwnPassword = s.awaitOwnPassword
 	s.accounts.aclLog.max = func() int { return s.settings.Load().aclLogMax }
 	s.activity.env = env
 	s.pause.scriptWrites = r.ScriptWrites
@@ -195,6 +199,7 @@ func (s *Server) tick() {
 			leftBehind = cluster.LeftBehind
 			s.enforceACL()
 			s.enforceRevocations(now)
+			s.lockOutAgents(now)
 			s.reports.expire(now)
 			s.active.parkIdle(now, maxActiveConns)
 			s.stats.sample(now)

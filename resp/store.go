@@ -175,19 +175,15 @@ type AgentStore interface {
 	// ForgetAgent ends an agent's registration. Later requests of that incarnation are refused.
 	ForgetAgent(ctx context.Context, name string) error
 
-	// RenewTicket extends the ticket with which an agent logs further connections in as a user, and returns the
-	// ticket's number, or 0 if the agent has none. With issue, it creates a missing ticket.
-	RenewTicket(ctx context.Context, name, user string, issue bool) (ticket uint64, err error)
+	// RenewTicket issues or extends the named ticket, with which an agent logs further connections in as a user. It
+	// returns the ticket's number, or 0 if there is no room for it.
+	RenewTicket(ctx context.Context, name, user string) (ticket uint64, err error)
 
 	// HasTicket reports whether this node knows a ticket. It does not wait.
 	HasTicket(name, user string, ticket uint64) bool
 
-	// RevokeTickets revokes the ticket that an agent has for a user, or those of all agents if name is "".
+	// RevokeTickets revokes the named ticket of a user, or all of that user's if name is "".
 	RevokeTickets(ctx context.Context, name, user string) error
-
-	// RevokeAppliedTickets is like RevokeTickets, but does not catch up with the leader first, so it revokes only the
-	// tickets that this node already knows.
-	RevokeAppliedTickets(ctx context.Context, name, user string) error
 }
 
 // Upstream is the Store of an agent: the keyspace as a user sees it through the nodes.

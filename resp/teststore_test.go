@@ -26,6 +26,7 @@ type memoryStore struct {
 	local        int     // batches read by ReadLocal
 	writePermits chan struct{}
 	status       Status
+	isNew        bool // the node has never started
 
 	old      error     // what CheckBlocking returns
 	served   fsm.Reply // to client 7 of an agent
@@ -189,7 +190,14 @@ func (s *memoryStore) BroadcastEach(_ context.Context, first status.Position, me
 	return answers
 }
 
-func (s *memoryStore) Setting(name string) (string, bool) { return s.machine.Setting(name) }
+// Setting pretends that the node has started before without flags, so that its start writes nothing that a test would count.
+func (s *memoryStore) Setting(name string) (string, bool) {
+	value, ok := s.machine.Setting(name)
+	if !ok && !s.isNew && name == recordSetting(s.status.NodeID) {
+		return "{}", true
+	}
+	return value, ok
+}
 
 func (s *memoryStore) Membership() Status { return s.Status() }
 
@@ -285,11 +293,10 @@ func (s *memoryStore) Await(ctx context.Context, number uint64, call fsm.Call) (
 
 func (s *memoryStore) CheckBlocking() error { return s.old }
 
-func (s *memoryStore) RenewTicket(context.Context, string, string, bool) (uint64, error) {
+func (s *memoryStore) RenewTicket(context.Context, string, string) (uint64, error) {
 	return 0, nil
 }
-func (s *memoryStore) HasTicket(string, string, uint64) bool                      { return false }
-func (s *memoryStore) RevokeAppliedTickets(context.Context, string, string) error { return nil }
+func (s *memoryStore) HasTicket(string, string, uint64) bool { return false }
 
 func (s *memoryStore) RevokeTickets(context.Context, string, string) error { return nil }
 

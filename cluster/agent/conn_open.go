@@ -151,8 +151,8 @@ type login struct {
 	ticket uint64 // 0 if the connection must use the password: see User.renewTicket
 }
 
-// logIn logs a connection in with the ticket, or else with the password. Unlike the password, the ticket survives a
-// rotation, and the node does not throttle it.
+// logIn logs a connection in with the ticket, or else with the password. Unlike the password, the ticket is not
+// throttled by the node.
 func (a *Agent) logIn(c *conn, who login, authTimeout time.Duration) error {
 	var resumed error
 	if who.ticket != 0 && c.runID != "" {

@@ -18,7 +18,7 @@ type Health struct {
 	Node      string        // id of the node in use; "" if unknown
 	Distance  time.Duration // round trip to the node in use; 0 if unknown
 	// PasswordRefused is true if the nodes refuse the agent's password. A ticket (a login token that a node issued
-	// while the password was valid) may keep the agent serving until it restarts.
+	// for the agent's previous password) keeps the agent serving until that password is removed, or the agent restarts.
 	PasswordRefused bool
 	TouchReads      routes.Total // requests that tried the route touch_read; package resp counts the other routes
 }

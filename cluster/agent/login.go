@@ -88,7 +88,7 @@ func (u *User) verify(ctx context.Context) error {
 }
 
 // verifyAlone checks the password on a new connection. A lagging node may provisionally accept a removed password, and
-// the user's ticket would then keep that client logged in. verifyAlone therefore also sends TICKET, which a node
+// the client would then count as logged in. verifyAlone therefore also sends TICKET, which a node
 // answers only once its ACL users are up to date.
 func (u *User) verifyAlone(ctx context.Context) error {
 	c, err := u.agent.connectWithPassword(ctx, u.credentials)
@@ -131,8 +131,8 @@ func (u *User) login() login { return login{u.credentials, u.secret, u.ticket.Lo
 func (u *User) LoggedIn() bool { return !u.refused.Load() }
 
 // renewTicket obtains or extends the user's ticket, which replaces the password on new connections to any node. Without
-// a ticket, a password rotation would cut off clients that are logged in, whereas Redis keeps them. Nodes issue a
-// ticket only for a valid password, and it expires like a registration.
+// a ticket, a failover would wait for the nodes' login throttle whenever another client of this agent guesses passwords.
+// A ticket ends with the password for which it was issued, and expires like a registration.
 func (u *User) renewTicket() error {
 	if u.ticket.Load() == 0 {
 		rights := u.Users().Get(u.name)

@@ -68,7 +68,7 @@ func (u *User) maintain() {
 }
 
 // checkLogin verifies that the nodes still accept the user. For the agent's own user it also tries the password, so
-// that an operator learns of a missed rotation before the next restart.
+// that an operator learns of a wrong one before the previous one is removed.
 func (m *maintenance) checkLogin() {
 	switch {
 	case m.agent.nodes.timeoutError() == outbox.ErrNoLeader:

@@ -64,7 +64,7 @@ func (s *nodes) proposeMove(current, to *node, distance time.Duration, moves cha
 }
 
 // prepare opens connections to the new node for every user that has some in its pool. No request then waits for a login
-// after the move. If a user cannot log in there, as after the rotation of a password without a ticket, prepare fails
+// after the move. If a user cannot log in there, as after the removal of its password, prepare fails
 // and the agent keeps its node.
 func (s *nodes) prepare(ctx context.Context, m *move) error {
 	a := s.agent

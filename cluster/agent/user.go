@@ -26,7 +26,7 @@ type User struct {
 	last    time.Time // when a logged-in client last left
 
 	ticket       atomic.Uint64 // replaces the password on new connections; 0 if there is none: see renewTicket
-	rotated      atomic.Bool   // the nodes refuse the password, though the ticket may still work
+	rotated      atomic.Bool   // the nodes refuse the password, though a ticket for the previous one may still work
 	refused      atomic.Bool   // the user cannot log in at all, with neither password nor ticket
 	rechecks     atomic.Int32  // how many checks of the login are due: see Agent.recheckLogins
 	wakeMaintain chan struct{}

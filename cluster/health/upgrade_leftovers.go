@@ -83,7 +83,7 @@ func (a ACLReview) fileStep() Finding {
 		load += ", which deletes or resets " + strings.Join(a.OnlyInCluster, ", ")
 	}
 	step.Remedy = load + ". If the cluster is right, as after a user or password was revoked only there, correct the file instead, " +
-		"because an ACL LOAD or a restore would apply it."
+		"because an ACL LOAD would apply it."
 	switch {
 	case a.FileError != "":
 		step.Summary = "cannot be loaded: " + a.FileError + "."

@@ -46,7 +46,7 @@ func (s *settings) keepPassword(inFile *fsm.Users, log *slog.Logger) *fsm.Users 
 	if user := inFile.Get("default"); user == nil || !user.Enabled || !user.NoPass {
 		return inFile
 	}
-	log.Warn("the ACL file's default user has nopass although requirepass is set; a new cluster ignores that line, but ACL LOAD applies it",
+	log.Warn("the ACL file's default user has nopass although requirepass is set; a new cluster ignores that line, and ACL LOAD refuses the file",
 		"file", s.ACLFile)
 	var others []string
 	for _, user := range inFile.All() {

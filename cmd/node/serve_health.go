@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"fmt"
 	"maps"
 	"net"
@@ -25,7 +24,6 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 	node.Describe(func(r *health.Report) {
 		r.Stopping = r.Stopping || server.Leaving()
 		maps.Copy(r.Settings, shared)
-		r.Secrets = map[string]string{"requirepass": fingerprint(node.Membership().ClusterID, s.Requirepass)}
 		r.Release, r.Announce = version, s.Announce
 		if cluster := node.Membership(); !cluster.Loading && !cluster.Replaying && !cluster.LeftBehind { // else the users may be outdated
 			r.ACL = health.ACLReview(server.ReviewUsers())
@@ -52,7 +50,7 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 		if key := schedule.Key(); key != "" {
 			// Report only the fingerprint of an existing backup key, since the report's Settings already show whether
 			// the node has one.
-			r.Secrets["backup-key-file"] = key
+			r.Secrets = map[string]string{"backup-key-file": key}
 		}
 	})
 }
@@ -121,13 +119,4 @@ func presenceOf(file string) string {
 		return ""
 	}
 	return "one"
-}
-
-// fingerprint returns a salted SHA-256 of a secret, or "" for an empty secret, so that nodes can compare a secret
-// without sending it. The result is exposed no more widely than the hashes of the ACL users' passwords.
-func fingerprint(clusterID, secret string) string {
-	if secret == "" {
-		return ""
-	}
-	return fmt.Sprintf("%x", sha256.Sum256([]byte(clusterID+secret)))
 }

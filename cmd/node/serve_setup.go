@@ -30,6 +30,7 @@ func (s *settings) setUp(log *slog.Logger) (setup *nodeSetup, err error) {
 		return nil, err
 	}
 	setup.cluster.Logger = log
+	setup.resp.Given = s.given
 	s.ReloadErrors = new(certs.ReloadErrors)
 	setup.certificates, err = s.certificates(log)
 	if err != nil {

@@ -44,6 +44,7 @@ const (
 	Console                    // a call of the console's API
 	ConsoleLogin               // a login at the console
 	FailedLogin                // a wrong password or certificate
+	NodeStart                  // a node's start with a changed setting; Event.Client is the node's id
 )
 
 // Class says how often an action occurs in ordinary use, and thus when its repetitions are summarized: see Trail.
@@ -73,6 +74,8 @@ func (e *Event) write(log *slog.Logger, more ...any) {
 		log.Log(ctx, slog.LevelInfo, "console login", attrs...)
 	case FailedLogin:
 		log.Log(ctx, slog.LevelInfo, "login failed", attrs...)
+	case NodeStart:
+		log.Log(ctx, slog.LevelInfo, "node setting", attrs...)
 	}
 }
 

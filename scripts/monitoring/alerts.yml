@@ -322,7 +322,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The nodes refuse the password of agent {{ $labels.instance }}. It will not serve after a restart."
+          summary: "The nodes refuse the password of agent {{ $labels.instance }}. It serves only while its previous password is valid, and not after a restart."
           runbook: docs/operate/agents.md#passwords
 
       - alert: HoldfastSessionsUnreadable

@@ -408,7 +408,7 @@ tests:
         eval_time: 30m
         exp_alerts:
           - exp_labels: {job: holdfast-agent, instance: a, severity: warning}
-            exp_annotations: {summary: "The nodes refuse the password of agent a. It will not serve after a restart.", runbook: "docs/operate/agents.md#passwords"}
+            exp_annotations: {summary: "The nodes refuse the password of agent a. It serves only while its previous password is valid, and not after a restart.", runbook: "docs/operate/agents.md#passwords"}
 
   - name: SessionsUnreadable
     interval: 1m

@@ -8,14 +8,13 @@ import (
 	"testing"
 
 	"holdfast/test/internal/suite"
-	"holdfast/test/kit/harness"
 	"holdfast/test/kit/wait"
 )
 
-// carelessSite is a cluster of the last release with an agent, the policies that its tool sets, and its PHP handler.
+// carelessSite is a cluster of the last release with an agent, and the policies that its tool sets.
 type carelessSite struct {
 	*crawledSite
-	tool, script string
+	tool string
 }
 
 func (s *carelessSite) restartAgent(binary string) {
@@ -31,10 +30,6 @@ func (s *carelessSite) restartAgent(binary string) {
 func TestCarelessUpgrade(t *testing.T) {
 	t.Parallel()
 	old := lastRelease.binary(t)
-	oldHandler, err := exec.Command("git", "-C", harness.Root(), "show", lastRelease.commit+":examples/php/SessionHandler.php").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
 	upgradeNode := func(i int) func(*carelessSite) {
 		return func(s *carelessSite) {
 			s.check(s.Nodes[i].Stop())
@@ -46,26 +41,21 @@ func TestCarelessUpgrade(t *testing.T) {
 		name, named string
 		take        func(*carelessSite)
 	}{
-		{"recipe", "SessionHandler.php of release 0.5.0", func(s *carelessSite) { s.script += " or 0" }},
 		{"tool", "older than the cluster", func(s *carelessSite) { s.tool = suite.Binary }},
-		{"n1", "n1 (0.5.0 or earlier)", upgradeNode(0)},
-		{"n2", "n2 (0.5.0 or earlier)", upgradeNode(1)},
-		{"n3", "n3 (0.5.0 or earlier)", upgradeNode(2)},
-		{"agent", "runs another release than its node: 0.5.0 or earlier. Install", func(s *carelessSite) { s.restartAgent(suite.Binary) }},
+		{"n1", "n1 (0.6.0)", upgradeNode(0)},
+		{"n2", "n2 (0.6.0)", upgradeNode(1)},
+		{"n3", "n3 (0.6.0)", upgradeNode(2)},
+		{"agent", "runs another release than its node: 0.6.0. Install", func(s *carelessSite) { s.restartAgent(suite.Binary) }},
 		{"finish", "holdfast upgrade finish", func(s *carelessSite) {
 			command := exec.Command(s.tool, "upgrade", "finish", "--nodes", strings.Join(s.Addrs(), ","))
 			out, err := command.CombinedOutput()
 			s.t.Logf("finish: %v: %s", err, out)
 		}},
-		{"policy", "POLICY SET sess: ANONYMOUS unread", func(s *carelessSite) {
-			_, err := s.Nodes[0].Do("POLICY", "SET", "sess:", "ANONYMOUS", "unread")
-			s.t.Logf("policy: %v", err)
-		}},
 		{"none", "Healthy", func(*carelessSite) {}},
 	}
 	for _, skipped := range steps {
 		t.Run(skipped.name, func(t *testing.T) {
-			s := &carelessSite{startCrawledSite(t, old), old, unlockScript(string(oldHandler))}
+			s := &carelessSite{startCrawledSite(t, old), old}
 			s.restartAgent(old)
 			s.check(s.logIn(0))
 			s.check(s.logIn(0))
@@ -75,7 +65,6 @@ func TestCarelessUpgrade(t *testing.T) {
 					step.take(s)
 				}
 			}
-			suite.Do(t, s.app, "EVAL", s.script, "2", "lock", "session", "token")
 			s.check(s.visit(s.users))
 
 			upgraded := s.Nodes[0]

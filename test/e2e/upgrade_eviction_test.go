@@ -26,7 +26,7 @@ const (
 func TestUpgradeWhileCrawlerFillsMemory(t *testing.T) {
 	t.Parallel()
 	need.Programs(t, "redis-cli")
-	old := release{harness.Format7Release, 7}.binary(t) // the last release whose --apply sets that policy
+	old := format7.binary(t) // the last release whose --apply sets that policy
 	s := startCrawledSite(t, old)
 	s.check(s.logIn(0))
 	s.check(s.logIn(0))

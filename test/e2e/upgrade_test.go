@@ -35,9 +35,10 @@ var (
 	format4     = release{harness.Format4Release, 4}
 	format5     = release{harness.Format5Release, 5}
 	format6     = release{harness.Format6Release, 6}
-	lastRelease = release{harness.Format7Release, 7}
+	format7     = release{harness.Format7Release, 7}
+	lastRelease = release{harness.Format8Release, 8}
 
-	olderReleases = []release{format2, format3, format4, format5, format6}
+	olderReleases = []release{format2, format3, format4, format5, format6, format7}
 )
 
 func (r release) binary(t *testing.T) string {
@@ -330,4 +331,53 @@ func identity(t *testing.T, n *harness.Node) string {
 		t.Fatal(err)
 	}
 	return id.ClusterID
+}
+
+// An upgrade and its rollback change no password, also if a command has outdated requirepass. While the cluster version is
+// still that of the last release, a changed requirepass takes effect, and locks out an agent of that release.
+func TestPasswordsThroughUpgrade(t *testing.T) {
+	t.Parallel()
+	old := lastRelease.binary(t)
+	for _, inForce := range []string{"setting", "command"} {
+		c, err := harness.New(harness.Config{Binary: old, Dir: t.TempDir(), Flags: []string{"--election-timeout", "2s"}})
+		u := &upgrade{Cluster: c, t: t}
+		u.check(err)
+		suite.EndsWith(t, c)
+		restart := func(binary, requirepass, want string) {
+			for _, n := range c.Nodes {
+				n.Kill()
+				n.SetBinary(binary)
+				n.Env, n.Password = []string{"HOLDFAST_REQUIREPASS=" + requirepass}, want
+				u.check(n.Start())
+				if c.Nodes[2].Running() {
+					u.check(c.WaitReady(wait.Timeout))
+				}
+			}
+			for _, n := range c.Nodes {
+				wait.For(t, func() error {
+					_, err := n.Do("SET", "session", "ada")
+					return err
+				})
+			}
+		}
+		restart(old, "setting", "setting")
+		if inForce == "command" {
+			suite.MustDo(t, c.Nodes[0], "CONFIG", "SET", "requirepass", inForce)
+		}
+		restart(suite.Binary, "setting", inForce)
+		agent, err := c.StartAgentOf(old, 1, "--password", inForce)
+		u.check(err)
+		t.Cleanup(func() { agent.Kill() })
+		suite.MustDo(t, agent, "GET", "session")
+
+		restart(suite.Binary, "changed", "changed")
+		wait.Until(t, "the agent's refusal", func() bool {
+			_, err := agent.Do("GET", "session")
+			return err != nil && strings.HasPrefix(err.Error(), "NOAUTH")
+		})
+		restart(old, "changed", "changed")
+		if _, err := doAs(c.Nodes[0], "default", inForce, "DBSIZE"); err == nil {
+			t.Errorf("the password of the %s works after the rollback", inForce)
+		}
+	}
 }

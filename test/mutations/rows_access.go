@@ -51,9 +51,33 @@ var accessMutations = []mutation{
 		file: "resp/transaction_exec.go", old: "t.dropForbidden(&c.login, c.db, c.databases)\n", new: "\n",
 		pkg: "resp", test: "TestExecAfterWithdrawal",
 	}, {
-		name: "let tickets outlive CLIENT KILL USER",
-		file: "resp/revocation.go", old: "RevokeTickets(ctx, \"\", user)", new: "RevokeTickets(ctx, \"none\", user)",
-		pkg: "test/sim", test: "TestTicketsAreRevoked",
+		name: "let a ticket outlive its password",
+		file: "resp/agent_login.go", old: "slices.Concat(secret, []byte(hash))", new: "slices.Concat(secret)",
+		pkg: "test/sim", test: "TestTicketsEndWithTheirPassword",
+	}, {
+		name: "let an agent serve with a removed password",
+		file: "resp/revocation_agents.go", old: "s.endLogin(c)", new: "",
+		pkg: "test/sim", test: "TestRemovedPasswordLocksAgentOut",
+	}, {
+		name: "ignore a changed requirepass",
+		file: "resp/config_given.go", old: "return s.replaceUser(stored.String(), &changed)", new: "return nil",
+		pkg: "resp", test: "TestRequirePassAtStart",
+	}, {
+		name: "let a restart bring back a replaced requirepass",
+		file: "resp/config_given.go", old: "previous[requirePassParameter] == s.cfg.passwordID(), ", new: "",
+		pkg: "resp", test: "TestRequirePassAtStart",
+	}, {
+		name: "accept the previous password while requirepass is committed",
+		file: "resp/acl_confirm.go", old: "err = a.awaitOwnPassword(ctx)", new: "",
+		pkg: "resp", test: "TestRequirePassInFlight",
+	}, {
+		name: "let ACL LOAD undo requirepass",
+		file: "resp/acl_file.go", old: "if s.undoesRequirePass(inFile) {", new: "if false {",
+		pkg: "resp", test: "TestACLLoadKeepsRequirePass",
+	}, {
+		name: "restore a removed password from an outdated file",
+		file: "cmd/node/acl_restore.go", old: "valid := withoutRemoved(*user, removed)", new: "valid := *user",
+		pkg: "cmd/node", test: "TestRestoreUsers",
 	}, {
 		name: "staged scripts may use every key",
 		file: "fsm/machine_staging.go", old: "cmp.Or(r.User, part.User)", new: "cmp.Or(r.User)",

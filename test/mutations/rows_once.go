@@ -53,7 +53,7 @@ var onceMutations = []mutation{
 		pkg: "resp", test: "TestAbandonedCallDoesNotRun",
 	}, {
 		name: "once: issue a ticket for a password that is gone",
-		file: "resp/agent_login.go", old: "exists := c.login.refresh()", new: "exists := true",
+		file: "resp/agent_login.go", old: "return l.refresh() && ", new: "return ",
 		pkg: "resp", test: "TestLateTicketNeedsPresentPassword",
 	},
 }

@@ -44,7 +44,7 @@ var setupMutations = []mutation{
 		pkg: "test/setup", test: "TestStepsOfLockOut",
 	}, {
 		name: "lock-out: restore the backup's logins",
-		file: "cmd/node/acl_restore.go", old: "m.ReplaceUsers(users)", new: "_ = users",
+		file: "cmd/node/acl_restore.go", old: "m.ReplaceUsers(users, removed)", new: "_ = users",
 		pkg: "test/setup", test: "TestRestoreAfterLockOut",
 	}, {
 		name: "restore: leave the cluster without an administrator",

@@ -2,20 +2,15 @@ package sim
 
 import (
 	"errors"
+	"fmt"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
 	"holdfast/cluster"
+	"holdfast/internal/agentproto"
 )
-
-// withOldPassword returns a client of the agent whose password was removed after it had logged in.
-func (s *street) withOldPassword() *respClient {
-	c := s.logIn()
-	time.Sleep(100 * time.Millisecond)
-	s.admin("ACL", "SETUSER", "shop", "resetpass", ">second")
-	return c
-}
 
 // An idle agent keeps the registrations and tickets of two logins, and so its client's WATCH, without the log.
 func TestIdleAgentWritesNothing(t *testing.T) {
@@ -69,32 +64,66 @@ func TestExpiredWatchAbortsExec(t *testing.T) {
 	})
 }
 
-// What ends a connection at Redis ends a ticket too, so whoever has only a leaked password cannot stay.
-func TestTicketsAreRevoked(t *testing.T) {
+// A ticket ends with its password, so whoever has only a leaked password cannot reconnect, not even at once.
+func TestTicketsEndWithTheirPassword(t *testing.T) {
 	for name, commands := range map[string][][]string{
-		"killed":            {{"CLIENT", "KILL", "USER", "shop"}},
+		"replaced":          {{"ACL", "SETUSER", "shop", "resetpass", ">second"}},
 		"deleted, and back": {{"ACL", "DELUSER", "shop"}, {"ACL", "SETUSER", "shop", "on", ">other", "~*", "+@all"}},
 		"disabled":          {{"ACL", "SETUSER", "shop", "off"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {
 				inStreet(t, 1, func(s *street) {
-					c, bystander := s.withOldPassword(), s.dial(s.agent.ip)
-					defer c.close()
-					defer bystander.close()
+					ip, secret := s.leader().setupNow().ip, []byte(strings.Repeat("s", agentproto.MinSecretBytes))
+					identity := string(agentproto.Identity{Secret: secret}.Encode())
+					holder := s.as(t, ip, "shop", "first")
+					answer, _ := holder("AGENT", "TICKET", identity)
+					ticket, _ := agentproto.DecodeNumber([]byte(fmt.Sprint(answer)))
+					resume := func() error {
+						c := s.dial(ip)
+						defer c.close()
+						_, err := c.do("AGENT", "RESUME", string(agentproto.Resume{User: "shop", Secret: secret, Ticket: uint64(ticket)}.Encode()))
+						return err
+					}
+					if err := resume(); err != nil {
+						t.Errorf("with the password in force: %v", err)
+					}
 					for _, words := range commands {
 						s.admin(words...)
 					}
-					time.Sleep(time.Second)
-					s.network.BreakConnsOf(s.agent.ip, 1)
-					if reply, err := c.do("GET", "k"); err == nil {
-						t.Errorf("it still reads %q", reply)
+					if resume() == nil {
+						t.Error("the ticket still logs in")
 					}
-					s.want(bystander, "OK", "SET", "k", "v")
+					answer, _ = holder("AGENT", "RENEW", identity)
+					if renewed, _ := agentproto.DecodeRenewed([]byte(fmt.Sprint(answer))); answer != nil && renewed.Ticket != 0 {
+						t.Error("the ticket is renewed")
+					}
 				})
 			})
 		})
 	}
+}
+
+// An agent admits nobody soon after its password has ended, whenever its periodic checks are due, and even while the nodes
+// delay their answers to wrong passwords as long as they can. The command's own reply arrives, also through that agent.
+func TestRemovedPasswordLocksAgentOut(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		inStreet(t, 1, func(s *street) {
+			for round, rules := range [][]string{{"resetpass", ">new"}, {"<" + agentPassword}, {"off"}, {"reset"}} {
+				time.Sleep(10*time.Second + time.Duration(round)*1300*time.Millisecond)
+				c := s.dial(s.agent.ip)
+				defer c.close()
+				s.guess("agent")
+				s.want(c, "OK", append([]string{"ACL", "SETUSER", "agent"}, rules...)...)
+				time.Sleep(revocationTime / 2)
+				s.refused("PING")
+				if reply, err := c.do("GET", "k"); err == nil {
+					t.Errorf("after %v, a client from before reads %q", rules, reply)
+				}
+				s.admin("ACL", "SETUSER", "agent", "on", ">"+agentPassword, "~*", "&*", "+@all")
+			}
+		})
+	})
 }
 
 // A client's login is its own: an empty password does not stand for the agent's.
@@ -111,7 +140,7 @@ func TestEmptyPassword(t *testing.T) {
 func TestRevokedTrackerIsDisconnected(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		inStreet(t, 1, func(s *street) {
-			c := s.withOldPassword()
+			c := s.logIn()
 			defer c.close()
 			s.want(c, "OK", "CLIENT", "TRACKING", "ON")
 			s.admin("ACL", "DELUSER", "shop")
@@ -122,8 +151,7 @@ func TestRevokedTrackerIsDisconnected(t *testing.T) {
 	})
 }
 
-// An agent whose own password was replaced serves on and says so. Once its ticket is gone too, it is not ready, until the password
-// is back.
+// An agent whose own password was replaced says so, and is not ready until the password is back.
 func TestForgottenAgent(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		inStreet(t, 1, func(s *street) {
@@ -131,8 +159,7 @@ func TestForgottenAgent(t *testing.T) {
 				command        []string
 				ready, refused bool
 			}{
-				{[]string{"ACL", "SETUSER", "agent", "resetpass", ">new"}, true, true},
-				{[]string{"CLIENT", "KILL", "USER", "agent"}, false, true},
+				{[]string{"ACL", "SETUSER", "agent", "resetpass", ">new"}, false, true},
 				{[]string{"ACL", "SETUSER", "agent", ">" + agentPassword}, true, false},
 			} {
 				c := s.dial(s.usedHost().setupNow().ip)

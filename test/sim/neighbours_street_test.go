@@ -34,13 +34,14 @@ const (
 // street is a world with passwords, low limits, and whole agents whose clients speak RESP.
 type street struct {
 	*world
-	agent    *wholeAgent
-	timeout  time.Duration          // of the agents, in place of deadline
-	password atomic.Pointer[string] // of the user "shop"
-	now      atomic.Pointer[episode]
-	failed   sync.Map // the kinds of finding so far
-	citizens *crowd
-	quiet    atomic.Bool // the citizens send nothing
+	agent       *wholeAgent
+	timeout     time.Duration          // of the agents, in place of deadline
+	password    atomic.Pointer[string] // of the user "shop"
+	ownPassword atomic.Pointer[string] // of the user "agent"
+	now         atomic.Pointer[episode]
+	failed      sync.Map // the kinds of finding so far
+	citizens    *crowd
+	quiet       atomic.Bool // the citizens send nothing
 
 	wrap func(net.Conn) net.Conn // is applied to the connections of agents; may be nil
 }
@@ -57,6 +58,7 @@ func newStreet(seed uint64) *street {
 	s := &street{world: newWorld(seed, 3, bugs{})}
 	s.now.Store(&episode{name: "none"})
 	s.password.Store(new("first"))
+	s.ownPassword.Store(new(agentPassword))
 	s.limits = func(c *resp.Config) {
 		c.RequirePass, c.MaxBulkBytes, c.QueryBufferBytes = adminPassword, nodeBulkBytes, nodeQueryBytes
 		c.PubSubHardBytes, c.PubSubSoftBytes = nodePubSubBytes, nodePubSubBytes/2
@@ -113,7 +115,7 @@ func (s *street) startAgent(ip string, passed ...resp.Detached) *wholeAgent {
 	alive := func() bool { return !a.dead.Load() }
 	config := agent.Config{
 		User: "agent", Name: ip, Timeout: cmp.Or(s.timeout, deadline), MaxBytes: 64 << 20, Logger: s.log.logger(), Listener: link,
-		Password: func() (string, error) { return agentPassword, nil },
+		Password: func() (string, error) { return *s.ownPassword.Load(), nil },
 		Dial: func(to string, timeout time.Duration) (net.Conn, error) {
 			nc, err := s.network.Dial(ip, to, timeout, alive)
 			if err == nil && s.wrap != nil {

@@ -69,21 +69,36 @@ func (s *street) fillNodes(*rand.Rand) {
 	s.want(admin, "OK", "CONFIG", "SET", "maxclients", "10000")
 }
 
-// rotate replaces the password as the manual says. The citizens stay logged in with theirs, and one of them only then needs
-// connections of its own.
+// rotate replaces two passwords as the manual says. The citizens restart with their new one. The agent only rereads its
+// file, so its clients must not notice that the nodes close its connections.
 func (s *street) rotate(dice *rand.Rand) {
-	old, password, queue := *s.password.Load(), strconv.Itoa(dice.Int()), fmt.Sprint("queue", dice.Int())
-	worker := s.logIn()
+	old, oldOwn, password, queue := *s.password.Load(), *s.ownPassword.Load(), strconv.Itoa(dice.Int()), fmt.Sprint("queue", dice.Int())
+	worker, subscriber := s.dial(s.agent.ip), s.dial(s.agent.ip)
 	defer worker.close()
+	defer subscriber.close()
+	s.want(subscriber, "", "SUBSCRIBE", queue)
+	worker.send("BLPOP", queue, "0")
 	s.admin("ACL", "SETUSER", "shop", ">"+password)
-	s.logIn().close()
+	s.admin("ACL", "SETUSER", "agent", ">"+password)
 	s.password.Store(&password)
+	s.ownPassword.Store(&password)
+	s.stopCitizens()
+	s.startCitizens()
 	time.Sleep(2 * time.Second)
 	s.admin("ACL", "SETUSER", "shop", "<"+old)
+	s.admin("ACL", "SETUSER", "agent", "<"+oldOwn)
 	s.refused("AUTH", "shop", old)
-	s.want(worker, "", "WAIT", "1", "100")
-	time.AfterFunc(100*time.Millisecond, func() { s.admin("RPUSH", queue, "job") })
-	s.want(worker, queue+" job", "BLPOP", queue, "3")
+	for i := range 30 {
+		time.Sleep(100 * time.Millisecond)
+		s.admin("PUBLISH", queue, strconv.Itoa(i))
+		s.admin("RPUSH", queue, strconv.Itoa(i))
+		for c, want := range map[*respClient]string{subscriber: fmt.Sprint("message ", queue, " ", i), worker: fmt.Sprint(queue, " ", i)} {
+			if got, err := c.within(deadline); got != want {
+				s.fail(kindIsolation, "got %q, %v; want %q", got, err, want)
+			}
+		}
+		worker.send("BLPOP", queue, "0")
+	}
 }
 
 // changeLimit lowers and raises a limit at a node. The agent follows.

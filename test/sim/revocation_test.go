@@ -128,7 +128,7 @@ func TestRevocationReachesPartitionedNode(t *testing.T) {
 	})
 }
 
-// Removing a password closes nothing, nor does an earlier revocation or that of another user. A revocation spares the
+// Removing a password closes no direct connection, nor does an earlier revocation or that of another user. A revocation spares the
 // connections with a valid password, except at the node that runs CLIENT KILL.
 func TestRevocationSparesOthers(t *testing.T) {
 	simulate(t, func(t *testing.T) {
@@ -144,7 +144,8 @@ func TestRevocationSparesOthers(t *testing.T) {
 			s.admin("CLIENT", "KILL", "USER", "shop")
 			s.admin("ACL", "DELUSER", "guest")
 			time.Sleep(30 * time.Second)
-			for _, ip := range s.allIPs() {
+			awaitClosed(t, old[s.agent.ip])
+			for _, ip := range s.allIPs()[1:] {
 				old[ip].AwaitMark(t, s.as(t, ip, adminPassword))
 			}
 

@@ -112,12 +112,12 @@ func (a *Service) removeExpired() {
 // them, so beyond this limit the agent has to renew its registration with a write.
 const maxIdleReplyBytes = 256
 
-// RenewAgent extends the named agent's registration, and its ticket for an ACL user, without a log entry. It returns
+// RenewAgent extends the named agent's registration, and the named ticket of an ACL user, without a log entry. It returns
 // their numbers. A 0 means that the agent has to write, or to call RenewTicket, if it wants to keep the one concerned:
 // this node does not know it, or only the log can renew it.
-func (a *Service) RenewAgent(name, user string) (incarnation, ticket uint64, err error) {
+func (a *Service) RenewAgent(name, ticketName, user string) (incarnation, ticket uint64, err error) {
 	own, _ := a.Machine.Registered(fsm.AgentPrefix + name)
-	ofTicket, _ := a.Machine.Registered(ticketsOf(user) + name)
+	ofTicket, _ := a.Machine.Registered(ticketsOf(user) + ticketName)
 	renewed, err := a.renew(own.Incarnation, ofTicket.Incarnation)
 	switch {
 	case !renewed:

@@ -10,18 +10,18 @@ import (
 	"holdfast/fsm"
 )
 
-// ticketsOf returns the prefix of the names under which an ACL user's tickets are registered; an agent's name follows
-// it. A ticket lets an agent open further connections for a user that has logged in, at any node and even after the
-// password has changed. It is stored as a registration under a name that only nodes can choose, so it is replicated and
+// ticketsOf returns the prefix of the names under which an ACL user's tickets are registered; a ticket's name follows
+// it. A ticket lets an agent open further connections for a user that has logged in, at any node and without
+// sending the password. It is stored as a registration under a name that only nodes can choose, so it is replicated and
 // expires like an agent's.
 func ticketsOf(user string) string {
 	sum := sha256.Sum256([]byte(user))
 	return fsm.TicketPrefix + hex.EncodeToString(sum[:16]) + ":"
 }
 
-// RenewTicket extends the ticket with which the named agent may reconnect as the given ACL user. It returns the
-// ticket's number, or 0 if the agent has none. If issue is set, it creates a missing ticket if there is room.
-func (a *Service) RenewTicket(ctx context.Context, name, user string, issue bool) (ticket uint64, err error) {
+// RenewTicket issues or extends the named ticket, with which an agent may reconnect as the given ACL user. It returns
+// the ticket's number, or 0 if there is no room for a new one.
+func (a *Service) RenewTicket(ctx context.Context, name, user string) (ticket uint64, err error) {
 	if err := a.Index.CatchUp(ctx); err != nil {
 		return 0, err
 	}
@@ -29,7 +29,7 @@ func (a *Service) RenewTicket(ctx context.Context, name, user string, issue bool
 	asAgent := strings.TrimPrefix(ticketsOf(user)+name, fsm.AgentPrefix)
 	holder := "ticket:" + user // a user's tickets have a quota of their own, so they cannot use up that of its agents
 	switch {
-	case !ok && issue && a.hasRoomForTicket(holder):
+	case !ok && a.hasRoomForTicket(holder):
 		return a.RegisterAgent(ctx, asAgent, holder)
 	case !ok:
 		return 0, nil
@@ -54,13 +54,12 @@ func (a *Service) hasRoomForTicket(holder string) bool {
 	return a.Machine.MayRegister(agentNonce(holder))
 }
 
-// HasTicket reports whether, in this node's copy of the state, ticket is the valid reconnection ticket of the named
-// agent for the given ACL user.
+// HasTicket reports whether, in this node's copy of the state, the named ticket of an ACL user has the given number.
 func (a *Service) HasTicket(name, user string, ticket uint64) bool {
 	return a.Machine.RegisteredAs(ticket) == ticketsOf(user)+name
 }
 
-// RevokeTickets revokes the named agent's reconnection ticket for an ACL user, or that user's tickets at all agents if
+// RevokeTickets revokes the named ticket of an ACL user, or all of that user's tickets if
 // name is "". In the latter case it returns when every reachable node has applied the revocation. Every error is
 // outbox.ErrUncertain, because the command that asks for this has already had other effects.
 func (a *Service) RevokeTickets(ctx context.Context, name, user string) error {
@@ -69,16 +68,7 @@ func (a *Service) RevokeTickets(ctx context.Context, name, user string) error {
 	if a.Index.CatchUp(bounded) != nil { // catch up, or this node would miss tickets that it has not applied yet
 		return outbox.ErrUncertain
 	}
-	return a.RevokeAppliedTickets(ctx, name, user)
-}
-
-// RevokeAppliedTickets is like RevokeTickets, but does not catch up first, so it revokes only the tickets in this
-// node's present state. A node that replays the deletion of a user must spare later tickets, which belong to a new user
-// of the same name.
-func (a *Service) RevokeAppliedTickets(ctx context.Context, name, user string) error {
 	names := a.appliedTickets(name, user)
-	bounded, cancel := context.WithTimeout(ctx, a.CommitTimeout)
-	defer cancel()
 	if err := a.forget(bounded, names...); err != nil {
 		return outbox.ErrUncertain
 	}
@@ -88,8 +78,8 @@ func (a *Service) RevokeAppliedTickets(ctx context.Context, name, user string) e
 	return a.Reader.Settle(ctx)
 }
 
-// appliedTickets returns the full names of an ACL user's tickets in this node's copy of the state: that of the named
-// agent, or those of all agents if name is "".
+// appliedTickets returns the full names of an ACL user's tickets in this node's copy of the state: the named one,
+// or all if name is "".
 func (a *Service) appliedTickets(name, user string) (names []string) {
 	prefix := ticketsOf(user)
 	if name == "" {
