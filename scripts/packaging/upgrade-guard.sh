@@ -51,8 +51,10 @@ setting() {
 is() { setting "$1" | grep -qixE "$2"; }
 
 service_can_read() {
-    if [ "$(id -u)" != "$(id -u $user)" ] && command -v setpriv > /dev/null; then
-        setpriv --reuid $user --regid $user --init-groups test -r "$1"
+    reader=$(property User)
+    reader=${reader:-$user}
+    if [ "$(id -u)" != "$(id -u "$reader")" ] && command -v setpriv > /dev/null; then
+        setpriv --reuid "$reader" --regid "$(id -g "$reader")" --init-groups test -r "$1"
     else
         test -r "$1"
     fi
@@ -109,7 +111,7 @@ is_known_account() {
 
 # check_accounts WHO NEEDS prints what is wrong with local-users. NEEDS is a command that succeeds if the setting is needed.
 check_accounts() {
-    if [ -e "$config.local" ] && ! service_can_read "$config.local"; then
+    if [ -f "$config.local" ] && ! service_can_read "$config.local"; then
         echo "The $1 cannot read $config.local."
         print_commands "sudo chmod a+r $config.local"
     fi
@@ -141,7 +143,7 @@ check_backup_key() {
     [ -n "$(setting backup-to)" ] || return 0
     key=$etc/backup.key
     if [ "$(setting backup-key-file)" = $key ] && ! service_can_read $key; then
-        printf '%s\n\n' "The node's backup-key-file $key is missing, or the user $user cannot read it."
+        printf '%s\n\n' "The node's backup-key-file $key is missing, or the service cannot read it."
     fi
     [ -z "$(setting backup-key-file)" ] || return 0
     if [ -e $key ]; then
