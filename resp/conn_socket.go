@@ -99,7 +99,12 @@ func descriptor(nc net.Conn) (number int) {
 	return number
 }
 
+// keepAlive sets the period of TCP keepalives; 0 turns them off. A client on this host needs none, since the kernel knows
+// when it is gone, and PHP would pay four system calls for them with each page.
 func (s *socket) keepAlive(period time.Duration) {
+	if tcp, ok := s.nc.RemoteAddr().(*net.TCPAddr); ok && tcp.IP.IsLoopback() {
+		return
+	}
 	type keepsAlive interface {
 		SetKeepAliveConfig(net.KeepAliveConfig) error
 	}

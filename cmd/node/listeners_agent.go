@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"log/slog"
 	"net"
 
@@ -38,7 +39,8 @@ func listenKeptTCP(store *systemd.Store, address string) (net.Listener, error) {
 	if inherited := store.Take(address, ""); inherited != nil {
 		return inherited, nil
 	}
-	l, err := net.Listen("tcp", address)
+	config := net.ListenConfig{KeepAlive: -1} // package resp sets keepalives where they are needed
+	l, err := config.Listen(context.Background(), "tcp", address)
 	if err == nil {
 		store.Keep(l, "")
 	}
