@@ -266,3 +266,18 @@ func TestSystemThatCannotTellAccountsApart(t *testing.T) {
 		node.await(t, "admits no other")
 	}
 }
+
+// An ACL user without a password is no credential, even while the default user has one.
+func TestUserWithoutPasswordStaysLocal(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1)
+	h := s.hosts[0]
+	s.serve(h, "HOLDFAST_REQUIREPASS="+ownersPassword+" holdfast --listen :6379")
+	s.await(h, ownerID, "REDISCLI_AUTH="+ownersPassword+" redis-cli ACL SETUSER anybody on nopass +@all", "OK")
+	s.await(h, ownerID, "redis-cli AUTH anybody x", "OK")
+	for _, from := range []*host.Host{h, s.outside} {
+		if got, _ := s.output(from, strangerID, "redis-cli -h "+h.IP+" AUTH anybody x"); !strings.HasPrefix(got, "DENIED") {
+			t.Errorf("a stranger on %s gets %q", from.Name, got)
+		}
+	}
+}
