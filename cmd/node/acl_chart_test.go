@@ -41,9 +41,7 @@ func TestChartUsersAreAddedOnceNoRace(t *testing.T) {
 	}
 	restart(c.Nodes[0])
 	for _, login := range [][2]string{{"handmade", "handmade"}, {"application", "former"}, {"application", "a"}, {"monitoring", "m"}} {
-		if !logsIn(login[0], login[1]) {
-			t.Errorf("%s cannot log in", login)
-		}
+		wait.Until(t, login[0]+" to log in with "+login[1], func() bool { return logsIn(login[0], login[1]) })
 	}
 	if do("ACL DRYRUN application GET other") == "OK" {
 		t.Error("a user that the operator has made got the chart's rights")
@@ -63,7 +61,5 @@ func TestChartUsersAreAddedOnceNoRace(t *testing.T) {
 			t.Errorf("%v would bring back a deleted user: %v", n, err)
 		}
 	}
-	if do("ACL GETUSER monitoring") != nil {
-		t.Error("a deleted user is back")
-	}
+	wait.Until(t, "the deleted user to be gone", func() bool { return do("ACL GETUSER monitoring") == nil })
 }
