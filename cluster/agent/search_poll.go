@@ -106,7 +106,7 @@ func (s *nodes) try(ctx context.Context, address string, authTimeout time.Durati
 			err = fmt.Errorf("it closed the connection: is this its client port, and does that require TLS? (%w)", err)
 		}
 		if failure, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && starttls.IsSelfMade(failure.UnverifiedCertificates) {
-			err = errors.New("it has no tls-cert, which --tls needs: give it one, or leave out --tls")
+			err = errors.New("that port has no tls-cert, which --tls needs: name a port that has one, or leave out --tls")
 		}
 		s.agent.limitedLog.Warn("cannot use a node", "node", address, "error", err)
 	}

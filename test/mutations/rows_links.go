@@ -13,7 +13,8 @@ var linkMutations = []mutation{
 		pkg: "cmd/node", test: "TestEveryToolEncryptsNoRace",
 	}, {
 		name: "let tools talk to an HTTP port in plaintext",
-		file: "cmd/node/internal/tools/api_endpoint.go", old: "if isHTTPS {", new: "if isHTTPS || true {",
+		file: "cmd/node/internal/tools/api_endpoint.go",
+		old:  "return starttls.DialHTTP(func() (net.Conn, error) { return dial(address) })", new: "_ = starttls.DialHTTP; return dial(address)",
 		pkg: "cmd/node", test: "TestEveryToolEncryptsNoRace",
 	}, {
 		name: "take a proxy on loopback for the node",

@@ -39,17 +39,23 @@ func (e *endpoint) url(route string) url.URL {
 	return u
 }
 
-// transport returns a transport for one request to the endpoint. dial opens a TCP connection with a deadline. Unless the
-// endpoint has HTTPS, the transport encrypts if the server agrees: see package starttls.
+// transport returns a transport for requests to the endpoint. dial opens a TCP connection with a deadline. For an http URL,
+// the transport encrypts if the server agrees: see package starttls.
 func (e *endpoint) transport(dial func(address string) (net.Conn, error)) *http.Transport {
-	isHTTPS := e.url("").Scheme == "https"
-	dialLink := func(_ context.Context, _, address string) (net.Conn, error) {
-		if isHTTPS {
-			return dial(address)
-		}
+	dialHTTP := func(_ context.Context, _, address string) (net.Conn, error) {
 		return starttls.DialHTTP(func() (net.Conn, error) { return dial(address) })
 	}
-	return &http.Transport{TLSClientConfig: e.tls, DialContext: dialLink, DisableKeepAlives: true}
+	dialHTTPS := func(_ context.Context, _, address string) (net.Conn, error) {
+		conn, err := dial(address)
+		if err != nil {
+			return nil, err
+		}
+		host, _, _ := net.SplitHostPort(address)
+		config := cmp.Or(e.tls, &tls.Config{}).Clone()
+		config.ServerName = cmp.Or(config.ServerName, host)
+		return tls.Client(conn, config), nil
+	}
+	return &http.Transport{DialContext: dialHTTP, DialTLSContext: dialHTTPS, DisableKeepAlives: true}
 }
 
 // dialWithin connects to address, and gives the connection a deadline. The timeout starts only after the name lookup, so
