@@ -15,7 +15,6 @@ import (
 	"holdfast/cmd/node/internal/conf"
 	"holdfast/cmd/node/internal/install"
 	"holdfast/cmd/node/internal/precheck"
-	"holdfast/internal/localusers"
 	"holdfast/resp/text"
 )
 
@@ -167,7 +166,7 @@ func (r *startCheck) run(args []string) (what string, err error) {
 	} else if p.isAgent && r.lacksLocalUsers(p) {
 		return "", install.ErrNoAccounts
 	}
-	accounts, _ := localusers.Parse(p.localUsers()...) // the steps of the start report an error in the syntax
+	accounts, _ := localUsersOf(p.localUsers()) // the steps of the start report an error in the syntax
 	r.unknownAccounts = accounts.Check()
 	if err := r.checkFilesVisible(p.flags); err != nil {
 		return "", err

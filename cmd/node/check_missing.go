@@ -13,7 +13,6 @@ import (
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/precheck"
-	"holdfast/internal/localusers"
 	"holdfast/resp/text"
 )
 
@@ -49,7 +48,7 @@ func (r *startCheck) missingSettings(p parsed) (missing []missingSetting) {
 }
 
 func (r *startCheck) lacksLocalUsers(p parsed) bool {
-	accounts, err := localusers.Parse(p.localUsers()...)
+	accounts, err := localUsersOf(p.localUsers())
 	return err == nil && len(accounts) == 0 && r.needsLocalUsers(p)
 }
 
