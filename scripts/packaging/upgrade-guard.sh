@@ -134,7 +134,7 @@ unpack_command() {
     package=$(tr '\000' '\n' < /proc/$PPID/cmdline | grep -E '^([-[:alnum:]_.+/]*/)?holdfast[-[:alnum:]_.+]*\.(deb|rpm)$' | tail -n 1)
     package=${package:-@PACKAGE@}
     case $package in
-    *.rpm) echo "rpm2cpio $package | cpio --quiet -idu --no-absolute-filenames -D holdfast-new" ;;
+    *.rpm) echo "mkdir -p holdfast-new && rpm2cpio $package | cpio --quiet -idu -D holdfast-new" ;;
     *) echo "dpkg-deb --extract $package holdfast-new" ;;
     esac
 }

@@ -23,9 +23,14 @@ import (
 // machine is a container that systemd runs, on a private network.
 type machine struct {
 	*host.Host
-	t    *testing.T
-	init int // systemd's pid
-	boot int // the pid of boot.sh
+	*pids
+	t *testing.T
+}
+
+// pids are shared by the copies of a machine, because a reboot changes them.
+type pids struct {
+	boot int // of boot.sh
+	init int // of systemd
 }
 
 func bootMachines(t *testing.T, count int, shared string) (machines []machine) {
@@ -48,7 +53,7 @@ func bootMachine(t *testing.T, h *host.Host, shared string) machine {
 	cmd := exec.Command("bash", "testdata/boot.sh", dir, shared)
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = filepath.Join(harness.Root(), "test", "release"), log, log, harness.EndWith(syscall.SIGKILL)
 	noError(t, h.Enter(cmd.Start))
-	m := machine{Host: h, t: t, boot: cmd.Process.Pid}
+	m := machine{Host: h, pids: &pids{boot: cmd.Process.Pid}, t: t}
 	t.Cleanup(func() {
 		if t.Failed() {
 			console, _ := os.ReadFile(log.Name())
@@ -67,7 +72,7 @@ func bootMachine(t *testing.T, h *host.Host, shared string) machine {
 }
 
 // awaitBoot waits until another systemd than m.init runs, and sets m.init to it.
-func (m *machine) awaitBoot() {
+func (m machine) awaitBoot() {
 	previous := m.init
 	wait.For(m.t, func() error {
 		m.init = 0
@@ -82,12 +87,11 @@ func (m *machine) awaitBoot() {
 	})
 }
 
-// reboot restarts the machine and its enabled services, and returns it with its new first process.
-func (m machine) reboot() machine {
+// reboot restarts the machine and its enabled services.
+func (m machine) reboot() {
 	m.try("systemctl --no-block reboot") // the reboot may kill the command
 	m.awaitBoot()
 	m.run("systemctl start multi-user.target")
-	return m
 }
 
 func firstChild(pid int) (child int) {

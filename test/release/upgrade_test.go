@@ -95,7 +95,7 @@ func testUpgrade(t *testing.T, shared string) {
 	endShopsDrill()
 	endBlogsDrill()
 	for _, name := range append(slices.Clone(nodeHosts), "app1") {
-		s.on[name] = s.on[name].reboot()
+		s.on[name].reboot()
 		s.wantServing()
 	}
 	s.on["app1"].run("! setpriv --reuid 4242 redis-cli -e DBSIZE", "DENIED")

@@ -11,11 +11,12 @@ import (
 )
 
 // phpShop installs a PHP page that counts a browser's visits in its session, and connects to the agent for each of them.
-const phpShop = `mkdir /srv/shop
+const phpShop = `mkdir -p /srv/shop
 	echo '<?php if (!session_start()) http_response_code(500); echo "visit ", $_SESSION["n"] = ($_SESSION["n"] ?? 0) + 1;' > /srv/shop/index.php
 	cat > /etc/systemd/system/shop.service <<-END
 		[Service]
 		User=www-data
+		StandardError=null
 		ExecStart=$(ls /usr/bin/php?.?) -n -d extension=igbinary -d extension=redis -d session.save_handler=redis \
 			-d "session.save_path='tcp://127.0.0.1:6379?timeout=60&read_timeout=60'" -S 127.0.0.1:3000 -t /srv/shop
 		[Install]
@@ -57,6 +58,7 @@ func testPastedUpgrade(m machine, manager packageManager) {
 		systemctl enable --now holdfast holdfast-agent`)
 	m.run(phpShop)
 	m.await(visitShop, "visit 1")
+	m.run(visitShop, "visit 2")
 	m.await(backUp, "keys.rdb, ")
 
 	before := m.run(processes + "; " + installed)
@@ -73,17 +75,17 @@ func testPastedUpgrade(m machine, manager packageManager) {
 	m.run("/root/holdfast-new/usr/bin/holdfast check", "The node can start", "The agent can start")
 	m.run(restart + "; holdfast version; ! journalctl --unit 'holdfast*' | grep 'status=78'")
 	m.run(manager.present+"; "+manager.query, releaseVersion)
-	m.wantOnlyTheShop()
 	m.await(backUp, "keys.rdb.age, ")
 	m.run("holdfast backups verify"+nodeConfig+" $(ls /var/lib/holdfast/backups/*.rdb | tail -1)", "1 key")
 	endVisits()
+	m.wantOnlyTheShop()
 
-	m = m.reboot()
+	m.reboot()
 	m.wantOnlyTheShop()
 
 	endVisits = m.startVisits()
 	m.run("holdfast upgrade hold 1d" + nodeConfig + "; " + manager.previous)
-	m.run("redis-cli INFO server; redis-cli -p 6380 INFO server | grep holdfast_version:"+previousVersion, "holdfast_version:"+previousVersion)
+	m.run("for pid in $("+processes+"); do /proc/$pid/exe version; done", strings.Repeat("holdfast "+previousVersion+"\n", 2))
 	m.run("holdfast backups verify"+nodeConfig, "1 key")
 	m.run(manager.present)
 	endVisits()
@@ -102,8 +104,9 @@ func printedCommands(text string) (script string) {
 // wantOnlyTheShop checks that the shop still knows its visitor, and that another account reaches neither the agent nor the node.
 func (m machine) wantOnlyTheShop() {
 	m.t.Helper()
-	m.await("holdfast health 127.0.0.1:8080; curl --silent http://127.0.0.1:3000/none > /dev/null")
-	if page := m.run("cp /root/jar /root/copy; "+strings.ReplaceAll(visitShop, "jar /root/jar", "jar /root/copy"), "visit "); page == "visit 1" {
+	m.await("holdfast health 127.0.0.1:8080")
+	m.await(visitShop, "visit ")
+	if page := m.run(visitShop, "visit "); page == "visit 2" {
 		m.t.Error("the session is lost")
 	}
 	for _, port := range []string{"6379", "6380"} {
