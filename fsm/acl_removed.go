@@ -102,7 +102,8 @@ func (tx *Tx) setUsers(users *Users) {
 // its RemovedPasswords, together with the passwords that the replacement removes. The users of a running cluster change
 // only through its log.
 func (m *Machine) ReplaceUsers(users *Users, removed RemovedPasswords) {
-	if removed = removed.after(m.Users(), users); removed != m.RemovedPasswords() {
+	removed = removed.after(m.Users(), users)
+	if removed != m.RemovedPasswords() {
 		m.settings.set(RemovedPasswordsSetting, string(removed))
 	}
 	m.users.set(nil, users)

@@ -48,7 +48,7 @@ func TestRemovedPasswordsAreBounded(t *testing.T) {
 func TestReplaceUser(t *testing.T) {
 	m := newVersioned(VersionPasswords)
 	stored := NewUser("ann").String()
-	for _, step := range [][2]string{{stored, "_"}, {"", "+OK"}, {"", "_"}, {stored, "+OK"}} {
+	for _, step := range [][2]string{{stored, "$-1"}, {"", "+OK"}, {"", "$-1"}, {stored, "+OK"}} {
 		if got := m.do("ACL|REPLACE|" + step[0] + "|" + stored); !strings.HasPrefix(got, step[1]) {
 			t.Errorf("in place of %q: got %q, want %s", step[0], got, step[1])
 		}

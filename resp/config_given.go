@@ -109,7 +109,7 @@ func (s *Server) storeGivenValues() {
 		return err == nil, err
 	})
 	for _, ignored := range s.ignoredFlags() {
-		s.log.Warn(ignored)
+		s.log.Warn("the cluster overrides a setting", "reason", ignored)
 	}
 }
 

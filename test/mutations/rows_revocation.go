@@ -16,7 +16,7 @@ var revocationMutations = []mutation{
 		pkg: "test/sim", test: "TestRevocationSparesOthers",
 	}, {
 		name: "revocation: end valid logins at the other nodes",
-		file: "resp/revocation.go", old: "!p.admits(user, s.node) && ", new: "",
+		file: "resp/revocation.go", old: "!p.admits(user) && ", new: "",
 		pkg: "test/sim", test: "TestRevocationSparesOthers",
 	}, {
 		name: "revocation: let an agent wait for its periodic check",
