@@ -69,7 +69,7 @@ func testUpgrade(t *testing.T, shared string) {
 		points = append(points, restorePoint{stage, index, policies})
 		return index
 	}
-	const oldAgent = "runs another release than its node"
+	const oldAgent = "another release than"
 	previous, latest := fmt.Sprint(storage.LatestVersion-1), fmt.Sprint(storage.LatestVersion)
 	reach("before", previousVersion, previous)
 	s.do("admin", "cp /usr/bin/holdfast /root/old-holdfast; dpkg --install holdfast_"+releaseVersion+"_linux_"+runtime.GOARCH+".deb")
