@@ -22,7 +22,7 @@ import (
 
 const (
 	asOperator    = " --config /root/shop/operator/cluster.conf"
-	browser       = "curl --silent --fail --cookie /tmp/jar --cookie-jar /tmp/jar http://127.0.0.1:3000"
+	browser       = "curl --silent --fail --cookie /root/jar --cookie-jar /root/jar http://127.0.0.1:3000"
 	s3Port        = ":9000"
 	s3Endpoint    = " --backup-s3-endpoint http://admin" + s3Port
 	manualDir     = "/usr/share/doc/holdfast/docs/"
