@@ -207,6 +207,7 @@ func (s site) wantRestore(backup string, p restorePoint) {
 	const client = "command redis-cli -e --no-raw --user operator"
 	s.do("admin", "systemd-run --unit "+p.stage+" --working-directory /root holdfast serve --dir "+p.stage+s3Endpoint+
 		" --backup-key-file shop/private/backup.key --backup-s3-keys-file shop/private/s3.env"+
+		" --acl-file shop/private/users.acl --requirepass $(cat shop/private/default.password)"+
 		" --restore-from s3://backups/shop/"+backup+" --restore-until "+p.index)
 	s.on["admin"].await("REDISCLI_AUTH=$(cat /root/shop/operator/operator.password) "+client+" GET stage", p.stage)
 	s.wantSessions(client, p.policies)
