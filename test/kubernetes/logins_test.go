@@ -97,7 +97,7 @@ func TestRotation(t *testing.T) {
 			t.Helper()
 			old := secretValue(t, secret, "password")
 			names := strings.NewReplacer("=application", "="+login, "=holdfast-application", "="+secret).Replace(steps[0])
-			shell(t, names, steps[1], steps[2], restart, steps[4])
+			shell(t, "set -e", names, steps[1], steps[2], restart, steps[4])
 			if r.accepts(login, old) || !r.accepts(login, secretValue(t, secret, "password")) {
 				t.Errorf("%s: the Secret's password is not the only one", login)
 			}

@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -129,11 +130,15 @@ func (r release) awaitVoters(count int) (leader string) {
 	return leader
 }
 
-// checkStatus runs the command that the notes give, for three running nodes.
+// checkStatus runs the commands that the notes give, for three running nodes.
 func (r release) checkStatus() {
 	out, err := try("", "kubectl", "exec", r.name+"-0", "--", "/holdfast", "status")
 	if err != nil || strings.Count(out, " up ") != 3 {
 		r.t.Errorf("holdfast status: %s%v", out, err)
+	}
+	showLogin := regexp.MustCompile(`kubectl .* get secret .*`).FindString(run(r.t, helm, "get", "notes", r.name))
+	if login := run(r.t, "sh", "-c", showLogin); !regexp.MustCompile(`^application \w{32}$`).MatchString(login) {
+		r.t.Errorf("the notes' login: got %q", login)
 	}
 }
 

@@ -82,7 +82,7 @@ func rerunInSandbox(t *testing.T, dir string) {
 	command := exec.CommandContext(t.Context(), "sh", append([]string{"-c", enter, program}, cgroups...)...)
 	command.Env = []string{
 		sandboxDir + "=" + dir, "HOME=" + dir, "XDG_CACHE_HOME=" + filepath.Dir(deps), "HELM_CACHE_HOME=" + dir, "KUBECONFIG=" + dir + "/kubeconfig",
-		fmt.Sprintf("PATH=%[1]s/kubernetes/bin:%[1]s/containers/usr/bin:%[1]s/containers/usr/sbin:%[1]s/redis/bin:/usr/sbin:/usr/bin:/sbin:/bin", deps),
+		fmt.Sprintf("PATH=%[1]s/kubernetes/bin:%[1]s/containers/usr/bin:%[1]s/containers/usr/sbin:%[1]s/helm/bin:%[1]s/redis/bin:/usr/sbin:/usr/bin:/sbin:/bin", deps),
 		fmt.Sprintf("TEST_FLAGS=-test.v -test.run=^%s$ -test.timeout=%s", t.Name(), flag.Lookup("test.timeout").Value),
 	}
 	command.Stdout, command.Stderr, command.SysProcAttr = os.Stdout, os.Stderr, harness.EndWith(syscall.SIGKILL)
