@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age"
 	"go.yaml.in/yaml/v3"
 
 	"holdfast/test/internal/host"
@@ -176,9 +175,8 @@ func startFromInit(s *site) (cli, password string) {
 
 func startWithBackups(s *site) (cli, password string) {
 	h := s.hosts[0]
-	key, err := age.GenerateX25519Identity()
-	must(s.t, err)
-	s.run(h, fmt.Sprintf("sh -c 'mkdir backups; umask 077; echo %s > backup.key'", key))
+	s.run(h, "mkdir backups")
+	s.run(h, "holdfast backups keygen backup.key")
 	s.serve(h, "holdfast --http :8080 --backup-to $PWD/backups --backup-key-file backup.key")
 	wait.Until(s.t, "a scheduled backup", func() bool {
 		return slices.ContainsFunc(filesIn(filepath.Join(s.dir, "backups")), func(file string) bool { return strings.HasSuffix(file, ".age") })
