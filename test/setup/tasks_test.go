@@ -27,6 +27,7 @@ func TestRestoreOnOtherHosts(t *testing.T) {
 	s.await("holdfast backups now --config shop/operator/cluster.conf")
 	s.run("for host in h1 h2 h3; do ssh $host systemctl stop holdfast & done; wait")
 	s.changePassword("shop", "application", "not-in-the-backup")
+	s.changePassword("shop", "default", "never-removed") // the restore would drop the one that CONFIG SET has replaced
 	s.run("! holdfast init --out shop --hosts h4,h5,h6", "--restore-from")
 	s.follow("--out shop --hosts h4,h5,h6 --restore-from /mnt/backups", "h9")
 	s.await("ssh h9 redis-cli GET sess:1", "ada")
