@@ -53,6 +53,7 @@ x-settings: &settings
   HOLDFAST_BOOTSTRAP_EXPECT: "3"
   HOLDFAST_SECRET_FILE: /secret/nodes # the first node that starts makes it
   HOLDFAST_REQUIREPASS: ${HOLDFAST_REQUIREPASS:-}
+  HOLDFAST_EMPTY_REQUIREPASS: "true" # emptying that variable removes the password
   HOLDFAST_PUBLISH: ${HOLDFAST_PUBLISH:-127.0.0.1}
 
 # The nodes know each other by name. Names are looked up at every dial, so a container

@@ -18,6 +18,10 @@ type Config struct {
 	// most 512 bytes. Default "": the node changes nothing, and a new cluster needs no password.
 	RequirePass string
 
+	// EmptiesPassword says that an empty RequirePass is meant, and so removes the password that the node had at its previous
+	// start. Default false: a node that has lost its setting must not open the cluster.
+	EmptiesPassword bool
+
 	// Given has the names of the flags that the operator has set for a node, such as "max-clients". Default none.
 	Given []string
 

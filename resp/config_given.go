@@ -134,7 +134,9 @@ func (s *Server) passwordChange(previous givenValues) commandLine {
 	stored, own := s.store.Users().Get("default"), s.accounts.defaultUser
 	switch {
 	case s.cfg.RequirePass == "":
-		return nil
+		if !s.cfg.EmptiesPassword || previous[requirePassParameter] == "" || stored == nil || stored.NoPass {
+			return nil
+		}
 	case stored == nil:
 		return s.replaceUser("", own)
 	case previous == nil, previous[requirePassParameter] == s.cfg.passwordID(), hasPassword(stored, s.cfg.RequirePass):
@@ -146,7 +148,7 @@ func (s *Server) passwordChange(previous givenValues) commandLine {
 		return nil
 	}
 	changed := *stored
-	changed.NoPass, changed.Passwords = false, own.Passwords
+	changed.NoPass, changed.Passwords = own.NoPass, own.Passwords
 	return s.replaceUser(stored.String(), &changed)
 }
 
@@ -170,6 +172,9 @@ func (s *Server) replaceUser(old string, user *fsm.User) commandLine {
 	}
 	if old == "" {
 		return lineOf(slices.Concat([]string{"ACL", "SETUSER"}, strings.Fields(user.String())[1:])...)
+	}
+	if user.NoPass {
+		return lineOf("ACL", "SETUSER", user.Name, "nopass")
 	}
 	return lineOf("ACL", "SETUSER", user.Name, "resetpass", "#"+user.Passwords[0])
 }

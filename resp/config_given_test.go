@@ -73,6 +73,8 @@ func TestRequirePassAtStart(t *testing.T) {
 		{"a rotation keeps both passwords", "n1=a; ACL SETUSER default >b; n1=b", "a b", false},
 		{"a new node changes nothing", "n1=a; n2=b", "a", true},
 		{"a removed setting opens nothing", "n1=a; n1=", "a", false},
+		{"an emptied setting removes the password", `n1=a; n2=a; n1=""`, "", false},
+		{"an empty setting keeps a command's password", `n1=""; CONFIG SET requirepass a; n1=""`, "a", false},
 		{"an added setting closes the cluster", "n1=; ACL SETUSER default nopass; n1=a", "a", false},
 		{"an added setting replaces a command's password", "n1=; CONFIG SET requirepass a; n1=b", "b", false},
 		{"a setting that returns closes the cluster", "n1=a; n2=b; ACL SETUSER default nopass; n1=; n1=a", "a", false},
@@ -97,7 +99,9 @@ func TestRequirePassAtStart(t *testing.T) {
 func (s *givenSite) follow(steps string) {
 	for step := range strings.SplitSeq(steps, "; ") {
 		if id, password, isStart := strings.Cut(step, "="); isStart {
-			s.start(id, withPassword(password))
+			cfg := withPassword(strings.Trim(password, `"`))
+			cfg.EmptiesPassword = password == `""`
+			s.start(id, cfg)
 		} else {
 			s.admin.want("+OK\r\n", strings.Fields(step)...)
 		}

@@ -58,7 +58,7 @@ a, b and c, only the id differs:
     holdfast --id a --dir /var/lib/holdfast --listen :6379 --http :8080 --join a,b,c --secret-file /etc/holdfast.secret
 
 The first node generates the secret; copy the file to the others before you start them. Remote clients need a password
-(HOLDFAST_REQUIREPASS), which must be the same on every node.`
+(HOLDFAST_REQUIREPASS), which applies to the whole cluster.`
 }
 
 // serve runs a node until a signal, the command SHUTDOWN or a failure stops it, and then closes everything that it has

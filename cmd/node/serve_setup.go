@@ -2,6 +2,7 @@ package main
 
 import (
 	"log/slog"
+	"slices"
 
 	"holdfast/cluster"
 	"holdfast/cmd/node/backups"
@@ -31,6 +32,7 @@ func (s *settings) setUp(log *slog.Logger) (setup *nodeSetup, err error) {
 	}
 	setup.cluster.Logger = log
 	setup.resp.Given = s.given
+	setup.resp.EmptiesPassword = s.EmptyRequirepass || slices.Contains(s.given, "requirepass")
 	s.ReloadErrors = new(certs.ReloadErrors)
 	setup.certificates, err = s.certificates(log)
 	if err != nil {

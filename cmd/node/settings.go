@@ -55,12 +55,13 @@ type settings struct {
 
 	UnsafeClock string `group:"Cluster" hidden:"" help:"For tests only: file with the error of the node's clock in milliseconds." placeholder:"FILE"`
 
-	Requirepass   string        `group:"Clients" help:"Require this password of the default ACL user. Prefer the variable or the settings file, because flags are visible in the process list." placeholder:"PASSWORD"`
-	ProtectedMode string        `group:"Clients" help:"With yes, a client without a password has to come from loopback and from an account of --local-users. With no, anybody may. Default: yes, unless --published-ip is a loopback address." enum:",yes,no" default:"" placeholder:"yes|no"`
-	LocalUsers    []string      `group:"Clients" help:"While no password is set, admit these accounts of this host besides root and the node's own. List names, numbers or @GROUP with commas, or give all or none. Default: none, but all in the container image." sep:"none" placeholder:"ACCOUNT"`
-	PublishedIP   string        `group:"Clients" name:"published-ip" aliases:"publish" help:"Tell a node in a container on which IP address of the host its ports are published. Unless it is a loopback address, the node refuses to start without a password." placeholder:"IP"`
-	AuthTimeout   time.Duration `group:"Clients" help:"Close a connection that has not authenticated within this time." default:"${authTimeout}"`
-	ACLFile       string        `group:"Clients" name:"acl-file" help:"Take a new cluster's ACL users from this file, which ACL LOAD and ACL SAVE also use. ACL users are replicated and durable without one." placeholder:"FILE"`
+	Requirepass      string        `group:"Clients" help:"Give the default ACL user this password. A changed value applies to the whole cluster when the node starts. Prefer the variable or the settings file, because flags are visible in the process list." placeholder:"PASSWORD"`
+	EmptyRequirepass bool          `group:"Clients" hidden:"" help:"For holdfast local and Compose, whose nodes share one variable: an unset --requirepass removes the password."`
+	ProtectedMode    string        `group:"Clients" help:"With yes, a client without a password has to come from loopback and from an account of --local-users. With no, anybody may. Default: yes, unless --published-ip is a loopback address." enum:",yes,no" default:"" placeholder:"yes|no"`
+	LocalUsers       []string      `group:"Clients" help:"While no password is set, admit these accounts of this host besides root and the node's own. List names, numbers or @GROUP with commas, or give all or none. Default: none, but all in the container image." sep:"none" placeholder:"ACCOUNT"`
+	PublishedIP      string        `group:"Clients" name:"published-ip" aliases:"publish" help:"Tell a node in a container on which IP address of the host its ports are published. Unless it is a loopback address, the node refuses to start without a password." placeholder:"IP"`
+	AuthTimeout      time.Duration `group:"Clients" help:"Close a connection that has not authenticated within this time." default:"${authTimeout}"`
+	ACLFile          string        `group:"Clients" name:"acl-file" help:"Take a new cluster's ACL users from this file, which ACL LOAD and ACL SAVE also use. ACL users are replicated and durable without one." placeholder:"FILE"`
 
 	SentinelListen string   `group:"Clients" help:"Also listen at this address as a Sentinel and nothing else, as Redis does at port 26379. Predis should use it. StackExchange.Redis must use an agent's instead, or it reorders commands after a node restarts. Default: none." placeholder:"HOST:PORT"`
 	SentinelNames  []string `group:"Clients" help:"Let Sentinel clients find the master under these names, besides mymaster. At startup the node adds them to the cluster's parameter sentinel-names." sep:"none" placeholder:"NAME"`

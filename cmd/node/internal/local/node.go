@@ -17,7 +17,8 @@ import (
 func newNode(s settings, i int) *process {
 	name := fmt.Sprint("n", i)
 	listen, web, bus := s.address(i), s.address(httpOffset+i), s.address(busOffset+i)
-	p := &process{settings: s, number: i, name: name, title: fmt.Sprint("node ", i), env: []string{"HOLDFAST_REQUIREPASS=" + s.password}}
+	p := &process{settings: s, number: i, name: name, title: fmt.Sprint("node ", i)}
+	p.env = []string{"HOLDFAST_REQUIREPASS=" + s.password, "HOLDFAST_EMPTY_REQUIREPASS=true"}
 	p.args = append([]string{
 		"--id", name, "--dir", s.dir + "/" + name, "--listen", listen, "--http", web, "--bus", bus,
 		"--join", s.addresses(busOffset), "--bootstrap-expect", strconv.Itoa(nodeCount), "--secret-file", s.dir + "/secret",
