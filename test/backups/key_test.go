@@ -11,6 +11,7 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
 	"holdfast/test/kit/wait"
 )
@@ -102,4 +103,10 @@ func testKeyAddedNodeByNode(t *testing.T, binary, withoutKey string) {
 		})
 	}
 	wantOutput(t, true, []string{"backups", "verify", shop, "--backup-key-file", key}, "Restored to")
+}
+
+func setEnv(c *harness.Cluster, variables ...string) {
+	for _, n := range c.Nodes {
+		n.Env = append(n.Env, variables...)
+	}
 }

@@ -66,12 +66,6 @@ func clusterWithS3(t *testing.T, flags ...string) (c *harness.Cluster, s3 s3Serv
 	return c, s3, identity.String()
 }
 
-func setEnv(c *harness.Cluster, variables ...string) {
-	for _, n := range c.Nodes {
-		n.Env = append(n.Env, variables...)
-	}
-}
-
 func destroy(t *testing.T, nodes ...*harness.Node) {
 	for _, n := range nodes {
 		n.Kill()

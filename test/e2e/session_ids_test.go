@@ -55,7 +55,7 @@ var otherTools = map[string]string{
 	"test/migrate plants marked ids": "migrate start,migrate switch,migrate back,migrate abort",
 	"it reads only keys of its own":  "drill",
 	"its own test plants secrets":    "debug",
-	"it reads no key": "local,init,check,install,health,may-stop,pre-stop,member list,member remove,member handover,recover," +
+	"it reads no key": "local,init,backups keygen,check,install,health,may-stop,pre-stop,member list,member remove,member handover,recover," +
 		"upgrade,upgrade status,upgrade finish,upgrade hold,version,template,completion",
 }
 

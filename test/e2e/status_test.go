@@ -83,10 +83,14 @@ func TestStatusNamesFilesAndSettings(t *testing.T) {
 	asked, odd := c.Nodes[0], c.Nodes[1]
 	must(t, odd.Stop())
 	odd = odd.With("--tls-cert", cert, "--tls-key", key, "--backup-to", filepath.Join(dir, "backups"), "--backup-key-file", "none",
-		"--requirepass", "hush-hush")
+		"--maxmemory", "1gb")
 	must(t, odd.Start())
 	defer odd.Kill()
-	awaitAnswer(t, asked, "status", 0, "expires within 14 days: --tls-cert", "differ in --backup-to", "differ in --requirepass: ", odd.Name+" has value ")
+	wait.For(t, func() error {
+		_, err := asked.Do("CONFIG", "SET", "maxmemory", "2gb")
+		return err
+	})
+	awaitAnswer(t, asked, "status", 0, "expires within 14 days: --tls-cert", "differ in --backup-to", "At "+odd.Name+", --maxmemory is not in effect")
 
 	must(t, os.WriteFile(key, []byte("half written"), 0o600))
 	awaitAnswer(t, asked, "status", 0, odd.Name+" could not reload its changed files")

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"net"
@@ -147,13 +146,22 @@ func TestOlderToolSaysSo(t *testing.T) {
 	}
 }
 
-// claiming returns the address of a proxy that replaces one release number in a server's answers by another.
+// claiming returns the address of a proxy that replaces one release number in a server's answers by another. It garbles a
+// tool's request for TLS, because it has to read the answers.
 func claiming(t *testing.T, server, own, other string) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { listener.Close() })
+	relay := func(to, from net.Conn, change *strings.Replacer) {
+		var err error
+		for buffer := make([]byte, 1<<20); err == nil; {
+			var size int
+			size, err = from.Read(buffer)
+			io.WriteString(to, change.Replace(string(buffer[:size])))
+		}
+	}
 	serve := func(client net.Conn) {
 		defer client.Close()
 		upstream, err := net.Dial("tcp", server)
@@ -161,14 +169,10 @@ func claiming(t *testing.T, server, own, other string) string {
 			return
 		}
 		go func() {
-			io.Copy(upstream, client)
+			relay(upstream, client, strings.NewReplacer("starttls", "whatever", "Upgrade: TLS", "Upgrade: XYZ"))
 			upstream.Close()
 		}()
-		for buffer := make([]byte, 1<<20); err == nil; {
-			var size int
-			size, err = upstream.Read(buffer)
-			client.Write(bytes.ReplaceAll(buffer[:size], []byte(own), []byte(other)))
-		}
+		relay(client, upstream, strings.NewReplacer(own, other))
 	}
 	go func() {
 		for client, err := listener.Accept(); err == nil; client, err = listener.Accept() {

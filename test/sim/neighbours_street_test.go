@@ -37,7 +37,7 @@ type street struct {
 	agent       *wholeAgent
 	timeout     time.Duration          // of the agents, in place of deadline
 	password    atomic.Pointer[string] // of the user "shop"
-	ownPassword atomic.Pointer[string] // of the user "agent"
+	ownPassword atomic.Pointer[string] // of the user "agent"; nil until its first rotation
 	now         atomic.Pointer[episode]
 	failed      sync.Map // the kinds of finding so far
 	citizens    *crowd
@@ -58,7 +58,6 @@ func newStreet(seed uint64) *street {
 	s := &street{world: newWorld(seed, 3, bugs{})}
 	s.now.Store(&episode{name: "none"})
 	s.password.Store(new("first"))
-	s.ownPassword.Store(new(agentPassword))
 	s.limits = func(c *resp.Config) {
 		c.RequirePass, c.MaxBulkBytes, c.QueryBufferBytes = adminPassword, nodeBulkBytes, nodeQueryBytes
 		c.PubSubHardBytes, c.PubSubSoftBytes = nodePubSubBytes, nodePubSubBytes/2
@@ -80,6 +79,8 @@ func (s *street) run(t *testing.T, test func(*street)) {
 	}
 	s.finish(t)
 }
+
+func (s *street) agentsPassword() string { return *cmp.Or(s.ownPassword.Load(), new(agentPassword)) }
 
 // finish closes the world, and reports what was found.
 func (s *street) finish(t *testing.T) {
@@ -115,7 +116,7 @@ func (s *street) startAgent(ip string, passed ...resp.Detached) *wholeAgent {
 	alive := func() bool { return !a.dead.Load() }
 	config := agent.Config{
 		User: "agent", Name: ip, Timeout: cmp.Or(s.timeout, deadline), MaxBytes: 64 << 20, Logger: s.log.logger(), Listener: link,
-		Password: func() (string, error) { return *s.ownPassword.Load(), nil },
+		Password: func() (string, error) { return s.agentsPassword(), nil },
 		Dial: func(to string, timeout time.Duration) (net.Conn, error) {
 			nc, err := s.network.Dial(ip, to, timeout, alive)
 			if err == nil && s.wrap != nil {

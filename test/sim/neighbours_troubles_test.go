@@ -72,7 +72,7 @@ func (s *street) fillNodes(*rand.Rand) {
 // rotate replaces two passwords as the manual says. The citizens restart with their new one. The agent only rereads its
 // file, so its clients must not notice that the nodes close its connections.
 func (s *street) rotate(dice *rand.Rand) {
-	old, oldOwn, password, queue := *s.password.Load(), *s.ownPassword.Load(), strconv.Itoa(dice.Int()), fmt.Sprint("queue", dice.Int())
+	old, oldOwn, password, queue := *s.password.Load(), s.agentsPassword(), strconv.Itoa(dice.Int()), fmt.Sprint("queue", dice.Int())
 	worker, subscriber := s.dial(s.agent.ip), s.dial(s.agent.ip)
 	defer worker.close()
 	defer subscriber.close()
