@@ -58,55 +58,59 @@ func TestExposure(t *testing.T) {
 	for _, d := range deployments {
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
-			s := newSite(t, d.hosts)
-			cli, password := d.start(s)
-			s.await(s.hosts[0], ownerID, cli+" MSET sess:known "+mark+" sess:"+mark+" {}", "OK")
-			sockets := map[*host.Host][]string{}
-			var public []string
-			for _, h := range s.hosts {
-				local, remote := s.listening(h)
-				sockets[h], public = local, append(public, remote...)
-			}
-
-			// The visitors come at the same time, because each waits for the delayed answers to its made-up password.
-			var visits sync.WaitGroup
-			for _, h := range s.hosts {
-				visits.Go(func() {
-					s.visitAsStranger("unrelated account on "+h.Name, h, func(v *visitor) {
-						v.tryFiles()
-						if !d.isContainer {
-							v.trySockets(sockets[h])
-							v.tryJoining(sockets[h])
-						}
-					})
-				})
-			}
-			s.visitAsStranger("another host", s.outside, func(v *visitor) {
-				if !d.isPublished {
-					v.trySockets(public)
-				}
-				v.tryJoining(public)
-			})
-			visits.Wait()
-			if t.Failed() { // a stranger's node may have cost the cluster its majority
-				return
-			}
-			if forged, err := s.output(s.hosts[0], ownerID, cli+" EXISTS forged"); forged != "0" {
-				t.Errorf("a stranger may have written a key: EXISTS says %s, %v", forged, err)
-			}
-
-			if d.isContainer {
-				s.await(s.hosts[0], strangerID, "redis-cli GET sess:known", mark)
-				s.await(s.hosts[0], strangerID, "redis-cli -s agent.sock GET sess:known", mark)
-			}
-			for _, h := range s.hosts {
-				if d.isPublished {
-					s.await(s.outside, strangerID, "redis-cli -h "+h.IP+" GET sess:known", mark)
-				}
-			}
-			checkProbes(s.visitor(s.hosts[0], ownerID, password), sockets[s.hosts[0]], strings.Fields(d.ownerWays))
+			d.expose(t)
 		})
 	}
+}
+
+func (d deployment) expose(t *testing.T) {
+	s := newSite(t, d.hosts)
+	cli, password := d.start(s)
+	s.await(s.hosts[0], ownerID, cli+" MSET sess:known "+mark+" sess:"+mark+" {}", "OK")
+	sockets := map[*host.Host][]string{}
+	var public []string
+	for _, h := range s.hosts {
+		local, remote := s.listening(h)
+		sockets[h], public = local, append(public, remote...)
+	}
+
+	// The visitors come at the same time, because each waits for the delayed answers to its made-up password.
+	var visits sync.WaitGroup
+	for _, h := range s.hosts {
+		visits.Go(func() {
+			s.visitAsStranger("unrelated account on "+h.Name, h, func(v *visitor) {
+				v.tryFiles()
+				if !d.isContainer {
+					v.trySockets(sockets[h])
+					v.tryJoining(sockets[h])
+				}
+			})
+		})
+	}
+	s.visitAsStranger("another host", s.outside, func(v *visitor) {
+		if !d.isPublished {
+			v.trySockets(public)
+		}
+		v.tryJoining(public)
+	})
+	visits.Wait()
+	if t.Failed() { // a stranger's node may have cost the cluster its majority
+		return
+	}
+	if forged, err := s.output(s.hosts[0], ownerID, cli+" EXISTS forged"); forged != "0" {
+		t.Errorf("a stranger may have written a key: EXISTS says %s, %v", forged, err)
+	}
+
+	if d.isContainer {
+		s.await(s.hosts[0], strangerID, cli+" GET sess:known", mark)
+		s.await(s.hosts[0], strangerID, "redis-cli -s agent.sock GET sess:known", mark)
+	}
+	for _, h := range s.hosts {
+		if d.isPublished {
+			s.await(s.outside, strangerID, "redis-cli -h "+h.IP+" GET sess:known", mark)
+		}
+	}
+	checkProbes(s.visitor(s.hosts[0], ownerID, password), sockets[s.hosts[0]], strings.Fields(d.ownerWays))
 }
 
 // visitAsStranger runs a subtest that fails if an unrelated account on a host gets in.
