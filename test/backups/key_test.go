@@ -11,7 +11,6 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
-	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
 	"holdfast/test/kit/wait"
 )
