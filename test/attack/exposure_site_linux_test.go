@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -48,19 +49,34 @@ func newSite(t *testing.T, hosts int) *site {
 	if err := exec.Command("unshare", "--net", "--mount", "test", "-w", "/dev/net/tun").Run(); err != nil {
 		t.Skip("this machine lets root make no test hosts:", err)
 	}
-	need.Programs(t, "ip", "ss", "redis-cli")
+	need.Programs(t, "ip", "ss", "ldd", "redis-cli")
 	scratch, err := os.MkdirTemp("", "") // other accounts cannot enter t.TempDir, and the path of a socket has to be short
 	must(t, err)
 	t.Cleanup(func() { os.RemoveAll(scratch) })
 	s := &site{t: t, scratch: scratch, binary: filepath.Join(scratch, "holdfast")}
 	must(t, os.Chmod(scratch, 0o755))
 	must(t, exec.Command("install", "-m", "755", suite.Binary, s.binary).Run())
+	s.installRedisCLI()
 	s.dir = s.newDir(ownerID)
 	network, err := host.NewNetwork(scratch, hosts+1, 0, 0)
 	must(t, err)
 	t.Cleanup(network.Close)
 	s.hosts, s.outside = network.Hosts[:hosts], network.Hosts[hosts]
 	return s
+}
+
+var ownLibrary = regexp.MustCompile(`/\S*/\.\./lib/\S+`)
+
+// installRedisCLI copies redis-cli to where other accounts can run it, because scripts/deps installs it in root's home.
+// That build finds some of its libraries in ../lib.
+func (s *site) installRedisCLI() {
+	program, err := exec.LookPath("redis-cli")
+	must(s.t, err)
+	must(s.t, exec.Command("install", "-D", "-t", filepath.Join(s.scratch, "bin"), program).Run())
+	libraries, _ := exec.Command("ldd", program).Output() // fails for a static program
+	for _, library := range ownLibrary.FindAllString(string(libraries), -1) {
+		must(s.t, exec.Command("install", "-D", "-t", filepath.Join(s.scratch, "lib"), library).Run())
+	}
 }
 
 // newDir returns a directory of an account that everybody may read.
@@ -77,7 +93,7 @@ func (s *site) newDir(uid int) string {
 func (s *site) command(uid int, line string) *exec.Cmd {
 	cmd := exec.Command("/bin/sh", "-c", "umask 022; exec env "+line)
 	cmd.Dir = s.dir
-	cmd.Env = []string{"PATH=" + s.scratch + ":" + os.Getenv("PATH")}
+	cmd.Env = []string{"PATH=" + s.scratch + ":" + s.scratch + "/bin:" + os.Getenv("PATH")}
 	cmd.SysProcAttr = harness.EndWith(syscall.SIGKILL)
 	cmd.SysProcAttr.Credential = &syscall.Credential{Uid: uint32(uid), Gid: uint32(uid)}
 	return cmd
