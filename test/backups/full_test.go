@@ -2,15 +2,18 @@ package backups
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"reflect"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
 	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 	"holdfast/test/kit/wait"
 )
 
@@ -41,10 +44,20 @@ func TestFullBackup(t *testing.T) {
 	restored := startOne(t, "--restore-from", file)
 	suite.SameKeys(t, old, redis)
 	suite.SameKeys(t, restored, redis)
+	wantEnabledByHand(t, restored, "app")
 	for _, command := range [][]string{{"ACL", "LIST"}, {"POLICY", "LIST"}, {"CONFIG", "GET", "maxmemory-policy"},
 		{"EVALSHA", script, "0"}, {"FCALL", "f", "0"}, {"SESSION", "COUNT", "ann"}, {"SESSION", "COUNT", "ann", "DB", "200"}} {
 		if got, want := suite.MustDo(t, restored, command...), suite.MustDo(t, old, command...); !reflect.DeepEqual(got, want) {
 			t.Errorf("%v: got %v, want %v", command, got, want)
 		}
 	}
+}
+
+// wantEnabledByHand checks that a restore has disabled an ACL user that only the backup has, and enables it.
+func wantEnabledByHand(t *testing.T, n *harness.Node, user string) {
+	t.Helper()
+	if users := fmt.Sprint(suite.MustDo(t, n, "ACL", "LIST")); !strings.Contains(users, "user "+user+" off") {
+		t.Errorf("got the users %s", users)
+	}
+	suite.MustDo(t, n, "ACL", "SETUSER", user, "on")
 }

@@ -50,7 +50,9 @@ func TestKeygenNeverOverwrites(t *testing.T) {
 func TestKeyAddedNodeByNode(t *testing.T) {
 	t.Run("this release", func(t *testing.T) { testKeyAddedNodeByNode(t, suite.Binary, "HOLDFAST_BACKUP_KEY_FILE=none") })
 	if need.IsLong {
-		t.Run("0.6.0", func(t *testing.T) { testKeyAddedNodeByNode(t, suite.Release(t, harness.Format8Release), "HOLDFAST_BACKUP_KEY_FILE=") })
+		t.Run("0.6.0", func(t *testing.T) {
+			testKeyAddedNodeByNode(t, suite.Release(t, harness.Format8Release), "HOLDFAST_BACKUP_KEY_FILE=")
+		})
 	}
 }
 

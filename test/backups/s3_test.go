@@ -189,6 +189,7 @@ func TestBackupsToS3(t *testing.T) {
 	check(t, s3.Kill(), os.WriteFile(latest, whole, 0o600))
 	s3.start(t, s3Secret)
 	check(t, c.Start())
+	wantEnabledByHand(t, first, "app")
 	for _, n := range c.Nodes {
 		if got := describeState(t, n); got != want {
 			t.Errorf("%s has\n%swant\n%s", n.Name, got, want)
