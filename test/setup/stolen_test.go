@@ -138,7 +138,7 @@ func (s *site) steal(folder string) *thief {
 	}
 	delete(t.logins, "monitoring") // it sees no sessions in any case
 	if password := t.logins["operator"]; password != "" {
-		t.logins["default"] = strings.Fields(s.run(operatorsCLI + "CONFIG GET requirepass"))[1]
+		t.logins["default"] = strings.TrimSpace(s.read("shop/private/default.password")) // a node of 0.6.0 tells it to an operator
 		s.run(operatorsCLI + "ACL SETUSER backdoor on '>open' '~*' '&*' +@all; " + operatorsCLI + "ACL SETUSER application '>second'")
 		t.logins["backdoor"], t.logins["application"] = "open", "second"
 	}

@@ -18,6 +18,7 @@ func TestFoldersAndHostsOfRelease030(t *testing.T) {
 	s.run("cp -r shop old; cp -r shop lost; next init --out other --hosts h1,h2,h3; next init --out shop", "install.sh: replaced")
 	s.wantRefusal("shop/h1", "h1", "upgrade the package")
 
+	s.run("echo local-users none > " + etc("h9", "agent.conf.local")) // the package refuses to be upgraded without this
 	s.provide("holdfast", suite.Binary)
 	s.run(install("old/h1", "h1")+"; ssh h3 holdfast install /mnt/old/h3", "Changed files: none")
 	s.wantRefusal("other/h1", "h1", "another cluster")
