@@ -145,6 +145,7 @@ func (u *backedUp) wantRestore(program, from, stage string) {
 	u.check(err)
 	suite.EndsWith(u.t, c)
 	u.check(c.Start())
+	suite.MustDo(u.t, c.Nodes[0], "ACL", "SETUSER", "app", "on") // a restore disables the users that only the backup has
 	u.wantContents(c.Nodes[0], stage)
 	c.Close()
 }
