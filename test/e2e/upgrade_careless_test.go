@@ -75,7 +75,7 @@ func TestCarelessUpgrade(t *testing.T) {
 				return lacks(runTool(t, s.tool, 0, "status", "--nodes", upgraded.Addr), []string{skipped.named})
 			})
 			left := runTool(t, suite.Binary, 0, "upgrade", "--nodes", strings.Join(s.Addrs(), ","))
-			if isDone := strings.Contains(left, "Nothing is left to do."); isDone != (skipped.name == "none") {
+			if isDone := strings.Contains(left, "Nothing is left to do."); isDone != (skipped.name == "none" || skipped.name == "tool") {
 				t.Errorf("holdfast upgrade says:\n%s", left)
 			}
 			t.Log(left)

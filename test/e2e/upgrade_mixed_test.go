@@ -51,8 +51,8 @@ func TestUpgradeKeepsFormerReadings(t *testing.T) {
 		writeText(t, n.Dir+".conf", "requirepass hunter2\n")
 		writeText(t, n.Dir+".secret", secret)
 	}, "hunter2")
-	restart(n, func() { writeText(t, n.Dir+".conf", "requirepass 'hunter2'\n") }, "hunter2")
-	wantReplyError(t, n, "WRONGPASS", "AUTH", "'hunter2'")
+	restart(n, func() { writeText(t, n.Dir+".conf", "requirepass 'hunter2-new'\n") }, "hunter2-new")
+	wantReplyError(t, n, "WRONGPASS", "AUTH", "'hunter2-new'")
 	if log := n.Log(); strings.Count(log, warning) != 3 || strings.Contains(log, "hunter2") {
 		t.Errorf("want the three warnings of one start, and no credential:\n%s", log)
 	}
