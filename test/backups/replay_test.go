@@ -3,7 +3,6 @@
 package backups
 
 import (
-	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -72,11 +71,9 @@ func TestReplayOfAMillionWrites(t *testing.T) {
 		{"--restore-from", "s3://bucket/shop"},
 	}
 	for range 3 {
-		var alone time.Duration
 		for i, flags := range variants {
 			took, peak, entries := timeRestore(t, c, flags)
-			alone = cmp.Or(alone, took)
-			t.Logf("%7s entries: ready after %.1f s, %.2f of the backup alone; the bootstrapper's peak is %d MB", entries, took.Seconds(), took.Seconds()/alone.Seconds(), peak)
+			t.Logf("%7s entries: ready after %.1f s; the bootstrapper's peak is %d MB", entries, took.Seconds(), peak)
 			if i == 2 && describeState(t, c.Nodes[2]) != want {
 				t.Error("the restored cluster has another state")
 			}

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -66,8 +67,10 @@ func TestFullAgentAtRelease050(t *testing.T) {
 	time.Sleep(2 * time.Second) // the agent's health checks report the refusal
 	suite.Do(t, client, "SET", "k", "v")
 	for _, n := range c.Nodes {
-		if errors, err := n.Info("errorstats"); err != nil || errors["errorstat_ERR"] != "" {
-			t.Errorf("%s has counted errors: %v, %v", n, errors, err)
+		stats, err := n.Info("errorstats", "commandstats")
+		offers := "rejected_" + strings.Replace(stats["errorstat_ERR"], "count", "calls", 1) + "," // of TLS, one for each connection
+		if err != nil || stats["errorstat_ERR"] != "" && !strings.Contains(stats["cmdstat_echo"], offers) {
+			t.Errorf("%s has counted other errors: %v, %v", n, stats, err)
 		}
 	}
 	awaitAnswer(t, c.Nodes[0], "status", 0, "Healthy", "Agents: 1 of unknown release")
