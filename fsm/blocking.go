@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"holdfast/fsm/internal/container"
-	"holdfast/fsm/wire"
 )
 
 // waiters holds the blocked clients: those waiting in BLPOP and its relatives, or in XREADGROUP.
@@ -25,8 +24,8 @@ import (
 //     could report a timeout while the log hands the same client an element.
 //  3. AWAIT is idempotent for one clientID: a waiting client keeps its place, and a served client gets the answer that
 //     is retained in the field served. A client can therefore ask again if it may have missed its answer, as after a
-//     failover or a snapshot restore, without losing an element or taking a second one. Retention is limited: see
-//     pruneServed. A reply that AWAIT returned without blocking is retained only by dedupTable.
+//     failover or a snapshot restore, without losing an element or taking a second one. Its node or agent frees the
+//     answer with RECEIVED. A reply that AWAIT returns without blocking is kept like that of LPOP: see errNoRoom.
 //  4. A client that is gone must be removed, or it would take an element that nobody receives. Its connection sends
 //     UNAWAIT, which returns the answer if the client was served first; if the client has disconnected, that element is
 //     lost. The leader sends UNAWAIT for all clients of an absent node or agent, and any that are still connected get
@@ -36,10 +35,13 @@ import (
 //     which is replicated state, and Machine.NextDeadline asks for another entry at once. No command overtakes the leftover
 //     waiters: see servingBacklog.
 //  6. Waiters do not count against maxmemory, so holderQuota bounds their memory.
+//  7. A client is served only if there is room to retain its answer. Otherwise it gets Dropped, and the element stays
+//     for the next client. The dropped client asks again, and so pops without blocking as soon as there is room for
+//     that. A node or agent that receives nothing therefore delays only its own clients.
 //
 // XREAD consumes nothing, so its clients wait at their own node and not here. TestBlockingThroughFailover (test/e2e)
-// guards rule 3, TestOneEntryForManyGroups rule 5, and TestWaitersWithinMaxmemory rule 6. See
-// docs/internals/keyspace.md#blocking-commands.
+// guards rule 3, TestOneEntryForManyGroups rule 5, TestWaitersWithinMaxmemory rule 6, and
+// TestElementsAreNeverLost rule 7. See docs/internals/keyspace.md#blocking-commands.
 type waiters struct {
 	waiting       map[clientID]*waiter
 	byKey         map[awaitedKey]container.Sorted[*waiter] // each key's waiters, by consumer group and then by arrival
@@ -50,12 +52,8 @@ type waiters struct {
 	quota         holderQuota
 
 	// The field served retains the answers to clients that have stopped waiting, so that they can ask again: the
-	// client's node may have restored a snapshot, or its agent may have failed over. servedOrder has the same answers,
-	// oldest first, and servedBytes is their memory.
-	served      map[clientID]ServedWaiter
-	servedTo    clientIndex // the keys of served
-	servedOrder []ServedWaiter
-	servedBytes int
+	// client's node may have restored a snapshot, or its agent may have failed over.
+	served *replyStore
 
 	// The fields changed, changedSet and changedDBs record the changed keys and databases whose waiters have yet to be
 	// examined. They are empty after each request, unless the log entry has reached its limit on serving blocked
@@ -123,15 +121,9 @@ func (x *waiter) bytes() int {
 type ServedWaiter struct {
 	Origin, Number uint64 // the incarnation of the client's node or agent, and the client's number there
 	Reply          Reply  // the command's reply, a null on timeout, or Dropped
-	At             Millis
 }
 
 const (
-	// servedRetention is how long the answer to a blocked client is retained.
-	servedRetention Millis = 30_000
-
-	servedOverhead = 256 // bytes counted for each retained answer, in addition to its reply
-
 	// An entry stops serving blocked clients once their answers reach maxServeBytes, or once it has examined
 	// maxServeLookups keys and consumer groups without serving anyone. The next entry follows at once and continues.
 	// Without these limits, one XADD of a long value could stall all nodes if clients of a thousand groups were waiting
@@ -144,8 +136,8 @@ var (
 	// Waiting is the reply to AWAIT if the client has to block. Its real answer comes later, as a ServedWaiter.
 	Waiting = Status("WAITING")
 
-	// Dropped is the answer to a blocked client that was removed unserved, for example because it was presumed gone.
-	// The client may send AWAIT again.
+	// Dropped is the answer to a blocked client that was removed unserved, because it was presumed gone or there was no
+	// room for its answer. The client may send AWAIT again.
 	Dropped = Status("DROPPED")
 )
 
@@ -157,8 +149,7 @@ func newWaiters(rollback *rollbackLog) *waiters {
 		waiting:       map[clientID]*waiter{},
 		byKey:         map[awaitedKey]container.Sorted[*waiter]{},
 		byIncarnation: clientIndex{},
-		servedTo:      clientIndex{},
-		served:        map[clientID]ServedWaiter{},
+		served:        newReplyStore(),
 		changedSet:    map[awaitedKey]struct{}{},
 		names:         map[string]int{},
 		maxBytes:      maxServeBytes,
@@ -273,50 +264,14 @@ func (w *waiters) remove(x *waiter) {
 	}
 }
 
-// answer unblocks a client with the given reply, and retains the answer in case the client asks again.
+// answer unblocks a client with the given reply. Unless that is Dropped, it retains the answer in case the client asks
+// again.
 func (w *waiters) answer(x *waiter, reply Reply, now Millis) ServedWaiter {
 	w.remove(x)
-	s := ServedWaiter{x.id.incarnation, x.id.number, reply, now}
-	w.retain(s)
-	return s
-}
-
-func (w *waiters) retain(s ServedWaiter) {
-	w.served[clientID{s.Origin, s.Number}] = s
-	w.servedTo.add(clientID{s.Origin, s.Number})
-	w.servedOrder = append(w.servedOrder, s)
-	w.servedBytes += len(s.Reply) + servedOverhead
-}
-
-// extendRetention keeps the answers to blocked clients longer after a long gap between two consecutive log entries. The
-// parameter time is the length of that gap. Such a gap probably means that there was no quorum, so no client could
-// fetch its answer. Only the first 10 s of a gap therefore count towards servedRetention.
-func (w *waiters) extendRetention(time Millis) {
-	const counts = 10_000
-	if time <= counts {
-		return
+	if string(reply) != string(Dropped) {
+		w.served.add(&keptReply{id: x.id, reply: reply, at: now, holder: x.holder})
 	}
-	for i := range w.servedOrder {
-		w.servedOrder[i].At += time - counts
-	}
-}
-
-// pruneServed drops the answers that are older than servedRetention, and then the oldest answers while the total
-// exceeds maxBytes. The byte limit spares the newest answer, because its client may still have to ask for it.
-func (w *waiters) pruneServed(now Millis, maxBytes int) {
-	for len(w.servedOrder) > 0 {
-		s := &w.servedOrder[0]
-		tooOld := s.At+servedRetention <= now
-		tooMuch := w.servedBytes > maxBytes && len(w.servedOrder) > 1
-		if !tooOld && !tooMuch {
-			return
-		}
-		w.servedBytes -= len(s.Reply) + servedOverhead
-		delete(w.served, clientID{s.Origin, s.Number})
-		w.servedTo.remove(clientID{s.Origin, s.Number})
-		*s = ServedWaiter{}
-		w.servedOrder = w.servedOrder[1:]
-	}
+	return ServedWaiter{x.id.incarnation, x.id.number, reply}
 }
 
 // sorted returns all waiters in order of arrival.
@@ -354,115 +309,6 @@ func (w *waiters) deadline() Millis {
 	return 0
 }
 
-// frozen returns a copy that encode can read while later entries are applied. It shares the commands and replies, which
-// can be long and never change.
-func (w *waiters) frozen() *waiters {
-	return &waiters{waiting: maps.Clone(w.waiting), servedOrder: slices.Clone(w.servedOrder),
-		changed: slices.Clone(w.changed), changedDBs: slices.Clone(w.changedDBs), backlog: w.backlog}
-}
-
-// encode serializes the waiters for an AUX field of the snapshot:
-//
-//	count | { incarnation | number | deadline | call } | count | { incarnation | number | at | reply }
-//	[ count | { db | key | kind } | count | { db } ]
-//	[ since | [ db | key | kind ] ]
-//
-// The first line has the waiters in order of arrival, and the retained answers. The second has the changed keys and
-// databases, and is present only if the last entry could not serve all clients. The third is the servingBacklog, if
-// there is one.
-func (w *waiters) encode() []byte {
-	var e wire.Encoder
-	e.Uint(uint64(len(w.waiting)))
-	for _, x := range w.sorted() {
-		e.Uint(x.id.incarnation)
-		e.Uint(x.id.number)
-		e.Uint(uint64(x.deadline))
-		appendCall(&e, x.call)
-	}
-	e.Uint(uint64(len(w.servedOrder)))
-	for _, s := range w.servedOrder {
-		e.Uint(s.Origin)
-		e.Uint(s.Number)
-		e.Uint(uint64(s.At))
-		e.Bytes(s.Reply)
-	}
-	if !w.hasBacklog() {
-		return e.Buf
-	}
-	e.Uint(uint64(len(w.changed)))
-	for _, k := range w.changed {
-		k.encode(&e)
-	}
-	e.Uint(uint64(len(w.changedDBs)))
-	for _, db := range w.changedDBs {
-		e.Uint(uint64(db))
-	}
-	if w.isServing() {
-		e.Uint(uint64(w.backlog.since))
-	}
-	if k := w.backlog.interrupted; k != nil {
-		k.encode(&e)
-	}
-	return e.Buf
-}
-
-func (k awaitedKey) encode(e *wire.Encoder) {
-	e.Uint(uint64(k.db))
-	e.String(k.key)
-	e.Uint(uint64(k.kind))
-}
-
-func decodeAwaitedKey(d *wire.Decoder) awaitedKey {
-	return awaitedKey{watchedKey{int(d.Uint()), d.String()}, awaitedKind(d.Uint())}
-}
-
-func decodeWaiters(data []byte) (*waiters, error) {
-	w := newWaiters(nil)
-	d := wire.Decoder{Buf: data}
-	for range d.Count() {
-		id, deadline := clientID{d.Uint(), d.Uint()}, Millis(d.Uint())
-		var own scratch
-		call := decodeCall(&d, &own)
-		if d.Err != nil {
-			return nil, d.Err
-		}
-		cmd, err := Lookup(call.Args)
-		if err != nil {
-			return nil, err
-		}
-		if !cmd.waitsInKeyspace(call.Args) || !cmd.Accepts(len(call.Args)) {
-			d.Fail()
-			return nil, d.Err
-		}
-		x := newWaiter(id, cmd, call)
-		w.arrivals++
-		x.arrival, x.deadline = w.arrivals, deadline
-		w.add(x)
-	}
-	for range d.Count() {
-		s := ServedWaiter{Origin: d.Uint(), Number: d.Uint(), At: Millis(d.Uint()), Reply: append(Reply(nil), d.Bytes()...)}
-		w.retain(s)
-	}
-	if d.Err != nil || d.Left() == 0 {
-		return w, d.Err
-	}
-	for range d.Count() {
-		k := decodeAwaitedKey(&d)
-		w.changed = append(w.changed, k)
-		w.changedSet[k] = struct{}{}
-	}
-	for range d.Count() {
-		w.changedDBs = append(w.changedDBs, int(d.Uint()))
-	}
-	if d.Left() > 0 {
-		w.backlog.since = Millis(d.Uint())
-	}
-	if d.Left() > 0 {
-		w.backlog.interrupted = new(decodeAwaitedKey(&d))
-	}
-	return w, d.Err
-}
-
 // waitsInKeyspace reports whether a command line blocks in the replicated state, by way of AWAIT. XREAD does not: its
 // clients wait at their own node.
 func (c *Command) waitsInKeyspace(args [][]byte) bool { return c.MayWait(args) && c.Writes(args) }
@@ -490,76 +336,6 @@ func newWaiter(id clientID, cmd *Command, call Call) *waiter {
 
 func moves(args [][]byte) bool { return is(args[0], "BLMOVE") || is(args[0], "BRPOPLPUSH") }
 
-// serveWaiters serves the clients that are blocked on changed keys, as far as the entry's budget allows.
-func (m *Machine) serveWaiters(tx *Tx) {
-	for w := m.waiters; w.hasBacklog() && w.hasBudget(); {
-		switch k, ok := w.nextChanged(); {
-		case !ok:
-		case k.kind == awaitedStream:
-			m.serveGroups(tx, k)
-		default:
-			m.serveElements(tx, k)
-		}
-	}
-	m.noteBacklog(tx.now)
-}
-
-// serveElements hands the elements of a list or a sorted set to the clients blocked on it.
-func (m *Machine) serveElements(tx *Tx, k awaitedKey) {
-	for w := m.waiters; w.byKey[k] != nil && tx.holdsAwaited(k); {
-		if !w.hasBudget() {
-			m.interruptServing(k)
-			return
-		}
-		x := w.byKey[k].At(0)
-		reply := tx.run(Call{DB: x.call.DB, Args: onlyKey(x.call.Args, k.key)})
-		if isNull(reply) {
-			return
-		}
-		m.serve(x, reply) // an error reply also unblocks the client, as for a BLMOVE whose destination is a string
-	}
-}
-
-// serve gives a blocked client the reply of its command, and counts that against the entry's budget.
-func (m *Machine) serve(x *waiter, reply Reply) {
-	m.servedNow = append(m.servedNow, m.waiters.answer(x, reply, m.steady(m.clock)))
-	m.waiters.entryBytes += len(reply)
-}
-
-// holdsAwaited reports whether the key holds the type that its waiters need: a list or a sorted set.
-func (tx *Tx) holdsAwaited(k awaitedKey) bool {
-	s := tx.peek(k.db, []byte(k.key))
-	if s.missing() {
-		return false
-	}
-	if k.kind == awaitedZset {
-		_, ok := s.value().(*zset)
-		return ok
-	}
-	_, ok := s.value().(*list)
-	return ok
-}
-
-func isNull(reply Reply) bool {
-	return string(reply) == string(Nil) || string(reply) == string(NilArray)
-}
-
-// onlyKey rewrites a blocking command so that it names only the given key, because its other keys may hold values of
-// another type.
-func onlyKey(args [][]byte, key string) [][]byte {
-	switch {
-	case is(args[0], "BLMPOP"), is(args[0], "BZMPOP"):
-		count, _ := ParseInt(args[2])
-		return slices.Concat(args[:2], [][]byte{[]byte("1"), []byte(key)}, args[3+count:])
-	case moves(args):
-		return args
-	case is(args[0], "XREADGROUP"):
-		first, _ := streamsAt(args)
-		return append(args[:first:first], []byte(key), []byte(">"))
-	}
-	return [][]byte{args[0], []byte(key), args[len(args)-1]}
-}
-
 // Served returns the answers that the last entry has given to blocked clients. They are valid until the next Apply.
 func (m *Machine) Served() []ServedWaiter { return m.servedNow }
 
@@ -567,8 +343,8 @@ func (m *Machine) Served() []ServedWaiter { return m.servedNow }
 func (m *Machine) EachServed(incarnation uint64, visit func(number uint64, reply Reply)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	for _, number := range slices.Sorted(maps.Keys(m.waiters.servedTo[incarnation])) {
-		visit(number, m.waiters.served[clientID{incarnation, number}].Reply)
+	for k := range m.waiters.served.of(incarnation) {
+		visit(k.id.number, k.reply)
 	}
 }
 

@@ -46,7 +46,7 @@ func (m *Machine) answerDueWaiters() {
 	if !w.isServing() {
 		m.servedNow = append(m.servedNow, w.expire(now)...)
 	}
-	w.pruneServed(now, m.maxReplies())
+	m.expireReplies(now)
 	if !w.hasBacklog() { // spares each entry the allocation of a Tx
 		m.noteBacklog(m.clock)
 		return
@@ -108,8 +108,7 @@ func (w *waiters) asksAgain(incarnation uint64, args [][]byte) bool {
 	}
 	number, err := strconv.ParseUint(string(args[1]), 10, 64)
 	id := clientID{incarnation, number}
-	_, served := w.served[id]
-	return err == nil && (served || w.waiting[id] != nil)
+	return err == nil && (w.served.get(id) != nil || w.waiting[id] != nil)
 }
 
 // mayConflict reports whether there is a backlog, and a command line may use a key that it pins.

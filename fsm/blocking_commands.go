@@ -14,6 +14,8 @@ var waiterCommands = []Command{
 		Summary: "Runs a command such as BLPOP, or blocks its client until it can be served.", Syntax: "number command [argument ...]", Cost: "O(1)", Run: awaitCommand},
 	{Name: "UNAWAIT", Arity: -2, Flags: Write | Internal | LongReply, Group: "generic", Since: "2.0.0",
 		Summary: "Unblocks clients.", Syntax: "number [incarnation]", Cost: "O(1)", Run: unawaitCommand},
+	{Name: receivedName, Arity: -2, Flags: Write | Internal, Group: "generic", Since: "2.0.0", Version: VersionReceipts,
+		Summary: "Frees the answers that blocked clients have received.", Syntax: "number [number ...]", Cost: "O(N) for N clients", Run: receivedCommand},
 }
 
 // blockingCommands are BLPOP and its relatives. Their handlers never block: they return a null if there is no element,
@@ -97,10 +99,8 @@ var (
 	errNegativeTimeout = NewError("ERR", "timeout is negative")
 )
 
-// Waits reports whether a command line is an AWAIT, or an UNAWAIT for a single client.
-func Waits(args [][]byte) bool {
-	return is(args[0], "AWAIT") && len(args) > 3 || is(args[0], "UNAWAIT") && len(args) == 2
-}
+// Waits reports whether a command line is an AWAIT.
+func Waits(args [][]byte) bool { return is(args[0], "AWAIT") && len(args) > 3 }
 
 // TimeLeft returns a blocking command line with its timeout reduced by the time already waited, but to no less than 1
 // ms. A line that waits forever is returned unchanged.
@@ -206,8 +206,8 @@ func awaitCommand(tx *Tx, args [][]byte) (Reply, error) {
 		return nil, ErrArity(cmd.FullName())
 	}
 	w := tx.m.waiters
-	if s, served := w.served[id]; served { // the client was already served, but missed the answer and is asking again
-		return s.Reply, nil
+	if answer := tx.answerAgain(id); answer != nil {
+		return answer, nil
 	}
 	if w.waiting[id] != nil {
 		return Waiting, nil
@@ -263,11 +263,62 @@ func unawaitCommand(tx *Tx, args [][]byte) (Reply, error) {
 		}
 		return OK, nil
 	}
-	if s, served := w.served[id]; served {
-		return s.Reply, nil
+	if answer := tx.answerAgain(id); answer != nil {
+		return answer, nil
 	}
 	if x := w.waiting[id]; x != nil {
 		w.remove(x)
+	}
+	return OK, nil
+}
+
+// answerAgain returns the answer for a client that was served but has missed it, or nil if the client was not served.
+func (tx *Tx) answerAgain(id clientID) Reply {
+	k := tx.m.waiters.served.get(id)
+	if k == nil {
+		return nil
+	}
+	tx.sawElements = true // this reply can get lost in a failover too
+	return k.reply
+}
+
+const receivedName = "RECEIVED"
+
+// Receipt returns the command with which a node or agent confirms that it has the answers for its blocked clients with
+// the given numbers. Like any request, it also carries the sender's low-water mark, which frees the replies with
+// FatePopped. It needs the cluster version VersionReceipts.
+func Receipt(numbers []uint64) Call {
+	args := [][]byte{[]byte(receivedName)}
+	if len(numbers) == 0 {
+		numbers = []uint64{0} // no client has this number
+	}
+	for _, number := range numbers {
+		args = append(args, strconv.AppendUint(nil, number, 10))
+	}
+	return Call{Args: args}
+}
+
+// IsWaiterUpkeep reports whether a command line is an UNAWAIT for a single client, or a Receipt. Nodes and agents send
+// these by themselves, and they use no key and need no permission.
+func IsWaiterUpkeep(args [][]byte) bool {
+	return is(args[0], "UNAWAIT") && len(args) == 2 || is(args[0], receivedName) && len(args) > 1
+}
+
+func receivedCommand(tx *Tx, args [][]byte) (Reply, error) {
+	var ids []clientID
+	for _, arg := range args[1:] {
+		id, err := tx.parseClientID(arg)
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, id)
+	}
+	served := tx.m.waiters.served
+	for _, id := range ids {
+		if k := served.get(id); k != nil {
+			served.remove(k)
+			tx.m.rollback.add(func() { served.insert(k) })
+		}
 	}
 	return OK, nil
 }
@@ -276,6 +327,6 @@ func unawaitCommand(tx *Tx, args [][]byte) (Reply, error) {
 // rolled back, the client keeps waiting, so the answer is withdrawn too.
 func (tx *Tx) notifyDropped(x *waiter) {
 	m, told := tx.m, len(tx.m.servedNow)
-	m.servedNow = append(m.servedNow, ServedWaiter{x.id.incarnation, x.id.number, Dropped, m.steady(tx.now)})
+	m.servedNow = append(m.servedNow, ServedWaiter{x.id.incarnation, x.id.number, Dropped})
 	m.rollback.add(func() { m.servedNow = m.servedNow[:told] })
 }

@@ -136,7 +136,7 @@ func TestWaitersWithinMaxmemory(t *testing.T) {
 		w.apply(1000, w.await("BLPOP", "k", "0"))
 		w.apply(1000, line("RPUSH", "k", long))
 	}
-	if got := w.m.waiters.servedBytes; got > 4<<20+2*len(long) || got < 3<<20 {
+	if got := w.m.waiters.served.bytes(); got > 4<<20+2*len(long) || got < 1<<20 {
 		t.Errorf("the answers that are kept take %d bytes", got)
 	}
 	var file bytes.Buffer
@@ -145,8 +145,8 @@ func TestWaitersWithinMaxmemory(t *testing.T) {
 	if err := restored.Restore(&file); err != nil {
 		t.Fatal(err)
 	}
-	if a, b := restored.waiters, w.m.waiters; a.quota.Total() != b.quota.Total() || a.servedBytes != b.servedBytes {
-		t.Errorf("after a snapshot they take %d and %d bytes, before %d and %d", a.quota.Total(), a.servedBytes, b.quota.Total(), b.servedBytes)
+	if a, b := restored.waiters, w.m.waiters; a.quota.Total() != b.quota.Total() || a.served.bytes() != b.served.bytes() {
+		t.Errorf("after a snapshot they take %d and %d bytes, before %d and %d", a.quota.Total(), a.served.bytes(), b.quota.Total(), b.served.bytes())
 	}
 }
 

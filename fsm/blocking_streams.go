@@ -50,5 +50,5 @@ func (tx *Tx) readForWaiter(x *waiter, k awaitedKey) Reply {
 	}
 	defer func(replied int) { tx.replied = replied }(tx.replied)
 	tx.replied = 0 // the other replies of this log entry must not count against the size limit of this client's reply
-	return tx.run(Call{DB: x.call.DB, Args: onlyKey(x.call.Args, k.key)})
+	return tx.runForWaiter(x, k)
 }

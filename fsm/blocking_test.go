@@ -97,9 +97,10 @@ func TestMemoryOfWaiters(t *testing.T) {
 	}
 	kept := 0
 	m.EachServed(1, func(_ uint64, reply fsm.Reply) { kept += len(reply) })
-	if kept < 50*mb || kept > 150*mb {
+	if kept < 30*mb || kept > 50*mb {
 		t.Errorf("%d MB of answers are kept", kept/mb)
 	}
+	m.Run(0, []string{"DEL", "q"})
 
 	waiting := 0
 	for i := range 200 {

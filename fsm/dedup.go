@@ -32,7 +32,7 @@ import (
 //  5. The table is part of every snapshot. Otherwise a restored node would run a copy that the other nodes skip.
 //  6. Memory is bounded even if an agent never advances its low-water mark, and the bounds sacrifice replies but never
 //     rule 1. Beyond maxRetainedBytes, an error is retained in place of a long reply. Beyond a limit for all senders,
-//     the table raises the largest holder's low-water mark itself.
+//     the table raises the largest holder's low-water mark itself. Replies with popped elements are exempt: see errNoRoom.
 //
 // A cluster may have thousands of agents, so no operation on one registration visits the others.
 //
@@ -172,13 +172,25 @@ func (s *registration) retain(r retainedReply) {
 	s.replies = slices.Insert(s.replies, i, r)
 }
 
-// dropOldestHalf drops the oldest retained replies until at most half of their bytes are left. It does so by raising
-// the low-water mark, so those requests cannot run again.
-func (s *registration) dropOldestHalf() {
+// leaveOutLongReplies replaces the long retained replies by errors. A resent pipeline then still gets its other replies,
+// whereas a single dropped one makes it fail as a whole.
+func (s *registration) leaveOutLongReplies() {
+	s.replies, s.outOfOrder = s.all(), nil
+	for i := range s.replies {
+		r := &s.replies[i]
+		short := LeftOut(r.reply)
+		s.grow(len(short) - len(r.reply))
+		r.reply = short
+	}
+}
+
+// dropOldest drops the oldest retained replies until at most maxBytes are left. It does so by raising the low-water
+// mark, so those requests cannot run again.
+func (s *registration) dropOldest(maxBytes int) {
 	s.replies, s.outOfOrder = s.all(), nil
 	low, left := s.lowWater, s.bytes
 	for _, r := range s.replies {
-		if left <= s.bytes/2 {
+		if left <= maxBytes {
 			break
 		}
 		left -= len(r.reply) + retainedOverhead
@@ -191,7 +203,12 @@ func (s *registration) dropOldestHalf() {
 // to advance their low-water marks.
 func (c *dedupTable) limit(maxBytes int, v Version) {
 	for c.bytes > maxBytes {
-		c.largest(v).dropOldestHalf()
+		s := c.largest(v)
+		half := s.bytes / 2
+		if v >= VersionReceipts {
+			s.leaveOutLongReplies()
+		}
+		s.dropOldest(half)
 	}
 }
 

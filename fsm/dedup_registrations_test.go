@@ -102,7 +102,7 @@ func TestAgentCostsTheSameInAnyFleet(t *testing.T) {
 		for range 3 {
 			m.Apply(m.Index()+1, AppendEntry(nil, m.Clock()+10_000, 1, nil))
 		}
-		left := []int{m.Agents(), m.dedup.bytes, len(m.dedup.groups) - 1, len(m.watches.clients), len(m.waiters.byIncarnation), len(m.waiters.servedTo)}
+		left := []int{m.Agents(), m.dedup.bytes, len(m.dedup.groups) - 1, len(m.watches.clients), len(m.waiters.byIncarnation), m.waiters.served.bytes()}
 		if len(all) != fleet || slices.Max(left) > 0 {
 			t.Errorf("%d of %d agents have departed, and left %v behind", len(all), fleet, left)
 		}

@@ -258,7 +258,7 @@ func TestFallingNumbers(t *testing.T) {
 			}
 		}
 		before := len(s.all())
-		if s.dropOldestHalf(); len(s.all()) > before/2+1 || len(s.all()) < before/2-1000 {
+		if s.dropOldest(s.bytes / 2); len(s.all()) > before/2+1 || len(s.all()) < before/2-1000 {
 			t.Errorf("%d of %d replies are left", len(s.all()), before)
 		}
 		if s.raiseLowWater(requests); s.bytes != 0 || len(s.all()) != 0 {

@@ -52,5 +52,5 @@ func isHousekeeping(args [][]byte) bool {
 	}
 	// The internal command SEEN, which records reads of sessions, is not housekeeping, because it extends those
 	// sessions.
-	return is(args[0], "USED") || is(args[0], "UNAWAIT") || is(args[0], "UNWATCH") || is(args[0], "REFUSE")
+	return is(args[0], "USED") || is(args[0], "UNAWAIT") || is(args[0], receivedName) || is(args[0], "UNWATCH") || is(args[0], "REFUSE")
 }

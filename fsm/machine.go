@@ -98,7 +98,7 @@ type Machine struct {
 
 // New returns an empty machine.
 func New() *Machine {
-	m := &Machine{state: state{dedup: newDedupTable()}}
+	m := &Machine{state: state{dedup: newDedupTable(), popped: newReplyStore()}}
 	m.watches = newWatches(&m.rollback)
 	m.waiters = newWaiters(&m.rollback)
 	m.scripts = newScripts(&m.rollback)

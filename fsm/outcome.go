@@ -17,6 +17,9 @@ const (
 	FateStale
 	FateOverLimit // a command has hit a limit that Redis does not have, which fails its transaction
 	FateRefused   // the request did not run and never will, because a node has logged Request.Refusal under its id
+	// FatePopped is FateAnswered for a reply that may have the only copy of some elements. Nobody may leave it out, and
+	// the state keeps it until the sender's low-water mark has passed the request: see errNoRoom.
+	FatePopped
 )
 
 // Or returns f unless it is FateUnstated. In that case it infers the outcome from the reply's text, as releases that

@@ -13,7 +13,7 @@ func (q *holderQuota) fits(holder uint64, bytes, pool int) bool {
 	return q.Fits(holder, int64(bytes), int64(pool))
 }
 
-// countQuotas recomputes the quotas of watches and waiters, which snapshots do not contain, after a restore.
+// countQuotas recomputes the quotas of watches, waiters and kept replies, which snapshots do not contain, after a restore.
 func (m *Machine) countQuotas() {
 	m.watches.quota, m.waiters.quota = holderQuota{}, holderQuota{}
 	for _, w := range m.watches.byID {
@@ -23,5 +23,10 @@ func (m *Machine) countQuotas() {
 	for _, w := range m.waiters.waiting {
 		w.holder = m.dedup.nonceOf(w.id.incarnation)
 		m.waiters.quota.add(w.holder, w.bytes())
+	}
+	for _, store := range []*replyStore{m.waiters.served, m.popped} {
+		for k := range store.byID.From(0) {
+			store.setHolder(k, m.dedup.nonceOf(k.id.incarnation))
+		}
 	}
 }

@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// Once the replies of an entry total maxEntryReplyBytes, further replies longer than shortReplyBytes are replaced by
-// errors. Every node holds all replies of an entry in memory, and they can be much larger than the entry.
+// Every node holds all replies of an entry in memory, and they can be much larger than the entry. Once they total
+// maxEntryReplyBytes, its further requests are deferred: see Tx.waitsForReplies. Within a transaction or a read, further
+// replies longer than shortReplyBytes are replaced by errors.
 const (
 	maxEntryReplyBytes = 128 << 20
 	shortReplyBytes    = 1 << 10
@@ -15,11 +16,13 @@ const (
 // errLeftOut replaces the long reply of a command that was applied, when there is no memory to keep that reply.
 var errLeftOut = NewError("UNCERTAIN", "the command was applied, but its reply was left out: too many long replies came at the same time")
 
+var leftOutReply = ErrorReply(errLeftOut)
+
 // LeftOut returns the substitute for a reply that there is no memory to keep: an UNCERTAIN error, or the reply itself
 // if it is short.
 func LeftOut(reply Reply) Reply {
 	if len(reply) > shortReplyBytes {
-		return ErrorReply(errLeftOut)
+		return leftOutReply
 	}
 	return reply
 }
@@ -30,13 +33,41 @@ func (tx *Tx) leftOut() Reply {
 	if tx.readOnly || tx.atomic {
 		return tx.errorReply(errLongReply)
 	}
-	return ErrorReply(errLeftOut)
+	return leftOutReply
 }
 
 // leavesOut reports whether a reply of the given length must be replaced by an error, because the replies so far have
 // reached maxReplies. Commands in scripts always get their replies, because what the script writes may depend on them.
 func (tx *Tx) leavesOut(bytes int) bool {
 	return tx.replied >= tx.m.maxReplies() && bytes > shortReplyBytes && tx.script == nil
+}
+
+// waitsForReplies reports whether a request is deferred because its entry's replies have reached maxReplies. Before the
+// cluster version VersionReceipts only transactions are, whose replies could double that size (see Tx.exec), and other
+// requests run and lose a long reply.
+func (tx *Tx) waitsForReplies(r *Request) bool {
+	return tx.replied >= tx.m.maxReplies() && (tx.since(VersionReceipts) || r.Multi && tx.since(roomForTransactions))
+}
+
+// expireReplies frees the replies that their senders have not confirmed in time. now is on the steady clock.
+func (m *Machine) expireReplies(now Millis) {
+	m.popped.expire(now)
+	m.waiters.served.expire(now)
+	if !m.since(VersionReceipts) {
+		m.limitServedV8()
+		return
+	}
+	m.waiters.served.limitExpendable(m.maxReplies() / 4)
+}
+
+// dropReplies frees the replies that were kept for an incarnation that has ended.
+func (m *Machine) dropReplies(incarnation uint64) {
+	if !m.since(VersionReceipts) {
+		m.orphanServedV8(incarnation)
+		return
+	}
+	m.popped.removeUpTo(incarnation, math.MaxUint64)
+	m.waiters.served.removeUpTo(incarnation, math.MaxUint64)
 }
 
 // maxReplies returns the memory budget for the replies of one entry, in bytes: maxEntryReplyBytes, or less in a cluster

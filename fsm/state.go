@@ -31,6 +31,8 @@ type state struct {
 	jobs       sessionJobs
 
 	slowScripts uint64 // index of the entry whose slow scripts defer later ones, or 0: see BehindScripts
+
+	popped *replyStore // the replies with FatePopped, by the sequence numbers of their requests
 }
 
 // replaceable holds an immutable value that commands replace as a whole. Load needs no lock, and returns nil only before the first set.
@@ -155,7 +157,7 @@ var parts = []part{
 		freeze: func(s *state) frozenPart {
 			frozen := s.waiters.frozen()
 			return func(write func(suffix, value string)) {
-				if data := frozen.encode(); len(data) > len(newWaiters(nil).encode()) {
+				if data := frozen.encode(); len(data) > len(newWaiters(nil).frozen().encode()) {
 					write("", string(data))
 				}
 			}
@@ -229,6 +231,7 @@ var parts = []part{
 	stagingPart,
 	jobsPart,
 	numberPart("holdfast-slow-scripts", 1, func(s *state) *uint64 { return &s.slowScripts }),
+	poppedPart,
 }
 
 // partOf returns the part that an AUX field belongs to, or nil, and the rest of the field's name after part.aux.

@@ -51,6 +51,9 @@ type Tx struct {
 	entryScriptWork int  // instructions that all scripts of the entry have used
 	defersScripts   bool // the entry was proposed behind slow scripts: see BehindScripts
 
+	keepsPopped bool // a request of the log is running, whose reply is kept if it has popped elements: see Tx.isPopped
+	sawElements bool // that request has looked into a list or a sorted set
+
 	replyMemory *ReplyMemory // Call.Memory of the current command
 
 	// offersView means that the read can run a long command on a frozen copy of the state, and wantsView that the
@@ -154,7 +157,9 @@ func (tx *Tx) lookupIn(db int, key []byte) slot {
 		tx.misses++
 		return slot{}
 	}
-	tx.looksUp(s.value())
+	v := s.value()
+	tx.looksUp(v)
+	tx.noteElements(v)
 	tx.hits++
 	if tx.m.memory.tracksUse() && !tx.ignoresUse {
 		if tx.readOnly {

@@ -149,4 +149,8 @@ const (
 	// From VersionPasswords on, the state records RemovedPasswords, ACL LOAD keeps the user "default" unless it names that
 	// user, and the internal ACL has the option REPLACE.
 	VersionPasswords = Version9
+
+	// From VersionReceipts on, an element is popped only if its reply can be kept until the sender has confirmed it: see
+	// replyStore. The internal command RECEIVED exists.
+	VersionReceipts = Version9
 )

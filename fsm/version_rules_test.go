@@ -342,6 +342,8 @@ func casesOfVersion9() []ruleCase {
 		{"VersionPasswords", replyTo("ACL|SETUSER|default|on;ACL|LOAD|user ann;ACL|DELUSER|default"), ":0", ":1"},
 		{"VersionPasswords", replyTo("ACL|REPLACE||user ann"), "-ERR syntax", "+OK"},
 		{"VersionPasswords", admits(requestOf("ACL|REPLACE||user ann")), "false", "true"},
+		{"VersionReceipts", admits(requestOf("RECEIVED|1")), "false", "true"},
+		{"VersionReceipts", leftAfterBurst, ":0", ":2"},
 	}
 }
 

@@ -6,9 +6,8 @@ import (
 )
 
 // agentAwait answers AGENT AWAIT: it turns the connection into a stream of the replies for the agent's blocked clients
-// (see agentproto.Await). If the output buffer has no room for a long reply, the agent gets fsm.Dropped and has to ask
-// for the reply again. Asking again is only a fallback, because the keyspace retains a limited number of bytes of
-// replies.
+// (see agentproto.Await). If the output buffer has no room for a reply, the agent gets fsm.Dropped and has to ask
+// for the reply again, which the keyspace retains until the agent confirms it.
 func agentAwait(c *conn, message []byte) ([]byte, error) {
 	m, err := agentproto.DecodeAwait(message)
 	if err != nil || c.agent.stopAnswers != nil {
@@ -19,7 +18,7 @@ func agentAwait(c *conn, message []byte) ([]byte, error) {
 	}
 	s := c.subscriber()
 	c.agent.stopAnswers = c.server.node.AnswersFor(m.Incarnation, func(number uint64, reply fsm.Reply) {
-		if len(reply) > outputChunk && !s.hasRoom(len(reply)) {
+		if !s.hasRoom(len(reply)) {
 			reply = fsm.Dropped
 		}
 		s.push(fsm.Bulk(agentproto.Unblocked{Client: number, Reply: reply}.Encode()))

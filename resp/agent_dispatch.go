@@ -48,10 +48,10 @@ func (a *agentLink) check(call fsm.Call) (*row, error) {
 	if strings.EqualFold(string(args[0]), "XAWAIT") { // the form in which an agent sends a client's XREAD
 		args = append([][]byte{[]byte("XREAD")}, args[1:]...)
 	}
-	waits := fsm.Waits(args)
-	if waits && len(args) == 2 { // "UNAWAIT number" needs no permission, and counts as a PING
+	if fsm.IsWaiterUpkeep(args) { // it needs no permission, and counts as a PING
 		return a.env.table.rows["PING"], nil
 	}
+	waits := fsm.Waits(args)
 	if waits { // "AWAIT number command..." is checked as the command that it wraps
 		args = args[2:]
 	}

@@ -167,9 +167,9 @@ func (a *agentLink) checkRequest(request *fsm.Request, rows []*row) ([]*row, err
 			// the other commands still run.
 			err = a.login.store.CheckScript(call.Args)
 		}
-		if staged && fsm.Waits(call.Args) {
-			// UNAWAIT, the internal command that ends a blocked client's wait, passes agentLink.check without any
-			// permission. Keep it out of a transaction that is staged over several log entries.
+		if staged && (fsm.Waits(call.Args) || fsm.IsWaiterUpkeep(call.Args)) {
+			// UNAWAIT and RECEIVED, the internal commands that end a blocked client's wait, pass agentLink.check without
+			// any permission. Keep them out of a transaction that is staged over several log entries.
 			err = errNotForAgents
 		}
 		if err != nil {

@@ -61,23 +61,19 @@ func (a *activity) observe(from caller, rows []*row, calls []fsm.Call, took time
 	}
 	if set.slowerThan >= 0 && took.Microseconds() >= set.slowerThan {
 		for i, row := range rows {
-			if row.Flags&fsm.SkipSlowlog == 0 && !isUnawait(calls[i]) {
+			if row.Flags&fsm.SkipSlowlog == 0 && !fsm.IsWaiterUpkeep(calls[i].Args) {
 				a.slowLog.add(from, a.env.table.redacted(row, calls[i].Args), took, set.slowLogMax)
 			}
 		}
 	}
 	if a.monitors.any.Load() {
 		for i, row := range rows {
-			if row.Flags&(fsm.Admin|fsm.SkipMonitor) == 0 && !isUnawait(calls[i]) {
+			if row.Flags&(fsm.Admin|fsm.SkipMonitor) == 0 && !fsm.IsWaiterUpkeep(calls[i].Args) {
 				a.monitors.feed(from.shown, calls[i].DB, a.env.table.redacted(row, calls[i].Args))
 			}
 		}
 	}
 }
-
-// isUnawait reports whether a call is UNAWAIT, the internal write with which an agent ends a client's wait or renews
-// its registration. No client has sent it, so operators are not shown it.
-func isUnawait(call fsm.Call) bool { return len(call.Args) == 2 && fsm.Waits(call.Args) }
 
 // secretParameters are the parameters of CONFIG SET whose values must not be shown.
 var secretParameters = []string{"requirepass", "masterauth", "masteruser", "tls-key-file-pass", "tls-client-key-file-pass"}

@@ -37,6 +37,7 @@ type memoryStore struct {
 func newMemoryStore() *memoryStore {
 	s := &memoryStore{machine: fsm.New(), status: Status{LimitsMemory: true, LimitsEncodings: true, KnowsMoves: true, NodeID: "n1", ClusterID: "test", Role: "leader", LeaderID: "n1",
 		Term: 3, Voters: 1, Members: []status.Member{{ID: "n1", Bus: "127.0.0.1:17001", Client: "127.0.0.1:7001", Voter: true, Leader: true, Self: true, Reachable: true}}}}
+	s.awaiting.Received = func(uint64, fsm.Reply) {} // the answers expire instead
 	s.awaiting.Write = func(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
 		replies, err := s.Write(ctx, []fsm.Request{{Calls: []fsm.Call{call}}}, 1)
 		if err != nil {

@@ -49,6 +49,13 @@ func (u *User) Await(ctx context.Context, number uint64, call fsm.Call) (fsm.Rep
 	return reply, err
 }
 
+// confirmAnswer frees the answer that the cluster retains for a blocked client, if its version can.
+func (u *User) confirmAnswer(number uint64, answer fsm.Reply) {
+	if u.agent.limits.Load().version >= fsm.VersionReceipts {
+		u.outbox.Received(number, answer)
+	}
+}
+
 // unblock fails the commands of all blocked clients with the given error.
 func (b *blocking) unblock(why error) {
 	b.mu.Lock()

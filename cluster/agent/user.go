@@ -57,6 +57,7 @@ func newUser(a *Agent, who credentials) *User {
 	u.events = events{wake: make(chan struct{}, 1), wanted: map[Subscription]int{}, ended: map[Subscription]error{}}
 	u.blocking = blocking{wake: make(chan struct{}, 1), clients: map[uint64]context.CancelCauseFunc{}}
 	u.blocking.awaiting.Write = u.writeCommand
+	u.blocking.awaiting.Received = u.confirmAnswer
 	return u
 }
 

@@ -106,6 +106,7 @@ func (o *Outbox) Take(max int, memory *[]byte) (b Batch) {
 	b.QuickScripts = time.Since(o.deferredAt) > SlowScriptPeriod
 	b.numbers = make([]span, 0, taken)
 	b.Section = fsm.Section{Incarnation: o.incarnation, LowWater: o.lowWater(), Requests: slices.Grow((*memory)[:0], size)}
+	o.receipts.noteLowWater(b.LowWater)
 	for _, g := range o.waiting[:taken] {
 		b.Requests = append(b.Requests, g.encoded...)
 		b.Count += g.count
@@ -187,6 +188,9 @@ func (o *Outbox) Answered(b Batch, answer Answer) {
 		if n < s.count {
 			if g := o.find(s.first); g != nil {
 				g.shorten(n)
+				if !g.ended && g.sent == 0 && o.isLatePop(g) {
+					g.end(ErrNoRoom)
+				}
 			}
 		}
 	}

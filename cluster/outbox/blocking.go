@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"strconv"
 	"sync"
 	"time"
@@ -22,14 +23,21 @@ type Awaiting struct {
 	// Write replicates one command through the log, and returns its reply.
 	Write func(ctx context.Context, call fsm.Call) (fsm.Reply, error)
 
+	// Received frees the answer that the state machine retains for a client that has got it: see Outbox.Received.
+	Received func(number uint64, answer fsm.Reply)
+
 	mu      sync.Mutex
 	clients map[uint64]chan fsm.Reply
 }
 
 // recheckInterval is how often a blocked client repeats its AWAIT, in case its reply was lost, as when a node restores
 // a snapshot or an agent's connection breaks. Repeating loses neither its place in the queue nor an element, because
-// the state machine retains replies for longer than this.
+// this is well below replyRetention.
 const recheckInterval = 10 * time.Second
+
+// replyRetention is how long the state machine retains an answer at least. A client that has been out of touch with the
+// cluster for that long cannot know whether it has missed one.
+const replyRetention = time.Duration(fsm.ReplyRetention) * time.Millisecond
 
 // Hear delivers a reply to the blocked client with the given number. It does not block, and tolerates duplicates and
 // clients that have gone.
@@ -78,24 +86,32 @@ func (a *Awaiting) Await(ctx context.Context, number uint64, call fsm.Call) (fsm
 	defer endSending()
 	id := strconv.AppendUint(nil, number, 10)
 	begun, waits := time.Now(), false // waits is true once the client may be registered in the state machine
+	var unserved time.Time            // the last time at which the state machine has had the client waiting
 	for {
-		waited := fsm.Millis(time.Since(begun).Milliseconds())
-		command := append([][]byte{[]byte("AWAIT"), id}, fsm.TimeLeft(call.Args, waited)...)
+		asked := time.Now()
+		command := append([][]byte{[]byte("AWAIT"), id}, fsm.TimeLeft(call.Args, fsm.Millis(asked.Sub(begun).Milliseconds()))...)
 		reply, err := a.Write(sending, fsm.Call{DB: call.DB, Args: command})
 		if waits && reply.IsError() {
 			// A node may have refused the repeated AWAIT without running it. The client is then still registered as
 			// blocked, so remove it.
-			served, err := a.leave(ctx, id)
-			if served != nil || err != nil {
-				return served, err
-			}
+			return a.leaveWith(ctx, id, reply, nil)
 		}
 		if err == nil && string(reply) != string(fsm.Waiting) {
+			if waits {
+				a.confirm(number, reply)
+			}
 			return reply, nil
 		}
 		waits = waits || err == nil || err == ErrUncertain
 		switch {
+		case err == nil && !unserved.IsZero() && time.Since(unserved) >= replyRetention:
+			return a.leaveWith(ctx, id, nil, ErrUncertain)
 		case err == nil:
+			unserved = asked
+		case err == ErrNoRoom && ctx.Err() == nil && timeLeft(call, time.Since(begun)) > 0:
+			a.Hear(number, fsm.Dropped) // ask again at once, unless the answer has arrived meanwhile
+		case err == ErrNoRoom && ctx.Err() == nil:
+			return a.leaveWith(ctx, id, fsm.NilArray, nil)
 		case waits && ctx.Err() != nil && (err != ErrUncertain || hasGone(ctx)):
 			return a.leaveAfterCancel(ctx, id)
 		case waits:
@@ -107,12 +123,21 @@ func (a *Awaiting) Await(ctx context.Context, number uint64, call fsm.Call) (fsm
 		select {
 		case reply := <-answer:
 			if string(reply) != string(fsm.Dropped) {
+				a.confirm(number, reply)
 				return reply, nil
 			}
 		case <-time.After(nextCheck(call, time.Since(begun))):
 		case <-ctx.Done():
 			return a.leaveAfterCancel(ctx, id)
 		}
+	}
+}
+
+// confirm frees the retained answer of a client that has no AWAIT in flight and sends no further one. Such an AWAIT would
+// take a second element.
+func (a *Awaiting) confirm(number uint64, answer fsm.Reply) {
+	if !answer.IsExpendable() {
+		a.Received(number, answer)
 	}
 }
 
@@ -146,12 +171,29 @@ const timeoutGrace = 250 * time.Millisecond
 
 // nextCheck returns the delay until a blocked client repeats its AWAIT, given how long it has already waited.
 func nextCheck(call fsm.Call, waited time.Duration) time.Duration {
-	timeout, err := fsm.WaitingTime(call.Args)
-	left := int64(timeout) - waited.Milliseconds()
-	if err != nil || timeout == 0 || left > recheckInterval.Milliseconds() {
+	left := timeLeft(call, waited)
+	if left > recheckInterval.Milliseconds() {
 		return recheckInterval
 	}
 	return time.Duration(max(left, 0))*time.Millisecond + timeoutGrace
+}
+
+// timeLeft returns the milliseconds until a blocking command times out, given how long it has already waited.
+func timeLeft(call fsm.Call, waited time.Duration) int64 {
+	timeout, err := fsm.WaitingTime(call.Args)
+	if err != nil || timeout == 0 {
+		return math.MaxInt64
+	}
+	return int64(timeout) - waited.Milliseconds()
+}
+
+// leaveWith calls leave, and returns the given reply and error unless the client was served or that is unknown.
+func (a *Awaiting) leaveWith(ctx context.Context, id []byte, reply fsm.Reply, why error) (fsm.Reply, error) {
+	served, err := a.leave(ctx, id)
+	if served != nil || err != nil {
+		return served, err
+	}
+	return reply, why
 }
 
 // leaveTimeout is how long a disconnected blocked client keeps its connection slot at the server while its removal is
@@ -163,11 +205,7 @@ const leaveTimeout = time.Second
 // most leaveTimeout.
 func (a *Awaiting) leaveAfterCancel(ctx context.Context, id []byte) (fsm.Reply, error) {
 	if !errors.Is(context.Cause(ctx), io.EOF) {
-		served, err := a.leave(ctx, id)
-		if served != nil {
-			return served, nil
-		}
-		return nil, cmp.Or(err, context.Cause(ctx))
+		return a.leaveWith(ctx, id, nil, context.Cause(ctx))
 	}
 	left := make(chan fsm.Reply, 1)
 	go func() {

@@ -37,7 +37,7 @@ func TestClientStopsWaiting(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := conversation.NewMachine()
 				lost := 0
-				a := Awaiting{Write: func(_ context.Context, call fsm.Call) (fsm.Reply, error) {
+				a := Awaiting{Received: func(uint64, fsm.Reply) {}, Write: func(_ context.Context, call fsm.Call) (fsm.Reply, error) {
 					if string(call.Args[0]) == "UNAWAIT" && lost < test.lost {
 						lost++
 						return nil, ErrNoLeader
@@ -71,7 +71,7 @@ func TestServedWhileGivenUp(t *testing.T) {
 		m := conversation.NewMachine()
 		ctx, leave := context.WithCancel(t.Context())
 		var mu sync.Mutex
-		a := Awaiting{Write: func(_ context.Context, call fsm.Call) (fsm.Reply, error) {
+		a := Awaiting{Received: func(uint64, fsm.Reply) {}, Write: func(_ context.Context, call fsm.Call) (fsm.Reply, error) {
 			mu.Lock()
 			defer mu.Unlock()
 			return m.Write(fsm.Request{Calls: []fsm.Call{call}}), nil
@@ -94,7 +94,7 @@ func TestServedWhileGivenUp(t *testing.T) {
 func TestNoLeaderWhileWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, asked := conversation.NewMachine(), 0
-		a := Awaiting{Write: func(_ context.Context, call fsm.Call) (fsm.Reply, error) {
+		a := Awaiting{Received: func(uint64, fsm.Reply) {}, Write: func(_ context.Context, call fsm.Call) (fsm.Reply, error) {
 			if asked++; asked == 2 {
 				return nil, ErrNoLeader
 			}
@@ -113,7 +113,7 @@ func TestGoneClientIsRemovedAfterAnyOutage(t *testing.T) {
 	for _, outage := range []error{ErrNoLeader, ErrDiskFull, ErrUncertain, noNode, asUncertain(noNode)} {
 		synctest.Test(t, func(t *testing.T) {
 			m, ends := conversation.NewMachine(), time.Now().Add(30*time.Second)
-			a := Awaiting{Write: func(_ context.Context, call fsm.Call) (fsm.Reply, error) {
+			a := Awaiting{Received: func(uint64, fsm.Reply) {}, Write: func(_ context.Context, call fsm.Call) (fsm.Reply, error) {
 				if string(call.Args[0]) == "UNAWAIT" && time.Now().Before(ends) {
 					return nil, outage
 				}
@@ -135,7 +135,7 @@ func TestGoneClientIsRemovedAfterAnyOutage(t *testing.T) {
 func TestRemovalOfClientEndsWithTheOutbox(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		attempts := 0
-		a := Awaiting{Write: func(context.Context, fsm.Call) (fsm.Reply, error) {
+		a := Awaiting{Received: func(uint64, fsm.Reply) {}, Write: func(context.Context, fsm.Call) (fsm.Reply, error) {
 			attempts++
 			return nil, ErrClosed
 		}}
@@ -153,7 +153,7 @@ func TestLeaveBacksOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var attempts atomic.Int32
 		end := time.Now().Add(time.Minute)
-		a := Awaiting{Write: func(context.Context, fsm.Call) (fsm.Reply, error) {
+		a := Awaiting{Received: func(uint64, fsm.Reply) {}, Write: func(context.Context, fsm.Call) (fsm.Reply, error) {
 			if time.Now().After(end) {
 				return fsm.OK, nil
 			}
@@ -166,4 +166,46 @@ func TestLeaveBacksOff(t *testing.T) {
 			t.Errorf("a minute has %d attempts", got)
 		}
 	})
+}
+
+// A client that was out of touch for longer than answers are retained is told that it may have missed one.
+func TestAnswerMayHaveExpired(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, asked := conversation.NewMachine(), 0
+		a := Awaiting{Write: func(_ context.Context, call fsm.Call) (fsm.Reply, error) {
+			asked++
+			if asked == 2 {
+				m.Run(0, []string{"RPUSH", "q", "x"})
+				for range replyRetention / time.Second {
+					time.Sleep(time.Second)
+					m.Clock += 1000
+					m.Reap()
+				}
+			}
+			return m.Write(fsm.Request{Calls: []fsm.Call{call}}), nil
+		}}
+		if reply, err := a.Await(t.Context(), 1, call("BLPOP q 300")); err != ErrUncertain {
+			t.Errorf("got %q, %v", reply, err)
+		}
+	})
+}
+
+// A blocked client waits for room as it waits for an element: until its own timeout.
+func TestClientWaitsForRoom(t *testing.T) {
+	for line, want := range map[string]string{"BLPOP q 0": "*2\r\n$1\r\nq\r\n$1\r\nx\r\n", "BLPOP q 7": string(fsm.NilArray)} {
+		synctest.Test(t, func(t *testing.T) {
+			m, room := conversation.NewMachine(), time.Now().Add(20*time.Second)
+			m.Run(0, []string{"RPUSH", "q", "x"})
+			a := Awaiting{Write: func(_ context.Context, call fsm.Call) (fsm.Reply, error) {
+				if fsm.Waits(call.Args) && time.Now().Before(room) {
+					time.Sleep(5 * time.Second)
+					return nil, ErrNoRoom
+				}
+				return m.Write(fsm.Request{Calls: []fsm.Call{call}}), nil
+			}}
+			if reply, err := a.Await(t.Context(), 1, call(line)); string(reply) != want || time.Now().After(room) {
+				t.Errorf("%s: got %q, %v, %v after there was room", line, reply, err, time.Since(room))
+			}
+		})
+	}
 }

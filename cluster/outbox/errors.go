@@ -26,6 +26,10 @@ var (
 	// whether it is safe to send it again.
 	ErrUncertain = NewError("UNCERTAIN", "the outcome was not known in time: the command may or may not have been applied")
 
+	// ErrNoRoom means that the request would pop elements, and has had to wait for the delivery of other replies for
+	// some seconds: see rules 7 and 8 of Outbox. The request did not run.
+	ErrNoRoom = NewError("TRYAGAIN", "too many popped elements await their delivery to other clients; the command did not run")
+
 	// ErrClosed means that the process is shutting down. The request did not run.
 	ErrClosed = NewError("CLUSTERDOWN", "this node is shutting down; the command did not run")
 )

@@ -3,7 +3,10 @@ package outbox
 import (
 	"context"
 	"io"
+	"slices"
 	"time"
+
+	"holdfast/fsm"
 )
 
 // watch arranges for group g to be given up when ctx ends. A connection uses one context for all its groups, so each
@@ -44,6 +47,12 @@ func (o *Outbox) abandon(ctx context.Context) {
 func (o *Outbox) timeOut(g *group) {
 	o.timedOut = max(o.timedOut, g.last())
 	g.end(g.outcomeError())
+}
+
+// isLatePop reports whether a group that has just been put off must not be sent again: see rule 8 of Outbox. The caller
+// holds mu.
+func (o *Outbox) isLatePop(g *group) bool {
+	return g.chain == nil && time.Since(g.since) > o.timeout/2 && slices.ContainsFunc(g.requests, fsm.Request.Pops)
 }
 
 // NotRun records that batch id was refused without being applied. Its groups end with the error why; if why is nil they

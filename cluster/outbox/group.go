@@ -16,6 +16,8 @@ type group struct {
 	encoded    []byte // the encoded requests; nil until encoding is done, and invalid once the group has ended
 	replyBytes int    // estimated total size of the replies
 
+	requests []fsm.Request // the requests, for a group outside a chain; invalid once the group has ended
+
 	replies  []fsm.Reply // one element per request that has run or still may; an element is nil until its reply arrives
 	outcomes []*fsm.Fate // where to store each request's outcome (fsm.Request.Fate); nil if no request wants it
 	missing  int         // number of replies that have not arrived yet
@@ -27,6 +29,8 @@ type group struct {
 	clientDone  <-chan struct{} // Done channel of client
 	done        func(error)     // completion callback; called once, and must not block
 	resubmitted bool            // whether the requests have been deferred under earlier sequence numbers
+	lacksRoom   bool            // whether a request was deferred with fsm.NoRoom
+	lackedRoom  bool            // whether that has happened under earlier sequence numbers
 	ended       bool            // whether the completion callback has been called
 
 	chain  *Chain                   // the chain that the group belongs to; nil if there is none
@@ -55,6 +59,7 @@ func (g *group) answer(seq uint64, reply fsm.Reply, outcome fsm.Fate, work int) 
 		return
 	}
 	if outcome == fsm.FateDeferred {
+		g.lacksRoom = string(reply) == string(fsm.NoRoom)
 		g.truncate(int(k))
 		return
 	}
@@ -66,6 +71,10 @@ func (g *group) answer(seq uint64, reply fsm.Reply, outcome fsm.Fate, work int) 
 	g.missing--
 	g.endIfAnswered()
 }
+
+// pauses reports whether a deferred group has to wait before it is submitted again: see rule 7 of Outbox. After the first
+// fsm.NoRoom it does not, because the next batch's low-water mark usually makes room.
+func (g *group) pauses() bool { return g.lacksRoom && g.lackedRoom }
 
 // shorten records that a node ran only the first n requests of the group. If n is 0, the group can be sent again
 // unchanged; otherwise it is truncated.

@@ -24,7 +24,7 @@ var turnMutations = []mutation{
 		pkg: "test/sim", test: "TestBacklogsOfBlockedClients",
 	}, {
 		name: "serving in steps: let requests overtake blocked clients",
-		file: "fsm/machine_apply.go", old: "tx.defers = tx.defers || m.waiters.defers(tx.incarnation, request)", new: "",
+		file: "fsm/machine_apply.go", old: "tx.defers = tx.defers || tx.m.waiters.defers(tx.incarnation, request)", new: "",
 		pkg: "fsm", test: "TestServingInSteps",
 	}, {
 		name: "serving in steps: let reads see the middle",

@@ -53,14 +53,16 @@ func TestBacklogsOfBlockedClients(t *testing.T) {
 			var backlogs atomic.Int64
 			clients.repeat(0, func() {
 				var lines [][]string
+				receipt := []string{"RECEIVED"} // of the previous answers, which would otherwise use up the room
 				for i := range workers {
+					receipt = append(receipt, fmt.Sprint(max(lastWaiter.Load(), workers)-workers+1))
 					to := fmt.Sprint("stage", i+1)
 					if i == workers-1 {
 						to = "rest"
 					}
 					lines = append(lines, []string{"AWAIT", fmt.Sprint(lastWaiter.Add(1)), "BRPOPLPUSH", fmt.Sprint("stage", i), to, "0"})
 				}
-				write(leader, append(lines, []string{"RENAME", "rest", "stage0"})...)
+				write(leader, append(lines, receipt, []string{"RENAME", "rest", "stage0"})...)
 				backlogs.Add(1)
 			})
 			for _, h := range s.hosts {

@@ -12,6 +12,7 @@
 //   - touches*_test.go: local touches, which those ports answer
 //   - zones.go, zones_test.go: distances, and agents that move to their nearest node
 //   - neighbours*_test.go: whole agents with badly behaved clients, which must not disturb the others
+//   - jobs_test.go: bursts of jobs that exceed the room for replies, of which none may be lost
 //   - once*_test.go: every command of the table through an agent, with its first attempt spoilt
 //   - client.go, history.go, journal.go: clients, what they saw, and what the nodes logged
 //   - load_test.go: a cluster under load, for tests that measure pauses (failover_test.go,

@@ -77,7 +77,7 @@ func (a *Service) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit
 		for i, reply := range next.Replies {
 			group.Requests[len(replies)].Fate.Set(next.Fate(i))
 			workload.Charge(ctx, next.Work[i])
-			if bytes > maxAgentReplies {
+			if bytes > maxAgentReplies && next.Fate(i) != fsm.FatePopped { // the keyspace bounds the popped replies of an agent
 				reply = fsm.LeftOut(reply)
 			}
 			replies = append(replies, reply)

@@ -60,6 +60,7 @@ type Writer interface {
 func New(deps Deps) *Waiters {
 	w := &Waiters{Deps: deps}
 	w.own.Write = w.Writer.WriteCommand
+	w.own.Received = w.confirmAnswer
 	w.Bus.Register(rpc.Served, bus.Inline, w.handleServed)
 	w.Bus.Register(rpc.Listening, bus.Inline, w.handleListening)
 	return w
@@ -78,7 +79,7 @@ type listener struct {
 }
 
 // AnswersFor subscribes onReply to the replies for the blocked clients of the agent with this incarnation, until stop
-// is called. It first replays the replies of the last seconds, and then delivers each new one, possibly twice. It
+// is called. It first replays the replies that are unconfirmed, and then delivers each new one, possibly twice. It
 // replaces an earlier subscription for the same agent at this node. onReply must not block.
 func (w *Waiters) AnswersFor(incarnation uint64, onReply func(number uint64, reply fsm.Reply)) (stop func()) {
 	a := &listener{onReply}
@@ -173,6 +174,13 @@ func (w *Waiters) Await(ctx context.Context, number uint64, call fsm.Call) (fsm.
 		return nil, err
 	}
 	return w.own.Await(ctx, number, call)
+}
+
+// confirmAnswer frees the answer that the cluster retains for a blocked client of this node, if its version can.
+func (w *Waiters) confirmAnswer(number uint64, answer fsm.Reply) {
+	if w.Versions.Current() >= fsm.VersionReceipts {
+		w.Outbox.Received(number, answer)
+	}
 }
 
 // CheckBlocking returns an error if the cluster version is too old for blocking commands such as BLPOP. A member of an

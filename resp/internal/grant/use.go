@@ -60,11 +60,11 @@ func (u Use) invalidateGrants(r *fsm.Request) {
 	}
 	for _, call := range r.Calls {
 		args := call.Args
-		if fsm.Waits(args) { // strip the prefix of "AWAIT number command" or "UNAWAIT number"
-			args = args[2:]
-		}
-		if len(args) == 0 {
+		if fsm.IsWaiterUpkeep(args) {
 			continue
+		}
+		if fsm.Waits(args) { // strip the prefix of "AWAIT number command"
+			args = args[2:]
 		}
 		cmd, err := fsm.Lookup(args)
 		if err != nil || !cmd.Accepts(len(args)) || cmd.Group == "transactions" {
