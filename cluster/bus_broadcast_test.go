@@ -34,11 +34,12 @@ func (e *echo) count() int {
 	return len(e.received)
 }
 
-func (*echo) Events(uint64, []fsm.Event)     {}
-func (*echo) Skipped(uint64)                 {}
-func (*echo) WatchScript() fsm.ScriptWatcher { return nil }
-func (*echo) Changed(uint64, []string, bool) {}
-func (*echo) Took(string, time.Duration)     {}
+func (*echo) Events(uint64, []fsm.Event)        {}
+func (*echo) Missed(status.Position, time.Time) {}
+func (*echo) Skipped(uint64)                    {}
+func (*echo) WatchScript() fsm.ScriptWatcher    { return nil }
+func (*echo) Changed(uint64, []string, bool)    {}
+func (*echo) Took(string, time.Duration)        {}
 
 // Messages that are sent at the same time share RPCs. Each sender gets the answers to its own
 // messages, and every node receives them in their order.

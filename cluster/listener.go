@@ -15,6 +15,10 @@ type Listener interface {
 	// and sequence number.
 	Receive(message []byte, at status.Position) (answer []byte)
 
+	// Missed reports that Receive will never get the outstanding messages that a node has published up to a position,
+	// which is zero if that node is not known. None of them was published after the given time.
+	Missed(upTo status.Position, published time.Time)
+
 	// Events reports the keyspace events of the log entry at index. After a restart, the events of the last entries in
 	// the log are reported again, which has ended when Node.CatchUp returns.
 	Events(index uint64, events []fsm.Event)
@@ -27,7 +31,7 @@ type Listener interface {
 	WatchScript() fsm.ScriptWatcher
 
 	// Skipped reports that this node will never see the events of the entries up to index, because it has restored a
-	// snapshot.
+	// snapshot, or its state has diverged.
 	Skipped(index uint64)
 
 	// Took reports a latency that commands were exposed to: a write to the log's disk (event "aof-fsync-always"), or
@@ -48,8 +52,12 @@ type forwardListener interface {
 	ReceiveForwarded(message []byte, at, via status.Position) (answer []byte)
 }
 
-// Listen sets the node's Listener. Reports from before the call are dropped.
-func (n *Node) Listen(l Listener) { n.listener.to.Store(&l) }
+// Listen sets the node's Listener. Reports from before the call are dropped, and it is told which published messages it
+// has thus missed.
+func (n *Node) Listen(l Listener) {
+	n.listener.to.Store(&l)
+	n.broadcasts.ReportMissed()
+}
 
 // TrackChanges turns the reporting of changed keys to Listener.Changed on or off.
 func (n *Node) TrackChanges(on bool) { n.machine.TrackChanges(on) }
@@ -83,6 +91,12 @@ func (r *listenerProxy) Receive(message []byte, at, via status.Position) []byte 
 		return withVia.ReceiveForwarded(message, at, via)
 	}
 	return (*l).Receive(message, at)
+}
+
+func (r *listenerProxy) Missed(upTo status.Position, published time.Time) {
+	if l := r.to.Load(); l != nil {
+		(*l).Missed(upTo, published)
+	}
 }
 
 func (r *listenerProxy) Events(index uint64, events []fsm.Event) {

@@ -152,7 +152,7 @@ func (n *Node) wireRequests() {
 		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Versions: n.versions,
 		Writer: n.writer, Machine: n.machine, Outbox: n.outbox,
 	})
-	n.broadcasts = broadcast.New(broadcast.Deps{Env: n.env, Listener: n.listener, Bus: n.bus, Peers: n.peers})
+	n.broadcasts = broadcast.New(broadcast.Deps{Env: n.env, Listener: n.listener, Bus: n.bus, Peers: n.peers, Group: n.group})
 	n.bus.Register(rpc.Poll, bus.Waits, n.polled.handle)
 	n.clocks.CorrectLogWith(n.proposer.ProposeAndWait)
 }
@@ -226,6 +226,7 @@ func (n *Node) startParts() {
 	n.writer.Start()
 	n.agents.Start()
 	n.waiters.Start()
+	n.broadcasts.Start()
 	n.limiter.Start()
 	n.quarantine.Start()
 	n.slowness.Start()

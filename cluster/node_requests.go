@@ -94,15 +94,16 @@ func (n *Node) Await(ctx context.Context, number uint64, call fsm.Call) (fsm.Rep
 // [blocking.Waiters.CheckBlocking].
 func (n *Node) CheckBlocking() error { return n.waiters.CheckBlocking() }
 
-// Broadcast passes a message to the Listener of every node, including this one, and returns the answers that arrive in
-// time. See [broadcast.Broadcaster.Broadcast].
+// Broadcast passes a question to the Listener of every node in reach, including this one, and returns the answers that
+// arrive in time. See [broadcast.Broadcaster.Broadcast].
 func (n *Node) Broadcast(ctx context.Context, message []byte) (answers [][]byte) {
 	return n.broadcasts.Broadcast(ctx, message)
 }
 
-// BroadcastEach is like Broadcast for several messages. first is the source and sequence number of the first message if
-// an agent has numbered them, and otherwise zero. See [broadcast.Broadcaster.BroadcastEach].
-func (n *Node) BroadcastEach(ctx context.Context, first status.Position, messages [][]byte) (answers [][][]byte) {
+// BroadcastEach publishes messages, which the Listener of every node either receives or is told that it has missed. first
+// is the source and sequence number of the first message if an agent has numbered them, and otherwise zero. See
+// [broadcast.Broadcaster.BroadcastEach].
+func (n *Node) BroadcastEach(ctx context.Context, first status.Position, messages [][]byte) (answers [][][]byte, err error) {
 	return n.broadcasts.BroadcastEach(ctx, first, messages)
 }
 
@@ -112,9 +113,16 @@ func (n *Node) AwaitChanged(ctx context.Context) error {
 	return n.reader.AwaitChanged(ctx, n.agents.Answered())
 }
 
-// CatchUp waits until the Listener has been told of every write acknowledged before the call. It returns a log index up to
-// which the Listener has had all events, or 0. See [read.Reader.CatchUp].
-func (n *Node) CatchUp(ctx context.Context) (index uint64, err error) { return n.reader.CatchUp(ctx) }
+// CatchUp waits until the Listener has been told of every write and publication acknowledged before the call. It returns
+// a log index up to which the Listener has had all events, or 0. See [read.Reader.CatchUp] and
+// [broadcast.Broadcaster.CatchUp].
+func (n *Node) CatchUp(ctx context.Context) (index uint64, err error) {
+	index, err = n.reader.CatchUp(ctx)
+	if err != nil {
+		return 0, err
+	}
+	return index, n.broadcasts.CatchUp(ctx)
+}
 
 // Replays reports whether this node has committed entries left to apply. It may read the log from disk.
 func (n *Node) Replays() bool {

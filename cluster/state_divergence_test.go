@@ -222,6 +222,34 @@ func testDivergedStateAnswersNothing(t *testing.T) {
 	wantLocal(t, q.nodes[i], "wrong")
 }
 
+// skipCounter is a Listener that records up to which entry it has been told to skip events.
+type skipCounter struct {
+	echo
+	skipped atomic.Uint64
+}
+
+func (s *skipCounter) Skipped(index uint64) { s.skipped.Store(index) }
+
+// A node whose state is wrong reports no events, and says so, or its subscribers would miss them silently.
+func TestDivergedNodeReportsSkippedEvents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQuarantined(t, 3)
+		q.write(0, "SET k right")
+		i, listener := (q.leader()+1)%3, &skipCounter{}
+		q.nodes[i].Listen(listener)
+		corrupt(t, q.nodes[i])
+		q.wantQuarantined(i)
+		before := q.nodes[i].machine.Index()
+		q.write(i, "SET other 1")
+		q.eventually(func() error {
+			if skipped := listener.skipped.Load(); skipped <= before {
+				return fmt.Errorf("the events up to entry %d are skipped, and the write follows entry %d", skipped, before)
+			}
+			return nil
+		})
+	})
+}
+
 func TestOnlyLeaderSendsState(t *testing.T) { synctest.Test(t, testOnlyLeaderSendsState) }
 
 func testOnlyLeaderSendsState(t *testing.T) {

@@ -153,4 +153,8 @@ const (
 	// From VersionReceipts on, an element is popped only if its reply can be kept until the sender has confirmed it: see
 	// replyStore. The internal command RECEIVED exists.
 	VersionReceipts = Version9
+
+	// A node that supports VersionPublications retains pub/sub messages for other nodes, and fetches those that it lacks,
+	// whatever version the cluster runs.
+	VersionPublications = Version9
 )

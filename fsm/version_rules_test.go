@@ -358,6 +358,7 @@ var rulesOfNodes = []string{
 	"VersionTrials",         // TestRoundsBesideEarlierRelease
 	"VersionCommitOffers",   // TestConditions
 	"VersionReadOrIndex",    // TestDistantFollowerAsksByVersion
+	"VersionPublications",   // TestMessagesShareRPCs
 }
 
 func ruleCases() map[Version][]ruleCase {

@@ -31,8 +31,11 @@ func (q *sharedQueue) reset() { *q = sharedQueue{} }
 // instead.
 func (q *pushQueue) pushToAgent(to subscription, event agentproto.Event) {
 	event.Kind, event.To = agentproto.EventMessage, to.forAgent()
-	m := fsm.Bulk(event.Encode())
 	shared := q.shared
+	if shared != nil && event.Payload == nil {
+		event.Kind = agentproto.EventLoss
+	}
+	m := fsm.Bulk(event.Encode())
 	if shared == nil {
 		q.push(m)
 		return
@@ -41,7 +44,7 @@ func (q *pushQueue) pushToAgent(to subscription, event agentproto.Event) {
 	defer q.mu.Unlock()
 	switch size := int64(len(m)); {
 	case shared.lost[to]:
-	case event.Payload != nil && shared.Fits(to, size, 2*q.hardLimit()):
+	case shared.Fits(to, size, 2*q.hardLimit()):
 		shared.Add(to, size)
 		q.queueLocked(m)
 	default:
@@ -49,8 +52,9 @@ func (q *pushQueue) pushToAgent(to subscription, event agentproto.Event) {
 			shared.lost = map[subscription]bool{}
 		}
 		shared.lost[to] = true
-		event.Kind, event.Payload, event.Authors = agentproto.EventLoss, nil, nil
-		q.queueLocked(fsm.Bulk(event.Encode()))
+		// This loss also stands for the messages behind it. It has no position, or the agent could take it for that of a
+		// message that it has had from another node.
+		q.queueLocked(fsm.Bulk(agentproto.Event{Kind: agentproto.EventLoss, To: event.To}.Encode()))
 	}
 }
 
@@ -210,7 +214,6 @@ func (h *hub) listen(s *subscriber, m listenRequest) (err error) {
 	}
 	h.filters.update(s, m.Filter, m.mayTrack)
 	if from != nil {
-		h.pushGapsLocked(s)
 		err = h.replayMissed(s, from, firstMissed)
 	}
 	if err != nil {

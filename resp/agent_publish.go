@@ -42,9 +42,13 @@ func agentPublish(c *conn, message []byte) ([]byte, error) {
 	if !c.server.pause.wait(c.ctx, true) {
 		return nil, errNoReply
 	}
-	for i, answers := range c.server.node.BroadcastEach(c.ctx, first, messages) {
+	answers, err := c.server.node.BroadcastEach(c.ctx, first, messages)
+	if err != nil {
+		return nil, err
+	}
+	for i := range replies {
 		if replies[i] == nil {
-			replies[i] = fsm.Int(receivers(answers))
+			replies[i] = fsm.Int(receivers(answers[i]))
 		}
 	}
 	return agentproto.Replies(replies).Encode(), nil

@@ -48,7 +48,7 @@ func decodeFields(m []byte) (fields [][]byte) {
 	return fields
 }
 
-// Receive answers a message that a node, perhaps this one, has sent with Node.Broadcast. It never waits for a client,
+// Receive answers a message that a node, perhaps this one, has sent with Node.Broadcast or BroadcastEach. It never waits for a client,
 // but matching a channel against many patterns can make it slow: see maxMatching.
 func (s *Server) Receive(m []byte, at status.Position) (answer []byte) {
 	return s.ReceiveForwarded(m, at, at)
@@ -57,7 +57,7 @@ func (s *Server) Receive(m []byte, at status.Position) (answer []byte) {
 // ReceiveForwarded is Receive for a message that an agent has published. via is the source of the node that has broadcast
 // the message, with that node's own number for it.
 func (s *Server) ReceiveForwarded(m []byte, at, via status.Position) (answer []byte) {
-	s.hub.noteBroadcast(via)
+	s.noteBroadcast(via)
 	if len(m) == 0 {
 		return nil
 	}

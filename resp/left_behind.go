@@ -2,6 +2,7 @@ package resp
 
 import (
 	"slices"
+	"strings"
 
 	"holdfast/cluster/status"
 )
@@ -36,14 +37,27 @@ func (h *hub) hasSubscriptions(sock *socket) bool {
 	return s != nil && s.awaitsMessages()
 }
 
-// awaitsMessages reports whether a subscriber waits for published messages. A Sentinel client does not count, because it
-// needs its connection to receive the +switch-master that sends it to another node. The caller holds hub.mu.
+// awaitsMessages reports whether a subscriber waits for published messages. A client that has only the channels of
+// Sentinel does not count, because it needs its connection to receive the +switch-master that sends it to another node.
+// The caller holds hub.mu.
 func (s *subscriber) awaitsMessages() bool {
 	if !s.hearsPublishers() {
 		return false
 	}
 	_, followsSentinel := s.names[toChannel][switchMaster]
-	return s.agent || !followsSentinel && slices.ContainsFunc(s.names[:], func(names map[string]struct{}) bool { return len(names) > 0 })
+	for _, names := range s.names {
+		for name := range names {
+			if !followsSentinel || !isSentinelEvent(name) {
+				return true
+			}
+		}
+	}
+	return s.agent
+}
+
+// isSentinelEvent reports whether a channel or pattern has the form of Sentinel's, such as +sdown or -odown.
+func isSentinelEvent(name string) bool {
+	return strings.HasPrefix(name, "+") || strings.HasPrefix(name, "-")
 }
 
 // followsLeader reports whether a node has a reachable leader and is not lagging, so that it can serve an agent.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/errcode"
 )
 
 const pubsubFlags = fsm.PubSub | fsm.Loading | fsm.Stale
@@ -93,17 +94,14 @@ func subscribeCommand(kind subscriptionKind) handler {
 			return nil, err
 		}
 		if err := c.catchUpForSubscriber(added); err != nil {
-			// Redis never refuses a subscription for a passing reason, so libraries subscribe again only on a new
-			// connection, and ioredis ends the process at an error unless INFO has told it to wait.
 			c.server.hub.unreserve(s, added)
-			c.closeAfterReply()
-			if c.server.isLoading() {
-				return nil, errLoading
-			}
-			return nil, nil
+			return nil, c.dismissSubscriber()
 		}
 		if err := c.subscribeUpstream(s, kind, added); err != nil {
 			c.server.hub.unreserve(s, added)
+			if errcode.Has(err, "CLUSTERDOWN") {
+				return nil, c.dismissSubscriber()
+			}
 			return nil, err
 		}
 		for _, name := range args[1:] {
@@ -112,6 +110,17 @@ func subscribeCommand(kind subscriptionKind) handler {
 		c.notifyMissedSwitch()
 		return nil, nil
 	}
+}
+
+// dismissSubscriber closes the connection of a client that cannot subscribe at present, and returns the error to send
+// first, if any. Redis never refuses a subscription for a passing reason, so libraries subscribe again only on a new
+// connection, and ioredis ends the process at an error unless INFO has told it to wait.
+func (c *conn) dismissSubscriber() error {
+	c.closeAfterReply()
+	if c.server.isLoading() {
+		return errLoading
+	}
+	return nil
 }
 
 func unsubscribeCommand(kind subscriptionKind) handler {

@@ -19,10 +19,10 @@ type countingStore struct {
 	counts chan int
 }
 
-func (s *countingStore) BroadcastEach(_ context.Context, _ status.Position, messages [][]byte) [][][]byte {
+func (s *countingStore) BroadcastEach(_ context.Context, _ status.Position, messages [][]byte) ([][][]byte, error) {
 	time.Sleep(s.each * time.Duration(len(messages))) // wall time: each is 0 outside virtual time
 	s.counts <- len(messages)
-	return make([][][]byte, len(messages))
+	return make([][][]byte, len(messages)), nil
 }
 
 func (s *countingStore) broadcasts() (counts []int) {

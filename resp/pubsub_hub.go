@@ -198,8 +198,8 @@ func confirmation(verb string, name fsm.Reply, count int) fsm.Reply {
 // for each pattern, but a name of 100,000 bytes could need billions.
 const maxMatching = 50_000_000
 
-// usualMatching is how many matching steps a message gets for each pattern, even if earlier messages of the same log
-// entry have used up maxMatching.
+// usualMatching is how many matching steps a message gets for each pattern, even if other patterns, or earlier
+// messages of the same log entry, have used up maxMatching.
 const usualMatching = 256
 
 // publish sends a message to the subscribers on this node. It returns how many clients get it, and never waits for a
@@ -222,8 +222,12 @@ func (h *hub) publishLocked(m recentMessage, steps *int) (receivers int) {
 	channel := []byte(m.channel)
 	*steps = min(max(*steps, usualMatching*len(h.patterns)), maxMatching)
 	for pattern, members := range h.patterns {
-		if fsm.MatchWithin([]byte(pattern), channel, steps) {
+		*steps = max(*steps, usualMatching)
+		switch matches := fsm.MatchWithin([]byte(pattern), channel, steps); {
+		case matches:
 			receivers += m.sendTo(members, toPattern, pattern)
+		case *steps <= 0:
+			m.loseFor(members, pattern)
 		}
 	}
 	return receivers
@@ -247,13 +251,18 @@ func (m *recentMessage) sendTo(members map[*subscriber]int, kind subscriptionKin
 			s.push(reply)
 			continue
 		}
-		event := agentproto.Event{At: m.at, Payload: reply}
-		if s.byNode && m.via != m.at {
-			event.Via = m.via
-		}
-		s.pushToAgent(subscription{kind, name}, event)
+		s.pushToAgent(subscription{kind, name}, m.eventFor(s, reply))
 	}
 	return receivers
+}
+
+// eventFor returns the event that takes a message to an agent. A nil reply makes it a loss.
+func (m *recentMessage) eventFor(agent *subscriber, reply fsm.Reply) agentproto.Event {
+	event := agentproto.Event{At: m.at, Payload: reply}
+	if agent.byNode && m.via != m.at {
+		event.Via = m.via
+	}
+	return event
 }
 
 // reply returns the push message for a client that has subscribed to the channel or pattern name.

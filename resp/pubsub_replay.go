@@ -17,7 +17,7 @@ import (
 // A message has two positions. That of its publisher (recentMessage.at) identifies it, also when an agent resends it
 // through another node. That of the node that has broadcast it (recentMessage.via) lets a subscribing agent say what it
 // has with one number for each node, and one for the log, however many agents publish. Every node receives a node's
-// broadcasts in order, so those numbers mean the same everywhere, and tells its agents which ones it has missed. Agents
+// broadcasts in order, so those numbers mean the same everywhere, and records which ones it has missed. Agents
 // of release 0.4.0, and all agents before cluster version 7, use the positions of the publishers instead.
 //
 // When a node dies, a third of the fleet or more resumes at once, and each replay holds the hub's lock. The messages are
@@ -30,7 +30,9 @@ type replayBuffer struct {
 	nodes   sourceTable       // by the node that has broadcast the message; the log counts as a node
 	retired map[string]uint64 // number of the last message of each publisher that has expired from sources
 
-	broadcasts sourceTable // like nodes, but for broadcasts of all kinds: see hub.noteBroadcast
+	broadcasts sourceTable // like nodes, but for broadcasts of all kinds: see Server.noteBroadcast
+	lost       time.Time   // when this node has last missed broadcasts: see Server.Missed
+	unsure     time.Time   // like lost, for broadcasts of which no node can tell whether they have existed
 
 	list   []recentMessage   // the retained messages, oldest first
 	first  uint64            // serial number of list[0]; the retained messages are numbered consecutively, from 1
@@ -188,23 +190,6 @@ func (r *replayBuffer) shedLarge() {
 func (m *recentMessage) isLarge() bool { return len(m.payload) > 64<<10 }
 
 func (m *recentMessage) size() int { return len(m.channel) + len(m.payload) + 128 }
-
-// Skipped records that this node has missed the messages of the log entries up to index. It disconnects its subscribers,
-// who would otherwise miss them silently. An agent then fails over to another node, which may have those messages.
-func (s *Server) Skipped(index uint64) {
-	h := s.hub
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	last := endOfEntry(index)
-	h.recent.sources.advance(last, time.Now()).skipped = last.Number
-	h.recent.nodes.advance(last, time.Now()).skipped = last.Number
-	for c, sub := range h.byConn {
-		if sub.agent || sub.awaitsMessages() {
-			sub.close() // at once, so that no later message follows the gap
-			go c.kill()
-		}
-	}
-}
 
 // noteApplied records that this node has had the messages of all log entries up to index, unless that is 0. An agent thus
 // gets a position in the log with its first confirmation, even if no entry has had a message for long. Without one, it

@@ -25,6 +25,7 @@ func TestManySources(t *testing.T) {
 }
 
 // Messages are too many to be kept. An agent that was away at that time learns of the loss, also if the source is new to it.
+// So does one that has left a little later, because the messages may not have reached its node.
 func TestMissedMessageOfNewSource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newReplayBuffer()
@@ -33,11 +34,15 @@ func TestMissedMessageOfNewSource(t *testing.T) {
 			r.add(recentMessage{at: status.Position{Source: "new", Number: i + 1}, payload: make([]byte, 1<<10)})
 		}
 		time.Sleep(2 * time.Second)
-		for away, want := range map[time.Duration]error{time.Second: nil, 3 * time.Second: errMissedEverywhere} {
+		check := func(away time.Duration, want error) {
 			if _, err := r.firstMissed(&resumption{since: time.Now().Add(-away)}); err != want {
 				t.Errorf("away for %v: got %v, want %v", away, err, want)
 			}
 		}
+		check(3*time.Second, errMissedEverywhere)
+		check(time.Second, errMissed)
+		time.Sleep(recentTime)
+		check(time.Second, nil)
 	})
 }
 

@@ -27,7 +27,7 @@ type resumption struct {
 	byNode bool              // known has the positions of nodes, and not of publishers: see replayBuffer
 	known  map[string]uint64 // for each source, the number of the last message that the agent has received
 
-	gaps map[string]agentproto.Gap // for each node, earlier broadcasts that the agent may lack; they never cause MISSED by expiring
+	gaps map[string]agentproto.Gap // for each node, earlier broadcasts that a node of release 0.6.0 has reported as missed
 }
 
 // resumptionOf returns the positions from which a LISTEN resumes, or nil if it does not resume.
@@ -57,8 +57,11 @@ func (from *resumption) isBefore(m *recentMessage) bool {
 	if last, ok := from.known[at.Source]; ok {
 		return last < at.Number
 	}
-	return from.since.Sub(m.heard) < recentTime
+	return from.isRecent(m.heard)
 }
+
+// isRecent reports whether a message that this node has heard at a time may not have reached the agent's previous node yet.
+func (from *resumption) isRecent(heard time.Time) bool { return from.since.Sub(heard) < recentTime }
 
 // lacks reports whether the agent has missed a message.
 func (from *resumption) lacks(m *recentMessage) bool {
@@ -84,11 +87,13 @@ func (r *replayBuffer) table(byNode bool) *sourceTable {
 // not have all messages that the agent has missed.
 func (r *replayBuffer) firstMissed(from *resumption) (first uint64, err error) {
 	switch {
-	case time.Since(from.since) >= recentTime:
+	case time.Since(from.since) >= recentTime, from.since.Sub(r.unsure) < time.Second:
 		return 0, errMissedEverywhere
 	case from.since.Sub(r.started) < time.Second:
 		// This node may have started after a message that the agent has missed was sent, and then never saw that
 		// message.
+		return 0, errMissed
+	case from.since.Sub(r.lost) < time.Second: // the agent's positions do not always show which messages this node lacks
 		return 0, errMissed
 	}
 	first = r.end()
@@ -97,8 +102,8 @@ func (r *replayBuffer) firstMissed(from *resumption) (first uint64, err error) {
 		switch {
 		case (!ok || last < s.dropped) && s.droppedHeard.After(from.since):
 			return 0, errMissedEverywhere
-		case ok && last < max(s.dropped, s.skipped):
-			// This node has skipped the message, or it is an old one that did not reach every node.
+		case ok && last < max(s.dropped, s.skipped), !ok && (from.isRecent(s.droppedHeard) || from.isRecent(s.skippedHeard)):
+			// This node has skipped the message, or it is an old one that had not reached the agent's previous node.
 			err = errMissed
 		}
 		gap, hasGap := from.gaps[name]

@@ -3,13 +3,11 @@ package resp
 import (
 	"fmt"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"holdfast/cluster/status"
-	"holdfast/fsm"
 	"holdfast/fsm/wire"
 	"holdfast/internal/agentproto"
 )
@@ -129,31 +127,14 @@ func TestNoMessageFollowsFailedReplay(t *testing.T) {
 	}
 }
 
-// A node misses a broadcast and gets later ones. It tells its agent, for which another node then replays only that one, and
-// answers no MISSED once it has expired. A broadcast of another kind is no gap.
+// A node of release 0.6.0 has told its agent that it has missed a broadcast. The agent's next node replays only that one, and
+// answers no MISSED once it has expired.
 func TestGapBetweenNodesIsReplayed(t *testing.T) {
 	withOldBuffer(t, func(t *testing.T, next *replayBuffer) {
-		server, agent := &Server{hub: newHub(nil)}, &subscriber{byNode: true}
-		agent.pushQueue = &pushQueue{env: &environment{}, shared: &sharedQueue{}, changed: sync.NewCond(new(sync.Mutex))}
-		agent.env.settings.Store(&settings{pubsubBytes: 1 << 20})
-		server.hub.byConn[nil] = agent
-		for number := 1; number <= 5; number++ {
-			at, via := position(fmt.Sprint("agent", number), 1), position("n1", number)
-			question := encodeQuestion(askPolicy, nil)
-			if number != 2 {
-				question = encodeQuestion(askPublish, []byte("c"), []byte("m"))
-				next.add(recentMessage{at: at, via: via})
-			}
-			if number != 4 {
-				server.ReceiveForwarded(question, at, via)
-			}
+		for _, number := range []int{1, 3, 4, 5} {
+			next.add(recentMessage{at: position(fmt.Sprint("agent", number), 1), via: position("n1", number)})
 		}
 		gap := agentproto.Gap{Source: "n1", After: 3, Before: 5}
-		server.hub.pushGapsLocked(agent)
-		want := string(fsm.Bulk(agentproto.Event{Kind: agentproto.EventGap, Gap: gap}.Encode()))
-		if got := string(agent.pending); got != want+want {
-			t.Errorf("at once and on resuming, the agent is sent %q, want twice %q", got, want)
-		}
 		listen := agentproto.Listen{Resumes: true, ByNode: true, Received: []status.Position{position("n1", 5)}, Gaps: []agentproto.Gap{gap}}
 		listen, err := agentproto.DecodeListen(listen.Encode(), 0)
 		if err != nil {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"holdfast/cluster/status"
-	"holdfast/internal/agentproto"
 )
 
 // sourceTable records how far this node has received the numbered pub/sub messages of each source. It orders the sources
@@ -28,8 +27,7 @@ type messageSource struct {
 	dropped      uint64    // the messages up to this number have been dropped from replayBuffer.list
 	droppedHeard time.Time // arrival time of this source's newest message that has been dropped
 	skipped      uint64    // this node has never seen some messages up to this number, which other nodes may have
-
-	gap agentproto.RecentGap // used only in replayBuffer.broadcasts
+	skippedHeard time.Time // none of those messages is newer
 }
 
 // advance records that a source's messages have arrived up to a position, and returns the source.
@@ -47,6 +45,15 @@ func (t *sourceTable) advance(to status.Position, now time.Time) *messageSource 
 	s.last, s.heard, s.changed = max(s.last, to.Number), now, t.changes
 	t.order.MoveToBack(s.element)
 	return s
+}
+
+// skip records that a source's outstanding messages up to a position will not arrive. None is newer than published.
+func (t *sourceTable) skip(to status.Position, published time.Time) {
+	s := t.advance(to, time.Now())
+	s.skipped = max(s.skipped, to.Number)
+	if published.After(s.skippedHeard) {
+		s.skippedHeard = published
+	}
 }
 
 // changedSince returns the positions of the sources that have advanced since t.changes had the given value.

@@ -80,18 +80,23 @@ func TestSubscribersTogether(t *testing.T) {
 	wg.Wait()
 }
 
-// A pattern and a channel with long names, that nearly match, would hold up all messages of the node for hours.
+// A pattern and a channel with long names, that nearly match, would hold up all messages of the node for hours. The pattern's
+// subscriber is disconnected instead, since it may miss the message, and the others get theirs.
 func TestLongPattern(t *testing.T) {
 	_, address := serve(t, DefaultConfig(), newMemoryStore())
-	subscriber, client := dial(t, address), dial(t, address)
-	long := strings.Repeat("a", 1<<20)
-	subscriber.do("PSUBSCRIBE", "*["+strings.Repeat("b", 1<<20)+"]")
-	client.want(":0\r\n", "PUBLISH", long, "x")
-	subscriber.do("PSUBSCRIBE", "*"+long+"b")
-	subscriber.do("SUBSCRIBE", long+long)
-	client.want(":1\r\n", "PUBLISH", long+long, "x")
+	client, long := dial(t, address), strings.Repeat("a", 1<<20)
+	dial(t, address).do("SUBSCRIBE", long+long)
+	dial(t, address).do("PSUBSCRIBE", "a*")
+	for _, pattern := range []string{"*[" + strings.Repeat("b", 1<<20) + "]", "*" + long + "b"} {
+		subscriber := dial(t, address)
+		subscriber.do("PSUBSCRIBE", pattern)
+		client.want(":0\r\n", "PUBLISH", "", "x")
+		client.want(":2\r\n", "PUBLISH", long+long, "x")
+		if rest := subscriber.rest(); rest != "" {
+			t.Errorf("the subscriber gets %.50q", rest)
+		}
+	}
 	client.want("*0\r\n", "PUBSUB", "CHANNELS", "*"+long+"b")
-	client.want(":0\r\n", "PUBLISH", "other", "x")
 }
 
 // The events of an entry do not take turns with the slow messages of a client.

@@ -73,9 +73,13 @@ func (r *nodeRole) publish(ctx context.Context, _ Store, calls []fsm.Call) ([]fs
 		}
 		messages[i] = encodeQuestion(kind, call.Args[1], call.Args[2])
 	}
+	answers, err := r.BroadcastEach(ctx, status.Position{}, messages)
+	if err != nil {
+		return nil, err
+	}
 	replies := make([]fsm.Reply, len(calls))
-	for i, answers := range r.BroadcastEach(ctx, status.Position{}, messages) {
-		replies[i] = fsm.Int(receivers(answers))
+	for i := range replies {
+		replies[i] = fsm.Int(receivers(answers[i]))
 	}
 	return replies, nil
 }

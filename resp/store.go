@@ -118,7 +118,7 @@ type Node interface {
 	// acknowledged before the call.
 	Settle(ctx context.Context) error
 
-	// Broadcast calls Server.Receive with a message on every node, including this one. It
+	// Broadcast calls Server.Receive with a question on every node in reach, including this one. It
 	// returns the answers that arrive in time.
 	Broadcast(ctx context.Context, message []byte) (answers [][]byte)
 
@@ -126,10 +126,11 @@ type Node interface {
 	// the call. Writes continue meanwhile. The caller has to release the copy.
 	Snapshot(ctx context.Context) (*fsm.Snapshot, error)
 
-	// BroadcastEach is Broadcast for several messages, and returns the answers to each. An agent numbers its own
+	// BroadcastEach publishes messages: every node calls Server.Receive with each, or else Server.Missed. It returns the
+	// answers to each that arrive in time, and fails as Store.Write does without a majority. An agent numbers its own
 	// messages, and for those the parameter first has the source and number of messages[0]. For all other messages it
 	// is zero.
-	BroadcastEach(ctx context.Context, first status.Position, messages [][]byte) (answers [][][]byte)
+	BroadcastEach(ctx context.Context, first status.Position, messages [][]byte) (answers [][][]byte, err error)
 
 	// TrackChanges turns on or off the node's calls of Server.Changed with the keys that each log entry changes.
 	TrackChanges(on bool)

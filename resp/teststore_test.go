@@ -183,12 +183,12 @@ func (s *memoryStore) Broadcast(_ context.Context, message []byte) [][]byte {
 	return [][]byte{s.listener.Receive(message, status.Position{})}
 }
 
-func (s *memoryStore) BroadcastEach(_ context.Context, first status.Position, messages [][]byte) (answers [][][]byte) {
+func (s *memoryStore) BroadcastEach(_ context.Context, first status.Position, messages [][]byte) (answers [][][]byte, err error) {
 	for i, message := range messages {
 		at := status.Position{Source: first.Source, Number: first.Number + uint64(i)}
 		answers = append(answers, [][]byte{s.listener.Receive(message, at)})
 	}
-	return answers
+	return answers, nil
 }
 
 // Setting pretends that the node has started before without flags, so that its start writes nothing that a test would count.

@@ -72,10 +72,9 @@ func (s *Server) Deliver(to Upstream, kind uint64, name string, message fsm.Repl
 func (s *Server) CutOff(user Upstream) {
 	s.hub.mu.RLock()
 	defer s.hub.mu.RUnlock()
-	for c, sub := range s.hub.byConn {
+	for _, sub := range s.hub.byConn {
 		if sub.store == Store(user) {
-			sub.close()
-			go c.kill()
+			sub.disconnect()
 		}
 	}
 }
@@ -88,8 +87,7 @@ func (s *Server) CutOffFrom(user Upstream, kind uint64, name string) {
 		defer s.hub.mu.RUnlock()
 		for sub := range s.hub.byName(subscriptionKind(kind))[name] {
 			if sub.store == Store(user) {
-				sub.close() // Close the client's message queue at once, so that a client that has missed messages receives no later ones.
-				go sub.sock.kill()
+				sub.disconnect()
 			}
 		}
 	case name != "":

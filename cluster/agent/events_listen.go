@@ -18,6 +18,11 @@ const maxMisses = 3
 // retention is how long nodes retain messages for replay: see replayBuffer in package resp.
 const retention = 10 * time.Second
 
+// staleTime is how long a stream may be silent before client-side caches are invalidated.
+const staleTime = 4 * pingInterval
+
+var errAwayTooLong = fsm.NewError("MISSED", "no node has been in reach for as long as nodes retain messages")
+
 // listener keeps a user's subscriptions at the node in use, on one stream that survives failovers and moves.
 //
 // Messages that are published while the agent has no stream would be lost, and simply repeating recent ones would
@@ -44,12 +49,11 @@ const retention = 10 * time.Second
 //     replaying them would take too long, it answers MISSED, and the agent disconnects all of the user's subscribers. It
 //     first fails over only if another node could do better, as when this one has just started (see mayReplayElsewhere).
 //     If a node drops messages of one subscription at its output limit, only that subscription's clients are disconnected.
-//     A broadcast that never reaches the node in use is the exception: it is lost silently, as for that node's own
-//     clients. The node reports such gaps (see progress.gaps), and if the agent happens to change nodes within retention,
-//     the next one replays them. A message that its publisher's later ones have overtaken is then dropped.
-//  5. Changes of keys have no positions and are not replayed, so a new stream invalidates all keys. Otherwise CLIENT
-//     TRACKING would leave stale values in client-side caches. The node reports only the keys in the user's
-//     changeFilter, which the listener sends again on each new stream.
+//     A node that has missed messages itself ends the stream, and then answers MISSED. If the agent reaches no node within
+//     retention, it disconnects the subscribers without waiting for that answer.
+//  5. Changes of keys have no positions and are not replayed, so both the end of a stream and a new one invalidate all
+//     keys. Otherwise CLIENT TRACKING would leave stale values in client-side caches. The node reports only the keys in
+//     the user's changeFilter, which the listener sends again on each new stream.
 //
 // The listener pings the node every pingInterval, and each confirmation advances the positions, so that little remains
 // to replay.
@@ -63,11 +67,12 @@ type listener struct {
 
 	mu         sync.Mutex
 	received   progress
-	completeAt time.Time // last time at which no message was known to be missing, from a message or a confirmation
-	node       *node     // the node that last confirmed the subscriptions
-	complete   bool      // the node has confirmed the subscriptions on this connection, so no message is missing
-	unanswered int       // number of LISTEN requests on the current connection that await their confirmation
-	pinged     bool      // a ping has been due since the filter's updates were last taken
+	completeAt time.Time     // last time at which no message was known to be missing, from a message or a confirmation
+	node       *node         // the node that last confirmed the subscriptions
+	complete   bool          // the node has confirmed the subscriptions on this connection, so no message is missing
+	unanswered int           // number of LISTEN requests on the current connection that await their confirmation
+	silence    time.Duration // pingInterval for each ping that has been due since the node's last event
+	pinged     bool          // a ping has been due since the filter's updates were last taken
 }
 
 // listen runs a listener while the user has subscriptions, and reconnects whenever its stream breaks.
@@ -80,7 +85,7 @@ func (u *User) listen() {
 			return
 		}
 		l.complete = false
-		c, err := u.connect(u.ctx)
+		c, err := l.reconnect()
 		if err == nil {
 			err = l.listenAt(c)
 		}
@@ -92,9 +97,12 @@ func (u *User) listen() {
 			whileFull.Reset()
 			afterGivingUp.Reset()
 		}
+		l.invalidateCaches() // at once, because no node may be in reach for long
 		switch {
 		case err == errStreamOver:
 			l.received = progress{}
+		case err == errAwayTooLong, l.received.isConfirmed() && time.Since(l.completeAt) >= retention:
+			l.giveUp(errAwayTooLong)
 		case err == errMaxClients, errcode.Has(err, "CLUSTERDOWN"):
 			u.backOff(&whileFull, time.Now())
 		case isBroken(err) && (c.keepalives || l.complete || c.node.used.Err() != nil):
@@ -116,11 +124,25 @@ func (u *User) listen() {
 	}
 }
 
+// reconnect opens the connection for a new stream. If there are messages to replay, it gives up when nodes drop them.
+func (l *listener) reconnect() (*conn, error) {
+	if !l.received.isConfirmed() {
+		return l.connect(l.ctx)
+	}
+	return l.connectWithin(l.ctx, retention-time.Since(l.completeAt))
+}
+
+// invalidateCaches makes the user's clients with CLIENT TRACKING drop all their cached keys.
+func (u *User) invalidateCaches() {
+	if len(u.events.toChanges()) > 0 {
+		u.agent.config.Listener.Message(u, Subscription{Kind: agentproto.ToChanges}, nil)
+	}
+}
+
 // mayReplayElsewhere reports whether a failover could get the messages for which the node of c has answered MISSED. It
-// could not if the gap is older than retention, if the node says that no other can replay it, or if every other member
-// has answered MISSED too.
+// could not if the node says that no other can replay it, or if every other member has answered MISSED too.
 func (l *listener) mayReplayElsewhere(c *conn, missed error) bool {
-	if missed.Error() == agentproto.MissedEverywhere || time.Since(l.completeAt) >= retention || l.misses >= maxMisses {
+	if missed.Error() == agentproto.MissedEverywhere || l.misses >= maxMisses {
 		return false
 	}
 	untried := len(c.welcome.Addresses) - len(l.lacking)
@@ -149,7 +171,7 @@ func (l *listener) giveUp(why error) {
 }
 
 func (l *listener) listenAt(c *conn) error {
-	l.complete, l.unanswered = false, 0
+	l.complete, l.unanswered, l.silence = false, 0, 0
 	if l.events.filter.hasKeys() {
 		// The new stream will invalidate all copies anyway. Doing so now saves sending their keys to the node.
 		l.agent.config.Listener.Message(l.User, Subscription{Kind: agentproto.ToChanges}, nil)
@@ -166,6 +188,9 @@ func (l *listener) listenAt(c *conn) error {
 		}
 		last = c.successor != nil
 		if ping {
+			if err := l.checkSilence(); err != nil {
+				return err
+			}
 			for _, to := range l.events.refusals() {
 				// Disconnect the clients of a subscription that the node has refused once more, because a new client
 				// may have subscribed just as the earlier clients were disconnected.
@@ -181,6 +206,23 @@ func (l *listener) listenAt(c *conn) error {
 		return nil
 	}
 	return l.stream(c, l.events.wake, send, func(message []byte) error { return l.handleEvent(c.node, message) })
+}
+
+// checkSilence is called when a ping is due. An agent keeps a silent node as long as no other answers, but its clients must
+// not take that silence to mean that nothing happens. checkSilence therefore invalidates their caches after staleTime, and
+// ends the stream after retention. It counts pings instead of reading the clock, because the agent may have been frozen.
+func (l *listener) checkSilence() error {
+	l.mu.Lock()
+	l.silence += pingInterval
+	silence, isConfirmed := l.silence, l.received.isConfirmed()
+	l.mu.Unlock()
+	switch {
+	case silence == staleTime:
+		l.invalidateCaches()
+	case silence > retention && isConfirmed:
+		return errAwayTooLong
+	}
+	return nil
 }
 
 func (l *listener) isAnswered() bool {
@@ -208,7 +250,7 @@ func (l *listener) update(first, ping bool) (messages [][]byte) {
 	}
 	m := agentproto.Listen{Filtered: filtered}
 	m.ByNode = l.received.nodes != nil || l.agent.limits.Load().version >= fsm.VersionFleets
-	if first && l.received.publishers != nil {
+	if first && l.received.isConfirmed() {
 		m.Away = time.Since(l.completeAt)
 		l.received.resume(&m)
 	}
@@ -245,6 +287,9 @@ func (l *listener) handleEvent(from *node, message []byte) error {
 	if err != nil {
 		return err
 	}
+	l.mu.Lock()
+	l.silence = 0
+	l.mu.Unlock()
 	switch to := Subscription(event.To); event.Kind {
 	case agentproto.EventMessage, agentproto.EventLoss:
 		switch isNew := l.note(&event); {

@@ -124,10 +124,14 @@ type progress struct {
 	resumedAt map[string]uint64
 
 	// gaps has, for each node, the broadcasts before its position in nodes that the nodes in use have recently missed.
+	// Only nodes of release 0.6.0 and earlier report gaps.
 	gaps map[string]agentproto.RecentGap
 
 	swept time.Time // when silent sources were last forgotten
 }
+
+// isConfirmed reports whether a node has confirmed subscriptions, which the next stream has to resume.
+func (p *progress) isConfirmed() bool { return p.publishers != nil }
 
 // resume fills in the fields with which the first LISTEN on a new connection asks for the missed messages.
 func (p *progress) resume(m *agentproto.Listen) {

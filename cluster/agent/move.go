@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"holdfast/internal/agentproto"
 	"holdfast/internal/ctxtime"
 )
 
@@ -166,8 +165,6 @@ func (u *User) dialSuccessor(ctx context.Context) <-chan *conn {
 // write's invalidations, and only the node that has answered the write knows when it has sent those.
 func (a *Agent) invalidateClientCaches() {
 	for _, u := range a.allUsers() {
-		if len(u.events.toChanges()) > 0 {
-			a.config.Listener.Message(u, Subscription{Kind: agentproto.ToChanges}, nil)
-		}
+		u.invalidateCaches()
 	}
 }

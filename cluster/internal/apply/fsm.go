@@ -200,8 +200,7 @@ func (a *FSM) Restore(r io.ReadCloser) (err error) {
 		a.Versions.Halt(err)
 	}
 	a.Waiters.Restored()
-	a.Listener.Skipped(a.Machine.Index())
-	a.Listener.ChangedBy(a.Machine.Index(), nil, nil, true)
+	a.reportSkipped()
 	a.Replica.Advance()
 	return nil
 }
@@ -228,7 +227,9 @@ func (a *FSM) apply(l *raft.Log) any {
 	if a.Leader.IsSelf() {
 		forward = append(forward, results...)
 	}
-	if !a.Replica.Diverged() {
+	if a.Replica.Diverged() {
+		a.reportSkipped()
+	} else {
 		a.reportEvents()
 	}
 	if fsm.IsCheck(l.Data) {

@@ -16,6 +16,12 @@ func (a *FSM) reportEvents() {
 	}
 }
 
+// reportSkipped tells the Listener that it does not get the events and changes up to the current entry.
+func (a *FSM) reportSkipped() {
+	a.Listener.Skipped(a.Machine.Index())
+	a.Listener.ChangedBy(a.Machine.Index(), nil, nil, true)
+}
+
 // reportPanic logs an error for a command that panicked and was rolled back. INFO raft and /metrics count such panics.
 func (a *FSM) reportPanic(p fsm.Panic) {
 	a.Log.Error("command panicked and was rolled back; please report this bug",

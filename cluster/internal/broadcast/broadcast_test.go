@@ -2,6 +2,7 @@ package broadcast
 
 import (
 	"testing"
+	"time"
 
 	"holdfast/cluster/internal/parttest"
 	"holdfast/cluster/internal/rpc"
@@ -16,6 +17,7 @@ type long struct {
 }
 
 func (l *long) Receive(_ []byte, _, _ status.Position) []byte { return l.answer }
+func (l *long) Missed(status.Position, time.Time)             {}
 
 // The answers to messages that share an RPC fit into a frame. Those that do not are left out.
 func TestLongAnswersTogether(t *testing.T) {
@@ -33,19 +35,31 @@ func TestLongAnswersTogether(t *testing.T) {
 
 // Messages share an RPC, except when they go to a node of version 1. Each node gets a kind of RPC that it knows.
 func TestMessagesShareRPCs(t *testing.T) {
-	parttest.Run(t, 4, func(t *testing.T, rig *parttest.Rig) {
-		b := New(Deps{Env: rig.Env, Bus: rig.Bus, Peers: rig.Peers, Listener: &long{}})
-		current, previous, old := rig.Others["n2"], rig.Others["n3"], rig.Others["n4"]
-		previous.Says.MaxSupported = uint64(fsm.VersionFleets - 1)
-		old.Says.MaxSupported = 1
-		current.Answer(rpc.ForwardedBroadcasts, nil)
-		previous.Answer(rpc.NumberedBroadcasts, nil)
-		old.Answer(rpc.Broadcast, nil)
+	parttest.Run(t, 5, func(t *testing.T, rig *parttest.Rig) {
+		b := New(Deps{Env: rig.Env, Bus: rig.Bus, Peers: rig.Peers, Group: rig.Group, Listener: &long{}})
+		peers := []struct {
+			id       string
+			supports fsm.Version
+			kind     byte
+			rpcs     int
+		}{
+			{"n2", fsm.VersionPublications, rpc.Publications, 1},
+			{"n3", fsm.VersionPublications - 1, rpc.ForwardedBroadcasts, 1},
+			{"n4", fsm.VersionFleets - 1, rpc.NumberedBroadcasts, 1},
+			{"n5", fsm.Version1, rpc.Broadcast, 10},
+		}
+		for _, p := range peers {
+			rig.Others[p.id].Says.MaxSupported = uint64(p.supports)
+			rig.Others[p.id].Answer(p.kind, nil)
+		}
 		rig.Start("n1")
-		b.BroadcastEach(t.Context(), status.Position{}, make([][]byte, 10))
-		got := [...]int{current.Asked(rpc.ForwardedBroadcasts), previous.Asked(rpc.NumberedBroadcasts), old.Asked(rpc.Broadcast)}
-		if want := [...]int{1, 1, 10}; got != want {
-			t.Errorf("ten messages took %v RPCs, want %v", got, want)
+		if _, err := b.BroadcastEach(t.Context(), status.Position{}, make([][]byte, 10)); err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range peers {
+			if got := rig.Others[p.id].Asked(p.kind); got != p.rpcs {
+				t.Errorf("version %d: ten messages took %d RPCs, want %d", p.supports, got, p.rpcs)
+			}
 		}
 	})
 }

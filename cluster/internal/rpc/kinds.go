@@ -26,7 +26,7 @@ const (
 	Verdict                            // announce all nodes' state digests, to detect divergence: the digests of one check, the right one -> nothing
 	Clock                              // read a node's own clock: nothing -> Unix milliseconds
 	Users                              // fetch the current ACL users: whether to add a summary -> log index, lines of ACL LIST as of that index, settings and key counts
-	Broadcasts                         // broadcast unnumbered messages (legacy): messages -> the cluster.Listener's answer to each
+	Broadcasts                         // broadcast questions: messages -> the cluster.Listener's answer to each
 	ForgetAgent                        // remove registrations of agents or tickets at the leader: names -> nothing
 	NumberedBroadcasts                 // broadcast messages: each with its source and number -> the cluster.Listener's answer to each
 	Served                             // deliver blocked clients' replies: incarnation, client number, reply for each -> nothing
@@ -52,6 +52,10 @@ const (
 
 	FinishUpgrade  // raise the cluster version without waiting for the rollback window: nothing -> nothing, once it is the latest
 	ConfirmVersion // check that a hold has come in time: the held cluster version -> nothing, unless the version has risen
+
+	Publications         // broadcast a round of publications: see broadcast.round -> the cluster.Listener's answer to each
+	PublicationPositions // ask how far a node has come in each source's publications: nothing -> the progress of each source
+	FetchPublications    // ask for retained publications: source, first number -> the rounds from there on, if any
 )
 
 // These are the kinds of connections between nodes that carry something other than RPCs.
