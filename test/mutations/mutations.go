@@ -20,6 +20,6 @@ func (m mutation) edits() []edit { return append([]edit{{m.file, m.old, m.new}},
 var mutations = slices.Concat(durabilityMutations, consistencyMutations, offerMutations, chainMutations, overlapMutations,
 	registrationMutations, fleetMutations, fullStoreMutations, localUserMutations,
 	onceMutations, accessMutations, revocationMutations, sharingMutations, adviceMutations, logoutMutations, degradationMutations, overloadMutations, restartMutations, setupMutations, detectionMutations,
-	protocolMutations, membershipMutations, revokeMutations, turnMutations, jobMutations, contextMutations, replayMutations, copyMutations, upgradeMutations, checkMutations,
+	protocolMutations, membershipMutations, revokeMutations, turnMutations, jobMutations, contextMutations, replayMutations, messageMutations, copyMutations, upgradeMutations, checkMutations,
 	envelopeMutations, historyMutations, agentHealthMutations, consoleMutations, debugMutations, slownessMutations, exposureMutations, auditMutations,
 	quickRestartMutations, linkMutations, garbageMutations, guardMutations)

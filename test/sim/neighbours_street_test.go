@@ -43,7 +43,8 @@ type street struct {
 	citizens    *crowd
 	quiet       atomic.Bool // the citizens send nothing
 
-	wrap func(net.Conn) net.Conn // is applied to the connections of agents; may be nil
+	wrap       func(net.Conn) net.Conn // is applied to the connections of agents; may be nil
+	alterAgent func(*agent.Config)     // changes the configuration of agents; may be nil
 }
 
 type episode struct {
@@ -127,6 +128,9 @@ func (s *street) startAgent(ip string, passed ...resp.Detached) *wholeAgent {
 	}
 	for _, h := range s.hosts {
 		config.Nodes = append(config.Nodes, h.setupNow().ip+clientPort)
+	}
+	if s.alterAgent != nil {
+		s.alterAgent(&config)
 	}
 	var err error
 	if a.nodes, err = agent.Open(config); err != nil {

@@ -75,6 +75,11 @@ func runFor(t *testing.T, life time.Duration, seed uint64, nodes int, names []st
 				bursts := target.startBursts(running, stop)
 				workloads = append(workloads, bursts)
 				w.observePast(running, stop)
+				audience := w.observeMessages()
+				running.Go(func() {
+					<-stop
+					audience.finish()
+				})
 				running.Go(func() { switches = w.drift(trip, distant, stop) })
 			}
 			running.Go(func() { w.shuffleZones(stop) })

@@ -9,6 +9,7 @@
 //   - agents.go: agents, and how they reach the nodes
 //   - ports_test.go: clients at the ports of nodes and agents. bursts_test.go, streams_test.go: those that do not wait
 //   - past*_test.go: subscribers and READONLY readers, to whom no node may show its past
+//   - messages*_test.go: subscribers, who get every acknowledged message or lose their connection
 //   - touches*_test.go: local touches, which those ports answer
 //   - zones.go, zones_test.go: distances, and agents that move to their nearest node
 //   - neighbours*_test.go: whole agents with badly behaved clients, which must not disturb the others
