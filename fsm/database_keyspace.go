@@ -23,6 +23,7 @@ import (
 type keyspace struct {
 	directory []*bucket // has 1 << depth elements, indexed by the top depth bits of a hash
 	depth     uint8
+	deep      int // number of buckets that have the directory's depth, or 0 if that is 0
 	keys      int
 	expires   int // number of keys with a deadline
 	bytes     int // accounted memory of all keys: see object.memory
@@ -40,7 +41,7 @@ type bucket struct {
 
 const (
 	bucketSlots = 32
-	bucketMerge = 12 // two sibling buckets are merged if together they have at most this many slots
+	bucketMerge = 26 // two sibling buckets are merged if together they have at most this many slots
 )
 
 func newKeyspace() *keyspace { return &keyspace{directory: []*bucket{{}}} }
@@ -190,8 +191,11 @@ func (k *keyspace) split(hash uint64, b *bucket, epoch uint32) bool {
 		for i, b := range k.directory {
 			doubled[2*i], doubled[2*i+1] = b, b
 		}
-		k.directory = doubled
+		k.directory, k.deep = doubled, 0
 		k.depth++
+	}
+	if b.depth+1 == k.depth {
+		k.deep += 2
 	}
 	bit := uint64(1) << (63 - b.depth)
 	middle, _ := slices.BinarySearchFunc(b.slots, bit, func(s slot, bit uint64) int { return cmp.Compare(s.hash&bit, bit) })
@@ -218,10 +222,34 @@ func (k *keyspace) delete(hash uint64, key []byte, epoch uint32) slot {
 	if k.keys == 0 {
 		*k = *newKeyspace()
 	}
+	k.shrinkDirectory()
 	return old
 }
 
-// merge repeatedly merges a bucket with its sibling, as long as both are nearly empty: see bucketMerge.
+// shrinkDirectory halves the directory as long as it is longer than the number of keys, and no bucket needs its depth.
+func (k *keyspace) shrinkDirectory() {
+	for k.deep == 0 && k.depth > 0 && len(k.directory) > k.keys {
+		halved := make([]*bucket, len(k.directory)/2)
+		for i := range halved {
+			halved[i] = k.directory[2*i]
+		}
+		k.directory = halved
+		k.depth--
+		k.countDeep()
+	}
+}
+
+// countDeep sets keyspace.deep from the directory.
+func (k *keyspace) countDeep() {
+	k.deep = 0
+	for _, b := range k.directory {
+		if b.depth == k.depth && k.depth > 0 {
+			k.deep++
+		}
+	}
+}
+
+// merge repeatedly merges a bucket with its sibling, as long as they have few keys together: see bucketMerge.
 func (k *keyspace) merge(hash uint64, b *bucket, epoch uint32) {
 	for b.depth > 0 {
 		bit := uint64(1) << (64 - b.depth)
@@ -232,6 +260,9 @@ func (k *keyspace) merge(hash uint64, b *bucket, epoch uint32) {
 		low, high := b, other
 		if hash&bit != 0 {
 			low, high = other, b
+		}
+		if b.depth == k.depth {
+			k.deep -= 2
 		}
 		b = &bucket{slots: append(low.sharedSlots(epoch), high.sharedSlots(epoch)...), depth: b.depth - 1, epoch: epoch}
 		k.pointTo(hash, b)

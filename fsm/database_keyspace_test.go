@@ -110,7 +110,12 @@ func checkKeyspace(t *testing.T, k *keyspace, model map[string]slot, hash func([
 		}
 	}
 	even := func(s *slot) bool { return s.deadline == 0 }
-	if len(k.directory) > 2*max(1, len(model), 800) { // 800: the directory does not shrink
+	counted := *k
+	counted.countDeep()
+	if k.deep != counted.deep {
+		t.Fatalf("%d buckets have the directory's depth, but %d are counted", counted.deep, k.deep)
+	}
+	if len(k.directory) > 2*max(1, len(model), 800) { // 800: similar hashes keep the directory from shrinking
 		t.Fatalf("a directory of %d for %d keys", len(k.directory), len(model))
 	}
 	if s := k.random(rand, even); s.missing() && expires < len(model) || !s.missing() && (!even(&s) || model[s.key()].object != s.object) {

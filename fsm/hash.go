@@ -173,9 +173,11 @@ func (h *hash) toTree() {
 	}
 }
 
-// packIfSmall converts a hash from the tree form to the packed form, if it is within the limits of a small hash.
+// packIfSmall converts a hash from the tree form to the packed form, if it is within the limits of a small hash or suits
+// the flat form.
 func (h *hash) packIfSmall() {
-	if h.long > 0 || h.tree.Len() > maxPackedFields {
+	isSmall := h.long == 0 && h.tree.Len() <= maxPackedFields
+	if !isSmall && !h.suitsFlat() {
 		return
 	}
 	var records [][]byte

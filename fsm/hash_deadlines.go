@@ -13,7 +13,7 @@ import (
 type fieldDeadlines struct {
 	earliest Millis                       // earliest deadline of any field; orders the hashes in database.timedHashes
 	latest   Millis                       // latest deadline of any field; 0 if some field has no deadline
-	byTime   *container.Tree[fieldByTime] // the fields that have a deadline, earliest first; nil in a small hash
+	byTime   *container.Tree[fieldByTime] // the fields that have a deadline, earliest first; nil in a packed hash
 	heapPos  int32                        // index in the heap database.timedHashes; -1 if not in it
 }
 

@@ -24,8 +24,12 @@ const (
 // fitsFlat reports whether a packed hash can be flat after f has replaced old, which is the zero value for a new field.
 func (h *hash) fitsFlat(f, old hashField) bool {
 	bytes := len(h.packed.Bytes()) + f.recordLen() - len(old.name) - len(old.value)
-	return h.deadlines == nil && h.packed.Len() < maxFlatFields && bytes <= maxFlatBytes
+	return h.packed.Len() < maxFlatFields && bytes <= maxFlatBytes
 }
+
+// suitsFlat reports whether a hash in the tree form has shrunk far enough to become flat again. That takes half of the limits,
+// so that a hash near them does not change its form with each write.
+func (h *hash) suitsFlat() bool { return h.tree.Len() <= maxFlatFields/2 && h.bytes <= maxFlatBytes/2 }
 
 // placeFlat returns the byte offset in h.packed at which a field is or belongs. It first puts a small hash into the order
 // of a flat one.
@@ -75,6 +79,22 @@ func (h *hash) flatFrom(least uint64) iter.Seq[fieldByHash] {
 			at = next
 		}
 	}
+}
+
+// timedFields returns how many fields of a large hash have a deadline.
+func (h *hash) timedFields() (n int) {
+	switch {
+	case h.deadlines == nil:
+		return 0
+	case h.tree != nil:
+		return h.deadlines.byTime.Len()
+	}
+	for f := range h.all() {
+		if f.deadline != 0 {
+			n++
+		}
+	}
+	return n
 }
 
 // recordsMemory returns the memory of a large hash's records in a tree, rounded up to Go's size classes.

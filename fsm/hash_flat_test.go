@@ -30,11 +30,13 @@ func randomHashLine(rand *Rand, fields int) string {
 		return fmt.Sprint("HINCRBY h ", name(), " 7")
 	case choice < 65:
 		return fmt.Sprint("HGETDEL h FIELDS 2 ", name(), " ", name())
-	case choice < 67:
-		return fmt.Sprint("HPEXPIRE h 40 FIELDS 1 ", name())
-	case choice < 68:
+	case choice < 72:
+		return fmt.Sprint("HPEXPIRE h ", 1+rand.IntN(80), " FIELDS 2 ", name(), " ", name())
+	case choice < 73:
 		return "DEL h"
-	case choice < 80:
+	case choice < 75:
+		return "HLEN h"
+	case choice < 82:
 		return fmt.Sprint("HSCAN h ", rand.Uint64()>>(64-cursorBits), " COUNT ", 1+rand.IntN(3))
 	case choice < 85:
 		return "HRANDFIELD h -3 WITHVALUES"

@@ -150,6 +150,7 @@ func (l *list) set(index int, element []byte) {
 	if len(c.Bytes()) > 2*chunkBytes && c.Len() > 1 {
 		l.divide(i, c.Len()/2)
 	}
+	l.mergeAround(i)
 }
 
 // remove removes count elements from an index on. All of them must exist.
@@ -166,15 +167,15 @@ func (l *list) remove(index, count int) {
 		l.n -= n
 		if n == l.chunks[i].Len() {
 			l.bytes -= len(l.chunks[i].Bytes())
-			l.ownSlice()
-			l.chunks = slices.Delete(l.chunks, i, i+1)
+			l.deleteChunk(i)
+			l.merge(i - 1)
 			continue
 		}
 		c := l.own(i)
 		l.bytes -= len(c.Bytes())
 		c.Splice(offset, n)
 		l.bytes += len(c.Bytes())
-		l.merge(i)
+		l.mergeAround(i)
 	}
 }
 
@@ -189,19 +190,29 @@ func (l *list) recordRemoval(index int, c *chunk, offset, n int) {
 	}
 }
 
-// merge merges the i-th chunk with its successor (the last chunk with its predecessor) if together they fill at most
-// half a chunk.
+// mergeAround merges the i-th chunk, which has shrunk, with each neighbor if they are small together.
+func (l *list) mergeAround(i int) {
+	l.merge(i)
+	l.merge(i - 1)
+}
+
+// merge merges the i-th chunk with its successor if both exist, and together fill at most three quarters of a chunk.
 func (l *list) merge(i int) {
-	if i+1 == len(l.chunks) {
-		i--
-	}
-	if i < 0 || l.chunks[i].Len()+l.chunks[i+1].Len() > chunkElements/2 || len(l.chunks[i].Bytes())+len(l.chunks[i+1].Bytes()) > chunkBytes/2 {
+	if i < 0 || i+1 >= len(l.chunks) {
 		return
 	}
-	next := l.chunks[i+1]
+	first, next := l.chunks[i], l.chunks[i+1]
+	if first.Len()+next.Len() > chunkElements*3/4 || len(first.Bytes())+len(next.Bytes()) > chunkBytes*3/4 {
+		return
+	}
 	c := l.own(i)
 	c.Packed = c.Concat(&next.Packed)
-	l.chunks = slices.Delete(l.chunks, i+1, i+2)
+	l.deleteChunk(i + 1)
+}
+
+func (l *list) deleteChunk(i int) {
+	l.ownSlice()
+	l.chunks = container.FitLong(slices.Delete(l.chunks, i, i+1))
 }
 
 // forward visits the elements from an index to the end.

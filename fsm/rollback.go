@@ -218,6 +218,8 @@ func (u *rollbackLog) mayChange(d *database, s slot) bool {
 		step.value = &before
 		if v.byScore != nil {
 			u.watch(v.byScore.Owner())
+		}
+		if v.byHash != nil {
 			u.watch(v.byHash.Owner())
 		}
 	case *stream:

@@ -31,25 +31,47 @@ type script struct {
 }
 
 const (
-	maxEvictableScripts = 500      // most scripts from EVAL that are cached, as in Redis 7.4
-	maxScriptBytes      = 64 << 20 // limit for the estimated memory of all cached scripts
+	maxEvictableScripts = 500 // most scripts from EVAL that are cached, as in Redis 7.4
+
+	// The estimated memory of all cached scripts does not count against maxmemory, but is limited to the fraction
+	// 1/scriptShare of it, within these bounds.
+	scriptShare    = 16
+	minScriptBytes = 8 << 20
+	maxScriptBytes = 64 << 20
 )
 
-var errScriptsFull = limitError("ERR", fmt.Sprintf("more than %d bytes of scripts are loaded: SCRIPT FLUSH forgets them", maxScriptBytes))
+var errScriptsFull = scriptsFullError(maxScriptBytes)
+
+func scriptsFullError(limit int) *Error {
+	return limitError("ERR", fmt.Sprintf("more than %d bytes of scripts are loaded: SCRIPT FLUSH forgets them", limit))
+}
+
+// scriptRoom is the limit of the script cache.
+type scriptRoom struct {
+	bytes    int
+	overhead bool // scriptOverhead counts for each script
+}
+
+func (tx *Tx) scriptRoom() scriptRoom {
+	room := scriptRoom{bytes: maxScriptBytes, overhead: tx.since(scriptOverheads)}
+	if limit := tx.m.memory.limit; limit > 0 && tx.since(scriptShares) {
+		room.bytes = min(max(limit/scriptShare, minScriptBytes), maxScriptBytes)
+	}
+	return room
+}
 
 // scriptBytes estimates the memory of a cached script. For a short script, most of it is the cache's fixed overhead.
 func scriptBytes(source string) int { return len(source) + scriptOverhead }
 
 const scriptOverhead = 256
 
-// fits reports whether the cache has room for one more script with the given source. overhead says whether
-// scriptOverhead is counted for each script; it is false at cluster version 1.
-func (s *scripts) fits(source string, overhead bool) bool {
+// fits reports whether the cache has room for one more script with the given source.
+func (s *scripts) fits(source string, room scriptRoom) bool {
 	bytes := s.bytes + scriptBytes(source)
-	if !overhead {
+	if !room.overhead {
 		bytes -= scriptOverhead * (len(s.byHash) + 1)
 	}
-	return bytes <= maxScriptBytes
+	return bytes <= room.bytes
 }
 
 func newScripts(rollback *rollbackLog) *scripts {
@@ -82,20 +104,19 @@ func (tx *Tx) noteRun(s *script) {
 }
 
 // add caches a script, and evicts the oldest scripts from EVAL to make room. loaded means that it comes from SCRIPT
-// LOAD, which also protects an already cached script from eviction. overhead says whether scriptOverhead counts against
-// the cache's memory limit: see scripts.fits.
-func (s *scripts) add(hash, source string, loaded, overhead bool) error {
+// LOAD, which also protects an already cached script from eviction.
+func (s *scripts) add(hash, source string, loaded bool, room scriptRoom) error {
 	if known := s.byHash[hash]; known != nil {
 		if loaded && !known.loaded {
 			s.markLoaded(known)
 		}
 		return nil
 	}
-	for !s.fits(source, overhead) && len(s.evictable) > 0 {
+	for !s.fits(source, room) && len(s.evictable) > 0 {
 		s.evictOldest()
 	}
-	if !s.fits(source, overhead) {
-		return errScriptsFull
+	if !s.fits(source, room) {
+		return scriptsFullError(room.bytes)
 	}
 	s.byHash[hash] = &script{hash: hash, source: source, loaded: loaded}
 	s.bytes += scriptBytes(source)
@@ -160,7 +181,7 @@ func decodeScripts(data []byte) (*scripts, error) {
 	d := wire.Decoder{Buf: data}
 	for range d.Count() {
 		loaded, source := d.Bool(), d.Bytes()
-		if err := s.add(scriptHash(source), string(source), loaded, false); err != nil {
+		if err := s.add(scriptHash(source), string(source), loaded, scriptRoom{bytes: maxScriptBytes}); err != nil {
 			return nil, err
 		}
 	}

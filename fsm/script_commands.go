@@ -60,7 +60,7 @@ func evalCommand(byHash, readOnly bool) Handler {
 			if err := tx.compile(hash, string(args[1])); err != nil {
 				return nil, err
 			}
-			if err := tx.m.scripts.add(hash, string(args[1]), false, tx.since(scriptOverheads)); err != nil {
+			if err := tx.m.scripts.add(hash, string(args[1]), false, tx.scriptRoom()); err != nil {
 				return nil, err
 			}
 		}
@@ -108,7 +108,7 @@ func scriptLoadCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err := tx.compile(hash, string(args[2])); err != nil {
 		return nil, err
 	}
-	if err := tx.m.scripts.add(hash, string(args[2]), true, tx.since(scriptOverheads)); err != nil {
+	if err := tx.m.scripts.add(hash, string(args[2]), true, tx.scriptRoom()); err != nil {
 		return nil, err
 	}
 	return BulkString(hash), nil

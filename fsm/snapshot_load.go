@@ -122,6 +122,7 @@ func keyspaceOf(batches [][]slot) *keyspace {
 			k.directory = append(k.directory, b)
 		}
 	}
+	k.countDeep()
 	k.exchange(nil, buckets...)
 	return k
 }

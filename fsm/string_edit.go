@@ -3,11 +3,12 @@ package fsm
 import (
 	"slices"
 
+	"holdfast/fsm/internal/container"
 	"holdfast/fsm/internal/pieces"
 )
 
 // setString sets a key to a copy of b, with the given deadline. It reuses the memory of the old string unless that is
-// too small or much too large, because a session is usually replaced by one of about the same size.
+// too small or too large, because a session is usually replaced by one of about the same size.
 func (tx *Tx) setString(key, b []byte, deadline Millis) {
 	if deadline == 0 || deadline > tx.horizon() {
 		done := tx.overwrite(key, b, deadline)
@@ -29,10 +30,6 @@ func (tx *Tx) replaceString(key, b []byte) { tx.setString(key, b, tx.lookup(key)
 // because the rollback log must copy the old bytes.
 const maxOverwritten = 64 << 10
 
-// stringSlackBytes is the tolerance with which Tx.overwrite reuses memory: the new string plus this many bytes must
-// fill at least half of the old string's capacity.
-const stringSlackBytes = 16
-
 // overwrite tries to replace the string at a key in place, and reports whether it did. That requires that b fits the
 // old string's memory, and that no snapshot or other key shares that memory.
 func (tx *Tx) overwrite(key, b []byte, deadline Millis) bool {
@@ -41,7 +38,7 @@ func (tx *Tx) overwrite(key, b []byte, deadline Millis) bool {
 	if s == nil || tx.expired(s) {
 		return false
 	}
-	fits := func(room int) bool { return len(b) <= room && len(b)+stringSlackBytes >= room/2 }
+	fits := func(room int) bool { return len(b) <= room && !container.Oversized(len(key)+len(b), len(key)+room) }
 	long, isLong := s.value().(*str)
 	switch {
 	case isLong:

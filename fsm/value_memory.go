@@ -104,11 +104,7 @@ func (h *hash) memory() int {
 	if h.isSmall() {
 		return hashBytes + sizeClass(len(h.packed.Bytes()))
 	}
-	size := hashBytes + h.len()*fieldBytes + h.recordsMemory()
-	if h.deadlines != nil {
-		size += h.deadlines.byTime.Len() * timeBytes
-	}
-	return size
+	return hashBytes + h.len()*fieldBytes + h.recordsMemory() + h.timedFields()*timeBytes
 }
 
 func (z *zset) memory() int {

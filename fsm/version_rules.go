@@ -146,6 +146,8 @@ const (
 
 	VersionRollbackWindow = Version8 // nodes announce a rollback window, and a leader confirms holds and finishes upgrades
 
+	scriptShares = Version9 // the limit of the script cache follows maxmemory: see scriptShare
+
 	// From VersionPasswords on, the state records RemovedPasswords, ACL LOAD keeps the user "default" unless it names that
 	// user, and the internal ACL has the option REPLACE.
 	VersionPasswords = Version9

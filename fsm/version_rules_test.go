@@ -338,6 +338,10 @@ func casesOfVersion9() []ruleCase {
 		return fmt.Sprint(m.RemovedPasswords().Has(PasswordID("ann", NoPassword)))
 	}
 	return []ruleCase{
+		{"scriptShares", func(m *versioned) string {
+			m.scripts.bytes = minScriptBytes
+			return m.do("CONFIG|SET|maxmemory|100000000;SCRIPT|LOAD|return 1")
+		}, "$40", "-ERR more than 8388608 bytes"},
 		{"VersionPasswords", removes, "false", "true"},
 		{"VersionPasswords", replyTo("ACL|SETUSER|default|on;ACL|LOAD|user ann;ACL|DELUSER|default"), ":0", ":1"},
 		{"VersionPasswords", replyTo("ACL|REPLACE||user ann"), "-ERR syntax", "+OK"},

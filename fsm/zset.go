@@ -48,14 +48,18 @@ func (a hashedMember) hashOf() uint64 { return a.hash }
 
 // zset is the value of a Redis sorted set. A small one is packed in score order, with each member followed by its
 // score. A large one has two trees of the same members, ordered by score and by hash. The form depends only on the
-// members.
+// members. A large set of few members, some of which are long, may lack the tree by hash, which no command can tell.
 type zset struct {
 	packed  container.Packed
-	byScore *container.Tree[scored] // the members in score order; nil while the set is packed
-	byHash  *container.Tree[hashedMember]
-	long    int // number of members that are longer than maxPackedBytes
-	bytes   int // memory of a large set's member strings, rounded up to Go's size classes
+	byScore *container.Tree[scored]       // the members in score order; nil while the set is packed
+	byHash  *container.Tree[hashedMember] // the same members; may be nil up to maxUnhashed of them
+	long    int                           // number of members that are longer than maxPackedBytes
+	bytes   int                           // memory of a large set's member strings, rounded up to Go's size classes
 }
+
+// maxUnhashed is the number of members up to which a large sorted set is searched without the tree by hash. For so few, that
+// tree would take much more memory than is counted for it.
+const maxUnhashed = 8
 
 func newZset() *zset { return &zset{} }
 
@@ -83,7 +87,7 @@ func newZsetFrom(items []scored) (*zset, error) {
 		}
 		return z, nil
 	}
-	z.byScore, z.byHash = container.NewTree[scored](), container.NewTree[hashedMember]()
+	z.byScore = container.NewTree[scored]()
 	for _, e := range items {
 		if z.put(e) {
 			return nil, errDuplicateMember
@@ -98,7 +102,11 @@ func (z *zset) clone() value {
 	if z.byScore == nil {
 		return &zset{packed: z.packed.Clone()}
 	}
-	return &zset{byScore: z.byScore.Clone(), byHash: z.byHash.Clone(), long: z.long, bytes: z.bytes}
+	c := &zset{byScore: z.byScore.Clone(), long: z.long, bytes: z.bytes}
+	if z.byHash != nil {
+		c.byHash = z.byHash.Clone()
+	}
+	return c
 }
 
 func (z *zset) len() int {
@@ -117,9 +125,17 @@ func (z *zset) shape() shape {
 
 // score returns a member's score.
 func (z *zset) score(member string) (score float64, ok bool) {
-	if z.byScore != nil {
+	if z.byHash != nil {
 		e, ok := z.byHash.Get(hashMember(scored{member: member}))
 		return e.score, ok
+	}
+	if z.byScore != nil {
+		for e := range z.byScore.From(0) {
+			if e.member == member {
+				return e.score, true
+			}
+		}
+		return 0, false
 	}
 	offset, ok := z.packed.Find([]byte(member), 2)
 	if !ok {
@@ -175,9 +191,29 @@ func (z *zset) move(member string, from, to float64) {
 // put adds a member to both trees of a large sorted set, and reports whether the member already existed.
 func (z *zset) put(e scored) bool {
 	z.bytes += sizeClass(len(e.member))
+	if z.len() == maxUnhashed {
+		z.byHash = z.hashed()
+	}
+	var there bool
+	if z.byHash != nil {
+		_, there = z.byHash.Set(hashMember(e))
+	} else {
+		_, there = z.score(e.member)
+	}
 	z.byScore.Set(e)
-	_, there := z.byHash.Set(hashMember(e))
 	return there
+}
+
+// hashed returns the members of a large sorted set in the order of their hashes. It builds that tree if the set lacks it.
+func (z *zset) hashed() *container.Tree[hashedMember] {
+	if z.byHash != nil {
+		return z.byHash
+	}
+	tree := container.NewTree[hashedMember]()
+	for e := range z.byScore.From(0) {
+		tree.Set(hashMember(e))
+	}
+	return tree
 }
 
 // remove removes an existing member, whose current score must be passed as score.
@@ -194,7 +230,12 @@ func (z *zset) remove(member string, score float64) {
 // take removes a member from both trees of a large sorted set, without converting the set to the packed form.
 func (z *zset) take(e scored) {
 	z.byScore.Delete(e)
-	z.byHash.Delete(hashMember(e))
+	if z.len() <= maxUnhashed/2 {
+		z.byHash = nil
+	}
+	if z.byHash != nil {
+		z.byHash.Delete(hashMember(e))
+	}
 	z.bytes -= sizeClass(len(e.member))
 	if len(e.member) > maxPackedBytes {
 		z.long--
@@ -216,7 +257,7 @@ func (z *zset) removeRange(first, end int) {
 // toTrees converts a packed sorted set to the form with two trees.
 func (z *zset) toTrees() {
 	items := z.list(0, z.len())
-	z.packed, z.byScore, z.byHash = container.Packed{}, container.NewTree[scored](), container.NewTree[hashedMember]()
+	z.packed, z.byScore = container.Packed{}, container.NewTree[scored]()
 	for _, e := range items {
 		e.member = strings.Clone(e.member) // e.member is a substring of a copy of the whole packed set, and would keep that in memory
 		z.put(e)

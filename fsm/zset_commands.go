@@ -258,7 +258,7 @@ func zscanCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	if z.byScore != nil {
 		tx.visits(min(o.count, z.len()))
-		next = scanTree(z.byHash, o.cursor, o.count, func(e hashedMember) { visit(e.scored) })
+		next = scanTree(z.hashed(), o.cursor, o.count, func(e hashedMember) { visit(e.scored) })
 	} else {
 		tx.supplement(elementWork * z.len())
 		for e := range z.all() {

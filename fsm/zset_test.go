@@ -16,14 +16,15 @@ func TestZset(t *testing.T) {
 		name    string
 		members int
 		long    bool // some members are too long for a small set
-	}{{"small", 60, false}, {"around the limit", 170, false}, {"large", 1500, false}, {"few with long ones", 60, true}} {
+	}{{"small", 60, false}, {"around the limit", 170, false}, {"large", 1500, false}, {"few with long ones", 60, true},
+		{"around the limit of the tree by hash", 2 * maxUnhashed, true}} {
 		t.Run(test.name, func(t *testing.T) {
 			rand := Rand{uint64(test.members)}
 			z, frozen := newZset(), newZset()
 			var model, frozenModel []scored
 			for step := range 12000 {
 				e := scored{float64(rand.IntN(40)) / 2, fmt.Sprint("m", rand.IntN(test.members))}
-				if test.long && strings.HasSuffix(e.member, "27") {
+				if test.long && (strings.HasSuffix(e.member, "27") || test.members < 27) {
 					e.member += strings.Repeat("-", maxPackedBytes)
 				}
 				at := slices.IndexFunc(model, func(other scored) bool { return other.member == e.member })
@@ -79,6 +80,9 @@ func checkZset(t *testing.T, z *zset, model []scored) {
 	if !slices.Equal(slices.Collect(anew.all()), model) || (z.byScore == nil) != (anew.byScore == nil) {
 		t.Fatalf("its form is another one when it is built at once, or the members are others")
 	}
+	if z.byScore != nil && !slices.Equal(slices.Collect(z.hashed().From(0)), slices.Collect(anew.hashed().From(0))) {
+		t.Fatalf("ZSCAN would visit other members than in a set that is built at once")
+	}
 	first, end := len(model)/3, len(model)-len(model)/4
 	back := slices.Collect(z.walk(first, end, true))
 	slices.Reverse(back)
@@ -93,12 +97,13 @@ func checkZset(t *testing.T, z *zset, model []scored) {
 }
 
 func TestNewZsetFrom(t *testing.T) {
-	for _, n := range []int{3, 1000} {
+	for _, n := range []int{3, 4, maxUnhashed + 1, 1000} {
 		items := make([]scored, n)
 		for i := range items {
 			items[i] = scored{float64(i), fmt.Sprint(i)}
 		}
 		items[n-1].member = "0"
+		items[1].member += strings.Repeat("-", n%2*maxPackedBytes)
 		if _, err := newZsetFrom(items); err == nil {
 			t.Errorf("%d members, one of them twice: accepted", n)
 		}

@@ -4,6 +4,8 @@ import (
 	"iter"
 	"slices"
 	"sort"
+
+	"holdfast/fsm/internal/container"
 )
 
 // item is the constraint for the elements of a set. compare is a total order, in which items that compare as 0 are the
@@ -181,15 +183,28 @@ func (s *set[T]) delete(key T) (old T, found bool) {
 	s.len--
 	switch {
 	case len(k.items) == 0:
-		s.chunks = slices.Delete(s.chunks, c, c+1)
-	case c > 0 && len(s.chunks[c-1].items)+len(k.items) <= chunkItems/2:
-		s.chunks = slices.Replace(s.chunks, c-1, c+1, s.newChunk(slices.Concat(s.chunks[c-1].items, k.items)))
-	case cap(k.items) > 2*(len(k.items)+chunkStep):
+		s.chunks = container.FitLong(slices.Delete(s.chunks, c, c+1))
+	case s.areSmall(c - 1):
+		s.merge(c - 1)
+	case s.areSmall(c):
+		s.merge(c)
+	case cap(k.items) > (len(k.items)+chunkStep)*5/4:
 		*k = s.newChunk(k.items)
 	default:
 		k.lead = k.items[0].lead()
 	}
 	return old, true
+}
+
+// areSmall reports whether chunk c and its successor exist, and have few enough items to be merged.
+func (s *set[T]) areSmall(c int) bool {
+	return c >= 0 && c+1 < len(s.chunks) && len(s.chunks[c].items)+len(s.chunks[c+1].items) <= chunkItems*3/4
+}
+
+// merge merges chunk c with its successor.
+func (s *set[T]) merge(c int) {
+	merged := s.newChunk(slices.Concat(s.chunks[c].items, s.chunks[c+1].items))
+	s.chunks = container.FitLong(slices.Replace(s.chunks, c, c+2, merged))
 }
 
 // frozen returns a read-only copy of the set, which later changes of s do not affect.

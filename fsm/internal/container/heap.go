@@ -54,10 +54,7 @@ func (h *Heap[T]) Remove(item T) {
 	if i != last {
 		h.Fix(h.items[i])
 	}
-	mostlyUnused := cap(h.items) > 1024 && len(h.items) < cap(h.items)/4
-	if mostlyUnused {
-		h.items = append(make([]T, 0, len(h.items)*2), h.items...)
-	}
+	h.items = FitLong(h.items)
 }
 
 // Replace puts item at the position of old, which must be in the heap and sort equal to item.

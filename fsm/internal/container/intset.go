@@ -83,7 +83,7 @@ func (s *Intset) Remove(n int64) bool {
 	at, found := s.Find(n)
 	if found {
 		s.own(0)
-		s.b = slices.Delete(s.b, at*s.width, (at+1)*s.width)
+		s.b = Fit(slices.Delete(s.b, at*s.width, (at+1)*s.width))
 	}
 	return found
 }
@@ -110,9 +110,10 @@ func (s *Intset) setWidth(width int) {
 // own makes the set's bytes safe to modify, with the given number of bytes of spare capacity. It copies them if they
 // are shared or lack that capacity.
 func (s *Intset) own(room int) {
-	if s.shared || cap(s.b)-len(s.b) < room {
-		s.b, s.shared = append(make([]byte, 0, len(s.b)+room+len(s.b)/8), s.b...), false
+	if s.shared {
+		s.b, s.shared = append(slices.Grow([]byte(nil), len(s.b)+room), s.b...), false
 	}
+	s.b = Reserve(s.b, room)
 }
 
 func appendInt(b []byte, n int64, width int) []byte {

@@ -13,7 +13,7 @@ import (
 // An element is identified by its byte offset. The offset of the end is len(Bytes()).
 type Packed struct {
 	b      []byte // the encoding of exactly n elements
-	n      int    // number of elements
+	n      int32  // number of elements
 	shared bool   // b is shared with another Packed, and must be copied before a change
 }
 
@@ -28,7 +28,7 @@ func (p *Packed) Copy() Packed { return Packed{b: slices.Clone(p.b), n: p.n} }
 func (p *Packed) Emptied() Packed { return Packed{b: p.b[:0]} }
 
 // Len returns the number of elements.
-func (p *Packed) Len() int { return p.n }
+func (p *Packed) Len() int { return int(p.n) }
 
 // Bytes returns the encoded elements without copying them. Later changes may overwrite them in place.
 func (p *Packed) Bytes() []byte { return p.b }
@@ -36,7 +36,7 @@ func (p *Packed) Bytes() []byte { return p.b }
 // Split returns copies of the first n elements and of the rest.
 func (p *Packed) Split(n int) (first, rest Packed) {
 	offset := p.Skip(0, n)
-	return Packed{b: slices.Clone(p.b[:offset]), n: n}, Packed{b: slices.Clone(p.b[offset:]), n: p.n - n}
+	return Packed{b: slices.Clone(p.b[:offset]), n: int32(n)}, Packed{b: slices.Clone(p.b[offset:]), n: p.n - int32(n)}
 }
 
 // Concat returns a copy of the elements, followed by those of next.
@@ -70,7 +70,7 @@ func (p *Packed) Find(s []byte, step int) (offset int, ok bool) {
 
 // Skip returns the offset of the element that is n elements after the one at offset.
 func (p *Packed) Skip(offset, n int) int {
-	if n == p.n {
+	if n == p.Len() {
 		return len(p.b)
 	}
 	for range n {
@@ -105,22 +105,13 @@ func (p *Packed) Splice(offset, removed int, elements ...[]byte) {
 	}
 	copy(p.b[offset+size:], p.b[end:end+tail])
 	p.b = p.b[:offset+size+tail]
-	p.n += len(elements) - removed
+	p.n += int32(len(elements) - removed)
 	at := p.b[:offset]
 	for _, s := range elements {
 		at = append(binary.AppendUvarint(at, uint64(len(s))), s...)
 	}
 	if growth < 0 {
-		p.shrink()
-	}
-}
-
-// shrink reallocates the bytes if less than a quarter of their capacity is used.
-func (p *Packed) shrink() {
-	const small = 256
-	mostlyUnused := cap(p.b) > small && len(p.b) < cap(p.b)/4
-	if mostlyUnused {
-		p.b = append(make([]byte, 0, len(p.b)+len(p.b)/8), p.b...)
+		p.b = Fit(p.b)
 	}
 }
 

@@ -26,7 +26,7 @@ func TestPacked(t *testing.T) {
 		}
 		p.Splice(p.Skip(0, at), removed, added...)
 		model = slices.Replace(model, at, at+removed, added...)
-		if !equal(p.elements(), model) || p.n != len(model) {
+		if !equal(p.elements(), model) || p.Len() != len(model) {
 			t.Fatalf("step %d: got %d elements, want %d, or others", step, p.n, len(model))
 		}
 		if !equal(frozen.elements(), frozenModel) {

@@ -154,10 +154,7 @@ func (t *Tree[T]) setIn(n *Node[T], item T) (old T, replaced bool) {
 		old, n.items[i] = n.items[i], item
 		return old, true
 	case n.children == nil:
-		if len(n.items) == cap(n.items) { // grow by only a quarter, because most nodes never fill up
-			n.items = append(make([]T, 0, len(n.items)+1+len(n.items)/4), n.items...)
-		}
-		n.items = slices.Insert(n.items, i, item)
+		n.items = slices.Insert(Reserve(n.items, 1), i, item)
 	default:
 		n.children[i] = t.own(n.children[i])
 		old, replaced = t.setIn(n.children[i], item)
@@ -240,7 +237,7 @@ func (t *Tree[T]) deleteIn(n *Node[T], key T) (item T) {
 	n.count--
 	if n.children == nil {
 		item = n.items[i]
-		n.items = slices.Delete(n.items, i, i+1)
+		n.items = Fit(slices.Delete(n.items, i, i+1))
 		return item
 	}
 	n.children[i] = t.own(n.children[i])
@@ -259,7 +256,7 @@ func (t *Tree[T]) deleteLast(n *Node[T]) (item T) {
 	last := len(n.items) - 1
 	if n.children == nil {
 		item = n.items[last]
-		n.items = slices.Delete(n.items, last, last+1)
+		n.items = Fit(slices.Delete(n.items, last, last+1))
 		return item
 	}
 	n.children[last+1] = t.own(n.children[last+1])
@@ -278,14 +275,14 @@ func (t *Tree[T]) balance(n *Node[T], i int) {
 		i--
 	}
 	left, right := t.own(n.children[i]), n.children[i+1]
-	left.items = append(append(slices.Clip(left.items), n.items[i]), right.items...)
+	left.items = slices.Concat(left.items, n.items[i:i+1], right.items)
 	if left.children != nil {
-		left.children = append(slices.Clip(left.children), right.children...)
+		left.children = slices.Concat(left.children, right.children)
 	}
 	left.recount()
 	n.children[i] = left
-	n.items = slices.Delete(n.items, i, i+1)
-	n.children = slices.Delete(n.children, i+1, i+2)
+	n.items = FitLong(slices.Delete(n.items, i, i+1))
+	n.children = FitLong(slices.Delete(n.children, i+1, i+2))
 	if len(left.items) > maxItems/2+minItems {
 		t.cut(n, i, len(left.items)/2)
 	}

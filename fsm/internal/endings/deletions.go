@@ -69,6 +69,9 @@ func (d *Deletions) Release(now int64, final func(Entry)) {
 		final(d.held[0].Entry)
 		d.held = d.held[1:]
 	}
+	if len(d.held) == 0 {
+		d.held = nil
+	}
 }
 
 // Find iterates over the entries that a query selects, the last added first.

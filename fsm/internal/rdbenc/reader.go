@@ -5,8 +5,9 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
+
+	"holdfast/fsm/internal/pieces"
 )
 
 // Reader reads the parts of an RDB file. It does not trust lengths: it allocates memory
@@ -88,16 +89,15 @@ func (r *Reader) Byte() (byte, error) {
 	return b[0], nil
 }
 
-// Raw reads n bytes into buf, or into new memory if buf is too small. It allocates in chunks as data arrives, so a
+// Raw reads n bytes into buf, or into new memory if buf is too small. It allocates in steps as data arrives, so a
 // corrupt n cannot force a huge allocation.
 func (r *Reader) Raw(buf []byte, n uint64) ([]byte, error) {
-	const chunk = 1 << 20
 	if n > 1<<32 {
 		return nil, fmt.Errorf("string of %d bytes", n)
 	}
 	b := buf[:0]
 	if uint64(cap(b)) < n || b == nil {
-		b = make([]byte, 0, min(n, chunk))
+		b = make([]byte, 0, nextCapacity(0, n))
 	}
 	if data, ok := r.take(n); ok {
 		return append(b, data...), nil
@@ -105,8 +105,10 @@ func (r *Reader) Raw(buf []byte, n uint64) ([]byte, error) {
 	r.Release()
 	defer r.openWindow()
 	for uint64(len(b)) < n {
-		part := int(min(n-uint64(len(b)), chunk))
-		b = slices.Grow(b, part)
+		if len(b) == cap(b) {
+			b = pieces.Grow(b, nextCapacity(len(b), n)-len(b))
+		}
+		part := int(min(n, uint64(cap(b)))) - len(b)
 		got, err := io.ReadFull(r.r, b[len(b):len(b)+part])
 		if err != nil {
 			return nil, err
@@ -116,6 +118,16 @@ func (r *Reader) Raw(buf []byte, n uint64) ([]byte, error) {
 	r.crc = UpdateCRC(r.crc, b)
 	r.n += int64(n)
 	return b, nil
+}
+
+// nextCapacity returns the next size of a buffer that has the first bytes of a string of n bytes. The sizes grow fourfold and
+// end at n, so the string has no spare capacity, and needs only a quarter more while it is read.
+func nextCapacity(have int, n uint64) int {
+	const first = 1 << 20 // the most that is allocated before any data has arrived
+	for n > first && (n+3)/4 > uint64(have) {
+		n = (n + 3) / 4
+	}
+	return int(n)
 }
 
 // lengthOrEncoding reads an RDB length. If encoded is true, n is instead the number of a special string encoding: an
