@@ -10,6 +10,7 @@ import (
 
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/maxmemory"
 	"holdfast/cluster/internal/member"
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/peertls"
@@ -141,7 +142,7 @@ type Config struct {
 	Memory Memory
 
 	// MemoryShare is called with this node's share of Memory.Bytes: at the start, and whenever the share changes
-	// because of other nodes on the same host. Default: does nothing.
+	// through Node.SetMemory or other nodes on the same host. Default: does nothing.
 	MemoryShare func(bytes int64)
 
 	// UnsafeLocalReads makes the leader answer reads without confirming its leadership with a quorum. It exists for a
@@ -208,6 +209,9 @@ type Memory struct {
 	Host  string // identifies the container or machine; nodes with the same Host share its memory
 	Keys  int64  // bytes that the keys may use (maxmemory); if 0, half of this node's share of Bytes after 64 MiB for the process
 }
+
+// MemoryFor returns how many bytes of memory a node needs for keys of the given size.
+func MemoryFor(keys int64) int64 { return maxmemory.NodeBytes(keys) }
 
 // DefaultConfig returns a Config with all defaults. The caller must still set Dir and Bus.
 func DefaultConfig() Config {

@@ -52,6 +52,32 @@ func testSmallestNodeLimitsMemory(t *testing.T) {
 	c.same()
 }
 
+// The limit follows the memory of a running node down and up, whether that node leads or not.
+func TestResizedNodeLimitsMemory(t *testing.T) { synctest.Test(t, testResizedNodeLimitsMemory) }
+
+func testResizedNodeLimitsMemory(t *testing.T) {
+	var shares sync.Map // the latest bytes of each node
+	c := newCluster(t, 3, func(config *Config) {
+		config.Memory = Memory{Bytes: 4 * gb, Host: config.ID}
+		config.MemoryShare = func(bytes int64) { shares.Store(config.ID, bytes) }
+	})
+	for i, n := range c.nodes {
+		id := fmt.Sprint("n", i+1)
+		for _, bytes := range []int64{gb, 8 * gb} {
+			n.SetMemory(Memory{Bytes: bytes, Host: id})
+			time.Sleep(3 * time.Second)
+			want := min(bytes, 4*gb)
+			if i == len(c.nodes)-1 { // the others have been enlarged already
+				want = bytes
+			}
+			c.limited(keysBytes(want))
+			if share, _ := shares.Load(id); share != bytes {
+				t.Errorf("%s has a share of %d bytes, want %d", id, share, bytes)
+			}
+		}
+	}
+}
+
 // A node of version 1 would accept commands that the others refuse, so that version has no limit.
 func TestNoMemoryLimitAtVersion1(t *testing.T) { synctest.Test(t, testNoMemoryLimitAtVersion1) }
 

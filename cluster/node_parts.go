@@ -84,6 +84,7 @@ func (n *Node) wireReplication(socket net.Listener) {
 		CheckPlain: n.config.CheckPlainPeer, MaxHandshakes: n.config.MaxHandshakes, Connect: n.config.Dial,
 	})
 	n.peers = bus.NewPeers(bus.PeersDeps{Env: n.env, Bus: n.bus})
+	n.SetMemory(n.config.Memory)
 	n.group = consensus.New(consensus.Deps{Env: n.env, Dir: n.dir})
 	n.leader = route.NewLeader(route.LeaderDeps{Env: n.env, Bus: n.bus, Peers: n.peers})
 	n.distance = route.NewDistance(route.DistanceDeps{
@@ -162,7 +163,7 @@ func (n *Node) wireRequests() {
 func (n *Node) wireControl() {
 	n.limiter = maxmemory.New(maxmemory.Deps{
 		Env: n.env, Peers: n.peers, Group: n.group, Leader: n.leader, Replica: n.replica, Versions: n.versions,
-		Writer: n.writer, Machine: n.machine, Memory: bus.Memory(n.config.Memory), OnShare: n.setMemoryShare,
+		Writer: n.writer, Machine: n.machine, OnShare: n.setMemoryShare,
 		OnUse: n.config.MemoryUsed,
 	})
 	n.leadership = leadership.New(leadership.Deps{
@@ -179,7 +180,7 @@ func (n *Node) wireControl() {
 	})
 	n.peerFilter = peerfilter.New(peerfilter.Deps{
 		Env: n.env, Dir: n.dir, Address: n.address, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader,
-		Versions: n.versions, Index: n.index, CopyDetector: &n.copyDetector, Memory: bus.Memory(n.config.Memory),
+		Versions: n.versions, Index: n.index, CopyDetector: &n.copyDetector,
 		Orchestrated: n.config.Replicas != nil, BootstrapExpect: n.config.BootstrapExpect, SeedSettings: n.config.SeedSettings,
 	})
 	n.bootstrap = bootstrap.New(bootstrap.Deps{
@@ -232,6 +233,9 @@ func (n *Node) startParts() {
 	n.slowness.Start()
 	n.bootstrap.Start()
 }
+
+// SetMemory replaces Config.Memory in the running node. The cluster's maxmemory follows within seconds.
+func (n *Node) SetMemory(m Memory) { n.peers.SetOwnMemory(bus.Memory(m)) }
 
 // setMemoryShare passes this node's share of its host's memory, in bytes, to the snapshot scheduler and to
 // Config.MemoryShare.

@@ -134,7 +134,7 @@ func (a *agentLink) reserveDecoded(bytes int) (done func(), err error) {
 	if bytes <= unreservedBytes {
 		return func() {}, nil
 	}
-	if int64(bytes) > a.env.cfg.InflightBytes/2 {
+	if int64(bytes) > a.env.limits().InflightBytes/2 {
 		return nil, errAgentMemory
 	}
 	ctx, cancel := context.WithTimeout(a.sock.ctx, a.env.cfg.StallTimeout)

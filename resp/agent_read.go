@@ -33,7 +33,7 @@ func agentRead(c *conn, message []byte) ([]byte, error) {
 	sent, scope := m.Calls, m.Scope
 	if !scope.Transaction {
 		sent = sent[:min(len(sent), c.server.cfg.GroupCommands)]
-		scope.Bytes = min(scope.Bytes, int(c.server.cfg.QueryBufferBytes))
+		scope.Bytes = min(scope.Bytes, int(c.server.limits().QueryBufferBytes))
 	}
 	refusals := make([]fsm.Reply, len(sent))
 	outcomes := fsm.AskFates(sent)

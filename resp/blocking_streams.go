@@ -181,7 +181,7 @@ func (c *conn) readWithSlot(ctx context.Context, call fsm.Call) (reply fsm.Reply
 	if err != nil || len(reply) <= freeBuffer {
 		return reply, 0, err
 	}
-	held = min(int64(len(reply)), c.server.cfg.InflightBytes/2)
+	held = min(int64(len(reply)), c.server.limits().InflightBytes/2)
 	if c.server.commandMemory.Acquire(ctx, held) != nil {
 		return nil, 0, context.Cause(ctx)
 	}

@@ -61,10 +61,8 @@ type Config struct {
 	// (tcp-keepalive). Whole seconds, 0 (never) to 24 h. Default 300 s.
 	KeepAlive time.Duration
 
-	// MaxBulkBytes is the longest argument of a command (proto-max-bulk-len). 1 KiB to
-	// 512 MiB. Default 32 MiB. Redis has 512 MB, but here a command must fit into one entry
-	// of the replicated log, and an entry holds at most 64 MiB.
-	MaxBulkBytes int64
+	// MemoryLimits are the limits with which the server starts: see Server.SetMemoryLimits.
+	MemoryLimits
 
 	// MaxArguments is the largest number of arguments of a command. 16 to 16777216. Default
 	// 1048576, the fixed limit of older versions of Redis.
@@ -73,15 +71,6 @@ type Config struct {
 	// MaxInlineBytes is the longest inline command, and the longest header of an array or a
 	// bulk string. Default 64 KiB; 1 KiB to 1 MiB.
 	MaxInlineBytes int
-
-	// QueryBufferBytes is the longest command, with all its arguments (client-query-buffer-limit). At least
-	// MaxBulkBytes. Default 48 MiB. Redis has 1 GB, but here a command must fit into one entry of the replicated log.
-	QueryBufferBytes int64
-
-	// InflightBytes is the memory that all connections together may use for commands longer
-	// than 64 KiB. If a connection needs more, it has to wait until others have finished, and
-	// it is closed after StallTimeout. At least QueryBufferBytes. Default 512 MiB.
-	InflightBytes int64
 
 	// StallTimeout is how long a connection may wait for memory of InflightBytes before it is closed. A connection that
 	// holds such memory is also closed if less than 1 MiB of its command arrives in this time. Default 30 s; 100 ms to
@@ -92,20 +81,8 @@ type Config struct {
 	// and neither reads nor sends. Default 60 s; 100 ms to 1 h.
 	OutputTimeout time.Duration
 
-	// BacklogBytes is the memory that all connections together may use for the pipelines of clients that are blocked,
-	// or that write before they read. One seventh of it is reserved for connections that use less than 1 MiB. Default,
-	// also for 0: 112 MiB.
-	BacklogBytes int64
-
-	// PubSubHardBytes, PubSubSoftBytes and PubSubSoftTime limit the messages that are queued for a subscriber
-	// (client-output-buffer-limit pubsub). Its connection is closed
-	//
-	//   - at once when they exceed PubSubHardBytes. Default 32 MiB; 64 KiB to 4 GiB.
-	//   - when they have exceeded PubSubSoftBytes for PubSubSoftTime. Defaults 8 MiB and 60 s; 64 KiB to
-	//     PubSubHardBytes, and 1 s to 1 h.
-	PubSubHardBytes int64
-	PubSubSoftBytes int64
-	PubSubSoftTime  time.Duration
+	// PubSubSoftTime is how long a subscriber may exceed PubSubSoftBytes. Default 60 s; 1 s to 1 h.
+	PubSubSoftTime time.Duration
 
 	// GroupCommands and GroupBytes limit the part of a pipeline that a connection sends to
 	// the Store at once. Defaults 1024 and 1 MiB; 1 to 65536, and 1 KiB to 16 MiB. A single

@@ -43,7 +43,7 @@ var overridableFlags = []overridableFlag{
 	{"tcp-keepalive", []string{"keep-alive"}, func(c *Config) string { return wholeSeconds(c.KeepAlive) }},
 	{"proto-max-bulk-len", []string{"max-bulk-bytes"}, func(c *Config) string { return strconv.FormatInt(c.MaxBulkBytes, 10) }},
 	{"protected-mode", []string{"protected-mode"}, func(c *Config) string { return yesOrNo(c.ProtectedMode) }},
-	{outputLimits, []string{"pubsub-hard-bytes", "pubsub-soft-bytes", "pubsub-soft-time"}, func(c *Config) string { return c.defaultOutput().String() }},
+	{outputLimits, []string{"pubsub-hard-bytes", "pubsub-soft-bytes", "pubsub-soft-time"}, func(c *Config) string { return c.defaultOutput(c.PubSubSoftTime).String() }},
 }
 
 // givenFlags returns those of the parameter's flags that the operator has set.

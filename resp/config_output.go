@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"holdfast/fsm"
 )
@@ -23,8 +24,8 @@ var clientClasses = []string{"normal", "slave", "pubsub"}
 const pubsubClass = 2
 
 // defaultOutput returns the limits before any CONFIG SET.
-func (c *Config) defaultOutput() clientOutput {
-	return clientOutput{pubsubClass: {c.PubSubHardBytes, c.PubSubSoftBytes, int64(c.PubSubSoftTime.Seconds())}}
+func (l *MemoryLimits) defaultOutput(softTime time.Duration) clientOutput {
+	return clientOutput{pubsubClass: {l.PubSubHardBytes, l.PubSubSoftBytes, int64(softTime.Seconds())}}
 }
 
 func (o clientOutput) String() string {

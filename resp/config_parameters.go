@@ -45,7 +45,7 @@ var parameters = sortedParameters(unusedParameters, limitParameters(), []paramet
 	{"bind", fixed, func(s *Server) string { return s.cfg.Bind }, text, isFlag},
 	{outputLimits, replicated, func(s *Server) string { return s.settings.Load().output.String() }, text,
 		"only the pubsub class has an effect, up to the limits set by flags"},
-	{"client-query-buffer-limit", fixed, func(s *Server) string { return fmt.Sprint(s.cfg.QueryBufferBytes) },
+	{"client-query-buffer-limit", fixed, func(s *Server) string { return fmt.Sprint(s.limits().QueryBufferBytes) },
 		memory(1<<20, math.MaxInt64), isFlag},
 	{"cluster-enabled", immutable, func(s *Server) string { return yesOrNo(s.cfg.EmulateCluster) }, yesNo, ""},
 	agreedParameter(fsm.DatabasesSetting, fmt.Sprint(fsm.Databases), integer(fsm.Databases, fsm.MaxDatabases)),
@@ -247,8 +247,8 @@ func (p *parameter) check(s *Server, value string) (string, error) {
 	case p.name == "maxclients" && mustInt(value) > int64(s.cfg.ClientCeiling()):
 		const advice = "The operating system is not able to handle the specified number of clients, try with %d"
 		return "", configError(fmt.Sprintf(advice, s.cfg.ClientCeiling()))
-	case p.name == "proto-max-bulk-len" && mustInt(value) > s.cfg.QueryBufferBytes:
-		return "", fmt.Errorf("argument must not exceed client-query-buffer-limit, which is %d", s.cfg.QueryBufferBytes)
+	case p.name == "proto-max-bulk-len" && mustInt(value) > s.limits().QueryBufferBytes:
+		return "", fmt.Errorf("argument must not exceed client-query-buffer-limit, which is %d", s.limits().QueryBufferBytes)
 	case p.name == outputLimits:
 		limits, err := s.settings.Load().output.with(value)
 		return limits.String(), err

@@ -64,7 +64,7 @@ func (s *Server) loadSettings() *settings {
 		}
 		return otherwise
 	}
-	output := s.cfg.defaultOutput()
+	output := s.limits().defaultOutput(s.cfg.PubSubSoftTime)
 	if v, ok := s.store.Setting(outputLimits); ok {
 		output, _ = output.with(v)
 	}
@@ -73,12 +73,12 @@ func (s *Server) loadSettings() *settings {
 		aclLogMax:   int(number("acllog-max-len", 128)),
 		idleTimeout: seconds("timeout", s.cfg.IdleTimeout),
 		keepAlive:   seconds("tcp-keepalive", s.cfg.KeepAlive),
-		maxBulk:     number("proto-max-bulk-len", s.cfg.MaxBulkBytes),
+		maxBulk:     number("proto-max-bulk-len", s.limits().MaxBulkBytes),
 
-		queryBuffer:  min(number(nodeQueryBuffer, s.cfg.QueryBufferBytes), s.cfg.InflightBytes),
+		queryBuffer:  min(number(nodeQueryBuffer, s.limits().QueryBufferBytes), s.limits().InflightBytes),
 		maxArguments: int(number(nodeArguments, int64(s.cfg.MaxArguments))),
 		maxInline:    int(number(nodeInline, int64(s.cfg.MaxInlineBytes))),
-		pubsubBytes:  number(nodePubSubBytes, s.cfg.PubSubHardBytes),
+		pubsubBytes:  number(nodePubSubBytes, s.limits().PubSubHardBytes),
 
 		databases:     number(fsm.DatabasesSetting, fsm.Databases),
 		sentinelNames: s.sentinelNames(),

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"runtime"
 
 	"holdfast/internal/audit"
 	"holdfast/internal/handshake"
@@ -15,10 +14,8 @@ import (
 // their queue shrinks with that limit on a node that has little.
 const backlogPerHandshake = 24 << 10
 
-func newHandshakeLimiter(cfg *Config) *handshake.Limiter {
-	l := handshake.NewLimiter(runtime.GOMAXPROCS(0))
-	l.QueueLimit = min(l.QueueLimit, 1+int(cfg.BacklogBytes/backlogPerHandshake))
-	return l
+func handshakeQueueLimit(backlogBytes int64) int {
+	return min(handshake.MaxWaiting, 1+int(backlogBytes/backlogPerHandshake))
 }
 
 // optionalTLS is a connection at a port that accepts both TLS and plaintext. BeginsTLS waits for the client's first

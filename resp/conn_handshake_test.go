@@ -64,9 +64,9 @@ func serveBusy(t *testing.T, cfg Config, optional bool) (*Server, *memoryListene
 	files, l := newTLSFiles(t), newMemoryListener()
 	s := serveOn(t, limitedListener{l, files.serverConfig(t), optional}, cfg, newMemoryStore())
 	synctest.Wait()
-	limit := s.handshakes.QueueLimit
+	limit := s.handshakes.QueueLimit()
 	s.handshakes = handshake.NewLimiter(1)
-	s.handshakes.QueueLimit = limit
+	s.handshakes.SetQueueLimit(limit)
 	early := files.handshake(t, l.dial(t), "")
 	synctest.Wait()
 	near, far := net.Pipe()

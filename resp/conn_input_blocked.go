@@ -10,7 +10,7 @@ import (
 // quota has no room for them.
 func (in *input) block(user string, bytes int64) bool {
 	bytes = max(bytes, in.reserved)
-	if !in.env.heldQuota.take(user, bytes, in.env.cfg.InflightBytes/2) {
+	if !in.env.heldQuota.take(user, bytes, in.env.limits().InflightBytes/2) {
 		return false
 	}
 	in.blockedBytes, in.blockedUser = bytes, user

@@ -83,7 +83,7 @@ func (h *hub) reserve(s *subscriber, kind subscriptionKind, name string) error {
 	if _, there := s.names[kind][name]; there {
 		return nil
 	}
-	if !h.taken.take(s.user, subscriptionSize+int64(len(name)), 2*s.env.cfg.InflightBytes) {
+	if !h.taken.take(s.user, subscriptionSize+int64(len(name)), 2*s.env.limits().InflightBytes) {
 		return errTooManySubscriptions
 	}
 	return nil

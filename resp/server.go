@@ -8,17 +8,17 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/semaphore"
 
 	"holdfast/cluster/lograte"
 	"holdfast/cluster/tick"
 	"holdfast/fsm"
 	"holdfast/internal/audit"
 	"holdfast/internal/handshake"
+	"holdfast/resp/internal/allowance"
 	"holdfast/resp/internal/backlog"
 	"holdfast/resp/internal/grant"
 )
@@ -90,7 +90,9 @@ type environment struct {
 	settings atomic.Pointer[settings] // the current settings, never nil; loadSettings replaces them as a whole
 	table    *table
 
-	commandMemory *semaphore.Weighted // memory for large commands: Config.InflightBytes
+	memoryLimits atomic.Pointer[MemoryLimits] // never nil: see limits
+
+	commandMemory allowance.Allowance // memory for large commands: Config.InflightBytes
 	heldQuota     userQuota           // memory of blocked commands and queued transactions, by user
 	largeQueued   userQuota           // memory of queued transactions that exceed one log entry, by user
 	admission     *admission          // an agent's backpressure; nil at a node
@@ -124,14 +126,12 @@ func newServer(cfg Config, store Store, table *table, log *slog.Logger) *Server 
 	cfg.BacklogBytes = cmp.Or(cfg.BacklogBytes, DefaultConfig().BacklogBytes)
 	s := &Server{
 		environment: environment{
-			cfg:           cfg,
-			table:         table,
-			commandMemory: semaphore.NewWeighted(cfg.InflightBytes),
-			handshakes:    newHandshakeLimiter(&cfg),
-			log:           log,
-			limitedLog:    lograte.Limit(log),
-			audit:         audit.New(log),
-			backlogs:      backlog.Pool{Limit: int(cfg.BacklogBytes)},
+			cfg:        cfg,
+			table:      table,
+			handshakes: handshake.NewLimiter(runtime.GOMAXPROCS(0)),
+			log:        log,
+			limitedLog: lograte.Limit(log),
+			audit:      audit.New(log),
 		},
 		store:         store,
 		sentinelTable: table.forSentinel(),
@@ -145,6 +145,7 @@ func newServer(cfg Config, store Store, table *table, log *slog.Logger) *Server 
 	}
 	s.draining, s.startDraining = context.WithCancel(context.Background())
 	s.background, s.cancelBackground = context.WithCancel(context.Background())
+	s.setMemoryLimits(cfg.MemoryLimits)
 	s.startupHeap, _, _ = heap()
 	return s
 }

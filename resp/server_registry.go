@@ -197,7 +197,7 @@ func (r *connRegistry) addUnauthenticated(sock *socket) {
 // addHandshaking notes that a connection is in its TLS handshake, or may begin one. The limit leaves room for the
 // limiter's whole queue, so that the limiter decides whom to refuse. The caller holds r.mu.
 func (r *connRegistry) addHandshaking(sock *socket) {
-	r.enlist(sock, &r.handshaking, r.env.handshakes.QueueLimit+maxUnauthenticated)
+	r.enlist(sock, &r.handshaking, r.env.handshakes.QueueLimit()+maxUnauthenticated)
 }
 
 // enlist moves a connection to the end of one of the lists of unauthenticated connections, and closes the first in that

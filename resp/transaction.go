@@ -83,7 +83,7 @@ func (t *transaction) reserveQueued(bytes int64) bool {
 	if more <= 0 {
 		return true
 	}
-	if !t.env.heldQuota.take(t.user, more, t.env.cfg.InflightBytes/2) {
+	if !t.env.heldQuota.take(t.user, more, t.env.limits().InflightBytes/2) {
 		return false
 	}
 	if !t.env.commandMemory.TryAcquire(more) {

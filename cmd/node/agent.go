@@ -14,7 +14,6 @@ import (
 	"holdfast/cmd/node/internal/systemd"
 	"holdfast/cmd/node/internal/web"
 	"holdfast/cmd/node/sidecar"
-	"holdfast/resp"
 )
 
 // agentCommand is "holdfast agent", which runs the sidecar proxy between an application and the nodes. See package
@@ -96,7 +95,7 @@ func (a *agentCommand) serve(d *daemon, store *systemd.Store) error {
 	}
 	fitDescriptors(&setup.resp, files, log)
 	setup.upstream.MaxConns = files.Upstream
-	limitAgentMemory(&setup.resp)
+	memory := limitAgentMemory(&setup.resp)
 	if os.Getenv("GOMAXPROCS") == "" {
 		// Use a single processor: a request passes through several goroutines, and waking a thread for each costs more
 		// than the goroutines' work.
@@ -130,6 +129,7 @@ func (a *agentCommand) serve(d *daemon, store *systemd.Store) error {
 		}
 	}
 	server := listener.NewServer(setup.resp, nodes, log)
+	go memory.follow(server, log)
 	awaitLimits(nodes, log)
 	attachClients(server, store, ports, log)
 	httpServer := web.NewServer(web.AgentHandler(health, server), log, agentHTTPConns)
@@ -143,28 +143,4 @@ func (a *agentCommand) serve(d *daemon, store *systemd.Store) error {
 	}
 	leaveCluster(nodes)
 	return err
-}
-
-const (
-	// agentBaseMemory, in bytes, is what a busy agent needs in addition to its clients' backlogs of pipelined commands
-	// (resp.Config.BacklogBytes).
-	agentBaseMemory = 128 << 20
-
-	// agentHeapTarget, in bytes, is the heap size that an agent's garbage collector aims for. It keeps an agent with
-	// full client backlogs within 256 MB even if the process has no memory limit.
-	agentHeapTarget = 160 << 20
-)
-
-// limitAgentMemory lowers c's limits for in-flight commands and backlogs, and tunes the garbage collector, so that the
-// agent stays within the memory that the process can use. The largest allowed command still fits.
-func limitAgentMemory(c *resp.Config) {
-	memory := proc.Memory().Bytes
-	if memory > 0 {
-		c.InflightBytes = min(c.InflightBytes, max(memory/2, 2*c.QueryBufferBytes))
-		c.BacklogBytes = min(c.BacklogBytes, max(memory-agentBaseMemory, memory/8))
-	}
-	proc.LimitHeap(memory)
-	proc.TargetHeap(agentHeapTarget)
-	new(proc.GCTuner).Watch()
-	go proc.Trim()
 }

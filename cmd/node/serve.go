@@ -83,7 +83,7 @@ func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 	}
 	defer ports.Close()
 
-	tuneMemory(&setup.cluster, log)
+	memory := s.tuneMemory(&setup.cluster, log)
 	ofChart, err := s.chartUsers(setup.fileUsers)
 	if err != nil {
 		return configError{err}
@@ -94,6 +94,8 @@ func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 	}
 	go ofChart.addTo(node, log)
 	server := resp.New(setup.resp, node, log)
+	memory.attach(server)
+	go proc.FollowMemory(setup.cluster.Memory, log, node.SetMemory)
 	if s.Upgrade.Password != "" {
 		server.AcceptFormerPassword(s.Upgrade.Password)
 	}
@@ -133,20 +135,6 @@ func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 	err = d.wait(server.ShutdownAsked(), node.Done(), failed)
 	stopBackups()
 	return errors.Join(err, stop(node, server, log))
-}
-
-// tuneMemory sets the callbacks in c through which the node controls the garbage collector. It also starts the
-// goroutines of proc.Trim, which returns unused memory to the system, and proc.DeferTeardown, which makes a dying
-// process close its sockets before its memory is freed.
-func tuneMemory(c *cluster.Config, log *slog.Logger) {
-	gc := new(proc.GCTuner)
-	c.Restoring = gc.Pause
-	c.MemoryShare = proc.LimitHeap
-	c.MemoryUsed = gc.SetKeys
-	c.MemoryShort = gc.MemoryShort
-	gc.Watch()
-	go proc.Trim()
-	go proc.DeferTeardown(log)
 }
 
 func (s *serveCommand) openNode(config cluster.Config, log *slog.Logger) (*cluster.Node, error) {

@@ -243,19 +243,14 @@ func (s *settings) respConfig(memory int64) (r resp.Config, err error) {
 	r.AuthTimeout = s.AuthTimeout
 	r.IdleTimeout = s.IdleTimeout
 	r.KeepAlive = s.KeepAlive
-	r.MaxBulkBytes = int64(s.MaxBulkBytes)
+	r.MemoryLimits = s.memoryLimits(memory)
 	r.MaxArguments = s.MaxArguments
 	r.MaxInlineBytes = int(s.MaxInlineBytes)
-	r.QueryBufferBytes = int64(s.QueryBufferBytes)
-	r.InflightBytes = int64(s.InflightBytes)
 	r.StallTimeout = s.StallTimeout
 	r.OutputTimeout = s.OutputTimeout
-	r.PubSubHardBytes = int64(s.PubsubHardBytes)
-	r.PubSubSoftBytes = int64(s.PubsubSoftBytes)
 	r.PubSubSoftTime = s.PubsubSoftTime
 	r.GroupCommands = s.GroupCommands
 	r.GroupBytes = int(s.GroupBytes)
-	fitMemory(&r, memory, s.given)
 	if err := s.protect(&r); err != nil {
 		return r, err
 	}

@@ -1,17 +1,36 @@
 package main
 
 import (
+	"cmp"
 	"log/slog"
+	"math"
 	"slices"
 
+	"holdfast/cluster"
 	"holdfast/cmd/node/internal/proc"
 	"holdfast/resp"
 )
 
+// memoryLimits returns the clients' limits at a node that can use the given number of bytes, or 0 if that is not known. With
+// --maxmemory, the node takes no more than such keys need, because the rest of the host may belong to other programs.
+func (s *settings) memoryLimits(memory int64) resp.MemoryLimits {
+	if s.Maxmemory > 0 {
+		memory = min(cmp.Or(memory, math.MaxInt64), cluster.MemoryFor(int64(s.Maxmemory)))
+	}
+	l := resp.DefaultConfig().MemoryLimits
+	l.MaxBulkBytes = int64(s.MaxBulkBytes)
+	l.QueryBufferBytes = int64(s.QueryBufferBytes)
+	l.InflightBytes = int64(s.InflightBytes)
+	l.PubSubHardBytes = int64(s.PubsubHardBytes)
+	l.PubSubSoftBytes = int64(s.PubsubSoftBytes)
+	fitMemory(&l, memory, s.given)
+	return l
+}
+
 // fitMemory lowers the client limits in c to suit a node whose memory is limited to the given number of bytes. It
 // leaves alone the limits that the operator has set, whose flag names are in the last argument. With the defaults, a
 // few large commands would exhaust a small container.
-func fitMemory(c *resp.Config, memory int64, given []string) {
+func fitMemory(c *resp.MemoryLimits, memory int64, given []string) {
 	lower := func(flag string, limit *int64, least, part int64) {
 		if memory > 0 && !slices.Contains(given, flag) {
 			*limit = max(min(*limit, memory/part), least)

@@ -12,7 +12,7 @@ func TestFitMemory(t *testing.T) {
 	usual := resp.DefaultConfig()
 	for _, memory := range []int64{0, 64 << 20, 256 << 20, 1 << 30, 64 << 30} {
 		c := resp.DefaultConfig()
-		fitMemory(&c, memory, nil)
+		fitMemory(&c.MemoryLimits, memory, nil)
 		if err := c.Validate(); err != nil {
 			t.Errorf("with %d bytes: %v", memory, err)
 		}
@@ -22,6 +22,17 @@ func TestFitMemory(t *testing.T) {
 		if memory > 0 && c.InflightBytes > memory/8 && c.InflightBytes > 8<<20 {
 			t.Errorf("with %d bytes the commands of all clients may have %d", memory, c.InflightBytes)
 		}
+	}
+}
+
+// With --maxmemory, a node on a large host has the limits of one that has just the memory for such keys.
+func TestMaxmemoryLimitsClients(t *testing.T) {
+	given, err := parse(t, "--maxmemory=100mb")
+	must(t, err)
+	derived, err := parse(t)
+	must(t, err)
+	if got, want := given.memoryLimits(64<<30), derived.memoryLimits(264<<20); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 

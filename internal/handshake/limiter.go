@@ -8,6 +8,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -39,8 +40,7 @@ import (
 //
 // See docs/internals/replication.md#tls-handshakes.
 type Limiter struct {
-	// QueueLimit is the most new handshakes that wait for a slot. Default MaxWaiting. Set it before the first use.
-	QueueLimit int
+	queueLimit atomic.Int64 // see QueueLimit
 
 	hasSpare bool // the process has a processor that no slot uses
 
@@ -110,9 +110,16 @@ type waiter struct {
 	granted chan *slot // buffered, so that granting never blocks
 }
 
+// QueueLimit returns the most new handshakes that wait for a slot. Default MaxWaiting.
+func (l *Limiter) QueueLimit() int { return int(l.queueLimit.Load()) }
+
+// SetQueueLimit changes QueueLimit. The handshakes that wait already keep their places.
+func (l *Limiter) SetQueueLimit(handshakes int) { l.queueLimit.Store(int64(handshakes)) }
+
 // NewLimiter returns the Limiter of a process that runs on the given number of processors, as in GOMAXPROCS.
 func NewLimiter(processors int) *Limiter {
-	l := &Limiter{QueueLimit: MaxWaiting, hasSpare: processors > 1}
+	l := &Limiter{hasSpare: processors > 1}
+	l.SetQueueLimit(MaxWaiting)
 	for range max(processors-1, 1) {
 		l.free = append(l.free, &slot{})
 	}
@@ -163,7 +170,7 @@ func (l *Limiter) acquire(ctx context.Context, queue *list.List) (s *slot, err e
 	switch last := len(l.free) - 1; {
 	case last >= 0:
 		s, l.free = l.free[last], l.free[:last]
-	case queue == &l.fresh && queue.Len() >= l.QueueLimit:
+	case queue == &l.fresh && queue.Len() >= l.QueueLimit():
 		err = ErrOverloaded
 	default:
 		s, err = l.wait(ctx, queue)

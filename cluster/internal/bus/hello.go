@@ -70,13 +70,6 @@ type Hello struct {
 	WindowStart, WindowEnd fsm.Millis
 }
 
-// Memory describes the memory that a node can use. Its fields are those of cluster.Memory.
-type Memory struct {
-	Bytes int64
-	Host  string
-	Keys  int64
-}
-
 // LogHistory decodes the history of the sender's log. It returns nil if the sender has sent none.
 func (h Hello) LogHistory() *loghistory.History {
 	d := wire.Decoder{Buf: []byte(h.History)}
@@ -136,9 +129,7 @@ func (h Hello) Encode() []byte {
 	e.String(h.To)
 	e.String(h.Refusal)
 	e.Uint(h.Version)
-	e.Uint(uint64(h.Memory.Bytes))
-	e.String(h.Memory.Host)
-	e.Uint(uint64(h.Memory.Keys))
+	h.Memory.Encode(&e)
 	e.Uint(h.MaxSupported)
 	e.Uint(h.MaxAllowed)
 	e.Uint(h.Runs)
@@ -175,7 +166,7 @@ func DecodeHello(b []byte) (Hello, error) {
 		h.Version = d.Uint()
 	}
 	if d.Left() > 0 {
-		h.Memory = Memory{Bytes: int64(d.Uint()), Host: d.String(), Keys: int64(d.Uint())}
+		h.Memory = DecodeMemory(&d)
 	}
 	if d.Left() > 0 {
 		h.MaxSupported, h.MaxAllowed, h.Runs = d.Uint(), d.Uint(), d.Uint()

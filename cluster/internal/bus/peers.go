@@ -22,6 +22,8 @@ type Peers struct {
 	byID   map[string]*peer
 	closed bool // whether Close has been called, after which no node is added
 
+	ownMemory Memory // guarded by mu
+
 	up, down []func(*Link) // callbacks of OnLinkUp and OnLinkDown; fixed once the bus runs
 }
 

@@ -32,7 +32,6 @@ type Deps struct {
 	Versions *version.Tracker
 	Writer   Writer
 	Machine  *fsm.Machine
-	Memory   bus.Memory
 	OnShare  func(bytes int64) // called when this node's share of its host's memory changes
 	OnUse    func(bytes int64) // called at each check with the bytes that the keys use; may be nil
 }
@@ -59,7 +58,7 @@ func (l *Limiter) watchMemory() {
 	var before int64
 	for {
 		members := l.hellos()
-		share := perNode(l.Memory, memoryOf(members))
+		share := perNode(l.Peers.OwnMemory(), memoryOf(members))
 		if share != before {
 			l.OnShare(share)
 			before = share
@@ -89,7 +88,7 @@ func (l *Limiter) hellos() []bus.Hello {
 	for _, id := range l.Group.MemberIDs() {
 		said := l.Peers.LastHello(id)
 		if id == l.NodeID {
-			said = bus.Hello{NodeID: id, Memory: l.Memory}
+			said = bus.Hello{NodeID: id, Memory: l.Peers.OwnMemory()}
 		}
 		hellos = append(hellos, said)
 	}

@@ -15,6 +15,9 @@ const (
 	minKeysBytes = 16 << 20
 )
 
+// NodeBytes returns how much memory a node needs for keys of the given size.
+func NodeBytes(keys int64) int64 { return int64(min(float64(keys)/keysPart, 1<<62)) + processBytes }
+
 // perNode returns a node's share, in bytes, of its host's memory m, which the nodes on one host divide equally. nodes
 // has the memory of all nodes of the cluster, including that node.
 func perNode(m bus.Memory, nodes []bus.Memory) int64 {

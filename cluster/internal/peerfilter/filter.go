@@ -51,7 +51,6 @@ type Deps struct {
 	Versions     *version.Tracker
 	Index        Quorum
 	CopyDetector *member.CopyDetector
-	Memory       bus.Memory
 	Orchestrated bool // an orchestrator manages the replicas, so a removed node that returns is told to rejoin
 
 	// BootstrapExpect and SeedSettings are the settings of the same names in cluster.Config.
@@ -77,7 +76,7 @@ func (f *Filter) Hello(to string) bus.Hello {
 	leader, _ := f.Leader.Current()
 	h := bus.Hello{
 		NodeID: f.NodeID, ClusterID: f.Dir.ClusterID(), Boot: f.Boot, Bus: f.Address.Advertised(),
-		Client: f.Address.Client(), ClientTLS: f.Address.ClientTLS(), Leader: f.Peers.Address(leader), To: to, Memory: f.Memory,
+		Client: f.Address.Client(), ClientTLS: f.Address.ClientTLS(), Leader: f.Peers.Address(leader), To: to, Memory: f.Peers.OwnMemory(),
 		Directory: f.Dir.ID, Term: f.Dir.AtStart.Term, LastIndex: f.Dir.AtStart.LastIndex,
 		Expect: uint64(f.BootstrapExpect), Rejoins: f.Dir.Superseded != nil, Seed: bus.EncodeSeed(f.SeedSettings),
 		Ports: f.Address.Ports(),

@@ -53,10 +53,11 @@ func (m Milestone) ReachedBy(s LogState) bool {
 	return stored || s.Applied >= m.index
 }
 
-// statusAnswer is the full answer to rpc.LogState: a node's LogState, and which members it cannot hear.
+// statusAnswer is the full answer to rpc.LogState: a node's LogState, which members it cannot hear, and its memory.
 type statusAnswer struct {
 	LogState
-	unheard []string // ids of the members that do not answer the node; earlier releases neither send nor read the list
+	unheard []string    // ids of the members that do not answer the node; earlier releases neither send nor read the list
+	memory  *bus.Memory // nil from a release before cluster version 9
 }
 
 func decodeStatusAnswer(b []byte) (statusAnswer, error) {
@@ -66,6 +67,9 @@ func decodeStatusAnswer(b []byte) (statusAnswer, error) {
 		for range d.Count() {
 			a.unheard = append(a.unheard, d.String())
 		}
+	}
+	if d.Left() > 0 {
+		a.memory = new(bus.DecodeMemory(&d))
 	}
 	return a, d.Err
 }

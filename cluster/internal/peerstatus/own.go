@@ -47,6 +47,7 @@ func (t *Tracker) handleLogState(*wire.Decoder) bus.RespondFunc {
 		for _, id := range unheard {
 			e.String(id)
 		}
+		t.Peers.OwnMemory().Encode(&e)
 		return e.Buf, err
 	}
 }

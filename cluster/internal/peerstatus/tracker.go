@@ -109,7 +109,7 @@ func (t *Tracker) savePositions() {
 	}
 }
 
-// askPositions polls all connected members for their log state, and updates their peer status and high-water marks (the
+// askPositions polls all connected members for their log state, and updates their peer status, memory and high-water marks (the
 // furthest log progress seen of each). The leader also raises the high-water marks with each acknowledged entry: see
 // transport.Transport.AppendEntries.
 func (t *Tracker) askPositions() {
@@ -117,11 +117,14 @@ func (t *Tracker) askPositions() {
 	defer cancel()
 	t.lagTracker.saw(t.furthest(), t.Machine.Index()) // update how far this node lags behind, even if no member answers this poll
 	for l, answer := range bus.CallAll(ctx, t.Peers.AllLinks(), rpc.LogState, nil) {
-		state, err := Decode(answer)
+		state, err := decodeStatusAnswer(answer)
 		if err != nil {
 			continue
 		}
 		Of(l).Saw(answer, t.Milestone())
+		if state.memory != nil {
+			t.Peers.NoteMemory(l, *state.memory)
+		}
 		t.lagTracker.saw(t.furthest(), t.Machine.Index())
 		// A member whose log history contradicts this node's runs from an old copy of its data directory. Do not record
 		// its progress, or the up-to-date directory would be refused as outdated if the operator brought it back.

@@ -19,11 +19,14 @@ const (
 
 // Pool is the memory for the backlogs of all connections. It is safe for concurrent use.
 type Pool struct {
-	Limit int // how many bytes all connections together may hold
+	limit atomic.Int64 // how many bytes all connections together may hold
 
 	mu   sync.Mutex
 	used atomic.Int64 // bytes that all accounts hold; changed under mu, but read without it
 }
+
+// SetLimit sets how many bytes all connections together may hold. They keep what they hold beyond that.
+func (p *Pool) SetLimit(bytes int) { p.limit.Store(int64(bytes)) }
 
 // Used returns how many bytes all connections hold.
 func (p *Pool) Used() int { return int(p.used.Load()) }
@@ -47,7 +50,7 @@ func (a *Account) Held() int {
 }
 
 // Share returns the fraction of the pool that the connection holds.
-func (a *Account) Share() float64 { return float64(a.Held()) / float64(a.Pool.Limit) }
+func (a *Account) Share() float64 { return float64(a.Held()) / float64(a.Pool.limit.Load()) }
 
 // Limit returns the value of Pool.Used, in bytes, from which this connection may queue no more than Guaranteed bytes.
 // It is lower for a connection that has queued Small bytes or more.
@@ -58,10 +61,11 @@ func (a *Account) Limit() int {
 }
 
 func (a *Account) limit() int {
+	limit := int(a.Pool.limit.Load())
 	if a.queued < Small {
-		return a.Pool.Limit
+		return limit
 	}
-	return a.Pool.Limit - a.Pool.Limit/7
+	return limit - limit/7
 }
 
 // HasRoom reports whether the connection may queue more bytes.

@@ -12,7 +12,8 @@ import (
 func TestQueueAgreesWithBuffer(t *testing.T) {
 	source := rand.NewChaCha8([32]byte{byte(need.Seed(t))})
 	dice := rand.New(source)
-	pool := Pool{Limit: 1 << 20}
+	var pool Pool
+	pool.SetLimit(1 << 20)
 	q := Queue{Account: &Account{Pool: &pool}}
 	var want bytes.Buffer
 	for range 3000 {

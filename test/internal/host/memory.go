@@ -32,7 +32,7 @@ func NewMemoryGroup(bytes int64) (*MemoryGroup, error) {
 		dir, err := os.MkdirTemp(g.Dir, "holdfast-test-")
 		if err == nil {
 			g.Dir = dir
-			if err = g.setLimit(bytes); err == nil {
+			if err = g.SetLimit(bytes); err == nil {
 				return &g, nil
 			}
 			err = errors.Join(err, os.Remove(dir))
@@ -42,7 +42,8 @@ func NewMemoryGroup(bytes int64) (*MemoryGroup, error) {
 	return nil, fmt.Errorf("make a memory cgroup: %w", all)
 }
 
-func (g *MemoryGroup) setLimit(bytes int64) error {
+// SetLimit changes how many bytes the processes may use together.
+func (g *MemoryGroup) SetLimit(bytes int64) error {
 	file, err := os.OpenFile(filepath.Join(g.Dir, g.limit), os.O_WRONLY, 0) // the file exists if this is a memory cgroup
 	if err != nil {
 		return err
@@ -74,8 +75,8 @@ func (g *MemoryGroup) Close() error {
 	return err
 }
 
-// Wrap writes a script into dir that joins the group and then becomes the given program, and returns its path. A node must
-// start in its group, because it reads its limit only once.
+// Wrap writes a script into dir that joins the group and then becomes the given program, and returns its path. The group
+// is thus charged for all that the program allocates.
 func (g *MemoryGroup) Wrap(program, dir string) (string, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", err

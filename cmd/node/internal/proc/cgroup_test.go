@@ -70,7 +70,7 @@ func TestHostMemory(t *testing.T) {
 			}
 			host = fmt.Sprint("boot/", info.Sys().(*syscall.Stat_t).Ino)
 		}
-		if got := memoryOf(root, math.MaxInt64); got.Bytes != test.bytes || got.Host != host {
+		if got, err := memoryOf(root, math.MaxInt64); err != nil || got.Bytes != test.bytes || got.Host != host {
 			t.Errorf("%s: %+v, want %d bytes of %s", test.name, got, test.bytes, host)
 		}
 	}
@@ -78,8 +78,22 @@ func TestHostMemory(t *testing.T) {
 
 // GOMEMLIMIT is a limit of one process, however many nodes the machine has.
 func TestGoMemoryLimit(t *testing.T) {
-	a, b := memoryOf(t.TempDir(), 128<<20), memoryOf(t.TempDir(), 128<<20)
-	if a.Bytes != 128<<20 || a.Host == b.Host {
-		t.Errorf("got %+v and %+v, want 128 MiB each", a, b)
+	root := t.TempDir()
+	machine, _ := memoryOf(root, math.MaxInt64)
+	a, _ := memoryOf(root, 128<<20)
+	again, _ := memoryOf(root, 128<<20)
+	if a.Bytes != 128<<20 || a.Host != machine.Host+"/"+processName || again != a {
+		t.Errorf("got %+v and then %+v, want 128 MiB of this process", a, again)
+	}
+}
+
+// A limit that cannot be read at the moment must not pass for a lifted one.
+func TestUnreadableLimit(t *testing.T) {
+	root := t.TempDir()
+	if err := os.MkdirAll(filepath.Join(root, "proc/self/cgroup"), 0o700); err != nil { // reading a directory fails
+		t.Fatal(err)
+	}
+	if got, err := memoryOf(root, math.MaxInt64); err == nil {
+		t.Errorf("got %+v without an error", got)
 	}
 }

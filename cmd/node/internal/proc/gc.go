@@ -1,6 +1,8 @@
 package proc
 
 import (
+	"cmp"
+	"math"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -33,11 +35,20 @@ func gcPercent(live, keys int64) int {
 	return int(min(max(room*100/live, minPercent), maxPercent))
 }
 
-// GCTuner sets how far the heap grows between two garbage collections, unless GOGC is set.
+// GCTuner sets how far the heap grows between two garbage collections, unless GOGC is set, and Go's soft memory limit.
 type GCTuner struct {
+	// Target returns the soft memory limit that a process with keys of the given size keeps to although it could use more, or 0
+	// for none. It may be nil, and must be set before the first use.
+	//
+	// A GOGC percentage alone cannot hold a process to a size: when the live heap jumps, the high percentage for a small heap
+	// still applies until a busy process has run the tuner's finalizer. The tuner raises the limit with the live heap, so that
+	// the collector never runs continuously for the sake of a target.
+	Target func(keys int64) int64
+
 	mu         sync.Mutex
 	paused     bool
 	keys       int64     // size of the keys in bytes; 0 in an agent
+	available  int64     // bytes that the process can use; 0 if unknown
 	percent    int       // the GOGC percentage that was last set
 	lastForced time.Time // when MemoryShort last forced a collection
 }
@@ -50,20 +61,26 @@ func (t *GCTuner) SetKeys(bytes int64) {
 	t.adjust()
 }
 
-// Watch makes the tuner adjust the GOGC percentage after every collection from here on. It does not block.
+// SetAvailable tells the tuner how many bytes the process can use, or 0 if that is not known.
+func (t *GCTuner) SetAvailable(bytes int64) {
+	t.mu.Lock()
+	t.available = bytes
+	t.mu.Unlock()
+	t.adjust()
+}
+
+// Watch makes the tuner adjust its settings after every collection from here on. It does not block.
 func (t *GCTuner) Watch() {
-	if os.Getenv("GOGC") == "" {
-		runtime.SetFinalizer(&collection{}, func(*collection) {
-			t.adjust()
-			t.Watch()
-		})
-	}
+	runtime.SetFinalizer(&collection{}, func(*collection) {
+		t.adjust()
+		t.Watch()
+	})
 }
 
 // collection is allocated only to become garbage, so that its finalizer runs after the next garbage collection.
 type collection struct{ _ [16]byte }
 
-// Pause collects garbage once, and then stops collecting until resume is called or the limit of LimitHeap is reached. A
+// Pause collects garbage once, and then stops collecting until resume is called or the soft memory limit is reached. A
 // node uses it while it restores a snapshot: the keys that it has just dropped make room for the new ones, and the
 // keyspace then only grows and leaves almost no garbage.
 func (t *GCTuner) Pause() (resume func()) {
@@ -92,39 +109,47 @@ func (t *GCTuner) adjust() {
 		debug.SetGCPercent(percent)
 		t.percent = percent
 	}
-}
-
-// LimitHeap sets Go's soft memory limit to 90 % of its argument, the number of bytes that this process can use. The
-// rest is for what Go does not manage, such as mapped files. It does nothing if GOMEMLIMIT is set or the argument is 0.
-func LimitHeap(memory int64) {
-	if memory > 0 && os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(memory / 10 * 9)
+	limit := min(t.ceiling(), max(t.budget(), leastLimit(liveHeap(), outsideHeap())))
+	if limit != debug.SetMemoryLimit(-1) { // setting it stops the world too
+		debug.SetMemoryLimit(limit)
 	}
 }
 
-// TargetHeap keeps the heap within target bytes, unless that leaves less than minPercent of the live heap as room for
-// garbage. It never exceeds the limit of LimitHeap, which has to be called first. It does nothing if GOGC or GOMEMLIMIT
-// is set.
-//
-// A GOGC percentage alone cannot do this: when the live heap jumps, the high percentage for a small heap still applies
-// until a busy process has run GCTuner's finalizer. TargetHeap therefore sets the runtime's memory limit, and raises it
-// with the live heap, so that the collector never runs continuously.
-func TargetHeap(target uint64) {
-	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
-		followHeap(target, debug.SetMemoryLimit(-1))
+// GoShare returns how much of a process's memory the Go runtime may take. The rest is for what Go does not manage, such as the
+// binary's own pages.
+func GoShare(memory int64) int64 {
+	const binaryBytes = 32 << 20
+	return memory - max(memory/10, min(binaryBytes, memory/4))
+}
+
+// HeapTarget returns a GCTuner.Target that keeps the heap's objects within the given number of bytes, or nil if the operator
+// tunes the collector with GOGC or GOMEMLIMIT.
+func HeapTarget(bytes int64) func(keys int64) int64 {
+	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
+		return nil
 	}
+	return func(int64) int64 { return bytes + int64(outsideHeap()) }
 }
 
-func followHeap(target uint64, ceiling int64) {
-	debug.SetMemoryLimit(min(targetLimit(target, liveHeap(), outsideHeap()), ceiling))
-	runtime.SetFinalizer(&collection{}, func(*collection) { followHeap(target, ceiling) })
+// ceiling returns the highest soft memory limit that the available memory allows. The caller holds mu.
+func (t *GCTuner) ceiling() int64 {
+	if t.available == 0 {
+		return goMemoryLimit
+	}
+	return GoShare(t.available)
 }
 
-// targetLimit returns the runtime memory limit for TargetHeap: the memory outside the heap, plus the larger of target
-// and the live heap with minPercent of room. All values are in bytes.
-func targetLimit(target, live, outside uint64) int64 {
-	return int64(outside + max(target, live+live*minPercent/100))
+// budget returns the soft memory limit that the process should keep to. The caller holds mu.
+func (t *GCTuner) budget() int64 {
+	if t.Target == nil {
+		return t.ceiling()
+	}
+	return min(t.ceiling(), cmp.Or(t.Target(t.keys), math.MaxInt64))
 }
+
+// leastLimit returns the lowest soft memory limit that leaves minPercent of the live heap as room for garbage. All values are
+// in bytes.
+func leastLimit(live, outside uint64) int64 { return int64(outside + live + live*minPercent/100) }
 
 // outsideHeap returns how many bytes count against the memory limit beside the heap's objects, such as stacks and fragmentation.
 func outsideHeap() uint64 {
@@ -142,9 +167,12 @@ func outsideHeap() uint64 {
 	return outside
 }
 
-// MemoryShort reports whether the live heap exceeds 80 % of the limit that LimitHeap has set.
+// MemoryShort reports whether the live heap exceeds 80 % of the soft memory limit that the process should keep to.
 func (t *GCTuner) MemoryShort() bool {
-	short := func() bool { return liveHeap() > uint64(debug.SetMemoryLimit(-1))/5*4 }
+	t.mu.Lock()
+	budget := t.budget()
+	t.mu.Unlock()
+	short := func() bool { return liveHeap() > uint64(budget)/5*4 }
 	if !short() {
 		return false
 	}

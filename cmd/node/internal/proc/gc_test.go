@@ -59,26 +59,34 @@ func currentPercent() int {
 	return percent
 }
 
-func TestTargetLimitLeavesRoomForGarbage(t *testing.T) {
-	for live, want := range map[uint64]int64{0: 170, 100: 170, 200: 250, 1000: 1210} {
-		if got := targetLimit(160, live, 10); got != want {
-			t.Errorf("%d bytes: %d, want %d", live, got, want)
-		}
-	}
-}
-
-func TestLimitHeap(t *testing.T) {
+func TestSoftLimitFollowsMemoryAndTarget(t *testing.T) {
+	defer debug.SetGCPercent(currentPercent())
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	tuner := GCTuner{Target: func(keys int64) int64 { return 2 * keys }}
 	for _, test := range []struct {
-		variable     string
-		memory, want int64
-	}{{"", 10 << 30, 9 << 30}, {"1GiB", 20 << 30, 9 << 30}, {"", 0, 9 << 30}} {
-		t.Setenv("GOMEMLIMIT", test.variable)
-		LimitHeap(test.memory)
-		if got := debug.SetMemoryLimit(-1); got != test.want {
-			t.Errorf("with %d bytes and GOMEMLIMIT=%s: %d, want %d", test.memory, test.variable, got, test.want)
+		name                  string
+		available, keys, want int64 // MiB
+	}{
+		{"no target", 10_000, 0, 9000},
+		{"less memory", 1000, 0, 900},
+		{"so little that the binary takes more than a tenth", 200, 0, 168},
+		{"a target", 10_000, 500, 1000},
+		{"a target beyond the memory", 1000, 600, 900},
+	} {
+		tuner.SetAvailable(test.available << 20)
+		tuner.SetKeys(test.keys << 20)
+		if got := debug.SetMemoryLimit(-1) >> 20; got != test.want {
+			t.Errorf("%s: %d MiB, want %d", test.name, got, test.want)
 		}
 	}
+
+	ballast := make([]byte, 64<<20)
+	runtime.GC()
+	tuner.SetKeys(1 << 20)
+	if got := debug.SetMemoryLimit(-1); got < int64(len(ballast))*(100+minPercent)/100 || !tuner.MemoryShort() {
+		t.Errorf("beyond its target, the process has the limit %d, and is short of memory: %v", got, tuner.MemoryShort())
+	}
+	runtime.KeepAlive(ballast)
 }
 
 func TestCollectionsPause(t *testing.T) {
