@@ -81,7 +81,7 @@ func TestLoadLongBlock(t *testing.T) {
 	}
 	w := rdbenc.Writer{Buf: []byte{1}}
 	w.String(appendStreamKey(nil, b.first))
-	w.String(b.listpack())
+	w.Buf = rdbenc.AppendString(w.Buf, b.listpack())
 	w.Length(250)
 	writeStreamID(&w, streamID{2, 0})
 	r := newRDBReader(strings.NewReader(string(w.Buf)+"\x00"), maxStringBytes)

@@ -3,6 +3,8 @@ package rdbenc
 import (
 	"encoding/binary"
 	"io"
+
+	"holdfast/fsm/internal/pieces"
 )
 
 // Writer encodes an RDB file or a DUMP payload. It buffers the output, writes it to To in large blocks, and computes
@@ -60,8 +62,15 @@ func (w *Writer) checksum() {
 // Length writes a number of elements or bytes.
 func (w *Writer) Length(n int) { w.Buf = AppendLength(w.Buf, uint64(n)) }
 
-// String writes a string after its length.
-func (w *Writer) String(s []byte) { w.Buf = AppendString(w.Buf, s) }
+// String writes a string after its length. It flushes a long one in pieces, so that the buffer never holds a second copy of it.
+func (w *Writer) String(s []byte) {
+	w.Length(len(s))
+	for ; len(s) > pieces.Size; s = s[pieces.Size:] {
+		w.Buf = append(w.Buf, s[:pieces.Size]...)
+		w.Flush()
+	}
+	w.Buf = append(w.Buf, s...)
+}
 
 // Aux writes an auxiliary field.
 func (w *Writer) Aux(name, value string) {
