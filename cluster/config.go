@@ -181,6 +181,10 @@ type Config struct {
 	// be nil.
 	MemoryUsed func(bytes int64)
 
+	// Fragmentation returns the bytes of the heap that only objects of certain sizes can use, and how many of those the process
+	// can afford. Beyond that, the node defragments its keys. Default: nil, for never.
+	Fragmentation func() (unused, tolerated int64)
+
 	// MemoryShort reports whether this process is close to its memory limit. Default: always false.
 	MemoryShort func() bool
 

@@ -2,8 +2,10 @@ package cluster
 
 import (
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -110,6 +112,28 @@ func testMemoryShare(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// A node defragments when its process says that the heap has too many holes.
+func TestFragmentedNodeDefragments(t *testing.T) { synctest.Test(t, testFragmentedNodeDefragments) }
+
+func testFragmentedNodeDefragments(t *testing.T) {
+	var unused atomic.Int64
+	var log logged
+	c := newCluster(t, 1, func(config *Config) {
+		config.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		config.Fragmentation = func() (int64, int64) { return unused.Load(), 1000 }
+	})
+	c.write(0, "SET k v") // the only key is alone on its page
+	time.Sleep(time.Second)
+	if strings.Contains(log.String(), "memory defragmented") {
+		t.Error("the node has defragmented a heap without holes")
+	}
+	unused.Store(2000)
+	time.Sleep(time.Second)
+	if !strings.Contains(log.String(), "memory defragmented") {
+		t.Error("the node has not defragmented")
+	}
 }
 
 // Each node tells its process the size of its keys, by which the garbage collector is paced.

@@ -164,7 +164,7 @@ func (n *Node) wireControl() {
 	n.limiter = maxmemory.New(maxmemory.Deps{
 		Env: n.env, Peers: n.peers, Group: n.group, Leader: n.leader, Replica: n.replica, Versions: n.versions,
 		Writer: n.writer, Machine: n.machine, OnShare: n.setMemoryShare,
-		OnUse: n.config.MemoryUsed,
+		OnUse: n.config.MemoryUsed, Fragmentation: n.config.Fragmentation,
 	})
 	n.leadership = leadership.New(leadership.Deps{
 		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Distance: n.distance,

@@ -16,7 +16,7 @@ import (
 var agreementSeed = flag.Uint64("agreement-seed", 0, "the seed of TestAgreement; 0 chooses one")
 
 // Three machines that apply the same entries have the same replies, effects, digests and snapshots. The
-// second also runs reads between the writes. One machine is restored from a snapshot of another on the way, and
+// first is also defragmented, and the second runs reads between the writes. One machine is restored from a snapshot of another on the way, and
 // one snapshot is written long after it was taken. The entries contain all commands, also in
 // transactions. They come from nodes that restart and send some requests twice, while keys expire and, for
 // some seeds, the number of databases changes.
@@ -62,6 +62,9 @@ func agree(t *testing.T, seed uint64) {
 		}
 		for _, group := range l.reads {
 			readsRun += len(group.Replies)
+		}
+		if i%30 == 0 { // the first machine also has an old snapshot, which must not notice
+			a.MoveEverything()
 		}
 		if i%20 == 0 {
 			l.used = append(l.used, b.TakeReads()...)

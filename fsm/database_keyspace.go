@@ -109,6 +109,11 @@ func (k *keyspace) own(hash uint64, epoch uint32) *bucket {
 	if b.epoch == epoch {
 		return b
 	}
+	return k.replaceByCopy(hash, b, epoch)
+}
+
+// replaceByCopy replaces b, the bucket for a hash, with a copy of the given epoch, and returns that.
+func (k *keyspace) replaceByCopy(hash uint64, b *bucket, epoch uint32) *bucket {
 	mine := *b
 	mine.slots, mine.epoch = b.sharedSlots(epoch), epoch
 	k.pointTo(hash, &mine)

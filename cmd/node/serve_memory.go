@@ -32,6 +32,7 @@ func (s *settings) tuneMemory(c *cluster.Config, log *slog.Logger) *nodeMemory {
 	c.MemoryShare = m.setShare
 	c.MemoryUsed = m.gc.SetKeys
 	c.MemoryShort = m.gc.MemoryShort
+	c.Fragmentation = m.gc.Fragmentation
 	m.gc.Watch()
 	go proc.Trim()
 	go proc.DeferTeardown(log)

@@ -1,5 +1,5 @@
-// Package maxmemory derives the keyspace's memory limit from the node with the least memory, and warns when the keys
-// approach the limit.
+// Package maxmemory derives the keyspace's memory limit from the node with the least memory, warns when the keys
+// approach the limit, and defragments them.
 package maxmemory
 
 import (
@@ -34,6 +34,8 @@ type Deps struct {
 	Machine  *fsm.Machine
 	OnShare  func(bytes int64) // called when this node's share of its host's memory changes
 	OnUse    func(bytes int64) // called at each check with the bytes that the keys use; may be nil
+
+	Fragmentation func() (unused, tolerated int64) // the setting of the same name in cluster.Config
 }
 
 // Writer replicates a command that this node itself issues, and returns its reply.
@@ -46,8 +48,13 @@ func New(deps Deps) *Limiter {
 	return &Limiter{Deps: deps}
 }
 
-// Start begins to check the memory use and the members' memory once a second.
-func (l *Limiter) Start() { go l.watchMemory() }
+// Start begins to check the memory use and the members' memory once a second, and to defragment the keyspace.
+func (l *Limiter) Start() {
+	go l.watchMemory()
+	if l.Fragmentation != nil {
+		go l.watchFragmentation()
+	}
+}
 
 const memoryInterval = time.Second
 

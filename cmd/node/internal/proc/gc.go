@@ -118,7 +118,7 @@ func (t *GCTuner) adjust() {
 // GoShare returns how much of a process's memory the Go runtime may take. The rest is for what Go does not manage, such as the
 // binary's own pages.
 func GoShare(memory int64) int64 {
-	const binaryBytes = 32 << 20
+	const binaryBytes = 40 << 20
 	return memory - max(memory/10, min(binaryBytes, memory/4))
 }
 
@@ -165,6 +165,13 @@ func outsideHeap() uint64 {
 		outside -= heap.Value.Uint64()
 	}
 	return outside
+}
+
+// Fragmentation returns the bytes in the free slots of the heap's spans, and how many of those the process can afford.
+func (t *GCTuner) Fragmentation() (unused, tolerated int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return int64(readMetric("/memory/classes/heap/unused:bytes")), t.budget() / 8
 }
 
 // MemoryShort reports whether the live heap exceeds 80 % of the soft memory limit that the process should keep to.

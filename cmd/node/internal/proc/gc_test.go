@@ -69,7 +69,7 @@ func TestSoftLimitFollowsMemoryAndTarget(t *testing.T) {
 	}{
 		{"no target", 10_000, 0, 9000},
 		{"less memory", 1000, 0, 900},
-		{"so little that the binary takes more than a tenth", 200, 0, 168},
+		{"so little that the binary takes more than a tenth", 200, 0, 160},
 		{"a target", 10_000, 500, 1000},
 		{"a target beyond the memory", 1000, 600, 900},
 	} {
