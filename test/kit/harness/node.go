@@ -326,18 +326,31 @@ func (n *Node) WaitReady(timeout time.Duration) error {
 func (n *Node) RSS() (int64, error) { return RSS(n.PID()) }
 
 // RSS returns the resident memory of a process in bytes.
-func RSS(pid int) (int64, error) {
+func RSS(pid int) (int64, error) { return statusBytes(pid, "VmRSS:") }
+
+// TakePeakRSS returns the most bytes that the process has had resident since its start, or since the last call.
+func (n *Node) TakePeakRSS() (int64, error) {
+	peak, err := statusBytes(n.PID(), "VmHWM:")
+	if err != nil {
+		return 0, err
+	}
+	const resetPeak = "5"
+	return peak, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", n.PID()), []byte(resetPeak), 0)
+}
+
+// statusBytes returns a size from the status file of a process.
+func statusBytes(pid int, name string) (int64, error) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		return 0, err
 	}
 	for line := range strings.Lines(string(status)) {
-		if rest, ok := strings.CutPrefix(line, "VmRSS:"); ok {
+		if rest, ok := strings.CutPrefix(line, name); ok {
 			kb, err := strconv.ParseInt(strings.Fields(rest)[0], 10, 64)
 			return kb << 10, err
 		}
 	}
-	return 0, fmt.Errorf("process %d has no VmRSS", pid)
+	return 0, fmt.Errorf("process %d has no %s", pid, name)
 }
 
 // Log returns all that the node has logged since it was first started.
