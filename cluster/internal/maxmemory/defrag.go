@@ -11,13 +11,14 @@ import (
 const (
 	defragInterval = 200 * time.Millisecond
 
-	// After an attempt that had little to gain, the next waits this many times as long as its survey took.
+	// Unless it is urgent, an attempt waits this many times as long as the last survey took.
 	defragRest = 20
 )
 
 // watchFragmentation runs until the node closes. It defragments the keyspace whenever that wastes more than is tolerated.
 func (l *Limiter) watchFragmentation() {
 	var d defragSchedule
+	var notBefore time.Time
 	for {
 		select {
 		case <-tick.Next(defragInterval):
@@ -25,38 +26,39 @@ func (l *Limiter) watchFragmentation() {
 			return
 		}
 		unused, tolerated := l.Fragmentation()
-		if unused <= tolerated || time.Now().Before(d.notBefore) {
+		if unused <= tolerated || time.Now().Before(notBefore) {
 			continue
 		}
 		began := time.Now()
 		defrag := l.Machine.Defragment(rand.Uint64())
 		l.takeSteps(defrag.Survey)
 		wasted := defrag.Wasted()
-		if d.shouldMove(wasted, tolerated, time.Since(began)) {
+		rest := d.restAfter(wasted, tolerated, time.Since(began))
+		if wasted > tolerated {
 			l.takeSteps(defrag.Move)
 			runtime.GC() // frees the emptied pages, and the holes for the next attempt
 			l.LimitedLog.Info("memory defragmented", "wasted", wasted, "duration", time.Since(began))
 		}
+		notBefore = time.Now().Add(rest)
 	}
 }
 
-// defragSchedule keeps a node from spending its time on holes that moving the keys does not close, such as those that garbage
-// leaves.
+// defragSchedule keeps a busy node from spending its time on holes that its garbage opens again and again, or that moving the
+// keys does not close.
 type defragSchedule struct {
-	notBefore time.Time
-	wasted    int64 // what the last survey has found, if a move has followed it; otherwise 0
+	urgent int64 // the wasted bytes of the last survey, if it allowed no rest; otherwise 0
 }
 
-// shouldMove reports whether a survey, which took the given time, has found enough wasted bytes to move keys. If the last move
-// has not helped, the next one waits.
-func (d *defragSchedule) shouldMove(wasted, tolerated int64, took time.Duration) bool {
-	wasInVain := d.wasted > 0 && wasted > d.wasted*15/16 && wasted < d.wasted*17/16
-	if wasted < tolerated*3/4 || wasInVain {
-		d.notBefore, d.wasted = time.Now().Add(defragRest*took), 0
-		return false
+// restAfter returns how long to wait for the next attempt, after a survey that took the given time. There is no rest while far
+// too much is wasted, as long as the attempts make a difference.
+func (d *defragSchedule) restAfter(wasted, tolerated int64, took time.Duration) time.Duration {
+	wasInVain := wasted > d.urgent*15/16 && wasted < d.urgent*17/16
+	if wasted < tolerated*3/2 || wasInVain {
+		d.urgent = 0
+		return defragRest * took
 	}
-	d.wasted = wasted
-	return true
+	d.urgent = wasted
+	return 0
 }
 
 // takeSteps calls step until it returns false or the node closes. Clients get their turn at the keyspace between two steps.

@@ -171,7 +171,7 @@ func outsideHeap() uint64 {
 func (t *GCTuner) Fragmentation() (unused, tolerated int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return int64(readMetric("/memory/classes/heap/unused:bytes")), t.budget() / 8
+	return int64(readMetric("/memory/classes/heap/unused:bytes")), t.budget() / 5
 }
 
 // MemoryShort reports whether the live heap exceeds 80 % of the soft memory limit that the process should keep to.
