@@ -9,7 +9,7 @@ var messageMutations = []mutation{
 	}, {
 		name: "messages: fetch nothing from other nodes",
 		file: "cluster/internal/broadcast/fetch.go", old: "b.streams.roundsFrom(first, fetchBytes)", new: "b.streams.roundsFrom(first, 0)",
-		pkg: "test/sim", test: "TestSubscribersOutlastFaults",
+		pkg: "test/sim", test: "TestSubscribersOutlastFaults/left_right_true_4s",
 	}, {
 		name: "messages: acknowledge without a majority",
 		file: "cluster/internal/broadcast/publish.go", old: "!x.awaitMajority()", new: "false",
@@ -26,6 +26,10 @@ var messageMutations = []mutation{
 		name: "messages: trust a majority that has restarted",
 		file: "cluster/internal/broadcast/witnesses.go", old: "w.boots == nil || w.boots[l.Peer.NodeID] == l.Peer.Boot", new: "true",
 		pkg: "test/sim", test: "TestSubscribersMissNothing/all_that_have_the_message_restart",
+	}, {
+		name: "messages: disconnect in a quick rolling restart",
+		file: "cluster/internal/broadcast/broadcast.go", old: "{ b.polls.wanted.Send() }", new: "{}",
+		pkg: "test/sim", test: "TestSubscribersMissNothing/two_nodes_restart_in_quick_succession",
 	}, {
 		name: "messages: keep the subscribers of an agent that reaches no node",
 		file: "cluster/agent/events_listen.go", old: "silence > retention && isConfirmed", new: "false && isConfirmed",

@@ -278,6 +278,12 @@ func TestSubscribersMissNothing(t *testing.T) {
 			}
 			s.Repair()
 		}},
+		{name: "two nodes restart in quick succession", mayLose: []string{"left", "right"}, play: func(s *stage) {
+			for _, name := range []string{"left", "right"} {
+				s.nodes[name].stop()
+				s.Ready()
+			}
+		}},
 		{name: "the agent is cut off", mayLose: []string{"left's"}, play: func(s *stage) {
 			for name := range s.nodes {
 				s.cut("left's", name, true)

@@ -78,6 +78,7 @@ func New(deps Deps) *Broadcaster {
 	b.questions.send = b.ask
 	b.publications.send = b.sendRound
 	b.polls.wanted = base.NewSignal()
+	b.Peers.OnLinkUp(func(*bus.Link) { b.polls.wanted.Send() }) // a restarted node must be a witness before the next one stops
 	b.Bus.Register(rpc.Broadcast, bus.Queued|bus.Large, b.handleBroadcast)
 	b.Bus.Register(rpc.Broadcasts, bus.Queued|bus.Large, b.handleBroadcasts)
 	b.Bus.Register(rpc.NumberedBroadcasts, bus.Queued|bus.Large, b.handleNumberedBroadcasts)
