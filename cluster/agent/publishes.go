@@ -3,10 +3,12 @@ package agent
 import (
 	"context"
 	"strings"
+	"time"
 
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
 	"holdfast/internal/agentproto"
+	"holdfast/internal/errcode"
 )
 
 // publishes batches and numbers a user's PUBLISH commands. Only one batch is in flight, so every node gets the messages
@@ -34,8 +36,7 @@ func (u *User) sendPublishes(ctx context.Context, count int, encoded []byte) (ba
 	p := &u.publishes
 	message := agentproto.Publish{Secret: p.secret, First: p.last + 1, Count: count, Publications: encoded}.Encode()
 	p.last += uint64(count)
-	var answer []byte
-	sent, err := u.retry(ctx, u.take, exchangeOf(agentproto.NamePublish, message, &answer))
+	answer, sent, err := u.publishUntilAcknowledged(ctx, message)
 	if err != nil {
 		return batchResult{}, uncertain(sent, err)
 	}
@@ -44,6 +45,23 @@ func (u *User) sendPublishes(ctx context.Context, count int, encoded []byte) (ba
 		denialsToUncertain(replies)
 	}
 	return batchResult{replies: replies}, err
+}
+
+// publishUntilAcknowledged sends the message of an AGENT PUBLISH. It repeats the message until ctx ends while nodes answer
+// that they have no majority, because a node may give up sooner than this agent. sent reports whether an earlier attempt
+// may have been delivered.
+func (u *User) publishUntilAcknowledged(ctx context.Context, message []byte) (answer []byte, sent bool, err error) {
+	exchange := exchangeOf(agentproto.NamePublish, message, &answer)
+	for pause := backoff(2 * time.Millisecond); ; {
+		resent, err := u.retry(ctx, u.take, exchange)
+		sent = sent || resent || errcode.Has(err, "UNCERTAIN")
+		if !errcode.Has(err, "CLUSTERDOWN", "UNCERTAIN") || ctx.Err() != nil || u.ctx.Err() != nil {
+			return answer, sent, err
+		}
+		if n, _ := u.agent.nodes.state(); n != nil {
+			pause.wait(ctx, n)
+		}
+	}
 }
 
 // uncertain returns outbox.ErrUncertain if messages were sent and thus may have been delivered, and otherwise err.

@@ -45,8 +45,8 @@ func TestAgentWaitsForMajority(t *testing.T) {
 		if err := test.fail(); err != nil {
 			t.Fatal(err)
 		}
-		answers := make(chan error, 3)
-		commands := [][]string{{"GET", "k"}, {"EXISTS", "k"}, {"SET", "k", "v"}}
+		answers := make(chan error, 4)
+		commands := [][]string{{"GET", "k"}, {"EXISTS", "k"}, {"SET", "k", "v"}, {"PUBLISH", "news", "v"}}
 		for _, command := range commands {
 			go func() {
 				_, err := agent.Do(command...)
