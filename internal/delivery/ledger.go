@@ -1,5 +1,4 @@
-// Package delivery checks the guarantee of pub/sub for the drill and the tests: a subscriber gets every acknowledged
-// message once and in its publisher's order, or loses its connection.
+// Package delivery accounts for pub/sub messages and for the jobs of a queue, in the drill and in tests.
 package delivery
 
 import (
@@ -21,6 +20,10 @@ type Message struct {
 // String returns the message as a word without spaces, if the publisher's name is one.
 func (m Message) String() string { return fmt.Sprint(m.Publisher, "#", m.Number) }
 
+func compare(a, b Message) int {
+	return cmp.Or(cmp.Compare(a.Publisher, b.Publisher), cmp.Compare(a.Number, b.Number))
+}
+
 // Parse is the inverse of Message.String.
 func Parse(text string) (m Message, err error) {
 	publisher, number, _ := strings.Cut(text, "#")
@@ -29,8 +32,9 @@ func Parse(text string) (m Message, err error) {
 	return m, err
 }
 
-// Ledger accounts for the messages of one channel. Its size depends on the failures, and not on the number of messages.
-// The zero value is ready for use, and it is safe for concurrent use.
+// Ledger accounts for the messages of one channel: a subscriber gets every acknowledged message once and in its publisher's
+// order, or loses its connection. A Ledger's size depends on the failures, and not on the number of messages. The zero
+// value is ready for use, and it is safe for concurrent use.
 type Ledger struct {
 	mu            sync.Mutex
 	sent          map[string]int64 // the number of each publisher's last message
@@ -130,9 +134,7 @@ func (s *Subscription) outstanding() (all []Message) {
 // acknowledged returns those of the messages that have been acknowledged, in order.
 func (l *Ledger) acknowledged(messages []Message) []Message {
 	messages = slices.DeleteFunc(slices.Clone(messages), func(m Message) bool { return l.open[m] })
-	slices.SortFunc(messages, func(a, b Message) int {
-		return cmp.Or(cmp.Compare(a.Publisher, b.Publisher), cmp.Compare(a.Number, b.Number))
-	})
+	slices.SortFunc(messages, compare)
 	return messages
 }
 
@@ -163,15 +165,15 @@ const (
 	Reordered  Kind = "out of order"
 )
 
-// Violation lists the messages with which one kind of thing has gone wrong at one subscriber.
+// Violation lists the messages with which one kind of thing has gone wrong at one subscriber or queue.
 type Violation struct {
-	Kind       Kind
-	Subscriber string
-	Messages   []Message
+	Kind     Kind
+	Where    string
+	Messages []Message
 }
 
 func (v Violation) String() string {
-	return fmt.Sprintf("%s: %d messages %s, first %v", v.Subscriber, len(v.Messages), v.Kind, v.Messages[0])
+	return fmt.Sprintf("%s: %d %s, first %v", v.Where, len(v.Messages), v.Kind, v.Messages[0])
 }
 
 // Violations returns what has gone wrong. Messages that are in flight count as lost, so stop the publishers first, and give

@@ -17,10 +17,10 @@ func TestViolations(t *testing.T) {
 		{"only those that are due arrive", []int64{2, 3, 5}, false, "[]"},
 		{"an unacknowledged one is late", []int64{2, 3, 5, 4}, false, "[]"},
 		{"the connection breaks", []int64{2}, true, "[]"},
-		{"the last one is missing", []int64{2, 3}, false, "[s: 1 messages lost, first p#5]"},
-		{"one is missing before the connection breaks", []int64{3}, true, "[s: 1 messages lost, first p#2]"},
-		{"some come twice", []int64{1, 1, 2, 3, 3, 5}, false, "[s: 2 messages duplicated, first p#1]"},
-		{"one is overtaken", []int64{3, 2, 5}, false, "[s: 1 messages out of order, first p#2]"},
+		{"the last one is missing", []int64{2, 3}, false, "[s: 1 lost, first p#5]"},
+		{"one is missing before the connection breaks", []int64{3}, true, "[s: 1 lost, first p#2]"},
+		{"some come twice", []int64{1, 1, 2, 3, 3, 5}, false, "[s: 2 duplicated, first p#1]"},
+		{"one is overtaken", []int64{3, 2, 5}, false, "[s: 1 out of order, first p#2]"},
 	} {
 		var l Ledger
 		l.Acknowledge(l.Next("p"))

@@ -8,4 +8,6 @@
 // Each client runs rounds of commands. In a round it increments a counter of its own, overwrites a key of its own (its
 // register), and occasionally writes a key that is checked only at the end. It also reads the counter of a random
 // client: a value that is lower than one already acknowledged to the counter's owner is a stale read.
+//
+// Further clients publish and subscribe, and push jobs to blocked workers: see Options.Deliveries.
 package drill

@@ -10,13 +10,14 @@ import (
 
 // Load is a set of running clients that send commands to a store and check the replies.
 type Load struct {
-	options  Options
-	targets  []*target
-	clients  []*client
-	timeline *Timeline
-	stop     chan struct{}
-	once     sync.Once // ensures that stop is closed only once
-	done     sync.WaitGroup
+	options    Options
+	targets    []*target
+	clients    []*client
+	timeline   *Timeline
+	deliveries *deliveries // nil without Options.Deliveries
+	stop       chan struct{}
+	once       sync.Once // lets Stop run only once
+	done       sync.WaitGroup
 
 	interval atomic.Int64 // pause between two rounds of a client's commands, in ns
 
@@ -36,15 +37,26 @@ type Findings struct {
 	Lost          int // acknowledged writes that are missing from the store
 	Duplicated    int // increments that were applied more than once
 	Stale         int // reads that returned a value older than an acknowledged write
-	Details       []string
+
+	// The counts below need Options.Deliveries. They are complete after Load.Verify.
+	Messages, Jobs int // number of messages that subscribers have got, and of jobs that workers have got
+	BadMessages    int // acknowledged messages that a subscriber has missed silently, or has got twice or out of order
+	BadJobs        int // acknowledged jobs that have vanished without a broken connection, or were handed out twice
+	Disconnected   int // how often a subscriber of a node that was not down was disconnected, which is not a violation
+
+	Details []string
 }
 
 // Bad reports whether any guarantee was violated.
-func (f Findings) Bad() bool { return f.Errors+f.Lost+f.Duplicated+f.Stale > 0 }
+func (f Findings) Bad() bool { return f.Errors+f.Lost+f.Duplicated+f.Stale+f.BadMessages+f.BadJobs > 0 }
 
 func (f Findings) String() string {
 	s := fmt.Sprintf("%d writes, %d reads, %d errors, %d lost, %d duplicated, %d stale (%d unknown and %d errors at nodes that were down)",
 		f.Writes, f.Reads, f.Errors, f.Lost, f.Duplicated, f.Stale, f.Unknown, f.Exempted)
+	if f.Messages+f.Jobs > 0 {
+		s += fmt.Sprintf("; %d messages, %d of them bad, %d disconnections; %d jobs, %d of them bad",
+			f.Messages, f.BadMessages, f.Disconnected, f.Jobs, f.BadJobs)
+	}
 	for _, d := range f.Details {
 		s += "\n  " + d
 	}
@@ -69,6 +81,9 @@ type Options struct {
 	// MayGoDown lists the addresses that may go down without a call of Load.Down, so that the drill has to detect their
 	// outages: see Run.Observe.
 	MayGoDown []string
+	// Deliveries adds clients that account for pub/sub messages, and for the jobs of blocked workers. Dial must then return
+	// connections that also have the method Receive, as those of a Dialer do.
+	Deliveries bool
 }
 
 // HangTimeout bounds waits that should never time out, so that a hang becomes a failure with a message. It is far
@@ -91,16 +106,25 @@ func Start(addrs []string, options Options) *Load {
 	for _, c := range l.clients {
 		l.done.Go(c.run)
 	}
+	if options.Deliveries {
+		l.deliveries = l.startDeliveries()
+	}
 	return l
 }
 
 // SetInterval sets the pause between two rounds of a client's commands.
 func (l *Load) SetInterval(interval time.Duration) { l.interval.Store(int64(interval)) }
 
-// Stop stops the clients, and waits until each has finished its current round of commands.
+// Stop stops the clients, and waits until each has finished its current round of commands, and the last messages have
+// arrived.
 func (l *Load) Stop() {
-	l.once.Do(func() { close(l.stop) })
-	l.done.Wait()
+	l.once.Do(func() {
+		close(l.stop)
+		l.done.Wait()
+		if l.deliveries != nil {
+			l.deliveries.finish()
+		}
+	})
 }
 
 // Findings returns the counts so far.

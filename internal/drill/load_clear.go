@@ -21,6 +21,9 @@ func (l *Load) Clear(addr string) error {
 			conn.Do(keys...)
 		}
 	}
+	if l.deliveries != nil {
+		conn.Do("DEL", l.deliveries.queue())
+	}
 	return nil
 }
 

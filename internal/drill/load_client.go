@@ -40,11 +40,7 @@ const (
 )
 
 func (c *client) run() {
-	defer func() {
-		if c.conn != nil {
-			c.conn.Close()
-		}
-	}()
+	defer c.close()
 	for !c.load.stopped() {
 		c.round++
 		c.count()
@@ -54,6 +50,13 @@ func (c *client) run() {
 		}
 		c.readOther()
 		time.Sleep(time.Duration(c.load.interval.Load()))
+	}
+}
+
+func (c *client) close() {
+	if c.conn != nil {
+		c.conn.Close()
+		c.conn = nil
 	}
 }
 
@@ -158,6 +161,16 @@ func (c *client) do(args ...string) (any, outcome) {
 	return nil, c.failed(args, start, err)
 }
 
+// doUnmeasured is like do, but records only errors.
+func (c *client) doUnmeasured(args ...string) (any, outcome) {
+	start := time.Now()
+	reply, err := c.try(args)
+	if err != nil {
+		return nil, c.failed(args, start, err)
+	}
+	return reply, done
+}
+
 // failed records a command's error in the findings, and returns the command's outcome. It closes the connection unless
 // the error is a reply of the store.
 func (c *client) failed(args []string, start time.Time, err error) outcome {
@@ -169,10 +182,7 @@ func (c *client) failed(args []string, start time.Time, err error) outcome {
 	}
 	if !isAnswer {
 		c.load.suspect(c.target)
-	}
-	if !isAnswer && c.conn != nil {
-		c.conn.Close()
-		c.conn = nil
+		c.close()
 	}
 	switch {
 	case c.target.isExempt(start):
@@ -180,7 +190,7 @@ func (c *client) failed(args []string, start time.Time, err error) outcome {
 	case c.load.stopped() && errors.Is(err, errNotSent):
 	default:
 		c.load.timeline.failure(end)
-		c.load.note(func(f *Findings) { f.Errors++ }, "%s at %s after %v: %v", strings.Join(args, " "), c.target.addr, end.Sub(start), err)
+		c.load.note(func(f *Findings) { f.Errors++ }, "%.100s at %s after %v: %v", strings.Join(args, " "), c.target.addr, end.Sub(start), err)
 	}
 	if outcome == unknown {
 		c.load.note(func(f *Findings) { f.Unknown++ }, "")
@@ -203,10 +213,10 @@ func (c *client) try(args []string) (any, error) {
 		c.conn = conn
 	}
 	ttl := c.load.options.TTL
-	if args[0] != "INCR" || ttl == 0 {
+	if args[0] != "INCR" && args[0] != "RPUSH" || ttl == 0 {
 		return c.conn.Do(args...)
 	}
-	// Set the TTL after every INCR, because any increment may recreate the counter if the store has lost it.
+	// Set the TTL after every INCR and RPUSH, because any of them may create the key anew.
 	replies, err := pipeline(c.conn, args, []string{"EXPIRE", args[1], seconds(ttl)})
 	if err != nil {
 		return nil, err

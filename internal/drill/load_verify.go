@@ -19,6 +19,11 @@ func (l *Load) Verify(addr string) (Findings, error) {
 			return Findings{}, fmt.Errorf("verify client %s: %w", c.name, err)
 		}
 	}
+	if l.deliveries != nil {
+		if err := l.deliveries.verifyJobs(conn); err != nil {
+			return Findings{}, fmt.Errorf("verify the jobs: %w", err)
+		}
+	}
 	return l.Findings(), nil
 }
 

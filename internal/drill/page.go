@@ -143,6 +143,10 @@ func (r *Report) page() Page {
 		Settings: r.Settings, Details: r.details(), Goals: r.Goals, Remarks: r.Remarks, Observed: r.observed,
 		Notes: r.notes(),
 	}
+	if f.Messages+f.Jobs > 0 {
+		bad := f.BadMessages + f.BadJobs
+		p.Tiles = append(p.Tiles, tile{"messages and jobs lost or repeated", Thousands(bad), bad > 0})
+	}
 	equal := tile{"final states of the nodes", "equal", false}
 	if r.Differ != nil {
 		equal.Value, equal.Bad = "DIFFER", true
@@ -186,7 +190,7 @@ func (r *Report) page() Page {
 
 // notes returns the paragraphs that explain the HTML page to its reader.
 func (r *Report) notes() []string {
-	kinds := "A node is killed with SIGKILL, frozen with SIGSTOP and shut down with SIGTERM. While it is cut off (partitioned), every packet between it and the others is silently dropped. A leader that hands over keeps running, so the clients of all nodes are counted. A brief freeze ends as soon as the others serve again. A loaded leader has clients that send commands back to back. The leader is the node that all writes go through, a follower one of the other two. \"no fault\" is the baseline latency. restart, resume and rejoin are the pauses while the broken node comes back."
+	kinds := "A node is killed with SIGKILL, frozen with SIGSTOP and shut down with SIGTERM. While it is cut off (partitioned), every packet between it and the others is silently dropped. A follower link is that between the two followers, and a leader link that between the leader and one follower. A leader that hands over keeps running, so the clients of all nodes are counted. A brief freeze ends as soon as the others serve again. A loaded leader has clients that send commands back to back. The leader is the node that all writes go through, a follower one of the other two. \"no fault\" is the baseline latency. restart, resume and rejoin are the pauses while the broken node comes back."
 	if r.observed {
 		kinds = "failover is a change of the leader or of the server's process. outage is a node that stopped serving without one, and return is its recovery. stall is a long wait without a known cause. \"no fault\" is the longest wait apart from these."
 	}
@@ -194,6 +198,7 @@ func (r *Report) notes() []string {
 		"A pause is the longest that any client of " + r.served() + " waited for a reply after a fault. A command in flight is timed from the fault.",
 		kinds,
 		"Each client increments a counter, sets a register, writes keys with a TTL, and reads the counter of another client, which must not be behind what that client had been told. At the end every counter, register and key is compared with what was acknowledged.",
+		"Where messages and jobs are counted, each address also has a publisher, a subscriber and a blocked worker, whose waits are not measured. Every acknowledged message must reach each subscriber that stays connected, and every job exactly one worker, unless that worker's connection breaks.",
 		"Errors and missing answers at the broken node itself are expected and not counted: its clients have to connect elsewhere.",
 	}
 }

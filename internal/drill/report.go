@@ -108,6 +108,7 @@ func (r *Report) Broken() (list []string) {
 	}{
 		{f.Errors, "errors at " + r.served()}, {f.Lost, "acknowledged writes lost"},
 		{f.Duplicated, "writes applied twice"}, {f.Stale, "stale reads"},
+		{f.BadMessages, "messages lost, repeated or reordered"}, {f.BadJobs, "jobs lost or repeated"},
 	} {
 		if count.n > 0 {
 			list = append(list, fmt.Sprintf("%s %s", Thousands(count.n), count.what))
@@ -136,6 +137,12 @@ func (r *Report) summary() string {
 		faults = "1 fault"
 	}
 	text := fmt.Sprintf("%s in %s; %s commands answered", faults, Length(r.lasted), Thousands(r.Findings.Writes+r.Findings.Reads))
+	if f := r.Findings; f.Messages+f.Jobs > 0 {
+		text += fmt.Sprintf(", %s messages and %s jobs delivered", Thousands(f.Messages), Thousands(f.Jobs))
+	}
+	if n := r.Findings.Disconnected; n > 0 {
+		text += fmt.Sprintf("; disconnections of subscribers at %s: %s", r.served(), Thousands(n))
+	}
 	if name, pause := r.worst(); name != "" {
 		text += fmt.Sprintf("; the longest pause was %s ms (%s)", Millis(pause), inWords(name))
 	}
@@ -187,6 +194,10 @@ func inWords(kind string) string {
 	switch {
 	case kind == NoFault:
 		return "no fault"
+	case kind == FollowersLink:
+		return "follower link cut"
+	case kind == LeaderLink:
+		return "leader link cut"
 	case role == "brief-leader":
 		return "leader briefly " + done
 	case role == "" || done == "":

@@ -147,6 +147,19 @@ func (p *Place) Cut(cut bool) error {
 	return ip("link set " + p.port + " master lan")
 }
 
+// CutFrom drops all packets between this place and another if cut is true, and lets them pass again if cut is false. Both
+// still reach the other places. It gives each a wrong hardware address for the other, so neither gets an error.
+func (p *Place) CutFrom(other *Place, cut bool) error {
+	misdirect := func(from, to *Place) error {
+		command := "neighbour del " + to.IP + " dev eth0"
+		if cut {
+			command = "neighbour replace " + to.IP + " lladdr 02:00:00:00:00:00 nud permanent dev eth0"
+		}
+		return from.Enter(func() error { return ip(command) })
+	}
+	return errors.Join(misdirect(p, other), misdirect(other, p))
+}
+
 // At returns the place whose IP address is the host of addr, a HOST:PORT. It panics if there is none.
 func (l *LAN) At(addr string) *Place {
 	for _, p := range l.Places {

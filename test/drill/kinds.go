@@ -39,6 +39,10 @@ var kinds = []kind{
 	{name: "stop-follower", breaks: store.stop, repairs: start},
 	{name: "failover-leader", leader: true, breaks: failover, planned: true},
 	{name: "restarts-all", leader: true, breaks: restartAll, planned: true, agents: true},
+	{name: drill.FollowersLink, cut: true},
+	{name: drill.LeaderLink, cut: true, silent: true},
+	{name: "bridge-agent", cut: true, agents: true},
+	{name: "bridge-burst", cut: true},
 	{name: "throttle-leader", leader: true, degrades: (*degrader).throttle},
 	{name: "hung-disk-leader", leader: true, degrades: (*degrader).hangDisk},
 }
@@ -90,6 +94,8 @@ func (k kind) lasts() time.Duration {
 		return drill.Watch
 	case k.isDegradation():
 		return degradationsApart + 10*time.Second
+	case k.isBridge():
+		return drill.LinkCut + 2*drill.Watch + drill.Settle
 	case k.agents:
 		return 10*time.Second + drill.Watch + drill.Settle
 	case k.planned:

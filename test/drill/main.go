@@ -35,7 +35,8 @@ const usage = `usage: scripts/drill [FLAGS]
 Starts three nodes, lets clients write and read through each of them, breaks the nodes
 in turn and tells the pauses that clients of the surviving nodes saw, and what was lost.
 Exit status 1: an acknowledged write was lost, an increment counted twice, a read was
-stale, the nodes' states differ, or a client of a surviving node got an error.
+stale, a message or job was lost or repeated, the nodes' states differ, or a client of a
+surviving node got an error.
 
 With --peers it does the same to Redis with Sentinel and to etcd, in turn with Holdfast, and
 sets them side by side. The method is described in test/README.md.
@@ -67,7 +68,7 @@ func main() {
 	var o options
 	flag.IntVar(&o.rounds, "rounds", 5, "how often each `kind` of fault comes")
 	flag.IntVar(&o.clients, "clients", 10, "clients at each node")
-	flag.StringVar(&o.kinds, "kinds", "all", "kinds of fault, separated by commas; `kill` stands for kill-leader and kill-follower, and so on; all leaves out throttle and hung-disk. There are: "+kindNames())
+	flag.StringVar(&o.kinds, "kinds", "all", "kinds of fault, separated by commas; `kill` stands for kill-leader and kill-follower, and so on; all leaves out bridge, throttle and hung-disk. There are: "+kindNames())
 	flag.Uint64Var(&o.seed, "seed", rand.Uint64N(1e6), "of the order of faults and their victims; random if not given")
 	flag.BoolVar(&o.load, "load", false, "full load: clients do not rest between their commands")
 	flag.BoolVar(&o.agents, "agents", false, "clients use three agents instead of the nodes, and no client is excused; not with --peers")
@@ -86,7 +87,7 @@ func main() {
 		fmt.Fprint(flag.CommandLine.Output(), `
 Environment: HOLDFAST_BIN (the node's binary; built if not given), HOLDFAST_BASE (ports, as
 for scripts/cluster; free ones if not given), HOLDFAST_FLAGS (further flags of every node).
-The kinds cut-leader and cut-follower need a network of the drill's own: Linux with unshare
+The kinds cut and bridge need a network of the drill's own: Linux with unshare
 and ip, and root or a kernel that lets users have namespaces. There the nodes have addresses
 of their own and HOLDFAST_BASE does not matter.
 `)
@@ -130,7 +131,7 @@ func (o *options) check() ([]kind, error) {
 	}
 	chosen, err := parseKinds(o.kinds)
 	if o.kinds == "all" {
-		chosen = slices.DeleteFunc(slices.Clone(chosen), kind.isDegradation)
+		chosen = slices.DeleteFunc(slices.Clone(chosen), func(k kind) bool { return k.isDegradation() || k.isBridge() })
 	}
 	if slices.ContainsFunc(chosen, kind.isDegradation) && !chosen[0].isDegradation() { // they are the last rows
 		return nil, errors.New("want throttle and hung-disk in a run of their own, because it intercepts every fsync")

@@ -66,7 +66,7 @@ func (o *options) drill(ctx context.Context, dir string, chosen []kind) (good bo
 	ctx, cancel := o.limited(ctx, estimate)
 	defer cancel()
 
-	d.run = drill.Begin(os.Stdout, d.targets(), drill.Options{Clients: o.clients, Interval: o.interval(), Dial: d.dial})
+	d.run = drill.Begin(os.Stdout, d.targets(), drill.Options{Clients: o.clients, Interval: o.interval(), Dial: d.dial, Deliveries: true})
 	if err := d.rounds(ctx, chosen); err != nil {
 		d.run.Load.Stop()
 		fmt.Println(d.run.Load.Findings())
@@ -117,6 +117,9 @@ func (d *trial) fault(round int, k kind) error {
 	}
 	if k.isDegradation() {
 		return d.degrade(k)
+	}
+	if k.isBridge() {
+		return d.cutLink(k)
 	}
 	victim, err := d.victim(k.leader)
 	if err != nil {

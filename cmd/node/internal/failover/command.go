@@ -42,7 +42,7 @@ type Command struct {
 // Help returns the long help text, which explains the two kinds of drill.
 func (Command) Help() string {
 	return `Without --nodes or --config on the command line, the drill starts three nodes of its own, and kills,
-freezes, partitions and stops them in turn, which takes less than a minute. It then ignores all
+freezes, partitions and stops them in turn, which takes about a minute. It then ignores all
 variables but HOLDFAST_FLAGS, which has extra flags for those nodes.
 
 With either flag, it puts a light load on deployed nodes, agents or a Redis server, and reports what
@@ -53,8 +53,8 @@ unless you give --handover or --break, and then asks may-stop before each fault.
     holdfast drill --nodes a,b,c --break 'ssh $DRILL_HOST systemctl stop holdfast' \
         --mend 'ssh $DRILL_HOST systemctl start holdfast'
 
-The exit status is 1 if a write was lost or applied twice, a read was stale, a client of an agent or a
-surviving node got an error, a member is down at the end, or the drill could not finish.`
+The exit status is 1 if a write, message or job was lost or repeated, a read was stale, a client of an agent
+or a surviving node got an error, a member is down at the end, or the drill could not finish.`
 }
 
 // isGiven reports whether the command line itself, as opposed to the environment, has a flag whose name satisfies

@@ -66,6 +66,7 @@ func (c *Command) observe(s *store, faults *faultInjector, prefix string) *drill
 	failovers := s.watchLeader(watching)
 	run := drill.Begin(os.Stdout, s.addrs(), drill.Options{
 		Clients: deployedClients, Interval: roundInterval, Prefix: prefix, TTL: c.For + ttlMargin, Dial: s.dial, MayGoDown: s.nodes,
+		Deliveries: s.kind == holdfastKind && s.undeliverable == nil,
 	})
 	shortened := announceInterrupt(ctx, run)
 	var observer sync.WaitGroup
@@ -110,10 +111,13 @@ func (c *Command) addRemarks(r *drill.Report, s *store) {
 			r.Unfinished = cmp.Or(r.Unfinished, errors.New("--break has not made another node the leader"))
 		}
 	}
+	if s.undeliverable != nil {
+		remark("The drill has left out pub/sub messages and jobs: " + drill.Printable(s.undeliverable.Error()))
+	}
 	if r.Findings.Errors > 0 && s.kind == holdfastKind && len(s.servers) == 1 && len(s.nodes) == 1 {
 		remark("Clients of a single node cannot fail over: name all nodes, or an agent.")
 	}
-	if r.Findings.Lost+r.Findings.Stale > 0 && s.hasEvicted() {
+	if r.Findings.Lost+r.Findings.Stale+r.Findings.BadJobs > 0 && s.hasEvicted() {
 		remark("The store has evicted keys during the drill, which may explain the losses: it is short of memory.")
 	}
 }

@@ -26,6 +26,8 @@ type store struct {
 	kind     storeKind
 	probeKey string         // key that the drill uses for its preflight and liveness checks
 	evicted  map[string]int // evicted_keys counter at the start of the drill, keyed by address
+
+	undeliverable error // why the drill cannot send messages and jobs to Holdfast, such as a missing permission; nil if it can
 }
 
 type storeKind int
@@ -62,6 +64,11 @@ func openStore(cluster cli.Cluster, prefix string) (*store, error) {
 	}
 	if s.kind == redisKind {
 		return s, nil
+	}
+	for _, at := range s.servers {
+		if s.kind == holdfastKind && s.undeliverable == nil {
+			s.undeliverable = at.tryDeliveries(prefix)
+		}
 	}
 	return s, s.servers[0].checkPolicies(s.probeKey)
 }
@@ -100,6 +107,15 @@ func (s server) tryCommands(key string) (count int64, err error) {
 		count, _ = reply.(int64)
 	}
 	return count, nil
+}
+
+func (s server) tryDeliveries(prefix string) error {
+	conn, err := s.dialer.Dial(s.addr)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	return drill.TryDeliveries(conn, prefix)
 }
 
 func advice(err error) string {

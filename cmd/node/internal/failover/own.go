@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"time"
 
 	"holdfast/internal/drill"
 	"holdfast/internal/lan"
@@ -41,7 +42,7 @@ func (c *Command) drillOwn() (*drill.Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	fmt.Printf("drill: three nodes of its own, %d clients at each, for about 40 s\n", ownClients)
+	fmt.Printf("drill: three nodes of its own, %d clients at each, for about 50 s\n", ownClients)
 	if len(c.nodeFlags) > 0 {
 		fmt.Println("drill: the nodes also get the flags in HOLDFAST_FLAGS")
 	}
@@ -72,7 +73,9 @@ func runOwn(ctx context.Context, dir string, flags []string) (*drill.Report, err
 		return nil, err
 	}
 	fmt.Println("drill: a pause is the longest that any client of the surviving nodes waited for a reply")
-	run := drill.Begin(os.Stdout, cluster.store.addrs(), drill.Options{Clients: ownClients, Interval: roundInterval, Dial: cluster.store.dial})
+	run := drill.Begin(os.Stdout, cluster.store.addrs(), drill.Options{
+		Clients: ownClients, Interval: roundInterval, Dial: cluster.store.dial, Deliveries: true,
+	})
 	shortened := announceInterrupt(ctx, run)
 	order, err := cluster.injectAll(ctx, run)
 	missing := cluster.store.awaitAllUp(ctx, run, gracePeriod)
@@ -90,7 +93,7 @@ func (c *ownCluster) injectAll(ctx context.Context, run *drill.Run) (made []stri
 		return nil, err
 	}
 	made = []string{drill.NoFault}
-	for _, plan := range plans() {
+	for _, plan := range c.plans() {
 		leader, follower, err := c.roles(ctx)
 		if ctx.Err() != nil {
 			break
@@ -110,7 +113,7 @@ func (c *ownCluster) injectAll(ctx context.Context, run *drill.Run) (made []stri
 // plan builds a drill step once the current leader and one of its followers are known.
 type plan func(leader, follower *ownNode) drill.Step
 
-func plans() (all []plan) {
+func (c *ownCluster) plans() (all []plan) {
 	for _, f := range ownFaults {
 		if f.returnKind == drill.Rejoin && !lan.Inside() {
 			continue
@@ -119,8 +122,22 @@ func plans() (all []plan) {
 			func(leader, _ *ownNode) drill.Step { return f.step("leader", leader) },
 			func(_, follower *ownNode) drill.Step { return f.step("follower", follower) })
 	}
+	if lan.Inside() {
+		all = append(all, c.cutFollowersLink, cutLeaderLink)
+	}
 	all = append(all, handOver)
 	return append(all, slices.Repeat([]plan{pauseBriefly}, briefPauses())...)
+}
+
+func (c *ownCluster) cutFollowersLink(leader, follower *ownNode) drill.Step {
+	other := c.nodes[slices.IndexFunc(c.nodes, func(n *ownNode) bool { return n != leader && n != follower })]
+	cut := func(cut bool) error { return follower.place.CutFrom(other.place, cut) }
+	return drill.LinkStep(drill.FollowersLink, follower.id+", "+other.id, cut, func() { time.Sleep(drill.LinkCut) })
+}
+
+func cutLeaderLink(leader, follower *ownNode) drill.Step {
+	cut := func(cut bool) error { return follower.place.CutFrom(leader.place, cut) }
+	return drill.LeaderLinkStep(follower.id, follower.addr, cut, func() error { return follower.awaitReady(context.Background()) })
 }
 
 func handOver(leader, follower *ownNode) drill.Step {
