@@ -184,7 +184,9 @@ func TestAnswerMayHaveExpired(t *testing.T) {
 			}
 			return m.Write(fsm.Request{Calls: []fsm.Call{call}}), nil
 		}}
-		if reply, err := a.Await(t.Context(), 1, call("BLPOP q 300")); err != ErrUncertain {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		if reply, err := a.Await(ctx, 1, call("BLPOP q 0")); err != ErrUncertain {
 			t.Errorf("got %q, %v", reply, err)
 		}
 	})
