@@ -59,8 +59,9 @@ func (m *Machine) evictables() (all, unread int) {
 	return all, unread
 }
 
-// ranked gives an evictable session its place in the order of eviction.
-func (m *Machine) ranked(db int, r session.Record) anonymousSession {
+// ranked gives an evictable session its place in the order of eviction. mostAreUnread refers to the evictable sessions of all
+// databases.
+func (m *Machine) ranked(db int, r session.Record, mostAreUnread bool) anonymousSession {
 	a := anonymousSession{Record: r, db: db, class: idleSession, lastUse: r.Used}
 	if !m.since(VersionUnread) {
 		return a
@@ -68,9 +69,8 @@ func (m *Machine) ranked(db int, r session.Record) anonymousSession {
 	if !r.Unread {
 		a.lastUse -= session.UseSlack
 	}
-	all, unread := m.evictables()
 	switch young := m.isYoung(r.Used); {
-	case young && r.Unread && 2*unread > all:
+	case young && r.Unread && mostAreUnread:
 		a.class = youngUnread
 	case young:
 		a.class = youngSession
@@ -83,16 +83,18 @@ func (m *Machine) ranked(db int, r session.Record) anonymousSession {
 // nextAnonymous returns the anonymous session to evict next. Its class is noSession if the policies allow evicting none.
 func (m *Machine) nextAnonymous() anonymousSession {
 	next := anonymousSession{class: noSession}
+	all, unread := m.evictables()
+	var room [8]*session.Rule
 	for db, d := range m.dbs {
 		if !d.sessions.HasEvictable() {
 			continue
 		}
 		consider := func(r session.Record, found bool) {
-			if candidate := m.ranked(db, r); found && candidate.precedes(&next) {
+			if candidate := m.ranked(db, r, 2*unread > all); found && candidate.precedes(&next) {
 				next = candidate
 			}
 		}
-		for _, rule := range m.sessionRules().All() {
+		for _, rule := range m.sessionRules().AppendEvictable(room[:0], &d.sessions) {
 			switch {
 			case !m.evictsAnonymous(db, rule):
 			case m.since(VersionUnread):

@@ -3,6 +3,7 @@ package session
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"strings"
 )
 
@@ -106,6 +107,30 @@ func (x *Index) LeastRecentOf(g Group, unread bool) (Record, bool) {
 		break
 	}
 	return Record{}, false
+}
+
+// AppendEvictable appends the rules under which an index has evictable sessions, in the order of their prefixes. Its cost
+// does not depend on the other rules.
+func (r *Rules) AppendEvictable(rules []*Rule, x *Index) []*Rule {
+	start := len(rules)
+	for g, found := x.evictableGroup(0); found; g, found = x.evictableGroup(g + 1) {
+		if rule := r.byGroup[g]; rule != nil {
+			rules = append(rules, rule)
+		}
+	}
+	slices.SortFunc(rules[start:], func(a, b *Rule) int { return cmp.Compare(a.Prefix, b.Prefix) })
+	return rules
+}
+
+// evictableGroup returns the lowest group that has evictable sessions, beginning with the given one.
+func (x *Index) evictableGroup(from Group) (g Group, found bool) {
+	if from > groupMask {
+		return 0, false
+	}
+	for e := range asSet(&x.evictables).from(evictable{order: firstOrder(from, true)}) {
+		return Group(e.order >> (usedBits + 1)), true
+	}
+	return 0, false
 }
 
 // HasEvictable reports whether any record has a time in Used.

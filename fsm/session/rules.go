@@ -232,6 +232,7 @@ func CheckUnit(value string) error {
 type Rules struct {
 	all         []*Rule      // sorted by prefix
 	byFirstByte [256][]*Rule // the rules that can match a key with this first byte, longest prefix first
+	byGroup     map[Group]*Rule
 	countsReads bool
 	evicts      bool
 	tracksReads bool
@@ -258,7 +259,9 @@ func Compile(policies []Policy) *Rules {
 		_ = kinds[p.Kind](rule, p.Value)
 	}
 	assignGroups(rules.all)
+	rules.byGroup = make(map[Group]*Rule, len(rules.all))
 	for _, rule := range slices.Backward(rules.all) {
+		rules.byGroup[rule.Group] = rule
 		if rule.Field != "" && rule.User == "" {
 			_ = kinds["user"](rule, "@text")
 		}
