@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -66,6 +67,14 @@ func (u *User) check(databases []int, c *Command, args [][]byte) *Denial {
 }
 
 var relevance = map[string]int{"database": 0, "command": 1, "key": 2, "channel": 3}
+
+// actAs sets Tx.user to the ACL user with the given name, or to nil if the name is "".
+func (tx *Tx) actAs(name string) {
+	tx.user = nil
+	if name != "" {
+		tx.user = tx.m.userNamed(name).At(cmp.Or(tx.version, tx.m.version))
+	}
+}
 
 // checkACL checks a command line that runs inside the keyspace, in the database db, against Tx.user.
 func (tx *Tx) checkACL(db int, c *Command, args [][]byte) *Denial {

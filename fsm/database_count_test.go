@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -103,7 +104,7 @@ func TestMissingDatabase(t *testing.T) {
 			t.Errorf("%s in a read: %q", cmd.Name, replies)
 		}
 		m.GroupLength([]Request{r, r}, 1<<20, true)
-		m.Unseen(m.now, calls, false)
+		_ = slices.Collect(m.Unseen(m.now, calls, false))
 	}
 	if got := m.in(63, requestOf("AWAIT|1|BLPOP|q|0")); got != outOfRange {
 		t.Errorf("BLPOP: %q", got)

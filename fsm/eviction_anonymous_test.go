@@ -33,8 +33,8 @@ func (m *versioned) visit(key string) { m.visitIn(0, key) }
 
 func (m *versioned) visitIn(db uint8, key string) {
 	calls := []Call{{DB: db, Args: requestOf("GET|" + key).Calls[0].Args}}
-	for _, seen := range m.Unseen(m.now, calls, false) {
-		m.in(db, seen)
+	for seen := range m.Unseen(m.now, calls, false) {
+		m.in(db, seen[0])
 	}
 	m.Read(m.now, 1, calls)
 	for _, call := range m.TakeReads() {

@@ -26,7 +26,7 @@ func SplitReads(group []Request, v Version) (reads []Call, logged []Request) {
 	return nil, logged
 }
 
-// mayLog reports whether a request may enter the log. It is false for a read that is not Fast, because all nodes would
+// mayLog reports whether a request may enter the log. It is false for a read that may take long, because all nodes would
 // have to run it, and for a read that the log of version v cannot hold.
 func (r *Request) mayLog(v Version) bool {
 	if !r.Read {
@@ -34,11 +34,39 @@ func (r *Request) mayLog(v Version) bool {
 	}
 	call := r.Calls[0]
 	cmd, err := Lookup(call.Args)
-	if err != nil || cmd.Flags&Fast == 0 {
+	if err != nil || !cmd.IsBrief(call.Args) {
 		return false
 	}
 	return cmd.Version <= v && (!call.NoTouch || v >= VersionNoTouch)
 }
+
+// maxBriefArguments is the most arguments with which a read counts as brief.
+const maxBriefArguments = 1024
+
+// IsBrief reports whether a read takes little time whatever the keys hold, so that other clients' commands may wait for it.
+// The flag Fast does not suffice, because MGET has it for any number of keys.
+func (c *Command) IsBrief(args [][]byte) bool { return c.Flags&Fast != 0 && !c.outgrowsFast(args) }
+
+// outgrowsFast reports whether a read can take long even if it has the flag Fast. DIGEST hashes a string of any length.
+func (c *Command) outgrowsFast(args [][]byte) bool {
+	return len(args) > maxBriefArguments || c.Name == "DIGEST"
+}
+
+// largeReadArguments is the number of arguments from which a read takes several milliseconds, and may need several entries
+// to record its sessions.
+const largeReadArguments = 10_000
+
+// IsLargeRead reports whether the calls of a read have very many arguments together.
+func IsLargeRead(calls []Call) bool {
+	arguments := 0
+	for _, call := range calls {
+		arguments += len(call.Args)
+	}
+	return arguments >= largeReadArguments
+}
+
+// MayChainRead is MayChain for a command line that only reads. A chain takes such a line into the log.
+func (c *Command) MayChainRead(args [][]byte) bool { return c.MayChain() && !c.outgrowsFast(args) }
 
 // onlyReads recomputes Request.Read for a request decoded from the log, which does not encode that field.
 func (r *Request) onlyReads() bool {

@@ -79,6 +79,7 @@ func (m *Machine) readLocked(now Millis, seed uint64, calls []Call, scope ReadSc
 			tx.beginRequest()
 		}
 		tx.replyMemory = call.Memory
+		tx.actAs(call.User)
 		reply := run(call)
 		if m.waiters.mayConflict(call.Args) {
 			tx.due = max(tx.due, m.clock)

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"encoding/binary"
+	"iter"
 	"slices"
 
 	"holdfast/fsm/session"
@@ -116,49 +117,83 @@ func (m *Machine) CountsReads() bool {
 	return rules.CountsReads() || rules.TracksUnread()
 }
 
-// Unseen returns the SEEN requests (see session_reads.go) that must be committed before the given calls are answered
-// without the log, because those calls postpone the end of sessions.
+// maxSeen is how many sessions one group of Machine.Unseen names. Recording them takes a few milliseconds, for which all
+// clients wait.
+const maxSeen = 1024
+
+// Unseen yields the groups of SEEN requests (see session_reads.go) that must be committed before the given calls are answered
+// without the log, because those calls postpone the end of sessions. The caller must commit each group before it takes
+// the next, so that other clients' writes get their turn.
+//
+// Every key counts, however many a call names. A large MGET may be a job that polls all sessions, but also an application that
+// loads them for its users, and those must not lose their sessions for lack of a record.
 //
 // stale means that this copy of the state is too far behind to tell which calls do, so every key under a policy IDLE or
 // PROBATION is included. ANONYMOUS alone does not justify turning all reads of a lagging node into writes, because the
 // node that runs a read also notes it for TakeReads.
-func (m *Machine) Unseen(now Millis, calls []Call, stale bool) (requests []Request) {
-	if !stale {
-		m.mu.RLock()
-		defer m.mu.RUnlock()
-		stale = m.keysDropped
-	}
-	var hashes keyHashes
-	for _, call := range calls {
-		cmd, err := Lookup(call.Args)
-		if err != nil || !cmd.Accepts(len(call.Args)) {
-			continue
+func (m *Machine) Unseen(now Millis, calls []Call, stale bool) iter.Seq[[]Request] {
+	return func(yield func([]Request) bool) {
+		var hashes keyHashes
+		count, wanted := 0, true
+		flush := func() {
+			wanted = yield(RequestsOf(hashCalls("SEEN", hashes)))
+			hashes, count = nil, 0
 		}
-		if cmd.bypassesSessions() || cmd.ignoresUse(call.Args, call.NoTouch) {
-			continue // the command does not count as a use of its keys, so it needs no SEEN
-		}
-		if !stale && m.touchNeedsLog(cmd, int(call.DB), call.Args) {
-			continue
-		}
-		cmd.KeysIn(call.Args, func(key []byte, _ KeyRange) {
-			rule := m.ruleOf(view(key))
-			if rule == nil || !rule.CountsReads() && (stale || !rule.EvictsUnread) {
-				return
+		for _, call := range calls {
+			cmd, uses := m.usesSessions(call, stale)
+			if !uses {
+				continue
 			}
-			hash := hashOf(key)
-			if !stale {
-				d := m.lookInto(int(call.DB))
-				if s := d.keys.get(hash, key); s.missing() || !d.needsSeen(rule, &s, max(now, m.clock)) {
+			cmd.KeysIn(call.Args, func(key []byte, _ KeyRange) {
+				if !wanted || !m.isUnseen(now, int(call.DB), key, stale) {
 					return
 				}
-			}
-			hashes.add(int(call.DB), hash)
-		})
+				hashes.add(int(call.DB), hashOf(key))
+				count++
+				if count == maxSeen {
+					flush()
+				}
+			})
+		}
+		if count > 0 {
+			flush()
+		}
 	}
-	for _, call := range hashCalls("SEEN", hashes) {
-		requests = append(requests, Request{Calls: []Call{call}})
+}
+
+// usesSessions returns the command of a call outside the log, and whether the call counts as a read of its keys. stale is
+// the parameter of Machine.Unseen.
+func (m *Machine) usesSessions(call Call, stale bool) (cmd *Command, uses bool) {
+	cmd, err := Lookup(call.Args)
+	if err != nil || !cmd.Accepts(len(call.Args)) || cmd.bypassesSessions() || cmd.ignoresUse(call.Args, call.NoTouch) {
+		return nil, false
 	}
-	return requests
+	if stale || cmd.Touch == nil {
+		return cmd, true
+	}
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return cmd, m.keysDropped || !m.touchNeedsLog(cmd, int(call.DB), call.Args)
+}
+
+// isUnseen reports whether a read of a key needs a SEEN before it is answered. now and stale are the parameters of
+// Machine.Unseen. It holds the lock for this key only, so that a large read keeps no entry from being applied.
+func (m *Machine) isUnseen(now Millis, db int, key []byte, stale bool) bool {
+	rule := m.ruleOf(view(key))
+	if rule == nil || !rule.CountsReads() && !rule.EvictsUnread {
+		return false
+	}
+	if stale {
+		return rule.CountsReads()
+	}
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if m.keysDropped {
+		return rule.CountsReads()
+	}
+	d := m.lookInto(db)
+	s := d.keys.get(hashOf(key), key)
+	return !s.missing() && d.needsSeen(rule, &s, max(now, m.clock))
 }
 
 // seenCommand handles SEEN: it records a read of each session whose key hash is in the argument.
@@ -176,6 +211,19 @@ func seenCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	tx.settleSessions(readsKey)
 	return OK, nil
+}
+
+// recordedReadWork is the work of changing a session's index record for a read. Most of it is cache misses.
+const recordedReadWork = 5 * sessionWork
+
+// chargeRecordedRead counts a read that has changed a session's index record against the entry's work limit, so that the
+// first reads of many clients cannot add up to a long entry. It does not count against the request's own limit, which
+// would then depend on who else has read the sessions.
+func (tx *Tx) chargeRecordedRead() {
+	if tx.since(chargedSessionReads) {
+		tx.work += recordedReadWork
+		tx.workBefore += recordedReadWork
+	}
 }
 
 // requestedDeadline returns the deadline that the application has asked for. The key's actual deadline may be earlier,

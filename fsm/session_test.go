@@ -34,8 +34,8 @@ func (m *sessionMachine) do(line string) string {
 	}
 	calls := callOf(0, args...).Calls
 	if cmd, err := fsm.Lookup(calls[0].Args); err == nil && !cmd.Writes(calls[0].Args) {
-		for _, r := range m.Unseen(m.Clock, calls, false) {
-			m.Write(r)
+		for seen := range m.Unseen(m.Clock, calls, false) {
+			m.Write(seen[0])
 			m.entries++
 		}
 	}

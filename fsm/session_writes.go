@@ -235,8 +235,12 @@ func (tx *Tx) sessionUsed(k *sessionKey, use keyUse) {
 		d.setDeadline(k.hash, k.key, m.notInThePast(deadline), m.epoch)
 	}
 	k.rule.NoteUse(&k.next, tx.useOf(k))
-	if !k.indexed || k.next != k.old {
-		d.sessions.Put(k.next, m.rollback.add)
+	if k.indexed && k.next == k.old {
+		return
+	}
+	d.sessions.Put(k.next, m.rollback.add)
+	if use == readsKey {
+		tx.chargeRecordedRead()
 	}
 }
 

@@ -159,4 +159,7 @@ const (
 	// A node that supports VersionPublications retains pub/sub messages for other nodes, and fetches those that it lacks,
 	// whatever version the cluster runs.
 	VersionPublications = Version9
+
+	chargedSessionReads = Version9 // a read that changes a session's index record fills its entry by what that costs
+	VersionUserReads    = Version9 // a follower can forward a read with Call.User, so scripts, SORT and KEYS of restricted users need no entry
 )

@@ -342,6 +342,8 @@ func casesOfVersion9() []ruleCase {
 			m.scripts.bytes = minScriptBytes
 			return m.do("CONFIG|SET|maxmemory|100000000;SCRIPT|LOAD|return 1")
 		}, "$40", "-ERR more than 8388608 bytes"},
+
+		{"chargedSessionReads", workOf(replyTo("POLICY|SET|s:|USER|@json.u|PROBATION|1h;SET|s:1|{};GET|s:1")), "340 steps", "840 steps"},
 		{"VersionPasswords", removes, "false", "true"},
 		{"VersionPasswords", replyTo("ACL|SETUSER|default|on;ACL|LOAD|user ann;ACL|DELUSER|default"), ":0", ":1"},
 		{"VersionPasswords", replyTo("ACL|REPLACE||user ann"), "-ERR syntax", "+OK"},
@@ -361,6 +363,7 @@ var rulesOfNodes = []string{
 	"VersionExactAuthors",   // TestScriptsChangesAtAgent
 	"VersionTrials",         // TestRoundsBesideEarlierRelease
 	"VersionCommitOffers",   // TestConditions
+	"VersionUserReads",      // TestRestrictedReadsByVersion
 	"VersionReadOrIndex",    // TestDistantFollowerAsksByVersion
 	"VersionPublications",   // TestMessagesShareRPCs
 }

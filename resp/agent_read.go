@@ -48,7 +48,7 @@ func agentRead(c *conn, message []byte) ([]byte, error) {
 			err = c.agent.checkSide(row)
 		}
 		if err == nil {
-			call.Args, err = c.asRead(row, call.Args)
+			call, err = c.asRead(row, call)
 		}
 		if err != nil {
 			refusals[i] = errorReply(err)
@@ -76,15 +76,16 @@ func agentRead(c *conn, message []byte) ([]byte, error) {
 
 // asRead returns the form in which a command of AGENT READ runs, or an error if it needs the log. It names the user where
 // the keyspace has to know that, also for an agent that has not, as one of an earlier release.
-func (c *conn) asRead(r *row, args [][]byte) ([][]byte, error) {
-	isRead := !r.Writes(args)
-	if isRead && c.login.needsACLInKeyspace(r) && !r.ReadsAs(args, c.login.user.Name) {
-		args, isRead = c.readAsUser(r, args)
+func (c *conn) asRead(r *row, call fsm.Call) (fsm.Call, error) {
+	isRead := !r.Writes(call.Args)
+	if isRead && c.login.needsACLInKeyspace(r) && !r.ReadsAs(call.Args, c.login.user.Name) {
+		call, isRead = c.readAsUser(r, call)
 	}
 	if !isRead {
-		return nil, errNotForAgents
+		return call, errNotForAgents
 	}
-	return args, nil
+	call.Monitored = r.isScripting() && c.server.activity.monitors.any.Load()
+	return call, nil
 }
 
 // read runs read-only commands that have passed the checks. index is the log index of the state that they have seen, or

@@ -247,15 +247,21 @@ func (c *conn) writeGroup(ctx context.Context, group []fsm.Request) ([]fsm.Reply
 
 // read calls Store.Read, or Store.ReadLocal if the client has sent READONLY.
 func (c *conn) read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
-	if r := c.subs.unconfirmedRead(); r != nil && !c.readOnly {
+	if !c.readOnly {
+		return c.readLatest(ctx, calls, limit)
+	}
+	c.awaitFilter()
+	return c.login.store.ReadLocal(ctx, calls, limit)
+}
+
+// readLatest is conn.read for a read that must be linearizable even after READONLY.
+func (c *conn) readLatest(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
+	if r := c.subs.unconfirmedRead(); r != nil {
 		if store, tellsIndex := c.login.store.(overlapper); tellsIndex {
 			return r.readUnconfirmed(ctx, store, calls, limit)
 		}
 	}
 	c.awaitFilter()
-	if c.readOnly {
-		return c.login.store.ReadLocal(ctx, calls, limit)
-	}
 	return c.login.store.Read(ctx, calls, limit)
 }
 

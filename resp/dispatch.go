@@ -65,7 +65,7 @@ func (c *conn) dispatch(args [][]byte, size int) {
 	case c.multi != nil && !runsInMulti[row.full]:
 		c.queue(row, args)
 	case row.publishes:
-		c.enqueue(row, args, size, true)
+		c.enqueue(row, args, size, false)
 	case row.run != nil:
 		c.runBatchUnlessEarly(row, size)
 		c.runLocal(row, args)
@@ -84,10 +84,10 @@ func (c *conn) dispatch(args [][]byte, size int) {
 
 // runScript adds a scripting command to the batch, or answers it with an error if its script does not compile.
 func (c *conn) runScript(r *row, args [][]byte, size int) {
-	inLog := c.showScript(r, args)
+	monitored := c.showScript(r, args)
 	err := c.login.store.CheckScript(args)
 	if err == nil {
-		c.enqueue(r, args, size, inLog)
+		c.enqueue(r, args, size, monitored)
 		return
 	}
 	c.runBatchUnlessEarly(r, size)

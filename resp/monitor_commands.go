@@ -65,8 +65,7 @@ func (m *monitors) remove(s *subscriber) {
 }
 
 // showScript shows a script to the monitors before it runs, because the commands that it calls are shown while it runs.
-// If it returns true, the script has to go through the log even if it only reads, so that it also runs on this node,
-// where the monitors are.
+// It reports whether there are monitors: see fsm.Call.Monitored.
 func (c *conn) showScript(row *row, args [][]byte) bool {
 	s := c.server
 	if row.Flags&fsm.SkipMonitor == 0 || !s.activity.monitors.any.Load() {

@@ -37,13 +37,16 @@ func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	request := fsm.Request{Calls: calls, Multi: true, Watch: watch, Author: c.login.authorOf(t.rows...), Client: c.clientOf(t.rows...)}
 	if slices.ContainsFunc(t.rows, c.login.needsACLInKeyspace) {
 		request.User = c.login.user.Name
-		write = true
+		write = write || !c.hasUserReads()
 	}
+	monitored := false
 	for i, row := range t.rows {
-		if row.Group == "scripting" {
-			inLog := c.showScript(row, t.calls[i].Args)
-			write = write || inLog
+		if row.Group == "scripting" && c.showScript(row, t.calls[i].Args) {
+			monitored = true
 		}
+	}
+	for i := range calls {
+		calls[i].User, calls[i].Monitored = request.User, monitored
 	}
 	reply, err := c.callTransaction(t, request, write)
 	c.throttle.noteReplies(reply)
@@ -69,30 +72,69 @@ func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 // callTransaction runs the request with a transaction's keyspace commands, and returns the reply to EXEC for them.
 // write says whether any of them needs the log.
 func (c *conn) callTransaction(t *transaction, request fsm.Request, write bool) (fsm.Reply, error) {
-	write = write || request.Watch != 0
 	switch {
 	case t.large > 0:
 		// endTransaction has already released the transaction's memory from the user's quota. Count it against the
-		// quota again, because the commands stay in memory until all parts of the transaction are replicated.
+		// quota again, because the commands stay in memory until the transaction has run.
 		c.server.largeQueued.takeUpTo(t.user, t.large, math.MaxInt64, math.MaxInt64)
 		defer c.server.largeQueued.give(t.user, t.large)
-		return c.writeStaged(t, request)
-	case !write && len(request.Calls) == 0:
+	case len(request.Calls) == 0 && request.Watch == 0:
 		return fsm.EmptyArray, nil
 	}
-	permit, err := c.takePermit(1, t.slow, int(t.bytes), write)
+	switch {
+	case !write && len(request.Calls) > 0:
+		return c.readWatched(t, request)
+	case t.large > 0:
+		return c.writeStaged(t, request)
+	}
+	return c.writeTransaction(request, t.slow, int(t.bytes))
+}
+
+// writeTransaction runs a transaction in one log entry. slow is the number of its slow commands, and bytes their size in memory.
+func (c *conn) writeTransaction(request fsm.Request, slow, bytes int) (fsm.Reply, error) {
+	permit, err := c.takePermit(1, slow, bytes, true)
 	if err != nil {
 		return nil, err
 	}
 	defer permit.release()
-	if write {
-		done := c.throttle.noteSends(&request, t.slow)
-		defer done()
-		return c.writeRequest(request)
+	done := c.throttle.noteSends(&request, slow)
+	defer done()
+	return c.writeRequest(request)
+}
+
+// readWatched runs a transaction that only reads, outside the log, where it would hold up the clients of all nodes. Only the
+// check of its watched keys needs an entry. That check follows the read, so if it passes, the keys were unchanged at
+// the time of the read too.
+func (c *conn) readWatched(t *transaction, request fsm.Request) (fsm.Reply, error) {
+	reply, err := c.readTransaction(t, request)
+	if err != nil || request.Watch == 0 || reply.IsError() {
+		return reply, err
+	}
+	request.Calls = nil
+	check, err := c.writeTransaction(request, 0, 0)
+	if err != nil || string(check) != string(fsm.EmptyArray) {
+		return check, err
+	}
+	return reply, nil
+}
+
+// readTransaction runs the commands of a transaction as one read, which has to fit into one message.
+func (c *conn) readTransaction(t *transaction, request fsm.Request) (fsm.Reply, error) {
+	if t.encoded > c.server.settings.Load().queryBuffer {
+		return fsm.Aborted(errorReply(errTooQueued)), nil
+	}
+	permit, err := c.takePermit(1, t.slow, int(t.bytes), false)
+	if err != nil {
+		return nil, err
+	}
+	defer permit.release()
+	read := c.read
+	if request.Watch != 0 {
+		read = c.readLatest // a stale read could show the watched keys as they were before the WATCH
 	}
 	outcomes := fsm.AskFates(request.Calls)
 	use := c.server.grants.Begin(request)
-	replies, err := c.read(c.waits.begin(forReply), request.Calls, fsm.ReadScope{Transaction: true}.Limit())
+	replies, err := read(c.waits.begin(forReply), request.Calls, fsm.ReadScope{Transaction: true}.Limit())
 	use.End()
 	c.waits.end(forReply)
 	if err == nil && len(replies) < len(request.Calls) {

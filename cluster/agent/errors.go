@@ -53,6 +53,10 @@ var (
 	errNodeFull = outbox.NewError("CLUSTERDOWN", "the agent's node has reached maxclients; the command did not run")
 	errNoAnswer = outbox.NewError("CLUSTERDOWN", "the agent's node did not answer within --commit-timeout; the command did not run")
 	errNoSlot   = outbox.NewError("CLUSTERDOWN", "the agent has no file descriptor left for its node; the command did not run")
+
+	// errLargeRead replaces errNoAnswer for a read whose size is the likely cause. Its node keeps the record of the sessions
+	// that it has reached, so the next attempt has less to do.
+	errLargeRead = outbox.NewError("TRYAGAIN", "a read of so many keys took longer than the agent's --commit-timeout; repeat it, or ask for fewer at a time")
 )
 
 // decodeError turns an error reply into a typed error, which is the sentinel value if there is one. It compares the

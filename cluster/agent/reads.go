@@ -38,11 +38,13 @@ func (u *User) ReadLocal(ctx context.Context, calls []fsm.Call, limit int) ([]fs
 	return got.replies, err
 }
 
-// isSlow reports whether any call lacks the flag fsm.Fast, so that other clients' reads should not wait in the same
-// message.
+// isSlow reports whether any call may take long, so that other clients' reads should not wait in the same message.
 func isSlow(calls []fsm.Call) bool {
+	if fsm.IsLargeRead(calls) {
+		return true
+	}
 	for _, call := range calls {
-		if command, err := fsm.Lookup(call.Args); err != nil || command.Flags&fsm.Fast == 0 {
+		if command, err := fsm.Lookup(call.Args); err != nil || !command.IsBrief(call.Args) {
 			return true
 		}
 	}
@@ -59,6 +61,9 @@ func (u *User) readAlone(ctx context.Context, calls []fsm.Call, scope fsm.ReadSc
 	defer cancel()
 	got, outcomes, err := u.askRead(ctx, agentproto.Read{Local: local, Scope: scope, Calls: calls}.Encode())
 	outcomes.Tell(calls)
+	if err == errNoAnswer && fsm.IsLargeRead(calls) {
+		return got, errLargeRead
+	}
 	return got, err
 }
 

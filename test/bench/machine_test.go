@@ -42,7 +42,7 @@ func BenchmarkSessions(b *testing.B) {
 			b.Run("read", func(b *testing.B) {
 				inEntries(b, m, s, func(i int) [][]string { return [][]string{s.kind.Read(i)} }, func(r fsm.Request) {
 					if m.CountsReads() {
-						m.Unseen(m.Clock, r.Calls, false)
+						m.Unseen(m.Clock, r.Calls, false)(func([]fsm.Request) bool { return true })
 					}
 					m.Read(m.Clock, 0, r.Calls)
 				})

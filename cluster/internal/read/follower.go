@@ -3,6 +3,8 @@ package read
 import (
 	"cmp"
 	"context"
+	"slices"
+	"time"
 
 	"holdfast/cluster/internal/base"
 	"holdfast/cluster/internal/bus"
@@ -19,6 +21,9 @@ func (r *Reader) readAsFollower(ctx context.Context, leader string, changed <-ch
 	var got readResult
 	var ran bool
 	switch {
+	case prefersCopy(calls):
+		got, ran = r.readAfterWait(ctx, calls, scope)
+		r.Routes.Add(routes.ReadIndex, len(calls), len(got.replies))
 	case r.Distance.Plan().Distant, r.copyLagged.Load():
 		// Sending the commands with the index request is cheaper than a second round trip to a distant leader, or than
 		// a second RPC that is likely to be needed.
@@ -64,6 +69,43 @@ func (r *Reader) readHere(ctx context.Context, point readindex.Point, calls []fs
 	return readResult{}, false
 }
 
+// prefersCopy reports whether a follower should wait for its copy, instead of passing the calls to the leader. The leader
+// applies no entry while it runs a read, so a large one would delay the writes of all nodes.
+func prefersCopy(calls []fsm.Call) bool {
+	return fsm.IsLargeRead(calls) || slices.ContainsFunc(calls, func(call fsm.Call) bool { return call.Monitored })
+}
+
+// copyTimeout is how long Reader.readAfterWait waits for the copy. It is far above the delay with which a follower learns of
+// a commit.
+const copyTimeout = time.Second
+
+// readAfterWait is like readHere, but obtains the read index itself, and waits until the copy has applied it and the
+// entry that removes any expired key that the commands meet.
+func (r *Reader) readAfterWait(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope) (got readResult, ran bool) {
+	if r.Replica.Quarantined() || r.Replica.Behind(r.Machine.Index()) {
+		return readResult{}, false
+	}
+	point, err := r.Index.FromLeader(ctx)
+	if err != nil || !r.awaitCopy(ctx, point.Index, 0) {
+		return readResult{}, false
+	}
+	replies, index, due := r.readCopy(ctx, point.Now, calls, scope)
+	if due == 0 && index >= point.Index {
+		return readResult{replies: replies, index: index}, true
+	}
+	if !r.awaitCopy(ctx, index+1, due) {
+		return readResult{}, false
+	}
+	return r.readHere(ctx, point, calls, scope)
+}
+
+// awaitCopy reports whether the copy has reached a log index and a time within copyTimeout.
+func (r *Reader) awaitCopy(ctx context.Context, index uint64, clock fsm.Millis) bool {
+	ctx, cancel := context.WithTimeout(ctx, r.Scaled(copyTimeout))
+	defer cancel()
+	return r.Replica.Wait(ctx, index, clock) == nil && !r.Replica.Quarantined()
+}
+
 // awaitOffered waits until this node has applied index, an entry whose commit the leader has offered (see package
 // offer). It waits at most one round trip, which is what asking the leader again would take.
 func (r *Reader) awaitOffered(ctx context.Context, index uint64) {
@@ -95,9 +137,10 @@ func (r *Reader) readAtLeader(ctx context.Context, leader string, changed <-chan
 	e.Uint(uint64(scope.Limit()))
 	fsm.AppendCalls(&e, calls)
 	appended := r.Index.AppendRequester(&e)
-	if appended {
-		fsm.AppendNoTouch(&e, calls)
+	if !appended {
+		return readResult{}, base.ErrNotLeader // without the fields that follow, the calls would run with every permission
 	}
+	fsm.AppendReaders(&e, calls)
 	type result struct {
 		readResult
 		outcomes fsm.Fates
@@ -140,7 +183,7 @@ func (r *Reader) respondToRead(fields *wire.Decoder, applied uint64) bus.Respond
 	calls := fsm.ReadCalls(fields)
 	from := readindex.ReadRequester(fields)
 	from.Applied = applied
-	fsm.ReadNoTouch(fields, calls)
+	fsm.ReadReaders(fields, calls)
 	return func() ([]byte, error) {
 		if !r.Leader.IsSelf() {
 			return nil, base.ErrNotLeader

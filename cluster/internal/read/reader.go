@@ -148,17 +148,19 @@ func (r *Reader) ReadIndexed(ctx context.Context, calls []fsm.Call, scope fsm.Re
 // readAsLeader runs read-only commands at the leader, for the leader itself or for a requesting follower. If that
 // follower can run the commands itself, readAsLeader only returns the log index and time at which to run them.
 func (r *Reader) readAsLeader(ctx context.Context, from readindex.Requester, calls []fsm.Call, scope fsm.ReadScope) (readResult, error) {
+	point, readsLocally, err := r.Index.ForRequester(ctx, from)
+	if err != nil {
+		return readResult{}, err
+	}
+	if readsLocally {
+		return readResult{runAt: point}, nil
+	}
+	if err := r.waitApplied(ctx, point.Index, 0); err != nil {
+		return readResult{}, err
+	}
+	// Every attempt reads at the same time. At a later one, a read of very many keys would always meet another that has
+	// just expired.
 	for {
-		point, readsLocally, err := r.Index.ForRequester(ctx, from)
-		if err != nil {
-			return readResult{}, err
-		}
-		if readsLocally {
-			return readResult{runAt: point}, nil
-		}
-		if err := r.waitApplied(ctx, point.Index, 0); err != nil {
-			return readResult{}, err
-		}
 		replies, index, due := r.readCopy(ctx, point.Now, calls, scope)
 		if index < point.Index {
 			return readResult{}, base.ErrNotLeader // this node has been deposed, and has dropped its keys for a snapshot

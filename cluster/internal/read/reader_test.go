@@ -97,6 +97,30 @@ func TestWhereFollowerReads(t *testing.T) {
 	}
 }
 
+// A follower waits for its copy instead of passing a large read to the leader, where it would delay all writes.
+func TestFollowerKeepsLargeRead(t *testing.T) {
+	parttest.Run(t, 2, func(t *testing.T, rig *parttest.Rig) {
+		r := newReader(rig)
+		var point, replies wire.Encoder
+		readindex.Point{Index: 3, Now: now}.Encode(&point)
+		fsm.AppendReplies(&replies, []fsm.Reply{fsm.BulkString("leader's")})
+		rig.Others["n2"].Answer(rpc.ReadIndex, point.Buf)
+		rig.Others["n2"].Answer(rpc.Read, replies.Buf)
+		rig.Start("n2")
+		apply := commitWrite(rig, "SET k own PX 100")
+		go func() {
+			time.Sleep(50 * time.Millisecond)
+			apply()
+			time.Sleep(50 * time.Millisecond)
+			reaper{rig: rig}.WantReap()
+		}()
+		got, err := r.Read(t.Context(), calls("EXISTS"+strings.Repeat(" k", 10_000)), fsm.ReadScope{Bytes: 1})
+		if err != nil || string(got[0]) != string(fsm.Int(0)) {
+			t.Errorf("got %q, %v", got, err)
+		}
+	})
+}
+
 // After its copy has lagged, a nearby follower needs one RPC for a read instead of two, until the copy is current again.
 func TestLaggingFollowerSendsCommands(t *testing.T) {
 	parttest.Run(t, 2, func(t *testing.T, rig *parttest.Rig) {

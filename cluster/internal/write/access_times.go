@@ -20,10 +20,7 @@ func (w *Writer) writeAccessTimes() {
 			return
 		}
 		time.Sleep(accessInterval) // let further reads accumulate, so that they share one write
-		var requests []fsm.Request
-		for _, call := range w.Machine.TakeReads() {
-			requests = append(requests, fsm.Request{Calls: []fsm.Call{call}})
-		}
+		requests := fsm.RequestsOf(w.Machine.TakeReads())
 		if len(requests) == 0 {
 			continue
 		}
