@@ -15,7 +15,7 @@ import (
 // The state holds each library's source and the names that it registers, but no Lua values, so every FCALL runs the
 // library's top-level code again before it calls the function. Redis instead runs that code once, and a variable such
 // as "local calls = 0" keeps its value between calls. Holdfast cannot allow that, because the variable would be reset
-// on a node that restores a snapshot, and the nodes would diverge.
+// on a node that restores a snapshot, and the nodes would diverge. It refuses a call that depends on it: see stateCheck.
 type functions struct {
 	libraries []*library  // all libraries, sorted by name
 	all       []*function // the functions of all libraries, sorted by lower-case name

@@ -82,13 +82,14 @@ func (r *scriptRun) loadLibrary(programs *lua.Programs, name, source string) (*l
 }
 
 // registerFunction implements redis.register_function. When a library runs for FUNCTION LOAD, it adds a function to the
-// library. When the library runs again for an FCALL, it only captures the callback of the function that FCALL names.
+// library. When the library runs again for an FCALL, it only captures the callbacks.
 func registerFunction(vm *lua.VM, args []lua.Value) []lua.Value {
 	run := vm.Host.(*scriptRun)
 	if !vm.Loading() {
 		return raise(vm, "redis.register_function can only be called on FUNCTION LOAD command")
 	}
 	if run.registering == nil && run.registersOtherFunction(args) {
+		run.function.noteCallback(args)
 		return nil
 	}
 	f, callback, problem := functionOf(vm, args)
@@ -96,8 +97,9 @@ func registerFunction(vm *lua.VM, args []lua.Value) []lua.Value {
 		return raise(vm, problem)
 	}
 	if run.registering == nil {
+		run.function.callbacks = append(run.function.callbacks, callback)
 		if f.name == run.name {
-			run.callback = callback
+			run.function.callback = callback
 		}
 		return nil
 	}

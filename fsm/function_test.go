@@ -16,15 +16,15 @@ func (m *Machine) do(args ...string) (Reply, int) {
 	return reply, tx.work
 }
 
-const counterLibrary = "#!lua name=counter\n" + `local calls, seen = 0, {}
+const counterLibrary = "#!lua name=counter\n" + `local step, seen = nil, {}
 redis.register_function{function_name='count', description='counts', flags={'allow-oom'}, callback=function(keys)
-	calls = calls + 1
-	seen[calls] = true
-	return redis.call('incrby', keys[1], calls + #seen)
+	step = step or 1
+	seen[step] = true
+	return redis.call('incrby', keys[1], step + #seen)
 end}`
 
 // A node that starts from a snapshot has the same libraries as one that has run every command. Their functions do
-// the same, also those that try to remember something.
+// the same, also those that cache something.
 func TestFunctionsInSnapshot(t *testing.T) {
 	old := New()
 	for range 3 {

@@ -33,10 +33,7 @@ func (r *scriptRun) watchedCall(args [][]byte) (Reply, error) {
 	}
 	r.watcher.Calls(args)
 	r.tx.command = nil
-	reply, err := r.call(args)
-	if err != nil {
-		reply = ErrorReply(err)
-	}
+	reply := orError(r.call(args))
 	r.watcher.Called(r.db, args, r.tx.command != nil, reply)
 	return reply, nil
 }
@@ -52,11 +49,7 @@ func (r *scriptRun) watch() {
 }
 
 func (r *scriptRun) ended(reply Reply, err error) {
-	if r.watcher == nil {
-		return
+	if r.watcher != nil {
+		r.watcher.Ended(orError(reply, err))
 	}
-	if err != nil {
-		reply = ErrorReply(err)
-	}
-	r.watcher.Ended(reply)
 }

@@ -115,7 +115,14 @@ func (r *scriptRun) callValues(args []lua.Value) (Reply, error) {
 			return nil, NewError("ERR", "Lua redis lib command arguments must be strings or integers")
 		}
 	}
-	return r.watchedCall(line)
+	if r.dry != nil {
+		return r.dry.call(line)
+	}
+	reply, err := r.watchedCall(line)
+	if r.function != nil && r.function.checked {
+		r.function.transcript.add(line, orError(reply, err))
+	}
+	return reply, err
 }
 
 // raise raises a Lua error in the form that redis.call uses: a table whose field "err" is "ERR " plus text. It never

@@ -53,10 +53,14 @@ type scriptRun struct {
 
 	watcher ScriptWatcher
 
+	seed uint64 // of math.random
+
 	// State for redis.register_function.
 	registering *library        // the library that FUNCTION LOAD is building; nil in an FCALL
 	registered  map[string]bool // lower-case names of the functions that the library has registered so far
-	callback    *lua.Function   // Lua function that FCALL calls, captured when the library registers it
+
+	function *functionCall // nil unless the run is an FCALL
+	dry      *dryRun       // nil unless the run is part of a stateCheck
 }
 
 var errMayWrite = NewError("ERR", "Can not execute a script with write flag using *_ro command.")
@@ -81,7 +85,8 @@ func (tx *Tx) newRun(env *lua.Environment, name string, flags lua.Flags, readOnl
 	if tx.since(seededScripts) && !tx.replaying {
 		// Scripts that are replayed from a Redis append-only file keep the random seed 0, because only Redis before 7.0
 		// writes scripts there, and it seeds them with 0.
-		run.vm.Seed(tx.Rand().Uint64())
+		run.seed = tx.Rand().Uint64()
+		run.vm.Seed(run.seed)
 	}
 	run.watch()
 	tx.script = run
@@ -115,45 +120,37 @@ func (tx *Tx) runScript(hash, source string, keys, args [][]byte, readOnly bool)
 	return run.execute(work, func() (lua.Value, error) { return run.vm.Run(program, keys, args) })
 }
 
-// callFunction is like runScript, for an FCALL of f. It first runs f's library again, because no Lua state survives
-// between calls: see the type functions.
-func (tx *Tx) callFunction(f *function, keys, args [][]byte, readOnly bool) (Reply, error) {
-	program, err := tx.m.libraries.Compile(f.library.hash, f.library.source)
-	if err != nil {
-		return nil, err
-	}
-	run, err := tx.newRun(functionEnvironment, f.name, f.flags, readOnly)
-	if err != nil {
-		return nil, err
-	}
-	work := tx.compileWork(tx.m.functions.Load().bytes, f.library.hash, f.library.source)
-	return run.execute(work, func() (lua.Value, error) {
-		if err := run.vm.Load(program); err != nil {
-			return nil, err
-		}
-		if run.callback == nil { // the library did not register f: the interpreter's rules have changed since FUNCTION LOAD
-			return nil, NewError("ERR", fmt.Sprintf("Library %s does not register %s any more", f.library.name, f.name))
-		}
-		return run.vm.Call(run.callback, keys, args)
-	})
-}
-
 // execute runs the Lua code by calling run, converts the result or the error to a reply, and releases the VM. The first
 // parameter is the cost of compiling in instructions, which is deducted from the script's budget before the code runs.
 func (r *scriptRun) execute(before int, run func() (lua.Value, error)) (Reply, error) {
 	r.vm.Charge(r.tx.scriptWork + before) // the scripts of a transaction share one instruction limit
-	result, err := run()
-	var reply Reply
-	var raised *lua.Error
-	if err == nil {
-		reply = r.reply(result)
-	} else if errors.As(err, &raised) {
-		err = r.replyError(raised)
+	reply, err := r.replyOf(run())
+	if r.vm.WroteLibrary() && r.function.checked {
+		r.refuseKeptState(orError(reply, err))
 	}
 	r.ended(reply, err)
 	r.end()
 	r.vm.Release()
 	return reply, err
+}
+
+// replyOf converts the result or the error of the Lua code to what the client gets.
+func (r *scriptRun) replyOf(result lua.Value, err error) (Reply, error) {
+	if err == nil {
+		return r.reply(result), nil
+	}
+	if raised, ok := errors.AsType[*lua.Error](err); ok {
+		return nil, r.replyError(raised)
+	}
+	return nil, err
+}
+
+// orError returns the reply to a command that has returned the given results.
+func orError(reply Reply, err error) Reply {
+	if err != nil {
+		return ErrorReply(err)
+	}
+	return reply
 }
 
 // end adds the script's work to that of its request, and clears tx.script. It must be called when the script has

@@ -161,5 +161,6 @@ const (
 	VersionPublications = Version9
 
 	chargedSessionReads = Version9 // a read that changes a session's index record fills its entry by what that costs
+	statelessFunctions  = Version9 // a function that keeps state in its library's variables is refused: see stateCheck
 	VersionUserReads    = Version9 // a follower can forward a read with Call.User, so scripts, SORT and KEYS of restricted users need no entry
 )

@@ -344,6 +344,8 @@ func casesOfVersion9() []ruleCase {
 		}, "$40", "-ERR more than 8388608 bytes"},
 
 		{"chargedSessionReads", workOf(replyTo("POLICY|SET|s:|USER|@json.u|PROBATION|1h;SET|s:1|{};GET|s:1")), "340 steps", "840 steps"},
+		{"statelessFunctions", replyTo("FUNCTION|LOAD|#!lua name=l\nlocal n=0 redis.register_function('f', function() n=n+1 return n end);FCALL|f|0"),
+			":1", "-ERR Function f keeps state"},
 		{"VersionPasswords", removes, "false", "true"},
 		{"VersionPasswords", replyTo("ACL|SETUSER|default|on;ACL|LOAD|user ann;ACL|DELUSER|default"), ":0", ":1"},
 		{"VersionPasswords", replyTo("ACL|REPLACE||user ann"), "-ERR syntax", "+OK"},

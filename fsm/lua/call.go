@@ -208,7 +208,7 @@ func (vm *VM) run(fn *Function, locals, varargs []Value, at *site) []Value {
 		}
 		vm.Allocate(32 * len(code.boxed))
 		for _, i := range code.boxed {
-			locals[i] = &cell{locals[i]}
+			locals[i] = &cell{locals[i], vm.loading}
 		}
 		f.locals, f.cells, f.varargs, f.results = locals, fn.cells, varargs, nil
 		ended := code.body.run(f) != tailCall

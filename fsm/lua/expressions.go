@@ -225,7 +225,11 @@ func (r reference) set(f *frame, v Value) {
 	case r.slot >= 0:
 		f.assign(r.slot, v)
 	default:
-		f.cells[r.upvalue].value = v
+		c := f.cells[r.upvalue]
+		c.value = v
+		if c.inLibrary {
+			f.vm.wroteLibrary = true
+		}
 	}
 }
 
@@ -253,7 +257,8 @@ func (p *parser) global(name string) (e expression) {
 
 // function parses the parameters and the body of a function. A method gets the implicit first parameter self.
 func (p *parser) function(line int, method bool) expression {
-	p.fn = &scope{function: &function{}, outer: p.fn, line: line, level: p.level}
+	p.functions++
+	p.fn = &scope{function: &function{number: p.functions}, outer: p.fn, line: line, level: p.level}
 	nodes, code := p.nodes, p.fn.function
 	if method {
 		p.declare("self")

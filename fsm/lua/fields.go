@@ -137,6 +137,9 @@ func (vm *VM) checkWritable(t *Table, at *site) {
 	if t.readOnly {
 		vm.fail(at, errReadOnly)
 	}
+	if t.id <= vm.lastLibraryID {
+		vm.wroteLibrary = true
+	}
 }
 
 // set performs t[key] = value without using metamethods, and charges the script steps for the work and memory for the

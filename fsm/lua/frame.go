@@ -17,7 +17,7 @@ type frame struct {
 func (f *frame) declare(v *variable, value Value) {
 	if v.boxed {
 		f.vm.Allocate(32)
-		value = &cell{value}
+		value = &cell{value, f.vm.loading}
 	}
 	f.locals[v.slot] = value
 }

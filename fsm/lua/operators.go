@@ -38,8 +38,10 @@ func (p *parser) binary(symbol string, left, right expression, line int) express
 			return b(f)
 		}
 	case "==":
+		p.noteCompared(left, right)
 		eval = func(f *frame) Value { return f.vm.equal(a(f), b(f)) }
 	case "~=":
+		p.noteCompared(left, right)
 		eval = func(f *frame) Value { return !f.vm.equal(a(f), b(f)) }
 	case "<":
 		eval = func(f *frame) Value { return f.vm.less(a(f), b(f), op.at) }

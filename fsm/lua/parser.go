@@ -19,6 +19,9 @@ type parser struct {
 	nodes   int            // nodes counts the syntax nodes in the current block, without nested blocks. It becomes block.steps.
 	level   int            // current nesting depth of blocks and expressions
 	visible map[string]int // number of local variables in scope with each name, in all enclosing functions
+
+	functions int      // the number of functions so far
+	compared  []string // see Program.Compared; only for function libraries
 }
 
 // Limits of the parser. All are those of Lua 5.1, except maxDepth.
@@ -42,6 +45,9 @@ type function struct {
 	upvalues []capture // where a new closure finds each of its upvalues
 	body     *block
 	depth    int // estimated Go stack frames for the function's deepest node: see VM.enter
+
+	number   int      // tells the functions of one source apart; 0 for the main function
+	compared []string // see Program.Compared; only in the main function
 }
 
 // capture says where a new closure finds one of its upvalues in the frame of the enclosing function.
@@ -117,6 +123,7 @@ func (e *Environment) compile(source, name string) (main *function, err error) {
 	if p.token.kind != endToken {
 		p.expected("<eof>")
 	}
+	p.fn.compared = p.compared
 	return p.fn.function, nil
 }
 

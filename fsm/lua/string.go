@@ -158,9 +158,10 @@ func isPlain(pattern string) bool {
 // turn.
 func stringMatches(vm *VM, args []Value) []Value {
 	s, pattern := vm.stringArg(args, 1), vm.stringArg(args, 2)
-	at := 0
+	at, inLibrary := 0, vm.loading
 	vm.Allocate(128)
 	return vm.one(&Function{native: func(vm *VM, _ []Value) []Value {
+		vm.wroteLibrary = vm.wroteLibrary || inLibrary
 		m := newMatcher(vm, s, pattern)
 		start, end := m.find(at, false) // in gmatch, "^" is not an anchor
 		if end < 0 {

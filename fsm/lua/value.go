@@ -24,7 +24,10 @@ type Function struct {
 }
 
 // cell holds a local variable that a closure has captured, so that several functions can share it.
-type cell struct{ value Value }
+type cell struct {
+	value     Value
+	inLibrary bool // a library's top-level code has created the variable: see VM.WroteLibrary
+}
 
 // smallNumbers holds the integers 0 to 1023 as ready-made Values, so that converting them does not allocate.
 var smallNumbers = func() (values [1024]Value) {

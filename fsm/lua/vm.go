@@ -23,6 +23,9 @@ type VM struct {
 	portable   bool          // results must be bit-identical on all architectures, from cluster version 7 on: see UsePortableMath
 	json       *jsonSettings // this run's cjson settings; nil until the script uses cjson
 
+	lastLibraryID uint32 // the tables up to this id were created by Load
+	wroteLibrary  bool
+
 	limits        Limits
 	surcharges    bool // the step and memory accounting of cluster version 3 (Surcharge and Free) is enabled: see SetLimits
 	steps, memory int  // remaining budgets of steps and of bytes
@@ -100,7 +103,7 @@ func (vm *VM) Run(p *Program, keys, args [][]byte) (Value, error) {
 func (vm *VM) Load(p *Program) error {
 	vm.loading = true
 	_, err := vm.result(&Function{code: p.main}, nil)
-	vm.loading = false
+	vm.loading, vm.lastLibraryID, vm.wroteLibrary = false, vm.lastID, false
 	return err
 }
 

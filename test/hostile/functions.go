@@ -24,14 +24,23 @@ var libraries = []attack{
 		for i = 1, n do redis.register_function('f' .. i, function() return i end) end
 		redis.register_function('f', function() return 1 end)`)},
 	{name: "load a large library", size: 900_000, send: callOften, script: nested("redis.register_function('f', function() return 1 end) --", "x", "", "", "")},
-	{name: "remember more with each call", size: 8 << 20, send: callOften, script: lua(`
+	{name: "cache much in each call", size: 8 << 20, send: callOften, script: lua(`
 		local kept = {}
-		redis.register_function('f', function() kept[#kept + 1] = ('x'):rep(n) return kept[#kept] == nil end)`)},
-	{name: "write what the library remembers", size: 1, send: loadLibrary, script: lua(`
+		redis.register_function('f', function(keys) kept[keys[1]] = kept[keys[1]] or ('x'):rep(n) return #kept[keys[1]] end)`)},
+	{name: "cache a long chain of tables", size: 2_000_000, send: loadLibrary, script: lua(`
+		local chain
+		redis.register_function('f', function() if not chain then for i = 1, n do chain = {chain} end end return 1 end)`)},
+	{name: "share a cache with functions that never end", size: endless, send: callOften, script: lua(`
+		local cache
+		for i = 1, 100 do redis.register_function('g' .. i, function() for i = 1, n do end return cache end) end
+		redis.register_function('f', function() cache = cache or n > 3 or nil return 1 end)`)},
+	{name: "write what the library remembers", size: 4, send: loadLibrary, script: lua(`
 		local calls, last = 0, {}
 		redis.register_function('f', function(keys)
-			calls = calls + 1
-			last[calls] = math.random()
+			for i = 4, n do
+				calls = calls + 1
+				last[calls] = math.random()
+			end
 			redis.call('set', keys[1], calls .. ' ' .. #last)
 			return calls
 		end)`)},
