@@ -471,3 +471,33 @@ func TestMemoryShares(t *testing.T) {
 		}
 	}
 }
+
+// BenchmarkSaveInFullStore saves guests at maxmemory, with one application and its prefix in each of some databases.
+func BenchmarkSaveInFullStore(b *testing.B) {
+	for _, applications := range []int{1, 100} {
+		b.Run(fmt.Sprint(applications), func(b *testing.B) {
+			m := newVersioned(LatestVersion)
+			m.do(fmt.Sprint("CONFIG|SET|databases|", max(applications, 16)))
+			for db := range applications {
+				m.do(fmt.Sprintf("POLICY|SET|app%d:|USER|@json.u|ANONYMOUS|unread", db))
+				m.in(uint8(db), requestOf(fmt.Sprintf(`SET|app%d:ada|{"u":1}`, db)))
+			}
+			m.limitTo(2_000_000)
+			saves := 0
+			save := func() {
+				m.now++
+				saves++
+				db := saves % applications
+				if reply := m.in(uint8(db), requestOf(fmt.Sprintf("SET|app%d:%d|{}", db, saves))); reply != "+OK" {
+					b.Fatal(reply)
+				}
+			}
+			for range 10_000 {
+				save()
+			}
+			for b.Loop() {
+				save()
+			}
+		})
+	}
+}

@@ -38,7 +38,7 @@ var keyCommands = []Command{
 			{Name: "HELP", Arity: 2, Flags: Loading | Stale, Group: "generic", Since: "6.2.0",
 				Summary: "Lists the subcommands.", Cost: "O(1)", Run: objectHelpCommand},
 			{Name: "IDLETIME", Arity: 3, Flags: ReadOnly | Partial | NoTouch | ChecksReply, Keys: secondKey, KeyFlags: "RO", Group: "generic", Since: "2.2.3",
-				Summary: "Returns the seconds since a key was last used. It is 0 unless maxmemory-policy tracks access times.", Syntax: "key", Cost: "O(1)", Run: objectIdletimeCommand},
+				Summary: "Returns the seconds since a key was last used. It needs an LRU maxmemory-policy.", Syntax: "key", Cost: "O(1)", Run: objectIdletimeCommand},
 			{Name: "REFCOUNT", Arity: 3, Flags: ReadOnly | Partial | NoTouch | ChecksReply, Keys: secondKey, KeyFlags: "RO", Group: "generic", Since: "2.2.3",
 				Summary: "Returns the reference count of a value, which is always 1.", Syntax: "key", Cost: "O(1)", Run: objectRefcountCommand},
 		}},
@@ -244,6 +244,8 @@ func objectIdletimeCommand(tx *Tx, args [][]byte) (Reply, error) {
 		return Nil, nil
 	case r.eviction.first == leastFrequent:
 		return nil, NewError("ERR", "An LFU maxmemory policy is selected, idle time not tracked."+whenSwitching)
+	case r.eviction.first != leastRecent && tx.since(honestIdleTime):
+		return nil, NewError("ERR", "An LRU maxmemory policy is not selected, idle time not tracked."+whenSwitching)
 	case r.eviction.first != leastRecent:
 		return Int(0), nil
 	}
@@ -262,11 +264,15 @@ func objectHelpCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if !tx.since(ownHelp) {
 		return objectHelpV7(), nil
 	}
+	idleTimeNeeds := "    Fails without an LRU maxmemory-policy."
+	if !tx.since(honestIdleTime) {
+		idleTimeNeeds = "    Needs an LRU maxmemory-policy: the LFU ones fail, and the others give 0."
+	}
 	return helpReply(
 		"OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
 		"ENCODING <key>", "    Names the encoding that Redis would choose on loading the value.", "    Holdfast's own layout in memory may differ.",
 		"FREQ <key>", "    Rates how often the key is used, from 0 to 255.", "    Fails without an LFU maxmemory-policy.",
-		"IDLETIME <key>", "    Tells for how many seconds the key has gone unused.", "    Needs an LRU maxmemory-policy: the LFU ones fail, and the others give 0.",
+		"IDLETIME <key>", "    Tells for how many seconds the key has gone unused.", idleTimeNeeds,
 		"REFCOUNT <key>", "    Returns 1 for any key that exists,", "    and nil for a missing one.",
 		"HELP", "    Lists the subcommands."), nil
 }

@@ -35,12 +35,38 @@ var scriptOnlyCommands = []Command{
 	{Name: "TIME", Arity: 1, Flags: ReadOnly | Internal | ScriptOnly, Group: "server", Since: "2.6.0", Summary: "Returns the time that the script runs at.", Cost: "O(1)",
 		Run: func(tx *Tx, _ [][]byte) (Reply, error) {
 			tx.supplement(elementWork)
+			micros := tx.scriptMicros()
 			var b Builder
 			b.Array(2)
-			b.BulkString(strconv.FormatInt(int64(tx.now/1000), 10))
-			b.BulkString(strconv.FormatInt(int64(tx.now%1000*1000), 10))
+			b.BulkString(strconv.FormatUint(micros/1e6, 10))
+			b.BulkString(strconv.FormatUint(micros%1e6, 10))
 			return b.Reply(), nil
 		}},
+}
+
+// scriptMicros returns the running script's time in Unix microseconds, which stays the same until the script ends.
+//
+// The log's clock counts milliseconds, and the scripts of one entry share it. On Redis no two scripts have the same time, and
+// rate limiters rely on that when they store it as a member of a sorted set. Each script in a millisecond therefore gets
+// the next microsecond.
+func (tx *Tx) scriptMicros() uint64 {
+	m, first := tx.m, uint64(tx.now)*1000
+	if !tx.since(distinctScriptTimes) || tx.script == nil {
+		return first
+	}
+	if tx.script.micros != 0 {
+		return tx.script.micros
+	}
+	last := m.scriptTime
+	tx.script.micros = first
+	if last/1000 == uint64(tx.now) {
+		tx.script.micros = min(last+1, first+999)
+	}
+	if !tx.readOnly {
+		m.scriptTime = tx.script.micros
+		m.rollback.add(func() { m.scriptTime = last })
+	}
+	return tx.script.micros
 }
 
 // withClientCategories returns one of scriptOnlyCommands with the ACL categories that it has when a client sends it. Its

@@ -53,7 +53,8 @@ type scriptRun struct {
 
 	watcher ScriptWatcher
 
-	seed uint64 // of math.random
+	seed   uint64 // of math.random
+	micros uint64 // what TIME returns to the script; 0 until it asks
 
 	// State for redis.register_function.
 	registering *library        // the library that FUNCTION LOAD is building; nil in an FCALL

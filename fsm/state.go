@@ -31,6 +31,7 @@ type state struct {
 	jobs       sessionJobs
 
 	slowScripts uint64 // index of the entry whose slow scripts defer later ones, or 0: see BehindScripts
+	scriptTime  uint64 // the Unix microseconds that TIME has last returned to a script in the log: see Tx.scriptMicros
 
 	popped *replyStore // the replies with FatePopped, by the sequence numbers of their requests
 }
@@ -232,6 +233,7 @@ var parts = []part{
 	jobsPart,
 	numberPart("holdfast-slow-scripts", 1, func(s *state) *uint64 { return &s.slowScripts }),
 	poppedPart,
+	numberPart("holdfast-script-time", 1, func(s *state) *uint64 { return &s.scriptTime }),
 }
 
 // partOf returns the part that an AUX field belongs to, or nil, and the rest of the field's name after part.aux.

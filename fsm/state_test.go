@@ -33,6 +33,7 @@ var partChanges = map[string]struct {
 	"sessions":   {commands: []string{"POLICY|SET|s|user|@text|fence|1m", "SET|s1|ann", "DEL|s1", "SET|s1|ann", "SESSION|REVOKE|USER|ann|BLOCK|1m", "SESSION|UNFENCE|USER|ann"}, prepares: 1},
 	"jobs": {commands: []string{"POLICY|SET|s|user|@text", "EVAL|for i=0,5000 do redis.call('set','s'..i,'ann') end|0",
 		"SESSION|REVOKE|JOB|0|USER|ann"}, prepares: 2},
+	"scriptTime":  {entry: entryOf(Version9, 5000, 1, requestOf("EVAL|redis.call('time')|0"))},
 	"slowScripts": {entry: entryOf(Version7, 5000, 1, requestOf("EVAL|for i=1,1e6 do end|0"))},
 	"popped":      {entry: entryOf(Version9, 5000, 1, requestOf("LPOP|q")), commands: []string{"RPUSH|q|x"}, prepares: 1},
 	"functions":   {commands: []string{"FUNCTION|LOAD|#!lua name=l\nredis.register_function('f', function() end)", "FUNCTION|FLUSH"}},

@@ -162,5 +162,7 @@ const (
 
 	chargedSessionReads = Version9 // a read that changes a session's index record fills its entry by what that costs
 	statelessFunctions  = Version9 // a function that keeps state in its library's variables is refused: see stateCheck
+	distinctScriptTimes = Version9 // TIME gives each script of a millisecond another microsecond
+	honestIdleTime      = Version9 // OBJECT IDLETIME fails if the maxmemory-policy records no access times, instead of returning 0
 	VersionUserReads    = Version9 // a follower can forward a read with Call.User, so scripts, SORT and KEYS of restricted users need no entry
 )

@@ -346,6 +346,8 @@ func casesOfVersion9() []ruleCase {
 		{"chargedSessionReads", workOf(replyTo("POLICY|SET|s:|USER|@json.u|PROBATION|1h;SET|s:1|{};GET|s:1")), "340 steps", "840 steps"},
 		{"statelessFunctions", replyTo("FUNCTION|LOAD|#!lua name=l\nlocal n=0 redis.register_function('f', function() n=n+1 return n end);FCALL|f|0"),
 			":1", "-ERR Function f keeps state"},
+		{"distinctScriptTimes", replyTo(strings.Repeat("EVAL|redis.call('sadd','s',redis.call('time')[2],redis.call('time')[2])|0;", 3) + "SCARD|s"), ":1", ":3"},
+		{"honestIdleTime", replyTo("SET|k|v;OBJECT|IDLETIME|k"), ":0", "-ERR An LRU maxmemory policy is not selected"},
 		{"VersionPasswords", removes, "false", "true"},
 		{"VersionPasswords", replyTo("ACL|SETUSER|default|on;ACL|LOAD|user ann;ACL|DELUSER|default"), ":0", ":1"},
 		{"VersionPasswords", replyTo("ACL|REPLACE||user ann"), "-ERR syntax", "+OK"},

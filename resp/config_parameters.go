@@ -74,7 +74,7 @@ var parameters = sortedParameters(unusedParameters, limitParameters(), []paramet
 		letters, _ := s.store.Setting(fsm.NotifySetting)
 		classes, _ := fsm.ParseEventClasses(letters)
 		return classes.String()
-	}, eventClasses, ""},
+	}, eventClasses, "the class m, for key misses, is refused"},
 	{"port", fixed, func(s *Server) string { return fmt.Sprint(s.cfg.Port) }, integer(0, 65535), isFlag},
 	{"proto-max-bulk-len", replicated, func(s *Server) string { return fmt.Sprint(s.settings.Load().maxBulk) },
 		memory(1<<20, math.MaxInt64), ""},

@@ -69,6 +69,19 @@ var newerParameters = []string{"cluster-announce-human-nodename", "hide-user-dat
 	"set-max-listpack-value", "tls-auth-clients-user"}
 
 // Every parameter of Redis is here, with the same checks. What Redis accepts, this server accepts as well, or it says why not.
+// A setting on which a program could rely is refused if it would have no effect.
+func TestIneffectiveSettingsAreRefused(t *testing.T) {
+	_, address := serve(t, DefaultConfig(), newMemoryStore())
+	c := dial(t, address)
+	for name, value := range map[string]string{
+		"notify-keyspace-events": "Em", "cluster-announce-ip": "192.0.2.1", "slave-priority": "0", "hide-user-data-from-log": "yes",
+	} {
+		if got := c.do("CONFIG", "SET", name, value); !strings.HasPrefix(got, "-ERR CONFIG SET failed") {
+			t.Errorf("%s %s: got %q", name, value, got)
+		}
+	}
+}
+
 func TestParametersOfRedis(t *testing.T) {
 	_, ours := serve(t, DefaultConfig(), newMemoryStore())
 	a, b := dial(t, startRedis(t)), dial(t, ours)

@@ -165,6 +165,9 @@ func eventClasses(v string) (string, error) {
 	if _, ok := fsm.ParseEventClasses(v); !ok {
 		return "", configError("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")
 	}
+	if strings.Contains(v, "m") {
+		return "", configError("the class m (key misses) is not supported, because reads do not pass through the log")
+	}
 	return v, nil
 }
 

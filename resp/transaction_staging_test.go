@@ -2,6 +2,7 @@ package resp
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -49,6 +50,29 @@ func TestLargeTransaction(t *testing.T) {
 	}
 	other.Close()
 	wait.Until(t, "the memory to come back", func() bool { return s.largeQueued.takeUpTo("default", 0, 0, 0) })
+}
+
+// A transaction that only reads is never replicated, whatever its size.
+func TestLargeReadingTransaction(t *testing.T) {
+	_, store, address := serveStaging(t)
+	c := dial(t, address)
+	for want, keys := range map[string][]string{
+		"*5\r\n":     slices.Repeat([]string{"k"}, 15_000), // large in memory, but it fits into a message
+		"-EXECABORT": {strings.Repeat("k", 300_000)},
+	} {
+		c.want("+OK\r\n", "MULTI")
+		for range 5 {
+			c.want("+QUEUED\r\n", append([]string{"EXISTS"}, keys...)...)
+		}
+		if got := c.do("EXEC"); !strings.HasPrefix(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	store.mu.Lock()
+	defer store.mu.Unlock()
+	if len(store.groups) != 1 {
+		t.Errorf("the log has the groups %v, want only that of CONFIG SET", store.groups)
+	}
 }
 
 // A user with an open transaction of the largest size leaves room for that of another.

@@ -16,7 +16,7 @@ import (
 //   - DUMP: Holdfast writes collections in plain forms
 //   - commands that are newer than Redis 7.0, or Holdfast's own
 func withoutPeer() []string {
-	names := []string{"object|encoding", "object|refcount", "dump"}
+	names := []string{"object|encoding", "object|idletime", "object|refcount", "dump"}
 	for _, cmd := range fsm.Commands() {
 		for _, row := range append(cmd.Subcommands, cmd) {
 			if row.Since > "7.0.15" {

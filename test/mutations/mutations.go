@@ -18,7 +18,7 @@ type edit struct{ file, old, new string }
 func (m mutation) edits() []edit { return append([]edit{{m.file, m.old, m.new}}, m.more...) }
 
 var mutations = slices.Concat(durabilityMutations, consistencyMutations, offerMutations, chainMutations, overlapMutations,
-	registrationMutations, fleetMutations, fullStoreMutations, localUserMutations,
+	registrationMutations, readMutations, refusalMutations, fleetMutations, fullStoreMutations, localUserMutations,
 	onceMutations, accessMutations, revocationMutations, sharingMutations, adviceMutations, logoutMutations, degradationMutations, overloadMutations, restartMutations, setupMutations, detectionMutations,
 	protocolMutations, membershipMutations, revokeMutations, turnMutations, jobMutations, contextMutations, replayMutations, messageMutations, copyMutations, upgradeMutations, checkMutations,
 	envelopeMutations, historyMutations, agentHealthMutations, consoleMutations, debugMutations, slownessMutations, exposureMutations, auditMutations,

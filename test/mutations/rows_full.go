@@ -24,7 +24,7 @@ var fullStoreMutations = []mutation{
 		pkg: "fsm", test: "TestYoungSessionsReplaceNoVictim",
 	}, {
 		name: "full store: the first read of a session is replicated late",
-		file: "fsm/session_reads.go", old: "(stale || !rule.EvictsUnread)", new: "true",
+		file: "fsm/session_reads.go", old: " && !rule.EvictsUnread {", new: " {",
 		pkg: "cluster", test: "TestFirstReadIsCommitted",
 	}, {
 		name: "full store: imported sessions count as unread",

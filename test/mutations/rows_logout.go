@@ -76,7 +76,7 @@ var logoutMutations = []mutation{
 		pkg: "fsm", test: "TestLifetime",
 	}, {
 		name: "session idle: answer a read before the log has it",
-		file: "cluster/internal/read/sessions.go", old: "len(requests) > 0 {", new: "len(requests) < 0 {",
+		file: "cluster/internal/read/sessions.go", old: "len(group) > 0 {", new: "len(group) < 0 {",
 		pkg: "cluster", test: "TestReadsThatPostponeAreCommitted",
 	}, {
 		name: "scan: accept a session with a damaged end",

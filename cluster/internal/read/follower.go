@@ -90,8 +90,8 @@ func (r *Reader) readAfterWait(ctx context.Context, calls []fsm.Call, scope fsm.
 		return readResult{}, false
 	}
 	replies, index, due := r.readCopy(ctx, point.Now, calls, scope)
-	if due == 0 && index >= point.Index {
-		return readResult{replies: replies, index: index}, true
+	if due == 0 {
+		return readResult{replies: replies, index: index}, index >= point.Index
 	}
 	if !r.awaitCopy(ctx, index+1, due) {
 		return readResult{}, false

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/gomodule/redigo/redis"
 
@@ -68,6 +69,14 @@ func (s setting) agrees() bool {
 // has the default, so that a value chosen by the operator is kept.
 func (s setting) isCopied() bool { return s.unread == nil && !s.agrees() && s.atCluster == s.standard }
 
+// supported returns the source's value without what the cluster would refuse: the class of events for key misses.
+func (s setting) supported() string {
+	if s.name != fsm.NotifySetting {
+		return s.atSource
+	}
+	return strings.ReplaceAll(s.atSource, "m", "")
+}
+
 // warning returns a message if the setting differs between the sides or could not be read, and otherwise "".
 func (s setting) warning() string {
 	switch {
@@ -83,8 +92,12 @@ func (m *Migrator) copySettings(ctx context.Context) error {
 	settings, err := m.settings(ctx)
 	for _, s := range settings {
 		if s.isCopied() {
-			_, err := m.atCluster(ctx, "CONFIG", "SET", s.name, s.atSource)
+			value := s.supported()
+			_, err := m.atCluster(ctx, "CONFIG", "SET", s.name, value)
 			switch {
+			case err == nil && value != s.atSource:
+				m.say("Set %s to %q. The source has %q, but the cluster sends no events for key misses.", s.name, value, s.atSource)
+				continue
 			case err == nil:
 				m.say("Set %s to %q, as at the source.", s.name, s.atSource)
 				continue
