@@ -93,7 +93,7 @@ var durabilityMutations = []mutation{
 		pkg: "fsm", test: "TestEntriesKeepTheirRules",
 	}, {
 		name: "dice: give every script the same numbers",
-		file: "fsm/script_run.go", old: "run.vm.Seed(tx.Rand().Uint64())", new: "run.vm.Seed(tx.Rand().state)",
+		file: "fsm/script_run.go", old: "run.seed = tx.Rand().Uint64()", new: "run.seed = tx.Rand().state",
 		pkg: "fsm", test: "TestScriptsSeedEachRun",
 	}, {
 		name: "dice: seed the scripts of old entries",
