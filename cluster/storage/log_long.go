@@ -30,7 +30,7 @@ type raftLog struct {
 
 const (
 	shortEntry = 4 << 10   // Raft's queue for the state machine holds about 32 MB of entries with this many bytes of data
-	longEntry  = 512 << 10 // entries with more bytes of data count as long; 64 shorter ones take at most 32 MB
+	longEntry  = 128 << 10 // entries with more bytes of data count as long; 64 shorter ones take at most 8 MB
 	maxTerms   = 1 << 16
 )
 

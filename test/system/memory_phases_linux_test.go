@@ -145,6 +145,12 @@ func (p *phases) run() {
 	}
 	p.checkPeaks("catching up by log")
 
+	p.snapshot(p.cluster.Nodes...)
+	if installed := p.restart(follower, func() { p.writeLongEntries(keysBytes / 2) }); installed {
+		p.Error("the follower has caught up by snapshot, want by long entries")
+	}
+	p.checkPeaks("catching up by long entries")
+
 	if installed := p.restart(follower, p.truncateLog); !installed {
 		p.Error("the follower has caught up by log, want by snapshot")
 	}
@@ -265,12 +271,17 @@ func (p *phases) snapshot(nodes ...*harness.Node) {
 	}
 }
 
+// writeLongEntries adds bytes to the log in entries of a MiB, which change nothing.
+func (p *phases) writeLongEntries(bytes int) {
+	leader, filler := p.leader(), textOf(0, 0, 1<<20)
+	for range bytes / len(filler) {
+		suite.MustDo(p.T, leader, "DEL", filler)
+	}
+}
+
 // truncateLog writes more than the running nodes keep of their logs, and lets them take a snapshot.
 func (p *phases) truncateLog() {
-	filler := textOf(0, 0, 1<<20)
-	for range nodeBytes / 3 >> 20 { // they keep a quarter of their memory
-		suite.MustDo(p.T, p.leader(), "DEL", filler)
-	}
+	p.writeLongEntries(keysBytes * 5 / 2) // they keep twice the size of a snapshot at most
 	for _, n := range p.cluster.Nodes {
 		if n.Running() {
 			p.snapshot(n)

@@ -174,7 +174,7 @@ func boundCommit(request *raft.AppendEntriesRequest) {
 // machine: see commitInSteps. Raft's own queue has room for slightly more entries, and raft blocks while that is full.
 const (
 	maxUnapplied      = 6144
-	maxUnappliedBytes = 32 << 20
+	maxUnappliedBytes = 16 << 20
 	fewUnapplied      = 16 // a backlog of at most this many entries is let through without measuring its bytes
 )
 

@@ -169,8 +169,9 @@ func (t *Transport) sendEntries(id raft.ServerID, target raft.ServerAddress, to 
 const MaxAppendEntries = 64
 
 // maxRequestBytes limits the total size of the entries in one AppendEntries request, since a single entry may have 48
-// MB. Raft sends the entries that are left out in its next request.
-const maxRequestBytes = 32 << 20
+// MB. Raft sends the entries that are left out in its next request. A follower holds several copies of a request while it
+// decodes and stores it, and even the smallest node must have room for those.
+const maxRequestBytes = 4 << 20
 
 // labelField returns the field in which an InstallSnapshot request carries the label of Provenance. Raft reads that
 // field only for snapshots of version 0, which checkRequest refuses, so earlier releases ignore the label.
