@@ -251,6 +251,43 @@ func TestLargeReadIsRecordedInPieces(t *testing.T) {
 	})
 }
 
+// On slow disks, recording a large read outlasts an agent's timeout. The read then gets TRYAGAIN until it is answered, and
+// other clients write meanwhile.
+func TestLargeReadOutlastsAgentsTimeout(t *testing.T) {
+	const fsync, timeout = 60 * time.Millisecond, 500 * time.Millisecond
+	simulate(t, func(t *testing.T) {
+		inRoomyStreet(t, need.Seed(t), func(s *street) {
+			r := newReadsRun(t, s)
+			read := append([]string{"MGET"}, r.freshSessions("guest:")...)
+			s.timeout = timeout
+			hasty := s.startAgent("10.0.1.2")
+			defer hasty.close()
+			reader, writer := r.dialAs(hasty.ip, "guest"), r.dialAs(s.agent.ip, "guest")
+			for _, h := range s.hosts {
+				h.alive().disk.Pace.Store(int64(fsync))
+			}
+			writers := crowd{conns: []*respClient{reader, writer}}
+			defer writers.stop()
+			writers.repeat(fsync, func() {
+				began := time.Now()
+				if _, err := writer.do("INCR", "n"); err != nil || time.Since(began) > 10*fsync {
+					t.Errorf("a write took %v: %v", time.Since(began), err)
+				}
+			})
+			attempts := 1
+			for _, err := reader.do(read...); err != nil; _, err = reader.do(read...) {
+				attempts++
+				if !strings.HasPrefix(err.Error(), "TRYAGAIN a read of so many keys") || attempts > 12 {
+					t.Fatalf("before attempt %d: %v", attempts, err)
+				}
+			}
+			if attempts == 1 {
+				t.Error("the read has not outlasted the timeout")
+			}
+		})
+	})
+}
+
 // However many clients read sessions for the first time, an entry records only as many as a full entry has time for.
 func TestFirstReadsFillEntries(t *testing.T) {
 	simulate(t, func(t *testing.T) {
