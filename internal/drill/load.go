@@ -82,7 +82,7 @@ type Options struct {
 	// outages: see Run.Observe.
 	MayGoDown []string
 	// Deliveries adds clients that account for pub/sub messages, and for the jobs of blocked workers. Dial must then return
-	// connections that also have the method Receive, as those of a Dialer do.
+	// connections that also have the methods Send and Receive, as those of a Dialer do.
 	Deliveries bool
 }
 

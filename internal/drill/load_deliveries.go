@@ -166,7 +166,7 @@ func (d *deliveries) receive(t *target, conn Conn) {
 	defer s.End()
 	for {
 		began := time.Now()
-		reply, err := conn.(interface{ Receive() (any, error) }).Receive()
+		reply, err := conn.(splitConn).Receive()
 		if err != nil {
 			if !d.stopped() && !t.isExempt(began) {
 				d.load.note(func(f *Findings) { f.Disconnected++ }, "")

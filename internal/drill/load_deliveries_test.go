@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"errors"
 	"io"
 	"slices"
 	"sync"
@@ -34,6 +35,8 @@ func (c *brokerConn) Close() error {
 	c.once.Do(func() { close(c.closed) })
 	return nil
 }
+
+func (c *brokerConn) Send(...string) error { return errors.ErrUnsupported }
 
 func (c *brokerConn) Receive() (any, error) {
 	select {
