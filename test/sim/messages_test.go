@@ -279,9 +279,11 @@ func TestSubscribersMissNothing(t *testing.T) {
 			s.Repair()
 		}},
 		{name: "two nodes restart in quick succession", mayLose: []string{"left", "right"}, play: func(s *stage) {
+			sleepPastPoll(time.Second)
 			for _, name := range []string{"left", "right"} {
-				s.nodes[name].stop()
-				s.Ready()
+				s.nodes[name].kill(false)
+				s.nodes[name].run()
+				time.Sleep(200 * time.Millisecond)
 			}
 		}},
 		{name: "the agent is cut off", mayLose: []string{"left's"}, play: func(s *stage) {
@@ -316,10 +318,15 @@ func TestSubscribersMissNothing(t *testing.T) {
 	})
 }
 
+// sleepPastPoll sleeps for about the given time, until the nodes have just polled each other for their positions.
+func sleepPastPoll(about time.Duration) {
+	time.Sleep(time.Until(time.Now().Add(about).Truncate(time.Second).Add(20 * time.Millisecond)))
+}
+
 // overtake has an agent publish through a node that reaches only one other, and then through another.
 func (s *stage) overtake() {
 	s.cut("left", "right", true)
-	time.Sleep(time.Until(time.Now().Add(3 * time.Second).Truncate(time.Second).Add(20 * time.Millisecond))) // just after a poll
+	sleepPastPoll(3 * time.Second)
 	s.mustPublish("left's", 1, 0)
 	s.nodes["left"].kill(false)
 	s.mustPublish("left's", 1, 0)
