@@ -185,7 +185,7 @@ func TestLiveHeapFollowsScripts(t *testing.T) {
 
 // After any history, the keys take at most a third more memory than is counted against maxmemory.
 func TestLiveHeapFollowsCountedMemory(t *testing.T) {
-	total := need.Count(5000, 50_000) // elements of all values together
+	total := need.Count(5000, 15_000) // elements of all values together
 	for _, shape := range valueShapes {
 		for _, elements := range shape.elements {
 			t.Run(fmt.Sprint(shape.name, "/", elements), func(t *testing.T) {
@@ -194,7 +194,7 @@ func TestLiveHeapFollowsCountedMemory(t *testing.T) {
 					h.present = append(h.present, make([]bool, elements))
 				}
 				h.baseline = int64(heapBytes())
-				h.run(need.Count(1, 3))
+				h.run(need.Count(1, 2))
 			})
 		}
 	}

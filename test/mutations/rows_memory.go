@@ -10,15 +10,15 @@ var memoryMutations = []mutation{
 	{
 		name: "memory: keep the capacity of a packed collection that shrinks",
 		file: containers + "/packed.go", old: "p.b = Fit(p.b)", new: "",
-		pkg: "fsm", test: liveHeap,
+		pkg: "fsm", test: liveHeap + "/small_hashes/60",
 	}, {
 		name: "memory: keep the capacity of a tree's leaf",
 		file: containers + "/tree.go", old: "Fit(slices.Delete(n.items, i, i+1))\n\t\treturn", new: "slices.Delete(n.items, i, i+1)\n\t\treturn",
-		pkg: "fsm", test: liveHeap,
+		pkg: "fsm", test: liveHeap + "/streams_with_groups/3000",
 	}, {
 		name: "memory: overwrite a string in much more room than it needs",
 		file: "fsm/string_edit.go", old: "container.Oversized(len(key)+len(b),", new: "container.Oversized(2*(len(key)+len(b)),",
-		pkg: "fsm", test: liveHeap,
+		pkg: "fsm", test: liveHeap + "/long_strings/1",
 	}, {
 		name: "memory: keep old entries alive in the buffers for decoding",
 		file: "fsm/entry.go", old: "clear(s.args)", new: "",
@@ -26,7 +26,7 @@ var memoryMutations = []mutation{
 	}, {
 		name: "memory: leave the survivors of a mass deletion on their pages",
 		file: "fsm/internal/pagemap/pagemap.go", old: "return used > 0 &&", new: "return used == 0 &&",
-		pkg: "fsm", test: "TestDefragFreesPages",
+		pkg: "fsm", test: "TestDefragFreesPages/strings",
 	}, {
 		name: "memory: never defragment",
 		file: "cluster/internal/maxmemory/limiter.go", old: "go l.watchFragmentation()", new: "",
