@@ -14,7 +14,7 @@ var memoryMutations = []mutation{
 	}, {
 		name: "memory: keep the capacity of a tree's leaf",
 		file: containers + "/tree.go", old: "Fit(slices.Delete(n.items, i, i+1))\n\t\treturn", new: "slices.Delete(n.items, i, i+1)\n\t\treturn",
-		pkg: "fsm", test: liveHeap + "/streams_with_groups/3000",
+		pkg: containers, test: "TestLeavesGiveBackCapacity",
 	}, {
 		name: "memory: overwrite a string in much more room than it needs",
 		file: "fsm/string_edit.go", old: "container.Oversized(len(key)+len(b),", new: "container.Oversized(2*(len(key)+len(b)),",
