@@ -64,6 +64,10 @@ type sender struct {
 	*deliveries
 	mu     sync.Mutex // lets Burst use the client
 	client *client
+
+	// Order holds only within one connection, so the messages of each have a publisher's name of their own.
+	conn        Conn
+	connections int
 }
 
 func (s *sender) run() {
@@ -80,7 +84,11 @@ func (s *sender) run() {
 func (s *sender) send(padding string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	m := s.messages.Next(s.client.name)
+	if s.conn != s.client.conn {
+		s.conn = s.client.conn
+		s.connections++
+	}
+	m := s.messages.Next(fmt.Sprint(s.client.name, "/", s.connections))
 	if _, outcome := s.client.doUnmeasured("PUBLISH", s.channel(), m.String()+padding); outcome == done {
 		s.messages.Acknowledge(m)
 	}

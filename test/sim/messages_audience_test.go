@@ -75,6 +75,7 @@ type publisher struct {
 	venue    venue
 	topic    topic
 	conn     *respClient // nil unless it is open
+	broken   int         // how many of its connections have failed; order holds only within one, so each has its own name
 }
 
 // publish sends count messages in a pipeline, each followed by padding, and reports whether all were acknowledged.
@@ -84,6 +85,9 @@ func (p *publisher) publish(count int, padding string) (ok bool) {
 	}
 	ok = p.conn != nil && p.pipeline(count, padding)
 	if !ok {
+		if p.conn != nil {
+			p.broken++
+		}
 		p.close()
 		p.audience.locked(func() { p.audience.failed[p.venue.name]++ })
 	}
@@ -94,7 +98,7 @@ func (p *publisher) pipeline(count int, padding string) (ok bool) {
 	ledger := p.audience.ledgers[p.topic.name]
 	messages := make([]delivery.Message, count)
 	for i := range messages {
-		messages[i] = ledger.Next(p.venue.name)
+		messages[i] = ledger.Next(fmt.Sprint(p.venue.name, "/", p.broken))
 		for _, command := range p.topic.publish {
 			words := strings.Fields(strings.Replace(command, "%", messages[i].String(), 1))
 			if padding != "" {
@@ -174,6 +178,7 @@ func (a *audience) listen(v venue, t topic, commands []string) {
 		}
 	}
 	s.End()
+	a.Note("%s has lost its connection", name)
 	a.locked(func() {
 		a.confirmed--
 		a.disconnected[v.name]++
