@@ -58,6 +58,7 @@ type dryRun struct {
 	strayed    bool // a repeating run has skipped or added a command
 
 	ended  bool // the run has stayed within its limits
+	failed bool // the function has raised an error
 	reply  Reply
 	writes uint64 // hash of the run's writes
 }
@@ -102,8 +103,8 @@ func (d *dryRun) execute(l libraryCopy, call nextCall) {
 		}
 	}()
 	d.run.vm.Restore(l.state)
-	d.reply = orError(d.run.replyOf(d.run.vm.Call(l.callbacks[call.function], call.keys, call.args)))
-	d.ended = true
+	reply, err := d.run.replyOf(d.run.vm.Call(l.callbacks[call.function], call.keys, call.args))
+	d.reply, d.failed, d.ended = orError(reply, err), err != nil, true
 }
 
 // repeated reports whether a repeating run has sent exactly the commands of the checked call.

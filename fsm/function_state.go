@@ -51,6 +51,10 @@ type libraryCopy struct {
 type nextCall struct {
 	function   int // index in libraryCopy.callbacks
 	keys, args [][]byte
+
+	// guessed means that the arguments have another shape than the checked call's, and may make no sense. A cache can take
+	// a missing argument for its own empty state, so such a call counts only if it merely reads the variables.
+	guessed bool
 }
 
 // refuseKeptState panics with a refusal if the function call that has just ended with the given reply keeps state.
@@ -65,7 +69,7 @@ func (r *scriptRun) refuseKeptState(reply Reply) {
 func (c *stateCheck) findsState(reply Reply) bool {
 	vm := c.run.vm
 	used := libraryCopy{c.call.callbacks, vm.Save(c.call.callbacks)}
-	own := nextCall{slices.Index(used.callbacks, c.call.callback), c.call.keys, c.call.args}
+	own := nextCall{slices.Index(used.callbacks, c.call.callback), c.call.keys, c.call.args, false}
 	again := c.dry(used, own, repeating, vm.StepsLeft())
 	if !again.ended || vm.Digest(used.callbacks...) != used.state.Digest || again.repeated() && string(again.reply) != string(reply) {
 		return true
@@ -81,7 +85,7 @@ func (c *stateCheck) findsState(reply Reply) bool {
 		}
 		steps := min(nextCallWork+2*c.work, (end-vm.Work())/2)
 		with := c.dry(used, next, following, steps)
-		if !with.ended {
+		if !with.ended || next.guessed && (with.failed || vm.Digest(used.callbacks...) != used.state.Digest) {
 			continue
 		}
 		if without := c.dry(fresh, next, following, steps); without.ended && with.differsFrom(without) {
@@ -107,10 +111,13 @@ func (c *stateCheck) loadAgain() libraryCopy {
 func (c *stateCheck) nextCalls(own nextCall, used, fresh libraryCopy, end int) []nextCall {
 	vm, operations := c.run.vm, c.operations(used)
 	vm.Allocate(3 * (lineBytes(own.args) + argMemory*len(own.args)))
-	calls := slices.Concat(own.andShorter(), own.similar(len(operations) > 0))
+	calls := slices.Concat(own.andShorter(), own.similar(0))
+	if len(operations) > 0 {
+		calls = append(calls, own.similar(1)...)
+	}
 	for i, callback := range used.callbacks {
 		if i != own.function && vm.Work() < end && vm.Digest(callback) != vm.Digest(fresh.callbacks[i]) {
-			calls = append(calls, nextCall{i, own.keys, own.args}.andShorter()...)
+			calls = append(calls, nextCall{i, own.keys, own.args, false}.andShorter()...)
 		}
 	}
 	for _, operation := range operations {
@@ -145,6 +152,7 @@ func (c *stateCheck) operations(used libraryCopy) []string {
 
 func (n nextCall) withOperation(word string) nextCall {
 	n.args = slices.Concat([][]byte{[]byte(word)}, n.args[1:])
+	n.guessed = true
 	return n
 }
 
@@ -153,16 +161,12 @@ func (n nextCall) andShorter() []nextCall {
 	if len(n.args) == 0 {
 		return []nextCall{n}
 	}
-	return []nextCall{n, {n.function, n.keys, n.args[:len(n.args)-1]}}
+	return []nextCall{n, {n.function, n.keys, n.args[:len(n.args)-1], true}}
 }
 
-// similar returns the call with other keys and greater arguments, with lesser ones, and with another last one. If
-// hasOperation is set, the first argument stays.
-func (n nextCall) similar(hasOperation bool) (calls []nextCall) {
-	first := 0
-	if hasOperation {
-		first = 1
-	}
+// similar returns the call with other keys and greater arguments, with lesser ones, and with another last one. The
+// arguments before the index first stay.
+func (n nextCall) similar(first int) (calls []nextCall) {
 	if len(n.keys) > 0 || len(n.args) > first {
 		greater := n.shifted(first, +1)
 		greater.keys = otherNames(n.keys)

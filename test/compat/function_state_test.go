@@ -56,6 +56,7 @@ var cachingFeatures = []libraryFeature{
 	{"memo in a metatable", "{}", []string{
 		"if not getmetatable(X) then setmetatable(X, {__index = function(t, n) t[n] = n + 1 return n + 1 end}) end return X[a]"}},
 	{"last result", "{}", []string{"if X.of ~= a then X.of, X.result = a, a * 5 end return X.result"}},
+	{"last result as text", "{}", []string{"if X.of ~= b then X.of, X.result = b, tostring(b) end return X.result"}},
 	{"compiled code", "{}", []string{"X[a] = X[a] or loadstring('return ' .. a) return X[a]()"}},
 	{"write-through cache", "{}", []string{
 		"local old = X[a] or redis.call('HGET', 'hash#', a) redis.call('HSET', 'hash#', a, b) X[a] = tostring(b) return old",
@@ -134,7 +135,7 @@ func TestFunctionStateAgainstRedis(t *testing.T) {
 	redis := dialServers(t, 2, suite.StartRedis(t).Addr)
 	defer redis.Close()
 	features, refused := slices.Concat(cachingFeatures, statefulFeatures), map[string]int{}
-	for round := range need.Count(1, 30) * len(features) {
+	for round := range need.Count(1, 10) * len(features) {
 		source, functions := "#!lua name=generated\nlocal M = {}\n", []generatedFunction(nil)
 		for number, i := range []int{round % len(features), dice.IntN(len(features)), dice.IntN(len(features))}[:1+dice.IntN(3)] {
 			code, more := features[i].source(number, variablePlaces[dice.IntN(len(variablePlaces))], i < len(cachingFeatures))

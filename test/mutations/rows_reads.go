@@ -33,7 +33,7 @@ var readMutations = []mutation{
 	}, {
 		name: "large read: forward it without its user",
 		file: "cluster/internal/read/follower.go", old: "fsm.AppendReaders(", new: "fsm.AppendNoTouch(",
-		pkg: "test/sim", test: "TestRestrictedReadsByVersion",
+		pkg: "cluster/internal/read", test: "TestForwardedReadNamesUser",
 	}, {
 		name: "large read: pass it to the leader",
 		file: "cluster/internal/read/follower.go", old: "fsm.IsLargeRead(calls) || ", new: "",
@@ -61,7 +61,7 @@ var refusalMutations = []mutation{
 		pkg: "test/compat", test: "TestFunctionStateAgainstRedis",
 	}, {
 		name: "library state: try no other arguments",
-		file: "fsm/function_state.go", old: ", own.similar(len(operations) > 0))", new: ")",
+		file: "fsm/function_state.go", old: ", own.similar(0))", new: ")",
 		pkg: "test/compat", test: "TestFunctionStateAgainstRedis",
 	}, {
 		name: "library state: refuse a cache",

@@ -123,7 +123,7 @@ func (r *readsRun) newEntries() (ofRequest, ofEntry int) {
 		sum := 0
 		for _, result := range r.copy.Apply(r.copied, entry) {
 			sum += result.Load
-			ofRequest = max(ofRequest, result.Load)
+			ofRequest = max(ofRequest, min(result.Load, 8*r.copy.Effort())) // Load also counts a long reply, which has its own limit
 		}
 		ofEntry = max(ofEntry, sum)
 	}

@@ -121,6 +121,31 @@ func TestFollowerKeepsLargeRead(t *testing.T) {
 	})
 }
 
+// The leader learns whose permissions limit a forwarded read.
+func TestForwardedReadNamesUser(t *testing.T) {
+	parttest.Run(t, 2, func(t *testing.T, rig *parttest.Rig) {
+		r := newReader(rig)
+		var point wire.Encoder
+		readindex.Point{Index: 4, Now: 5}.Encode(&point)
+		rig.Others["n2"].Answer(rpc.ReadIndex, point.Buf)
+		rig.Others["n2"].Handle(rpc.Read, func(fields *wire.Decoder) []byte {
+			fields.Uint()
+			sent := fsm.ReadCalls(fields)
+			readindex.ReadRequester(fields)
+			fsm.ReadReaders(fields, sent)
+			var e wire.Encoder
+			fsm.AppendReplies(&e, []fsm.Reply{fsm.Status(sent[0].User)})
+			return e.Buf
+		})
+		rig.Start("n2")
+		read := calls("KEYS *")
+		read[0].User = "ann"
+		if got, err := r.Read(t.Context(), read, fsm.ReadScope{Bytes: 1}); err != nil || string(got[0]) != "+ann\r\n" {
+			t.Errorf("got %q, %v", got, err)
+		}
+	})
+}
+
 // After its copy has lagged, a nearby follower needs one RPC for a read instead of two, until the copy is current again.
 func TestLaggingFollowerSendsCommands(t *testing.T) {
 	parttest.Run(t, 2, func(t *testing.T, rig *parttest.Rig) {
