@@ -45,7 +45,7 @@ func TestProgramOwnCluster(t *testing.T) {
 		"HOLDFAST_NODES=" + redisServer(t).Addr, "HOLDFAST_CONFIG=/nonexistent", "HOLDFAST_REQUIREPASS=secret", "HOLDFAST_TLS=nonsense",
 	}, "--report", page)
 	p.ends(0, "three nodes of its own", "PASS", "leader handed over", "All members")
-	if took := time.Since(began); took > time.Minute {
+	if took := time.Since(began); took > 90*time.Second {
 		need.TooSlow(t, "the verdict took %v", took)
 	}
 	for _, verb := range []string{"killed", "frozen", "cut off", "shut down"} {
