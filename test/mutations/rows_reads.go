@@ -53,7 +53,7 @@ var refusalMutations = []mutation{
 		pkg: "test/compat", test: "TestFunctionStateAgainstRedis",
 	}, {
 		name: "library state: accept a hidden counter",
-		file: "fsm/function_state.go", old: " || vm.Digest(used.callbacks...) != used.state.Digest", new: "",
+		file: "fsm/function_state.go", old: "!again.ended || vm.Digest(used.callbacks...) != used.state.Digest", new: "!again.ended",
 		pkg: "test/compat", test: "TestFunctionStateAgainstRedis",
 	}, {
 		name: "library state: try no other function",

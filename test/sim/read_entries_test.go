@@ -76,7 +76,7 @@ func (r *readsRun) storeLargeValues() {
 	s.admin("SCRIPT", "LOAD", scanAll)
 	r.forEachElement(`redis.call('RPUSH', 'l0', i) redis.call('SADD', 'e0', 'm' .. i) redis.call('HSET', 'h0', i, i)
 		redis.call('ZADD', 'z0', i, i) redis.call('XADD', 'x0', '*', 'a', i) redis.call('SET', 'plain:' .. i, i)`)
-	s.admin("SETRANGE", "s0", "4000000", "x")
+	s.admin("SETRANGE", "s0", "50000", "x") // a logged read copies its reply, which only the limit on replies bounds
 	for _, key := range []string{"y0", "g0"} {
 		s.admin("COPY", "z0", key)
 	}
