@@ -232,8 +232,8 @@ var parts = []part{
 	stagingPart,
 	jobsPart,
 	numberPart("holdfast-slow-scripts", 1, func(s *state) *uint64 { return &s.slowScripts }),
-	poppedPart,
 	numberPart("holdfast-script-time", 1, func(s *state) *uint64 { return &s.scriptTime }),
+	poppedPart,
 }
 
 // partOf returns the part that an AUX field belongs to, or nil, and the rest of the field's name after part.aux.

@@ -217,8 +217,8 @@ func TestOverriddenFlags(t *testing.T) {
 // A parameter that starts from Config and that CONFIG SET can change needs a row in overridableFlags.
 func TestEveryOverridableFlagIsKnown(t *testing.T) {
 	changed := DefaultConfig()
-	for field, value := range reflect.ValueOf(&changed).Elem().Fields() {
-		switch {
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[Config]()) {
+		switch value := reflect.ValueOf(&changed).Elem().FieldByIndex(field.Index); {
 		case field.Type == reflect.TypeFor[time.Duration]():
 			value.SetInt(value.Int() + int64(time.Second))
 		case value.CanInt():

@@ -94,8 +94,8 @@ func (r *readsRun) freshSessions(prefix string) []string {
 	if prefix == "idle:" {
 		r.admin("POLICY", "SET", "idle:", "IDLE", "4s")
 		time.Sleep(time.Second)
-		defer time.Sleep(500 * time.Millisecond)
 	}
+	time.Sleep(500 * time.Millisecond) // a node that does not have a session yet records its read only afterwards
 	return numbered(prefix)
 }
 
