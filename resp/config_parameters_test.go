@@ -68,7 +68,6 @@ var newerParameters = []string{"cluster-announce-human-nodename", "hide-user-dat
 	"locale-collate", "max-new-connections-per-cycle", "max-new-tls-connections-per-cycle", "set-max-listpack-entries",
 	"set-max-listpack-value", "tls-auth-clients-user"}
 
-// Every parameter of Redis is here, with the same checks. What Redis accepts, this server accepts as well, or it says why not.
 // A setting on which a program could rely is refused if it would have no effect.
 func TestIneffectiveSettingsAreRefused(t *testing.T) {
 	_, address := serve(t, DefaultConfig(), newMemoryStore())
@@ -82,6 +81,7 @@ func TestIneffectiveSettingsAreRefused(t *testing.T) {
 	}
 }
 
+// Every parameter of Redis is here, with the same checks. What Redis accepts, this server accepts as well, or it says why not.
 func TestParametersOfRedis(t *testing.T) {
 	_, ours := serve(t, DefaultConfig(), newMemoryStore())
 	a, b := dial(t, startRedis(t)), dial(t, ours)
