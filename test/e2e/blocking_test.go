@@ -116,10 +116,13 @@ func TestLongElementsThroughAgent(t *testing.T) {
 		waiting(t, c, i+1)
 	}
 	suite.MustDo(t, c.Nodes[0], append([]string{"RPUSH", "jobs"}, elements...)...)
-	for i, answer := range answers {
-		if got := <-answer; got != "[jobs "+elements[i]+"]" {
-			t.Errorf("client %d got %.40s", i, got)
-		}
+	var got []string
+	for _, answer := range answers {
+		got = append(got, strings.TrimSuffix(strings.TrimPrefix(<-answer, "[jobs "), "]"))
+	}
+	slices.Sort(got[1:]) // only the first answer has room, so the other clients lose their places in the queue
+	if !slices.Equal(got, elements) {
+		t.Errorf("the clients got %.40q", got)
 	}
 }
 
