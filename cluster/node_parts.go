@@ -227,7 +227,7 @@ func (n *Node) startParts() {
 	n.writer.Start()
 	n.agents.Start()
 	n.waiters.Start()
-	n.broadcasts.Start()
+	n.broadcasts.Start(n.dir.AtStart.LastIndex == 0)
 	n.limiter.Start()
 	n.quarantine.Start()
 	n.slowness.Start()

@@ -124,6 +124,9 @@ func (n *Node) CatchUp(ctx context.Context) (index uint64, err error) {
 	return index, n.broadcasts.CatchUp(ctx)
 }
 
+// KnowsPast reports whether the Listener has been told of every recent publication from before this process started.
+func (n *Node) KnowsPast() bool { return n.broadcasts.KnowsPast() }
+
 // Replays reports whether this node has committed entries left to apply. It may read the log from disk.
 func (n *Node) Replays() bool {
 	r := n.group.Raft()

@@ -127,7 +127,7 @@ func agentListen(c *conn, message []byte) ([]byte, error) {
 		return nil, errTooManySubscriptions
 	}
 	mayTrack := len(m.Filter) == 0 || c.checkSubscription(agentSubscription{subscription: everyKey, clients: 1}) == nil
-	request := listenRequest{m, changes, mayTrack, c.agent.protocol2}
+	request := listenRequest{m, changes, mayTrack, c.agent.protocol2, !c.server.knowsPast()}
 	index, err := c.server.catchUpForAgent(s, request)
 	if err != nil {
 		return nil, err
@@ -142,6 +142,7 @@ type listenRequest struct {
 	changes   []agentSubscription // Listen.Updates
 	mayTrack  bool                // the user may add entries to the filter of changed keys
 	protocol2 bool                // the agent speaks protocol 2 or later
+	lacksPast bool                // the opposite of Server.knowsPast
 }
 
 // agentSubscription is one update in AGENT LISTEN, with the result of its permission check.
@@ -201,6 +202,7 @@ func (h *hub) listen(s *subscriber, m listenRequest) (err error) {
 	}
 	var firstMissed uint64
 	if from != nil {
+		from.lacksPast = m.lacksPast
 		firstMissed, err = h.recent.firstMissed(from)
 	}
 	if err != nil {

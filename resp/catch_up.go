@@ -26,6 +26,10 @@ type replayingNode interface {
 
 	// Replays reports whether the node has committed entries left to apply.
 	Replays() bool
+
+	// KnowsPast reports whether the node has passed to Server.Receive or Server.Missed every recent message from before its
+	// start. It cannot know of those if a majority of the nodes has restarted.
+	KnowsPast() bool
 }
 
 var (
@@ -50,6 +54,11 @@ func (s *Server) catchUp(ctx context.Context) (index uint64, err error) {
 		return node.CatchUp(ctx)
 	}
 	return 0, nil
+}
+
+func (s *Server) knowsPast() bool {
+	node, ok := s.node.(replayingNode)
+	return !ok || node.KnowsPast()
 }
 
 // isLoading reports whether this is a node with Status.Loading.

@@ -15,7 +15,8 @@ import (
 // replayingStore is a node that has a leader, but does not come to the end of its log.
 type replayingStore struct{ *memoryStore }
 
-func (replayingStore) Replays() bool { return true }
+func (replayingStore) Replays() bool   { return true }
+func (replayingStore) KnowsPast() bool { return true }
 
 func (replayingStore) CatchUp(context.Context) (uint64, error) { return 0, errLoading }
 
@@ -44,7 +45,8 @@ type catchUpCounter struct {
 	catchUps *atomic.Int64
 }
 
-func (catchUpCounter) Replays() bool { return false }
+func (catchUpCounter) Replays() bool   { return false }
+func (catchUpCounter) KnowsPast() bool { return true }
 
 func (s catchUpCounter) CatchUp(context.Context) (uint64, error) {
 	s.catchUps.Add(1)

@@ -28,6 +28,8 @@ type resumption struct {
 	known  map[string]uint64 // for each source, the number of the last message that the agent has received
 
 	gaps map[string]agentproto.Gap // for each node, earlier broadcasts that a node of release 0.6.0 has reported as missed
+
+	lacksPast bool // this node may not know of all messages from before its start
 }
 
 // resumptionOf returns the positions from which a LISTEN resumes, or nil if it does not resume.
@@ -92,6 +94,9 @@ func (r *replayBuffer) firstMissed(from *resumption) (first uint64, err error) {
 	case from.since.Sub(r.started) < time.Second:
 		// This node may have started after a message that the agent has missed was sent, and then never saw that
 		// message.
+		return 0, errMissed
+	case from.lacksPast && from.since.Sub(r.started) < recentTime:
+		// The agent's previous node may not have noticed yet that it lacks a message which the others have forgotten.
 		return 0, errMissed
 	case from.since.Sub(r.lost) < time.Second: // the agent's positions do not always show which messages this node lacks
 		return 0, errMissed

@@ -278,6 +278,17 @@ func TestSubscribersMissNothing(t *testing.T) {
 			}
 			s.Repair()
 		}},
+		{name: "an agent moves to a node that has forgotten the message", mayLose: everywhere, play: func(s *stage) {
+			s.cut("right", "left", true)
+			s.cut("right", "leader", true)
+			s.mustPublish("left", 1, 0)
+			for _, name := range []string{"left", "leader"} {
+				s.nodes[name].kill(false)
+				s.nodes[name].run()
+			}
+			time.Sleep(2 * time.Second) // the agent of right is still confirmed, and the others are old enough to replay
+			s.nodes["right"].kill(false)
+		}},
 		{name: "two nodes restart in quick succession", mayLose: []string{"left", "right"}, play: func(s *stage) {
 			sleepPastPoll(time.Second)
 			for _, name := range []string{"left", "right"} {

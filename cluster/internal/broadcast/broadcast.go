@@ -50,6 +50,7 @@ type Broadcaster struct {
 	publishers              publishers
 	streams                 streams
 	polls                   polls
+	past                    past
 }
 
 // Deps holds the dependencies of a Broadcaster.
@@ -92,8 +93,12 @@ func New(deps Deps) *Broadcaster {
 // sourceOf returns the source of the publications of the process with a boot id.
 func sourceOf(boot uint64) string { return strconv.FormatUint(boot, 36) }
 
-// Start begins to look for publications that this node lacks.
-func (b *Broadcaster) Start() { go b.follow() }
+// Start begins to look for publications that this node lacks. isNew means that it has never been a member, and so has
+// forgotten none.
+func (b *Broadcaster) Start(isNew bool) {
+	b.past.known.Store(isNew)
+	go b.follow()
+}
 
 // Broadcast passes a question to the Listener of every node, including this one, and returns the answers that arrive in
 // time. Each node receives the questions of one goroutine in order. A node that is unreachable never gets the question.

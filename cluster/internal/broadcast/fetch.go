@@ -86,7 +86,7 @@ func (b *Broadcaster) fetchFromAny(s *stream, last uint64) (sourceLacks bool) {
 	ctx, cancel := context.WithTimeout(b.Ctx, b.Scaled(bus.QueryTimeout))
 	defer cancel()
 	for l, answer := range bus.CallAll(ctx, b.Peers.AllLinks(), rpc.PublicationPositions, nil) {
-		switch theirs := b.notePositions(answer)[s.source]; {
+		switch theirs := b.notePositions(l.Peer.NodeID, answer)[s.source]; {
 		case theirs.last <= last:
 		case theirs.gone > last && b.isPast(theirs.goneAt):
 			b.skipPast(s, theirs.gone, theirs.goneAt)

@@ -115,8 +115,12 @@ func (b *Broadcaster) follow() {
 	for !b.IsClosing() {
 		p := b.polls.begin()
 		p.majority = b.pollWitnesses(&w)
+		isInformed := !b.KnowsPast() && b.hasInformants()
 		for _, s := range b.streams.all() {
 			b.fill(s, b.streams.announced(s), mayArrive)
+		}
+		if isInformed {
+			b.past.known.Store(true)
 		}
 		close(p.done)
 		b.streams.expire(b.source)
@@ -162,11 +166,12 @@ func (b *Broadcaster) askPositions(links []*bus.Link, suffice func([]*bus.Link) 
 	responses := make(chan response, len(links))
 	for _, l := range links {
 		if l.Peer.Supports() < fsm.VersionPublications {
+			b.past.noteInformant(l.Peer.NodeID) // it cannot tell, and must not hold up the agents of a rolling upgrade
 			responses <- response{from: l}
 			continue
 		}
 		l.Send(rpc.PublicationPositions, nil, func(answer []byte, err error) {
-			b.notePositions(answer)
+			b.notePositions(l.Peer.NodeID, answer)
 			responses <- response{from: l, err: err}
 		})
 	}
@@ -185,11 +190,16 @@ func (b *Broadcaster) askPositions(links []*bus.Link, suffice func([]*bus.Link) 
 	return answered
 }
 
-// handlePositions answers with the progress of each source, as source s | last | gone | age of gone. It leaves out this
-// node's round in flight. If this node died before that has reached anybody, the others would otherwise take it for lost.
+// handlePositions answers with the result of KnowsPast and the progress of each source:
+//
+//	knows past b | ( source s | last | gone | age of gone )...
+//
+// It leaves out this node's round in flight. If this node died before that has reached anybody, the others would otherwise take
+// it for lost.
 func (b *Broadcaster) handlePositions(*wire.Decoder) bus.RespondFunc {
 	return func() ([]byte, error) {
 		var e wire.Encoder
+		e.Bool(b.KnowsPast())
 		for source, p := range b.streams.report(b.source) {
 			if source == b.source {
 				p.last = b.acknowledged.Load()
@@ -203,16 +213,21 @@ func (b *Broadcaster) handlePositions(*wire.Decoder) bus.RespondFunc {
 	}
 }
 
-// notePositions decodes another node's answer to PublicationPositions, and records what that announces.
-func (b *Broadcaster) notePositions(answer []byte) map[string]progress {
+// notePositions decodes the answer of the node with an id to PublicationPositions, and records what that announces.
+func (b *Broadcaster) notePositions(id string, answer []byte) map[string]progress {
 	report, now := map[string]progress{}, time.Now()
-	for d := (wire.Decoder{Buf: answer}); d.Left() > 0; {
+	d := wire.Decoder{Buf: answer}
+	knowsPast := d.Bool()
+	for d.Left() > 0 {
 		source, p := d.String(), progress{last: d.Uint(), gone: d.Uint(), goneAt: decodeAge(&d, now)}
 		if d.Err != nil {
 			break
 		}
 		report[source] = p
 		b.streams.announce(b.streams.of(source), p.last)
+	}
+	if knowsPast {
+		b.past.noteInformant(id)
 	}
 	return report
 }

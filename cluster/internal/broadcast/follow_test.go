@@ -70,6 +70,7 @@ func TestOnlyRecentLossesCount(t *testing.T) {
 			var reports atomic.Bool
 			rig.Others["n2"].Handle(rpc.PublicationPositions, func(*wire.Decoder) []byte {
 				var e wire.Encoder
+				e.Bool(true)
 				if reports.Load() {
 					e.String("dead")
 					e.Uint(6)
@@ -87,7 +88,7 @@ func TestOnlyRecentLossesCount(t *testing.T) {
 				return e.Buf
 			})
 			rig.Start("n1")
-			b.Start()
+			b.Start(true)
 			time.Sleep(test.uptime)
 			reports.Store(true)
 			if err := b.CatchUp(t.Context()); err != nil || listener.String() != test.want {
@@ -126,7 +127,7 @@ func TestPublishingNeedsMajority(t *testing.T) {
 				t.Errorf("publication %d: got %v, want %v", i, err, want)
 			}
 		}
-		if answer, _ := b.handlePositions(nil)(); b.notePositions(answer)[b.source].last > 0 {
+		if answer, _ := b.handlePositions(nil)(); b.notePositions("n1", answer)[b.source].last > 0 {
 			t.Error("the node reports a publication that nobody else has")
 		}
 		if b.Broadcast(t.Context(), []byte("question")); listener.String() != "[m0 question]" {

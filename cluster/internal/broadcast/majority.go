@@ -19,6 +19,13 @@ func (b *Broadcaster) meetsEveryMajority(ids []string) bool {
 	return among > 0 && 2*among >= voters
 }
 
+// othersMeetEveryMajority is meetsEveryMajority without this node.
+func (b *Broadcaster) othersMeetEveryMajority(ids []string) bool {
+	among, voters := b.countVoters(ids)
+	own, _ := b.countVoters(nil)
+	return among > own && 2*(among-own) >= voters
+}
+
 // countVoters returns how many voters are this node or have one of the ids, and how many there are. A node that is not a member
 // yet knows of none.
 func (b *Broadcaster) countVoters(ids []string) (among, voters int) {

@@ -54,7 +54,7 @@ const (
 	ConfirmVersion // check that a hold has come in time: the held cluster version -> nothing, unless the version has risen
 
 	Publications         // broadcast a round of publications: see broadcast.round -> the cluster.Listener's answer to each
-	PublicationPositions // ask how far a node has come in each source's publications: nothing -> the progress of each source
+	PublicationPositions // ask how far a node has come in each source's publications: nothing -> see Broadcaster.handlePositions
 	FetchPublications    // ask for retained publications: source, first number -> the rounds from there on, if any
 )
 
