@@ -78,6 +78,7 @@ func (tx *Tx) handle(cmd *Command, args [][]byte) (reply Reply, err error) {
 		}
 	} else {
 		reply, err = cmd.Run(tx, args)
+		tx.checkCounted()
 		tx.checkRoomForPopped(reply)
 	}
 	tx.commit()

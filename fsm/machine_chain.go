@@ -71,7 +71,7 @@ func (tx *Tx) chainedReplyRoom(sender *registration) int {
 
 // BeginsInChain reports whether the section's first request is part of a chain: see Request.Behind.
 func (s Section) BeginsInChain() bool {
-	d := wire.Decoder{Buf: s.Requests}
-	d.Uint() // skip the sequence number
-	return d.Byte()&behindFlag != 0
+	var first Request
+	first.decodeHeader(&wire.Decoder{Buf: s.Requests})
+	return first.Behind != 0
 }

@@ -21,7 +21,7 @@ var scriptOnlyCommands = []Command{
 			return nil, ErrArity("ping")
 		}},
 	{Name: "PUBLISH", Arity: 3, Flags: MayReplicate | Internal | ScriptOnly, Group: "pubsub", Since: "2.0.0",
-		Summary: "Has every node deliver a message to a channel's subscribers, and returns 0.", Cost: "O(1)", Run: publishCommand(false)},
+		Summary: "Has every node deliver a message to a channel's subscribers.", Cost: "O(1)", Run: publishCommand(false)},
 	{Name: "SELECT", Arity: 2, Flags: ReadOnly | Internal | ScriptOnly, Group: "connection", Since: "1.0.0", Summary: "Selects the database for the rest of the script.", Cost: "O(1)",
 		Run: func(tx *Tx, args [][]byte) (Reply, error) {
 			db, err := tx.databaseArg(args[1])
@@ -31,7 +31,7 @@ var scriptOnlyCommands = []Command{
 			return OK, err
 		}},
 	{Name: "SPUBLISH", Arity: 3, Flags: MayReplicate | Internal | ScriptOnly, Group: "pubsub", Since: "7.0.0",
-		Summary: "Has every node deliver a message to a shard channel's subscribers, and returns 0.", Cost: "O(1)", Run: publishCommand(true)},
+		Summary: "Has every node deliver a message to a shard channel's subscribers.", Cost: "O(1)", Run: publishCommand(true)},
 	{Name: "TIME", Arity: 1, Flags: ReadOnly | Internal | ScriptOnly, Group: "server", Since: "2.6.0", Summary: "Returns the time that the script runs at.", Cost: "O(1)",
 		Run: func(tx *Tx, _ [][]byte) (Reply, error) {
 			tx.supplement(elementWork)
@@ -93,14 +93,14 @@ var connectionOnly = func() map[string]bool {
 }()
 
 // publishCommand returns the handler of PUBLISH, or of SPUBLISH if shard is set, for scripts. It records the message as
-// an event of the log entry, and every node delivers it to its own subscribers. The state machine does not know the
-// number of subscribers, so the reply is always 0.
+// an event of the log entry, and every node delivers it to its own subscribers. For the number of receivers,
+// see Counting.
 func publishCommand(shard bool) Handler {
 	return func(tx *Tx, args [][]byte) (Reply, error) {
 		if !tx.readOnly {
 			tx.chargeMessage()
 			tx.m.events = append(tx.m.events, Event{Channel: string(args[1]), Payload: append([]byte(nil), args[2]...), Shard: shard, Message: true})
 		}
-		return Int(0), nil
+		return Int(tx.receivers(args[1], shard)), nil
 	}
 }

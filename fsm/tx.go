@@ -54,6 +54,8 @@ type Tx struct {
 	keepsPopped bool // a request of the log is running, whose reply is kept if it has popped elements: see Tx.isPopped
 	sawElements bool // that request has looked into a list or a sorted set
 
+	counting counting
+
 	replyMemory *ReplyMemory // Call.Memory of the current command
 
 	// offersView means that the read can run a long command on a frozen copy of the state, and wantsView that the

@@ -160,6 +160,9 @@ func CheckRequest(r Request, v Version) error {
 	if r.Client != "" && v < VersionClients {
 		return NewError("ERR", fmt.Sprintf("a client's address in the log needs cluster version %d, and the cluster runs version %d", VersionClients, v))
 	}
+	if r.Counting.Offered && v < VersionReceivers {
+		return NewError("ERR", fmt.Sprintf("counts of subscribers in the log need cluster version %d, and the cluster runs version %d", VersionReceivers, v))
+	}
 	for _, call := range r.Calls {
 		err := checkCall(call, v)
 		if err != nil && r.Multi {

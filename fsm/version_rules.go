@@ -160,6 +160,8 @@ const (
 	// whatever version the cluster runs.
 	VersionPublications = Version9
 
+	VersionReceivers = Version9 // a request can offer Counting, so that PUBLISH in its scripts returns the number of receivers
+
 	chargedSessionReads = Version9 // a read that changes a session's index record fills its entry by what that costs
 	statelessFunctions  = Version9 // a function that keeps state in its library's variables is refused: see stateCheck
 	distinctScriptTimes = Version9 // TIME gives each script of a millisecond another microsecond

@@ -353,6 +353,7 @@ func casesOfVersion9() []ruleCase {
 		{"VersionPasswords", replyTo("ACL|REPLACE||user ann"), "-ERR syntax", "+OK"},
 		{"VersionPasswords", admits(requestOf("ACL|REPLACE||user ann")), "false", "true"},
 		{"VersionReceipts", admits(requestOf("RECEIVED|1")), "false", "true"},
+		{"VersionReceivers", admits(Request{Calls: requestOf("EVAL|return 1|0").Calls, Counting: Counting{Offered: true}}), "false", "true"},
 		{"VersionReceipts", leftAfterBurst, ":0", ":2"},
 	}
 }

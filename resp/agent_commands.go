@@ -37,6 +37,7 @@ var agentCommands = []localCommand{{
 		agentCommand(agentproto.NameListen, 0, "Changes the subscriptions of an agent.", agentListen),
 		agentCommand(agentproto.NamePublish, 0,
 			"Sends messages that every client gets once, however often an agent sends them.", agentPublish),
+		agentCommand(agentproto.NameReceivers, 0, "Counts the subscribers that a script's messages reach.", agentReceivers),
 		agentCommand(agentproto.NameReport, 0, "Takes the named clients of an agent.", agentReport),
 		agentCommand(agentproto.NameClients, 0, "Lists the named clients of all nodes and of other agents.", agentClients),
 		agentCommand(agentproto.NameMigration, 0, "Tells an agent how far a migration from Redis has come.", agentMigration),

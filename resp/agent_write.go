@@ -221,7 +221,10 @@ func (a *agentLink) countWrites(w *agentWrites, replies []fsm.Reply, took time.D
 	next := 0
 	for i, reply := range replies {
 		rest := reply
-		if requests[i].Multi && len(reply) > 0 {
+		if *requests[i].Fate == fsm.FateDeferred {
+			rest = nil
+		}
+		if requests[i].Multi && len(rest) > 0 {
 			rest, _ = nextHeader(reply) // skip the array header of EXEC's reply; rest is empty after an error or an aborted transaction
 		}
 		for range w.commands[i] {

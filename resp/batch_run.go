@@ -238,7 +238,7 @@ func (c *conn) readOrWrite(ctx context.Context, group []fsm.Request, calls []fsm
 func (c *conn) writeGroup(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
 	c.awaitFilter()
 	group = c.subs.recordOwnRequests(group)
-	replies, err := c.login.store.Write(ctx, group, c.server.cfg.GroupBytes)
+	replies, err := c.writeCounting(ctx, group)
 	if err != nil && context.Cause(ctx) == io.EOF {
 		c.closeAfterReply()
 	}

@@ -20,6 +20,7 @@ const (
 	askPlacement                    // term, list of nodes -> the node's id, whether it accepts clients: see placement
 	askClients                      // no fields -> the node's and its agents' named clients: see Server.answerClients
 	askAgents                       // no fields, or "all" -> the node's agents: see migrationAgents and migrationClients
+	askReceivers                    // fsm.Receivers -> the same channels, each with the number of its receivers
 )
 
 // encodeQuestion encodes a question of a kind such as askPublish, as a message for Node.Broadcast.
@@ -69,6 +70,8 @@ func (s *Server) ReceiveForwarded(m []byte, at, via status.Position) (answer []b
 		return []byte{1}
 	case question == askPlacement && len(fields) == 1:
 		return s.receivePlaces(fields[0])
+	case question == askReceivers && len(fields) == 1:
+		return s.hub.answerReceivers(fsm.DecodeReceivers(fields[0]))
 	case question == askClients:
 		return s.answerClients()
 	case question == askAgents:
@@ -99,11 +102,7 @@ func (h *hub) answerCounts(kind subscriptionKind, names [][]byte) (answer []byte
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	for _, name := range names {
-		sum := 0
-		for _, clients := range h.byName(kind)[string(name)] {
-			sum += clients
-		}
-		answer = binary.AppendUvarint(answer, uint64(sum))
+		answer = binary.AppendUvarint(answer, uint64(clientsOf(h.byName(kind)[string(name)])))
 	}
 	return answer
 }

@@ -9,7 +9,7 @@ import (
 
 // repeatedMessages says why each message of an agent may arrive twice, or after the agent has had its answer from another node.
 var repeatedMessages = map[string]string{
-	"it changes nothing in the cluster":                       "AWAIT CLIENTS HELP LISTEN OPEN PING PULSE READ READY RESUME SETTLE TOUCH",
+	"it changes nothing in the cluster":                       "AWAIT CLIENTS HELP LISTEN OPEN PING PULSE READ READY RECEIVERS RESUME SETTLE TOUCH",
 	"the nodes act only on what they measure then":            "TRIAL",
 	"its requests or messages have ids":                       "WRITE PUBLISH",
 	"the row of its command decides":                          "CALL",

@@ -35,6 +35,7 @@ func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	c.subs.afterReply = c.track(t.rows, t.calls)
 	start := time.Now()
 	request := fsm.Request{Calls: calls, Multi: true, Watch: watch, Author: c.login.authorOf(t.rows...), Client: c.clientOf(t.rows...)}
+	request.Counting = c.countingFor(t.rows...)
 	if slices.ContainsFunc(t.rows, c.login.needsACLInKeyspace) {
 		request.User = c.login.user.Name
 		write = write || !c.hasUserReads()

@@ -72,7 +72,7 @@ func (c *conn) writeStaged(t *transaction, request fsm.Request) (reply fsm.Reply
 	if !c.server.pause.waitForAll(c.ctx, t.rows, t.calls) { // a CLIENT PAUSE may have begun while the parts were replicated
 		return nil, errNoReply
 	}
-	step.Calls, step.Watch = nil, request.Watch
+	step.Calls, step.Watch, step.Counting = nil, request.Watch, request.Counting
 	return c.writeRequest(step)
 }
 

@@ -49,6 +49,18 @@ func (o *Outbox) timeOut(g *group) {
 	g.end(g.outcomeError())
 }
 
+// whyNotAgain returns the error that ends a group whose first request was deferred with the given reply, or nil if the group
+// is submitted again. The caller holds mu.
+func (o *Outbox) whyNotAgain(g *group, deferral fsm.Reply) error {
+	if uncounted := fsm.UncountedBy(deferral); uncounted != nil {
+		return uncounted
+	}
+	if o.isLatePop(g) {
+		return ErrNoRoom
+	}
+	return nil
+}
+
 // isLatePop reports whether a group that has just been put off must not be sent again: see rule 8 of Outbox. The caller
 // holds mu.
 func (o *Outbox) isLatePop(g *group) bool {

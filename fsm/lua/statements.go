@@ -326,6 +326,7 @@ func (p *parser) returnStatement(line int) statement {
 func (p *parser) expressionStatement() statement {
 	e := p.suffixed()
 	if call := e.call; call != nil {
+		call.at.discards = true
 		return func(f *frame) flow {
 			call.run(f)
 			return proceed

@@ -49,6 +49,8 @@ type site struct {
 	chunk *string // the name of the script in errors
 	line  int
 	label label // how errors name the operand or the called function
+
+	discards bool // the site is a call that stands as a statement
 }
 
 // label is how an error message names a value, as in "local 'x'". It is zero for a value without a name.
@@ -217,6 +219,10 @@ func (vm *VM) callSite() *site {
 	}
 	return nil
 }
+
+// DiscardsResults reports whether the running native function was called as a statement, so that nothing depends on what it
+// returns.
+func (vm *VM) DiscardsResults() bool { return vm.direct && vm.site.discards }
 
 // Line returns the script's line of the innermost running call from Lua code to a native function, or 0 if there is
 // none.

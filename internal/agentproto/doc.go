@@ -54,8 +54,9 @@
 //	REPORT     Report: secret s, number, port, lines s, [Denial]    empty
 //	CLIENTS    Identity                                             raw: lines of CLIENT LIST
 //	MIGRATION  raw: the owner of a hold to give up, or empty        raw: the record of the migration
+//	RECEIVERS  raw: fsm.Receivers; needs cluster version 9          raw: the same channels with their counts
 //
-// An agent sends the last four as the command inside CALL. The shared parts are:
+// An agent sends the last five as the command inside CALL. The shared parts are:
 //
 //	call      database b, {argument s}: see fsm.AppendCalls
 //	section   incarnation, low-water mark, count, requests s: see fsm.AppendSection and fsm.AppendRequest

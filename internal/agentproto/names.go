@@ -26,6 +26,7 @@ const (
 	NameReport    = "REPORT"
 	NameClients   = "CLIENTS"
 	NameMigration = "MIGRATION"
+	NameReceivers = "RECEIVERS"
 )
 
 // Args returns the command line of the request with that name and message.

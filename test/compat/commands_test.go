@@ -35,7 +35,7 @@ var different = map[string]string{
 	"config|set":                       "applies to the whole cluster: see [parameters](#parameters)",
 	"debug":                            "only DIGEST and SLEEP",
 	"dump":                             "different bytes, which Redis can restore",
-	"eval":                             "no coroutines; limits count instructions and memory; a script that exceeds one is rolled back; compiler errors are worded differently; PUBLISH returns 0: see [scripts](limits.md#scripts)",
+	"eval":                             "no coroutines; limits count instructions and memory; a script that exceeds one is rolled back; compiler errors are worded differently: see [scripts](limits.md#scripts)",
 	"eval_ro":                          "does not add its script to the cache",
 	"evalsha":                          "as EVAL",
 	"fcall":                            "fails if it keeps state in library variables, which do not persist between calls: see [functions](limits.md#functions); limits as EVAL",

@@ -31,7 +31,7 @@ var unauditedCommands = map[string]string{
 		xreadgroup zdiff zinter zintercard zmpop zunion session|count session|history session|list`,
 	"the commands that it runs have lines": `eval eval_ro evalsha evalsha_ro fcall fcall_ro exec agent|await agent|call agent|clients
 		agent|end agent|listen agent|migration agent|open agent|ping agent|publish agent|pulse agent|read agent|ready agent|register
-		agent|renew agent|report agent|settle agent|ticket agent|touch agent|trial agent|write`,
+		agent|receivers agent|renew agent|report agent|settle agent|ticket agent|touch agent|trial agent|write`,
 	"only a failed login has a line":                   `auth hello`,
 	"an agent whose ticket is refused goes on to AUTH": `agent|resume`,
 	"it concerns only its own connection": `client|caching client|getname client|getredir client|id client|info

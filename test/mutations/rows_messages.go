@@ -27,6 +27,22 @@ var messageMutations = []mutation{
 		file: "cluster/internal/broadcast/witnesses.go", old: "w.boots == nil || w.boots[l.Peer.NodeID] == l.Peer.Boot", new: "true",
 		pkg: "test/sim", test: "TestSubscribersMissNothing/all_that_have_the_message_restart",
 	}, {
+		name: "messages: resume at a majority that has restarted",
+		file: "resp/pubsub_resume.go", old: "case from.lacksPast && ", new: "case false && ",
+		pkg: "test/sim", test: "TestSubscribersMissNothing/an_agent_moves_to_a_node_that_has_forgotten_the_message",
+	}, {
+		name: "messages: refuse to resume after any restart",
+		file: "cluster/internal/broadcast/follow.go", old: "if isInformed {", new: "if false && isInformed {",
+		pkg: "test/sim", test: "TestSubscribersOutlastFaults/each_node_restarts",
+	}, {
+		name: "messages: count no receivers for a script",
+		file: "resp/script_receivers.go", old: "fsm.Counting{Offered: offers}", new: "fsm.Counting{Offered: false && offers}",
+		pkg: "test/sim", test: "TestScriptsCountReceivers",
+	}, {
+		name: "messages: run a pipeline past a script that lacks counts",
+		file: "cluster/outbox/outbox.go", old: "uint32(len(requests) - 1 - i)", new: "0",
+		pkg: "test/sim", test: "TestScriptsCountReceivers",
+	}, {
 		name: "messages: disconnect in a quick rolling restart",
 		file: "cluster/internal/broadcast/broadcast.go", old: "{ b.polls.wanted.Send() }", new: "{}",
 		pkg: "test/sim", test: "TestSubscribersMissNothing/two_nodes_restart_in_quick_succession",

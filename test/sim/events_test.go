@@ -84,7 +84,7 @@ func (s *eventStreet) meter(do func()) (sent, received int64) {
 }
 
 // must runs a command that has to succeed, however long a fault delays it.
-func (s *eventStreet) must(c *respClient, words ...string) {
+func (s *street) must(c *respClient, words ...string) {
 	if _, err := c.do(words...); err != nil {
 		s.fail("an error", "%q: %v", words, err)
 	}
