@@ -111,6 +111,8 @@ type throttle struct {
 	credit    int       // earned by small reads (see noteRead); the connection counts as interactive while credit is positive, else as bulk
 	lastDecay time.Time // when credit was last halved
 	replySize int       // expected bytes of each command's reply; 0 before the first reply
+
+	sends *atomic.Int64 // how often the last group with slow writes has been sent: see noteSends
 }
 
 // noteRead classifies the connection after a socket read of n bytes; backlog means that the read filled the input
@@ -144,7 +146,8 @@ func (t *throttle) noteSends(first *fsm.Request, slow int) (done func()) {
 	}
 	cost := &t.class().slowCost
 	paid := cost.Load()
-	var sends atomic.Int64
+	sends := new(atomic.Int64)
+	t.sends = sends
 	first.OnSend = func(fsm.RequestID, int) {
 		if n := sends.Add(1); n > 1 {
 			cost.Store(min(max(cost.Load(), paid*n), writeBudget/4))
@@ -154,6 +157,13 @@ func (t *throttle) noteSends(first *fsm.Request, slow int) (done func()) {
 		if sends.Load() <= 1 {
 			cost.CompareAndSwap(paid, max(paid*3/4, minSlowCost))
 		}
+	}
+}
+
+// discountSend keeps the next resend of the current group from raising the surcharge, because no full entry has caused it.
+func (t *throttle) discountSend() {
+	if t.sends != nil {
+		t.sends.Add(-1)
 	}
 }
 

@@ -43,9 +43,7 @@ func agentCall(c *conn, message []byte) ([]byte, error) {
 }
 
 // calledByAgents lists the commands that an agent sends in AGENT CALL on its own behalf, and not for a client.
-var calledByAgents = map[string]bool{
-	"agent|report": true, "agent|clients": true, "agent|migration": true, "agent|settle": true, "agent|receivers": true, "select": true,
-}
+var calledByAgents = map[string]bool{"agent|report": true, "agent|clients": true, "agent|migration": true, "agent|settle": true, "select": true}
 
 // checkCall looks up the command in AGENT CALL, and checks its arity, that agents may send it, and the user's
 // permissions. It returns the row of a command that agents may send even if it is refused.

@@ -27,9 +27,9 @@ type keyspaceRole interface {
 	// reaches only clients that are subscribed when it is sent.
 	publish(ctx context.Context, as Store, calls []fsm.Call) ([]fsm.Reply, error)
 
-	// countReceivers returns the encoded fsm.Receivers of some channels in the whole cluster, or nothing if no node has
-	// answered. An agent asks through the given Store.
-	countReceivers(ctx context.Context, as Store, channels fsm.Receivers) []byte
+	// countReceivers returns the encoded fsm.Receivers of some channels in the whole cluster. An agent asks through
+	// the given Store.
+	countReceivers(ctx context.Context, as Store, channels fsm.Receivers) ([]byte, error)
 
 	// awaitChanges returns nil once the server has been notified of the changed keys of every write that it has a reply
 	// to. At an agent, the notifications come through upstream.

@@ -3,11 +3,9 @@ package resp
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 
 	"holdfast/fsm"
-	"holdfast/internal/agentproto"
 )
 
 // This file is the sender's side of fsm.Counting, by which a script learns how many subscribers its PUBLISH reaches.
@@ -41,10 +39,11 @@ func (c *conn) writeCounting(ctx context.Context, group []fsm.Request) ([]fsm.Re
 			group[0].Fate.Set(fsm.FateAnswered)
 			return []fsm.Reply{errorReply(errChangingChannels)}, nil
 		}
-		counts := c.server.role.countReceivers(ctx, c.login.store, asked.channels)
-		if len(counts) == 0 {
-			return nil, errNotCounted
+		counts, err := c.server.role.countReceivers(ctx, c.login.store, asked.channels)
+		if err != nil {
+			return nil, err
 		}
+		c.throttle.discountSend()
 		group = slices.Clone(group)
 		group[0].Counting.Counts = string(counts)
 	}
@@ -95,46 +94,28 @@ func (s *countedChannels) add(channel fsm.Channel, maxBytes int) (added bool) {
 	return true
 }
 
-func (r *nodeRole) countReceivers(ctx context.Context, _ Store, channels fsm.Receivers) []byte {
-	return sumReceivers(ctx, r.Node, channels).Encode()
+func (r *nodeRole) countReceivers(ctx context.Context, _ Store, channels fsm.Receivers) ([]byte, error) {
+	sums, err := sumReceivers(ctx, r.Node, channels)
+	return sums.Encode(), err
 }
 
-func (*agentRole) countReceivers(ctx context.Context, as Store, channels fsm.Receivers) []byte {
-	reply, err := as.(Upstream).Call(ctx, serverCall(agentproto.Args(agentproto.NameReceivers, channels.Encode())))
-	if err != nil {
-		return nil
+func (*agentRole) countReceivers(ctx context.Context, as Store, channels fsm.Receivers) ([]byte, error) {
+	return as.(Upstream).CountReceivers(ctx, channels)
+}
+
+// sumReceivers returns the receivers of some channels at all nodes that answer in time, as PUBLISH counts them.
+func sumReceivers(ctx context.Context, node Node, channels fsm.Receivers) (fsm.Receivers, error) {
+	answers := node.Broadcast(ctx, encodeQuestion(askReceivers, channels.Encode()))
+	if len(answers) == 0 {
+		return nil, errNotCounted
 	}
-	return []byte(replyText(reply))
-}
-
-// agentReceivers answers AGENT RECEIVERS. A channel to which the agent's user may not publish has the count 0.
-func agentReceivers(c *conn, message []byte) ([]byte, error) {
-	counts := fsm.DecodeReceivers(message)
-	allowed := fsm.Receivers{}
-	for channel := range counts {
-		counts[channel] = 0
-		name := "PUBLISH"
-		if channel.Shard {
-			name = "SPUBLISH"
-		}
-		call := serverCall([][]byte{[]byte(name), []byte(channel.Name), nil})
-		if c.login.denial(c.server.table.rows[name], call) == nil {
-			allowed[channel] = 0
-		}
-	}
-	maps.Copy(counts, sumReceivers(c.ctx, c.server.node, allowed))
-	return counts.Encode(), nil
-}
-
-// sumReceivers returns the receivers of some channels at all nodes that answer in time, which is nothing if ctx ends first.
-func sumReceivers(ctx context.Context, node Node, channels fsm.Receivers) fsm.Receivers {
 	sums := fsm.Receivers{}
-	for _, answer := range node.Broadcast(ctx, encodeQuestion(askReceivers, channels.Encode())) {
+	for _, answer := range answers {
 		for channel, count := range fsm.DecodeReceivers(answer) {
 			sums[channel] += count
 		}
 	}
-	return sums
+	return sums, nil
 }
 
 // answerReceivers answers askReceivers with how many clients of this node and its agents a message to each channel reaches.

@@ -216,6 +216,9 @@ type Upstream interface {
 	// each command that it has run.
 	Publish(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, error)
 
+	// CountReceivers returns the encoded fsm.Receivers of some channels in the whole cluster.
+	CountReceivers(ctx context.Context, channels fsm.Receivers) ([]byte, error)
+
 	// Dump streams a node's raw answer to SYNC, which holds an RDB file, or its answer to PSYNC if the parameter
 	// position is true. With eofMark, the file ends with a marker instead of beginning with its length.
 	Dump(ctx context.Context, position, eofMark bool) (io.ReadCloser, error)

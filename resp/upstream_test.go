@@ -53,6 +53,10 @@ func (u *testUpstream) Publish(_ context.Context, calls []fsm.Call) ([]fsm.Reply
 	return slices.Repeat([]fsm.Reply{fsm.Int(0)}, len(calls)), nil
 }
 
+func (u *testUpstream) CountReceivers(_ context.Context, channels fsm.Receivers) ([]byte, error) {
+	return channels.Encode(), nil
+}
+
 func (u *testUpstream) Dump(context.Context, bool, bool) (io.ReadCloser, error) {
 	return nil, errors.New("not here")
 }

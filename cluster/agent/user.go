@@ -37,6 +37,7 @@ type User struct {
 	reads     batcher
 	touches   batcher
 	logins    batcher
+	receivers batcher
 	publishes publishes
 	events    events
 	blocking  blocking
@@ -52,6 +53,7 @@ func newUser(a *Agent, who credentials) *User {
 	window := func() int { return a.nodes.plan().Reads() }
 	u.reads = batcher{user: u, window: window, bypasses: true, send: u.sendReads}
 	u.touches = batcher{user: u, window: window, bypasses: true, send: u.sendTouches}
+	u.receivers = batcher{user: u, window: window, send: u.sendReceivers}
 	u.logins = batcher{user: u, window: window, send: u.sendLogins}
 	u.publishes = publishes{batcher: batcher{user: u, window: func() int { return 1 }, send: u.sendPublishes}, secret: newSecret()}
 	u.events = events{wake: make(chan struct{}, 1), wanted: map[Subscription]int{}, ended: map[Subscription]error{}}

@@ -45,6 +45,7 @@
 //	READ       Read: local b, limit, {call}, [no-touch b...]        ReadAnswer: {reply s}, [{outcome b}, [index]]
 //	TOUCH      {call}..., one list for each client's pipeline       Replies: {TouchAnswer s}
 //	PUBLISH    Publish: secret s, first, {Publication}              Replies: {reply s}
+//	RECEIVERS  fsm.Receivers s...; needs cluster version 9          Replies: {fsm.Receivers s}, with the counts
 //	CALL       {call}, exactly one, [client s]                      raw: the command's reply
 //	AWAIT      Await: secret s, incarnation                         a stream of Unblocked: client, reply s
 //	LISTEN     Listen: resumes b, if so (milliseconds, {position}), a stream of Event
@@ -54,9 +55,8 @@
 //	REPORT     Report: secret s, number, port, lines s, [Denial]    empty
 //	CLIENTS    Identity                                             raw: lines of CLIENT LIST
 //	MIGRATION  raw: the owner of a hold to give up, or empty        raw: the record of the migration
-//	RECEIVERS  raw: fsm.Receivers; needs cluster version 9          raw: the same channels with their counts
 //
-// An agent sends the last five as the command inside CALL. The shared parts are:
+// An agent sends the last four as the command inside CALL. The shared parts are:
 //
 //	call      database b, {argument s}: see fsm.AppendCalls
 //	section   incarnation, low-water mark, count, requests s: see fsm.AppendSection and fsm.AppendRequest

@@ -158,8 +158,8 @@ func goldenValues(golden map[string][]byte) map[string]any {
 		"LISTEN/by-node/gap":  Event{Kind: EventGap, Gap: Gap{"boot", 4, 7}},
 		"LISTEN/last-changes": Event{Kind: EventLastChanges, LastChanges: []LastChange{{"k", 9}, {"l", Evicted}}},
 
-		"RECEIVERS":        raw(fsm.Receivers{{Name: "a"}: 0, {Name: "b", Shard: true}: 0}.Encode()),
-		"RECEIVERS/answer": raw(fsm.Receivers{{Name: "a"}: 3, {Name: "b", Shard: true}: 1}.Encode()),
+		"RECEIVERS":        raw("\x08" + string(fsm.Receivers{{Name: "a"}: 0, {Name: "b", Shard: true}: 0}.Encode())),
+		"RECEIVERS/answer": Replies{fsm.Receivers{{Name: "a"}: 3, {Name: "b", Shard: true}: 1}.Encode()},
 
 		"REPORT":        Report{Secret: reporter, Number: 1, Port: 27414, Lines: golden["REPORT"][47:]},
 		"REPORT/answer": raw(""),

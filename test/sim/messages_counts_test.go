@@ -113,6 +113,27 @@ func TestLimitsOfCounting(t *testing.T) {
 	})
 }
 
+// A script gets its counts through an agent while the agent's node dies, and runs once.
+func TestCountingThroughFailover(t *testing.T) {
+	onStage(t, need.Seed(t), usualBuffer, []string{"leader"}, func(s *stage) {
+		listener, c := s.venue("right").dial(), s.venue("leader's").dial()
+		defer listener.close()
+		defer c.close()
+		s.must(listener, "SUBSCRIBE", "counted:a")
+		kill := time.AfterFunc(time.Duration(s.dice(7).Int64N(int64(50*time.Millisecond))), func() { s.nodes["leader"].kill(false) })
+		defer kill.Stop()
+		for run := 1; run <= 50; run++ {
+			if got, err := c.do("EVAL", countedScript, "1", "n", "PUBLISH", "a"); got != fmt.Sprint(run, " 1") {
+				s.find("run %d: got %q, %v", run, got, err)
+			}
+			if got, err := listener.within(deadline); got != fmt.Sprint("message counted:a n/", run) {
+				s.find("message %d: got %q, %v", run, got, err)
+			}
+			time.Sleep(time.Millisecond)
+		}
+	})
+}
+
 // A pipeline that publishes to many channels is counted once, and not once for each script.
 func TestPipelineIsCountedOnce(t *testing.T) {
 	onStage(t, need.Seed(t), usualBuffer, nil, func(s *stage) {
