@@ -236,11 +236,11 @@ func (h *historyModel) evict() {
 func TestEveryEndingHasItsCause(t *testing.T) {
 	t.Parallel()
 	causes := map[string]int{}
-	for run := range uint64(need.Count(2, 12)) {
-		seed := need.Seed(t) + run
+	want := []string{"cap", "eviction", "flush", "idle", "lifetime", "logout", "moved", "replaced", "revoke", "ttl"}
+	for run := 0; run < need.Count(2, 12) || len(causes) < len(want) && run < 30; run++ { // a seed can miss a rare cause
+		seed := need.Seed(t) + uint64(run)
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { followEndings(t, seed, causes) })
 	}
-	want := []string{"cap", "eviction", "flush", "idle", "lifetime", "logout", "moved", "replaced", "revoke", "ttl"}
 	if got := slices.Sorted(maps.Keys(causes)); !slices.Equal(got, want) {
 		t.Errorf("sessions have ended by %v, want each of %v", causes, want)
 	}

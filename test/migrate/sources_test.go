@@ -136,7 +136,7 @@ func checkFullSource(t *testing.T) {
 
 // Scripts and settings move, or are named.
 func TestScriptsAndSettings(t *testing.T) {
-	s := newPlainStage(t, "--notify-keyspace-events", "Eg", "--maxmemory-policy", "volatile-lru")
+	s := newPlainStage(t, "--notify-keyspace-events", "Egm", "--maxmemory-policy", "volatile-lru")
 	const sent, late, preloaded = "return(1)", "return(2)", "return(3)"
 	old, a := s.dial(s.redis), s.agent(1)
 	c, other, subscriber, limited := s.dial(a), s.dial(s.agent(2)), s.dial(a), s.dial(a)
@@ -149,7 +149,7 @@ func TestScriptsAndSettings(t *testing.T) {
 	node.soon("SCRIPT EXISTS "+hashOf(sent), "[1]")
 	s.migrate("start").succeeds()
 	c.says("EVALSHA "+hashOf(preloaded)+" 0", "3")
-	says := []string{"Switched", `Set maxmemory-policy to "volatile-lru"`}
+	says := []string{"Switched", `Set maxmemory-policy to "volatile-lru"`, "no events for key misses"}
 	if _, err := s.redis.Do("SCRIPT", "SHOW", hashOf(preloaded)); err == nil { // only Valkey tells a script's text
 		s.migrate("switch", "--hold", "1m").succeeds(says...)
 		other.says("EVALSHA "+hashOf(preloaded)+" 0", "3")
@@ -160,6 +160,7 @@ func TestScriptsAndSettings(t *testing.T) {
 	limited.says("MULTI", "OK", "INCR n", "QUEUED", "EVALSHA "+hashOf(late)+" 0", "QUEUED", "EXEC", "[1 2]")
 	c.says("EXPIRE k 1000", "1")
 	subscriber.gets("[message __keyevent@0__:expire k]")
+	other.says("EVAL return(redis.call('PUBLISH',ARGV[1],'m')) 0 __keyevent@0__:expire", "1")
 	s.migrate("status").succeeds("(2 agents)")
 }
 
