@@ -282,12 +282,12 @@ func TestSubscribersMissNothing(t *testing.T) {
 			s.cut("right", "left", true)
 			s.cut("right", "leader", true)
 			s.mustPublish("left", 1, 0)
-			for _, name := range []string{"left", "leader"} {
-				s.nodes[name].kill(false)
-				s.nodes[name].run()
-			}
-			time.Sleep(2 * time.Second) // the agent of right is still confirmed, and the others are old enough to replay
-			s.nodes["right"].kill(false)
+			s.nodes["left"].kill(false)
+			s.nodes["leader"].kill(false)
+			s.network.SetCut(false, virtual.Wire{From: s.ips["left"], To: s.ips["right"]}, virtual.Wire{From: s.ips["right"], To: s.ips["left"]})
+			s.nodes["left"].run()
+			time.Sleep(2500 * time.Millisecond) // left is old enough to replay, and right still waits for its witnesses
+			s.cut("right's", "right", true)
 		}},
 		{name: "two nodes restart in quick succession", mayLose: []string{"left", "right"}, play: func(s *stage) {
 			sleepPastPoll(time.Second)
