@@ -40,8 +40,9 @@ type Dialer struct {
 // Dial connects to addr, and logs in if the Dialer has credentials.
 func (d Dialer) Dial(addr string) (Conn, error) {
 	limit := cmp.Or(d.Timeout, HangTimeout)
-	dialled, err := redis.Dial("tcp", addr,
-		redis.DialContextFunc(d.From), redis.DialConnectTimeout(limit),
+	ctx, cancel := context.WithTimeout(context.Background(), limit) // redigo's own connect timeout would not apply to From
+	defer cancel()
+	dialled, err := redis.DialContext(ctx, "tcp", addr, redis.DialContextFunc(d.From),
 		redis.DialUseTLS(d.TLS != nil), redis.DialTLSConfig(d.TLS), redis.DialTLSHandshakeTimeout(limit),
 		redis.DialReadTimeout(d.Timeout), redis.DialWriteTimeout(d.Timeout))
 	if err != nil {
