@@ -154,7 +154,8 @@ func offerTLS(ctx context.Context, nc net.Conn, u flagvalue.URL, timeout time.Du
 	}
 	nc.Close()
 	if refusal, ok := err.(starttls.Refusal); ok {
-		return nil, LoginError(u, string(refusal))
+		reply := redis.Error(keytext.InError(string(refusal)))
+		return nil, cmp.Or(severity(reply), error(reply))
 	}
 	if err == starttls.ErrForeign {
 		return nil, respconn.ErrMalformed

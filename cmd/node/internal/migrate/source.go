@@ -178,7 +178,7 @@ func (s Source) connect(ctx context.Context, address string) (*conn, error) {
 	u.Address = address
 	nc, err := keycopy.Dial(ctx, u, s.TLS, dialTimeout)
 	if err != nil {
-		return nil, err
+		return nil, explain(err)
 	}
 	return &conn{Conn: respconn.New(nc), nc: nc, address: address}, nil
 }
