@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -206,7 +207,12 @@ func TestAgentsLeaveNothing(t *testing.T) {
 		}
 	}
 	do(c.Nodes[0], "SET", "k", "v")
-	before := snapshotBytes(t, c.Nodes[0])
+	var before int
+	wait.Until(t, "each node to record the flags of its start", func() bool {
+		state := snapshotOf(t, c.Nodes[0])
+		before = len(state)
+		return bytes.Count(state, []byte("started-with:")) == len(c.Nodes)
+	})
 	for i := range count {
 		agent, err := c.StartAgent(1)
 		if err != nil {
@@ -223,7 +229,7 @@ func TestAgentsLeaveNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	full := snapshotBytes(t, c.Nodes[0])
+	full := len(snapshotOf(t, c.Nodes[0]))
 	known := func() string {
 		info, err := c.Nodes[1].Info("raft")
 		if err != nil {
@@ -242,7 +248,7 @@ func TestAgentsLeaveNothing(t *testing.T) {
 			t.Fatalf("%s agents are still known", known())
 		}
 	}
-	after := snapshotBytes(t, c.Nodes[0])
+	after := len(snapshotOf(t, c.Nodes[0]))
 	t.Logf("%d agents: a snapshot has %d bytes before, %d with those that were killed, %d when they are forgotten", count, before, full, after)
 	if after > before+100 { // some numbers in it have become longer
 		t.Errorf("a snapshot has grown from %d to %d bytes", before, after)
@@ -250,8 +256,8 @@ func TestAgentsLeaveNothing(t *testing.T) {
 	suite.Agree(t, c)
 }
 
-// snapshotBytes makes a node take a snapshot, and returns its length.
-func snapshotBytes(t *testing.T, n *harness.Node) (bytes int64) {
+// snapshotOf makes a node take a snapshot, and returns it.
+func snapshotOf(t *testing.T, n *harness.Node) (state []byte) {
 	t.Helper()
 	if _, err := n.Do("SAVE"); err != nil {
 		t.Fatal(err)
@@ -262,14 +268,15 @@ func snapshotBytes(t *testing.T, n *harness.Node) (bytes int64) {
 			return err
 		}
 		if info, err := entry.Info(); err == nil && strings.HasSuffix(path, "state.bin") && info.ModTime().After(newest) {
-			newest, bytes = info.ModTime(), info.Size()
+			newest = info.ModTime()
+			state, _ = os.ReadFile(path) // an older snapshot may just have been removed
 		}
 		return nil
 	})
-	if err != nil || bytes == 0 {
+	if err != nil || len(state) == 0 {
 		t.Fatalf("no snapshot of %s: %v", n.Name, err)
 	}
-	return bytes
+	return state
 }
 
 // An agent logs in as the user of its application. Without a password its clients have to log in themselves, as at a
