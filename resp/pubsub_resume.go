@@ -29,7 +29,8 @@ type resumption struct {
 
 	gaps map[string]agentproto.Gap // for each node, earlier broadcasts that a node of release 0.6.0 has reported as missed
 
-	lacksPast bool // this node may not know of all messages from before its start
+	subscribed time.Time // when the subscriptions began; zero if the agent does not tell
+	lacksPast  bool      // this node may not know of all messages from before its start
 }
 
 // resumptionOf returns the positions from which a LISTEN resumes, or nil if it does not resume.
@@ -38,6 +39,9 @@ func resumptionOf(m agentproto.Listen) *resumption {
 		return nil
 	}
 	from := &resumption{since: time.Now().Add(-m.Away), byNode: m.ByNode, known: map[string]uint64{}}
+	if m.Subscribed > 0 {
+		from.subscribed = time.Now().Add(-m.Subscribed)
+	}
 	for _, at := range m.Received {
 		from.known[at.Source] = at.Number
 	}
@@ -95,7 +99,7 @@ func (r *replayBuffer) firstMissed(from *resumption) (first uint64, err error) {
 		// This node may have started after a message that the agent has missed was sent, and then never saw that
 		// message.
 		return 0, errMissed
-	case from.lacksPast && from.since.Sub(r.started) < recentTime:
+	case from.lacksPast && from.subscribed.Before(r.started) && from.since.Sub(r.started) < recentTime:
 		// The agent's previous node may not have noticed yet that it lacks a message which the others have forgotten.
 		return 0, errMissed
 	case from.since.Sub(r.lost) < time.Second: // the agent's positions do not always show which messages this node lacks

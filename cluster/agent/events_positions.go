@@ -127,6 +127,7 @@ type progress struct {
 	// Only nodes of release 0.6.0 and earlier report gaps.
 	gaps map[string]agentproto.RecentGap
 
+	begun time.Time // when a node first confirmed the subscriptions
 	swept time.Time // when silent sources were last forgotten
 }
 
@@ -141,6 +142,7 @@ func (p *progress) resume(m *agentproto.Listen) {
 		return
 	}
 	m.Received = p.nodes.complete()
+	m.Subscribed = time.Since(p.begun) + time.Millisecond // rounded up, because the encoding rounds down
 	p.resumedAt = map[string]uint64{}
 	for _, at := range m.Received {
 		p.resumedAt[at.Source] = at.Number
@@ -181,7 +183,7 @@ func (p *progress) note(message *agentproto.Event, now time.Time) bool {
 // confirm records the positions in a node's confirmation, and forgets silent sources from time to time.
 func (p *progress) confirm(confirmation *agentproto.Event, now time.Time) {
 	if p.publishers == nil {
-		p.publishers = positions{}
+		p.publishers, p.begun = positions{}, now
 	}
 	if confirmation.Kind == agentproto.EventPositions {
 		p.nodes = nil

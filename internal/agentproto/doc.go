@@ -50,7 +50,8 @@
 //	AWAIT      Await: secret s, incarnation                         a stream of Unblocked: client, reply s
 //	LISTEN     Listen: resumes b, if so (milliseconds, {position}), a stream of Event
 //	           {kind, name s, clients}, [by node b, filtered b,
-//	           {is prefix b, name s, wanted b}]
+//	           {is prefix b, name s, wanted b}, {Gap},
+//	           [milliseconds subscribed]]
 //	SETTLE     empty                                                empty, once all nodes have a change of users or settings
 //	REPORT     Report: secret s, number, port, lines s, [Denial]    empty
 //	CLIENTS    Identity                                             raw: lines of CLIENT LIST

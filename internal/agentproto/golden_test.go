@@ -158,6 +158,8 @@ func goldenValues(golden map[string][]byte) map[string]any {
 		"LISTEN/by-node/gap":  Event{Kind: EventGap, Gap: Gap{"boot", 4, 7}},
 		"LISTEN/last-changes": Event{Kind: EventLastChanges, LastChanges: []LastChange{{"k", 9}, {"l", Evicted}}},
 
+		"LISTEN/subscribed": Listen{Resumes: true, Away: 8 * time.Millisecond, ByNode: true, Subscribed: 9 * time.Millisecond},
+
 		"RECEIVERS":        raw("\x08" + string(fsm.Receivers{{Name: "a"}: 0, {Name: "b", Shard: true}: 0}.Encode())),
 		"RECEIVERS/answer": Replies{fsm.Receivers{{Name: "a"}: 3, {Name: "b", Shard: true}: 1}.Encode()},
 

@@ -66,7 +66,7 @@ type Listen struct {
 	Received []status.Position // for each source (publisher), or each node if ByNode is set, the last message that the agent has
 	Updates  []Update
 
-	// The fields below are sent only if one of them is set. Nodes of release 0.4.0 ignore them.
+	// The fields below are sent only with ByNode or Filtered. Nodes of release 0.4.0 ignore them.
 
 	// ByNode asks for positions by the node that has broadcast a message, and not by its publisher: EventNodePositions
 	// and Event.Via. An agent sets it only from cluster version 7 on, when every node can resume from such positions.
@@ -80,6 +80,10 @@ type Listen struct {
 	// Gaps has at most one range for each node, which the node must also replay as far as it can, although it precedes
 	// Received: see EventGap. It needs Resumes and ByNode.
 	Gaps []Gap
+
+	// Subscribed is the time since a node first confirmed the subscriptions that the message resumes, or 0 if that is not
+	// known. No earlier message is due to them.
+	Subscribed time.Duration
 }
 
 // Encode returns the message of AGENT LISTEN.
@@ -106,6 +110,9 @@ func (m Listen) Encode() []byte {
 	e.Uint(uint64(len(m.Gaps)))
 	for _, gap := range m.Gaps {
 		gap.encode(&e)
+	}
+	if m.Subscribed > 0 {
+		e.Uint(uint64(m.Subscribed.Milliseconds()))
 	}
 	return e.Buf
 }
@@ -139,9 +146,7 @@ func DecodeListen(message []byte, maxUpdates int) (Listen, error) {
 	d := wire.Decoder{Buf: message}
 	m := Listen{Resumes: d.Bool()}
 	if m.Resumes {
-		// Cap Away at about 25 days, so that the Duration cannot overflow. No node retains pub/sub messages for that
-		// long.
-		m.Away = time.Duration(min(d.Uint(), math.MaxInt32)) * time.Millisecond
+		m.Away = decodeAge(&d)
 		m.Received = decodePositions(&d)
 	}
 	m.Updates = decodeList(&d, func() Update {
@@ -156,7 +161,16 @@ func DecodeListen(message []byte, maxUpdates int) (Listen, error) {
 		m.ByNode, m.Filtered, m.Filter = d.Bool(), d.Bool(), decodeFilter(&d)
 		m.Gaps = decodeGaps(&d)
 	}
+	if d.Left() > 0 {
+		m.Subscribed = decodeAge(&d)
+	}
 	return m, d.Err
+}
+
+// decodeAge reads milliseconds. It caps them at about 25 days, so that the Duration cannot overflow. No node retains pub/sub
+// messages for that long.
+func decodeAge(d *wire.Decoder) time.Duration {
+	return time.Duration(min(d.Uint(), math.MaxInt32)) * time.Millisecond
 }
 
 func encodePosition(e *wire.Encoder, at status.Position) {

@@ -35,6 +35,10 @@ var messageMutations = []mutation{
 		file: "cluster/internal/broadcast/follow.go", old: "if isInformed {", new: "if false && isInformed {",
 		pkg: "test/sim", test: "TestSubscribersOutlastFaults/each_node_restarts",
 	}, {
+		name: "messages: disconnect those that have subscribed after a restart",
+		file: "resp/pubsub_resume.go", old: "from.subscribed.Before(r.started) && ", new: "",
+		pkg: "test/sim", test: "TestNewSubscribersOutlastFailoverAfterRestart",
+	}, {
 		name: "messages: count no receivers for a script",
 		file: "resp/script_receivers.go", old: "fsm.Counting{Offered: offers}", new: "fsm.Counting{Offered: false && offers}",
 		pkg: "test/sim", test: "TestScriptsCountReceivers",

@@ -248,6 +248,24 @@ func TestSubscribersOutlastFaults(t *testing.T) {
 	playScenes(t, need.Cases(1, scenes...))
 }
 
+// Clients that subscribe after all nodes have restarted need none of the forgotten messages, so a failover keeps them.
+func TestNewSubscribersOutlastFailoverAfterRestart(t *testing.T) {
+	onStage(t, need.Seed(t), usualBuffer, everywhere, func(s *stage) {
+		restartHosts(s.hosts...)
+		s.Ready()
+		time.Sleep(3 * time.Second) // until the earlier subscribers have been disconnected
+		c := s.venue("left's").dial()
+		defer c.close()
+		s.must(c, "SUBSCRIBE", "late")
+		s.network.BreakConnsOf(s.ips["left's"], 1)
+		time.Sleep(time.Second)
+		s.admin("PUBLISH", "late", "m")
+		if got, err := c.within(deadline); got != "message late m" {
+			s.find("got %q, %v", got, err)
+		}
+	})
+}
+
 // A subscriber gets every acknowledged message, or loses its connection, also if no later message reveals the gap, if the
 // publishing node dies, and if a burst exceeds the buffers on its way.
 func TestSubscribersMissNothing(t *testing.T) {
