@@ -69,6 +69,8 @@ func TestRedisLoadsSnapshot(t *testing.T) {
 		for range 10_000 {
 			machine.Run(uint8(source.IntN(fsm.Databases)), source.Command())
 		}
+		// The random commands may have flushed all libraries.
+		machine.Run(0, []string{"FUNCTION", "LOAD", "#!lua name=last\nredis.register_function('last', function() end)"})
 		machine.Clock = fsm.Millis(time.Now().UnixMilli())
 		machine.Reap() // Redis leaves out expired keys, so remove them here
 
