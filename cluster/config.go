@@ -79,6 +79,10 @@ type Config struct {
 	// not finish while the nodes have different settings, as after a restart in the middle of a restore. Optional.
 	SeedSettingsOf func(*fsm.Machine) map[string]string
 
+	// Objection returns why new nodes must not bootstrap a cluster for now, as an end of the sentence "not forming a
+	// cluster, since". A node without data calls it repeatedly until it has joined or bootstrapped one. Optional.
+	Objection func(context.Context) error
+
 	// BootstrapForce lets new nodes bootstrap a cluster even if an address of Join hangs or fails the handshake.
 	// Default false, because a member of an existing cluster may be behind that address.
 	BootstrapForce bool

@@ -188,6 +188,7 @@ func (n *Node) wireControl() {
 		Versions: n.versions, PeerFilter: n.peerFilter, Machine: n.machine, Scale: n.config.scale(n.env.NodeID), Join: n.config.Join,
 		BootstrapForce: n.config.BootstrapForce, BootstrapExpect: n.config.BootstrapExpect,
 		FirstUsers: n.config.FirstUsers, Seed: n.config.Seed, SeedSettings: n.config.SeedSettings, SeedSettingsOf: n.config.SeedSettingsOf,
+		Objection: n.config.Objection,
 	})
 	n.slowness = slowness.New(slowness.Deps{
 		Env: n.env, Dir: n.dir, Peers: n.peers, Group: n.group, Replica: n.replica, Timeline: n.timeline, Clocks: n.clocks,
@@ -206,7 +207,7 @@ func (n *Node) wireControl() {
 		Versions: n.versions, Timeline: n.timeline, Clocks: n.clocks, Proposer: n.proposer, Index: n.index, PeerFilter: n.peerFilter,
 		Bootstrap: n.bootstrap, Machine: n.machine, Scale: n.config.scale(n.env.NodeID), Ready: n.checker.Ready,
 		HandOver: n.leadership.Transfer.Within, BootstrapExpect: n.config.BootstrapExpect,
-		Replicas: n.config.Replicas, Writer: n.writer,
+		Replicas: n.config.Replicas, Writer: n.writer, StatesDiffer: n.quarantine.StatesDiffer,
 	})
 	n.applier = apply.New(apply.Deps{
 		Env: n.env, Listener: n.listener, Dir: n.dir, Group: n.group, Leader: n.leader, Replica: n.replica,

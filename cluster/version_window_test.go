@@ -1,9 +1,12 @@
 package cluster
 
 import (
+	"bytes"
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,15 +27,20 @@ const (
 type upgradeRig struct {
 	*testCluster
 	isOld, isLimited map[string]bool
+	offset           atomic.Int64 // milliseconds by which the nodes' clocks are ahead
 }
 
-func newUpgradeRig(t *testing.T, nodes int) *upgradeRig {
+func newUpgradeRig(t *testing.T, nodes int, alter ...func(*Config)) *upgradeRig {
 	r := &upgradeRig{isOld: map[string]bool{}, isLimited: map[string]bool{}}
 	for i := range nodes {
 		r.isOld[nodeName(i)] = true
 	}
 	r.testCluster = newCluster(t, nodes, func(config *Config) {
 		config.RollbackWindow = testWindow
+		config.Clock = func() int64 { return time.Now().UnixMilli() + r.offset.Load() }
+		for _, f := range alter {
+			f(config)
+		}
 		if r.isOld[config.ID] || r.isLimited[config.ID] {
 			config.MaxClusterVersion = int(previousVersion)
 		}
@@ -281,4 +289,98 @@ func TestNewDirectoriesStartTheWindow(t *testing.T) {
 		r.restartAs(2, false)
 		r.risesAt(end)
 	})
+}
+
+func (r *upgradeRig) skip(d time.Duration) {
+	r.offset.Add(d.Milliseconds())
+	time.Sleep(2 * time.Second)
+}
+
+func (r *upgradeRig) cause(trouble string, follower int) {
+	switch trouble {
+	case "a quarantine":
+		time.Sleep(testWindow - 10*time.Second)
+		corrupt(r.t.(*testing.T), r.nodes[follower])
+		for _, differs := range []bool{true, false} {
+			r.eventually(func() error {
+				if r.nodes[r.leader()].quarantine.StatesDiffer() != differs {
+					return fmt.Errorf("want differing states to be %v", differs)
+				}
+				return nil
+			})
+		}
+	case "a member that is cut off":
+		r.stop(follower)
+		time.Sleep(time.Second)
+		r.skip(time.Hour)
+		config := r.config(follower) // its own record does not show the absence, as if it had been running
+		record := storage.LoadUpgrade(config.storage())
+		record.Seen = config.Clock()
+		if err := record.Save(config.storage()); err != nil {
+			r.t.Fatal(err)
+		}
+		r.restartAs(follower, false)
+	case "a stopped cluster":
+		for i := range r.nodes {
+			r.stop(i)
+		}
+		r.skip(time.Hour)
+		for i := range r.nodes {
+			r.start(i)
+		}
+	}
+}
+
+// Each trouble ends after the first window, and is followed by a whole one.
+func TestTroubleStartsTheWindowAgain(t *testing.T) {
+	for _, name := range []string{"a quarantine", "a member that is cut off", "a stopped cluster"} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newUpgradeRig(t, 3, func(c *Config) { c.DigestInterval = 2 * time.Second })
+				r.write(0, "SET k right")
+				r.upgradeAll()
+				r.cause(name, (r.leader()+1)%3)
+				end := time.Now().Add(testWindow)
+				time.Sleep(testWindow / 4)
+				for i := range r.nodes { // no process remembers the trouble
+					r.restartAs(i, false)
+				}
+				r.risesAt(end)
+			})
+		})
+	}
+}
+
+func TestRestoreKeepsTheRollback(t *testing.T) {
+	for name, test := range map[string]struct {
+		hold, outage time.Duration
+		want         fsm.Version
+	}{
+		"within the window": {0, 0, previousVersion},
+		"within a hold":     {time.Hour, 2 * testWindow, previousVersion},
+		"after both":        {testWindow, 2 * testWindow, fsm.LatestVersion},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newUpgradeRig(t, 1)
+				r.upgradeAll()
+				time.Sleep(time.Second)
+				if err := r.nodes[0].HoldVersion(t.Context(), test.hold); err != nil {
+					t.Fatal(err)
+				}
+				var backup bytes.Buffer
+				if _, err := r.nodes[0].machine.Snapshot().WriteBackup(&backup); err != nil {
+					t.Fatal(err)
+				}
+				r.stop(0)
+				time.Sleep(test.outage)
+				restored := newCluster(t, 3, func(c *Config) {
+					c.RollbackWindow = testWindow
+					c.Seed = func(context.Context) (*fsm.Machine, error) { return fsm.LoadBackup(&backup, true) }
+				})
+				time.Sleep(5 * time.Second)
+				restored.runs(test.want)
+			})
+		})
+	}
 }

@@ -16,6 +16,7 @@ type Upgrade struct {
 	Allowed   uint64 // the highest cluster version that the node allows
 	At        int64  // Unix milliseconds of the release's first start, or of the start that Lifted refers to
 	Lifted    bool   // the node was restarted with a higher max-cluster-version, or without it
+	Seen      int64  // Unix milliseconds at which the node was last known to run
 }
 
 func upgradePath(c Config) string { return filepath.Join(c.Dir, RaftDir, "snapshots", upgradeFile) }

@@ -28,8 +28,24 @@ var upgradeMutations = []mutation{
 		pkg: "cluster", test: "TestLiftingTheLimitDuringAHold",
 	}, {
 		name: "raise the version at the removal of the last older member",
-		file: "cluster/internal/membership/upgrade.go", old: "if window == 0 ||", new: "if true ||",
+		file: "cluster/internal/membership/rollback.go", old: "if window == 0 ||", new: "if true ||",
 		pkg: "cluster", test: "TestRemovalStartsTheWindow",
+	}, {
+		name: "raise the version although the states differ",
+		file: "cluster/internal/membership/rollback.go", old: "isTroubled = m.StatesDiffer()", new: "",
+		pkg: "cluster", test: "TestTroubleStartsTheWindowAgain",
+	}, {
+		name: "raise the version when a member returns after hours",
+		file: "cluster/internal/membership/rollback.go", old: "now-since > millis(version.MaxAbsence)", new: "now-since > 1000*millis(version.MaxAbsence)",
+		pkg: "cluster", test: "TestTroubleStartsTheWindowAgain",
+	}, {
+		name: "raise the version when all nodes return after hours",
+		file: "cluster/internal/version/window.go", old: "u.At-stored.Seen > MaxAbsence.Milliseconds()", new: "false",
+		pkg: "cluster", test: "TestTroubleStartsTheWindowAgain",
+	}, {
+		name: "end a hold by a restore",
+		file: "cluster/internal/membership/rollback.go", old: "return now >= m.Versions.KeptUntil()", new: "return true",
+		pkg: "cluster", test: "TestRestoreKeepsTheRollback",
 	}, {
 		name: "compare the ACL file only when the users change",
 		file: "resp/acl_review.go", old: " && isUnchanged(file, c.file)", new: "",

@@ -3,6 +3,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,7 +38,8 @@ import (
 //     others, and bootstraps a cluster of only itself. The others are then admitted like any later node, so there is
 //     only one way into a cluster. A promise is given to one node at a time, so that two nodes cannot both bootstrap.
 //  3. Nobody bootstraps while a member of an existing cluster may be behind a silent address (see
-//     discovery.inconclusive), or while the new nodes disagree about the initial state (see agreement.go).
+//     discovery.inconclusive), while the new nodes disagree about the initial state (see agreement.go), or while one of
+//     them objects to that state (see objection.go).
 //
 // Client requests are refused until the cluster has its expected voters.
 //
@@ -51,6 +53,8 @@ type Coordinator struct {
 
 	unfollowed atomic.Pointer[string] // why this node last refused to follow a bootstrapping node, or nil: see mayFollow
 
+	objection atomic.Pointer[error] // the last result of Deps.Objection
+
 	strangers atomic.Pointer[[]string]
 
 	leaderless member.Streak // measures for how long attempts to be admitted have found no leader
@@ -59,7 +63,7 @@ type Coordinator struct {
 	promised   string      // id of the node that this one has promised to follow
 	until      time.Time   // when this node's promise to follow a bootstrapping node expires
 	state      string      // what the bootstrap is waiting for, as readiness checks report it
-	mayPromise bool        // the last discovery showed no sign of an existing cluster, and no disagreement
+	mayPromise bool        // the last discovery showed no sign of an existing cluster, and no disagreement or objection
 	followers  []bus.Hello // hellos of the nodes that have promised to follow this one
 }
 
@@ -86,6 +90,7 @@ type Deps struct {
 	Seed            func(context.Context) (*fsm.Machine, error)
 	SeedSettings    map[string]string
 	SeedSettingsOf  func(*fsm.Machine) map[string]string
+	Objection       func(context.Context) error
 }
 
 // New returns a Coordinator, and registers its messages with the bus.
@@ -113,9 +118,6 @@ func (c *Coordinator) run(ctx context.Context) (clusterID string, bootstrapper b
 	if old != nil {
 		targets = slices.Concat(targets, old.Members)
 	}
-	if len(targets) == 0 {
-		return NewClusterID(), true, nil
-	}
 	var report stateReport
 	for {
 		found := c.discover(ctx, targets)
@@ -123,7 +125,11 @@ func (c *Coordinator) run(ctx context.Context) (clusterID string, bootstrapper b
 			found.close()
 			return "", false, err
 		}
-		clusterID, bootstrapper, err = c.try(found)
+		if len(targets) > 0 {
+			clusterID, bootstrapper, err = c.try(found)
+		} else {
+			clusterID, bootstrapper, err = NewClusterID(), true, c.lastObjection()
+		}
 		found.close()
 		if err == nil || c.PeerFilter.IsFinal(err) {
 			return clusterID, bootstrapper, err
@@ -152,7 +158,7 @@ func (c *Coordinator) try(found *discovery) (clusterID string, bootstrapper bool
 		Self: c.NodeID, Expect: c.BootstrapExpect, Extra: c.Scale.IsExtra(c.NodeID), Superseded: old != nil,
 		NewNodes: found.newIDs(), Rejoining: found.rejoining() != "", Members: len(members), Inconclusive: len(inconclusive),
 	}
-	disagreement := c.compareNewNodes(found)
+	disagreement := cmp.Or(c.compareNewNodes(found), c.lastObjection())
 	c.mu.Lock()
 	c.mayPromise = summary.MayFollow() && disagreement == nil
 	c.mu.Unlock()

@@ -21,6 +21,9 @@ type Seed struct {
 // Enter blocks until this node has been admitted to a cluster or may bootstrap one, and returns the cluster's id. If
 // this node bootstraps the cluster, Enter also returns the seed, if one is configured.
 func (c *Coordinator) Enter(ctx context.Context) (clusterID string, bootstrapper bool, first *Seed, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	c.watchObjection(ctx)
 	clusterID, bootstrapper, err = c.run(ctx)
 	if err != nil || !bootstrapper || c.Seed == nil {
 		return clusterID, bootstrapper, nil, err

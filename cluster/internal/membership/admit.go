@@ -41,7 +41,7 @@ func (m *Manager) admit(h bus.Hello) error {
 	if !m.Replica.Formed() {
 		// Raise the cluster version first, so that a new cluster records the identities of data directories from its
 		// first admission on.
-		if err := m.raiseVersion(newCluster, append(m.Bootstrap.Followers(), h)...); err != nil {
+		if err := m.raiseAlone(append(m.Bootstrap.Followers(), h)...); err != nil {
 			return err
 		}
 	}

@@ -74,7 +74,7 @@ func (m *Manager) removeMemberIf(id, why string, check func(raft.Server) error) 
 	if err := check(server); err != nil {
 		return err
 	}
-	if err := m.holdForRemoval(); err != nil {
+	if err := m.restartWindowForRemoval(); err != nil {
 		return err
 	}
 	removal := r.RemoveServer(raft.ServerID(id), 0, configTimeout)

@@ -18,7 +18,7 @@ func (m *Manager) declareFormed() error {
 	if err := m.checkAgreement(); err != nil || m.Replica.Formed() {
 		return err
 	}
-	if err := m.raiseVersion(newCluster); err != nil {
+	if err := m.raiseAlone(); err != nil {
 		return err
 	}
 	if err := m.commitFirstUsers(); err != nil {

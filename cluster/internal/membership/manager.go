@@ -35,6 +35,8 @@ type Manager struct {
 	// until it is committed. It also guards admitted.
 	admitting base.Mutex
 	admitted  map[string]uint64 // node id -> boot id of the process that this node last admitted with that id
+
+	trouble trouble
 }
 
 // Deps lists the dependencies of a Manager.
@@ -58,6 +60,8 @@ type Deps struct {
 	Scale      member.Scale              // names the orchestrator's set of replicas; the zero value without an orchestrator
 	Ready      func() error              // returns nil once this node serves clients and votes
 	HandOver   func(time.Duration) error // transfers leadership to another node within the given time
+
+	StatesDiffer func() bool // reports whether the last divergence check has ended in a dispute or a quarantine
 
 	// BootstrapExpect and Replicas are the settings of the same names in cluster.Config.
 	BootstrapExpect int

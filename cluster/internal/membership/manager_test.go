@@ -39,9 +39,12 @@ func (s standIn) CatchUp(context.Context) error      { return s.noQuorum }
 func (s standIn) Disagreement(...bus.Hello) error    { return s.disagreement }
 func (s standIn) Depart(string) error                { return s.noQuorum }
 
+func (standIn) Now() fsm.Millis { return 1 }
+
 func newManager(rig *parttest.Rig, s standIn) *Manager {
 	return New(Deps{Env: rig.Env, Dir: rig.Dir, Bus: rig.Bus, Peers: rig.Peers, Group: rig.Group, Leader: rig.Leader, Replica: rig.Replica,
-		Versions: rig.Versions, Timeline: rig.Timeline, Machine: rig.Machine, PeerFilter: s, Index: s, Proposer: s, Bootstrap: s, BootstrapExpect: 1})
+		Versions: rig.Versions, Timeline: rig.Timeline, Machine: rig.Machine, PeerFilter: s, Index: s, Proposer: s, Bootstrap: s, BootstrapExpect: 1,
+		Clocks: s})
 }
 
 func wantRequests(t *testing.T, rig *parttest.Rig, want string) {

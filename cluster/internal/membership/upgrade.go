@@ -51,7 +51,7 @@ func (m *Manager) HoldVersion(ctx context.Context, duration time.Duration) error
 	case now == 0:
 		return outbox.NewError("TRYAGAIN", "this node has not compared its clock with the others' yet")
 	}
-	if err := m.writeHold(ctx, now+fsm.Millis(duration.Milliseconds())); err != nil {
+	if err := m.writeHold(ctx, now+millis(duration)); err != nil {
 		return err
 	}
 	leader, _ := m.Leader.Current()
@@ -67,7 +67,11 @@ func (m *Manager) writeHold(ctx context.Context, until fsm.Millis) error {
 	if until <= m.Versions.HeldUntil() {
 		return nil
 	}
-	reply, err := m.Writer.WriteCommand(ctx, m.Versions.HoldCall(until))
+	return m.write(ctx, m.Versions.HoldCall(until))
+}
+
+func (m *Manager) write(ctx context.Context, call fsm.Call) error {
+	reply, err := m.Writer.WriteCommand(ctx, call)
 	if err == nil && reply.IsError() {
 		return base.ReplyError(reply)
 	}
@@ -95,16 +99,4 @@ func (m *Manager) decideVersion(decide func() error) bus.RespondFunc {
 		}
 		return nil, err
 	}
-}
-
-// holdForRemoval starts a new rollback window before a member is removed during an upgrade. The removal of the last older
-// member completes the upgrade of the nodes, and would otherwise raise the version at once if the others' window is over.
-func (m *Manager) holdForRemoval() error {
-	window := m.Versions.RollbackWindow
-	if window == 0 || m.Versions.Current() >= m.Versions.Allowed() {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(m.Ctx, configTimeout)
-	defer cancel()
-	return m.writeHold(ctx, m.Clocks.Now()+fsm.Millis(window.Milliseconds()))
 }

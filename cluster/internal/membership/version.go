@@ -30,28 +30,27 @@ func (m *Manager) raiseVersion(why string, joining ...bus.Hello) error {
 	return nil
 }
 
-// newCluster is the reason for raising the version of a cluster that has not formed, which has nothing to roll back to.
-const newCluster = "the cluster is new"
+// raiseAlone is raiseVersion without an operator, and does nothing unless mayRiseAlone agrees.
+func (m *Manager) raiseAlone(joining ...bus.Hello) error {
+	switch {
+	case !m.mayRiseAlone():
+		return nil
+	case !m.Replica.Formed():
+		return m.raiseVersion("the cluster is new", joining...)
+	}
+	return m.raiseVersion("the rollback window has ended")
+}
 
-// watchVersion raises the cluster version whenever this node leads a bootstrapped cluster, all members allow a higher
-// one, and the rollback window has ended. It returns when the version has reached the highest that this node allows, or
-// the node closes.
+// watchVersion follows the rollback window of a bootstrapped cluster, and raises the cluster version at its end if this
+// node leads. It returns when the version has reached the highest that this node allows, or the node closes.
 func (m *Manager) watchVersion() {
 	var logged fsm.Millis
 	for m.Machine.Version() < m.Versions.Allowed() {
 		if m.Replica.Formed() {
 			m.Versions.RecordUpgrade()
-		}
-		switch end := m.Versions.WindowEnd; {
-		case !m.Leader.IsSelf() || !m.Replica.Formed() || m.Versions.Agreed() <= m.Machine.Version():
-		case m.Clocks.Now() >= end():
-			if err := m.raiseAfterWindow(); err != nil {
+			if err := m.followWindow(&logged); err != nil {
 				m.Log.Debug("cluster version not raised", "error", err)
 			}
-		case logged != end():
-			logged = end()
-			m.Log.Info("all members allow a higher cluster version; a rollback works until it rises",
-				"version", m.Machine.Version(), "until", time.UnixMilli(int64(logged)).UTC())
 		}
 		select {
 		case <-tick.Next(versionInterval):
@@ -64,13 +63,24 @@ func (m *Manager) watchVersion() {
 	}
 }
 
-func (m *Manager) raiseAfterWindow() error {
-	return m.withCurrentVersion(func() error {
-		if m.Clocks.Now() < m.Versions.WindowEnd() {
-			return nil
-		}
-		return m.raiseVersion("the rollback window has ended")
-	})
+// followWindow takes one step of watchVersion. logged is the end of the window that it has last logged.
+func (m *Manager) followWindow(logged *fsm.Millis) error {
+	isTroubled := m.noteTrouble(m.Clocks.Now())
+	if !m.Leader.IsSelf() {
+		return nil
+	}
+	if err := m.replicateWindow(isTroubled); err != nil || m.Versions.Agreed() <= m.Machine.Version() {
+		return err
+	}
+	if m.mayRiseAlone() {
+		return m.withCurrentVersion(func() error { return m.raiseAlone() })
+	}
+	if end := m.Versions.WindowEnd(); end != *logged {
+		*logged = end
+		m.Log.Info("all members allow a higher cluster version; a rollback works until it rises",
+			"version", m.Machine.Version(), "until", time.UnixMilli(int64(end)).UTC())
+	}
+	return nil
 }
 
 // withCurrentVersion calls decide at the leader, while the cluster version cannot change. It first applies all committed

@@ -251,3 +251,9 @@ func (q *Quarantine) Status() (c status.Consistency, diverged map[string]bool) {
 	disputed := q.disputed || len(q.Provenance.Opponents()) > 0
 	return status.Consistency{Checked: q.checked, Agreed: q.agreed, Diverged: q.Replica.Quarantined(), Disputed: disputed}, q.divergedNodes
 }
+
+// StatesDiffer reports whether the cluster is disputed, or this node or another is quarantined.
+func (q *Quarantine) StatesDiffer() bool {
+	c, diverged := q.Status()
+	return c.Disputed || c.Diverged || len(diverged) > 0
+}

@@ -28,7 +28,7 @@ type Tracker struct {
 	stopped atomic.Bool // an entry could not be applied, so no later entry may be; never reset
 
 	upgrade    storage.Upgrade // what this process announces about the rollback window: see window.go
-	isRecorded bool            // the data directory has that record
+	recordedAt int64           // when the data directory last got that record, in Unix milliseconds; 0 if it has not
 }
 
 // Deps lists the dependencies of a Tracker.

@@ -16,11 +16,21 @@ import (
 //     ends. An earlier release deletes the record, so an upgrade after a rollback gets a whole window again.
 //  2. A node that is restarted with a higher max-cluster-version, or none, instead announces a window that ends at once.
 //  3. The member whose announcement is the most recent decides.
-//  4. A hold, which is the replicated setting holdSetting, can only prolong the result.
+//  4. A node that has been stopped for over MaxAbsence announces a new window.
+//  5. The leader stores the window's end in the replicated setting windowSetting, and moves it after trouble. That setting
+//     and an operator's hold, which is holdSetting, can only prolong the result.
 
-// holdSetting has a cluster version, and the Unix milliseconds until which the cluster stays at that version. Earlier
-// releases store and ignore it.
-const holdSetting = "version-hold"
+// Each of these settings has a cluster version, and the Unix milliseconds until which the cluster stays at that version.
+// They are separate, so that the leader can never overwrite a hold. Earlier releases store and ignore them.
+const (
+	holdSetting   = "version-hold"
+	windowSetting = "version-window"
+)
+
+// MaxAbsence is how long a member may be away, as for a restart, without starting the rollback window again.
+const MaxAbsence = 10 * time.Minute
+
+const seenInterval = time.Minute // how often a node in the window stores that it runs
 
 // ownUpgrade returns the record for this start of the node, given the one in its data directory.
 func (t *Tracker) ownUpgrade(stored storage.Upgrade) storage.Upgrade {
@@ -29,23 +39,27 @@ func (t *Tracker) ownUpgrade(stored storage.Upgrade) storage.Upgrade {
 	case stored.Supported != u.Supported: // this is the release's first start
 	case stored.Allowed < u.Allowed:
 		u.Lifted = true
+	case u.At-stored.Seen > MaxAbsence.Milliseconds():
 	default:
 		u.At, u.Lifted = stored.At, stored.Lifted
 	}
 	return u
 }
 
-// RecordUpgrade stores this node's announcement, so that a restart repeats it. It does nothing once it has succeeded.
-// Only one goroutine may call it at a time.
+// RecordUpgrade stores this node's announcement, so that a restart repeats it, and the time, from which a restart learns how
+// long the node was stopped. It writes once in seenInterval. Only one goroutine may call it at a time.
 func (t *Tracker) RecordUpgrade() {
-	if t.isRecorded || t.Reached() == fsm.LatestVersion {
+	record := t.upgrade
+	record.Seen = t.Clock()
+	age := record.Seen - t.recordedAt
+	if 0 <= age && age < seenInterval.Milliseconds() || t.Reached() == fsm.LatestVersion {
 		return
 	}
-	err := t.Dir.SaveUpgrade(t.upgrade)
-	t.isRecorded = err == nil
-	if err != nil {
+	if err := t.Dir.SaveUpgrade(record); err != nil {
 		t.LimitedLog.Warn("time of the upgrade not stored; a restart would prolong the rollback window", "error", err)
+		return
 	}
+	t.recordedAt = record.Seen
 }
 
 // ForgetUpgrade removes the record of an upgrade that is finished.
@@ -64,9 +78,12 @@ func (t *Tracker) announceWindow(h *bus.Hello) {
 
 // WindowEnd returns the time before which the cluster version does not rise by itself. The result is final only while
 // Agreed is higher than the version, because another member's upgrade starts a new window.
-func (t *Tracker) WindowEnd() fsm.Millis {
+func (t *Tracker) WindowEnd() fsm.Millis { return max(t.AnnouncedEnd(), t.KeptUntil()) }
+
+// AnnouncedEnd returns the end of the window according to the members' hellos alone.
+func (t *Tracker) AnnouncedEnd() fsm.Millis {
 	if !t.canRollBack() {
-		return t.HeldUntil()
+		return 0
 	}
 	var latest bus.Hello
 	t.announceWindow(&latest)
@@ -79,21 +96,34 @@ func (t *Tracker) WindowEnd() fsm.Millis {
 			latest = h
 		}
 	}
-	return max(latest.WindowEnd, t.HeldUntil())
+	return latest.WindowEnd
 }
 
+// KeptUntil returns the time before which the replicated state keeps the present cluster version, or 0.
+func (t *Tracker) KeptUntil() fsm.Millis { return max(t.HeldUntil(), t.StoredEnd()) }
+
 // HeldUntil returns the end of the hold on the present cluster version, or 0 if there is none.
-func (t *Tracker) HeldUntil() (until fsm.Millis) {
-	value, _ := t.Machine.Setting(holdSetting)
-	var held fsm.Version
-	if _, err := fmt.Sscan(value, &held, &until); err != nil || held != t.Current() {
+func (t *Tracker) HeldUntil() fsm.Millis { return t.timeIn(holdSetting) }
+
+// StoredEnd returns the end of the window according to the replicated state, or 0 if that has none.
+func (t *Tracker) StoredEnd() fsm.Millis { return t.timeIn(windowSetting) }
+
+func (t *Tracker) timeIn(setting string) (until fsm.Millis) {
+	value, _ := t.Machine.Setting(setting)
+	var kept fsm.Version
+	if _, err := fmt.Sscan(value, &kept, &until); err != nil || kept != t.Current() {
 		return 0
 	}
 	return until
 }
 
 // HoldCall returns the command that holds the cluster at its present version until a time.
-func (t *Tracker) HoldCall(until fsm.Millis) fsm.Call {
+func (t *Tracker) HoldCall(until fsm.Millis) fsm.Call { return t.callFor(holdSetting, until) }
+
+// WindowCall returns the command that stores the end of the window.
+func (t *Tracker) WindowCall(end fsm.Millis) fsm.Call { return t.callFor(windowSetting, end) }
+
+func (t *Tracker) callFor(setting string, until fsm.Millis) fsm.Call {
 	value := fmt.Appendf(nil, "%d %d", t.Current(), until)
-	return fsm.Call{Args: [][]byte{[]byte("CONFIG"), []byte("SET"), []byte(holdSetting), value}}
+	return fsm.Call{Args: [][]byte{[]byte("CONFIG"), []byte("SET"), []byte(setting), value}}
 }
