@@ -119,6 +119,9 @@ func agentOpen(c *conn, message []byte) ([]byte, error) {
 	}
 	welcome.MaxMessage, welcome.Settings = c.server.settings.Load().forAgent()
 	welcome.Settings = append(welcome.Settings, c.server.endedLogins())
+	if origin, isRestored := c.server.node.Setting(fsm.RestoredFromSetting); isRestored {
+		welcome.Settings = append(welcome.Settings, agentproto.Setting{Name: agentproto.RestoredFrom, Value: origin})
+	}
 	for _, m := range now.Members {
 		if m.ClientTLS != "" && c.isSecure() {
 			m.Client = m.ClientTLS

@@ -140,4 +140,4 @@ func (*agentRole) addServerInfo(status *Status, add adder) {
 	add("agent_moves", status.AgentMoves)
 }
 
-func (*agentRole) addClusterInfo(*Status, adder) {}
+func (*agentRole) addClusterInfo(status *Status, add adder) { add("cluster_id", status.ClusterID) }

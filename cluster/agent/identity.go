@@ -64,6 +64,7 @@ func (s *nodes) adopt(cluster string) {
 		return
 	}
 	s.cluster, s.lastWelcome.Addresses = cluster, nil
+	s.former = append(s.former, old)
 	s.mu.Unlock()
 	switch {
 	case old == "":
@@ -71,7 +72,7 @@ func (s *nodes) adopt(cluster string) {
 	case status.IsReplaced(old, cluster):
 		s.agent.config.Logger.Warn("the cluster was recovered; following its successor", "old", old, "new", cluster)
 	default:
-		s.agent.config.Logger.Warn("all nodes belong to a new cluster; switching to it", "old", old, "new", cluster)
+		s.agent.config.Logger.Warn("a new cluster has replaced the old one; switching to it", "old", old, "new", cluster)
 	}
 	for _, u := range s.agent.allUsers() {
 		u.blocking.unblock(outbox.ErrUncertain) // the previous cluster may already have run these clients' blocking commands
@@ -117,6 +118,7 @@ func (f *search) mayBeStaleSingleton(n *node, cluster string) bool {
 //
 //   - If every address reports the same cluster, it is that one, unless the agent's own cluster has replaced it in a
 //     recovery.
+//   - If the agent's own cluster is silent and another has taken its place, it is that one: see search.replacement.
 //   - Otherwise it is the agent's own cluster or, at startup, the one that most addresses report. If a node reports
 //     that this cluster was recovered under a new id, it is the latest such id.
 //
@@ -132,6 +134,9 @@ func (f *search) cluster() (id string, decided bool) {
 	if len(named) == len(f.addresses) && !slices.ContainsFunc(named, func(id string) bool { return id != named[0] }) &&
 		!status.IsReplaced(named[0], id) {
 		return named[0], true
+	}
+	if other := f.replacement(id, named); other != "" {
+		return other, true
 	}
 	if id == "" && len(named) > 0 {
 		var votes int

@@ -32,6 +32,8 @@ type process struct {
 	trip     func() time.Duration // how long an exchange takes; nil is no time
 	logins   atomic.Int32
 
+	restoredFrom string
+
 	agents       uint64         // the size of the fleet that it reports; 0 for a node that reports none
 	clients      *atomic.Uint64 // the number of clients that it reports with agents
 	serviceTime  time.Duration  // what it reports with agents
@@ -127,6 +129,11 @@ func (w *world) answer(p *process, kind, message string) string {
 		if !w.old {
 			e.String(p.cluster)
 			e.Bool(p.leads)
+		}
+		if p.restoredFrom != "" {
+			welcome, _ := agentproto.DecodeWelcome(e.Buf)
+			welcome.Settings = append(welcome.Settings, agentproto.Setting{Name: agentproto.RestoredFrom, Value: p.restoredFrom})
+			e.Buf = welcome.Encode()
 		}
 		if p.agents > 0 {
 			welcome, _ := agentproto.DecodeWelcome(e.Buf)
@@ -338,5 +345,47 @@ func TestSlowLookups(t *testing.T) {
 		w.lookup = 2 * time.Second
 		w.start(&process{cluster: "prod"}, "b:1")
 		w.want(t, w.open(t, "a:1", "b:1").User, "prod")
+	})
+}
+
+// The agent has a, b and c in its settings, and has since learned that d has replaced b.
+func TestAgentFollowsRestoreAfterMembersHaveChanged(t *testing.T) {
+	for name, test := range map[string]struct {
+		next       *process
+		at         []string
+		isFollowed bool
+	}{
+		"an empty cluster on the last members": {&process{cluster: "new"}, []string{"a:1", "c:1", "d:1"}, true},
+		"a restore on one of the old hosts":    {&process{cluster: "new", restoredFrom: "prod"}, []string{"c:1"}, true},
+		"a restore of a recovered cluster":     {&process{cluster: "new", restoredFrom: "prod-1-x"}, []string{"a:1", "d:1"}, true},
+		"a copy at a reused address":           {&process{cluster: "new", restoredFrom: "prod"}, []string{"d:1"}, false},
+		"a restore of another cluster":         {&process{cluster: "new", restoredFrom: "staging"}, []string{"a:1", "c:1"}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCurrentWorld(t, func(t *testing.T, w *world) {
+				members := []string{"a:1", "c:1", "d:1"}
+				w.start(&process{cluster: "prod", members: members}, members...)
+				a := w.open(t, "a:1", "b:1", "c:1")
+				w.want(t, a.User, "prod")
+				w.start(nil, members...)
+				w.start(test.next, test.at...)
+				w.want(t, a.User, map[bool]string{true: "new"}[test.isFollowed])
+			})
+		})
+	}
+}
+
+func TestAgentDoesNotReturnToAnEarlierRestore(t *testing.T) {
+	inCurrentWorld(t, func(t *testing.T, w *world) {
+		first := &process{cluster: "first", restoredFrom: "prod"}
+		w.start(first, "a:1", "b:1")
+		a := w.open(t, "a:1", "b:1", "c:1")
+		w.want(t, a.User, "first")
+		w.start(nil, "a:1", "b:1")
+		w.start(&process{cluster: "second", restoredFrom: "prod"}, "c:1")
+		w.want(t, a.User, "second")
+		w.start(nil, "c:1")
+		w.start(first, "a:1")
+		w.want(t, a.User, "")
 	})
 }

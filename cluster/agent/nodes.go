@@ -66,8 +66,8 @@ const (
 //     (see callOnce).
 //  4. A write or PUBLISH that times out fails with CLUSTERDOWN only if no node can have run it, and otherwise with
 //     UNCERTAIN. A client that retried after a wrong CLUSTERDOWN would apply it twice.
-//  5. The next node belongs to the same cluster, unless that cluster was recovered or every address answers as a new
-//     cluster (see search.cluster). Otherwise a reused address could lead the clients to other data.
+//  5. The next node belongs to the same cluster, unless that cluster was recovered or another has taken its
+//     place (see search.cluster). Otherwise a reused address could lead the clients to other data.
 //  6. After a health check is answered late, every timeout grows for a while (see noteLateAnswer). Otherwise an
 //     expensive request would move from node to node and never finish.
 //  7. A node whose health check is overdue is left only for one that answers, and all new connections share a
@@ -95,6 +95,7 @@ type nodes struct {
 	avoided      map[string]time.Time     // for each address, until when find contacts it later than the other addresses
 	holdDowns    map[string]holdDownTimer // for each address, how long the agent must not move there
 	cluster      string                   // id of the agent's cluster; "" until a node has reported it
+	former       []string                 // ids of the clusters that the agent has left
 	foreignNodes map[string]foreignNode   // nodes found to be outside the cluster, by address; cleared when nodes.admit accepts a node
 }
 

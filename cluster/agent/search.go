@@ -19,6 +19,7 @@ type search struct {
 	addresses []string // in the order in which the search contacts them
 	current   *node    // the node in use, for which a better one is sought; nil if the agent has none
 	results   chan pollResult
+	begun     time.Time
 
 	answers map[string]*node // latest result for each address; nil for a node that is down or unusable
 	asking  map[string]bool  // addresses whose connection the poller is using
@@ -31,7 +32,7 @@ type search struct {
 func (s *nodes) find(ctx context.Context, current *node) (found *node) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	f := &search{nodes: s, addresses: s.searchOrder(), current: current, results: make(chan pollResult),
+	f := &search{nodes: s, addresses: s.searchOrder(), current: current, results: make(chan pollResult), begun: time.Now(),
 		answers: map[string]*node{}, asking: map[string]bool{}}
 	defer func() {
 		for _, n := range f.answers {

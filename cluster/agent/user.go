@@ -105,7 +105,7 @@ func (u *User) Status() status.Status {
 	now.Distance = nodes.distance()
 	nodes.mu.Lock()
 	defer nodes.mu.Unlock()
-	now.AgentMoves = nodes.moves
+	now.AgentMoves, now.ClusterID = nodes.moves, nodes.cluster
 	if nodes.current != nil {
 		now.NodeID, now.LeaderID = nodes.lastWelcome.NodeID, nodes.lastWelcome.NodeID
 		now.PendingWrites = u.outbox.Pending()

@@ -56,6 +56,9 @@ type Setting struct{ Name, Value string }
 // were revoked. The agent then checks the logins of its clients.
 const EndedLogins = "node-ended-logins"
 
+// RestoredFrom names a Setting that only a restored cluster has. Its value is that of fsm.RestoredFromSetting.
+const RestoredFrom = "node-restored-from"
+
 // Encode returns the answer to AGENT OPEN.
 func (m Welcome) Encode() []byte {
 	var e wire.Encoder
