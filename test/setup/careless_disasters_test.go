@@ -48,9 +48,6 @@ func (o *operator) restoreAfterMistake(c *cluster) {
 		o.Fatal(said)
 	}
 	o.finish(c)
-	if c.agentHasOldNodes { // an agent changes clusters by itself only if all its addresses answer
-		o.restartAgent(c)
-	}
 	o.wantOwner(c)
 	o.init(c, "--restore-from ''")
 }

@@ -53,8 +53,6 @@ type cluster struct {
 	secrets  []string          // all that it has ever had, with the application's passwords
 	ownCA    *harness.CA       // nil while it has generated certificates
 
-	agentHasOldNodes bool // the hosts have changed since the agent's start
-
 	skipped  map[string]string // the folders that hosts still have to get
 	commands []string          // the other printed steps that remain
 	copies   []string          // of out, from earlier times
@@ -229,12 +227,6 @@ func (o *operator) changeHosts(c *cluster) {
 	}
 	o.init(c, "--hosts "+strings.Join(c.nodes, ",")+port)
 	o.finish(c)
-	c.agentHasOldNodes = true
-}
-
-func (o *operator) restartAgent(c *cluster) {
-	o.run("ssh " + c.agent + " systemctl restart holdfast-agent")
-	c.agentHasOldNodes = false
 }
 
 func (o *operator) rotateSecret(c *cluster) {
@@ -374,7 +366,7 @@ func (o *operator) wantAccepted(c *cluster) {
 	o.awaitNodes(c)
 	o.run("for host in " + strings.Join(c.nodes, " ") + "; do ssh $host systemctl restart holdfast & done; wait")
 	o.awaitNodes(c)
-	o.restartAgent(c)
+	o.run("ssh " + c.agent + " systemctl restart holdfast-agent")
 	o.await("ssh "+c.agent+" redis-cli GET owner", c.out+"\n")
 	o.await("holdfast member list --config "+c.out+"/operator/cluster.conf | grep -cE '(leader|voter) +up'", fmt.Sprintln(len(c.nodes)))
 }

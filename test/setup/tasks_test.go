@@ -3,6 +3,7 @@
 package setup
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -32,7 +33,7 @@ func TestRestoreOnOtherHosts(t *testing.T) {
 	s.follow("--out shop --hosts h4,h5,h6 --restore-from /mnt/backups", "h9")
 	s.await("ssh h9 redis-cli GET sess:1", "ada")
 	s.restoreAgain("h4 h5 h6")
-	s.run("holdfast init --out shop --backup-to /mnt/other", "/mnt/backups -> /mnt/other", "--restore-from ''")
+	s.run("holdfast init --out shop --backup-to /mnt/other", "/mnt/backups -> /mnt/other")
 	s.follow("--out shop --restore-from ''", "h9")
 	s.wantSession()
 }
@@ -42,7 +43,24 @@ func (s *site) restoreAgain(hosts string) {
 	report := s.run("holdfast init --out shop --restore-from /mnt/backups", "up to date", "to restore now")
 	s.run("for host in " + hosts + "; do ssh $host '" + moveAside.FindStringSubmatch(report)[1] + " && ls /var/lib/holdfast.before-restore-*/node.json'; done")
 	s.run(strings.Join(steps(report, "h9"), "\n"))
-	s.run("ssh h9 systemctl restart holdfast-agent")
+	s.await("ssh h9 redis-cli GET sess:1", "ada")
+}
+
+// The agent is never restarted, and only the new host gets its folder before the loss.
+func TestAllDisksAreLostAfterAReplacement(t *testing.T) {
+	s := newSite(t)
+	s.deploy("--backup-to /mnt/backups")
+	s.run("ssh h1 systemctl stop holdfast")
+	if report := s.follow("--out shop --hosts h4,h2,h3", "h9"); strings.Count(report, "install.sh") != 1 {
+		t.Errorf("other hosts than the new one need their folders:\n%s", report)
+	}
+	s.await("holdfast status --config shop/operator/cluster.conf", "any 1 of the 3")
+	s.await("holdfast backups now --config shop/operator/cluster.conf")
+	s.run("for host in h2 h3 h4; do ssh $host 'systemctl stop holdfast; rm -r /var/lib/holdfast' & done; wait")
+	s.run("for host in h2 h3 h4; do ssh $host systemctl start holdfast & done; wait")
+	s.await("cat hosts/h4/lib/holdfast.log", "holdfast init --out DIR")
+	printed := regexp.MustCompile("`holdfast init --out DIR ([^`]*)`").FindStringSubmatch(s.read("hosts/h4/lib/holdfast.log"))
+	s.follow("--out shop "+printed[1], "h9")
 	s.await("ssh h9 redis-cli GET sess:1", "ada")
 }
 

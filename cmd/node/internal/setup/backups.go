@@ -72,6 +72,8 @@ func (c *Command) backupSettings() map[string]string {
 	maps.DeleteFunc(settings, func(name, value string) bool { return value == "" && !slices.Contains(c.named, name) })
 	if c.BackupTo != "" {
 		settings["backup-to"] = c.BackupTo
+	} else if slices.Contains(c.named, "backup-to") {
+		settings["backup-to"], settings["backup-log-every"] = "", ""
 	}
 	if c.BackupS3IAM {
 		settings["backup-s3-iam"] = "yes"

@@ -47,21 +47,28 @@ func certFileOf(h host) string { return "node-" + h.ID() + ".crt" }
 func keyFileOf(h host) string  { return "node-" + h.ID() + ".key" }
 
 // certify issues a certificate for each host whose certificate is missing, lacks a host's name or expires soon. With
-// renew it reissues all certificates.
-func (i *issuer) certify(hosts []host, renew bool) error {
+// renew it reissues all certificates. It returns the ids of the hosts whose certificates only lacked the names of others.
+func (i *issuer) certify(hosts []host, renew bool) (extended []string, err error) {
 	if err := i.findCA(); err != nil {
-		return err
+		return nil, err
 	}
 	for _, h := range hosts {
 		leaf, key, err := i.present(h)
-		if err == nil && (renew || leaf == nil || i.verify(leaf, hosts) != nil) {
-			err = i.issue(h, key, hosts)
-		}
 		if err != nil {
-			return err
+			return nil, err
+		}
+		mayStay := !renew && leaf != nil
+		if mayStay && i.verify(leaf, hosts) == nil {
+			continue
+		}
+		if mayStay && i.verify(leaf, []host{h}) == nil {
+			extended = append(extended, h.ID())
+		}
+		if err := i.issue(h, key, hosts); err != nil {
+			return nil, err
 		}
 	}
-	return nil
+	return extended, nil
 }
 
 // findCA selects the CA that signs the nodes' certificates: that of an earlier run, else the operator's from --ca-cert,

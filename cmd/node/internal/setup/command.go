@@ -28,7 +28,7 @@ type Command struct {
 	Rebuild     bool     `env:"-" help:"Rebuild lost files in private/ from the other folders. No folder has the CA's key, so this adds a new CA, unless you give --ca-key."`
 
 	RestoreFrom string `env:"-" group:"Backups" help:"Have nodes without data restore the cluster from these backups, and let --hosts replace all hosts. An empty value removes the setting." placeholder:"PATH|s3://BUCKET/PREFIX"`
-	BackupTo    string `group:"Backups" help:"Have the cluster write encrypted backups and its log to this destination. A directory must be shared by all nodes. Default: that of the last run, or none." placeholder:"DIR|s3://BUCKET/PREFIX"`
+	BackupTo    string `group:"Backups" help:"Have the cluster write encrypted backups and its log to this destination. A directory must be shared by all nodes, and an empty value ends the backups. Default: that of the last run, or none." placeholder:"DIR|s3://BUCKET/PREFIX"`
 	cli.BackupAccess
 
 	named   []string // names of the flags that are set, even to an empty value
@@ -98,6 +98,7 @@ func (c *Command) run(out io.Writer, now time.Time) error {
 	// A run that gives --restore-from but changes no folder is a restore too: the folders still have the same
 	// restore-from setting from an earlier restore.
 	d.IsRestore = d.IsRestore || c.RestoreFrom != "" && len(d.Changed) == 0
+	d.deferHostLists()
 	d.review(now)
 	return templates.ExecuteTemplate(out, "report", d)
 }
@@ -112,6 +113,10 @@ func (c *Command) apply(d *deployment, now time.Time) error {
 	}
 	if len(c.LockOut) == 0 && !slices.Equal(previousHosts, d.Hosts) {
 		d.Replacement = nil
+	}
+	d.IsRelocated = isRelocated
+	if d.Listed == nil && !slices.Equal(previousHosts, d.Hosts) {
+		d.Listed = previousHosts
 	}
 	d.IsRestore = isRelocated || c.RestoreFrom != "" && c.RestoreFrom != d.Backups["restore-from"]
 	if c.RestoreFrom != "" && c.BackupKeyFile == "" && d.Backups["backup-key-file"] == "" {
@@ -138,13 +143,14 @@ func (c *Command) apply(d *deployment, now time.Time) error {
 			return err
 		}
 	}
+	d.updateListed(c.RestoreFrom != "")
 	issuer := issuer{vault: d.vault, certFile: c.CACert, keyFile: c.CAKey, now: now, replacesLostKey: c.Rebuild}
 	issuer.replacesCA = d.LockOut != nil && d.LockOut.CA
 	issuer.mayHaveCA = wasInterrupted
 	if issuer.replacesCA && c.CACert == "" && isOperatorsCertificate(d.vault.path(caCertFile)) {
 		d.warn("a CA from init replaces your own; to use another one of yours, repeat this run with --ca-cert and --ca-key")
 	}
-	err = issuer.certify(d.Hosts, c.Renew)
+	d.extended, err = issuer.certify(d.Hosts, c.Renew)
 	if issuer.key != nil {
 		d.reviewAuthorities(issuer.trusted)
 	}

@@ -31,7 +31,8 @@ func TestReportOfLaterRun(t *testing.T) {
 	}{
 		"nothing":     {Command{Hosts: []string{"c,b,a"}, Application: []string{"blog"}}, "up to date", "scp|->"},
 		"renewal":     {Command{Renew: true}, "node.crt|a/install.sh", "HOST|restart|ACL|Prometheus"},
-		"host":        {Command{Hosts: []string{"a,b,c,fd00::1"}}, "-> a:17000,b:17000,c:17000,[fd00::1]:16379|'[fd00::1]:'|Prometheus", "restart|listen"},
+		"host":        {Command{Hosts: []string{"a,b,c,fd00::1"}}, "-> a:17000,b:17000,c:17000,[fd00::1]:16379|'[fd00::1]:'|Prometheus", "restart|listen|a/install.sh|HOST"},
+		"replacement": {Command{Hosts: []string{"a,b,d"}}, "d/install.sh|member remove c|install them: a b application blog.", "restart|a/install.sh|HOST"},
 		"port":        {Command{Hosts: []string{"a,b,c:7001"}}, "announce: c:7000 -> c:7001 (in c)|-t c 'sudo", "-t a 'sudo"},
 		"keys":        {Command{BackupAccess: cli.BackupAccess{BackupS3KeysFile: keys}}, "AWS_SECRET_ACCESS_KEY: (hidden)|a/install.sh", "holdfast.conf:|HOST|restart"},
 		"proxy":       {Command{BackupAccess: cli.BackupAccess{BackupS3KeysFile: proxy}}, "HTTPS_PROXY: (none)|restart", "holdfast.conf:"},
@@ -269,4 +270,20 @@ func TestSocketGroup(t *testing.T) {
 	mustRun(t, Command{Out: out, Application: []string{"blog"}, named: []string{"socket-group"}})
 	wantSocket("blog", false)
 	wantSocket("wiki", true)
+}
+
+func TestAllHostsNeedTheListOnceMostOfItIsGone(t *testing.T) {
+	out := withBucket(t)
+	for _, step := range []struct {
+		hosts     string
+		isForEach bool
+	}{{"a,b,c,d", false}, {"a,b,d", false}, {"a,b,d,e", false}, {"a,d,e", true}, {"a,d,f", false}} {
+		said := mustRun(t, Command{Out: out, Hosts: []string{step.hosts}})
+		if strings.Contains(said, "a/install.sh") != step.isForEach || strings.Contains(said, "blog/install.sh") != step.isForEach {
+			t.Errorf("%s:\n%s", step.hosts, said)
+		}
+	}
+	if said := mustRun(t, Command{Out: out, RestoreFrom: "s3://bucket"}); !strings.Contains(said, "blog/install.sh") {
+		t.Errorf("a restore leaves the agents with their old list:\n%s", said)
+	}
 }

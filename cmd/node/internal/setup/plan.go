@@ -33,6 +33,10 @@ type plan struct {
 	BootstrapExpect int               `json:"founders"`          // the nodes' bootstrap-expect, which adding a host must not change
 	Backups         map[string]string `json:"backups,omitempty"` // the nodes' backup settings, by name
 
+	// Listed has the hosts that the installed settings may still list, if init has since let running hosts keep those: see
+	// deferHostLists.
+	Listed []host `json:"listed,omitempty"`
+
 	Applications []string          `json:"applications,omitempty"` // applications added with --application, beside the built-in one
 	SocketGroups map[string]string `json:"socketGroups,omitempty"` // the values of --socket-group, by application
 

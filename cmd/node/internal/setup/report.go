@@ -15,6 +15,10 @@ import (
 // from it.
 type report struct {
 	IsNew, IsRestore bool
+	IsRelocated      bool     // at most half of the previous hosts remain
+	Deferred         []string // the changed folders that their hosts do not need yet
+	extended         []string // the folders whose certificates were reissued only to name further hosts
+	needsLists       bool     // all hosts need the present list of hosts
 	LockOut          *lockOut // nil without --lock-out
 	Changed          []string // the folders that have to be copied to their hosts
 	created          []string // the folders that this run has created
@@ -61,9 +65,9 @@ func (r *report) isCreated(folder string) bool { return slices.Contains(r.create
 // Added lists the hosts whose folders this run has created.
 func (d *deployment) Added() []host { return d.hostsWhere(d.isCreated) }
 
-// ToInstall lists the hosts whose folders have changed, or all hosts if the run prepares a restore.
+// ToInstall lists the hosts that need their folders now, or all hosts if the run prepares a restore.
 func (d *deployment) ToInstall() []host {
-	return d.hostsWhere(func(id string) bool { return d.IsRestore || d.HasChanged(id) })
+	return d.hostsWhere(func(id string) bool { return d.IsRestore || d.isNeeded(id) })
 }
 
 // rereadVariable matches the S3 credentials among the names that valuesOf returns. A node reads them from their file,
@@ -99,7 +103,7 @@ type agentFolder struct {
 func (d *deployment) Agents(isCreated bool) map[string]agentFolder {
 	folders := map[string]agentFolder{}
 	for _, name := range d.applications() {
-		if (d.HasChanged(name) || d.Affects("issuer")) && d.isCreated(name) == isCreated {
+		if (d.isNeeded(name) || d.Affects("issuer")) && d.isCreated(name) == isCreated {
 			isFirst := isCreated || slices.Contains(d.Moved(), name)
 			folders[name] = agentFolder{d.Path(name), isFirst && d.SocketGroups[name] == ""}
 		}

@@ -14,7 +14,7 @@ import (
 )
 
 // review warns if the nodes would refuse each other's secrets, if clients would refuse a node's certificate, or if the
-// setting restore-from names a location that gets no new backups. It reads the folders generated for the hosts, which
+// setting restore-from is set without backup-to. It reads the folders generated for the hosts, which
 // the operator may have edited, rather than the originals in private/.
 func (d *deployment) review(now time.Time) {
 	first, _ := text.ReadFile(filepath.Join(d.Out, d.Contact().ID(), secretFile))
@@ -30,8 +30,8 @@ func (d *deployment) review(now time.Time) {
 	if d.LockOut != nil {
 		d.reviewLockOut()
 	}
-	if from := d.Backups["restore-from"]; from != "" && from != d.Backups["backup-to"] {
-		d.warn("restore-from names %s, which gets no new backups, so losing all disks would restore old data; "+
+	if from := d.Backups["restore-from"]; from != "" && d.Backups["backup-to"] == "" {
+		d.warn("restore-from names %s, and no new backups are made, so losing all disks would restore old data; "+
 			"once the restore is done, give --restore-from ''", from)
 	}
 }
