@@ -24,6 +24,8 @@
 #     HOLDFAST_PORT_1 ...    ports of clients, 7001 to 7003
 #     HOLDFAST_HTTP_1 ...    ports of HTTP (the console, /healthz, /readyz), 8001 to 8003
 #     HOLDFAST_PORT_LOGIN    port of the application, 3000
+#     HOLDFAST_BACKUP_TO ... the settings for backups and restores that x-settings lists. Mount
+#                            the key and a directory in docker-compose.override.yml.
 #     HOLDFAST_IMAGE         name of the image
 #     GO_IMAGE               image with the Go toolchain that builds it
 x-build: &build
@@ -55,6 +57,12 @@ x-settings: &settings
   HOLDFAST_REQUIREPASS: ${HOLDFAST_REQUIREPASS:-}
   HOLDFAST_EMPTY_REQUIREPASS: "true" # emptying that variable removes the password
   HOLDFAST_PUBLISH: ${HOLDFAST_PUBLISH:-127.0.0.1}
+  HOLDFAST_BACKUP_TO:
+  HOLDFAST_BACKUP_KEY_FILE:
+  HOLDFAST_BACKUP_LOG_EVERY:
+  HOLDFAST_RESTORE_FROM:
+  HOLDFAST_RESTORE_UNTIL:
+  HOLDFAST_RESTORE_SESSIONS:
 
 # The nodes know each other by name. Names are looked up at every dial, so a container
 # may come back with another address.

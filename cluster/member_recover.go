@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"hash/crc32"
 	"log/slog"
 	"maps"
 	"slices"
@@ -42,6 +43,7 @@ type Remains struct {
 	peers     []string // the members' bus addresses, as recorded when the directory was superseded
 	recovery  *storage.Recovery
 	machine   *fsm.Machine
+	checksums []uint32 // of the entries after the snapshot
 }
 
 // OpenRemains reads the data directory of a stopped node without changing it. The caller must close the result.
@@ -82,6 +84,21 @@ func openRemains(config *Config) (*Remains, error) {
 
 // Setting returns a replicated setting, and false if it was never set.
 func (r *Remains) Setting(name string) (string, bool) { return r.machine.Setting(name) }
+
+// End returns the index and the time of the last entry in the log.
+func (r *Remains) End() (index uint64, at time.Time) { return r.Index, r.LastWrite }
+
+// Checksum returns the CRC-32 of a log entry's data, or false unless the log has that entry after its snapshot.
+func (r *Remains) Checksum(index uint64) (uint32, bool) {
+	fromEnd := r.Index - index
+	if index > r.Index || fromEnd >= uint64(len(r.checksums)) {
+		return 0, false
+	}
+	return r.checksums[len(r.checksums)-1-int(fromEnd)], true
+}
+
+// RepeatRevokes is fsm.Machine.RepeatRevokes for the state that Recover will store.
+func (r *Remains) RepeatRevokes(other fsm.Revokes) int { return r.machine.RepeatRevokes(other) }
 
 // Close releases the data directory, so that the node can start again.
 func (r *Remains) Close() error { return r.recovery.Close() }
@@ -182,6 +199,7 @@ func (r *Remains) readLog(log raft.LogStore) error {
 			r.Members = raft.DecodeConfiguration(entry.Data).Servers
 		}
 		r.Term, r.Index = entry.Term, entry.Index
+		r.checksums = append(r.checksums, crc32.ChecksumIEEE(entry.Data))
 	}
 	return nil
 }

@@ -56,7 +56,7 @@
 //	server_commands.go     CONFIG, DBSIZE, the flushes and SWAPDB
 //	migration_commands.go  the state of a migration from Redis
 //	replay.go              loading a Redis append-only file
-//	undo.go                recovering the keys that a flush has deleted
+//	undo*.go               recovering the keys that a flush or a deletion has removed
 //
 // args.go, errors.go, glob.go, number.go and rand.go hold helpers for all handlers.
 package fsm

@@ -233,7 +233,7 @@ func TestUndoSkipsRefusedSession(t *testing.T) {
 	m := newVersioned(LatestVersion)
 	m.do(`POLICY|SET|s:|USER|@json.u;SET|s:ada|{"u":"ada"}`)
 	m.in(1, requestOf("SET|cache|x"))
-	undo := m.BeginUndo()
+	undo := m.BeginUndo(Removal{})
 	refusal := m.do(`FLUSHDB;CONFIG|SET|maxmemory|1;SET|s:new|{"u":"bob"}`)
 	if keys := undo.shadow.dbs[0].keys.keys; keys != 1 || !strings.HasPrefix(refusal, "-OOM") {
 		t.Errorf("got %q, and %d sessions to restore", refusal, keys)

@@ -94,6 +94,31 @@ func readDump(dump []byte, most int, current bool) (value, error) {
 	return v, nil
 }
 
+// AdaptDump returns a DUMP payload of any release of Redis or Valkey in a form that RESTORE takes. It returns nil for a
+// hash with a template, which must be read by commands, and an error for a type that Holdfast lacks. It leaves other
+// faults to RESTORE.
+func AdaptDump(dump []byte) ([]byte, error) {
+	at := len(dump) - dumpFooter
+	if at < 1 {
+		return dump, nil
+	}
+	kind, version := dump[0], int(binary.LittleEndian.Uint16(dump[at:]))
+	in := newRDBReader(bytes.NewReader(dump[1:at]), maxStringBytes)
+	in.valkey = version >= rdbenc.VersionValkey
+	isLoadable := in.knows(kind) && rdbLoaders[kind] != nil || in.valkey && kind == rdbValkeyHash
+	switch {
+	case in.knows(kind) && (kind == rdbHashListpackOwn || kind == rdbHashArrayOwn):
+		return nil, nil
+	case isLoadable && (version <= rdbenc.VersionFieldDeadlines || isCurrentDump(version)):
+		return dump, nil
+	}
+	v, err := in.value(kind)
+	if err != nil {
+		return nil, err
+	}
+	return dumpOf(v), nil
+}
+
 // restoreOptions are the options of RESTORE.
 type restoreOptions struct {
 	replace, absolute bool

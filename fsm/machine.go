@@ -50,16 +50,16 @@ type Machine struct {
 	events       []Event
 	servedNow    []ServedWaiter
 
-	tracksChanges atomic.Bool
-	changes       []string  // names of keys that the last entry has changed
-	authors       Authors   // the request that made each element of changes
-	author        RequestID // the request that is running, to which changes are attributed; zero if there is none
-	allChanged    bool      // the last entry has flushed, swapped or dropped a database, or begun a large revoke
-	flushes       []Flush
-	undo          *Undo  // set by BeginUndo; always nil in a running node
-	epoch         uint32 // copy-on-write generation, raised by every Snapshot and Adopt: see Snapshot
-	results       []Result
-	scratch       scratch
+	tracksChanges  atomic.Bool
+	changes        []string  // names of keys that the last entry has changed
+	authors        Authors   // the request that made each element of changes
+	author         RequestID // the request that is running, to which changes are attributed; zero if there is none
+	allChanged     bool      // the last entry has flushed, swapped or dropped a database, or begun a large revoke
+	changesByStore bool      // signalModifiedByStore is running
+	undo           *Undo     // set by BeginUndo; always nil in a running node
+	epoch          uint32    // copy-on-write generation, raised by every Snapshot and Adopt: see Snapshot
+	results        []Result
+	scratch        scratch
 
 	limits    encodingLimits // parsed settings such as hash-max-listpack-entries; set by applySettings
 	memory    memoryRules    // parsed settings about maxmemory and eviction; set by applySettings

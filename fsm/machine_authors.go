@@ -26,6 +26,8 @@ func (m *Machine) Authors() Authors { return m.authors }
 // option NOLOOP must not suppress the invalidation.
 func (m *Machine) signalModifiedByStore(db int, key []byte) {
 	first := len(m.authors)
+	m.changesByStore = true
 	m.signalModified(db, key)
+	m.changesByStore = false
 	clear(m.authors[first:])
 }

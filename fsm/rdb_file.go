@@ -22,6 +22,8 @@ type rdbReader struct {
 	recounts  bool // option: as in Redis, accept a stream whose stored length is wrong, and use its actual length
 	recounted bool // the last value read was a stream whose stored length was wrong
 
+	templates map[uint64][][]byte // the field names of each hash template so far, by its id
+
 	short str // buffer that is reused for short string values: see stringValue
 
 	// Buffers that are reused for each hash, because a node collects no garbage while it loads a snapshot.
@@ -46,6 +48,7 @@ type rdbKey struct {
 
 	recounted bool // the value is a stream whose stored length was wrong: see DumpedKey.Recounted
 	revoked   bool // the key has the revokedMark
+	blessed   bool // the key has rdbenc.OpNoEvict
 }
 
 // rdbVisitor holds the callbacks that receive the contents of an RDB file. An error from a callback aborts the reading.
@@ -123,12 +126,22 @@ func (r *rdbReader) file(visit rdbVisitor) error {
 			}
 			err = r.SkipKeyMeta()
 		case rdbenc.OpTemplates:
-			err = errors.New("unsupported opcode 242: the hash templates of Redis 8.10, or the inline updates of Valkey 9.2")
+			if r.valkey {
+				return errors.New("unsupported opcode 242: the inline updates of Valkey 9.2")
+			}
+			err = r.template()
 		case rdbenc.OpAux:
 			err = r.aux(visit)
 		default:
+			if op == rdbenc.OpNoEvict && !r.valkey {
+				k.blessed = true
+				continue
+			}
+			if op >= rdbenc.FirstOp {
+				return fmt.Errorf("unknown opcode %d%s", op, newerAdvice)
+			}
 			err = r.key(op, &k, visit)
-			k.deadline, k.idle, k.uses, k.revoked = 0, -1, 0, false
+			k.deadline, k.idle, k.uses, k.revoked, k.blessed = 0, -1, 0, false, false
 		}
 		if err != nil {
 			return err
@@ -189,6 +202,9 @@ func (r *rdbReader) key(kind byte, k *rdbKey, visit rdbVisitor) (err error) {
 		if visit.lenient && errors.Is(err, errEmpty) {
 			k.value, err = nil, nil
 		}
+	}
+	if k.blessed {
+		k.value, k.foreign = nil, "key that BLESS protects from eviction"
 	}
 	if err == nil {
 		k.recounted = r.recounted

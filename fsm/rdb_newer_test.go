@@ -62,8 +62,8 @@ func TestDumpOfValkey9(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	for file, want := range map[string]string{
-		"VALKEY080\xf3": "slot migration", "VALKEY081\x1c\x01k": "unknown type 28 of Valkey", "VALKEY082": "want 80 to 81",
-		"REDIS0080": "want 1 to 15", "REDIS0015\xf2": "hash templates",
+		"VALKEY080\xf3": "slot migration", "VALKEY081\x1c\x01k": "unknown type 28 of Valkey", "VALKEY081\xf2": "inline updates",
+		"REDIS0080": "want 1 to 79", "REDIS0018\xf0": "unknown opcode 240", "REDIS0018\x40\x01k": "unknown type 64",
 	} {
 		if err := New().Restore(strings.NewReader(file)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %s", file, err, want)
@@ -118,5 +118,51 @@ func TestKeyMetaIsSkipped(t *testing.T) {
 	err := readRDB(strings.NewReader(file), rdbVisitor{key: func(k rdbKey) error { got = k; return nil }})
 	if err != nil || string(got.key) != "k" || got.deadline != 9 {
 		t.Errorf("got key %q with deadline %d, %v", got.key, got.deadline, err)
+	}
+}
+
+// The file is made up after the layouts of Redis 8.12, which is not among the servers that the tests can install.
+func TestTypesOfRedis812(t *testing.T) {
+	const deadline = "\x00\xd8\xc3\x2c\xbb\x03\x00\x00"
+	const idAndValues = "\x0f\x0f\x00\x00\x00\x03\x00\x05\x01\x81x\x02\x81y\x02\xff"
+	file := "REDIS0017" + "\xf2\x05\x02\x01a\x02bb" + "\x1e\x02h1" + idAndValues + "\x20\x02h2\x05\x01x\x01y" +
+		"\x22\x02s1" + deadline + "\x01-" + "\x23\x02s2" + deadline + "\x02\x01\x01a\x00\x01b" +
+		"\xf1\x00\x01b\x01v" + "\x00\x01k\x01v" + "\xff" + strings.Repeat("\x00", 8)
+	m := newTimedMachine()
+	var keys []string
+	for key, err := range ReadDump(strings.NewReader(file)) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		if keys = append(keys, string(key.Key)+" "+key.Type); !key.Foreign() {
+			m.apply(Call{Args: [][]byte{[]byte("RESTORE"), key.Key, []byte("0"), key.Dump()}})
+		}
+	}
+	const want = "h1 hash, h2 hash, s1 set whose members expire, s2 set whose members expire, b key that BLESS protects from eviction, k string"
+	if got := strings.Join(keys, ", "); got != want {
+		t.Errorf("got %s", got)
+	}
+	for _, key := range []string{"h1", "h2"} {
+		if got := m.write("HMGET " + key + " a bb"); got != "*2\r\n$1\r\nx\r\n$1\r\ny\r\n" {
+			t.Errorf("%s: got %q", key, got)
+		}
+	}
+	for length := range len(file) {
+		if readRDB(strings.NewReader(file[:length]), rdbVisitor{key: func(rdbKey) error { return nil }}) == nil {
+			t.Errorf("no error after %d bytes", length)
+		}
+	}
+}
+
+func TestAdaptDump(t *testing.T) {
+	const footer = "\x11\x00checksum"
+	adapted, err := AdaptDump([]byte("\x02\x01\x01a" + footer))
+	if _, unreadable := readDump(adapted, 100, true); err != nil || unreadable != nil {
+		t.Errorf("a set of Redis 8.12: %v, %v", err, unreadable)
+	}
+	for payload, want := range map[string]string{"\x22": "members expire", "\x40": "unknown type 64"} {
+		if _, err := AdaptDump([]byte(payload + footer)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %s", payload, err, want)
+		}
 	}
 }

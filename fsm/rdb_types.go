@@ -37,6 +37,14 @@ const (
 	rdbStream4         = 26 // stream of Redis 8.6, which adds the state of XADD IDMP
 	rdbStream5         = 27 // stream of Redis 8.8, which adds the entries that XNACK has released
 	rdbArray           = 28
+	rdbHashListpackOwn = 29 // hash with its own copy of a template, which only DUMP writes
+	rdbHashListpackRef = 30 // hash of Redis 8.10 with a template: see hash_rdb_templates.go
+	rdbHashArrayOwn    = 31
+	rdbHashArrayRef    = 32
+	rdbBitmap          = 33
+	rdbSetListpackEx   = 34 // set of Redis 8.12 whose members expire
+	rdbSetMetadata     = 35
+	rdbRateLimiter     = 36
 
 	rdbValkeyHash = 22 // Valkey's hash with field deadlines; only the types below 22 are the same as in Redis
 )
@@ -56,6 +64,8 @@ var rdbLoaders = map[byte]func(r *rdbReader) (value, error){
 	rdbHashListpackPre: loadHashListpackPre,
 	rdbHashMetadata:    loadHashMetadata,
 	rdbHashListpackEx:  loadHashListpackEx,
+	rdbHashListpackRef: loadHashListpackRef,
+	rdbHashArrayRef:    loadHashArrayRef,
 	rdbSet:             loadSet,
 	rdbSetIntset:       loadSetOf(rdbenc.UnpackIntset),
 	rdbSetListpack:     loadSetOf(rdbenc.UnpackListpack),
@@ -71,7 +81,7 @@ var rdbLoaders = map[byte]func(r *rdbReader) (value, error){
 }
 
 // rdbForeign are the types that Holdfast does not support: their names, and functions that
-// skip a value. skip is nil if only the module that wrote the value can find its end.
+// skip a value. skip is nil if Holdfast cannot find the value's end.
 var rdbForeign = map[byte]struct {
 	name string
 	skip func(r *rdbReader) error
@@ -79,11 +89,18 @@ var rdbForeign = map[byte]struct {
 	rdbModule:  {"module value", nil},
 	rdbModule2: {"module value", (*rdbReader).SkipModule},
 	rdbArray:   {"sparse array", (*rdbReader).SkipArray},
+
+	rdbBitmap:        {"Roaring bitmap", nil},
+	rdbSetListpackEx: {"set whose members expire", (*rdbReader).SkipExpiringListpack},
+	rdbSetMetadata:   {"set whose members expire", (*rdbReader).SkipExpiringSet},
+	rdbRateLimiter:   {"rate limiter", nil},
 }
 
 // knows reports whether an RDB type has the meaning that it has in Redis, so that rdbLoaders and rdbForeign apply. That
 // is false for Valkey's types from 22 on.
 func (r *rdbReader) knows(kind byte) bool { return !r.valkey || kind < rdbValkeyHash }
+
+const newerAdvice = ", which a later release than Holdfast knows may have written"
 
 // value reads a value of the RDB type kind. It returns an error for a type that is unknown or unsupported.
 func (r *rdbReader) value(kind byte) (value, error) {
@@ -91,7 +108,7 @@ func (r *rdbReader) value(kind byte) (value, error) {
 		if kind == rdbValkeyHash {
 			return loadValkeyHash(r)
 		}
-		return nil, fmt.Errorf("unknown type %d of Valkey", kind)
+		return nil, fmt.Errorf("unknown type %d of Valkey%s", kind, newerAdvice)
 	}
 	if load := rdbLoaders[kind]; load != nil {
 		return load(r)
@@ -99,5 +116,5 @@ func (r *rdbReader) value(kind byte) (value, error) {
 	if foreign, known := rdbForeign[kind]; known {
 		return nil, fmt.Errorf("it is a %s (type %d), which Holdfast does not support", foreign.name, kind)
 	}
-	return nil, fmt.Errorf("unknown type %d", kind)
+	return nil, fmt.Errorf("unknown type %d%s", kind, newerAdvice)
 }

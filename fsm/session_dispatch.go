@@ -16,6 +16,7 @@ const (
 	loadsKey                           // stores a value that was serialized elsewhere, as RESTORE does
 	changesDeadline                    // changes only the key's deadline
 	managesKey                         // treats the key as a session, and applies the session rules itself
+	importsKey                         // moves an import's temporary key to its real name: see Tx.revives
 )
 
 // mayLogIn reports whether a write of this kind can be an application's login. A write that moves, copies or loads a
@@ -83,6 +84,9 @@ func (tx *Tx) runOnSessions(c *Command, use keyUse, run Handler, args [][]byte) 
 		use &^= readsKey
 	}
 	if use&(movesKey|copiesKey) != 0 {
+		if use&movesKey != 0 && tx.since(guardedImports) && tx.m.isImportsTemporary(args[1]) {
+			use |= importsKey
+		}
 		db, key := tx.destination(c, args)
 		tx.trackSession(db, key, use)
 		if use&movesKey != 0 {

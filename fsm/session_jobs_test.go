@@ -155,7 +155,7 @@ func TestUndoFinishesRevoke(t *testing.T) {
 	m := withHeavyUser()
 	m.do("SESSION|REVOKE|JOB|0|USER|ann")
 	m.reapEntry()
-	undo := m.BeginUndo()
+	undo := m.BeginUndo(Removal{})
 	m.do("FLUSHALL")
 	m.reapAll()
 	recovered := 0

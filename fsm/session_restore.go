@@ -2,7 +2,9 @@ package fsm
 
 import (
 	"fmt"
+	"slices"
 
+	"holdfast/fsm/internal/endings"
 	"holdfast/fsm/internal/pieces"
 	"holdfast/fsm/session"
 )
@@ -12,6 +14,8 @@ type restoreArgs struct {
 	key, content []byte
 	deadline     Millis
 	past         session.Past
+	began        int64 // the login according to the record; 0 without a record
+	undo         undoneEndings
 
 	dump, replace, dryRun bool
 }
@@ -31,8 +35,14 @@ func (tx *Tx) parseSessionRestore(args [][]byte) (r restoreArgs, err error) {
 	if r.dryRun {
 		options = options[:len(options)-1]
 	}
-	for _, option := range options {
-		switch {
+	for ; len(options) > 0; options = options[1:] {
+		switch option := options[0]; {
+		case is(option, "UNDO") && len(options) > undoArguments && tx.since(guardedImports):
+			r.undo, err = parseUndo(options[1:])
+			if err != nil {
+				return r, err
+			}
+			options = options[undoArguments:]
 		case is(option, "DUMP"):
 			r.dump = true
 		case is(option, "REPLACE"):
@@ -50,12 +60,36 @@ func (tx *Tx) parseSessionRestore(args [][]byte) (r restoreArgs, err error) {
 	if len(args[5]) > 0 && (!r.past.Decode(args[5]) || r.past.Limit != session.NoLimit && deadline == 0) {
 		return r, errSessionRecord
 	}
+	if len(args[5]) > 0 {
+		r.began = r.past.Began
+	}
 	return r, nil
 }
 
+const undoArguments = 3
+
+func parseUndo(args [][]byte) (undoneEndings, error) {
+	var numbers [undoArguments]int64
+	for i := range numbers {
+		n, err := intArg(args[i])
+		if err != nil || n < 0 {
+			return undoneEndings{}, ErrSyntax
+		}
+		numbers[i] = n
+	}
+	return undoneEndings{numbers[0], numbers[1], uint64(numbers[2])}, nil
+}
+
+func sessionRestoreVersion(args [][]byte) Version {
+	if slices.ContainsFunc(args[firstRestoreOption:], func(option []byte) bool { return is(option, "UNDO") }) {
+		return guardedImports
+	}
+	return 0
+}
+
 // sessionRestoreCommand handles SESSION RESTORE, which stores a key from a backup. That counts as neither a login nor a
-// use, so the session keeps its login time and last use. The reply is OK, EXISTS, EXPIRED, or FENCED or BLOCKED
-// followed by a time at which the fence or block will have ended. With DRYRUN the command is a read, and gives the same
+// use, so the session keeps its login time and last use. The reply is OK, EXISTS, EXPIRED, ENDED, or FENCED or
+// BLOCKED followed by a time at which the fence or block will have ended. With DRYRUN the command is a read, and gives the same
 // reply.
 func sessionRestoreCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if !tx.since(restoredSessions) { // CheckRequest checks the cluster version only for writes, and a DRYRUN is a read
@@ -83,7 +117,7 @@ func sessionRestoreCommand(tx *Tx, args [][]byte) (Reply, error) {
 		tx.trackSession(tx.db, r.key, 0)
 	}
 	k := tx.restoredKey(&r, v)
-	if refusal := tx.refuseRestore(k, r.dryRun); refusal != nil {
+	if refusal := tx.refuseRestore(k, &r); refusal != nil {
 		return refusal, nil
 	}
 	if !r.dryRun {
@@ -116,20 +150,29 @@ func (tx *Tx) restoredKey(r *restoreArgs, v value) *sessionKey {
 }
 
 // refuseRestore returns the reply for a session that must not be restored, or nil if it may be. The reply is EXPIRED if
-// the session's deadline under the current session limits has passed, FENCED if a fence drops the write, and BLOCKED if
-// the session's user is blocked.
-func (tx *Tx) refuseRestore(k *sessionKey, dryRun bool) Reply {
+// the session's deadline under the current session limits has passed, ENDED if the history says that it has ended on
+// purpose, FENCED if a fence drops the write, and BLOCKED if the session's user is blocked.
+func (tx *Tx) refuseRestore(k *sessionKey, r *restoreArgs) Reply {
 	if k.rule == nil {
 		return nil
 	}
 	if k.now.deadline != 0 && k.now.deadline <= tx.now {
 		return Status("EXPIRED")
 	}
+	revives, undoes := tx.revives(importedSession{k, r.began, r.undo})
+	if revives {
+		return Status("ENDED")
+	}
 	drops := tx.drops
-	if dryRun {
+	if r.dryRun {
 		drops = tx.wouldDrop
 	}
-	if !drops(k, changesKey|loadsKey) {
+	isUnknown := func(f session.Fence) bool { return f.Since > r.undo.token }
+	passesFences := r.undo.token != 0 && !tx.m.isBlocked(k) && !slices.ContainsFunc(tx.m.fencesOf(k.db, k.id), isUnknown)
+	if passesFences || !drops(k, changesKey|loadsKey) {
+		if undoes && !r.dryRun {
+			tx.m.record(tx.ending(endings.Undone).entry(k.db, k.rule, k.next))
+		}
 		return nil
 	}
 	if k.cause == session.Blocked {

@@ -74,6 +74,7 @@ func sessionRevokeCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err != nil {
 		return nil, err
 	}
+	tx.recordOrder(&f, args)
 	tx.m.block(&f)
 	return Int(int64(len(found))), nil
 }
@@ -196,6 +197,7 @@ func sessionRevokeAllCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err := tx.revoke(found, args); err != nil {
 		return nil, err
 	}
+	tx.recordOrder(&f, args)
 	return Int(int64(len(found))), nil
 }
 

@@ -53,6 +53,7 @@ func (tx *Tx) mayBeginRevoke(j *sessionJob) bool {
 func (tx *Tx) beginRevoke(j *sessionJob, f *sessionFilter) {
 	v := session.Revoke{Job: j.id, At: int64(tx.now), By: j.author, Policies: tx.m.policies().ofSessions(),
 		User: f.user, Before: f.before, Except: f.except, Prefix: f.prefix}
+	tx.recordOrder(f, j.args)
 	for db, d := range tx.m.dbs {
 		if f.db >= 0 && f.db != db || d.sessions.Size(f.user, 0) == 0 {
 			continue

@@ -150,7 +150,7 @@ func (w *revokeTwins) compareExports() {
 	}
 	w.same("an RDB file", w.liveKeys(slices.Values(dumped)), want)
 	w.same("a restore", w.liveKeys(fromBackup(w.T, w.stepped).Snapshot().All()), want)
-	w.same("an import of a backup", w.liveKeys(w.stepped.restored(w.T).BeginUndo().All()), want)
+	w.same("an import of a backup", w.liveKeys(w.stepped.restored(w.T).BeginUndo(Removal{}).All()), want)
 }
 
 // fromBackup returns the state of a cluster that is restored from a full backup of m.

@@ -78,7 +78,7 @@ func (tx *Tx) trackSession(db int, key []byte, use keyUse) bool {
 		return false
 	}
 	m.sessions.keys = append(m.sessions.keys, sessionKey{db: db, key: key, hash: hash, rule: rule, was: s})
-	if k := &m.sessions.keys[len(m.sessions.keys)-1]; use&changesKey != 0 && m.mayDrop(k) {
+	if k := &m.sessions.keys[len(m.sessions.keys)-1]; use&importsKey != 0 || use&changesKey != 0 && m.mayDrop(k) {
 		m.sessions.holds = true
 		d.share(s, m.epoch) // make the value copy-on-write, so that k.was keeps the old value in case the write is dropped
 	}
@@ -122,7 +122,7 @@ func (tx *Tx) settleSessions(use keyUse) {
 	for i := range keys {
 		if k := &keys[i]; k.rule != nil && !k.now.missing() && k.id != (session.ID{}) {
 			tx.nextRecord(k, source, use)
-			k.dropped = m.sessions.holds && use&changesKey != 0 && tx.drops(k, use)
+			k.dropped = m.sessions.holds && use&changesKey != 0 && (tx.refusesImport(k, use) || tx.drops(k, use))
 			if k.dropped && source != nil {
 				source.dropped = true
 			}

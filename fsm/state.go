@@ -34,6 +34,8 @@ type state struct {
 	scriptTime  uint64 // the Unix microseconds that TIME has last returned to a script in the log: see Tx.scriptMicros
 
 	popped *replyStore // the replies with FatePopped, by the sequence numbers of their requests
+
+	flushes flushLog
 }
 
 // replaceable holds an immutable value that commands replace as a whole. Load needs no lock, and returns nil only before the first set.
@@ -234,6 +236,7 @@ var parts = []part{
 	numberPart("holdfast-slow-scripts", 1, func(s *state) *uint64 { return &s.slowScripts }),
 	numberPart("holdfast-script-time", 1, func(s *state) *uint64 { return &s.scriptTime }),
 	poppedPart,
+	flushesPart,
 }
 
 // partOf returns the part that an AUX field belongs to, or nil, and the rest of the field's name after part.aux.

@@ -36,6 +36,7 @@ var partChanges = map[string]struct {
 	"scriptTime":  {entry: entryOf(Version9, 5000, 1, requestOf("EVAL|redis.call('time')|0"))},
 	"slowScripts": {entry: entryOf(Version7, 5000, 1, requestOf("EVAL|for i=1,1e6 do end|0"))},
 	"popped":      {entry: entryOf(Version9, 5000, 1, requestOf("LPOP|q")), commands: []string{"RPUSH|q|x"}, prepares: 1},
+	"flushes":     {commands: []string{"SET|k|v", "FLUSHALL"}, prepares: 1},
 	"functions":   {commands: []string{"FUNCTION|LOAD|#!lua name=l\nredis.register_function('f', function() end)", "FUNCTION|FLUSH"}},
 }
 
@@ -117,7 +118,7 @@ func TestParts(t *testing.T) {
 // A field of Machine outside state is in no snapshot. This list makes adding one a decision.
 func TestMachineHasNoOtherState(t *testing.T) {
 	const local = " OnPanic OnScript ReceivedHere OnChange mu state programs libraries scriptsV1 readingScript requestLimits migration lookupCommand rollback wantedEvents events servedNow " +
-		"tracksChanges changes authors author allChanged flushes undo epoch results scratch limits memory evictable evicted sessionEvictions reads expired expiredFields reapsCut work " +
+		"tracksChanges changes authors author allChanged changesByStore undo epoch results scratch limits memory evictable evicted sessionEvictions reads expired expiredFields reapsCut work " +
 		"hits misses touched panics progress sample readingView reaping keysDropped historyLimits "
 	for field := range reflect.TypeFor[Machine]().Fields() {
 		if !strings.Contains(local, " "+field.Name+" ") {

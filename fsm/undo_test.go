@@ -37,13 +37,18 @@ func TestWhatAnUndoBringsBack(t *testing.T) {
 		{"a logout needs no policy", "HSET h user ann", "FLUSHALL;EXPIRE s1 0;HDEL h user", "0:s2=bob"},
 		{"a changed id is the new one", "", "FLUSHALL;RENAME s1 s3", "0:s2=bob 0:s3=ann"},
 		{"the flush's entry counts", "", "DEL s1&SET s2 cy&SET s3 new&SET s4 new&FLUSHALL&DEL s4", "0:s2=cy 0:s3=new"},
-		{"earlier entries do not", policy, "DEL s1;SESSION REVOKE USER bob;SET other 1;FLUSHALL", "0:s1=ann 0:s2=bob"},
+		{"earlier logouts count", policy, "DEL s1;SESSION REVOKE USER bob;SET other 1;FLUSHALL", ""},
+		{"so does an overwritten user", policy, `SET s1 "";SET s2 cy;FLUSHALL`, ""},
+		{"earlier writes do not", "", "SET other 1;SET s1 broken;SET s3 new;FLUSHALL", "0:s1=ann 0:s2=bob"},
+		{"a queue that was drained before", "RPUSH q job", "RPOP q;FLUSHALL", "0:s1=ann 0:s2=bob"},
+		{"without a flush", "RPUSH q job", "RPOP q;DEL s1;SET s2 broken", "0:s2=bob"},
+		{"an eviction is no logout", policy + "CONFIG SET maxmemory-policy allkeys-random", "CONFIG SET maxmemory 1;SET k v;SESSION REVOKE USER ann", "0:s2=bob"},
 		{"a policy from after the flush", "", "FLUSHALL;" + policy + "SESSION REVOKE USER ann;POLICY DEL s", "0:s2=bob"},
 		{"a policy from before the flush", "", policy + "FLUSHALL;SESSION REVOKE USER ann", "0:s2=bob"},
 		{"a late write stays dropped", policy + `SET s1 ""`, "FLUSHALL;SET s1 ann", "0:s1= 0:s2=bob"},
 		{"an unreadable session", "POLICY SET s USER @json.u", "FLUSHALL;SESSION REVOKEALL", ""},
 		{"a second flush", "", "FLUSHALL;DEL s1;SET s3 cy;FLUSHALL", "0:s2=bob"},
-		{"a flush that was undone at a limit", "CONFIG SET maxmemory 8000000", "FLUSHALL&SETRANGE k 20000000 x;DEL s1", "0:s1=ann 0:s2=bob"},
+		{"a flush that was undone at a limit", "CONFIG SET maxmemory 8000000", "FLUSHALL&SETRANGE k 20000000 x;SET s2 cy;FLUSHALL", "0:s1=ann 0:s2=bob"},
 	} {
 		m := newSessionMachine(t, "MSET s1 ann s2 bob")
 		run := func(script string) {
@@ -60,7 +65,7 @@ func TestWhatAnUndoBringsBack(t *testing.T) {
 			}
 		}
 		run(test.before)
-		u := m.BeginUndo()
+		u := m.BeginUndo(fsm.Removal{})
 		run(test.after)
 		if got := returning(u); got != test.want {
 			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
@@ -73,7 +78,7 @@ func TestUndoSeesAllOfARevokeInSteps(t *testing.T) {
 	m := newSessionMachine(t, "POLICY SET s USER @text", "SET kept 1")
 	m.Run(0, []string{"EVAL", "for i = 1, 5000 do redis.call('set', 's' .. i, i) end", "0"})
 	m.do("CONFIG SET write-max-instructions 100000")
-	u := m.BeginUndo()
+	u := m.BeginUndo(fsm.Removal{})
 	m.do("FLUSHALL")
 	m.do("SESSION REVOKEALL STEP 0000000000000000")
 	if got := returning(u); got != "0:kept=1" {
@@ -84,7 +89,7 @@ func TestUndoSeesAllOfARevokeInSteps(t *testing.T) {
 func TestUndoKeepsToTheRightsOfARevoke(t *testing.T) {
 	m := newSessionMachine(t, "POLICY SET s USER @text", "MSET s:own ann s:other ann")
 	m.Write(callOf(0, "ACL", "SETUSER", "shop", "on", "nopass", "~s:own*", "+@all"))
-	u := m.BeginUndo()
+	u := m.BeginUndo(fsm.Removal{})
 	m.do("FLUSHALL")
 	revoke := callOf(0, "SESSION", "REVOKE", "USER", "ann")
 	revoke.User = "shop"
@@ -98,7 +103,7 @@ func TestUndoTakesARevokedSessionFromSpringsIndex(t *testing.T) {
 	const index = "n:index:org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME:ann"
 	m := newSessionMachine(t, "POLICY SET n:sessions: FIELD user ENDED timeout SHAPE [12]{1}", "HSET n:sessions:1 user ann", "SET n:sessions:expires:1 x")
 	m.Run(0, []string{"SADD", index, "\xac\xed\x00\x05t\x00\x011"})
-	u := m.BeginUndo()
+	u := m.BeginUndo(fsm.Removal{})
 	m.do("FLUSHALL")
 	m.do("SESSION REVOKE USER ann")
 	if got := returning(u); got != "" {
@@ -128,7 +133,7 @@ func TestUndoAtRandom(t *testing.T) {
 			m.Run(0, random.New(seed).SessionPolicy())
 		}
 		live(200, watched, plain, target)
-		u := watched.BeginUndo()
+		u := watched.BeginUndo(fsm.Removal{})
 		live(source.IntN(3), watched, plain)
 		watched.do("FLUSHALL")
 		plain.do("FLUSHALL")

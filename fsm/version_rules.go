@@ -162,6 +162,11 @@ const (
 
 	VersionReceivers = Version9 // a request can offer Counting, so that PUBLISH in its scripts returns the number of receivers
 
+	// From guardedImports on, the history records each revoke as an order, and keeps an import from reviving a session:
+	// see session_import_guard.go. SESSION RESTORE has the option UNDO.
+	guardedImports = Version9
+	storedFlushes  = Version9 // a snapshot has the latest flushes: see flushLog
+
 	chargedSessionReads = Version9 // a read that changes a session's index record fills its entry by what that costs
 	statelessFunctions  = Version9 // a function that keeps state in its library's variables is refused: see stateCheck
 	distinctScriptTimes = Version9 // TIME gives each script of a millisecond another microsecond

@@ -26,7 +26,7 @@ func (s *settings) restoreWithOwnUsers(c *cluster.Config, log *slog.Logger) {
 		if err != nil {
 			return nil, err
 		}
-		inBackup, removed, err := later.applyTo(m)
+		inBackup, removed, err := applyRevocations(m, later, log)
 		if err != nil {
 			return nil, err
 		}

@@ -41,7 +41,7 @@ func (r *startCheck) node(s *settings) error {
 	if err := precheck.Ports(addresses, isOld, r.log); err != nil {
 		return err
 	}
-	return tryRestore(setup.cluster)
+	return r.tryFirstStart(setup.cluster)
 }
 
 // warnOfCertificates warns of certificates that do not prevent the node's start, but that clients or other nodes will
@@ -84,15 +84,24 @@ func (r *startCheck) substituteSecret(s *settings) error {
 // an unreachable store does not abort a real start either.
 const restoreTimeout = time.Minute
 
-// tryRestore reads the backup of --restore-from if the node may have to bootstrap a cluster from it, and returns only
-// errors that a retry would not fix. It skips a node that finds a node of --join listening, because that one has a
-// cluster already or has passed the same check.
-func tryRestore(c cluster.Config) error {
-	if c.Seed == nil || cli.HoldsMember(c.Dir) || slices.ContainsFunc(c.Join, isListening) {
+// tryFirstStart examines the backups if the node may have to bootstrap a cluster, and returns only errors of a restore
+// that a retry would not fix. It skips a node that finds a node of --join listening, because that one has a cluster
+// already or has passed the same check.
+func (r *startCheck) tryFirstStart(c cluster.Config) error {
+	if c.Seed == nil && c.Objection == nil || cli.HoldsMember(c.Dir) || slices.ContainsFunc(c.Join, isListening) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), restoreTimeout)
 	defer cancel()
+	if c.Objection != nil {
+		if err := c.Objection(ctx); err != nil {
+			r.log.Warn("the node can join a cluster, but will not form a new one", "reason", err)
+			return nil
+		}
+	}
+	if c.Seed == nil {
+		return nil
+	}
 	if _, err := c.Seed(ctx); retry.IsFinal(err) {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"holdfast/cluster"
@@ -17,10 +18,10 @@ import (
 
 // backupSettings are a node's flags for scheduled backups, and for the restore at a cluster's first start.
 type backupSettings struct {
-	BackupTo       string        `group:"Backups" help:"Have the leader write full backups to this destination. Default: none." placeholder:"DIR|s3://BUCKET/PREFIX"`
+	BackupTo       string        `group:"Backups" help:"Have the leader write full backups and the archive of the log to this destination. Default: none." placeholder:"DIR|s3://BUCKET/PREFIX"`
 	BackupEvery    time.Duration `group:"Backups" help:"Make one backup in each interval of this length." default:"1h"`
 	BackupKeep     int           `group:"Backups" help:"Keep this many backups." default:"48"`
-	BackupLogEvery time.Duration `group:"Backups" help:"Also archive the log to --backup-to at this interval, so that any moment can be restored; 0 disables the archive." default:"0"`
+	BackupLogEvery time.Duration `group:"Backups" help:"Archive the log at this interval, so that any moment can be restored; 0 disables the archive." default:"10s"`
 	cli.BackupAccess
 	RestoreFrom     string `group:"Backups" help:"Start a new cluster from the latest backup here and its archive, or from this file." placeholder:"PATH|s3://BUCKET/PREFIX"`
 	RestoreUntil    string `group:"Backups" help:"Stop the restore at this time (RFC 3339) or after this index. Default: the end." placeholder:"TIME|INDEX"`
@@ -42,14 +43,14 @@ func (s *backupSettings) lacksBackupKey() bool { return s.BackupTo != "" && s.Ba
 
 // backups validates the backup flags and returns the backup schedule, or nil without --backup-to. With --restore-from
 // it also sets c.Seed, from which a new cluster loads its first state.
-func (s *backupSettings) backups(c *cluster.Config, log *slog.Logger) (*backups.Schedule, error) {
+func (s *settings) backups(c *cluster.Config, log *slog.Logger) (*backups.Schedule, error) {
 	until, err := backups.ParsePoint(s.RestoreUntil)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("restore-until: %w", err)
 	case s.RestoreUntil != "" && s.RestoreFrom == "":
 		return nil, errors.New("restore-until needs restore-from: without it a new cluster would start empty")
-	case s.BackupLogEvery != 0 && s.BackupTo == "":
+	case s.namesLogInterval() && s.BackupTo == "":
 		return nil, errors.New("backup-log-every needs backup-to")
 	case s.lacksBackupKey():
 		return nil, errNoBackupKey
@@ -79,7 +80,26 @@ func (s *backupSettings) backups(c *cluster.Config, log *slog.Logger) (*backups.
 		log.Warn("backup-to lies in the data directory, so the backups would be lost with it, and a restore needs it empty", "dir", c.Dir)
 	}
 	config := backups.Config{To: s.BackupTo, Every: s.BackupEvery, Keep: s.BackupKeep, LogEvery: s.BackupLogEvery, Access: s.Access()}
-	return backups.NewSchedule(config, log)
+	if s.RestoreFrom != "" && !s.restoresNewest() {
+		config.Restore = c.SeedSettings
+	}
+	schedule, err := backups.NewSchedule(config, log)
+	if err == nil && !s.restoresNewest() {
+		c.Objection = s.objectToFirstStart(schedule, log)
+	}
+	return schedule, err
+}
+
+// namesLogInterval reports whether the operator has asked for an archive, which backup-to otherwise implies.
+func (s *settings) namesLogInterval() bool {
+	return s.BackupLogEvery != 0 && slices.Contains(s.given, "backup-log-every")
+}
+
+// restoresNewest reports whether a new cluster would restore all that backup-to has. Operators leave such settings in
+// place, so that the cluster restores itself if all disks are lost.
+func (s *backupSettings) restoresNewest() bool {
+	isDestination := s.BackupTo != "" && s.RestoreFrom != "" && store.Canonical(s.RestoreFrom) == store.Canonical(s.BackupTo)
+	return isDestination && s.RestoreUntil == "" && s.RestoreSessions == "yes"
 }
 
 func isInside(path, dir string) bool {
@@ -120,10 +140,7 @@ func (s *backupSettings) ignoredSettings() (sentences []string) {
 	return sentences
 }
 
-// ignoredRestore returns a warning if the cluster did not begin with the restore that the flags describe, or if, with
-// --backup-to, the flags still name a fixed restore point more than a day after that restore. There is no warning if
-// restore-from simply equals backup-to, which operators leave set so that the cluster restores itself if all disks are
-// lost.
+// ignoredRestore returns a warning if the cluster did not begin with the restore that the flags describe.
 func (s *backupSettings) ignoredRestore(node *cluster.Node) []string {
 	from := store.Canonical(s.RestoreFrom)
 	standsReady := s.BackupTo != "" && from == store.Canonical(s.BackupTo) && s.RestoreUntil == ""
@@ -131,7 +148,6 @@ func (s *backupSettings) ignoredRestore(node *cluster.Node) []string {
 		return nil
 	}
 	began := backups.SettingsOf(node)
-	namesPoint := s.RestoreUntil != "" || backups.NamesOne(s.RestoreFrom)
 	switch {
 	case began == nil && s.RestoreUntil == "":
 		// No warning: the cluster has no record of a restore, but release 0.1.0, which keeps none, may have restored
@@ -141,8 +157,6 @@ func (s *backupSettings) ignoredRestore(node *cluster.Node) []string {
 	case began["restore-sessions"] != s.RestoreSessions:
 		return []string{"restore-sessions is ignored, since the cluster began with a restore that had " + began["restore-sessions"] +
 			": another one needs empty directories on all nodes"}
-	case namesPoint && s.BackupTo != "" && time.Since(backups.NoteOf(node).At) > 24*time.Hour:
-		return []string{"restore-from is ignored until all disks are lost, and would then restore the old point that it names, not the latest backup"}
 	}
 	return nil
 }

@@ -79,7 +79,7 @@ backup:
   to: "" # s3://BUCKET/PREFIX, or a directory from extraVolumeMounts that all nodes share
   every: 1h
   keep: 48
-  logEvery: "" # such as 10s: also archive the log, so that any moment can be restored
+  logEvery: "" # how often the log is archived; default: 10s, and 0s disables the archive
   keySecret: "" # a Secret whose key "key" is a file from "holdfast backups keygen", or none for unencrypted backups
   s3:
     endpoint: ""

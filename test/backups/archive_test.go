@@ -178,7 +178,7 @@ func TestNodesThatDisagree(t *testing.T) {
 	otherKey := filepath.Join(t.TempDir(), "age.key")
 	check(t, err, os.WriteFile(otherKey, []byte(identity.String()), 0o600), c.Start())
 	odd := c.Nodes[2]
-	odd.Flags = append(odd.Flags, "--backup-key-file", otherKey, "--restore-from", "s3://bucket/other", "--backup-log-every", "10s")
+	odd.Flags = append(odd.Flags, "--backup-key-file", otherKey, "--restore-from", "s3://bucket/other", "--backup-log-every", "20s")
 	odd.Env = append(odd.Env, "AWS_SECRET_ACCESS_KEY=wrong")
 	check(t, odd.Stop(), c.Start())
 	for _, want := range []string{"differ in --backup-key-file", "differ in --restore-from", "differ in --backup-log-every", "n3 cannot find the last backup"} {
@@ -202,9 +202,9 @@ func TestRecoverComparesTheBackups(t *testing.T) {
 	check(t, old.Stop())
 	suite.MustDo(t, leader, "SET", "k", "newer")
 	check(t, leader.Stop(), c.Others(leader, old)[0].Stop())
-	wantOutput(t, true, []string{"recover", "--dir", old.Dir, "--backup-to", shop}, "the backups are NEWER", "keys.rdb")
+	wantOutput(t, true, []string{"recover", "--dir", old.Dir, "--backup-to", shop}, "The backups are NEWER", "keys.rdb")
 	wantOutput(t, true, []string{"recover", "--dir", leader.Dir, "--backup-to", shop}, "nothing that this node lacks")
-	wantOutput(t, true, []string{"recover", "--dir", old.Dir}, "had scheduled backups, which may be newer")
+	wantOutput(t, true, []string{"recover", "--dir", old.Dir}, "The backups are NEWER", "--discard")
 }
 
 func sizeOf(dir string) (bytes int64) {

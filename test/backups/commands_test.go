@@ -107,7 +107,7 @@ func TestBackupCommands(t *testing.T) {
 
 	check(t, n.Stop(), n.Start(), n.WaitReady(time.Minute)) // which archives the last writes
 	undo := with("import", "backup", "--until", before, "--to", "redis://"+n.Addr)
-	wantOutput(t, true, undo, "2 taken", "2 left out: written or deleted since the flush")
+	wantOutput(t, true, undo, "2 taken", "2 left out: written, deleted or revoked since")
 	wantOutput(t, true, undo, "0 taken")
 	if got := fmt.Sprint(suite.MustDo(t, n, "MGET", "kept", "rewritten", "deleted", "logged-out"), suite.MustDo(t, n, "HLEN", "later")); got != "[old new <nil> <nil>] 1" {
 		t.Errorf("after the import: %s", got)

@@ -11,7 +11,7 @@ import (
 
 func TestUndoIntoLessMemoryPrefersUsers(t *testing.T) {
 	s := flushFullShop(t, "unread")
-	undo := s.undo(t)
+	undo := s.undo()
 	suite.MustDo(t, s.Node, "CONFIG", "SET", "maxmemory", "200kb")
 	wantOutput(t, false, undo, "nothing was written")
 	suite.MustDo(t, s.Node, "CONFIG", "SET", "maxmemory", "500kb")
@@ -32,7 +32,7 @@ func TestUndoIntoLessMemoryPrefersUsers(t *testing.T) {
 func TestUndoUnderLRU(t *testing.T) {
 	s := flushFullShop(t, "unread")
 	suite.MustDo(t, s.Node, "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
-	undo := s.undo(t)
+	undo := s.undo()
 	crawler2.arrive(t, s.Node)
 	wantOutput(t, true, undo, "600 taken")
 	users.wantAll(t, s.Node)

@@ -93,7 +93,7 @@ func (s shop) refill(t *testing.T) {
 func TestUndoMakesRoomInAStoreThatACrawlerHasRefilled(t *testing.T) {
 	s := flushFullShop(t, "unread")
 	s.refill(t)
-	undo := s.undo(t)
+	undo := s.undo()
 	wantOutput(t, true, undo, "600 taken", "left out: no room for guests that never came back")
 	left := crawler2.count(t, s.Node)
 	wantOutput(t, true, undo, " 0 taken", "left out: ") // as existing, or as written if the archive has the first undo
@@ -108,7 +108,7 @@ func TestUndoMakesRoomInAStoreThatACrawlerHasRefilled(t *testing.T) {
 func TestUndoCountsTheGuestsThatItEvicts(t *testing.T) {
 	s := flushFullShop(t, "evict")
 	s.refill(t)
-	out, err := holdfast([]string{}, s.undo(t)...)
+	out, err := holdfast([]string{}, s.undo()...)
 	users.wantAll(t, s.Node)
 	back := shoppers.count(t, s.Node)
 	if !strings.Contains(out, " "+strconv.Itoa(users.size+back)+" taken") || (err == nil) != (back == shoppers.size) {

@@ -153,19 +153,21 @@ func TestBackupsToS3(t *testing.T) {
 	s3.start(t, s3Secret)
 	awaitBackup(t, first)
 
-	t.Log("all disks are lost, and a cluster starts empty by mistake")
+	t.Log("all disks are lost, and the nodes wait")
 	want := describeState(t, first)
 	destroy(t, c.Nodes...)
-	agent.Pause() // it would follow this cluster as well
 	good := s3.files()
-	check(t, c.Start())
-	suite.MustDo(t, first, "SET", "early", "visitor")
-	awaitBackupMetric(t, first, "failed", func(failed float64) bool { return failed == 1 })
-	if !slices.Equal(s3.files(), good) || !strings.Contains(logsOf(c), "backup of another cluster") {
-		t.Fatalf("the bucket had %v, and has %v", good, s3.files())
+	check(t, s3.Kill())
+	for _, n := range c.Nodes {
+		check(t, n.Start())
+	}
+	awaitFinding(t, first, "s3://bucket/shop cannot be read")
+	s3.start(t, s3Secret)
+	awaitFinding(t, first, "s3://bucket/shop has backups")
+	if !slices.Equal(s3.files(), good) || first.Ready() == nil {
+		t.Fatalf("a cluster has formed; the bucket had %v, and has %v", good, s3.files())
 	}
 	destroy(t, c.Nodes...)
-	agent.Resume()
 
 	t.Log("a damaged backup is refused")
 	latest := good[len(good)-1]
@@ -195,7 +197,7 @@ func TestBackupsToS3(t *testing.T) {
 			t.Errorf("%s has\n%swant\n%s", n.Name, got, want)
 		}
 	}
-	suite.WaitLog(t, first, "logged out or revoked since the last restored write")
+	suite.WaitLog(t, first, "logged out since the last restored write")
 	suite.WaitLog(t, agent, "switching to it")
 	client.SetDeadline(time.Now().Add(time.Minute))
 	if got := suite.Do(t, client, "INCR", "visits"); got != int64(42) {
@@ -315,8 +317,15 @@ func peakMemory(t *testing.T, n *harness.Node) int {
 // The figures of docs/measurements.md: an encrypted backup to S3, and a new cluster from it.
 func TestBackupOfAMillionSessions(t *testing.T) {
 	c, s3, _ := clusterWithS3(t, "--backup-to", "s3://bucket/shop", "--backup-every", "1d")
-	s3.Kill() // so the day's backup is not made before the sessions exist
+	for _, n := range c.Nodes {
+		n.Flags = append(n.Flags, "--backup-to=")
+	}
 	check(t, c.Start())
+	s3.Kill() // so the day's backup is not made before the sessions exist
+	for _, n := range c.Nodes {
+		n.Flags = n.Flags[:len(n.Flags)-1]
+	}
+	suite.RestartFull(t, c)
 	fillSessions(t, c.Nodes[0], 1_000_000)
 	want := describeState(t, c.Nodes[0])
 	leader, err := c.Leader()

@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-	"time"
 
+	"holdfast/internal/infotext"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/wait"
@@ -21,7 +21,7 @@ type shop struct {
 func openShop(t *testing.T, flags ...string) shop {
 	t.Parallel()
 	dir := t.TempDir()
-	n := startOne(t, append(flags, "--backup-to", dir, "--backup-key-file", "none", "--backup-log-every", "1s", "--backup-every", "3650d")...)
+	n := startOne(t, append(flags, "--backup-to", dir, "--backup-key-file", "none", "--backup-every", "3650d")...)
 	wait.For(t, func() error {
 		_, err := n.Do("POLICY", "SET", "sess:", "USER", "@json.user", "FENCE", "1d", "MARK", "logout") // it needs cluster version 4
 		return err
@@ -34,14 +34,9 @@ func openShop(t *testing.T, flags ...string) shop {
 	return shop{n, dir, files[len(files)-1]}
 }
 
-// undo returns the command that imports the backup, once the archive has every write.
-func (s shop) undo(t *testing.T, flags ...string) []string {
-	written := float64(time.Now().Unix())
-	awaitBackupMetric(t, s.Node, "log_end_timestamp_seconds", func(at float64) bool {
-		suite.MustDo(t, s.Node, "SET", "tick", "", "PX", "1") // the archive of an idle cluster does not advance
-		return at > written
-	})
-	return slices.Concat([]string{"import", "backup", s.backup, "--to", "redis://" + s.Addr}, flags)
+// undo returns the command that imports the backup.
+func (s shop) undo(flags ...string) []string {
+	return slices.Concat([]string{"import", "backup", s.backup}, flags, []string{"--to", "redis://" + s.Addr})
 }
 
 func (s shop) wantSessions(t *testing.T, want string) {
@@ -60,33 +55,58 @@ func TestUndoFromANamedBackupReadsItsArchive(t *testing.T) {
 	suite.MustDo(t, s.Node, "FLUSHALL")
 	suite.MustDo(t, s.Node, "DEL", "sess:b")
 	suite.MustDo(t, s.Node, "SESSION", "REVOKE", "USER", "c")
-	undo := s.undo(t)
-	wantOutput(t, true, undo, "3 taken", "2 left out: written or deleted since the flush", "known from the flush at")
+	undo := s.undo()
+	wantOutput(t, true, undo, "3 taken", "2 left out: written, deleted or revoked since", "Undoing the flush at")
 	s.wantSessions(t, "[2 0 0]")
-	wantOutput(t, true, append(undo, "--replace"), "5 taken", "logged out since")
-	s.wantSessions(t, "[2 1 1]")
+	wantOutput(t, true, append(undo, "--replace"), "3 taken", "2 left out: written, deleted or revoked since")
+	s.wantSessions(t, "[2 0 0]")
 }
 
-func TestUndoOfADeletionFailsAtFences(t *testing.T) {
-	s := openShop(t)
+// deleteByMistake ends the sessions of a and b, and then c's on purpose. It returns the index before that.
+func (s shop) deleteByMistake(t *testing.T) string {
+	point := infotext.Field(suite.MustDo(t, s.Node, "INFO", "replication").(string), "master_repl_offset")
 	suite.MustDo(t, s.Node, "DEL", "sess:a", "sess:b")
-	suite.MustDo(t, s.Node, "SESSION", "REVOKE", "USER", "c", "BLOCK", "10m")
-	undo := s.undo(t)
-	for _, command := range [][]string{append(undo, "--dry-run"), undo} {
-		wantOutput(t, false, command, "2 left out: dropped by a fence", "1 left out: dropped by a block", "known up to",
-			"repeat the import after 2", "SESSION UNFENCE USER")
-	}
+	suite.MustDo(t, s.Node, "DEL", "sess:c")
+	return point
+}
+
+func TestUndoOfADeletionPassesOnlyItsOwnFences(t *testing.T) {
+	s := openShop(t)
+	point := s.deleteByMistake(t)
+	wantOutput(t, true, s.undo(), "0 taken", "3 left out: written, deleted or revoked since")
+	wantOutput(t, true, s.undo("--until", point, "--dry-run"), "2 would be taken")
+	wantOutput(t, true, s.undo("--until", point), "Undoing DEL", "2 taken", "1 left out: written, deleted or revoked since")
+	s.wantSessions(t, "[2 1 0]")
+}
+
+func TestUndoOfADeletionBeforeVersion9FailsAtFences(t *testing.T) {
+	s := openShop(t, "--max-cluster-version", "8")
+	wantOutput(t, false, s.undo("--until", s.deleteByMistake(t)), "fences keep out 2 sessions", "after holdfast upgrade finish")
 	s.wantSessions(t, "[1 0 0]")
-	suite.MustDo(t, s.Node, "POLICY", "SET", "sess:", "FENCE", "1d,observe")
-	suite.MustDo(t, s.Node, "SESSION", "UNFENCE", "USER", "c")
-	wantOutput(t, true, undo, "3 taken")
-	s.wantSessions(t, "[2 1 1]")
+}
+
+func TestImportOfAFileRevivesNoSession(t *testing.T) {
+	s := openShop(t)
+	file := filepath.Join(t.TempDir(), "monday.rdb")
+	wantOutput(t, true, []string{"backup", file, "--nodes", s.Addr}, "5 keys")
+	suite.MustDo(t, s.Node, "POLICY", "DEL", "sess:", "FENCE")
+	suite.MustDo(t, s.Node, "DEL", "sess:b")
+	suite.MustDo(t, s.Node, "FLUSHALL")
+	suite.MustDo(t, s.Node, "SESSION", "REVOKE", "USER", "c")
+	for _, flags := range [][]string{{"--dry-run"}, {}, {"--replace"}} {
+		wantOutput(t, true, append([]string{"import", "rdb", file, "--nodes", s.Addr}, flags...), "2 left out: the session has ended at the cluster")
+	}
+	s.wantSessions(t, "[2 0 0]")
+
+	suite.MustDo(t, s.Node, "ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all", "-renamenx")
+	wantOutput(t, false, []string{"import", "rdb", file, "--to", "redis://app:secret@" + s.Addr}, "+renamenx")
+	s.wantSessions(t, "[2 0 0]")
 }
 
 func TestUndoSaysThatKeysChangeTheirDatabase(t *testing.T) {
 	s := openShop(t)
 	suite.MustDo(t, s.Node, "FLUSHALL")
-	undo := s.undo(t)
+	undo := s.undo()
 	undo[len(undo)-1] += "/0"
 	wantOutput(t, true, append(undo, "--dry-run"), "4 would be taken", "1 left out: there already", "database 0 takes 1 key of database 1")
 	wantOutput(t, true, undo, "4 taken", "1 left out: there already", "database 0 takes 1 key of database 1")
@@ -96,7 +116,7 @@ func TestUndoNeedsTheRightToRestoreSessions(t *testing.T) {
 	s := openShop(t)
 	suite.MustDo(t, s.Node, "ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all", "-@dangerous")
 	suite.MustDo(t, s.Node, "FLUSHALL")
-	undo := s.undo(t)
+	undo := s.undo()
 	undo[len(undo)-1] = "redis://app:secret@" + s.Addr
 	for _, command := range [][]string{append(undo, "--dry-run"), undo} {
 		wantOutput(t, false, command, "+session|restore")
@@ -108,7 +128,7 @@ func TestUndoBeforeVersion5SaysWhatIsLost(t *testing.T) {
 	s := openShop(t, "--max-cluster-version", "4")
 	suite.MustDo(t, s.Node, "FLUSHALL")
 	suite.MustDo(t, s.Node, "SESSION", "REVOKE", "USER", "c")
-	undo := s.undo(t)
+	undo := s.undo()
 	wantOutput(t, false, append(undo, "--dry-run"), "4 would be taken", "only as new logins")
 	wantOutput(t, false, undo, "4 taken", "only as new logins", "version 5")
 	s.wantSessions(t, "[2 1 0]")

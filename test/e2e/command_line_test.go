@@ -65,7 +65,7 @@ func TestCommandsAtOneKey(t *testing.T) {
 	wantPrinted(t, true, "backup "+filepath.Join(t.TempDir(), "dump.rdb")+" --from "+n.Addr, " 1 key\n")
 	wantPrinted(t, true, "backups now --http "+n.HTTP, "verified")
 	wantPrinted(t, true, "backups verify "+dir, "1 key, with")
-	wantPrinted(t, true, "import backup "+dir+" --replace --to "+n.Addr, "logged out since")
+	wantPrinted(t, true, "import backup "+dir+" --replace --to "+n.Addr, "1 taken")
 	wantPrinted(t, true, "import redis "+n.Addr+"/0 --to "+n.Addr+"/1 --verify --match none", `no key matches "none"`)
 	wantPrinted(t, false, "import redis "+n.Addr+"/0 --to "+n.Addr+"/1 --verify", "1 of 1 key\n")
 }

@@ -15,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -83,7 +84,12 @@ func startMarkedCluster(t *testing.T) *markedCluster {
 		return filepath.Join(dir, name)
 	}
 	keyID := m.of("S3 key id")
+	var hasFormed atomic.Bool // a new cluster waits while it cannot list its destination
 	s3 := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !hasFormed.Load() && r.URL.Query().Has("list-type") {
+			fmt.Fprint(w, "<ListBucketResult></ListBucketResult>")
+			return
+		}
 		w.WriteHeader(http.StatusForbidden)
 		fmt.Fprintf(w, "<Error><Code>%s</Code><Message>%s</Message></Error>", keyID, r.Header.Get("Authorization"))
 	}))
@@ -109,6 +115,7 @@ func startMarkedCluster(t *testing.T) *markedCluster {
 		n.Password = m.of("requirepass")
 	}
 	must(t, c.Start())
+	hasFormed.Store(true)
 	return &markedCluster{c, m, t, tls}
 }
 

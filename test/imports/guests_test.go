@@ -176,9 +176,6 @@ func TestImportLargerThanTheRoomTakesAllUsers(t *testing.T) {
 func TestImportedGuestsOutliveACrawler(t *testing.T) {
 	node := startTarget(t).Node
 	sources := oldStores(t)
-	suite.MustDo(t, node, "ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all", "-rename", "-renamenx", "-policy")
-	sources["without temporary keys"] = append(sources["mongo"], "--to", "redis://app:secret@"+node.Addr)
-	sources["replacing without temporary keys"] = append(sources["file-store"], "--replace", "--to", "redis://app:secret@"+node.Addr)
 	for name, source := range sources {
 		t.Run(name, func(t *testing.T) {
 			s := target{node, t}

@@ -414,7 +414,7 @@ func TestImportRedisSessionPolicies(t *testing.T) {
 		wantReply(t, ours, "SESSION COUNT bob", 1)
 	}
 	runLines(t, ours, "DEL sess:1 hash:1")
-	liveCopy(t, 0, between(redis, ours), "0 taken", "2 left out: dropped by a fence")
+	liveCopy(t, 0, between(redis, ours), "0 taken", "2 left out: the session has ended at the cluster")
 	wantReply(t, ours, "KEYS *", "[sess:2]")
 	runLines(t, ours, "SESSION CHECK")
 }
@@ -426,7 +426,7 @@ func TestImportRedisSessionsWithFencingTokens(t *testing.T) {
 	runLines(t, redis, `SET session:1 {"_user_id":"ann"};SET session:2 {"_user_id":"bob"}`)
 	liveCopy(t, 0, []string{redis.Addr, "--to", ours.Addr, "--mirror", "--verify"}, "2 taken", "2 equal")
 	runLines(t, ours, "SESSION REVOKE USER ann")
-	liveCopy(t, 0, between(redis, ours), "0 taken", "1 left out: dropped by a fence")
+	liveCopy(t, 0, between(redis, ours), "0 taken", "1 left out: the session has ended at the cluster")
 	wantReply(t, ours, "KEYS *", "[session:2]")
 }
 

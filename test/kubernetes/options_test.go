@@ -34,7 +34,7 @@ func backUpAndRestore(t *testing.T, dir string) {
 	values := "--values=" + write(t, dir+"/values.yaml", backupValues)
 	logins := followRefusals(t, dir, first.name)
 
-	run(t, helm, "install", first.name, chart, values, logins, "--set=tls.secret=tls,backup.to=/backups,backup.logEvery=1s")
+	run(t, helm, "install", first.name, chart, values, logins, "--set=tls.secret=tls,backup.to=/backups")
 	node := first.awaitPods(3)[0].Status.PodIP + ":6379"
 	awaitReply(t, first.startApp(), "OK", "SET", "k", "v")
 	if replies, err := ask(node, []string{"AUTH", password}); err == nil && replies[0] == "OK" {

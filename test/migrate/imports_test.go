@@ -35,7 +35,7 @@ func TestImportCountsFencedSessions(t *testing.T) {
 	old, node := s.dial(s.redis), s.dial(s.cluster.Nodes[0])
 	old.says(`MSET sess:1 {"user":"ann"} sess:2 {"user":"bob"}`, "OK", "SAVE", "OK")
 	node.says("POLICY SET sess: USER @json.user FENCE 10m", "OK", `SET sess:1 {"user":"ann"}`, "OK", "SESSION REVOKE USER ann", "1")
-	s.holdfast("import", "rdb", filepath.Join(s.redis.Dir, "dump.rdb"), "--to", s.clusterURL()).succeeds("1 taken", "1 left out: dropped by a fence")
+	s.holdfast("import", "rdb", filepath.Join(s.redis.Dir, "dump.rdb"), "--to", s.clusterURL()).succeeds("1 taken", "1 left out: the session has ended at the cluster")
 	node.says("KEYS *", "[sess:2]")
 }
 
@@ -47,7 +47,7 @@ func TestImportUnderPolicies(t *testing.T) {
 	suite.MustDo(t, s.redis, "EVAL", "for i = 1, 5000 do redis.call('SET', 'sess:' .. i, '{}', 'PX', i) end", "0")
 	s.dial(s.redis).says("SET sess:stays {}", "OK", "SAVE", "OK")
 	s.holdfast("import", "rdb", dump, "--to", s.clusterURL()).succeeds()
-	s.holdfast("import", "rdb", dump, "--to", "redis://loader:pw@"+s.cluster.Nodes[0].Addr, "--replace").succeeds("are counted as imported")
+	s.holdfast("import", "rdb", dump, "--to", "redis://loader:pw@"+s.cluster.Nodes[0].Addr, "--replace").fails("import as a user with +exists")
 	node.says("GET sess:stays", "{}")
 }
 

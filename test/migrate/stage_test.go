@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"os/exec"
 	"strings"
 	"sync"
@@ -29,6 +30,7 @@ type stage struct {
 	redis   *harness.Node
 	cluster *harness.Cluster
 	from    []string // the URL of the source, and its TLS flags
+	env     []string // further variables of the tools
 
 	mu    sync.Mutex
 	conns []net.Conn
@@ -232,6 +234,7 @@ func (s *stage) holdfast(args ...string) *command {
 	ctx, cancel := context.WithTimeout(s.Context(), 3*time.Minute)
 	c := &command{Cmd: exec.CommandContext(ctx, suite.Binary, args...), t: s.T}
 	c.Stdout, c.Stderr, c.SysProcAttr = &c.out, &c.out, harness.EndWith(syscall.SIGKILL)
+	c.Env = append(os.Environ(), s.env...)
 	if err := c.Start(); err != nil {
 		s.Fatal(err)
 	}

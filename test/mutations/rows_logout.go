@@ -4,7 +4,7 @@ package main
 var logoutMutations = []mutation{
 	{
 		name: "session fence: let a late write through",
-		file: "fsm/session_writes.go", old: "k.dropped = m.sessions.holds && use&changesKey != 0 && tx.drops(k, use)", new: "k.dropped = false",
+		file: "fsm/session_writes.go", old: "k.dropped = m.sessions.holds && use&changesKey != 0 && (tx.refusesImport(k, use) || tx.drops(k, use))", new: "k.dropped = false",
 		pkg: "fsm", test: "TestSessionModel",
 	}, {
 		name: "session fence: set none when an overwrite logs out",
@@ -92,15 +92,39 @@ var logoutMutations = []mutation{
 		pkg: "test/sim", test: "TestUndo",
 	}, {
 		name: "undo: succeed although fences keep sessions out",
-		file: "cmd/node/transfer/undo.go", old: "case u.Clean:", new: "case true:",
-		pkg: "test/sim", test: "TestUndo",
+		file: "cmd/node/transfer/undo.go", old: "case u.Deletion.First == 0, r.target.TakesUndo():", new: "case true:",
+		pkg: "test/backups", test: "TestUndoOfADeletionBeforeVersion9FailsAtFences",
 	}, {
-		name: "undo: forget the logouts at a second flush",
-		file: "fsm/undo.go", old: "if u.shadow != nil {\n\t\treturn\n\t}\n\tu.shadow, u.changed =", new: "u.shadow, u.changed =",
-		pkg: "test/sim", test: "TestUndo",
+		name: "undo: miss the logouts that are not archived yet",
+		file: "cmd/node/backups/undo.go", old: "if !awaitsMarker || u.marker == nil", new: "if true || u.marker == nil",
+		pkg: "cmd/node/backups", test: "TestUndoReadsWhatIsNotArchivedYet",
+	}, {
+		name: "import: ignore the history",
+		file: "fsm/session_import_guard.go", old: "return revives, len(causes) > 0 && !revives", new: "return false, false",
+		pkg: "fsm", test: "TestImportsAtRandom",
+	}, {
+		name: "import: record no revoke of a missing session",
+		file: "fsm/session_import_guard.go", old: "tx.m.record(e)\n", new: "\n",
+		pkg: "fsm", test: "TestImportRevivesNoSession",
+	}, {
+		name: "restore: revive the sessions that were revoked after the point",
+		file: "cmd/node/restore_revocations.go", old: "m.RepeatRevokes(later.sessions.WithoutMistake(m))", new: "m.RepeatRevokes(fsm.Revokes{})",
+		pkg: "test/backups", test: "TestLeftOverRestorePoint",
+	}, {
+		name: "first start: form an empty cluster beside backups",
+		file: "cmd/node/backups/first_start.go", old: "if len(backups) == 0 ||", new: "if true ||",
+		pkg: "test/backups", test: "TestOperator",
+	}, {
+		name: "first start: follow restore settings that are left over",
+		file: "cmd/node/backups/first_start.go", old: "s.Restore != nil && !isLeftOver", new: "s.Restore != nil",
+		pkg: "test/backups", test: "TestLeftOverRestorePoint",
+	}, {
+		name: "recover: discard newer backups",
+		file: "cmd/node/internal/tools/recover.go", old: "if areNewer && !r.Discard {", new: "if false {",
+		pkg: "test/backups", test: "TestRecoveryBesideNewerBackups",
 	}, {
 		name: "undo: overlook the revokes after a flush",
-		file: "fsm/undo.go", old: `(c.Container == "SESSION" || c.Container == "POLICY")`, new: `c.Container == "POLICY"`,
+		file: "fsm/undo_shadow.go", old: `(c.Container == "SESSION" || c.Container == "POLICY")`, new: `c.Container == "POLICY"`,
 		pkg: "test/sim", test: "TestUndo",
 	},
 }

@@ -303,7 +303,11 @@ func (o *once) reset() {
 func (o *once) state() string {
 	state := converse(o.operator, describeData())
 	state += converse(o.operator, lines("ACL GETUSER subject; CONFIG GET slowlog-max-len requirepass; POLICY LIST; SESSION COUNT ann"))
-	blocked := strings.Contains(converse(o.operator, lines(`SESSION RESTORE user:8 0 eve "" DRYRUN`)), "BLOCKED")
+	probe := `SESSION RESTORE user:8 0 eve "" DRYRUN`
+	if o.version >= fsm.Version9 { // the history would refuse the session before the block does
+		probe = `SESSION RESTORE user:8 0 eve "" UNDO 0 9999999999999 0 DRYRUN`
+	}
+	blocked := strings.Contains(converse(o.operator, lines(probe)), "BLOCKED")
 	for {
 		if _, err := o.listener.within(time.Millisecond); err != nil {
 			return fmt.Sprint(state, blocked, o.messages)

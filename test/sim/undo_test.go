@@ -22,8 +22,7 @@ import (
 
 var (
 	markDigits = regexp.MustCompile(`[0-9a-f]{16}`)
-	knownUpTo  = regexp.MustCompile(`logouts and revokes are known .*up to (\S+)`)
-	repeatFrom = regexp.MustCompile(`(?i)repeat the import after (\S+),`)
+	knownUpTo  = regexp.MustCompile(`logouts and revokes up to (\S+)`)
 )
 
 // TestUndo gives two clusters the same logins, reads, logouts and revokes under random policies. One also gets flushes and mass
@@ -98,11 +97,13 @@ func (o *undoer) compare() {
 	o.browsers = slices.DeleteFunc(o.browsers, func(b *browser) bool { return !b.ended.IsZero() })
 }
 
-// mistake runs a command in the real cluster alone, and lets life go on without the sessions that it has taken.
-func (o *undoer) mistake(db int, command string) {
+// mistake runs a command in the real cluster alone, and lets life go on without the sessions that it has taken. It returns the
+// command's index.
+func (o *undoer) mistake(db int, command string) uint64 {
 	o.nextTurn()
 	o.tell("MISTAKE %d %s", db, command)
 	o.real.do(db, "%s", command)
+	index, _ := o.real.hosts[0].node().Applied()
 	o.noteEndings(time.Now())
 	for _, b := range o.browsers {
 		b.lost = b.lost || b.ended.IsZero() && !o.real.view(b).exists()
@@ -114,6 +115,7 @@ func (o *undoer) mistake(db int, command string) {
 	}
 	// The check of a cap that a login has scheduled is lost with the keys. The manual says that the import's comes later.
 	time.Sleep(time.Until(capsChecked))
+	return index
 }
 
 func (o *undoer) flush() {
@@ -148,7 +150,7 @@ func (o *undoer) undoFlushes(count int) {
 		defer o.hideSegmentAfter(listed[len(listed)-1].Index)()
 	}
 	for _, flush := range slices.Backward(listed[len(listed)-count:]) {
-		o.undo(flush.Index - 1)
+		o.undo(flush.Index-1, 0)
 	}
 	o.settle()
 }
@@ -161,9 +163,9 @@ func (o *undoer) deleteAll() {
 	time.Sleep(900 * time.Millisecond) // a read enters the log after its reply, and the point has to include the last one
 	o.both(0, "SET so-that-the-point-is-archived 1")
 	point, _ := o.real.hosts[0].node().Applied()
-	o.mistake(0, pick(o.dice, command, command, "SESSION REVOKEALL"))
+	through := o.mistake(0, pick(o.dice, command, command, "SESSION REVOKEALL"))
 	o.known = time.Time{}
-	o.undo(point)
+	o.undo(point, through)
 	o.settle()
 }
 
@@ -203,25 +205,20 @@ func (o *undoer) hideSegmentAfter(index uint64) (repair func()) {
 	}
 }
 
-// undo imports the state at an index, and follows the advice of each failure.
-func (o *undoer) undo(index uint64) {
-	for attempt := 0; ; attempt++ {
-		var u *backups.Undo
-		o.persist("reading the archive", func() bool { u = o.read(index); return u != nil })
+// undo imports the state at an index, until that succeeds. through is the index of a deletion, or 0 for a flush.
+func (o *undoer) undo(index, through uint64) {
+	o.persist("the undo", func() bool {
+		u, err := o.read(index, through)
+		if err != nil { // the bucket fails, or the archive lags
+			return strings.Contains(err.Error(), "no command has removed a key")
+		}
 		o.nextTurn()
-		observes := attempt > 0 && o.dice.IntN(2) == 0
-		err := o.importKeys(u, observes)
-		if err == nil {
-			return
+		err = o.importKeys(u)
+		if err != nil && !strings.Contains(err.Error(), "the logouts during the import are unknown") {
+			o.fatal("%v", err)
 		}
-		advice := repeatFrom.FindAllStringSubmatch(err.Error(), -1)
-		if advice == nil || attempt > 10 {
-			o.fatal("the import names no way on: %v", err)
-		}
-		for after := o.parseTime(advice[0][1]); time.Now().Before(after) && o.dice.IntN(20) > 0; {
-			o.live()
-		}
-	}
+		return err == nil
+	})
 }
 
 func (o *undoer) parseTime(text string) time.Time {
@@ -232,41 +229,45 @@ func (o *undoer) parseTime(text string) time.Time {
 	return at
 }
 
-// read returns nil if the bucket fails, or the archive lags.
-func (o *undoer) read(index uint64) *backups.Undo {
-	point, _ := backups.ParsePoint(fmt.Sprint(index))
-	r, _ := backups.NewRestore("bucket", point, o.access(), slog.New(slog.DiscardHandler))
-	state, err := r.Read(context.Background())
-	if err != nil {
-		return nil
-	}
-	u, _ := state.Undo(context.Background())
-	return u
+func (o *undoer) target() *transfer.Options {
+	return &transfer.Options{To: []string{"redis://real"}, Dial: o.real.dial, DB: -1, BatchKeys: 8, BatchBytes: 1 << 20}
 }
 
-// importKeys makes a dry run and a real one, and then ends the sessions again whose end the import says that it does not know.
-func (o *undoer) importKeys(u *backups.Undo, observes bool) error {
-	o.noteEndings(time.Now())
-	if observes {
-		defer o.observe()()
+func (o *undoer) read(index, through uint64) (*backups.Undo, error) {
+	point, _ := backups.ParsePoint(fmt.Sprint(index))
+	options := backups.UndoOptions{MarkLog: o.target().MarkLog}
+	if through != 0 {
+		options.Through, _ = backups.ParsePoint(fmt.Sprint(through))
 	}
+	r, _ := backups.NewRestore("bucket", point, o.access(), slog.New(slog.DiscardHandler))
+	return r.Undo(context.Background(), options)
+}
+
+// importKeys makes a dry run and a real one, and then ends the sessions again whose end the import says that it may not know.
+func (o *undoer) importKeys(u *backups.Undo) error {
+	o.noteEndings(time.Now())
 	run := func(dry bool) (transfer.Summary, error) {
 		source := transfer.OpenUndo(u)
 		defer source.Close()
-		return transfer.Run(source, transfer.Options{To: []string{"redis://real"}, Dial: o.real.dial, DB: -1, DryRun: dry,
-			BatchKeys: 8, BatchBytes: 1 << 20})
+		options := o.target()
+		options.DryRun = dry
+		return transfer.Run(source, *options)
 	}
 	foreseen, dryErr := run(true)
 	summary, err := run(false)
 	o.tell("IMPORT %+v %v", summary, err)
-	if !reflect.DeepEqual(foreseen, summary) || (dryErr == nil) != (err == nil) || summary.Failed() > 0 {
+	if !reflect.DeepEqual(foreseen, summary) || dryErr != nil || summary.Failed() > 0 {
 		o.fatal("the dry run has said %+v %v", foreseen, dryErr)
 	}
 	said := knownUpTo.FindStringSubmatch(strings.Join(summary.Notes, "\n"))
-	if said == nil {
+	if u.IsLive == (said != nil) {
 		o.fatal("the import does not say which logouts it knows")
 	}
-	if known := o.parseTime(said[1]); o.known.IsZero() || known.Before(o.known) {
+	known := time.Now()
+	if said != nil {
+		known = o.parseTime(said[1])
+	}
+	if o.known.IsZero() || known.Before(o.known) {
 		o.known = known
 	}
 	for _, b := range o.browsers {
@@ -277,23 +278,6 @@ func (o *undoer) importKeys(u *backups.Undo, observes bool) error {
 		b.lost = b.lost && !o.real.view(b).exists()
 	}
 	return err
-}
-
-// observe turns the fences of the real cluster into a trial, and returns how to end that.
-func (o *undoer) observe() (end func()) {
-	fences := map[any]any{}
-	for _, policy := range o.real.do(0, "POLICY LIST").([]any) {
-		if p := policy.([]any); p[1] == "fence" {
-			fences[p[0]] = p[2]
-			o.real.do(0, "POLICY SET %s FENCE %s,observe", p[0], p[2])
-		}
-	}
-	o.tell("the fences observe")
-	return func() {
-		for prefix, fence := range fences {
-			o.real.do(0, "POLICY SET %s FENCE %s", prefix, fence)
-		}
-	}
 }
 
 // settle checks that the imports, which have succeeded, have made the clusters alike.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
 // TestCompose uses docker-compose.yml like somebody who has just checked it out: up, a killed
@@ -53,6 +55,7 @@ func TestCompose(t *testing.T) {
 	suite.WaitLogin(t, stack)
 	user.Sees(stack.Login, "Hello ada")
 	c.openToOthers()
+	c.loseAllVolumes(user)
 }
 
 func check(t *testing.T, err error) {
@@ -224,6 +227,25 @@ func (c composeTest) openToOthers() {
 	}
 	c.check(c.stack.Compose([]string{"HOLDFAST_PUBLISH=0.0.0.0", "HOLDFAST_REQUIREPASS=hush"}, "up", "--detach"))
 	c.check(c.stack.WaitHealthy(time.Minute))
+}
+
+// loseAllVolumes removes the nodes' data, and runs the command that they print. The backups lie in the
+// volume of the secret, which all nodes share.
+func (c composeTest) loseAllVolumes(user *suite.Browser) {
+	c.check(c.stack.Shell(`printf '%s\n' HOLDFAST_BACKUP_TO=/secret/backups HOLDFAST_BACKUP_KEY_FILE=none > .env && docker compose up -d`))
+	c.check(c.stack.WaitHealthy(time.Minute))
+	c.check(c.stack.Shell(`docker compose exec -T n1 /holdfast backups now && docker compose rm --stop --force n1 n2 n3 &&
+		for n in n1 n2 n3; do docker volume rm "${COMPOSE_PROJECT_NAME}_$n"; done && docker compose up -d n1 n2 n3`))
+	var printed []string
+	wait.Until(c, "n1 to print a command", func() bool {
+		printed = regexp.MustCompile("run `([^`]*)`").FindStringSubmatch(c.stack.Log("n1"))
+		return printed != nil
+	})
+	c.check(c.stack.Shell(printed[1]))
+	c.check(c.stack.WaitHealthy(time.Minute))
+	c.kept(c.stack.Cluster.Nodes[0].Do)
+	suite.WaitLogin(c.T, c.stack)
+	user.Sees(c.stack.Login, "Hello ada")
 }
 
 // kept reads the keys that anyNodeAnswers has written.

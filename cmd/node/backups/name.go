@@ -24,6 +24,7 @@ import (
 //	log/LOGCHAIN-INDEX-afterINDEX-CLOCK-CHECKSUM[-flush].zst[.age]  a segment of the log archive
 //	labels/SEGMENT.end                                              an end marker: the archive has reached this segment
 //	claim-TIME-RANDOM[.refused]                                     a request to take over the destination, and its refusal
+//	restore-HASH                                                    the restore settings of the last backup's writer
 const (
 	labelFolder = "labels/"
 	logFolder   = "log/"

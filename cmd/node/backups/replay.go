@@ -34,6 +34,7 @@ type State struct {
 	// yet.
 	unlisted bool
 	onApply  func(archived, []fsm.Flush) // called after each replayed entry with the flushes it caused; may be nil
+	logChain string                      // id of the attached log chain, if no later backup has begun another; otherwise ""
 }
 
 // attachArchive gives the state the segments of its backup's log chain, so that replay can apply them. base is the
@@ -41,6 +42,12 @@ type State struct {
 func (s *State) attachArchive(c *catalog, base label) {
 	s.segments = slices.Clone(c.segments[base.logChain])
 	s.end = c.end(base.logChain)
+	if len(c.backups) == 0 {
+		return
+	}
+	if newest, _ := c.label(c.backups[0]); newest.logChain == base.logChain && base.logChain != noLogChain {
+		s.logChain = base.logChain
+	}
 }
 
 // replay applies archived entries up to the restore point. passed is true if replay stopped because the next entry lies

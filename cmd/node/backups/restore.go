@@ -21,6 +21,8 @@ import (
 
 const restoreRetry = 5 * time.Second
 
+var errBeyondArchive = errors.New("the archive does not reach")
+
 // Restore rebuilds a cluster's state in memory from a backup and the log archive.
 type Restore struct {
 	from        string
@@ -108,7 +110,7 @@ func (r *Restore) seed(state *State, sessions bool) (*fsm.Machine, error) {
 	m := state.Machine
 	if sessions {
 		note.Backup, note.Index = state.Backup, state.Index
-		r.log.Warn("sessions that were logged out or revoked since the last restored write are valid again; "+
+		r.log.Warn("sessions that were logged out since the last restored write are valid again; "+
 			"restore-sessions=no leaves sessions out", "since", state.Time)
 	} else {
 		var err error
@@ -275,7 +277,7 @@ func (r *Restore) replay(ctx context.Context, state *State, c *catalog, base lab
 	switch {
 	case fault != nil:
 	case !r.until.IsEnd():
-		fault = fmt.Errorf("the archive does not reach %v", r.until)
+		fault = fmt.Errorf("%w %v", errBeyondArchive, r.until)
 	default:
 		var missing string
 		missing, fault = c.checkNewest(base, state.Index)

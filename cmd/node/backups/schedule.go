@@ -38,6 +38,10 @@ type Config struct {
 	Keep     int           // number of backups to retain; at least 1
 	LogEvery time.Duration // interval between uploads of the log; at least 1 s, or 0 to disable the archive
 	Access
+
+	// Restore holds the node's restore settings, as Restore.Settings returns them, unless there are none or they restore
+	// all that To has. See first_start.go.
+	Restore map[string]string
 }
 
 const (

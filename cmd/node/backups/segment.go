@@ -45,6 +45,7 @@ func entryChecksum(entry []byte) uint32 { return crc32.ChecksumIEEE(entry) }
 type draft struct {
 	segment
 	writes       bool // the draft contains a client's write, and not only housekeeping entries
+	isAwaited    bool // the draft contains the marker of an undo, which waits for it
 	countedBytes int  // uncompressed size so far, counted as for segmentBytes
 
 	encoder    *zstd.Encoder
@@ -91,6 +92,7 @@ func (d *draft) add(index uint64, entry []byte, flushes []fsm.Flush) {
 	d.Position = Position{index, later(d.Time, timeOf(fsm.TimeOf(entry)))}
 	d.checksum = entryChecksum(entry)
 	d.flushes = d.flushes || len(flushes) > 0
+	d.isAwaited = d.isAwaited || bytes.Contains(entry, []byte(markerPrefix))
 	d.writes = d.writes || !fsm.IsHousekeeping(entry)
 	d.countedBytes += entryBytes + len(entry)
 }

@@ -81,7 +81,7 @@ func (t *term) begin() {
 	cluster := t.node.Membership().ClusterID
 	to := t.destination.Address("")
 	origin, _ := t.node.Setting(fsm.RestoredFromSetting)
-	t.series = seriesOf(cmp.Or(origin, cluster))
+	t.series = seriesOfCluster(t.node, cluster)
 	_, recoveries := status.Lineage(cluster)
 	t.derived = origin != "" || recoveries > 0
 	r := RecordOf(t.node)
@@ -211,11 +211,9 @@ func (t *term) noteChanges(r *Record, names []string, key string) {
 // the node's encryption key. It fails if the destination has backups of an unrelated cluster, or if the backups are
 // encrypted and this node has no usable key.
 func (t *term) checkSeries(backups []backupFile) (key string, err error) {
-	// Backups of an unrelated cluster most likely mean that this cluster has started empty by mistake. This cluster's
-	// backups must then neither displace the existing backups nor become the latest.
+	// This cluster's backups must neither displace those of an unrelated one, nor become the latest among them.
 	if e, found := foreign(backups, t.series); found {
-		return "", fmt.Errorf("%s is a backup of another cluster: start a new cluster from it with restore-from, or choose another backup-to",
-			t.destination.Address(e.name))
+		return "", fmt.Errorf("%s is a backup of another cluster: choose another backup-to", t.destination.Address(e.name))
 	}
 	_, recipient, err := t.destination.identities()
 	if err == nil && recipient == nil && t.isEncrypted(backups) {

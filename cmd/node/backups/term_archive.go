@@ -21,7 +21,7 @@ const (
 	maxArchiveRetry    = 5 * time.Second
 	lastSegmentTimeout = 2 * time.Second // time allowed for a leader's final upload at the end of its term
 	// flushDelay is the interval between uploads, in place of Config.LogEvery, when the next segment contains a FLUSHDB
-	// or FLUSHALL. It is short because an operator may soon want to undo that flush.
+	// or FLUSHALL, or the marker of an undo. It is short because an operator may be waiting.
 	flushDelay = time.Second
 )
 
@@ -234,8 +234,8 @@ func (a *archiver) isDue() bool {
 	inSnapshot := d.Index > d.after && snapshot > d.after
 	since := time.Since(a.lastSealed)
 	writesDue := d.writes && since >= a.LogEvery-a.poll/2
-	flushDue := d.flushes && since >= flushDelay
-	return d.sealed || d.full() || inSnapshot || writesDue || flushDue
+	undoDue := (d.flushes || d.isAwaited) && since >= flushDelay
+	return d.sealed || d.full() || inSnapshot || writesDue || undoDue
 }
 
 // store uploads the draft. It advances the archive's position in the record only after it has read the segment back and

@@ -355,6 +355,6 @@ func TestRestoreWarnsFromItsLastWrite(t *testing.T) {
 		if _, err := r.Seed(t.Context(), true); err != nil {
 			t.Fatal(err)
 		}
-		wantText(t, log.String(), "revoked since the last restored write", "since=2000-01-01T00:01:01", "a flush of 1 key at")
+		wantText(t, log.String(), "logged out since the last restored write", "since=2000-01-01T00:01:01", "a flush of 1 key at")
 	})
 }

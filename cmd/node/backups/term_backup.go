@@ -98,6 +98,9 @@ func (t *term) prepare(ctx context.Context, insist bool) (last int, err error) {
 	if err == nil && !t.mayWrite.Load() {
 		err = t.takeOver(ctx, insist)
 	}
+	if err == nil {
+		err = t.noteRestoreSettings(ctx, names)
+	}
 	if err != nil {
 		return 0, err
 	}

@@ -77,6 +77,9 @@ func Run(source Source, options Options) (Summary, error) {
 	}
 	defer r.target.Close()
 	err := r.copyAll(ctx, source)
+	if r.taken != nil {
+		err = errors.Join(err, r.removeLate(ctx))
+	}
 	r.addNotes(source, err == nil)
 	if err != nil {
 		return r.summary, keycopy.ExplainOOM(err)
@@ -105,9 +108,11 @@ type run struct {
 	summary   Summary
 	merger    *merger
 	shortfall shortfall
+	taken     map[takenKey]bool // the keys that an undo has written; nil unless removeLate needs them
 
 	exceedsLimit bool       // the keys are larger than the target's maxmemory, although those that matter are not
 	isRepeating  bool       // the current pass reads items that the first pass has counted or postponed
+	isRemoving   bool       // removeLate is running
 	postponed    *heldItems // the items for a later pass; nil if the source can be read again
 }
 
@@ -161,13 +166,6 @@ func (r *run) addNotes(source Source, whole bool) {
 	if n, ok := source.(noter); ok && (whole || r.plan.undo != nil) {
 		r.summary.Notes = n.notes()
 	}
-	if r.target.MissesFences() {
-		r.summary.Notes = append(r.summary.Notes, "the user may not use temporary keys, so sessions that a fence has dropped are counted as imported")
-	}
-	if r.target.LeavesUnread() {
-		r.summary.Notes = append(r.summary.Notes, "the target has refused SET with GET, so ANONYMOUS unread and PROBATION may remove "+
-			"imported guests as if they had never come back. To avoid that, import with --replace as a user who may use temporary keys")
-	}
 	if r.exceedsLimit && r.DryRun {
 		r.summary.Notes = append(r.summary.Notes, "the keys exceed the target's maxmemory, so the import may leave out guests")
 	}
@@ -176,15 +174,19 @@ func (r *run) addNotes(source Source, whole bool) {
 
 // open connects to the target, and checks that the source's items can be imported there.
 func (r *run) open(ctx context.Context, source Source) (err error) {
-	server := keycopy.Server{TLS: r.TLS, Dial: r.Dial}
-	server.URLs, r.DB, err = ParseTargets(r.To, r.DB)
+	var server keycopy.Server
+	server, r.DB, err = r.server()
 	if err != nil {
 		return err
 	}
 	r.plan = planOf(source)
 	r.merger = newMerger(r.Options, r.plan)
+	if r.undoesInPlace() {
+		r.taken = map[takenKey]bool{}
+	}
 	r.target, err = keycopy.Open(ctx, keycopy.Options{Target: server, Prefix: r.Prefix, Replace: r.Replace, DryRun: r.DryRun, Imports: true,
-		Records: r.plan.undo != nil, NeedsRecords: r.plan.hasRecords, Batch: r.BatchKeys, RetryTimeout: r.Patience, Report: r.count})
+		Records: r.plan.undo != nil, NeedsRecords: r.plan.hasRecords, Undo: undoOption(r.plan.undo),
+		Batch: r.BatchKeys, RetryTimeout: r.Patience, Report: r.count})
 	if err != nil {
 		return err
 	}
@@ -193,6 +195,13 @@ func (r *run) open(ctx context.Context, source Source) (err error) {
 		r.target.Close()
 	}
 	return err
+}
+
+// server returns the target, and its database as ParseTargets does.
+func (o *Options) server() (server keycopy.Server, db int, err error) {
+	server = keycopy.Server{TLS: o.TLS, Dial: o.Dial}
+	server.URLs, db, err = ParseTargets(o.To, o.DB)
+	return server, db, err
 }
 
 // ParseTargets parses the URLs of --to. It also returns the target database: db if that is not negative, else the
@@ -294,17 +303,23 @@ func (r *run) count(e keycopy.Event) {
 		r.summary.Taken++
 		if e.DB >= 0 {
 			r.merger.noteTaken(r.batchDB, e.Key)
+			r.noteTaken(e)
 		}
+	case keycopy.Removed:
+		r.summary.Taken--
+		r.skip(Skip{Reason: Superseded})
 	case keycopy.Present:
 		r.skip(Skip{Reason: present})
 	case keycopy.Gone:
-		r.skip(Skip{Reason: Expired})
+		if !r.isRemoving {
+			r.skip(Skip{Reason: Expired})
+		}
 	case keycopy.Fenced:
 		r.skip(Skip{Reason: Fenced})
-		r.shortfall.note(e, r.plan.undo)
+		r.noteShortfall(e)
 	case keycopy.Blocked:
 		r.skip(Skip{Reason: blocked})
-		r.shortfall.note(e, r.plan.undo)
+		r.noteShortfall(e)
 	default:
 		cause := errors.New(strings.TrimPrefix(e.Detail, "target: "))
 		if e.DB < 0 { // a function library, whose name is no secret

@@ -90,7 +90,7 @@ const (
 // Values of Skip.Reason for items that the target does not accept.
 const (
 	present = "there already"
-	Fenced  = "dropped by a fence, since the session has ended"
+	Fenced  = "the session has ended at the cluster"
 	blocked = "dropped by a block of the user"
 	refused = "refused by the cluster"
 	tooLong = "too long for a command"

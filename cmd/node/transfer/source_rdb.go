@@ -30,8 +30,7 @@ type redisKeys struct {
 	plan      plan
 	recounted []string // keys of the streams whose length in the file differed from their actual number of entries
 
-	// superseded is set only when an import from a backup undoes a FLUSHALL or FLUSHDB. It selects the keys to skip
-	// because they changed after the flush.
+	// superseded is set only for an import from a backup. It selects the keys to skip because they have changed since.
 	superseded func(db int, key []byte) bool
 }
 
@@ -191,16 +190,12 @@ func replayed(name string, a *aof) (Source, error) {
 	return r, nil
 }
 
-// Superseded is the Skip.Reason that an import gives when it undoes a FLUSHALL or FLUSHDB from a backup, and skips a
-// key because that key was written or deleted after the flush.
-const Superseded = "written or deleted since the flush"
+// Superseded is the Skip.Reason for a key that an undo leaves out because the archive shows that it was written, deleted
+// or revoked other than by the mistake.
+const Superseded = "written, deleted or revoked since"
 
-// OpenSnapshot returns a Source with the keys of a state that was restored into memory, except the keys for which
+// openState returns a Source with the keys of a state that was restored into memory, except the keys for which
 // superseded reports true. notes are added to the import's Summary.
-func OpenSnapshot(snapshot *fsm.Snapshot, superseded func(db int, key []byte) bool, notes []string) Source {
-	return openState(snapshot.All(), superseded, notes)
-}
-
 func openState(keys iter.Seq[fsm.DumpedKey], superseded func(db int, key []byte) bool, notes []string) *redisKeys {
 	r := &redisKeys{remarks: notes, superseded: superseded}
 	empty := true

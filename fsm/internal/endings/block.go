@@ -1,6 +1,7 @@
 package endings
 
 import (
+	"math"
 	"slices"
 
 	"holdfast/fsm/session"
@@ -13,6 +14,8 @@ type block struct {
 	rows   []row
 	labels []Label
 	filter *filter // the users and handles of the rows; nil in the open block and in a bulk
+	span   *span   // nil in the open block
+	place  int     // the number of blocks before this one that have the same span
 
 	// A bulk is a block for all sessions of a database. It has one row for each rule, with the rule's session.Group in
 	// row.user. members lists those sessions, unless they were too many.
@@ -27,9 +30,11 @@ type row struct {
 	at     int64
 	began  uint32 // Unix seconds
 	label  uint16 // index in block.labels
-	cause  Cause
+	cause  Cause  // may have the bit allDatabases
 	db     uint8
 }
+
+const allDatabases Cause = 0x80 // stands for Entry.AllDatabases in row.cause
 
 const blockRows = 128
 
@@ -56,12 +61,17 @@ func (b *block) add(e *Entry) {
 		label = len(b.labels)
 		b.labels = append(b.labels, e.Label)
 	}
-	b.rows = append(b.rows, row{e.User, e.Handle, e.At, uint32(e.Began / 1000), uint16(label), e.Cause, e.DB})
+	r := row{e.User, e.Handle, e.At, uint32(min(e.Began/1000, math.MaxUint32)), uint16(label), e.Cause, e.DB}
+	if e.AllDatabases {
+		r.cause |= allDatabases
+	}
+	b.rows = append(b.rows, r)
 	b.latest = max(b.latest, e.At)
 }
 
 func (b *block) entry(r row) Entry {
-	return Entry{At: r.at, Began: int64(r.began) * 1000, Cause: r.cause, User: r.user, Handle: r.handle, DB: r.db, Label: b.labels[r.label]}
+	return Entry{At: r.at, Began: int64(r.began) * 1000, Cause: r.cause &^ allDatabases, User: r.user, Handle: r.handle, DB: r.db,
+		Label: b.labels[r.label], AllDatabases: r.cause&allDatabases != 0}
 }
 
 // find yields the entries that a query selects, the last added first. It returns false if yield does.
@@ -69,11 +79,11 @@ func (b *block) find(q Query, yield func(Entry) bool) bool {
 	if b.isBulk {
 		return b.findInBulk(q, yield)
 	}
-	if b.filter != nil && !b.filter.mayHave(q.hash()) {
+	if b.filter != nil && !mayHave(b.filter[:], q.hash()) {
 		return true
 	}
 	for _, r := range slices.Backward(b.rows) {
-		if q.selects(r.user, r.handle) && !yield(b.entry(r)) {
+		if q.selects(r.user, r.handle) && r.cause < UserOrder && !yield(b.entry(r)) {
 			return false
 		}
 	}
@@ -117,18 +127,19 @@ func filterOf(rows []row) *filter {
 	f := new(filter)
 	for _, r := range rows {
 		for _, hash := range [...]uint64{r.user, uint64(r.handle)} {
-			word, bits := f.place(hash)
+			word, bits := place(f[:], hash)
 			*word |= bits
 		}
 	}
 	return f
 }
 
-func (f *filter) place(hash uint64) (word *uint64, bits uint64) {
-	return &f[hash%uint64(len(f))], 1<<(hash>>8%64) | 1<<(hash>>16%64) | 1<<(hash>>24%64)
+// place returns where a filter or a span notes a hash.
+func place(words []uint64, hash uint64) (word *uint64, bits uint64) {
+	return &words[hash>>32&uint64(len(words)-1)], 1<<(hash>>8%64) | 1<<(hash>>16%64) | 1<<(hash>>24%64)
 }
 
-func (f *filter) mayHave(hash uint64) bool {
-	word, bits := f.place(hash)
+func mayHave(words []uint64, hash uint64) bool {
+	word, bits := place(words, hash)
 	return *word&bits == bits
 }

@@ -91,7 +91,7 @@ func (d *decoder) label() Label { return Label{d.String(), d.String(), d.String(
 
 func (d *decoder) cause() Cause {
 	c := Cause(d.Byte())
-	if int(c) >= len(causeNames) {
+	if int(c&^allDatabases) >= len(causeNames) {
 		d.Fail()
 	}
 	return c

@@ -25,16 +25,29 @@ const (
 	Dropped
 	Blocked
 
+	// The remaining causes are notes for imports, which Log.Find does not return. An order is a revoke itself, whether or not
+	// it has found sessions. Its Began is the revoke's option BEFORE, and its Prefix the option PREFIX.
+
+	UserOrder // for the sessions of the User, or of all users if that is 0, except the one with the Handle
+	KeyOrder  // for the session with the Handle
+	Undone    // an import has taken back the session's ending
+
 	// Counted is the number of causes that have a counter of ended sessions. They come first.
 	Counted = Restore
 )
 
 var causeNames = [...]string{Logout: "logout", TTL: "ttl", Idle: "idle", Lifetime: "lifetime", Cap: "cap", Revoke: "revoke",
 	Eviction: "eviction", Flush: "flush", Replaced: "replaced", Fence: "fence", NewID: "new-id", Moved: "moved", Restore: "restore",
-	Dropped: "dropped", Blocked: "blocked"}
+	Dropped: "dropped", Blocked: "blocked", UserOrder: "user-order", KeyOrder: "key-order", Undone: "undone"}
 
 // String returns the name by which commands and metrics show the cause.
 func (c Cause) String() string { return causeNames[c] }
+
+// IsOrder reports whether an entry with this cause is a revoke itself.
+func (c Cause) IsOrder() bool { return c == UserOrder || c == KeyOrder }
+
+// IsDeliberate reports whether the cause has ended a session because a client or a policy wanted that.
+func (c Cause) IsDeliberate() bool { return c < Counted && c != TTL && c != Eviction && c != Flush }
 
 // Entry is one ending of a session, or one dropped write.
 type Entry struct {
@@ -46,6 +59,8 @@ type Entry struct {
 	Handle session.Handle
 	DB     uint8
 	Label
+
+	AllDatabases bool // the entry is an order that applies whatever DB says
 
 	// Unlisted means that the entry stands for all sessions under its prefix, and does not say whose they were.
 	Unlisted bool

@@ -9,8 +9,8 @@ import (
 
 // Log is the history of endings: a queue of blocks, from which Trim drops the oldest. The zero value is empty.
 //
-// It has no index, because endings are frequent and lookups are rare. A lookup visits every block, and skips most by
-// their Bloom filters.
+// It has no index, because endings are frequent and lookups are rare. A lookup skips most blocks by their
+// Bloom filters.
 type Log struct {
 	since  int64 // the log has all entries from this Unix time on; 0 before the first Trim
 	closed []*block
@@ -82,6 +82,9 @@ func (l *Log) closeBlock() {
 }
 
 func (l *Log) append(b *block) {
+	if len(l.closed) >= spanBlocks { // a short log is quick to search, and a span would double its memory
+		b.join(l.closed[len(l.closed)-1])
+	}
 	l.closed = append(l.closed, b)
 	l.bytes += b.bytes()
 }

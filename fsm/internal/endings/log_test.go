@@ -46,7 +46,7 @@ func TestLogAgainstList(t *testing.T) {
 		var inverses []func()
 		before := len(all)
 		for range dice.IntN(4) {
-			e := Entry{At: now - dice.Int64N(2), Cause: Cause(dice.IntN(len(causeNames))), User: userOf(dice.IntN(200))[0], Handle: session.Handle(dice.Uint64())}
+			e := Entry{At: now - dice.Int64N(2), Cause: Cause(dice.IntN(int(UserOrder))), User: userOf(dice.IntN(200))[0], Handle: session.Handle(dice.Uint64())}
 			e.By = []string{"", "admin", "app"}[dice.IntN(3)]
 			log.Add(e, now, func(inverse func()) { inverses = append(inverses, inverse) })
 			all = append(all, e)

@@ -22,14 +22,10 @@ const (
 	VersionValkey         = 80 // the RDB version of Valkey 9.0, whose files begin with "VALKEY" and 3 digits
 )
 
-// The latest RDB versions that Reader.Header accepts.
-const (
-	maxVersion       = 15 // written by Redis 8.10
-	maxVersionValkey = 81 // written by Valkey 9.2
-)
-
 // The opcodes of an RDB file. An opcode appears in place of the type byte that begins a key.
 const (
+	FirstOp        = 0xe0 // no release of Redis or Valkey has a type as high as this
+	OpNoEvict      = 0xf1 // BLESS of Redis 8.12 protects the next key from eviction
 	OpTemplates    = 0xf2 // hash templates of Redis 8.10: field names that several hashes share
 	OpKeyMeta      = 0xf3 // module metadata of the next key; in Valkey, a slot that is being imported
 	OpSlotInfo     = 0xf4
@@ -54,17 +50,18 @@ var jones = crc.MakeTable(0x95ac9329ac4bc9b5)
 func UpdateCRC(sum uint64, p []byte) uint64 { return ^jones.Update(^sum, p) }
 
 // Header reads the magic string at the start of an RDB file, and returns the file's version. The version is at least
-// VersionValkey if and only if the file is from Valkey 9.
+// VersionValkey if and only if the file is from Valkey 9 or later. It accepts later versions than this release knows,
+// because each has only added types and opcodes.
 func (r *Reader) Header() (version int, err error) {
 	magic, err := r.Fixed(9)
 	if err != nil {
 		return 0, err
 	}
 	digits, known := strings.CutPrefix(string(magic), "REDIS")
-	least, most := 1, maxVersion
+	least, most := 1, VersionValkey-1
 	if !known {
 		digits, known = strings.CutPrefix(string(magic), "VALKEY")
-		least, most = VersionValkey, maxVersionValkey
+		least, most = VersionValkey, 999
 	}
 	version, err = strconv.Atoi(digits)
 	if !known || err != nil {

@@ -130,3 +130,26 @@ func (r *Reader) SkipProducers() error {
 	}
 	return twoNumbers()
 }
+
+// SkipExpiringListpack skips a small set whose members expire: earliest deadline (8 bytes) | listpack.
+func (r *Reader) SkipExpiringListpack() error {
+	if _, err := r.Fixed(8); err != nil {
+		return err
+	}
+	_, err := r.String()
+	return err
+}
+
+// SkipExpiringSet skips a set whose members expire: earliest deadline (8 bytes) | count | { deadline | member }.
+func (r *Reader) SkipExpiringSet() error {
+	if _, err := r.Fixed(8); err != nil {
+		return err
+	}
+	return r.Repeat(func() error {
+		if err := r.SkipLengths(1); err != nil {
+			return err
+		}
+		_, err := r.String()
+		return err
+	})
+}

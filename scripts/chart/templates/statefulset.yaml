@@ -54,6 +54,9 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # A node that waits beside backups prints the commands for this release.
+            - {name: HELM_RELEASE, value: {{ quote .Release.Name }}}
+            - {name: HELM_NAMESPACE, value: {{ quote .Release.Namespace }}}
             - name: HOLDFAST_REQUIREPASS
               valueFrom: {secretKeyRef: {name: {{ include "holdfast.secret" . | quote }}, key: password}}
             {{- range $flag, $value := include "holdfast.settings" . | fromJson }}

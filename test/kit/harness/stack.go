@@ -57,6 +57,16 @@ func (s *Stack) Compose(settings []string, args ...string) error {
 	return err
 }
 
+// Shell runs commands in the stack's directory, in which "docker compose" means this stack.
+func (s *Stack) Shell(script string) error {
+	alias := fmt.Sprintf(`docker() { if [ "$1" = compose ]; then shift; command %s "$@"; else command docker "$@"; fi; }; `, strings.Join(s.docker.compose, " "))
+	cmd := s.docker.command([]string{"sh", "-c", alias + script})
+	cmd.Dir = s.dir
+	cmd.Env = slices.Concat(cmd.Env, s.env, []string{"COMPOSE_PROJECT_NAME=" + s.project})
+	_, err := run(cmd)
+	return err
+}
+
 // Close removes the stack, its volumes and its images.
 func (s *Stack) Close() error {
 	err := s.Compose(nil, "down", "--volumes")

@@ -67,6 +67,11 @@ func (r *ClusterFlags) LacksAddress(flag string) bool {
 	return max(r.sources["nodes"], r.sources["config"], r.sources[flag]) == nowhere && !r.NamesCluster()
 }
 
+// IsImplied reports whether a tool takes its server from the variable or the default of its own address flag.
+func (r *ClusterFlags) IsImplied(flag string) bool {
+	return r.sources[flag] != commandLine && !r.NamesCluster()
+}
+
 // Resolve returns the cluster that the flags describe, and reads the password and TLS files that they name. If --config
 // is a node's settings file, the result is that one node, unless the command line has --nodes.
 func (r *ClusterFlags) Resolve() (c Cluster, err error) {
@@ -168,7 +173,8 @@ func (r *ClusterFlags) ReadPassword() (password string, err error) {
 
 // Prefers reports whether a tool should use its own address flag, such as --to, instead of --nodes. That is the case if
 // the flag is set, unless the command line names nodes, directly or through --config. Giving both flags on the command
-// line is an error.
+// line is an error. --from wins over a cluster only on the command line, because its variable also names the source of
+// imports and migrations.
 func (r *ClusterFlags) Prefers(flag string) (bool, error) {
 	own, nodes := r.sources[flag], r.sources["nodes"]
 	if own == commandLine && nodes == commandLine {
@@ -177,7 +183,10 @@ func (r *ClusterFlags) Prefers(flag string) (bool, error) {
 	namesNodes := nodes == commandLine || nodes != nowhere && !r.local.isNode && r.sources["config"] == commandLine
 	prefersOwn := own == commandLine || own != nowhere && !namesNodes
 	switch {
-	case prefersOwn && nodes >= own:
+	case flag == "from" && own != commandLine && r.NamesCluster():
+		r.readings.ignore(flag, "a cluster is named too, and this is usually the source of a migration; to use it, give --from")
+		return false, nil
+	case prefersOwn && (nodes >= own || own != commandLine):
 		r.readings.ignore("nodes", "the setting "+flag+" names a server; to use the nodes, give --nodes")
 	case !prefersOwn && own > nodes:
 		r.readings.ignore(flag, "the file of --config names nodes; to use this server, give --"+flag)

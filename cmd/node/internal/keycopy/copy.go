@@ -163,7 +163,7 @@ func (c *Copier) copy(ctx context.Context, db DB, items []*item) error {
 		return err
 	}
 	c.failForeign(items)
-	for _, it := range where(items, func(it *item) bool { return it.exists() && c.options.DryRun }) {
+	for _, it := range where(items, func(it *item) bool { return it.exists() && c.options.DryRun && !c.mayHaveEnded(it) }) {
 		it.outcome = Copied
 	}
 	for _, group := range groups(items) {
@@ -172,6 +172,10 @@ func (c *Copier) copy(ctx context.Context, db DB, items []*item) error {
 		}
 	}
 	for _, it := range where(items, (*item).exists) {
+		if c.options.DryRun { // the value has grown since it was measured
+			it.outcome = Copied
+			continue
+		}
 		if c.options.OnLarge != nil {
 			c.options.OnLarge(it.key, it.length)
 		}
@@ -188,6 +192,12 @@ func (c *Copier) copy(ctx context.Context, db DB, items []*item) error {
 	return nil
 }
 
+// mayHaveEnded reports whether a dry run must read a value, to ask the target whether it is a session that has ended.
+func (c *Copier) mayHaveEnded(it *item) bool {
+	mayBeSession := (it.kind == "string" || it.kind == "hash") && !it.large()
+	return mayBeSession && c.restoresSessions() && c.passes.rules.Match(c.options.Prefix+it.key) != nil
+}
+
 func (c *Copier) failForeign(items []*item) {
 	for _, it := range where(items, func(it *item) bool { return it.foreign() && c.writer.holdfast }) {
 		it.fail(fmt.Errorf("target: no support for the type %q", it.kind))
@@ -195,13 +205,17 @@ func (c *Copier) failForeign(items []*item) {
 }
 
 // Survey scans the source's keys that match Options.Match, and reports as Failed those that cannot be copied because of
-// their type or the source's ACL. It reads no values.
+// their type, a feature of a newer source or the source's ACL. It reads only collections, and only from a newer source.
 func (c *Copier) Survey(ctx context.Context, db DB) error {
 	return c.scanSource(ctx, db, func(ctx context.Context, db DB, items []*item) error {
-		if err := (reader{c.source, db.From, c.throttle}).types(ctx, items); err != nil {
+		from := reader{c.source, db.From, c.throttle}
+		if err := from.types(ctx, items); err != nil {
 			return err
 		}
 		c.failForeign(items)
+		if err := c.surveyFeatures(ctx, from, items); err != nil {
+			return err
+		}
 		for _, it := range undecided(items) {
 			it.outcome = ignored
 		}
@@ -235,6 +249,7 @@ func (c *Copier) copyGroup(ctx context.Context, from reader, db DB, items []*ite
 	if err := from.dumps(ctx, dumped, refused); err != nil {
 		return err
 	}
+	c.adaptDumps(dumped)
 	for _, it := range dumped {
 		if it.kind == "hash" && it.dump != nil && !slices.Contains(plainHashes, it.dump[0]) {
 			it.dump = nil
@@ -265,11 +280,25 @@ func (c *Copier) copyGroup(ctx context.Context, from reader, db DB, items []*ite
 
 // storeDue is writer.store for those items that belong to the current pass and have room.
 func (c *Copier) storeDue(ctx context.Context, db DB, items []*item, refused func(*item, error)) error {
+	if c.options.DryRun {
+		return c.foresee(ctx, db, items)
+	}
 	c.postpone(db, items)
 	if err := c.admit(ctx, db, items); err != nil {
 		return err
 	}
 	return c.writer.store(ctx, db.To, undecided(items), refused)
+}
+
+// foresee gives the items whose values have been read the outcomes that writing them would have.
+func (c *Copier) foresee(ctx context.Context, db DB, items []*item) error {
+	if err := c.restoreSessions(ctx, db.To, items); err != nil {
+		return err
+	}
+	for _, it := range where(items, (*item).isRead) {
+		it.outcome = Copied
+	}
+	return nil
 }
 
 // CopyFunctions copies the function libraries. A source without the FUNCTION command has none to copy; any other

@@ -40,6 +40,10 @@ type Options struct {
 	// Store fail if the user may not run SESSION RESTORE, instead of writing the sessions without those entries.
 	Records, NeedsRecords bool
 
+	// Undo, if set, holds the arguments of the option UNDO of SESSION RESTORE, with which Store takes back the endings and
+	// passes the fences that a mistake has caused.
+	Undo []any
+
 	// Tracked says that the caller tracks concurrent writes and copies the affected keys again. A value and its
 	// deadline then need not be read in one transaction, which saves a quorum round trip at a Holdfast cluster.
 	Tracked bool
@@ -84,8 +88,8 @@ const (
 	Present Outcome = "present" // the key already exists at the target, and Replace is not set
 	Gone    Outcome = "gone"    // the key has expired or is absent from the source, and nothing was removed
 	Removed Outcome = "removed" // the key was deleted from the target
-	Fenced  Outcome = "fenced"  // the session has ended at the target, whose logout fence dropped the write
-	Blocked Outcome = "blocked" // the target blocks the session's user; reported as Fenced unless Options.Records is set
+	Fenced  Outcome = "fenced"  // the session has ended at the target, whose fences or history have dropped the write
+	Blocked Outcome = "blocked" // the target blocks the session's user; reported as Fenced unless SESSION RESTORE is used
 	Failed  Outcome = "failed"  // a server refused this key; other keys may still succeed
 	Equal   Outcome = "equal"
 	Missing Outcome = "missing" // only the source has the key
@@ -170,7 +174,6 @@ type item struct {
 	rank    rank
 	refusal error // why the key has failed or has no room
 	sets    int   // how often a SET of the value was sent and may have run
-	blind   bool  // the target has refused to return the key's old value from a SET
 	value
 }
 

@@ -198,7 +198,7 @@ func (r reader) whole(ctx context.Context, items []*item) error {
 	if changed {
 		return errChanged
 	}
-	return r.fieldDeadlines(ctx, items)
+	return r.innerDeadlines(ctx, items)
 }
 
 func elementsOf(kind string, reply any) (elements []element) {
@@ -231,6 +231,14 @@ func score(printed string) string {
 	default:
 		return strconv.FormatFloat(f, 'g', -1, 64)
 	}
+}
+
+// innerDeadlines handles the deadlines of the items' elements.
+func (r reader) innerDeadlines(ctx context.Context, items []*item) error {
+	if err := r.refuseMemberDeadlines(ctx, items); err != nil {
+		return err
+	}
+	return r.fieldDeadlines(ctx, items)
 }
 
 // fieldDeadlines reads the deadlines of the hash fields in each item's elements, and appends an HPEXPIRE element for
@@ -381,7 +389,7 @@ func (r reader) scanPieces(ctx context.Context, it *item, count int64, add func(
 			return err
 		}
 		it.elements = elementsOf(it.kind, nth(reply, 1))
-		if err := r.fieldDeadlines(ctx, []*item{it}); err != nil || it.outcome != "" {
+		if err := r.innerDeadlines(ctx, []*item{it}); err != nil || it.outcome != "" {
 			return err
 		}
 		elements := it.elements

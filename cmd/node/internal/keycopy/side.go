@@ -47,6 +47,8 @@ type side struct {
 	holdfast    bool // the server is Holdfast, recognized by its POLICY command
 	policies    bool // the server has policies that affect keys, or the user may not list them
 	noFieldTTLs bool // the server lacks the commands for deadlines of hash fields
+
+	noMemberTTLs bool // the server lacks the commands for deadlines of set members
 }
 
 func newSide(name string, server Server) *side {

@@ -32,7 +32,7 @@ func (c *Copier) Store(ctx context.Context, db int, values []Value) error {
 		}
 		items = undecided(items)
 		if c.restoresSessions() {
-			if err := c.restoreSessions(ctx, db.To, items, given); err != nil {
+			if err := c.restoreSessions(ctx, db.To, items); err != nil {
 				return err
 			}
 			// Continue with the items that have no outcome yet, which are all items if the target has refused SESSION
@@ -92,11 +92,7 @@ func (c *Copier) StoreLibrary(ctx context.Context, name string, code []byte) err
 	return nil
 }
 
-// MissesFences reports whether Store may have reported keys as Copied although a logout fence at the target dropped
-// them. Store detects such drops by writing through a temporary key, which is impossible if the ACL denies one of the
-// commands for that.
-func (c *Copier) MissesFences() bool { return c.writer.unstaged }
-
-// LeavesUnread reports whether Store has written values that the target takes for sessions that nobody has read,
-// because it has refused both temporary keys and SET with the option GET.
-func (c *Copier) LeavesUnread() bool { return c.writer.leavesUnread }
+// Remove deletes keys from a database of the target, and reports them as Removed or Gone.
+func (c *Copier) Remove(ctx context.Context, db int, keys []string) error {
+	return c.each(ctx, DB{db, db}, keys, c.remove)
+}

@@ -7,11 +7,14 @@ import (
 	"time"
 )
 
-// restoresSessions reports whether Store should write with SESSION RESTORE. A target without policies does not need
-// that command, because it has neither session records nor fences.
+// restoresSessions reports whether to use SESSION RESTORE: to write sessions with their records, or to learn in a dry run
+// which sessions have ended. A target without policies does not need that command.
 func (c *Copier) restoresSessions() bool {
-	return c.options.Records && c.target.policies && c.recordsRefused == nil
+	return (c.options.Records || c.options.DryRun) && c.target.policies && c.recordsRefused == nil
 }
+
+// TakesUndo reports whether Options.Undo is set, and the target has not refused it as too new.
+func (c *Copier) TakesUndo() bool { return c.options.Undo != nil }
 
 // RecordsRefused returns the target's refusal of SESSION RESTORE, or nil if there was none. After a refusal, Store
 // writes sessions without their records, and a dry run cannot detect fences. The cause is a target that is too old, or
@@ -19,36 +22,50 @@ func (c *Copier) restoresSessions() bool {
 func (c *Copier) RecordsRefused() error { return c.recordsRefused }
 
 // restoreSessions writes values and their session records with SESSION RESTORE. The target's reply determines each
-// outcome, also in a dry run.
-func (c *Copier) restoreSessions(ctx context.Context, db int, items []*item, given map[*item]Value) error {
-	build := func(it *item) *call { return c.restoreCall(given[it]) }
-	err := c.target.try(ctx, db, items, build, func(it *item, restore *call) {
-		switch refusal := restore.refusal; {
+// outcome, also in a dry run. It skips the items that were read element by element.
+func (c *Copier) restoreSessions(ctx context.Context, db int, items []*item) error {
+	items = where(items, func(it *item) bool { return it.dump != nil || it.kind == "string" && len(it.elements) == 1 })
+	undoes, undoRefused := c.TakesUndo(), false
+	err := c.target.try(ctx, db, items, c.restoreCall, func(it *item, restore *call) {
+		refusal := restore.refusal
+		isTooNew := refusal != nil && strings.Contains(refusal.Error(), "needs cluster version")
+		switch {
 		case refusal == nil:
 			it.noteRestore(text(restore.replies[0]))
-		case refusedWith(refusal, "ERR unknown "), strings.Contains(refusal.Error(), "needs cluster version"), deniesCommand(refusal):
+		case undoes && (isTooNew || refusedWith(refusal, "ERR syntax")):
+			undoRefused = true
+		case isTooNew, refusedWith(refusal, "ERR unknown "), deniesCommand(refusal):
 			c.recordsRefused = refusal
 		default:
 			it.fail(c.target.asKeyError(refusal))
 		}
 	})
-	if c.options.NeedsRecords && deniesCommand(c.recordsRefused) {
+	switch {
+	case c.options.NeedsRecords && deniesCommand(c.recordsRefused):
 		return c.target.final("sessions would lose their history; import as a user with +session|restore", c.recordsRefused)
+	case err == nil && undoRefused:
+		c.options.Undo = nil
+		return c.restoreSessions(ctx, db, items)
 	}
 	return err
 }
 
-func (c *Copier) restoreCall(v Value) *call {
-	key := c.options.Prefix + v.Key
-	restore := command{"SESSION", "RESTORE", key, 0, v.Content, v.Record}
-	if !v.Deadline.IsZero() {
-		restore[3] = v.Deadline.UnixMilli()
+func (c *Copier) restoreCall(it *item) *call {
+	key := c.options.Prefix + it.key
+	restore := command{"SESSION", "RESTORE", key, 0, it.dump, it.record}
+	if !it.deadline.IsZero() {
+		restore[3] = it.deadline.UnixMilli()
 	}
-	if v.Dump {
+	if it.dump != nil {
 		restore = append(restore, "DUMP")
+	} else {
+		restore[4] = it.elements[0].args[0]
 	}
 	if c.options.Replace {
 		restore = append(restore, "REPLACE")
+	}
+	if c.TakesUndo() {
+		restore = append(append(restore, "UNDO"), c.options.Undo...)
 	}
 	if c.options.DryRun {
 		return newCall(key, append(restore, "DRYRUN"))
@@ -67,7 +84,7 @@ func (it *item) noteRestore(reply string) {
 		it.outcome = Present
 	case "EXPIRED":
 		it.outcome = Gone
-	case "FENCED":
+	case "FENCED", "ENDED":
 		it.outcome = Fenced
 	case "BLOCKED":
 		it.outcome = Blocked

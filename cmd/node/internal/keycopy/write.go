@@ -22,8 +22,8 @@ const (
 
 // writer writes values to the target. A value that takes several commands is staged: it is built under a temporary key
 // and then renamed, so that clients never see a part of it. If the target has policies, every value is staged, because
-// a logout fence drops a write silently, whereas a dropped RENAME can be detected by the temporary key that it leaves
-// behind.
+// the target then checks its history for an end of the session, and because a dropped RENAME can be detected by the
+// temporary key that it leaves behind.
 type writer struct {
 	*side
 	prefix  string
@@ -33,11 +33,7 @@ type writer struct {
 	// tagAsSuffix means that the target's ACL denies keys that begin with temporaryTag, so temporary names begin with
 	// the real key's name instead.
 	tagAsSuffix bool
-	// unstaged means that the target's ACL denies a command needed for temporary keys, so Copier.Store writes directly
-	// to the real key, and cannot detect writes that a fence drops.
-	unstaged     bool
-	leavesUnread bool            // see Copier.LeavesUnread
-	leftovers    map[string]bool // temporary keys that may still exist at the target, for sweep to delete
+	leftovers   map[string]bool // temporary keys that may still exist at the target, for sweep to delete
 }
 
 // store writes items whose values have been read completely, and sets their outcomes. If the target refuses a value,
@@ -53,21 +49,17 @@ func (w *writer) store(ctx context.Context, db int, items []*item, refused func(
 	}
 	items = where(items, (*item).isRead)
 	direct := func(it *item) bool {
-		return (!w.policies || w.unstaged && it.exact) && (it.dump != nil || it.kind == "string" && len(it.elements) == 1)
+		return !w.policies && (it.dump != nil || it.kind == "string" && len(it.elements) == 1)
 	}
 	staged := where(items, func(it *item) bool { return !direct(it) })
-	again := false
 	err := w.try(ctx, db, where(items, direct), w.put, func(it *item, c *call) {
 		switch {
-		case w.marksAsRead(it) && c.refusal != nil && Code(c.refusal) != "OOM": // the option GET may be what was refused
-			it.blind, again = true, true
 		case refusedWith(c.refusal, "BUSYKEY"), refusedWith(c.refusal, "WRONGTYPE"):
 			it.outcome = Present
 		case c.refusal != nil:
 			refused(it, w.asKeyError(c.refusal))
 		case w.hasWritten(it, c):
 			it.outcome = Copied
-			w.leavesUnread = w.leavesUnread || it.blind
 		default:
 			it.outcome = Present
 		}
@@ -75,7 +67,9 @@ func (w *writer) store(ctx context.Context, db int, items []*item, refused func(
 	if err != nil {
 		return err
 	}
+	again := false
 	var filled []*item
+	var denial error
 	err = w.try(ctx, db, staged, func(it *item) *call {
 		if it.dump != nil {
 			return w.fill(it, func(key string) []command { return []command{{"RESTORE", key, 0, it.dump}} })
@@ -85,12 +79,17 @@ func (w *writer) store(ctx context.Context, db int, items []*item, refused func(
 		switch {
 		case c.refusal == nil:
 			filled = append(filled, it)
-		case w.retryWithSuffix(it, c.refusal), w.retryUnstaged(it, c.refusal):
+		case w.retryWithSuffix(it, c.refusal):
 			again = true
+		case w.deniesStaging(it, c.refusal):
+			denial = c.refusal
 		default:
 			refused(it, w.asKeyError(c.refusal))
 		}
 	})
+	if err == nil && denial != nil {
+		return w.final(needsStaging, denial)
+	}
 	if err == nil {
 		err = w.commit(ctx, db, filled)
 	}
@@ -126,16 +125,12 @@ func (w *writer) put(it *item) *call {
 	if !w.replace {
 		set = append(set, "NX")
 	}
-	if w.marksAsRead(it) || it.sets > 0 && !it.blind && !w.replace && w.major >= 7 {
+	if it.sets > 0 && !w.replace && w.major >= 7 {
 		set = append(set, "GET")
 	}
 	it.sets++
 	return newWrite(key, set)
 }
-
-// marksAsRead reports whether put adds the option GET to make its write count as a read. A plain SET creates a session
-// that nobody has read, which ANONYMOUS unread would evict although the old store may have served it.
-func (w *writer) marksAsRead(it *item) bool { return w.policies && it.dump == nil && !it.blind }
 
 // hasWritten reports whether a completed call from writer.put has stored its value, as opposed to finding that the key
 // already had another value. The call must not have been refused.
@@ -194,12 +189,14 @@ func (w *writer) retryWithSuffix(it *item, refusal error) bool {
 	return true
 }
 
-// retryUnstaged reports whether refusal shows that the ACL denies a command needed to write a value of Copier.Store
-// through a temporary key. If so, it sets writer.unstaged, so that a retry writes the value directly.
-func (w *writer) retryUnstaged(it *item, refusal error) bool {
-	denied := it.exact && deniesCommand(refusal)
-	w.unstaged = w.unstaged || denied
-	return denied
+// needsStaging explains why an import ends if deniesStaging is true.
+const needsStaging = "only a rename shows whether a session has ended there; import as a user with " +
+	"+exists +set +pexpire +pexpireat +persist +rename +renamenx +del, or with +policy|list if the target has no policies"
+
+// deniesStaging reports whether refusal shows that the ACL denies a command needed to write a string through a temporary
+// key, at a target that may have policies. Writing it directly could revive a session.
+func (w *writer) deniesStaging(it *item, refusal error) bool {
+	return w.policies && it.kind == "string" && deniesCommand(refusal)
 }
 
 // deniesCommand reports whether the ACL has refused a command itself, rather than one of its keys.
@@ -242,6 +239,7 @@ func (w *writer) commit(ctx context.Context, db int, items []*item) error {
 		return errChanged
 	}
 	vanished := false
+	var denial error
 	err := w.try(ctx, db, items, func(it *item) *call {
 		// Clear the temporary key's own TTL (temporaryTTL) before setting the value's real deadline. A TOUCH policy
 		// would otherwise treat the real deadline as an extension of that TTL, and store a later deadline (the policy's
@@ -260,10 +258,11 @@ func (w *writer) commit(ctx context.Context, db int, items []*item) error {
 		switch {
 		case refusedWith(c.refusal, "ERR no such key") && it.exact && !it.deadline.IsZero() && time.Until(it.deadline) < Tolerance:
 			it.outcome = Gone // the key has just expired, and a retry is useless, because the imported file would give the same deadline
-		case refusedWith(c.refusal, "ERR no such key"), w.retryUnstaged(it, c.refusal):
-			// Copy the key again: its temporary key was evicted or has just expired, or the ACL denies a command needed
-			// for temporary keys.
-			vanished = true
+		case refusedWith(c.refusal, "ERR no such key"):
+			vanished = true // copy the key again, because its temporary key was evicted or has just expired
+		case w.deniesStaging(it, c.refusal):
+			denial = c.refusal
+			return
 		case c.refusal != nil:
 			it.fail(w.asKeyError(c.refusal))
 			return
@@ -276,6 +275,9 @@ func (w *writer) commit(ctx context.Context, db int, items []*item) error {
 		}
 		delete(w.leftovers, it.temporary)
 	})
+	if err == nil && denial != nil {
+		return w.final(needsStaging, denial)
+	}
 	if err == nil && vanished {
 		return errChanged
 	}

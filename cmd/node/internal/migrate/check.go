@@ -66,6 +66,7 @@ func (m *Migrator) inspect(ctx context.Context, verbose bool) error {
 		{"memory", m.inspectMemory, true},
 		{"databases", m.inspectDatabases, false},
 		{"types", m.inspectTypes, true},
+		{"commands", m.inspectCommands, false},
 		{"settings", m.inspectSettings, false},
 		{"cluster", m.inspectCluster, false},
 		{"agents", m.inspectAgents, false},
@@ -300,7 +301,7 @@ func (m *Migrator) inspectTypes(ctx context.Context) (f finding, err error) {
 			}
 		},
 	}
-	databases, survey, fix := m.sourceDatabases, (*keycopy.Copier).Survey, "Delete the values of modules, and let the user read all keys"
+	databases, survey, fix := m.sourceDatabases, (*keycopy.Copier).Survey, "Delete the values that Holdfast lacks, and let the user read all keys"
 	if m.back {
 		o.Source, o.Target = o.Target, o.Source
 		databases, survey, fix = m.databases, (*keycopy.Copier).Copy, "Let the source's user write all keys"

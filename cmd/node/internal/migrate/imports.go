@@ -94,6 +94,13 @@ func (i Import) Check(ctx context.Context) (rollbackTo *Source, err error) {
 	return rollbackTo, nil
 }
 
+// HasSwitchedAway reports whether a server is a Redis whose keys a migration has moved to a cluster. It returns false if
+// the server does not tell.
+func HasSwitchedAway(ctx context.Context, server keycopy.Server) bool {
+	s, _ := readMigrationState(ctx, server, []int{max(server.URLs[0].DB, 0)})
+	return s.isShut()
+}
+
 // isRelayedTo reports whether the import reads from a cluster whose agents relay their clients' commands to the
 // import's target, although that cluster has no migration record. It returns false if the target's gate is held or
 // closed, as it is when the cluster was restored from a backup after a switch.

@@ -17,6 +17,7 @@ import (
 	"github.com/mattn/go-isatty"
 
 	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/plural"
 	"holdfast/cmd/node/transfer"
 	"holdfast/fsm"
@@ -30,6 +31,8 @@ type backupCommand struct {
 	From    string        `help:"Read from this server, instead of one of --nodes. Write rediss:// for TLS. Default: ${default}." default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT"`
 	Full    bool          `env:"-" help:"Include the ACL users, settings, policies and scripts."`
 	Timeout time.Duration `env:"-" aliases:"patience" help:"Give up when the node sends nothing for this long." default:"1m"`
+
+	server flagvalue.URL // where the backup was fetched
 }
 
 func (backupCommand) Help() string {
@@ -58,7 +61,8 @@ func (b *backupCommand) Run(command *kong.Context) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(report, "%8d %s\n%8d bytes, in %v\n", keys, plural.Noun(keys, "key"), size, time.Since(begun).Round(time.Millisecond))
+	fmt.Fprintf(report, "%8d %s\n%8d bytes, in %v, from %v\n",
+		keys, plural.Noun(keys, "key"), size, time.Since(begun).Round(time.Millisecond), b.server)
 	return nil
 }
 
@@ -128,6 +132,7 @@ func (b *backupCommand) fetch(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	b.server = from.URLs[0]
 	var options []string
 	if b.Full {
 		options = []string{"full-backup", "1"}

@@ -56,8 +56,8 @@ func (s *backupSource) location() (string, error) {
 	return cli.CheckLocation(cmp.Or(s.Location, s.BackupTo), "a directory or s3://BUCKET/PREFIX")
 }
 
-// restore restores the backups into memory, up to until, which is a time, a log index, or "" for the end.
-func (s *backupSource) restore(until string) (*backups.State, error) {
+// restore returns the restore of the backups up to until, which is a time, a log index, or "" for the end.
+func (s *backupSource) restore(until string) (*backups.Restore, error) {
 	point, err := backups.ParsePoint(until)
 	if err != nil {
 		return nil, fmt.Errorf("--until: %w", err)
@@ -66,11 +66,7 @@ func (s *backupSource) restore(until string) (*backups.State, error) {
 	if err != nil {
 		return nil, err
 	}
-	restore, err := backups.NewRestore(from, point, s.Access(), slog.New(slog.DiscardHandler))
-	if err != nil {
-		return nil, err
-	}
-	return restore.Read(context.Background())
+	return backups.NewRestore(from, point, s.Access(), slog.New(slog.DiscardHandler))
 }
 
 // overview lists the destination's backups and restorable periods. If flushes is set, it also lists the FLUSHALL and
@@ -161,7 +157,11 @@ type backupsVerify struct {
 // of the log archive, which a restore to the end does not read.
 func (v *backupsVerify) Run() error {
 	begun := time.Now()
-	state, err := v.restore(v.Until)
+	restore, err := v.restore(v.Until)
+	if err != nil {
+		return err
+	}
+	state, err := restore.Read(context.Background())
 	if err != nil {
 		return err
 	}

@@ -6,11 +6,13 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/mattn/go-isatty"
 
 	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/plural"
 	"holdfast/cmd/node/transfer"
 )
@@ -26,7 +28,8 @@ type importCommand struct {
 
 func (importCommand) Help() string {
 	return `Keys keep their TTL, and expired ones are skipped. Existing keys are left unchanged, so an import
-can be repeated after a failure or to pick up newer keys. --dry-run shows what would happen.
+can be repeated after a failure or to pick up newer keys. Under session policies, a session that has
+ended at the cluster stays ended. --dry-run shows what would happen.
 
     holdfast import file-store ./sessions --nodes db1,db2,db3 --dry-run
     holdfast import mongo-dump dump/app/sessions.bson
@@ -54,27 +57,47 @@ type importFlags struct {
 	Prefix     string        `env:"-" help:"Put this prefix before every key." default:"${prefix}"`
 	DB         int           `env:"-" name:"db" help:"Write into this database. Default: the one in --to, otherwise the one in the source." default:"-1" placeholder:"N"`
 	Replace    bool          `env:"-" help:"Overwrite existing keys."`
-	AllowStale bool          `env:"-" help:"Import although the source is out of date, because a migration has made the other side authoritative."`
+	AllowStale bool          `env:"-" help:"Import although the source is out of date, because a migration has made the other side authoritative, or a newer AOF lies beside the dump."`
 	DryRun     bool          `env:"-" help:"Read the source and check which keys exist, but write nothing."`
 	Batch      int           `env:"-" help:"Send this many keys in one pipeline." default:"512"`
 	Timeout    time.Duration `env:"-" aliases:"patience" help:"Give up when a server has been unavailable for this long." default:"1m"`
+
+	from string   // the source, if it is a server
+	into []string // the target's nodes
 }
 
 // run imports the keys of source into the cluster, shows its progress on a terminal, and prints a summary. It closes
 // source.
 func (f *importFlags) run(source transfer.Source) error {
 	defer source.Close()
-	if f.Batch < 1 {
-		return fmt.Errorf("batch %d: want at least 1", f.Batch)
-	}
-	to, err := servers(&f.ClusterFlags, "to", f.To)
+	options, err := f.options()
 	if err != nil {
 		return err
 	}
-	options := transfer.Options{
+	return f.transfer(source, options)
+}
+
+// target returns the servers to write to, and remembers them for the report.
+func (f *importFlags) target() (to keycopy.Server, err error) {
+	to, err = servers(&f.ClusterFlags, "to", f.To)
+	for _, u := range to.URLs {
+		f.into = append(f.into, u.String())
+	}
+	return to, err
+}
+
+func (f *importFlags) options() (transfer.Options, error) {
+	if f.Batch < 1 {
+		return transfer.Options{}, fmt.Errorf("batch %d: want at least 1", f.Batch)
+	}
+	to, err := f.target()
+	return transfer.Options{
 		To: urlsWithCredentials(to), TLS: to.TLS, Prefix: f.Prefix, DB: f.DB, Replace: f.Replace, DryRun: f.DryRun, AllowStale: f.AllowStale,
 		BatchKeys: f.Batch, BatchBytes: 1 << 20, Patience: f.Timeout, Messages: os.Stderr, ShowKeys: f.ShowKeys,
-	}
+	}, err
+}
+
+func (f *importFlags) transfer(source transfer.Source, options transfer.Options) error {
 	finish := func() error { return nil }
 	if isatty.IsTerminal(os.Stderr.Fd()) {
 		_, total := source.Progress()
@@ -111,6 +134,10 @@ func (f *importFlags) report(w io.Writer, s transfer.Summary, took time.Duration
 	if f.DryRun {
 		verb = "would be taken"
 	}
+	if f.from != "" {
+		fmt.Fprintln(w, "Source:", f.from)
+	}
+	fmt.Fprintln(w, "Target:", strings.Join(f.into, " "))
 	fmt.Fprintf(w, "%8d read, in %v\n%8d %s\n", s.Read(), took.Round(time.Millisecond), s.Taken, verb)
 	for _, reason := range slices.Sorted(maps.Keys(s.Skipped)) {
 		fmt.Fprintf(w, "%8d left out: %s\n", s.Skipped[reason], reason)
@@ -150,10 +177,13 @@ func (i *importMongoDump) Run() error {
 type importRDB struct {
 	importFlags
 	File        string `arg:"" type:"path" help:"Read this RDB file, AOF or appendonlydir. It may be gzipped, and - means standard input."`
-	SkipUnknown bool   `env:"-" help:"Skip module values and values above proto-max-bulk-len, which cannot be imported, instead of refusing the file."`
+	SkipUnknown bool   `env:"-" help:"Skip values of types that Holdfast lacks, and those above proto-max-bulk-len, which cannot be imported, instead of refusing the file."`
 }
 
 func (i *importRDB) Run() error {
+	if newer := transfer.NewerAOF(i.File); newer != "" && !i.AllowStale {
+		return fmt.Errorf("%s was written after this dump, so it has later writes: import that, or pass --allow-stale", newer)
+	}
 	source, err := transfer.OpenRDB(i.File, i.SkipUnknown)
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 
+	"holdfast/cmd/node/backups"
 	"holdfast/cmd/node/transfer"
 )
 
@@ -14,7 +15,8 @@ import (
 type importBackup struct {
 	importFlags
 	backupSource
-	Until string `env:"-" help:"Take the keys as of this time (RFC 3339) or index. Default: the end of the archive." placeholder:"TIME|INDEX"`
+	Until   string `env:"-" help:"Take the keys as of this time (RFC 3339) or index, just before the mistake. Default: the end of the archive." placeholder:"TIME|INDEX"`
+	Through string `env:"-" help:"Undo a deletion of several commands: the first after --until, and its repetitions by the same ACL user up to this time or index." placeholder:"TIME|INDEX"`
 }
 
 func (importBackup) Help() string {
@@ -22,27 +24,37 @@ func (importBackup) Help() string {
 
     holdfast import backup --config /etc/holdfast/holdfast.conf --until 107
 
-The import keeps the keys that exist, and respects later logouts: it leaves out a key that the
-archive shows to have been written, deleted or revoked after the flush. With --replace it does
-neither. It lifts no fence, and exits with status 1 if fences keep out what a mistake may have ended.`
+The mistake is the first flush after --until or, if there is none, the first deletion. Only what it
+has removed comes back: the import leaves out a key that was written, deleted or revoked otherwise.
+With --replace it overwrites all keys, and leaves out only the sessions that have ended.`
 }
 
 func (i *importBackup) Run() error {
-	state, err := i.restore(i.Until)
+	restore, err := i.restore(i.Until)
 	if err != nil {
 		return err
 	}
-	if state.IsCopy() && !i.AllowStale {
+	through, err := backups.ParsePoint(i.Through)
+	if err != nil {
+		return fmt.Errorf("--through: %w", err)
+	}
+	options, err := i.options()
+	if err != nil {
+		return err
+	}
+	undo, err := restore.Undo(context.Background(), backups.UndoOptions{Through: through, Replace: i.Replace, MarkLog: options.MarkLog})
+	if err != nil {
+		return explainLogin(err)
+	}
+	if undo.IsCopy && !i.AllowStale {
 		return errors.New("at that time the old Redis of a migration was authoritative, and the cluster only held a stale copy. " +
 			"To import it all the same, pass --allow-stale")
 	}
-	fmt.Fprintf(os.Stderr, "Importing the keys as of %v.\n", state.Position)
-	if i.Replace {
-		return i.run(transfer.OpenUndo(state.UndoAll()))
+	fmt.Fprintf(os.Stderr, "Importing the keys as of %v.\n", undo.From)
+	if undo.Mistake != "" {
+		fmt.Fprintf(os.Stderr, "Undoing %s.\n", terminalSafe(undo.Mistake))
 	}
-	undo, err := state.Undo(context.Background())
-	if err != nil {
-		return err
-	}
-	return i.run(transfer.OpenUndo(undo))
+	source := transfer.OpenUndo(undo)
+	defer source.Close()
+	return i.transfer(source, options)
 }

@@ -73,7 +73,8 @@ func (i *importRedis) options() (o keycopy.Options, db keycopy.DB, err error) {
 		Batch: i.Batch, Rate: i.Rate, RetryTimeout: i.Timeout, Skip: migrate.IsOwnKey}
 	o.Source.URLs = []flagvalue.URL{source}
 	db.From = source.DB
-	o.Target, err = servers(&i.ClusterFlags, "to", i.To)
+	i.from = source.String()
+	o.Target, err = i.target()
 	if err != nil {
 		return o, db, err
 	}
@@ -267,7 +268,7 @@ func (r *liveImport) copy(ctx context.Context) error {
 	err = keycopy.ExplainOOM(err)
 	s := transfer.Summary{Taken: r.counts[keycopy.Copied] - guests.Evicted, Skipped: map[string]int{
 		"there already": r.counts[keycopy.Present], "expired or deleted meanwhile": r.counts[keycopy.Gone],
-		transfer.Fenced: r.counts[keycopy.Fenced], "failed": r.counts[keycopy.Failed]}}
+		transfer.Fenced: r.counts[keycopy.Fenced] + r.counts[keycopy.Blocked], "failed": r.counts[keycopy.Failed]}}
 	maps.DeleteFunc(s.Skipped, func(_ string, n int) bool { return n == 0 })
 	maps.Copy(s.Skipped, guests.Reasons())
 	if err != nil && s.Read() == 0 {

@@ -30,16 +30,18 @@ type recoverCommand struct {
 	Join    []string `help:"Ask the nodes at these bus addresses as well as the recorded members." sep:"none" placeholder:"HOST[:PORT]"`
 	Ignore  []string `env:"-" help:"Do not ask these addresses, because what answers there is no node of this cluster." sep:"none" placeholder:"HOST:PORT"`
 	Confirm string   `env:"-" help:"Perform the recovery. CLUSTER-ID is the id of the lost cluster, which a run without this flag prints." placeholder:"CLUSTER-ID"`
+	Discard bool     `env:"-" help:"Recover the node although the backups are newer, and give up the writes that only they have."`
 
-	BackupTo string `group:"Backups" help:"Compare the node with the scheduled backups in this destination." placeholder:"DIR|s3://BUCKET/PREFIX"`
+	BackupTo string `group:"Backups" help:"Compare the node with the scheduled backups in this destination. Default: the directory that the node's data names." placeholder:"DIR|s3://BUCKET/PREFIX"`
 	cli.BackupAccess
 	cli.BusCredentials // authenticates the queries to the old members; the recovery also replaces the secret in --secret-file
 }
 
 func (recoverCommand) Help() string {
 	return `The command makes a new cluster of one stopped node. It first asks the old members, and refuses while
-a majority is alive or another survivor has been recovered. Without --confirm it changes nothing, and
-reports what the node has and what may be lost. The file in --secret-file gets a new secret.
+a majority is alive, another survivor has been recovered, or the backups are newer. Without --confirm it
+changes nothing, and reports what the node has and what may be lost. The file in --secret-file gets a
+new secret.
 
     holdfast recover --dir /var/lib/holdfast --secret-file /etc/holdfast.secret`
 }
@@ -82,8 +84,15 @@ func (r *recoverCommand) Run() error {
 		r.explain(node, unreached)
 		return nil
 	}
-	if r.BackupTo != "" && !node.Interrupted {
-		fmt.Print(r.compareBackups(node))
+	if !node.Interrupted {
+		paragraph, areNewer := r.compareBackups(node)
+		fmt.Print(paragraph)
+		if areNewer && !r.Discard {
+			return errBackupsAreNewer
+		}
+		if areNewer {
+			r.repeatRevokes(node)
+		}
 	}
 	fmt.Print(unreachedWarning(unreached))
 	return r.recover(node)
@@ -158,17 +167,22 @@ func (r *recoverCommand) checkUser() error {
 	return nil
 }
 
-// confirmCommand returns the command line that performs the recovery: this run's flags for locating the node and
-// contacting the old members, plus --confirm. It omits --secret, which is never printed.
+// confirmCommand returns the command line that performs the recovery: this run's flags for locating the node, the
+// old members and the backups, plus --confirm. It omits --secret, which is never printed.
 func (r *recoverCommand) confirmCommand(node *cluster.Remains) string {
 	line := "    holdfast recover"
 	for _, flag := range [][2]string{
 		{"dir", r.Dir}, {"config", r.Config}, {"join", strings.Join(r.Join, ",")}, {"ignore", strings.Join(r.Ignore, ",")},
 		{"secret-file", r.SecretFile}, {"peer-cert", r.PeerCert}, {"peer-key", r.PeerKey}, {"peer-ca", r.PeerCA}, {"peer-name", r.PeerName},
+		{"backup-to", r.BackupTo}, {"backup-key-file", r.BackupKeyFile}, {"backup-s3-endpoint", r.BackupS3Endpoint},
+		{"backup-s3-region", r.BackupS3Region}, {"backup-s3-keys-file", r.BackupS3KeysFile},
 	} {
 		if flag[1] != "" {
 			line += " --" + flag[0] + " " + flagvalue.ShellWord(flag[1])
 		}
+	}
+	if r.BackupS3IAM {
+		line += " --backup-s3-iam"
 	}
 	return line + " --confirm " + node.ClusterID
 }
@@ -184,7 +198,8 @@ func (r *recoverCommand) explain(node *cluster.Remains, unreached []string) {
 
 `, node.NodeID, node.ClusterID, strings.Join(voters, ", "), len(voters)/2+1, node.Term, node.Index,
 		node.LastWrite.UTC().Format(time.DateTime+".000 UTC"), node.Keys)
-	fmt.Print(r.compareBackups(node), unreachedWarning(unreached))
+	paragraph, areNewer := r.compareBackups(node)
+	fmt.Print(paragraph, unreachedWarning(unreached))
 	if node.Superseded != "" {
 		fmt.Printf("WARNING: %s. Take another node if you can.\n\n", node.Superseded)
 	}
@@ -200,12 +215,15 @@ Otherwise this node can become a new cluster.
 - If more nodes are left, run this command on each of them. Go on with the one whose last entry has the
   highest term. If the terms are equal, the highest index is the best. That does not hold for a node
   that has run from an old copy of its directory: see docs/operate/recover.md#two-histories.
-- A backup can be newer than the last write above. Then restore that instead.
 - All other nodes of the old cluster must stay off. Keep their directories, and let them join the new
   cluster with new ones.
 `, len(voters)/2+1)
 	if r.SecretFile == "" {
 		fmt.Print("- No --secret-file was given, so the secret stays the same. Give the file if the nodes have one.\n")
+	}
+	if areNewer {
+		fmt.Printf("\nNothing was changed. To give up the writes that only the backups have:\n\n%s --discard\n", r.confirmCommand(node))
+		return
 	}
 	fmt.Printf("\nNothing was changed. To go on:\n\n%s\n", r.confirmCommand(node))
 }

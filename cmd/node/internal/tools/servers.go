@@ -14,6 +14,7 @@ import (
 	"holdfast/cmd/node/internal/flagvalue"
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/local"
+	"holdfast/cmd/node/internal/migrate"
 	"holdfast/internal/infotext"
 )
 
@@ -74,6 +75,10 @@ func oneServer(ctx context.Context, clusterFlags *cli.ClusterFlags, argument, fr
 		return serversAt(clusterFlags, "from", []string{argument})
 	}
 	all, err := servers(clusterFlags, "from", []string{from})
+	if err == nil && clusterFlags.IsImplied("from") && migrate.HasSwitchedAway(ctx, all) {
+		err = fmt.Errorf("%v has been out of date since holdfast migrate switch: name the cluster with --nodes or --config, "+
+			"or this server with --from", all.URLs[0])
+	}
 	if err != nil || len(all.URLs) == 1 {
 		return all, err
 	}

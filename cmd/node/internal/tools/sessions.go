@@ -49,7 +49,7 @@ Without --apply it changes nothing, and compares its advice with the policies in
     holdfast sessions detect --apply --nodes db1,db2,db3
     holdfast sessions detect --apply --nodes db1,db2,db3 --user-id 4711
 
-To sample a Redis server, give its URL, with its password, in the variable HOLDFAST_FROM.
+To sample a Redis server, give its URL, with its password, in the variable HOLDFAST_FROM, and name no cluster.
 The exit status is 1 if no sessions were found, and with --apply also if some of them remain unprotected.`
 }
 
@@ -103,6 +103,7 @@ type planRunner struct {
 }
 
 func (r planRunner) run(sampled transfer.Sampled, plan detect.Plan) error {
+	fmt.Fprintf(r, "Server: %v\n", r.server.URLs[0])
 	fmt.Fprintf(r, "Keys sampled: %d of %d\n", sampled.Keys, sampled.Total)
 	if sampled.Partial {
 		fmt.Fprintln(r, "The sample is only a part of the keys. If an application is missing below, give its --prefix.")

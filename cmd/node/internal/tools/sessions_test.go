@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/cmd/node/internal/flagvalue"
+	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/transfer"
 	"holdfast/fsm"
 	"holdfast/fsm/session"
@@ -16,7 +18,7 @@ import (
 
 // report prints the plan for a sample, as holdfast sessions detect does with --prefix.
 func report(out *strings.Builder, prefix string, sampled transfer.Sampled) error {
-	return planRunner{Writer: out}.run(sampled, sampled.Plan(detect.Answers{Prefix: &prefix}, nil))
+	return planRunner{Writer: out, server: keycopy.Server{URLs: make([]flagvalue.URL, 1)}}.run(sampled, sampled.Plan(detect.Answers{Prefix: &prefix}, nil))
 }
 
 func FuzzCLIWord(f *testing.F) {
