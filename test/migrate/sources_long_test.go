@@ -53,7 +53,7 @@ func TestOtherServers(t *testing.T) {
 	}
 }
 
-// Of the types of Redis 8.8, arrays are refused before anything is written, and entries that XNACK has released are no difference.
+// Of the types of Redis 8.8, arrays and streams with idempotent producers are refused before anything is written, and entries that XNACK has released are no difference.
 func TestRedis8Types(t *testing.T) {
 	useServer(t, "redis-8")
 	s := newPlainStage(t)
@@ -62,7 +62,11 @@ func TestRedis8Types(t *testing.T) {
 		"ARSET array 0 x", "1")
 	s.migrate("check").fails("OBSTACLE  types", keytext.Of("array"))
 	s.holdfast("import", "redis", s.from[0], "--to", s.clusterURL()).fails("nothing was written", "--skip-unknown")
-	old.says("DEL array", "1", "PING", "PONG")
+	old.says("DEL array", "1")
+	suite.MustDo(t, s.redis, "XADD", "jobs", "IDMP", "producer", "1", "*", "f", "v")
+	s.migrate("check").fails("OBSTACLE  types", "XADD IDMP")
+	s.holdfast("import", "redis", s.from[0], "--to", s.clusterURL()).fails("nothing was written", "XADD IDMP")
+	old.says("XCFGSET jobs IDMP-DURATION 1", "OK")
 	s.switchOver()
 }
 

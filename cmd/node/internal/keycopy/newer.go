@@ -36,6 +36,19 @@ func (r reader) refuseMemberDeadlines(ctx context.Context, items []*item) error 
 		})
 }
 
+var errProducers = errors.New("the stream is in use by XADD IDMP, which Holdfast lacks")
+
+// refuseProducers fails each stream among the items that still remembers messages of idempotent producers.
+func (r reader) refuseProducers(ctx context.Context, items []*item) error {
+	return r.try(ctx, r.db, where(items, func(it *item) bool { return it.kind == "stream" && r.major >= 8 }),
+		func(it *item) *call { return newCall(it.key, command{"XINFO", "STREAM", it.key}) },
+		func(it *item, c *call) {
+			if c.refusal == nil && number(field(c.replies[0], "iids-tracked")) > 0 {
+				it.fail(r.asKeyError(errProducers))
+			}
+		})
+}
+
 func (s *side) mayExpireMembers() bool { return !s.holdfast && !s.noMemberTTLs }
 
 // adaptDumps turns the items' DUMP payloads into ones that a Holdfast target takes, and fails the items whose payloads
@@ -73,6 +86,10 @@ func (c *Copier) surveyFeatures(ctx context.Context, from reader, items []*item)
 	if !c.MayHaveForeignTypes() {
 		items = sets
 	}
+	if err := from.refuseProducers(ctx, items); err != nil {
+		return err
+	}
+	items = where(items, (*item).exists)
 	if err := from.survey(ctx, items); err != nil {
 		return err
 	}
