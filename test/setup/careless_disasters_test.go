@@ -39,6 +39,7 @@ func (o *operator) restoreAfterMistake(c *cluster) {
 	}
 	backUp("nobody", "/mnt/wrong.rdb")
 	backUp(c.out, "/mnt/right.rdb")
+	clear(c.settings)
 	mistake := pick(o, "/mnt/rihgt.rdb", "/mnt/rihgt", "/mnt/wrong.rdb")
 	said := o.beginRestore(c, mistake, c.nodes[1:3])
 	if isTypo := mistake != "/mnt/wrong.rdb"; isTypo != strings.Contains(said, "the start would fail") {
@@ -50,11 +51,12 @@ func (o *operator) restoreAfterMistake(c *cluster) {
 	o.finish(c)
 	o.wantOwner(c)
 	o.init(c, "--restore-from ''")
+	o.scheduleBackups(c)
 }
 
 // beginRestore follows the steps of a restore up to the installers of some hosts, and returns what those say.
 func (o *operator) beginRestore(c *cluster, from string, hosts []string) (said string) {
-	report := o.plan(c, "--restore-from "+from)
+	report := o.plan(c, "--backup-to '' --restore-from "+from)
 	for _, host := range c.nodes {
 		o.run("ssh " + host + " 'grep -qs cluster_id /var/lib/holdfast/node.json /var/lib/ssd/node.json || exit 0; " +
 			moveAside.FindStringSubmatch(report)[1] + "; rm -rf /var/lib/ssd/*'")

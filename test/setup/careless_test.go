@@ -83,14 +83,20 @@ func newOperator(t *testing.T, dice *rand.Rand) *operator {
 	o.write("keys", "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=hush\n")
 	for _, out := range []string{"shop", "blog"} {
 		c := &cluster{out: out, nodes: []string{o.newHost(), o.newHost(), o.newHost()}, agent: o.newHost(), skipped: map[string]string{}}
-		c.settings = map[string]string{"backup-to": "s3://" + out, "backup-s3-endpoint": "http://127.0.0.1:9000"}
-		o.follow("--out "+out+" --hosts "+strings.Join(c.nodes, ":7000,")+":7000 --backup-to s3://"+out+
-			" --backup-s3-endpoint http://127.0.0.1:9000 --backup-s3-keys-file keys", c.agent)
+		o.follow("--out "+out+" --hosts "+strings.Join(c.nodes, ":7000,")+":7000", c.agent)
 		c.secrets = strings.Fields(o.read(out+"/private/cluster.secret") + o.read(out+"/private/application.password"))
 		o.await("ssh "+c.agent+" redis-cli SET owner "+out, "OK")
+		o.scheduleBackups(c)
 		o.clusters = append(o.clusters, c)
 	}
 	return o
+}
+
+// scheduleBackups names a bucket that does not exist, beside which no new cluster would form.
+func (o *operator) scheduleBackups(c *cluster) {
+	c.settings = map[string]string{"backup-to": "s3://" + c.out, "backup-s3-endpoint": "http://127.0.0.1:9000"}
+	o.plan(c, "--backup-to s3://"+c.out+" --backup-s3-endpoint http://127.0.0.1:9000 --backup-s3-keys-file keys")
+	o.finish(c)
 }
 
 // strays returns a prefix for a script, with variables that are meant for something else.
