@@ -88,18 +88,20 @@ const restoreTimeout = time.Minute
 // that a retry would not fix. It skips a node that finds a node of --join listening, because that one has a cluster
 // already or has passed the same check.
 func (r *startCheck) tryFirstStart(c cluster.Config) error {
-	if c.Seed == nil && c.Objection == nil || cli.HoldsMember(c.Dir) || slices.ContainsFunc(c.Join, isListening) {
+	if cli.HoldsMember(c.Dir) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), restoreTimeout)
 	defer cancel()
+	var objection error
 	if c.Objection != nil {
-		if err := c.Objection(ctx); err != nil {
-			r.log.Warn("the node can join a cluster, but will not form a new one", "reason", err)
-			return nil
-		}
+		objection = c.Objection(ctx)
 	}
-	if c.Seed == nil {
+	if c.Seed == nil && objection == nil || slices.ContainsFunc(c.Join, isListening) {
+		return nil
+	}
+	if objection != nil {
+		r.log.Warn("the node can join a cluster, but will not form a new one", "reason", objection)
 		return nil
 	}
 	if _, err := c.Seed(ctx); retry.IsFinal(err) {

@@ -31,11 +31,13 @@ func TestBackupInTheShellOfAMigration(t *testing.T) {
 
 func TestDumpBesideANewerAOF(t *testing.T) {
 	s := newPlainStage(t, "--appendonly", "yes", "--appendfsync", "always")
-	s.dial(s.redis).says("SET first v", "OK", "SAVE", "OK", "SET second v", "OK")
+	s.dial(s.redis).says("SET first v", "OK", "HSET h a 1 b 2", "2", "SAVE", "OK")
 	dump := filepath.Join(s.redis.Dir, "dump.rdb")
 	if err := os.Chtimes(dump, time.Time{}, time.Now().Add(-time.Hour)); err != nil {
 		t.Fatal(err)
 	}
+	s.holdfast("import", "rdb", dump, "--to", s.clusterURL(), "--dry-run").succeeds("2 would be taken")
+	s.dial(s.redis).says("SET second v", "OK")
 	s.holdfast("import", "rdb", dump, "--to", s.clusterURL()).fails("appendonlydir", "--allow-stale")
-	s.holdfast("import", "rdb", dump, "--to", s.clusterURL(), "--allow-stale").succeeds("1 taken")
+	s.holdfast("import", "rdb", dump, "--to", s.clusterURL(), "--allow-stale").succeeds("2 taken")
 }

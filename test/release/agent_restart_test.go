@@ -32,12 +32,17 @@ func testAgentRestart(t *testing.T, shared string) {
 	s.deploy(s.page("operate/deploy.md"))
 	app := s.on["app1"]
 
+	// An agent's restart closes blocked connections, which the drill would count as errors, so it gets no jobs.
+	const setRights = "REDISCLI_AUTH=$(cat /root/shop/operator/operator.password) redis-cli -e -h db1 --user operator " +
+		"--tls --cacert /root/shop/operator/ca.crt ACL SETUSER application "
+	s.on["admin"].run(setRights + "-blpop")
 	app.run("cp /usr/bin/holdfast /root/current; systemd-run --unit drill /root/current drill --nodes 127.0.0.1 --for 1h")
 	app.await("redis-cli --scan", "holdfast:drill:")
 	for _, script := range []string{restartAgent, upgradeAgent, "systemctl daemon-reexec; " + restartAgent} {
 		app.wantPause("the drill", 3, script)
 	}
 	t.Log(app.run("systemctl stop drill; journalctl --sync; journalctl --output cat --unit drill", "PASS."))
+	s.on["admin"].run(setRights + "+blpop")
 
 	s.testPauses()
 	testAgentFailures(app)

@@ -36,26 +36,6 @@ func redisFiles(path string) (files []string, listed bool, err error) {
 	return files, true, err
 }
 
-// NewerAOF returns the path of an appendonlydir or AOF, under Redis's default name, that lies beside an RDB file and has
-// changed after it. It returns "" if there is none.
-func NewerAOF(dump string) string {
-	saved, err := os.Stat(dump)
-	if err != nil || filepath.Ext(dump) != ".rdb" {
-		return ""
-	}
-	for _, name := range []string{"appendonlydir", "appendonly.aof"} {
-		path := filepath.Join(filepath.Dir(dump), name)
-		files, _, _ := redisFiles(path) // an AOF that cannot be read is no alternative
-		for _, file := range files {
-			info, err := os.Stat(file)
-			if err == nil && info.Size() > 0 && info.ModTime().After(saved.ModTime()) {
-				return path
-			}
-		}
-	}
-	return ""
-}
-
 // manifestsIn returns the paths of the AOF manifests in a directory, except the temporary ones that redis-server has
 // not finished.
 func manifestsIn(dir string) (paths []string) {

@@ -181,8 +181,10 @@ type importRDB struct {
 }
 
 func (i *importRDB) Run() error {
-	if newer := transfer.NewerAOF(i.File); newer != "" && !i.AllowStale {
-		return fmt.Errorf("%s was written after this dump, so it has later writes: import that, or pass --allow-stale", newer)
+	if !i.AllowStale {
+		if newer := transfer.NewerAOF(i.File); newer != "" {
+			return fmt.Errorf("%s has writes from after this dump: import that, or pass --allow-stale", newer)
+		}
 	}
 	source, err := transfer.OpenRDB(i.File, i.SkipUnknown)
 	if err != nil {
