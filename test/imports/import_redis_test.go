@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"holdfast/internal/keytext"
+	"holdfast/internal/starttls"
 	"holdfast/test/internal/sessions"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
@@ -251,6 +252,10 @@ func tap(t *testing.T, to *harness.Node, see func(sent []byte) bool) *harness.No
 			n, err := client.Read(buf)
 			if err != nil {
 				return
+			}
+			if string(buf[:n]) == starttls.RESP().Request { // the tap could not read an encrypted link
+				io.WriteString(client, "-ERR unknown command\r\n")
+				continue
 			}
 			keep := see(buf[:n])
 			if !keep {
