@@ -34,8 +34,15 @@ func TestNoSecretInAnyOutput(t *testing.T) {
 		marker, writeText(t, dir+"/users.acl", "user app on >"+marker+"-app ~* &* +@all\n"), s3.URL))
 	c := unstarted(t, 1, "--config", file, "--requirepass", marker, "--log-level", "debug", "--pprof",
 		"--secret-file", writeText(t, dir+"/secret", marker+"-0123456789abcdefghijklmnopqrstuvwxyz"))
-	must(t, c.Start())
 	n := c.Nodes[0]
+	must(t, n.Start())
+	suite.WaitLog(t, n, "backup-to cannot be read")
+	n.Flags = append(n.Flags, "--backup-to=") // no new cluster forms beside that bucket
+	must(t, n.Stop())
+	must(t, c.Start())
+	n.Flags = n.Flags[:len(n.Flags)-1]
+	must(t, n.Stop())
+	must(t, c.Start())
 	source := suite.StartRedis(t)
 	suite.MustDo(t, source, "CONFIG", "SET", "requirepass", marker)
 	agent := suite.StartAgent(t, c, 1, "--user", "app", "--password", marker+"-app", "--log-level", "debug",

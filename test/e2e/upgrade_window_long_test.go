@@ -27,9 +27,13 @@ func TestVersionRisesAfterADay(t *testing.T) {
 	}
 	check(os.Mkdir(n.Dir, 0o700))
 	tar(t, "-xzf", fixture{name: "format7"}.path(".tar.gz"), "-C", n.Dir)
+	setClock := func(ahead time.Duration) {
+		check(os.WriteFile(clock+".next", []byte(fmt.Sprint(ahead.Milliseconds())), 0o600))
+		check(os.Rename(clock+".next", clock))
+	}
 	restartAfter := func(d time.Duration) {
 		check(n.Stop())
-		check(os.WriteFile(clock, []byte(fmt.Sprint(d.Milliseconds())), 0o600))
+		setClock(d)
 		check(c.Start())
 	}
 	wantWindow := func(from time.Time, d time.Duration) {
@@ -49,8 +53,11 @@ func TestVersionRisesAfterADay(t *testing.T) {
 	began := time.Now()
 	check(c.Start())
 	wantWindow(began, 24*time.Hour)
-	restartAfter(23 * time.Hour)
+	restartAfter(time.Minute)
 	wantWindow(began, 24*time.Hour)
+	began = time.Now()
+	restartAfter(23 * time.Hour) // an absence starts the day again
+	wantWindow(began, 47*time.Hour)
 
 	for _, mistake := range []string{"7", "0", "30m", "7000d"} {
 		awaitAnswer(t, n, "upgrade hold "+mistake, 1, "at least 1h")
@@ -59,10 +66,10 @@ func TestVersionRisesAfterADay(t *testing.T) {
 	awaitAnswer(t, n, "upgrade hold 2d", 0, "A rollback works until")
 	awaitAnswer(t, n, "upgrade hold 1h", 0, "A rollback works until")
 	suite.WaitLog(t, n, `"action":"upgrade/hold"`, `"for":"48h0m0s"`)
-	restartAfter(70 * time.Hour)
+	restartAfter(40 * time.Hour)
 	wantWindow(began, 71*time.Hour)
 
-	restartAfter(72 * time.Hour)
+	setClock(72 * time.Hour)
 	waitForLatestVersion(t, c)
 	suite.WaitLog(t, n, "the rollback window has ended")
 	awaitAnswer(t, n, "upgrade finish", 0, "is in force")

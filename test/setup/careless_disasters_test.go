@@ -62,6 +62,7 @@ func (o *operator) beginRestore(c *cluster, from string, hosts []string) (said s
 			moveAside.FindStringSubmatch(report)[1] + "; rm -rf /var/lib/ssd/*'")
 	}
 	for _, host := range hosts {
+		o.run(fmt.Sprintf("! grep -qE '^(dir|max-clients) ' %s || sed -i /^backup-/d %[1]s", etc(host, "holdfast.conf"))) // an edited file
 		answer, err := o.try(install(c.skipped[host], host))
 		if strings.Contains(answer, "give the host's file the folder's restore settings") {
 			o.run(fmt.Sprintf("sed -i /^restore-from/d %s; grep ^restore-from %s/holdfast.conf >> %[1]s",
