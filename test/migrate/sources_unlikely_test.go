@@ -19,8 +19,7 @@ func TestCheckListsCommandsThatHoldfastLacks(t *testing.T) {
 
 func TestBackupInTheShellOfAMigration(t *testing.T) {
 	s := newPlainStage(t)
-	s.dial(s.redis).says("SET old v", "OK")
-	s.agent(1)
+	s.dial(s.agent(1)).says("SET old v", "OK")
 	s.switchOver()
 	node, file := s.cluster.Nodes[0], filepath.Join(t.TempDir(), "dump.rdb")
 	s.dial(node).says("SET new v", "OK")
