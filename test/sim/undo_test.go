@@ -25,6 +25,9 @@ var (
 	knownUpTo  = regexp.MustCompile(`logouts and revokes up to (\S+)`)
 )
 
+// capDelay is the longest time from a login to the check of its user's CAP.
+const capDelay = 6 * time.Second
+
 // TestUndo gives two clusters the same logins, reads, logouts and revokes under random policies. One also gets flushes and mass
 // deletions, faults of its bucket, and the undo of docs/operate/backup.md. Afterwards both treat every session alike, except where
 // the import or that page says why not. HOLDFAST_SEED repeats a run.
@@ -109,12 +112,9 @@ func (o *undoer) mistake(db int, command string) uint64 {
 		b.lost = b.lost || b.ended.IsZero() && !o.real.view(b).exists()
 	}
 	o.bucket.setFault(pick(o.dice, "", "", pick(o.dice, bucketFaults...)))
-	capsChecked := time.Now().Add(6 * time.Second)
 	for range o.dice.IntN(15) {
 		o.live()
 	}
-	// The check of a cap that a login has scheduled is lost with the keys. The manual says that the import's comes later.
-	time.Sleep(time.Until(capsChecked))
 	return index
 }
 
@@ -208,6 +208,7 @@ func (o *undoer) hideSegmentAfter(index uint64) (repair func()) {
 // undo imports the state at an index, until that succeeds. through is the index of a deletion, or 0 for a flush.
 func (o *undoer) undo(index, through uint64) {
 	o.persist("the undo", func() bool {
+		time.Sleep(capDelay) // a check that falls due during the import comes later in the real cluster, as the manual says
 		u, err := o.read(index, through)
 		if err != nil { // the bucket fails, or the archive lags
 			return strings.Contains(err.Error(), "no command has removed a key")
