@@ -34,6 +34,7 @@ func (tx *Tx) run(call Call) Reply {
 		tx.db = int(call.DB)
 		tx.command = cmd
 		tx.usedKey = 0
+		tx.sessionRead = noRead
 		tx.noTouch = call.NoTouch
 		tx.ignoresUse = cmd.ignoresUse(call.Args, tx.noTouch)
 		var reply Reply

@@ -5,7 +5,7 @@ var keyCommands = []Command{
 		Summary: "Copies a key's value and TTL to another key.", Syntax: "source destination [DB destination-db] [REPLACE]", Cost: "O(1)", Run: copyCommand},
 	{Name: "DEL", Arity: -2, Flags: Write | Partial, Keys: allKeys, KeyFlags: "RM delete", Group: "generic", Since: "1.0.0",
 		Summary: "Deletes keys of any type, and returns how many existed.", Syntax: "key [key ...]", Cost: "O(N) for N keys", Run: delCommand},
-	{Name: "DUMP", Arity: 2, Flags: ReadOnly, Keys: firstKey, Group: "generic", Since: "2.6.0",
+	{Name: "DUMP", use: measuresKey, Arity: 2, Flags: ReadOnly, Keys: firstKey, Group: "generic", Since: "2.6.0",
 		Summary: "Serializes the value at a key for RESTORE.", Syntax: "key",
 		Cost: "O(N) for a value of N bytes",
 		Run:  dumpCommand},

@@ -130,7 +130,7 @@ func (tx *Tx) needsNoRoom(k *sessionKey) bool {
 		return growth <= tx.m.room() || next.User == session.Nobody && growth <= smallGrowth
 	case tx.m.room() >= 0:
 		return growth <= 0
-	case k.rule != nil && tx.fencingTokenOf(k.rule, &k.was).Number != 0 && tx.fencingTokenOf(k.rule, &k.now).Number == 0:
+	case k.rule != nil && tx.hasMark(k.rule, &k.was) && !tx.hasMark(k.rule, &k.now):
 		growth += maxMarkBytes // the store will add the fencing token again
 	}
 	return growth <= 0 && next.User == old.User

@@ -21,6 +21,7 @@ type prefixPolicy struct {
 	number              int64 // value parsed as a number, for the kinds in policyKinds
 	local               bool  // whether a touch policy has the option ",local", which permits answering TTL extensions locally: see Grant
 	ofPreset            bool  // the policy comes from POLICY PRESET; always false if it was set before VersionLastingTrials
+	planned             bool  // the policy comes from holdfast sessions detect --apply, or may: see PlannedOption
 }
 
 // policies returns the current key policies. It takes no lock.
@@ -145,7 +146,8 @@ func (p policies) with(added prefixPolicy) policies {
 
 // encode serializes the policies for an AUX field of the snapshot:
 //
-//	count | { kind | prefix | value } | { the position of a policy that a preset has set }
+//	count | { kind | prefix | value } | { the position of a policy that a preset has set } |
+//	{ count + the position of a planned policy }
 func (p policies) encode() []byte {
 	var e wire.Encoder
 	e.Uint(uint64(len(p)))
@@ -157,6 +159,11 @@ func (p policies) encode() []byte {
 	for i, one := range p {
 		if one.ofPreset {
 			e.Uint(uint64(i))
+		}
+	}
+	for i, one := range p {
+		if one.planned {
+			e.Uint(uint64(len(p) + i))
 		}
 	}
 	return e.Buf
@@ -180,9 +187,12 @@ func decodePolicies(data []byte) (policies, error) {
 		all = all.with(one)
 	}
 	for d.Left() > 0 && d.Err == nil {
-		if i := d.Uint(); i < uint64(len(all)) {
+		switch i, count := d.Uint(), uint64(len(all)); {
+		case i < count:
 			all[i].ofPreset = true
-		} else {
+		case i < 2*count:
+			all[i-count].planned = true
+		default:
 			d.Fail()
 		}
 	}

@@ -20,7 +20,7 @@ var policyCommands = []Command{
 				Cost:    "O(N) for N policies", Run: policyListCommand},
 			{Name: "SET", Arity: -5, Flags: Write | Admin | NoScript | NoMulti, Group: "server", Since: notInRedis,
 				Summary: "Sets policies for all keys that begin with a prefix. If several prefixes match, the longest one applies. TOUCH: a key may expire later than asked, by at most this percentage, so that fewer commands have to write; with ,local behind it, an agent or node answers a touch from the read before it. EVICT: at maxmemory, a key is evicted before all others (first), or never. ACCEPT: a comma-separated list of the issues of session detection that you have accepted, which affects no key. The other kinds concern sessions; an empty value deletes such a policy.",
-				Syntax:  "prefix <TOUCH percentage | EVICT class | ACCEPT issues | USER path | GUEST user | FIELD field | ENDED field | SHAPE shape | FENCE duration | MARK when | LIFETIME duration | IDLE duration | CAP count | PROBATION duration | ANONYMOUS action> [kind value ...]",
+				Syntax:  "prefix <TOUCH percentage | EVICT class | ACCEPT issues | USER path | GUEST user | FIELD field | ENDED field | SHAPE shape | FENCE duration | MARK <mode | path> | LIFETIME duration | IDLE duration | CAP count | PROBATION duration | ANONYMOUS action> [kind value ...]",
 				Cost:    "O(N) for N policies", Run: policySetCommand, OptionsVersion: policySetVersion},
 			{Name: "TEST", use: managesKey, Arity: 3, Flags: ReadOnly | Fast, Keys: KeySpec{First: 2, Last: 2, Step: 1}, Group: "server", Since: notInRedis,
 				Summary: "Returns the policies that apply to a key, in the form of POLICY LIST.", Syntax: "key",
@@ -53,6 +53,9 @@ func policySetVersion(args [][]byte) (v Version) {
 		}
 		if is(args[i], "SHAPE") {
 			v = max(v, shapeVersion(string(args[i+1])))
+		}
+		if is(args[i], PlannedOption) || is(args[i], "MARK") && session.IsPlace(string(args[i+1])) {
+			v = max(v, VersionDescent)
 		}
 		if is(args[i], "ANONYMOUS") && is(args[i+1], "unread") {
 			v = max(v, VersionUnread)
@@ -116,6 +119,8 @@ func (tx *Tx) checkPolicy(prefix, kind, value string) error {
 			"a prefix is not a pattern, so %q would match only keys with that asterisk: use the prefix %q", prefix, start))
 	case kind == touchPolicy && strings.Contains(rest, "%,"):
 		return errTouchOption
+	case kind == markPolicy && session.IsPlace(value) && len(value) <= session.MaxValueBytes && !tx.since(VersionDescent):
+		return NewError("ERR", "MARK: "+session.ErrMarks.Error())
 	case kind == anonymousPolicy && !tx.since(VersionUnread):
 		return checkAnonymousV7(value)
 	}
@@ -153,6 +158,11 @@ func policySetCommand(tx *Tx, args [][]byte) (Reply, error) {
 		return nil, ErrArity("policy|set")
 	}
 	prefix, changed := string(args[2]), tx.m.policies()
+	if len(args) == 5 && is(args[3], PlannedOption) && tx.since(VersionDescent) {
+		tx.visits(len(changed))
+		tx.setPolicies(changed.asPlanned(prefix, string(args[4])))
+		return OK, nil
+	}
 	byHand, preset := tx.cutPreset(args[3:])
 	var err error
 	for i := 0; i < len(byHand); i += 2 {
@@ -224,6 +234,10 @@ func (m *Machine) policiesOf(key []byte) (hold policies) {
 			continue
 		}
 		switch {
+		case p.kind == touchPolicy:
+			if found := m.touchPolicyOf(key); found != nil {
+				hold = append(hold, *found)
+			}
 		case !session.IsKind(p.kind):
 			if found := all.find(p.kind, key); found != nil {
 				hold = append(hold, *found)

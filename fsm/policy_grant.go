@@ -44,7 +44,7 @@ func grantCommand(tx *Tx, args [][]byte) (Reply, error) {
 }
 
 func (tx *Tx) grant(key []byte) Grant {
-	policy := tx.m.policies().find(touchPolicy, key)
+	policy := tx.m.touchPolicyOf(key)
 	if policy == nil || !policy.local || tx.isStale() {
 		// A key gets a grant only under a local touch policy, and not while a migration has made the old Redis the
 		// authoritative side.

@@ -17,10 +17,20 @@ func cutLocal(value string) (rest string, local bool) {
 	return strings.CutSuffix(strings.ToLower(value), ",local")
 }
 
+// touchPolicyOf returns the touch policy of a key, or nil. A key that a SHAPE sets apart from the sessions has none, unless
+// the policy's prefix is longer than theirs, and so is meant for it.
+func (m *Machine) touchPolicyOf(key []byte) *prefixPolicy {
+	policy := m.policies().find(touchPolicy, key)
+	if policy != nil && m.since(shapedTouches) && m.sessionRules().Excludes(view(key), len(policy.prefix)) {
+		return nil
+	}
+	return policy
+}
+
 // maxDeadline returns the latest deadline that a key may have after a command has requested a deadline (the parameter
 // asked). That is the requested deadline plus the slack of the key's touch policy, if there is one.
 func (tx *Tx) maxDeadline(key []byte, asked Millis) Millis {
-	rule := tx.m.policies().find(touchPolicy, key)
+	rule := tx.m.touchPolicyOf(key)
 	if rule == nil || asked <= tx.now {
 		return asked
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"holdfast/fsm/session/preset"
+	"holdfast/internal/detect"
 )
 
 const (
@@ -15,7 +16,7 @@ const (
 	// minTouches is how many avoidable touches the sample must hold before AuditTouches suggests a touch policy. They
 	// stand for about 1,000 touches in the log.
 	minTouches    = 32
-	proposedShare = wholePercent / 20 // share of a TTL by which the suggested touch policy (preset.SlackTouch) lets a key live longer: 5%
+	proposedShare = wholePercent / 20 // share of a TTL by which the suggested touch policy lets a key live longer: 5%
 )
 
 // writeSample is a ring buffer with a random sample of recent writes, for AuditTouches. Every node samples the log,
@@ -90,10 +91,7 @@ func (m *Machine) AuditTouches() []string {
 	samples, touches := map[string]preset.Sample{}, map[string]int{}
 	fields, writes, avoidable := preset.Fields(), 0, 0
 	m.mu.RLock()
-	tx, rules, proposal := Tx{m: m, now: m.clock}, m.sessionRules(), preset.SlackTouch
-	if m.since(VersionLocalTouches) {
-		proposal = preset.LocalTouch
-	}
+	tx, store := Tx{m: m, now: m.clock}, detect.Store{Version: int(m.version), Rules: m.sessionRules()}
 	for _, w := range m.sample.writes {
 		if w.at <= m.clock-sampleLifetime || w.at > m.clock || !m.has(w.db) || tx.isStale() {
 			// Skip samples that are too old or whose database is gone. Skip all samples while a migration makes the
@@ -113,8 +111,8 @@ func (m *Machine) AuditTouches() []string {
 	}
 	m.mu.RUnlock()
 	needed := max(minTouches, writes/2+1)
-	if avoidable >= needed { // check the count before calling Advise, which takes milliseconds to recognize sessions
-		hints, saved := proposal.Advise(slices.Collect(maps.Values(samples)), touches, preset.Hints{Rules: rules})
+	if avoidable >= needed { // check the count before calling AdviseTouch, which takes milliseconds to recognize sessions
+		hints, saved := detect.AdviseTouch(slices.Collect(maps.Values(samples)), touches, store)
 		if saved >= needed {
 			return hints
 		}

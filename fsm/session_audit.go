@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"strings"
 
 	"holdfast/fsm/session"
@@ -41,6 +42,7 @@ type SessionAudit struct {
 	Unsafe []UnsafePolicy
 
 	policies *policies // those that Gaps was found under
+	verdicts string    // what the counts of session.Habits said then
 }
 
 // UnsafePolicy is a session policy that can harm users whatever the sessions look like, and that the operator has not
@@ -60,7 +62,8 @@ func (m *Machine) AuditSessions(user string) SessionAudit {
 	return m.auditSessions(user, SessionAudit{})
 }
 
-// RefreshAudit is like AuditSessions(""), but takes the gaps from an earlier result of that if the policies are the same.
+// RefreshAudit is like AuditSessions(""), but takes the gaps from an earlier result of that if the policies are the same,
+// and their counts say the same.
 // It then needs no sample, which is most of the work.
 func (m *Machine) RefreshAudit(earlier SessionAudit) SessionAudit {
 	return m.auditSessions("", earlier)
@@ -73,9 +76,10 @@ func (m *Machine) auditSessions(user string, earlier SessionAudit) SessionAudit 
 		return SessionAudit{}
 	}
 	rules, gaps, size := store.Rules, earlier.Gaps, earlier.Sampled
-	if earlier.policies != current {
+	verdicts := verdictsOf(audits)
+	if earlier.policies != current || earlier.verdicts != verdicts {
 		var samples []preset.Sample
-		samples, size = m.sampleKeys(rules)
+		samples, size = m.sampleKeys(rules, session.UserOf([]byte(user)))
 		gaps = detect.Survey(samples, rules, detect.Answers{Revoked: user}).Decide(store).Gaps()
 	}
 	matched := map[string]int{} // number of sessions of each application, by Rule.App
@@ -91,7 +95,31 @@ func (m *Machine) auditSessions(user string, earlier SessionAudit) SessionAudit 
 			}
 		}
 	}
-	return SessionAudit{audits, gaps, size, unsafePolicies(&store), current}
+	return SessionAudit{audits, gaps, size, unsafePolicies(&store), current, verdicts}
+}
+
+// verdictsOf sums up the counts of session.Habits, as far as the gaps depend on them.
+func verdictsOf(audits []PolicyAudit) string {
+	var verdicts strings.Builder
+	for _, a := range audits {
+		fmt.Fprintln(&verdicts, a.LosesMarks(), a.RenewsIDs(), a.Changed > 0)
+	}
+	return verdicts.String()
+}
+
+// InheritedPolicy is a policy ANONYMOUS unread or TOUCH from before VersionDescent, which the operator may not have chosen.
+type InheritedPolicy struct{ Prefix, Kind, Value string }
+
+// InheritedPolicies returns those policies, unless the operator has set them again since.
+func (m *Machine) InheritedPolicies() (all []InheritedPolicy) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	for _, p := range m.policies() {
+		if p.isTrade() && (p.planned || !m.since(VersionDescent)) {
+			all = append(all, InheritedPolicy{p.prefix, strings.ToUpper(p.kind), p.value})
+		}
+	}
+	return all
 }
 
 func unsafePolicies(store *detect.Store) (all []UnsafePolicy) {
@@ -111,7 +139,8 @@ func (m *Machine) gatherAudits() (audits []PolicyAudit, store detect.Store) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	rules := m.sessionRules()
-	store = detect.Store{Version: int(m.version), Rules: rules, HadUser: map[string]bool{}, Partial: true}
+	store = detect.Store{Version: int(m.version), Rules: rules, HadUser: map[string]bool{}, Partial: true,
+		Habits: map[string]session.Habits{}, SetByHand: map[string][]string{}}
 	for _, p := range m.policies() {
 		store.Policies = append(store.Policies, session.Policy{Prefix: p.prefix, Kind: p.kind, Value: p.value})
 	}
@@ -124,6 +153,7 @@ func (m *Machine) gatherAudits() (audits []PolicyAudit, store detect.Store) {
 			audit.Guest, audit.Guests = m.likelyGuest(rule, stats.Sessions)
 		}
 		store.HadUser[rule.Prefix] = stats.HadUser
+		store.Habits[rule.Prefix], store.SetByHand[rule.Prefix] = stats.Habits, stats.SetByHand
 		audits = append(audits, audit)
 	}
 	return audits, store

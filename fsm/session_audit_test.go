@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"holdfast/fsm/session"
 )
 
 // crowded returns a machine with many cached values and many sessions, which a policy covers.
@@ -94,7 +96,7 @@ func BenchmarkAuditSessions(b *testing.B) {
 	})
 	b.Run("sample", func(b *testing.B) {
 		for b.Loop() {
-			m.sampleKeys(m.sessionRules())
+			m.sampleKeys(m.sessionRules(), session.Nobody)
 		}
 	})
 }

@@ -45,10 +45,22 @@ func (tx *Tx) enforceCap(db int, user session.User) {
 func (tx *Tx) appendIfCapped(counted []liveSession, db int, r session.Record) []liveSession {
 	s, ok := tx.live(db, r)
 	isNew := r.Began <= int64(tx.now) && int64(tx.now) < r.Began+capDelay
-	if ok && s.rule.Cap != 0 && !isNew {
+	if ok && s.rule.Cap != 0 && !isNew && !tx.m.awaitsCheck(db, r) {
 		return append(counted, s)
 	}
 	return counted
+}
+
+// awaitsCheck reports whether a session may have just come from a key that has yet to be deleted, so that a later check of the
+// policy CAP must count it.
+func (m *Machine) awaitsCheck(db int, r session.Record) bool {
+	next := (m.fenceClock()/1000 + 1) * 1000
+	for at := next; r.Has(session.Continued) && at <= next+capDelay; at += 1000 {
+		if m.dbs[db].sessions.IsScheduled(session.Check{At: at, User: r.User}) {
+			return true
+		}
+	}
+	return false
 }
 
 // trimToCap ends the least recently used of a user's sessions until their number is within the limit of the policy CAP,

@@ -313,6 +313,9 @@ func sessionSetUserCommand(tx *Tx, args [][]byte) (Reply, error) {
 		k.next.Classify(k.rule, found, int64(tx.now))
 	}
 	k.found.User = args[3]
+	if tx.since(VersionDescent) {
+		k.mark = tx.markOf(k.rule, &k.now)
+	}
 	if tx.drops(k, 0) {
 		tx.releaseIDForLogin(k)
 	} else {

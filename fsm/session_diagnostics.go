@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"holdfast/fsm/session"
 	"holdfast/fsm/session/scan"
@@ -13,8 +14,9 @@ type PrefixStats struct {
 	Prefix string
 	session.Census
 	session.Tally
-	Indexing bool   // the reindexing pass after a policy change has not reached every key yet
-	Warning  string // why the policy seems not to fit the keys, worded to follow "the policy"; "" if it fits
+	SetByHand []string // the kinds of policy that the operator has set on the prefix; nil before cluster version 9
+	Indexing  bool     // the reindexing pass after a policy change has not reached every key yet
+	Warning   string   // why the policy seems not to fit the keys, worded to follow "the policy"; "" if it fits
 }
 
 // prefixStats returns the statistics of each session rule. It returns nil before cluster version 4, whose index does
@@ -25,6 +27,9 @@ func (m *Machine) prefixStats() (all []PrefixStats) {
 	}
 	for _, rule := range m.sessionRules().All() {
 		s := PrefixStats{Prefix: rule.Prefix, Tally: m.sessions.history.Tally(rule.Prefix), Indexing: m.passRuns()}
+		if m.since(VersionDescent) {
+			s.SetByHand = m.policies().setByHand(rule.Prefix)
+		}
 		for _, d := range m.dbs {
 			s.Census = s.Plus(d.sessions.Census(rule.Group))
 		}
@@ -65,7 +70,11 @@ func sessionStatsCommand(tx *Tx, _ [][]byte) (Reply, error) {
 	b.Array(len(all))
 	for _, s := range all {
 		caveat := tx.m.withholdsFencingTokens(tx.m.sessionRules().Of(s.Prefix))
-		b.mapWithCaveat(11, caveat)
+		pairs, hasHabits := 11, tx.m.since(VersionDescent)
+		if hasHabits {
+			pairs += habitPairs
+		}
+		b.mapWithCaveat(pairs, caveat)
 		b.namedText("prefix", true, s.Prefix)
 		b.namedInt("keys", true, int64(s.Keys))
 		b.namedInt("sessions", true, int64(s.Sessions))
@@ -78,9 +87,25 @@ func sessionStatsCommand(tx *Tx, _ [][]byte) (Reply, error) {
 		b.BulkString("indexing")
 		b.Bool(s.Indexing)
 		b.namedText("warning", s.Warning != "", "the policy "+s.Warning)
+		if hasHabits {
+			b.habits(&s)
+		}
 		b.trialCaveat(caveat)
 	}
 	return b.Reply(), nil
+}
+
+// habitPairs is the number of map pairs that Builder.habits adds.
+const habitPairs = 6
+
+// habits adds the map pairs from which detection chooses the policy MARK.
+func (b *Builder) habits(s *PrefixStats) {
+	b.namedInt("marks-kept", true, int64(s.Kept))
+	b.namedInt("marks-lost", true, int64(s.Lost))
+	b.namedInt("logins-on-new-ids", true, int64(s.Renewed))
+	b.namedInt("logins-on-old-ids", true, int64(s.Reused))
+	b.namedInt("unmarked-new-ids", true, int64(s.Changed))
+	b.namedText("set-by-hand", true, strings.Join(s.SetByHand, ","))
 }
 
 // mapWithCaveat writes the header of a map with the given number of pairs. If the boolean argument is true, it counts

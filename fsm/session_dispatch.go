@@ -6,7 +6,7 @@ import (
 )
 
 // keyUse is a bit set of what a command may do to its keys, as far as session policies are concerned.
-type keyUse uint8
+type keyUse uint16
 
 const (
 	readsKey        keyUse = 1 << iota // reads the value, which shows that a browser has come back: see session.Record.Unread
@@ -17,6 +17,7 @@ const (
 	changesDeadline                    // changes only the key's deadline
 	managesKey                         // treats the key as a session, and applies the session rules itself
 	importsKey                         // moves an import's temporary key to its real name: see Tx.revives
+	measuresKey                        // looks at the value as a tool would, which is no use of a session
 )
 
 // mayLogIn reports whether a write of this kind can be an application's login. A write that moves, copies or loads a
@@ -35,6 +36,20 @@ func (c *Command) reads(args [][]byte) bool {
 	return c.use&readsKey != 0 || c.onlyReads(args)
 }
 
+// measures reports whether a command only looks at sessions as a tool would, as STRLEN and DUMP do. Sessions are strings and
+// hashes, and the rows that return them say so.
+func (c *Command) measures() bool {
+	return c.use == measuresKey || c.use == 0 && c.Flags&ReadOnly != 0 && (c.Group == "string" || c.Group == "hash")
+}
+
+// fewSessions is the most sessions that a command of an application reads at once.
+const fewSessions = 4
+
+// lists reports whether a command line reads so many sessions that it must be a job's, which shows no browser's return.
+func (c *Command) lists(args [][]byte) bool {
+	return c.Keys.Last < 0 && len(args)-c.Keys.First > fewSessions && c.onlyReads(args)
+}
+
 // followSessions wraps a row's handlers so that they maintain the session index, fences and limits for the keys in
 // their arguments. Handlers therefore need not know about sessions, and every way of running one is covered: requests,
 // scripts and the serving of blocked clients.
@@ -43,13 +58,13 @@ func (c *Command) followSessions() {
 	if c.Keys == (KeySpec{}) || c.Group == "scripting" || c.bypassesSessions() || onlyPeeks {
 		return
 	}
-	use := cmp.Or(c.use, readsKey)
+	use, measures := cmp.Or(c.use&^measuresKey, readsKey), c.measures()
 	if c.use == 0 && c.Flags&(Write|MayReplicate) != 0 {
 		use = changesKey
 	}
 	follow := func(run Handler) Handler {
 		return func(tx *Tx, args [][]byte) (Reply, error) {
-			if !tx.m.sessions.on {
+			if !tx.m.sessions.on || measures && tx.since(applicationReads) {
 				return run(tx, args)
 			}
 			return tx.runOnSessions(c, use, run, args)
@@ -69,8 +84,13 @@ func (tx *Tx) runOnSessions(c *Command, use keyUse, run Handler, args [][]byte) 
 		if tx.m.touchNeedsLog(c, tx.db, args) {
 			return nil, nil // a nil reply sends the touch (TTL extension) through the log
 		}
-		c.KeysIn(args, func(key []byte, _ KeyRange) { tx.noteSessionRead(key) })
-		return run(tx, args)
+		tx.sessionRead = aRead
+		if c.lists(args) {
+			tx.sessionRead = aListing
+		}
+		reply, err := run(tx, args)
+		tx.sessionRead = noRead
+		return reply, err
 	}
 	if tx.noTouch && c.obeysNoTouch(args) {
 		return run(tx, args)
@@ -80,7 +100,7 @@ func (tx *Tx) runOnSessions(c *Command, use keyUse, run Handler, args [][]byte) 
 	if c.reads(args) && tx.since(readsByOptions) {
 		use |= readsKey
 	}
-	if use&changesKey != 0 && !tx.since(readingWrites) {
+	if use&changesKey != 0 && !tx.since(readingWrites) || c.lists(args) && tx.since(applicationReads) {
 		use &^= readsKey
 	}
 	if use&(movesKey|copiesKey) != 0 {

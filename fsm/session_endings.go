@@ -7,18 +7,13 @@ import (
 	"holdfast/fsm/session"
 )
 
-// fallbackFenceMillis is the duration of the fence for a session that the store itself ends, if the rule has no FENCE.
-// It also caps a fence that cannot tell a new login from a late write: see Machine.fence.
-const fallbackFenceMillis = 60_000
-
 // endSession ends a session on the store's initiative, as for SESSION REVOKE or the policy CAP. It sets a fence against
 // late writes even if the rule has no FENCE.
 func (m *Machine) endSession(db int, rule *session.Rule, r session.Record, s slot, why ending) {
 	m.recordEnding(db, rule, r, why)
-	duration := cmp.Or(rule.Fence, fallbackFenceMillis)
-	m.fence(db, rule, r, duration, true)
+	m.fence(db, rule, r, keyGone|byStore)
 	if kept := m.removeSession(db, rule, r, s); kept {
-		m.fence(db, rule, r, duration, false)
+		m.fence(db, rule, r, byStore)
 	}
 }
 
@@ -53,18 +48,19 @@ func (m *Machine) sessionLost(db int, s slot, cause endings.Cause) {
 	if rule == nil && !index.Pass.Running {
 		return
 	}
-	r, _ := index.Delete(idOf(&s), m.rollback.add)
+	r, _ := index.Get(idOf(&s))
 	why := ending{cause: cause, at: m.clock}
 	if s.deadline != 0 && s.deadline <= m.clock {
 		why = ending{cause: causeOfExpiry(r.Limit), at: s.deadline}
 	}
 	m.recordEnding(db, cmp.Or(rule, &noRule), r, why)
 	if rule != nil && (r.Limit == session.Lifetime || r.Limit == session.Idle) && s.deadline <= m.clock {
-		m.fence(db, rule, r, cmp.Or(rule.Fence, fallbackFenceMillis), true)
+		m.fence(db, rule, r, keyGone|byStore)
 		if m.isIndexedBySpring(db, rule, s) {
 			m.leaveSpringIndex(db, rule, s)
 		}
 	}
+	index.Delete(idOf(&s), m.rollback.add)
 }
 
 // causeOfExpiry returns why a session has ended whose deadline has passed, given the limit that has set that deadline.

@@ -23,20 +23,38 @@ func (m *Machine) newFence(db int, r session.Record, duration int64) session.Fen
 	if m.since(VersionSessionMarks) {
 		f.Readable, f.Marked, f.Since = !r.Named, r.Has(session.Marked), m.nextFencingToken()
 	}
+	if f.Marked && m.since(VersionDescent) {
+		f.Began = r.Began
+	}
 	return f
 }
 
-// fence sets a fence for duration milliseconds, so that late writes cannot bring back the session of record r: see
-// session.Fence. It also activates the key's dormant fences, which cover its earlier users. gone means that the key was
-// deleted rather than overwritten.
-func (m *Machine) fence(db int, rule *session.Rule, r session.Record, duration int64, gone bool) {
+// departure is a bit set that says how a session has left its key.
+type departure uint8
+
+const (
+	keyGone departure = 1 << iota // the key was deleted rather than overwritten
+	byStore                       // the store has ended the session, and not its application
+)
+
+// fallbackFenceMillis is the duration of the fence for a session that the store itself ends, if the rule has no FENCE.
+const fallbackFenceMillis = 60_000
+
+// fence sets a fence, so that late writes cannot bring back the session of record r: see session.Fence. It also covers the
+// session's origins, so the record must still be in the index, and activates the key's dormant fences, which cover its earlier
+// users.
+func (m *Machine) fence(db int, rule *session.Rule, r session.Record, how departure) {
+	gone, duration := how&keyGone != 0, rule.Fence
+	if how&byStore != 0 {
+		duration = cmp.Or(duration, fallbackFenceMillis)
+	}
 	all := gone && rule.FenceAll
 	if duration == 0 || r.Has(session.Foreign) || r.User == session.Nobody && !all {
 		return
 	}
 	lacksToken := gone && !all && rule.Marks == session.MarkLogin && !r.Has(session.Marked) && !r.Named
 	blind := m.withholdsFencingTokens(rule) && (lacksToken || !gone)
-	if lacksToken && !blind {
+	if lacksToken && !blind && !m.since(VersionDescent) {
 		// Shorten the fence of a deleted session that had no fencing token under the policy MARK login. Such a fence
 		// also drops real logins, and releaseIDForLogin cannot force a new session id, because the key is already gone.
 		duration = min(duration, fallbackFenceMillis)
@@ -44,10 +62,16 @@ func (m *Machine) fence(db int, rule *session.Rule, r session.Record, duration i
 	f := m.newFence(db, r, duration)
 	f.Blind = blind
 	f.Evictable = m.since(evictedCompanions) && rule.MayEvict(&r) && m.evictsAnonymous(db, rule)
+	f.Final = how&byStore != 0 && m.since(VersionDescent)
 	if all {
 		f.User = session.Nobody
 	}
 	m.sessions.fences.Add(f, m.rollback.add)
+	for _, user := range m.dbs[db].sessions.Origins(r.ID) {
+		ofOrigin := f
+		ofOrigin.User, ofOrigin.Began = user, 0
+		m.sessions.fences.Add(ofOrigin, m.rollback.add)
+	}
 	if m.sessions.fences.Active() == m.sessions.fences.Len() {
 		return
 	}
@@ -81,18 +105,19 @@ func (m *Machine) addDormantFence(db int, rule *session.Rule, r session.Record) 
 	m.sessions.fences.Add(f, m.rollback.add)
 }
 
-// admitLogin records a login that no fence has dropped. It lifts the key's fence against that user, which has served
-// its purpose.
+// admitLogin records a login that no fence has dropped. It lifts the key's fence against that user, unless a request may
+// still carry the ended session's mark to another key.
 func (m *Machine) admitLogin(k *sessionKey) {
 	if !m.since(dormantFences) {
 		return
 	}
 	m.sawUser(k.db, k.rule)
 	for _, f := range m.fencesOf(k.db, k.id) {
-		if f.User == k.next.User {
+		if f.User == k.next.User && (f.Dormant || f.Began == 0) {
 			m.sessions.fences.Lift(f, m.rollback.add)
 		}
 	}
+	m.noteReturn(k)
 }
 
 // blockScope returns the session.ID under which a user block (SESSION REVOKE ... BLOCK) is stored. Such a block is a
@@ -122,10 +147,10 @@ func (m *Machine) block(f *sessionFilter) {
 	}
 }
 
-// isBlocked reports whether the write in k logs in a user whom SESSION REVOKE ... BLOCK has blocked. Moving an existing
-// session to another key is not a login.
+// isBlocked reports whether the write in k logs in a user whom SESSION REVOKE ... BLOCK has blocked. A new id for an
+// existing session is not a login.
 func (m *Machine) isBlocked(k *sessionKey) bool {
-	if m.sessions.blocks.Len() == 0 || k.next.User == k.old.User || k.carried {
+	if m.sessions.blocks.Len() == 0 || k.next.User == k.old.User || k.carried || k.continues {
 		return false
 	}
 	for _, prefix := range []*string{nil, &k.rule.App, &k.rule.Prefix} {
@@ -141,6 +166,10 @@ func (m *Machine) isBlocked(k *sessionKey) bool {
 // mayDrop reports whether a fence or a user block could drop a write to the key, so that the write may have to be
 // reverted.
 func (m *Machine) mayDrop(k *sessionKey) bool {
+	mayDescend := k.rule.Field == "" || k.was.missing() // a hash has no mark, and copying one for each save would be slow
+	if mayDescend && (m.sessions.revocations.Len() > 0 || m.sessions.fences.HasFinal()) {
+		return true
+	}
 	return m.sessions.blocks.Len() > 0 || m.sessions.fences.Len() > 0 && m.sessions.fences.Any(k.db, k.identify())
 }
 
@@ -168,6 +197,8 @@ func (m *Machine) retryOf(k *sessionKey) session.Retry {
 	switch {
 	case !m.since(retriedLogins), k.token != 0, k.cause == session.Blocked, k.rule.Observes:
 		return session.NoLogin
+	case m.since(VersionDescent) && !k.mayBeLostLogin():
+		return session.NoLogin
 	case k.was.missing():
 		return session.OnMissingKey
 	}
@@ -186,6 +217,9 @@ func (tx *Tx) wouldDrop(k *sessionKey, use keyUse) bool {
 		return true
 	}
 	k.cause = tx.fenced(k, use)
+	if k.cause == session.Passes && k.isRevoked {
+		k.cause = session.Late
+	}
 	return k.cause != session.Passes && !k.rule.Observes
 }
 
@@ -202,6 +236,15 @@ func (tx *Tx) fenced(k *sessionKey, use keyUse) session.Cause {
 		}
 		tx.charge(visitWork * len(fences))
 		w.Unreadable, w.Stray = k.found.Outcome == scan.Unreadable, k.found.Reason == scan.Stray
+	}
+	switch {
+	case tx.since(emptyValues) && isEmptyString(&k.now):
+		return session.Passes
+	case tx.since(VersionDescent):
+		w.Creates = w.Creates || isEmptyString(&k.was)
+		w.Mark.Number = tx.m.trusted(k.mark.Mark).Token()
+		w.IsNew = k.mark.Mark == session.LoggedOut || k.hasStoredMark || k.mark.Mark == 0 && w.MayLogIn && !k.rule.Observes
+	case tx.since(VersionSessionMarks):
 		w.Mark = tx.fencingTokenOf(k.rule, &k.now)
 		k.token = w.Mark.Number
 	}
@@ -227,4 +270,9 @@ func mayBeSession(s *slot) bool {
 	_, isString := bytesOf(s.value())
 	_, isHash := s.value().(*hash)
 	return isString || isHash
+}
+
+func isEmptyString(s *slot) bool {
+	value, isString := bytesOf(s.value())
+	return isString && len(value) == 0
 }

@@ -156,14 +156,15 @@ func (t *sessionTools) destinationOf(source *sessionKey) *sessionKey {
 }
 
 // justLoggedIn returns a session that may be the successor of the deleted one in k: it has the same user and rule, and
-// its login is later and at most endings.Window ago. It examines only a few sessions, because a user may have millions.
+// continues its login, or has a later one at most endings.Window ago. It examines only a few sessions, because a user may have millions.
 func (m *Machine) justLoggedIn(k *sessionKey) (session.Record, bool) {
 	left := 32
 	for at, r := range m.dbs[k.db].sessions.Walk(k.old.User, session.Position{Group: k.old.Group}) {
 		if at.Group != k.old.Group || left == 0 {
 			break
 		}
-		if !r.Adopted && r.Began > k.old.Began && r.Began >= int64(m.clock)-endings.Window {
+		isLater := !r.Adopted && r.Began > k.old.Began && r.Began >= int64(m.clock)-endings.Window
+		if isLater || r.Has(session.Continued) && r.Began == k.old.Began && r.ID != k.id {
 			return r, true
 		}
 		left--

@@ -14,10 +14,10 @@ import (
 // A revoke finds no session that a flush has taken or an import has yet to bring. The history therefore also records the
 // revoke itself, as an order.
 
-// recordOrder records a revoke, for the sessions that the cluster lacks at the moment. The order covers only the prefixes
-// and databases in which the client may delete all keys.
+// recordOrder records a revoke, for the sessions that the cluster lacks at the moment: those of an import, and those that a
+// running request is about to save. The order covers only the prefixes and databases in which the client may delete all keys.
 func (tx *Tx) recordOrder(f *sessionFilter, args [][]byte) {
-	if !tx.since(guardedImports) || !tx.m.keepsHistory() {
+	if !tx.since(guardedImports) {
 		return
 	}
 	e := endings.Entry{At: int64(tx.now), Cause: endings.UserOrder, User: f.user[0], Began: f.before}
@@ -37,6 +37,11 @@ func (tx *Tx) recordOrder(f *sessionFilter, args [][]byte) {
 		}
 		e.Prefix, e.DB, e.AllDatabases = prefix, uint8(max(db, 0)), db < 0
 		tx.m.record(e)
+		if f.handle == nil {
+			tx.m.addRevocation(f, prefix, db)
+		} else {
+			tx.m.finalizeFences(f, db)
+		}
 		return true
 	}
 	for _, prefix := range tx.prefixesOf(f, args) {

@@ -54,35 +54,48 @@ func (m *Machine) touchNeedsLog(c *Command, db int, args [][]byte) bool {
 		return false
 	}
 	key := args[c.Keys.First]
-	if rule := m.ruleOf(view(key)); rule == nil || !m.lookInto(db).mayHaveUnread(rule) || c.reads(args) {
+	rule := m.ruleOf(view(key))
+	if rule == nil || !m.lookInto(db).mayHaveUnread(rule) || c.reads(args) {
 		return false
 	}
 	d := m.lookInto(db)
 	s := d.keys.get(hashOf(key), key)
-	if s.missing() {
-		return false
-	}
-	record, _ := d.sessions.Get(idOf(&s))
-	return record.Unread
+	return !s.missing() && d.isUnread(rule, &s)
 }
+
+// readKind says what a lookup outside the log means for a session.
+type readKind uint8
+
+const (
+	noRead readKind = iota
+	aRead
+	aListing // a use of the session, unless that is unread: see Command.lists
+)
 
 // noteSessionRead notes a read of a key for a later SEEN, if the key is a session whose last use is older than seenSeconds,
 // or whose end or eviction the read postpones.
-func (tx *Tx) noteSessionRead(key []byte) {
-	rule := tx.m.ruleOf(view(key))
-	if rule == nil || tx.ignoresUse {
+func (tx *Tx) noteSessionRead(db int, s *slot) {
+	m, d, rules := tx.m, tx.m.dbs[db], tx.m.sessionRules()
+	isDue := s.used+seenSeconds <= tx.useTime()
+	if !isDue && !rules.CountsReads() && !rules.EvictsAnonymous() {
 		return
 	}
-	d := tx.m.dbs[tx.db]
-	s := d.keys.get(hashOf(key), key)
-	if s.missing() {
+	rule := rules.Match(s.key())
+	if rule == nil || tx.sessionRead == aListing && d.isUnread(rule, s) {
 		return
 	}
-	isDue := s.used+seenSeconds <= tx.useTime() || tx.m.isDueForSeen(d, &s, tx.m.steady(tx.now))
-	if isDue || rule.CountsReads() && d.needsSeen(rule, &s, tx.now) {
-		tx.m.sessions.lastRead.Store(tx.useTime())
-		tx.m.sessions.reads.add(tx.db, s.hash, tx.m.reads.noted)
+	if isDue || m.isDueForSeen(d, s, m.steady(tx.now)) || rule.CountsReads() && d.needsSeen(rule, s, tx.now) {
+		m.sessions.lastRead.Store(tx.useTime())
+		m.sessions.reads.add(db, s.hash, m.reads.noted)
 	}
+}
+
+func (d *database) isUnread(rule *session.Rule, s *slot) bool {
+	if !d.mayHaveUnread(rule) {
+		return false
+	}
+	record, _ := d.sessions.Get(idOf(s))
+	return record.Unread
 }
 
 // stillUnseen returns the noted session reads that still need a SEEN. It filters out the keys whose replicated time of
@@ -125,8 +138,8 @@ const maxSeen = 1024
 // without the log, because those calls postpone the end of sessions. The caller must commit each group before it takes
 // the next, so that other clients' writes get their turn.
 //
-// Every key counts, however many a call names. A large MGET may be a job that polls all sessions, but also an application that
-// loads them for its users, and those must not lose their sessions for lack of a record.
+// A large MGET leaves unread sessions unread. For the others it is a use, because an application may load them for its users,
+// who must not be logged out for lack of a record.
 //
 // stale means that this copy of the state is too far behind to tell which calls do, so every key under a policy IDLE or
 // PROBATION is included. ANONYMOUS alone does not justify turning all reads of a lagging node into writes, because the
@@ -144,8 +157,9 @@ func (m *Machine) Unseen(now Millis, calls []Call, stale bool) iter.Seq[[]Reques
 			if !uses {
 				continue
 			}
+			lists := cmd.lists(call.Args)
 			cmd.KeysIn(call.Args, func(key []byte, _ KeyRange) {
-				if !wanted || !m.isUnseen(now, int(call.DB), key, stale) {
+				if !wanted || !m.isUnseen(now, int(call.DB), key, stale, lists) {
 					return
 				}
 				hashes.add(int(call.DB), hashOf(key))
@@ -165,7 +179,7 @@ func (m *Machine) Unseen(now Millis, calls []Call, stale bool) iter.Seq[[]Reques
 // the parameter of Machine.Unseen.
 func (m *Machine) usesSessions(call Call, stale bool) (cmd *Command, uses bool) {
 	cmd, err := Lookup(call.Args)
-	if err != nil || !cmd.Accepts(len(call.Args)) || cmd.bypassesSessions() || cmd.ignoresUse(call.Args, call.NoTouch) {
+	if err != nil || !cmd.Accepts(len(call.Args)) || cmd.bypassesSessions() || cmd.measures() || cmd.ignoresUse(call.Args, call.NoTouch) {
 		return nil, false
 	}
 	if stale || cmd.Touch == nil {
@@ -177,8 +191,8 @@ func (m *Machine) usesSessions(call Call, stale bool) (cmd *Command, uses bool) 
 }
 
 // isUnseen reports whether a read of a key needs a SEEN before it is answered. now and stale are the parameters of
-// Machine.Unseen. It holds the lock for this key only, so that a large read keeps no entry from being applied.
-func (m *Machine) isUnseen(now Millis, db int, key []byte, stale bool) bool {
+// Machine.Unseen, and lists is Command.lists. It holds the lock for this key only, so that a large read keeps no entry from being applied.
+func (m *Machine) isUnseen(now Millis, db int, key []byte, stale, lists bool) bool {
 	rule := m.ruleOf(view(key))
 	if rule == nil || !rule.CountsReads() && !rule.EvictsUnread {
 		return false
@@ -193,7 +207,7 @@ func (m *Machine) isUnseen(now Millis, db int, key []byte, stale bool) bool {
 	}
 	d := m.lookInto(db)
 	s := d.keys.get(hashOf(key), key)
-	return !s.missing() && d.needsSeen(rule, &s, max(now, m.clock))
+	return !s.missing() && d.needsSeen(rule, &s, max(now, m.clock)) && !(lists && d.isUnread(rule, &s))
 }
 
 // seenCommand handles SEEN: it records a read of each session whose key hash is in the argument.

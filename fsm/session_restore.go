@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 
@@ -145,6 +146,10 @@ func (tx *Tx) restoredKey(r *restoreArgs, v value) *sessionKey {
 	k.next.ID = k.id
 	k.next.Began = min(k.next.Began, now)
 	m.reindexRecord(&k.next, k.rule, k.found, now)
+	if tx.since(VersionDescent) {
+		k.found.User = bytes.Clone(k.found.User)
+		tx.traceDescent(k, nil, changesKey|loadsKey)
+	}
 	k.now.deadline = Millis(k.rule.AdoptedDeadline(&k.next, int64(r.deadline), now))
 	return k
 }
@@ -199,7 +204,7 @@ func (tx *Tx) storeRestored(k *sessionKey, seen Millis) {
 	k.now.uses = initialUses
 	d.setUse(&k.now, m.epoch)
 	k.carried = true // a restored session does not count as a login
-	if tx.followValue(k, changesKey) {
+	if tx.followValue(k, changesKey|loadsKey) {
 		k.rule.NoteUse(&k.next, int64(k.now.used)*1000)
 		d.sessions.Put(k.next, m.rollback.add)
 	}

@@ -69,6 +69,7 @@ func sessionRevokeCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	found, err := tx.findSessions(f, args)
 	if err == nil {
+		found = tx.appendHeirs(found, &f, args)
 		err = tx.revoke(found, args)
 	}
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"slices"
 
+	"holdfast/fsm/internal/endings"
 	"holdfast/fsm/session"
 )
 
@@ -54,6 +55,7 @@ func (tx *Tx) beginRevoke(j *sessionJob, f *sessionFilter) {
 	v := session.Revoke{Job: j.id, At: int64(tx.now), By: j.author, Policies: tx.m.policies().ofSessions(),
 		User: f.user, Before: f.before, Except: f.except, Prefix: f.prefix}
 	tx.recordOrder(f, j.args)
+	tx.revokeHeirs(j, f)
 	for db, d := range tx.m.dbs {
 		if f.db >= 0 && f.db != db || d.sessions.Size(f.user, 0) == 0 {
 			continue
@@ -63,6 +65,17 @@ func (tx *Tx) beginRevoke(j *sessionJob, f *sessionFilter) {
 	}
 	j.stage = stageInForce
 	tx.m.allChanged = true // client-side caches must drop the sessions, whose keys are not known yet
+}
+
+// revokeHeirs ends the sessions that have passed from the user of a large revoke to others, which its job does not visit.
+func (tx *Tx) revokeHeirs(j *sessionJob, f *sessionFilter) {
+	why := ending{cause: endings.Revoke, at: tx.now, command: "session|revoke", by: j.author}
+	for _, s := range tx.appendHeirs(nil, f, j.args) {
+		if tx.mayUse(j.args, s.db, s.slot.keyBytes(), "access", "delete") {
+			tx.m.endSession(s.db, s.rule, s.Record, s.slot, why)
+			tx.m.jobs.countEnded(j.id, 1, &tx.m.rollback)
+		}
+	}
 }
 
 // deletablePatterns returns the glob patterns of the keys in a database that the client's ACL rules let the current

@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"cmp"
-
 	"holdfast/fsm/internal/endings"
 	"holdfast/fsm/session"
 )
@@ -128,7 +126,7 @@ func (m *Machine) fenceRevoked(db int, flushed bool) (withUser int) {
 			}
 			if !r.Fenced {
 				m.recordEnding(db, r.Rule, r.Record, endingOf(r))
-				m.fence(db, r.Rule, r.Record, cmp.Or(r.Rule.Fence, fallbackFenceMillis), true)
+				m.fence(db, r.Rule, r.Record, keyGone|byStore)
 			}
 		}
 	})

@@ -41,6 +41,7 @@ type keySample struct {
 	samples    []preset.Sample
 	rules      *session.Rules
 	fields     []string
+	revoked    session.User
 	keys, room int // how many more keys and bytes the current database may add
 	batch      int // how many more keys may be visited under the current lock
 }
@@ -50,8 +51,8 @@ type keySample struct {
 type keySource func(k *keySample, d *database, db int, from uint64) (next uint64)
 
 // sampleKeys copies keys for an audit. It takes the first keys in hash order rather than random ones, so a finding persists
-// as long as its cause.
-func (m *Machine) sampleKeys(rules *session.Rules) ([]preset.Sample, SampleSize) {
+// as long as its cause. revoked is the user whose revoke is being checked, or Nobody.
+func (m *Machine) sampleKeys(rules *session.Rules, revoked session.User) ([]preset.Sample, SampleSize) {
 	var sessions, others []int
 	m.mu.RLock()
 	for _, d := range m.dbs {
@@ -59,7 +60,7 @@ func (m *Machine) sampleKeys(rules *session.Rules) ([]preset.Sample, SampleSize)
 		sessions, others = append(sessions, indexed), append(others, max(0, d.keys.keys-indexed))
 	}
 	m.mu.RUnlock()
-	k, size := keySample{rules: rules, fields: detect.Fields(rules)}, SampleSize{}
+	k, size := keySample{revoked: revoked, rules: rules, fields: detect.Fields(rules)}, SampleSize{}
 	size.SessionsRead, size.Sessions = k.addAll(m, sessions, (*keySample).addIndexed)
 	size.OthersRead, size.Others = k.addAll(m, others, (*keySample).addUnruled)
 	return k.samples, size
@@ -103,7 +104,7 @@ func (k *keySample) addIndexed(d *database, db int, from uint64) uint64 {
 		}
 		k.keys--
 		if !r.Named {
-			k.add(new(d.slotOf(r.ID)), db, scan.MaxValueBytes)
+			k.add(new(d.slotOf(r.ID)), db, scan.MaxValueBytes, slices.Contains(d.sessions.Origins(r.ID), k.revoked))
 		}
 	}
 	return 0
@@ -115,7 +116,7 @@ func (k *keySample) addUnruled(d *database, db int, from uint64) (next uint64) {
 			next = s.hash
 		} else if k.rules.Match(s.key()) == nil {
 			k.keys--
-			k.add(s, db, otherValueBytes)
+			k.add(s, db, otherValueBytes, false)
 		}
 		return next == 0
 	})
@@ -128,12 +129,12 @@ func (k *keySample) visit() bool {
 	return k.batch >= 0 && k.keys > 0 && k.room > 0
 }
 
-func (k *keySample) add(s *slot, db, maxBytes int) {
+func (k *keySample) add(s *slot, db, maxBytes int, isHeir bool) {
 	if s.missing() || len(s.key()) > maxPolicyPrefix {
 		return
 	}
 	sample, size := sampleOf(s, k.fields, maxBytes)
-	sample.DB = db
+	sample.DB, sample.IsHeir = db, isHeir
 	k.room -= size
 	if len(sample.Value)+len(sample.Fields) > 0 {
 		k.samples = append(k.samples, sample)

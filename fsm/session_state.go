@@ -19,7 +19,8 @@ type sessionState struct {
 	// change. It is valid only while that pass runs.
 	tick Millis
 
-	blocks session.Fences // blocked users: see Machine.block
+	blocks      session.Fences // blocked users: see Machine.block
+	revocations session.Revocations
 	// lastFencingToken is the highest fencing token issued so far: see session.Fence.
 	lastFencingToken uint64
 	history          session.History
@@ -35,6 +36,7 @@ type sessionTools struct {
 	rules   replaceable[session.Rules] // compiled from state.policyList; nil until they are first compiled
 	on      bool                       // whether there has ever been a session rule or index; while false, commands skip all session work
 	scanner scan.Scanner
+	user    []byte       // the memory of sessionKey.keepUser
 	keys    []sessionKey // the current command's keys that session policies concern
 	holds   bool         // a fence may drop the current write, so its notifications are queued in the field held
 	held    []notification
@@ -54,8 +56,11 @@ func (m *Machine) sessionRules() *session.Rules { return cmp.Or(m.sessions.rules
 
 // compileRules compiles the session policies among all, by the rules of the state's cluster version.
 func (s *state) compileRules(all policies) *session.Rules {
-	if s.version < VersionUnread {
+	switch {
+	case s.version < VersionUnread:
 		return session.CompileV7(all.ofSessions())
+	case s.version < emptyValues:
+		return session.CompileV8(all.ofSessions())
 	}
 	return session.Compile(all.ofSessions())
 }
@@ -109,15 +114,15 @@ func (m *Machine) sessionBytes() (bytes int) {
 	for _, d := range m.dbs {
 		bytes += d.sessions.Bytes()
 	}
-	return bytes + m.sessions.fences.Bytes() + m.sessions.blocks.Bytes()
+	return bytes + m.sessions.fences.Bytes() + m.sessions.blocks.Bytes() + m.sessions.revocations.Bytes()
 }
 
 const sessionsAux = "holdfast-sessions:"
 
 // sessionsPart is the element of the package-level table named parts that snapshots and restores sessionState and the
 // session indexes. Its AUX fields have the suffixes "tick", "mark" (the last fencing token), "history", "eviction",
-// "fences", "blocks", "endings", "deletions", and the number of each database that has an index. Fences, blocks, endings
-// and indexes are written in pieces, so their fields can repeat.
+// "habits", "fences", "blocks", "revocations", "endings", "deletions", and the number of each database that has an index. Fences,
+// blocks, revocations, endings and indexes are written in pieces, so their fields can repeat.
 var sessionsPart = part{
 	aux: sessionsAux,
 	freeze: func(s *state) frozenPart {
@@ -125,6 +130,8 @@ var sessionsPart = part{
 		token := s.sessions.lastFencingToken
 		history := s.sessions.history.Encode()
 		eviction := s.sessions.history.EncodeEviction()
+		habits := s.sessions.history.EncodeHabits()
+		revocations := s.sessions.revocations.Freeze()
 		fences := s.sessions.fences.Freeze()
 		blocks := s.sessions.blocks.Freeze()
 		ended := s.sessions.endings.Frozen()
@@ -148,8 +155,12 @@ var sessionsPart = part{
 			if eviction != nil {
 				write("eviction", string(eviction))
 			}
+			if habits != nil {
+				write("habits", string(habits))
+			}
 			fences(func(piece []byte) { write("fences", string(piece)) })
 			blocks(func(piece []byte) { write("blocks", string(piece)) })
+			revocations(func(piece []byte) { write("revocations", string(piece)) })
 			ended.Encode(func(piece []byte) { write("endings", string(piece)) })
 			if deletions != nil {
 				write("deletions", string(deletions))
@@ -173,6 +184,10 @@ var sessionsPart = part{
 			return r.sessions.history.Decode(data)
 		case "eviction":
 			return r.sessions.history.DecodeEviction(data)
+		case "habits":
+			return r.sessions.history.DecodeHabits(data)
+		case "revocations":
+			return r.sessions.revocations.Decode(data)
 		case "endings":
 			return r.sessions.endings.Decode(data)
 		case "deletions":
@@ -200,6 +215,7 @@ var sessionsPart = part{
 		to.sessions.deletions = from.sessions.deletions
 		to.sessions.fences = from.sessions.fences
 		to.sessions.blocks = from.sessions.blocks
+		to.sessions.revocations = from.sessions.revocations
 		to.sessions.rules.set(nil, rules)
 		to.sessions.on = !rules.Empty() || to.sessions.fences.Len() > 0 || to.passRuns() ||
 			// An index can still hold scheduled checks of CAP (the limit on a user's sessions) after that policy is
@@ -253,7 +269,7 @@ func findUser(scanner *scan.Scanner, rule *session.Rule, s *slot) scan.Result {
 	h, isHash := s.value().(*hash)
 	switch {
 	case rule.User != "" && rule.Field == "" && isString:
-		return rule.WithoutGuest(scanner.Find(rule.Path, value))
+		return rule.WithoutGuest(rule.Find(scanner, value))
 	case rule.User == "":
 		return scan.Result{Outcome: scan.Unreadable}
 	case rule.Field == "" || !isHash:
@@ -267,7 +283,7 @@ func findUser(scanner *scan.Scanner, rule *session.Rule, s *slot) scan.Result {
 	if !there || ended {
 		return scan.Result{Work: work}
 	}
-	found := scanner.Find(rule.Path, field.value)
+	found := rule.Find(scanner, field.value)
 	found.Work += work
 	return rule.WithoutGuest(found)
 }

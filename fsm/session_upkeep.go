@@ -32,7 +32,7 @@ func (p policies) ofSessions() (all []session.Policy) {
 }
 
 // setPolicies replaces all policies. If the session policies change, it starts the reindexing pass and takes its first
-// step, which is the only one for a small keyspace. Deleting the last session policy also deletes all fences, and all
+// step, which is the only one for a small keyspace. Deleting the last session policy also deletes all fences, revocations and
 // blocks of users (SESSION REVOKE ... BLOCK).
 func (tx *Tx) setPolicies(changed policies) {
 	m := tx.m
@@ -47,9 +47,10 @@ func (tx *Tx) setPolicies(changed policies) {
 	m.sessions.rules.set(&m.rollback, rules)
 	m.sessions.on = true
 	if rules.Empty() {
-		fences, blocks := m.sessions.fences, m.sessions.blocks
-		m.sessions.fences, m.sessions.blocks = session.Fences{}, session.Fences{}
-		m.rollback.add(func() { m.sessions.fences, m.sessions.blocks = fences, blocks })
+		s := &m.sessions
+		fences, blocks, revocations := s.fences, s.blocks, s.revocations
+		s.fences, s.blocks, s.revocations = session.Fences{}, session.Fences{}, session.Revocations{}
+		m.rollback.add(func() { s.fences, s.blocks, s.revocations = fences, blocks, revocations })
 	}
 	tx.charge(m.stepPass())
 }
@@ -96,13 +97,42 @@ func (m *Machine) stepPass() (work int) {
 					continue
 				}
 				work += m.reindexKey(db, s)
-				if rule := m.ruleOf(s.key()); rule != nil && rule.Marks == session.MarkLogin {
-					work += m.backfillFencingToken(db, rule, d.keys.get(s.hash, s.keyBytes()))
-				}
+				work += m.backfill(db, d.keys.get(s.hash, s.keyBytes()))
 			}
 			m.setPass(d, next)
 		}
 	}
+	return work
+}
+
+// backfill gives a key that the reindexing pass has reached its mark, and returns the work in instructions.
+func (m *Machine) backfill(db int, s slot) (work int) {
+	switch rule := m.ruleOf(s.key()); {
+	case rule == nil || rule.Marks == session.NoMarks:
+	case m.since(VersionDescent):
+		return m.backfillMark(db, rule, s)
+	case rule.Marks == session.MarkLogin:
+		return m.backfillFencingToken(db, rule, s)
+	}
+	return 0
+}
+
+// reindexOrigins brings the origins of a session in line with its rule, and returns the work in instructions. Without a
+// write to trace, only the names of entries can show new ones.
+func (m *Machine) reindexOrigins(db int, rule *session.Rule, s *slot, r *session.Record, found scan.Result) (work int) {
+	index := &m.dbs[db].sessions
+	var origins []session.User
+	switch {
+	case r.Unreadable || !m.since(VersionDescent):
+		return 0
+	case found.Outcome == scan.User:
+		var known []ancestor
+		for _, user := range index.Origins(r.ID) {
+			known = append(known, ancestor{user: user})
+		}
+		origins, work = originsIn(&m.sessions.scanner, rule, s, r.User, known, true)
+	}
+	index.SetOrigins(r.ID, origins, m.rollback.add)
 	return work
 }
 
@@ -141,7 +171,7 @@ func (m *Machine) reindexKey(db int, s slot) (work int) {
 		if record.User != session.Nobody {
 			m.scheduleCap(d, rule, record.User)
 		}
-		work = sessionWork + found.Work/scanShare
+		work = sessionWork + found.Work/scanShare + m.reindexOrigins(db, rule, &s, &record, found)
 	}
 	if Millis(deadline) != s.deadline && (s.deadline == 0 || s.deadline > m.clock) { // an expired key stays expired
 		m.noteEdit(s.keyBytes())
@@ -167,7 +197,8 @@ func (m *Machine) reindexRecord(r *session.Record, rule *session.Rule, found sca
 	if r.User != user {
 		r.Adopted = true
 	}
-	r.Set(session.Marked, r.Has(session.Marked) && rule.Marks == session.MarkLogin)
+	marksLogins := rule.Marks == session.MarkLogin || rule.Marks == session.MarkLogout && m.since(VersionDescent)
+	r.Set(session.Marked, r.Has(session.Marked) && marksLogins)
 }
 
 // scheduleCap schedules a check of a user's sessions against the policy CAP, capDelay from now. The time is rounded up
@@ -207,6 +238,7 @@ func (m *Machine) maintainSessions(budget int) {
 	}
 	m.sessions.fences.Reap(m.fenceClock(), budget)
 	m.sessions.blocks.Reap(m.fenceClock(), budget)
+	m.sessions.revocations.Reap(m.fenceClock(), budget)
 	if m.sessions.tick != m.clock/passTick && m.passRuns() {
 		m.stepPass()
 	}
@@ -234,6 +266,7 @@ func (m *Machine) nextSessionDeadline() (next Millis) {
 	}
 	consider(m.sessions.fences.Next())
 	consider(m.sessions.blocks.Next())
+	consider(m.sessions.revocations.Next())
 	for _, d := range m.dbs {
 		c, ok := d.sessions.NextCheck()
 		consider(c.At, ok)

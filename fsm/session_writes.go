@@ -21,7 +21,7 @@ type sessionKey struct {
 	source  bool          // the key is the source of a RENAME or MOVE
 	dropped bool
 	cause   session.Cause // why a fence or a user block stops the write; session.Passes if none does
-	token   uint64        // the fencing token in the written value; read only if the key has a fence
+	token   uint64        // before VersionDescent, the fencing token in the written value; read only if the key has a fence
 
 	id  session.ID // computed on demand by identify
 	now slot       // the key's slot after the command
@@ -30,6 +30,8 @@ type sessionKey struct {
 	found     scan.Result // result of scanning the new value; its User is valid until the next scan
 	indexed   bool        // the key had an index record before the command, which is in old
 	carried   bool        // the index record moves between keys or is restored, which is neither a login nor a logout
+
+	descent
 }
 
 func (k *sessionKey) identify() session.ID {
@@ -37,6 +39,12 @@ func (k *sessionKey) identify() session.ID {
 		k.id = session.ID{Handle: session.HandleOf(k.key), Hash: k.hash}
 	}
 	return k.id
+}
+
+// keepUser moves k.found.User into a buffer, so that it outlasts further scans of the same key.
+func (k *sessionKey) keepUser(buffer *[]byte) {
+	*buffer = append((*buffer)[:0], k.found.User...)
+	k.found.User = *buffer
 }
 
 // endCommand forgets the tracked keys and the held-back notifications of the command that has just run.
@@ -141,7 +149,7 @@ func (tx *Tx) settleSessions(use keyUse) {
 			}
 		case k.rule == nil:
 		case k.now.missing():
-			tx.sessionDeleted(k)
+			tx.sessionDeleted(k, use)
 		default:
 			tx.sessionUsed(k, use)
 		}
@@ -177,6 +185,10 @@ func (tx *Tx) nextRecord(k, source *sessionKey, use keyUse) {
 		tx.charge(k.found.Work / scanShare)
 		tx.m.updateRecord(&k.next, k.rule, k.found, now)
 	}
+	if use&changesKey != 0 && tx.since(VersionDescent) {
+		k.keepUser(&tx.m.sessions.user)
+		tx.traceDescent(k, source, use)
+	}
 }
 
 // notification is a held-back call of Tx.changedIn or, if signals is false, of Machine.emit. It waits until
@@ -209,13 +221,16 @@ func (tx *Tx) releaseNotifications(keys []sessionKey) {
 
 // sessionDeleted removes the index record of a key that the application has deleted, and sets a fence if the rule has
 // FENCE.
-func (tx *Tx) sessionDeleted(k *sessionKey) {
+func (tx *Tx) sessionDeleted(k *sessionKey, use keyUse) {
+	m := tx.m
+	if use&changesKey != 0 && tx.since(VersionDescent) {
+		tx.countDeletion(k)
+	}
 	if !k.indexed {
 		return
 	}
-	m := tx.m
+	m.fence(k.db, k.rule, k.old, keyGone)
 	m.dbs[k.db].sessions.Delete(k.id, m.rollback.add)
-	m.fence(k.db, k.rule, k.old, k.rule.Fence, true)
 	if k.old.User != session.Nobody {
 		tx.recordDeletion(k)
 	}
@@ -244,13 +259,29 @@ func (tx *Tx) sessionUsed(k *sessionKey, use keyUse) {
 	}
 }
 
-// followValue handles a change of the key's user, and then updates the value's fencing token if the rule has a MARK
-// policy. It reports whether the key still exists.
+// followValue handles a change of the key's user, and then updates its origins and, if the rule has a MARK policy, the value's
+// mark. It reports whether the key still exists.
 func (tx *Tx) followValue(k *sessionKey, use keyUse) bool {
+	m, isChanged := tx.m, use&changesKey != 0
+	if isChanged && use.mayLogIn() && tx.since(VersionDescent) {
+		tx.countHabits(k)
+	}
 	if k.next.User != k.old.User && !tx.userChanged(k) {
 		return false
 	}
-	return use&changesKey == 0 || k.rule.Marks == session.NoMarks || tx.updateFencingToken(k)
+	if isChanged || k.next.User != k.old.User {
+		m.dbs[k.db].sessions.SetOrigins(k.id, k.origins, m.rollback.add)
+	}
+	switch {
+	case !isChanged || k.rule.Marks == session.NoMarks:
+		return true
+	case m.withholdsFencingTokens(k.rule):
+		m.withholdFencingToken(k)
+		return true
+	case !tx.since(VersionDescent):
+		return tx.updateFencingToken(k)
+	}
+	return tx.updateMark(k, use)
 }
 
 // userChanged updates the fences, the scheduled CAP checks and the history after a login, a logout or a switch of
@@ -269,7 +300,7 @@ func (tx *Tx) userChanged(k *sessionKey) bool {
 			m.endSession(k.db, k.rule, k.old, k.now, why)
 			return false
 		default:
-			m.fence(k.db, k.rule, k.old, k.rule.Fence, false)
+			m.fence(k.db, k.rule, k.old, 0)
 		}
 		m.recordEnding(k.db, k.rule, k.old, why)
 	}

@@ -24,6 +24,7 @@ type Tx struct {
 	multi       bool       // the current command is part of a transaction
 	atomic      bool       // one rollback spans all commands of the current transaction: see exec
 	ignoresUse  bool       // the current command does not count as an access to its keys
+	sessionRead readKind   // what the current command's lookups are for sessions, if it runs outside the log
 	noTouch     bool       // Call.NoTouch of the current command
 	outcome     Fate       // outcome of the last command that Tx.run has run
 	usedKey     uint64     // hash of the last key for which the current command has recorded an access
@@ -163,6 +164,9 @@ func (tx *Tx) lookupIn(db int, key []byte) slot {
 	tx.looksUp(v)
 	tx.noteElements(v)
 	tx.hits++
+	if tx.sessionRead != noRead && !tx.ignoresUse {
+		tx.noteSessionRead(db, &s)
+	}
 	if tx.m.memory.tracksUse() && !tx.ignoresUse {
 		if tx.readOnly {
 			tx.noteRead(db, &s)

@@ -56,6 +56,7 @@ func (u *Undo) newShadow() *Machine {
 	s.sessions.lastFencingToken = m.sessions.lastFencingToken
 	s.sessions.fences = m.sessions.fences.Clone()
 	s.sessions.blocks = m.sessions.blocks.Clone()
+	s.sessions.revocations = m.sessions.revocations.Clone()
 	s.policyList.set(nil, m.policyList.Load())
 	s.sessions.rules.set(nil, s.compileRules(*m.policyList.Load()))
 	s.jobs, _ = decodeSessionJobs(m.jobs.encode())

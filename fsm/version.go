@@ -24,7 +24,7 @@ const (
 	Version6
 	Version7 // large fleets of agents; large revokes in steps; the policy ANONYMOUS; ACL rules for databases
 	Version8 // ANONYMOUS unread; the protection of young sessions from eviction; the history of endings
-	Version9 // a record of removed passwords
+	Version9 // a record of removed passwords; revokes that follow descent
 
 	// LatestVersion is the highest cluster version that this release can run. A version never changes once it is
 	// released: see docs/internals/formats.md#adding-a-version.
@@ -115,13 +115,17 @@ func (m *Machine) raiseVersion(v Version) {
 		m.startPass(false) // reindex the sessions, so that each record gets its rule's session.Group and says whether its key is a session
 	}
 	beginsTracking := v >= VersionUnread && !m.since(VersionUnread) && m.sessionRules().EvictsAnonymous()
+	beginsDescent := v >= VersionDescent && !m.since(VersionDescent)
 	if v > m.version {
 		m.version = v
 		m.resize(m.wantedDatabases())
 	}
-	if beginsTracking {
+	if beginsDescent {
+		m.migratePolicies()
+	}
+	if beginsTracking || beginsDescent && !m.sessionRules().Empty() {
 		m.sessions.rules.set(nil, m.compileRules(m.policies()))
-		m.startPass(false) // find the unread sessions, and the databases that have users
+		m.startPass(false) // find the unread sessions and the databases that have users, and give each login its mark
 	}
 }
 

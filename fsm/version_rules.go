@@ -167,6 +167,14 @@ const (
 	guardedImports = Version9
 	storedFlushes  = Version9 // a snapshot has the latest flushes: see flushLog
 
+	// From VersionDescent on, every login has a session.Mark, a revoke ends what descends from its user's sessions, and the state
+	// counts session.Habits: see descent. MARK can name a path, and POLICY SET has PlannedOption. The rise to this version
+	// narrows ANONYMOUS evict: see Machine.migratePolicies.
+	VersionDescent   = Version9
+	emptyValues      = Version9 // an empty value names nobody in any format, and passes every fence
+	shapedTouches    = Version9 // a touch policy spares the keys that a SHAPE excludes
+	applicationReads = Version9 // only a command that returns a session counts as a read of it: see Command.measures and lists
+
 	chargedSessionReads = Version9 // a read that changes a session's index record fills its entry by what that costs
 	statelessFunctions  = Version9 // a function that keeps state in its library's variables is refused: see stateCheck
 	distinctScriptTimes = Version9 // TIME gives each script of a millisecond another microsecond

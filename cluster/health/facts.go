@@ -194,6 +194,7 @@ type Sessions struct {
 	LacksUnread      bool // the cluster version is too low for ANONYMOUS unread
 
 	Unsafe            []UnsafePolicy
+	Inherited         []InheritedPolicy
 	LastOldPHPHandler time.Time // when the PHP session handler of release 0.5.0 last saved a session; zero if that is unknown
 }
 
@@ -203,6 +204,7 @@ type SessionPolicy struct {
 	Argument        string // Prefix as an argument for redis-cli
 	FoundUsers      bool   // the policy has found a session with a user, without which it evicts nothing
 	HasShape        bool   // without a SHAPE, the policy takes other records under the prefix for sessions
+	KeepsAnonymous  bool   // the operator has set ANONYMOUS keep
 	EvictsUnread    bool   // ANONYMOUS unread or evict is in force
 	EvictsAnonymous bool   // ANONYMOUS evict is in force
 

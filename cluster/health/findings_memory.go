@@ -32,9 +32,9 @@ const (
 	namedShares  = 3
 )
 
-// IsTight reports whether memory is full enough for a finding, which then needs Facts.MemoryShares.
+// IsTight reports whether memory may be full enough for a finding, which then needs Facts.MemoryShares.
 func (m Memory) IsTight() bool {
-	return m.Refuses || m.Limit > 0 && float64(m.Used) >= fullMemory*float64(m.Limit)
+	return m.Refuses || m.Limit > 0 && 2*m.Used >= m.Limit
 }
 
 func (e *examination) checkMemory() {
@@ -53,8 +53,19 @@ func (e *examination) checkMemory() {
 			"Memory is %d%% full.%s", 100*m.Used/m.Limit, e.memoryContents())
 	case m.Limit > 0 && 2*e.bytesOf(sessionFences) >= m.Limit:
 		e.warn(MemoryNearlyFull, "", e.memoryRemedy(), "Fences fill the memory, so keys are evicted early.%s", e.memoryContents())
+	case e.anonymousMayFill():
+		e.warn(MemoryNearlyFull, "", e.memoryRemedy(), "Sessions without a user take more memory than is free, so a crawler can fill it.%s",
+			e.memoryContents())
 	}
 	e.checkAnonymousEvictions()
+}
+
+// anonymousMayFill reports whether it is time to decide on the policy ANONYMOUS. It can evict only the sessions that are
+// created after it, so it must be set while there is room for those.
+func (e *examination) anonymousMayFill() bool {
+	share, policy, found := e.largestAnonymousShare()
+	m := e.Memory
+	return found && m.Limit > 0 && !policy.EvictsUnread && !policy.KeepsAnonymous && m.isNotable(share.Bytes) && share.Bytes >= m.Limit-m.Used
 }
 
 // evictsYoung reports whether sessions that may belong to logins in progress are being evicted. That ends as soon as the

@@ -59,7 +59,7 @@ func (e *examination) anonymousRemedies() (remedies []string) {
 		return remedies
 	}
 	if !policy.EvictsUnread && e.Memory.isNotable(share.Bytes) {
-		remedies = append(remedies, e.unreadRemedy())
+		remedies = append(remedies, e.unreadRemedy(policy))
 	}
 	if !e.isLastResort(share) {
 		return remedies
@@ -72,13 +72,20 @@ func (e *examination) anonymousRemedies() (remedies []string) {
 	return remedies
 }
 
-func (e *examination) unreadRemedy() string {
-	const apply = "holdfast sessions detect --apply, so that the sessions which a crawler creates from then on can be evicted. " +
-		"It leaves a policy ANONYMOUS keep in place."
-	if e.Sessions.LacksUnread {
-		return "Finish the upgrade to cluster version 8 if you will not roll back, and run " + apply
+func (e *examination) unreadRemedy(p SessionPolicy) string {
+	first := "Or run"
+	switch {
+	case e.Sessions.LacksUnread:
+		first = "Or finish the upgrade if you will not roll back, and run"
+	case !p.HasShape:
+		first = "Or give the policy a SHAPE, so that it spares other records, and run"
 	}
-	return "Run " + apply
+	remedy := fmt.Sprintf("%s POLICY SET %s ANONYMOUS unread. At the limit, that evicts the sessions created from then on which have no user "+
+		"and were never read: a crawler's, but also the cart or login form of a visitor who has made only one request.", first, p.Argument)
+	if p.KeepsAnonymous {
+		return remedy
+	}
+	return remedy + fmt.Sprintf(" POLICY SET %s ANONYMOUS keep declines.", p.Argument)
 }
 
 // largestAnonymousShare returns the largest share of anonymous sessions that ANONYMOUS evict would free, with its policy.

@@ -28,6 +28,10 @@ type UnsafePolicy struct {
 	AwaitsVersion   bool // the remedy needs a higher cluster version
 }
 
+// InheritedPolicy is a policy that holdfast sessions detect --apply of an earlier release may have set unasked. Argument is
+// its prefix, as an argument for redis-cli.
+type InheritedPolicy struct{ Argument, Kind, Value string }
+
 const (
 	recipeTime      = time.Hour // how long after the last use of an outdated recipe the warning about it lasts
 	maxUnsafeShown  = 8
@@ -37,7 +41,7 @@ const (
 // leftovers returns the steps that an upgrade does not take by itself, because they change the operator's files, users or
 // policies. A step is a warning once it can be taken.
 func (f *Facts) leftovers() []Finding {
-	return slices.Concat(f.recipeSteps(), f.aclFileSteps(), f.ruleSteps(), f.policySteps())
+	return slices.Concat(f.recipeSteps(), f.aclFileSteps(), f.ruleSteps(), f.policySteps(), f.inheritedSteps())
 }
 
 func (f *Facts) recipeSteps() []Finding {
@@ -127,6 +131,29 @@ func (f *Facts) policySteps() (steps []Finding) {
 			p.Remedy += fmt.Sprintf(" holdfast sessions detect lists %d more.", len(unsafe)-maxUnsafeShown)
 		}
 		steps = append(steps, Finding{Level: levelOf(p.AwaitsVersion), Cause: PolicyUnsafe, Summary: p.Problem, Remedy: p.Remedy})
+	}
+	return steps
+}
+
+// inheritedSteps has one step for each kind of inherited policy. They are no warnings, because a site may depend on them.
+func (f *Facts) inheritedSteps() (steps []Finding) {
+	for _, kind := range []struct{ name, price string }{
+		{"ANONYMOUS", "When memory is full, ANONYMOUS unread deletes sessions without a user that were never read, such as a new visitor's cart."},
+		{"TOUCH", "TOUCH lets sessions end later than the application has asked."},
+	} {
+		var names, removals []string
+		for _, p := range f.Sessions.Inherited {
+			if p.Kind == kind.name {
+				names = append(names, fmt.Sprintf("%s %s on %s", p.Kind, p.Value, p.Argument))
+				removals = append(removals, fmt.Sprintf("POLICY DEL %s %s", p.Argument, p.Kind))
+			}
+		}
+		if names != nil {
+			steps = append(steps, Finding{Level: OK, Cause: PolicyUnsafe,
+				Summary: fmt.Sprintf("holdfast sessions detect --apply may have set %s unasked. %s", strings.Join(names, ", "), kind.price),
+				Remedy: fmt.Sprintf("To remove that, run %s. To keep it without this note, set it again once the upgrade is finished.",
+					strings.Join(removals, ", "))})
+		}
 	}
 	return steps
 }

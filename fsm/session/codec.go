@@ -10,7 +10,7 @@ import (
 // writer nor the reader needs a copy of the whole. Equal content gives equal pieces, and empty content gives none.
 // Hashes take 8 bytes each.
 //
-//	piece   { pass | record | check | revoke | numbers | spared }, or { fence }
+//	piece   { pass | record | check | revoke | numbers | spared | origin }, or { fence }
 //	pass    'p' | incomplete | cursor
 //	record  'r' | id | user | began | asked | limit | named | unreadable | adopted | unread
 //	        'R' | the same | traits | group
@@ -20,8 +20,10 @@ import (
 //	        has exception | [ handle ] | has prefix | [ prefix ]
 //	numbers 'n' | the last revoke | the last fenced revoke
 //	spared  's' | id | number
+//	origin  'o' | id | user
 //	fence   id | user | until | database
-//	        id | user | until | database + extended | dormant + blind + evictable | readable | marked | since
+//	        id | user | until | database + extended | dormant + blind + evictable + final + has began | readable |
+//	        marked | since | [ began ]
 //
 // A fence's database is one byte: its number, or anyDatabase. A number of wideDatabase or more is written as the byte
 // wideDatabase, followed by a byte with the number.
@@ -34,6 +36,8 @@ const (
 	dormantBit   = 1
 	blindBit     = 2
 	evictableBit = 4
+	finalBit     = 8
+	beganBit     = 16
 )
 
 type encoder struct {
@@ -122,9 +126,18 @@ func (e *encoder) fence(f Fence) {
 	if f.Evictable {
 		bits |= evictableBit
 	}
+	if f.Final {
+		bits |= finalBit
+	}
+	if f.Began != 0 {
+		bits |= beganBit
+	}
 	e.Byte(bits)
 	e.flags(f.Readable, f.Marked)
 	e.Uint(f.Since)
+	if f.Began != 0 {
+		e.Uint(uint64(f.Began))
+	}
 }
 
 func (e *encoder) database(db uint16, flag byte) {
@@ -217,12 +230,15 @@ func (d *decoder) fence() Fence {
 	}
 	if db&extended != 0 {
 		bits := d.Byte()
-		if bits > dormantBit|blindBit|evictableBit {
+		if bits > dormantBit|blindBit|evictableBit|finalBit|beganBit {
 			d.Fail()
 		}
 		f.Dormant, f.Blind = bits&dormantBit != 0, bits&blindBit != 0
-		f.Evictable = bits&evictableBit != 0
+		f.Evictable, f.Final = bits&evictableBit != 0, bits&finalBit != 0
 		f.Readable, f.Marked, f.Since = d.Bool(), d.Bool(), d.Uint()
+		if bits&beganBit != 0 {
+			f.Began = d.time()
+		}
 	}
 	return f
 }
@@ -233,6 +249,7 @@ func (x *Index) Freeze() func(write func(piece []byte)) {
 	pass, records, checks := x.Pass, asSet(&x.records).frozen(), asSet(&x.checks).frozen()
 	revokes, exemptions := x.revokes, asSet(&x.spared).frozen()
 	lastRevoke, fencedUpTo := x.lastRevoke, x.fencedUpTo
+	origins := asSet(&x.origins).frozen()
 	return func(write func([]byte)) {
 		e := encoder{write: write}
 		if pass.Running {
@@ -265,6 +282,11 @@ func (x *Index) Freeze() func(write func(piece []byte)) {
 			e.Uint(s.upTo)
 			e.flush(pieceBytes)
 		}
+		for o := range origins.all() {
+			e.Byte('o')
+			e.hashes(uint64(o.Handle), o.Hash, o.User[0], o.User[1])
+			e.flush(pieceBytes)
+		}
 		e.flush(0)
 	}
 }
@@ -291,6 +313,8 @@ func (x *Index) decode(piece []byte, put func(Record)) error {
 			x.lastRevoke, x.fencedUpTo = d.Uint(), d.Uint()
 		case 's':
 			asSet(&x.spared).put(spared{d.id(), d.Uint()})
+		case 'o':
+			x.replaceOrigins(d.id(), nil, []User{d.user()})
 		default:
 			d.Fail()
 		}

@@ -19,15 +19,25 @@ const YoungMillis = 15 * 60_000
 func setAnonymous(r *Rule, value string) error {
 	r.EvictsAnonymous = strings.EqualFold(value, "evict")
 	r.EvictsUnread = r.EvictsAnonymous || strings.EqualFold(value, "unread")
-	if !r.EvictsUnread && !strings.EqualFold(value, "keep") {
+	r.KeepsAnonymous = strings.EqualFold(value, "keep")
+	if !r.EvictsUnread && !r.KeepsAnonymous {
 		return errors.New("the value is none of unread, evict and keep")
 	}
 	return nil
 }
 
-// CompileV7 is Compile before cluster version 8, under which ANONYMOUS evict does not track whether sessions are unread.
-func CompileV7(policies []Policy) *Rules {
+// CompileV8 is Compile before cluster version 9, under which an empty value can be unreadable.
+func CompileV8(policies []Policy) *Rules {
 	rules := Compile(policies)
+	for _, rule := range rules.all {
+		rule.distrustsEmpty = true
+	}
+	return rules
+}
+
+// CompileV7 is CompileV8 before cluster version 8, under which ANONYMOUS evict does not track whether sessions are unread.
+func CompileV7(policies []Policy) *Rules {
+	rules := CompileV8(policies)
 	rules.tracksReads = false
 	for _, rule := range rules.all {
 		rule.EvictsUnread = false

@@ -15,41 +15,32 @@ import (
 // fsm prevents that by setting a fence when a key stops naming a user. It lets a write to a fenced key run on a
 // copy-on-write value, scans the result for its user, and asks Stops. If the write is late, it puts the old value back.
 //
-// A real new login on the same session id names that user too. To tell the two apart, the store adds a fencing token to
-// session values: a number from one replicated counter, which the manual and this package's API call a "mark".
-// Frameworks save unknown entries back unchanged, so a write carries the token of the value that its request has read.
-// Under MarkLogout, values written to a fenced key get a token. Under MarkLogin, values that name a user get one, and
-// if the ended session had a token (Marked), a write without one is taken for a login that has emptied the session
-// first. The price is that a late request also passes if it has emptied the session and then stored the user again.
-//
-// For example, under MarkLogout a logout deletes the key and sets a fence with Since 200. A late save has no token or
-// an older one, and is dropped. The login page then stores an anonymous session, which gets token 201. The login saves
-// that token with the user, and passes. Without that anonymous session, the login would have no token and be dropped
-// too.
-//
-// Hashes and some string formats cannot take a token (scan.Scanner.WithMark). For them, and under NoMarks, a fence also
-// drops a real login of its user on that key. A login that passes lifts its user's fence, so a late write can then
-// overwrite the new session. The invariants are:
+// A real new login on the same session id names that user too. To tell the two apart, the store adds a Mark to each login,
+// which a late write carries back and a new login lacks. So under MarkLogin a write without a mark always passes. That
+// protects nothing if the application loses marks, or its values cannot take one (scan.Scanner.WithMark). Under MarkLogout
+// and NoMarks, a write without a mark is therefore dropped, which is safe only if logins take a new id. The invariants are:
 //
 //  1. A fence is set by the same log entry that ends the session, and is replicated state. No write can slip in
 //     between, and the fence survives a failover. The application's own TTL, eviction and flushes set no fence.
-//  2. A fence takes the next token as its Since, and every later token is greater, even while the clock stands still. A
-//     write whose token is at least Since stems from a read after the session ended, and passes. A token above the
+//  2. A fence takes the next fencing token as its Since, and every later token is greater, even while the clock stands
+//     still. A write whose mark has a token of at least Since stems from a later login, and passes. A token above the
 //     counter was forged or imported, and counts as the oldest.
-//  3. When an accepted write has a token older than one of the key's fences, the token is replaced. Otherwise the next
-//     login would inherit it and be dropped.
+//  3. A value that names nobody has its mark replaced by LoggedOut. Otherwise the next login would inherit it and be
+//     dropped. Under MarkLogout, such a value on a fenced key gets that mark in any case.
 //  4. A dropped write gets its usual reply, but its value is not stored, and no keyspace event or WATCH reports it.
-//  5. An unreadable value never counts as a logout, and is dropped if it may name the fenced user (Readable).
-//  6. If a dropped write may have been a login that lost its token, fsm ends the session that the key holds, if that is
-//     anonymous or its own login had no token (Unmarked). The next attempt then gets a new id, instead of failing until
+//  5. An unreadable value never counts as a logout. It is treated as if it named the fenced user (Readable).
+//  6. If a dropped write had no mark, it may have been a login. fsm then ends the session that the key holds, if that is
+//     anonymous or its own login had no mark (Unmarked). The next attempt gets a new id, instead of failing until
 //     the fence expires.
 //  7. When one user replaces another on a key, the replaced user gets a Dormant fence, which takes effect if the new
 //     user's session ends before that fence expires, and then takes the Since and Until of the new user's fence.
 //     Switching back is allowed, but a write from before the switch cannot undo the logout.
+//  8. An application's own deletion may be half of a change of id, so its fence guards only its key. A Final fence also
+//     drops the session's mark on every other key.
 //
-// A trial (dry run, Rule.Observes) only records what its fences would drop, and writes no tokens: see Blind. The fsm
-// side is in session_writes.go, session_fences.go and session_fencing_tokens.go, and its tests TestFlowsWithRaces,
-// TestSessionModel and TestLateWriteLeavesNoTrace guard these rules. See docs/internals/keyspace.md#fences.
+// A trial (dry run, Rule.Observes) only records what its fences would drop, and writes no marks: see Blind. The fsm
+// side is in session_fences.go, session_marks.go and session_descent.go. TestGeneratedBehaviours, TestSessionModel and
+// TestLateWriteLeavesNoTrace guard these rules. See docs/internals/keyspace.md#fences.
 type Fence struct {
 	ID
 	User  User
@@ -58,15 +49,19 @@ type Fence struct {
 
 	// The remaining fields are zero in fences that were set before cluster version 4.
 
-	Dormant  bool   // a second user has replaced User; the fence drops nothing until the second user's session ends
-	Readable bool   // User was found in the session's value, not set by SESSION SETUSER, so an unreadable value may name User
-	Marked   bool   // the session's value had a fencing token, so a late write carries one too
-	Blind    bool   // the fence never drops a write, because a trial (dry run) withheld the fencing tokens that it needs
-	Since    uint64 // the fence's own fencing token; tokens from this one on were issued after the session ended
+	Dormant  bool // a second user has replaced User; the fence drops nothing until the second user's session ends
+	Readable bool // User was found in the session's value, not set by SESSION SETUSER, so an unreadable value may name User
+	Marked   bool // the session's value had a fencing token, so a late write carries one too
+	Blind    bool // the fence never drops a write, because a trial (dry run) withheld the fencing tokens that it needs
 
 	// Evictable means that the policy ANONYMOUS could have evicted the session, which would have left no fence. The fence
 	// may therefore be evicted too. It is false before cluster version 8.
 	Evictable bool
+
+	Final bool // the store has ended the session, and not its application; false before cluster version 9
+
+	Since uint64 // the fence's own fencing token; tokens from this one on were issued after the session ended
+	Began int64  // the login of a session that had a Mark, for its next id; otherwise 0
 }
 
 // AnyDatabase is the DB of a Fence that applies in all databases.
@@ -80,6 +75,7 @@ type Write struct {
 	Stray      bool      // the written value is of a kind that frameworks do not store as a session: see scan.Stray
 	Mark       scan.Mark // the fencing token in the written value; the zero value under NoMarks
 	MayLogIn   bool      // the rule is MarkLogin, and the command is one with which frameworks save sessions
+	IsNew      bool      // the value's Mark, or its lack of one, shows that it stems from no ended session; false before cluster version 9
 }
 
 // Cause says why a write is dropped, or is Passes if it is not.
@@ -108,7 +104,7 @@ func (f Fence) Stops(w Write) Cause {
 		return Recreates
 	case f.User == Nobody || f.Dormant || f.User == w.Was:
 		return Passes
-	case w.Mark.Number != 0 && w.Mark.Number >= f.Since:
+	case w.IsNew || w.Mark.Number != 0 && w.Mark.Number >= f.Since:
 		return Passes
 	case w.Mark.Number == 0 && w.Mark.Readable && f.Marked && w.MayLogIn:
 		return Passes
@@ -146,7 +142,8 @@ type Fences struct {
 	// Each fence of byKey is in one of these two sets, which are ordered by Until.
 	kept, evictable setData[timedFence]
 
-	dormant, extended int // number of dormant fences, and of fences with a Since
+	dormant, final int // number of fences that are Dormant, and Final
+	extended       int // number of fences with a Since, plus those with a Began
 }
 
 // Len returns the number of fences, including expired ones that Reap has yet to remove.
@@ -154,6 +151,9 @@ func (f *Fences) Len() int { return f.byKey.len }
 
 // Active is like Len, but does not count dormant fences.
 func (f *Fences) Active() int { return f.Len() - f.dormant }
+
+// HasFinal reports whether any fence is Final.
+func (f *Fences) HasFinal() bool { return f.final > 0 }
 
 // Bytes returns the memory that the fences count for against maxmemory.
 func (f *Fences) Bytes() int { return f.Len()*fenceBytes + f.extended*extensionBytes }
@@ -217,6 +217,12 @@ func (f *Fences) count(one Fence, n int) {
 	}
 	if one.Since != 0 {
 		f.extended += n
+	}
+	if one.Began != 0 {
+		f.extended += n
+	}
+	if one.Final {
+		f.final += n
 	}
 }
 

@@ -41,6 +41,9 @@ type Tally struct {
 	ReadEvictedAt int64
 
 	userDatabases [AnyDatabase / 64]uint64 // a bit for each database in which HadUser holds; none before cluster version 8
+
+	Habits
+	deletion deletion
 }
 
 // Drops returns the latest drops, oldest first. The caller must not modify them.
@@ -88,7 +91,7 @@ func (h *History) SawUser(prefix string, undo Undo) {
 }
 
 // Follow updates the history after the rules have changed. It deletes the Tally of a removed rule, resets HadUser if a
-// rule's Source has changed, and clears the drops if no rule is left.
+// rule's Source has changed and the counts of saves if its marks have moved, and clears the drops if no rule is left.
 func (h *History) Follow(before, after *Rules, undo Undo) {
 	for _, old := range before.all {
 		t := h.tallies[old.Prefix]
@@ -97,6 +100,9 @@ func (h *History) Follow(before, after *Rules, undo Undo) {
 		} else if rule.Source != old.Source {
 			t.HadUser = false
 			clear(t.userDatabases[:])
+		}
+		if rule := after.Of(old.Prefix); rule != nil && !rule.marksAs(old) {
+			t.Kept, t.Lost = 0, 0
 		}
 		h.set(old.Prefix, t, undo)
 	}

@@ -18,6 +18,9 @@ type Index struct {
 	members setData[member] // the index by user, derived from the records that have a user
 	checks  setData[Check]
 
+	origins setData[origin] // the users from whom sessions have passed to others: see Origins
+	heirs   setData[heir]   // the same by user
+
 	evictables       setData[evictable] // the index by last use, derived from the records that have a time in Used
 	unreadEvictables int                // how many of those records are Unread
 
@@ -76,14 +79,16 @@ const (
 	fenceBytes  = 110
 
 	evictableBytes = 36
+	originBytes    = 72
 
-	extensionBytes = 18 // added to fenceBytes for a fence that has its own fencing token (Fence.Since)
+	extensionBytes = 18 // added to fenceBytes for a fence that has its own fencing token (Fence.Since), and again for Fence.Began
 )
 
 // Bytes returns the memory that the index counts for against maxmemory. It depends only on the content, so it is the
 // same on every node.
 func (x *Index) Bytes() int {
-	return x.records.len*recordBytes + x.members.len*memberBytes + x.checks.len*checkBytes + x.evictables.len*evictableBytes
+	return x.records.len*recordBytes + x.members.len*memberBytes + x.checks.len*checkBytes + x.evictables.len*evictableBytes +
+		x.origins.len*originBytes
 }
 
 // Counts returns the number of records, of records with a user, of distinct users (told apart by 54 bits of their
@@ -155,6 +160,7 @@ func (x *Index) Delete(id ID, undo Undo) (Record, bool) {
 	old, found := x.delete(id)
 	if found {
 		x.unspare(id, undo)
+		x.SetOrigins(id, nil, undo)
 		undo(func() { x.put(old) })
 	}
 	return old, found
@@ -253,6 +259,12 @@ func (x *Index) Schedule(c Check, undo Undo) {
 
 // NextCheck returns the earliest scheduled check of the policy CAP, or false if there is none.
 func (x *Index) NextCheck() (Check, bool) { return asSet(&x.checks).first() }
+
+// IsScheduled reports whether a check of the policy CAP is scheduled.
+func (x *Index) IsScheduled(c Check) bool {
+	_, there := asSet(&x.checks).get(c)
+	return there
+}
 
 // Checked removes a check of the policy CAP from the schedule. The removal cannot be rolled back.
 func (x *Index) Checked(c Check) { asSet(&x.checks).delete(c) }

@@ -11,7 +11,7 @@ type Past struct {
 // Encode serializes p as record | seen, with the record encoded as in an Index.
 func (p Past) Encode() []byte {
 	p.ID, p.Group, p.Used = ID{}, 0, 0
-	p.Set(predatesProbation, false) // Decode refuses that trait, as earlier releases do
+	p.Traits &= portableTraits
 	var e encoder
 	e.record(p.Record)
 	e.Uint(uint64(p.Seen))
@@ -25,5 +25,5 @@ func (p *Past) Decode(data []byte) bool {
 	p.Record = d.record(tag)
 	p.Seen = d.time()
 	whole := d.Err == nil && d.Left() == 0 && (tag == 'r' || tag == 'R')
-	return whole && p.Traits < Unmarked<<1 && !(p.Named && p.User == Nobody)
+	return whole && p.Traits&^portableTraits == 0 && !(p.Named && p.User == Nobody)
 }

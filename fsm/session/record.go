@@ -105,10 +105,16 @@ type Traits uint8
 
 const (
 	Foreign  Traits = 1 << iota // the key is not a session, so limits and revokes ignore it
-	Marked                      // the value has a fencing token, as it should under MarkLogin
+	Marked                      // the value has the fencing token of a login
 	Unmarked                    // the login on this fenced key had no fencing token, so the next login would lack one too
 
 	predatesProbation // the session was Unread before its rule had the policy PROBATION, which therefore spares it
+
+	Continued  // the session has come from another key, which still existed then
+	SavedOnce  // the request that has logged in may have saved the session again, without knowing its mark
+	SavedTwice // it may have done so twice
+
+	portableTraits = Foreign | Marked | Unmarked // those that a Past has
 )
 
 // Has reports whether the record has a trait.
@@ -174,7 +180,7 @@ func (r *Record) become(user User, now int64) {
 	if user != r.User {
 		r.User, r.Began = user, now
 		r.Adopted, r.Unread = false, false
-		r.Set(Unmarked, false)
+		r.Set(Unmarked|Continued|SavedOnce|SavedTwice, false)
 	}
 }
 

@@ -27,6 +27,7 @@ type Rule struct {
 	Deletes  bool // FENCE ...,delete: a key is deleted when its user logs out
 	Observes bool // FENCE ...,observe: a trial (dry run), in which fences only record what they would drop
 	Marks    Marks
+	Place    scan.Path // MARK with a path, which implies MarkLogin: a map that gets the mark too; otherwise the zero Path
 
 	// Exempt means FENCE off on a prefix without USER: the operator leaves its sessions unprotected on purpose.
 	// It affects only what Holdfast reports.
@@ -39,20 +40,35 @@ type Rule struct {
 	// path in User.
 	EvictsAnonymous bool // ANONYMOUS evict: all of them
 	EvictsUnread    bool // ANONYMOUS unread or evict: those that have not been read since their creation
+	KeepsAnonymous  bool // ANONYMOUS keep, which differs from no policy only in what Holdfast advises
+
+	distrustsEmpty bool // an empty value is unreadable, as before cluster version 9
 
 	Path  scan.Path
 	Group Group // the number under which the index counts the rule's keys
 }
 
-// Marks is the policy MARK. It says which session values get a fencing token (a "mark"), by which a fence tells a new
-// login from a late write: see Fence.
+// Marks is the policy MARK. It says whether logins get a Mark, and what a fence makes of a write without one: see Fence.
 type Marks uint8
 
 const (
 	NoMarks    Marks = iota
-	MarkLogout       // values that are written to a key while it has a fence get a token
-	MarkLogin        // all values that name a user get a token
+	MarkLogout       // such a write is late; before cluster version 9, only values on a fenced key get a mark
+	MarkLogin        // such a write is a login
 )
+
+// MarkPaths returns the paths whose roots may hold a value's mark, the preferred one first.
+func (r *Rule) MarkPaths() []*scan.Path {
+	if r.Place.String() == "" {
+		return []*scan.Path{&r.Path}
+	}
+	return []*scan.Path{&r.Place, &r.Path}
+}
+
+// marksAs reports whether the rule puts its marks only where another one does.
+func (r *Rule) marksAs(other *Rule) bool {
+	return (r.Place.String() == "" || r.Place.MarksAs(other.Place)) && r.Path.MarksAs(other.Path)
+}
 
 // Source says which keys under a prefix are sessions, and where their values name the user.
 type Source struct {
@@ -66,6 +82,14 @@ type Source struct {
 // IsGuest reports whether a user id is the Guest id, which stands for nobody.
 func (s *Source) IsGuest(id []byte) bool {
 	return s.Guest != "" && string(id) == s.Guest && !strings.EqualFold(s.Guest, "off")
+}
+
+// Find returns the user whom a value names at the rule's path, who may be the Guest. An empty value names nobody in any format.
+func (r *Rule) Find(scanner *scan.Scanner, value []byte) scan.Result {
+	if len(value) == 0 && !r.distrustsEmpty {
+		return scan.Result{Outcome: scan.None, Work: 1}
+	}
+	return scanner.Find(r.Path, value)
 }
 
 // WithoutGuest returns found unchanged, unless its user is the Guest id. Then it returns a result without a user.
@@ -184,12 +208,23 @@ func (r *Rule) FenceMode() (mode string) {
 	return WithObserve(mode, r.Observes)
 }
 
-func setMarks(r *Rule, value string) error {
+// ErrMarks is the error for an invalid value of the policy MARK.
+var ErrMarks = errors.New("the value is none of logout, login and off")
+
+// IsPlace reports whether a value of the policy MARK is a path, which needs cluster version 9.
+func IsPlace(value string) bool { return strings.HasPrefix(value, "@") }
+
+func setMarks(r *Rule, value string) (err error) {
+	if IsPlace(value) {
+		r.Marks = MarkLogin
+		r.Place, err = scan.ParsePlace(value)
+		return err
+	}
 	i := slices.Index([]string{NoMarks: "off", MarkLogout: "logout", MarkLogin: "login"}, strings.ToLower(value))
 	if i < 0 {
-		return errors.New("the value is none of logout, login and off")
+		return ErrMarks
 	}
-	r.Marks = Marks(i)
+	r.Marks, r.Place = Marks(i), scan.Path{}
 	return nil
 }
 
@@ -230,12 +265,13 @@ func CheckUnit(value string) error {
 
 // Rules holds all compiled session policies. It is immutable.
 type Rules struct {
-	all         []*Rule      // sorted by prefix
-	byFirstByte [256][]*Rule // the rules that can match a key with this first byte, longest prefix first
-	byGroup     map[Group]*Rule
-	countsReads bool
-	evicts      bool
-	tracksReads bool
+	all          []*Rule      // sorted by prefix
+	byFirstByte  [256][]*Rule // the rules that can match a key with this first byte, longest prefix first
+	byGroup      map[Group]*Rule
+	longestFence int64
+	countsReads  bool
+	evicts       bool
+	tracksReads  bool
 }
 
 // Compile combines policies, whose values must have passed CheckValue, into one rule per prefix. A rule inherits from
@@ -268,6 +304,7 @@ func Compile(policies []Policy) *Rules {
 		rule.EvictsAnonymous = rule.EvictsAnonymous && rule.User != ""
 		rule.EvictsUnread = rule.EvictsUnread && rule.User != ""
 		rules.countsReads = rules.countsReads || rule.CountsReads()
+		rules.longestFence = max(rules.longestFence, rule.Fence)
 		rules.evicts = rules.evicts || rule.Evicts()
 		rules.tracksReads = rules.tracksReads || rule.TracksUnread()
 		for first := range rules.byFirstByte {
@@ -318,6 +355,18 @@ func (r *Rules) Of(prefix string) *Rule {
 		return nil
 	}
 	return r.all[i]
+}
+
+// LongestFence returns the longest Fence of all rules.
+func (r *Rules) LongestFence() int64 { return r.longestFence }
+
+// Excludes reports whether a key is no session only because it lacks the SHAPE of a prefix with at least the given length.
+func (r *Rules) Excludes(key string, prefixLength int) bool {
+	if key == "" || r.Match(key) != nil {
+		return false
+	}
+	hasKey := func(rule *Rule) bool { return len(rule.Prefix) >= prefixLength && strings.HasPrefix(key, rule.Prefix) }
+	return slices.ContainsFunc(r.byFirstByte[key[0]], hasKey)
 }
 
 // CountsReads reports whether Rule.CountsReads holds for any rule.

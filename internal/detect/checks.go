@@ -85,7 +85,7 @@ func (d *decision) checkNoUser() {
 	case isDecoded:
 	case d.inForce.User != "" || d.inForce.Shape.String() != "" || fix[4] == "" || d.prefix == "":
 		d.report(Issue{Code: Opaque})
-	case d.Name != "" && d.MarksLogins:
+	case d.Name != "" && d.ReusesIDs:
 		d.report(Issue{Code: OpaqueReused, Fix: fix})
 	default:
 		d.report(Issue{Code: OpaqueUnfenced, Fix: append(fix, "FENCE", "10m,all")})
@@ -105,10 +105,14 @@ func (d *decision) checkPolicies() {
 	if d.planned.User != d.inForce.User && outer != nil && outer.App != d.prefix && (outer.Limits() || outer.Cap != 0) {
 		d.report(Issue{Code: OuterLimits, Other: Quote(outer.Prefix)})
 	}
-	if d.Name == "" && len(d.ids) > 0 && d.value("mark") == "" && !d.has(AmbiguousID) {
-		marked, _ := d.scanner.WithMark(d.planned.Path, d.sessions[slices.Min(slices.Collect(maps.Keys(d.ids)))].Value, 1)
-		d.reportIf(marked == nil && len(d.named) > 0, Unmarkable)
-		d.reportIf(!d.has(Unmarkable), UnknownMarks)
+}
+
+// checkEviction reports a policy ANONYMOUS that could take logins or other records for a crawler's sessions.
+func (d *decision) checkEviction() {
+	rule, value := d.planned, d.value("anonymous")
+	hasGap := slices.ContainsFunc(d.issues, func(i Issue) bool { return i.isOpenGap() && !d.isAccepted(i) })
+	if rule.User != "" && value != "" && value != "keep" && (hasGap || rule.Shape.String() == "") {
+		d.report(Issue{Code: EvictsTooMuch, Fix: Command{"POLICY", "SET", rule.Prefix, "ANONYMOUS", "keep"}})
 	}
 }
 
@@ -119,7 +123,7 @@ func (e *Evidence) checkStore(store *Store, planned []Application, found []strin
 	} else if !slices.ContainsFunc(planned, func(a Application) bool { return a.Preset.Name != "" || a.Users+a.None+a.Unfit > 0 }) {
 		all = append(all, Issue{Code: NoSessions})
 	}
-	isAsked := slices.ContainsFunc(planned, func(a Application) bool { return a.Has(AmbiguousID, Exempt) })
+	isAsked := slices.ContainsFunc(planned, func(a Application) bool { return a.Has(AmbiguousID, SecondID, Exempt) })
 	if !isAsked && slices.ContainsFunc(e.Users, func(id string) bool { return !slices.Contains(found, id) }) {
 		all = append(all, Issue{Code: UnknownID})
 	}

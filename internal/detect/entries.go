@@ -61,7 +61,7 @@ func (e *entry) isFirm() bool { return e.kind <= idToken }
 const (
 	qualifiers = `^((current|o?auth\d?|oidc|sso|authenticated|loggedin|logged|login|signedin|sess|session|active|app|data)\.?)*`
 	userWord   = `(user(info|data|profile|details)?\.?)+`
-	property   = `(\.?(user|auth)?\.?(id|uid|uuid|username|email|login))`
+	property   = `(\.?(user|auth)?\.?(id|uid|uuid|username|email|login|no|nr|number))`
 )
 
 var (

@@ -20,7 +20,6 @@ const (
 )
 
 var fences = map[Fence]string{FenceUser: "10m", FenceAll: "10m,all"} // the policy FENCE, by Preset.Fence
-var marks = map[bool]string{false: "logout", true: "login"}          // the policy MARK, by Preset.MarksLogins
 
 // Preset describes how a framework stores sessions in its default configuration.
 type Preset struct {
@@ -39,13 +38,11 @@ type Preset struct {
 
 	Fence Fence
 
-	// MarksLogins selects the policy MARK login rather than MARK logout. It is set if a correct application may log in
-	// on a session id whose session it has emptied or ended, which loses the fencing token written at the logout.
-	MarksLogins bool
+	// NeedsNoMark means that the framework neither logs in on an id that it has used, nor lets a request save an ended session
+	// under a new one. The fence of a key then makes a revoke final.
+	NeedsNoMark bool
+	ReusesIDs   bool // a correct application may log in on a session id whose session it has emptied or ended
 
-	// Touches means that an ordinary HTTP request extends the session's TTL or saves the session unchanged, so that the
-	// policy TOUCH avoids a write.
-	Touches bool
 	// LockSuffix follows the session id in the key of a session's lock. Such locks are never extended, so the policy
 	// TOUCH does not affect them.
 	LockSuffix string
@@ -89,6 +86,14 @@ func (p Preset) fullPath(user string) string {
 	return p.Root + "." + user
 }
 
+// Mark returns the preset's value of the policy MARK.
+func (p Preset) Mark() string {
+	if p.NeedsNoMark {
+		return markOff
+	}
+	return markLogin
+}
+
 // MarkedPolicies returns the preset as kind-value pairs for POLICY SET, including the policy MARK (fencing tokens),
 // which needs cluster version 4. user is as for Path. An empty value deletes what an earlier preset has set for the
 // prefix.
@@ -98,7 +103,7 @@ func (p Preset) MarkedPolicies(user string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return append(policies, "mark", marks[p.MarksLogins]), nil
+	return append(policies, "mark", p.Mark()), nil
 }
 
 // Policies is like MarkedPolicies, but for cluster version 3, which has no policy MARK.
@@ -129,9 +134,8 @@ type framework struct {
 
 	idLengths []int // the lengths of its session ids, unless they are UUIDs
 
-	data         string            // the path to the application's entries, if that is not Root
-	logsIn       bool              // it logs users in itself, so a user name in another entry may be form input
-	alwaysWrites func(Sample) bool // the session shows that every request changes it, so that TOUCH would save nothing
+	data   string // the path to the application's entries, if that is not Root
+	logsIn bool   // it logs users in itself, so a user name in another entry may be form input
 
 	// guards matches the paths to the users of Laravel's guards, Devise's scopes or Symfony's firewalls, and its first group is
 	// the guard's name. guardPath, if not "", is the replacement that makes such a path fit all of the guard's sessions.
@@ -158,7 +162,7 @@ var commonPaths, passportObjects = []string{"user_id"}, []string{"passport.user"
 
 // frameworks is the table of frameworks. If several fit equally well, the earliest is taken. Neighbours with one Name share the first one's preset.
 var frameworks = []*framework{{
-	Preset:    Preset{Name: "express", Prefix: "sess:", Root: "@json", User: passport, Objects: passportObjects, Touches: true},
+	Preset:    Preset{Name: "express", Prefix: "sess:", Root: "@json", User: passport, Objects: passportObjects},
 	idLengths: []int{32},
 	signature: func(s Sample) bool {
 		hasLogin := s.begins(`{"passport":{`) && strings.Contains(s.Key, ":") && !s.isKoas()
@@ -167,35 +171,31 @@ var frameworks = []*framework{{
 }, { // express-openid-connect
 	Preset:    Preset{Name: "express", Prefix: "sess:", Root: "@json"},
 	idLengths: []int{32}, signature: Sample.isOpenIDs, data: "@json.data", logsIn: true,
-	alwaysWrites: Sample.isOpenIDs,
 }, { // From @fastify/session 11.2 on, regenerate empties the session and keeps its key, and a script saves the session.
 	Preset: Preset{Name: "fastify", Prefix: "sess:", Root: "@json", User: "passport|passport.id|passport._id",
-		Objects: []string{"passport"}, MarksLogins: true, Touches: true},
+		Objects: []string{"passport"}, ReusesIDs: true},
 	idLengths: []int{32},
 	signature: func(s Sample) bool { return s.hasCookie() || s.has(fastifyMetadata) },
-	alwaysWrites: func(s Sample) bool {
-		return s.has(fastifyMetadata) || s.has(`"originalMaxAge":`) && !s.has(`"originalMaxAge":null`)
-	},
 }, {
-	Preset:    Preset{Name: "koa", Shape: "uuid", Root: "@json", User: passport, Objects: passportObjects, MarksLogins: true},
+	Preset:    Preset{Name: "koa", Shape: "uuid", Root: "@json", User: passport, Objects: passportObjects, ReusesIDs: true},
 	signature: Sample.isKoas,
 }, {
-	Preset:    Preset{Name: "better-auth", Prefix: "better-auth:", Shape: "[A-Za-z0-9]{32}", Root: "@json", User: "session.userId"},
+	Preset:    Preset{Name: "better-auth", Prefix: "better-auth:", Shape: "[A-Za-z0-9]{32}", Root: "@json", User: "session.userId", NeedsNoMark: true},
 	idLengths: []int{32},
 	signature: func(s Sample) bool { return s.begins(`{"session":{`) && s.has(`"userId":`) },
 }, {
-	Preset:    Preset{Name: "authjs", Prefix: "user:session:", Shape: "uuid", Root: "@json", User: "userId"},
+	Preset:    Preset{Name: "authjs", Prefix: "user:session:", Shape: "uuid", Root: "@json", User: "userId", NeedsNoMark: true},
 	signature: func(s Sample) bool { return s.has(`"sessionToken":`) && s.has(`"userId":`) && s.has(`"expires":`) },
 }, {
 	Preset: Preset{Name: "php", Prefix: "PHPREDIS_SESSION:", Shape: phpID, Root: "@phpsession", Guesses: commonPaths,
-		MarksLogins: true, ShortFence: true, Touches: true, LockSuffix: "_LOCK"},
+		ReusesIDs: true, ShortFence: true, LockSuffix: "_LOCK"},
 	idLengths: []int{26, 32}, weakSignature: func(s Sample) bool { return s.begins("a:") },
 	signature: func(s Sample) bool { // only sessions use PHP's default serializer, but caches store arrays too
 		return (s.has("|") && phpEntry.Match(s.Value) || s.begins("a:") && s.hasPHPID()) && !s.has("_sf2_")
 	},
 }, {
 	Preset: Preset{Name: "laravel", Prefix: "laravel-database-laravel-cache-", Shape: "[A-Za-z0-9]{40}",
-		Root: "@php.(@php|@json)", User: "login_web_*", MarksLogins: true},
+		Root: "@php.(@php|@json)", User: "login_web_*", ReusesIDs: true},
 	idLengths: []int{40}, logsIn: true, guards: regexp.MustCompile(`^(login_[\w-]+_)\*$`),
 	signature: func(s Sample) bool { return s.begins("s:") && (s.has(`s:6:"_token";`) || s.has(`"_token":`)) },
 	// An encrypted value is a string with the base64 of {"iv":. The key tells a session from a cached value.
@@ -212,12 +212,12 @@ var frameworks = []*framework{{
 	proof: func(s Sample) bool { return strings.Contains(s.Key, djangoCache) && djangoKey.MatchString(s.Key) },
 }, {
 	Preset: Preset{Name: "flask", Prefix: "session:", Root: "(@msgpack|@json|@pickle)", User: "_user_id",
-		MarksLogins: true, Deletes: true, Touches: true},
+		ReusesIDs: true, Deletes: true},
 	idLengths: []int{43},
 	signature: func(s Sample) bool { return s.hasEntry("_permanent") || s.hasEntry("_fresh") },
 }, { // aiohttp-session saves back only the entries created and session. The user is that of aiohttp-security.
 	Preset: Preset{Name: "aiohttp", Prefix: "AIOHTTP_SESSION_", Shape: "[0-9a-f]{32}", Root: "@json.session.@data",
-		User: "AIOHTTP_SECURITY", MarksLogins: true},
+		User: "AIOHTTP_SECURITY", ReusesIDs: true},
 	idLengths: []int{32},
 	signature: func(s Sample) bool { return s.begins(`{"created":`) && aiohttpValue.Match(s.Value) },
 }, {
@@ -232,14 +232,14 @@ var frameworks = []*framework{{
 	idLengths: []int{43},
 	signature: func(s Sample) bool { return s.has("Deadline") && s.has("Values") },
 }, {
-	Preset:    Preset{Name: "gorilla", Prefix: "session_", Root: "@gob", Guesses: commonPaths, MarksLogins: true, ShortFence: true},
+	Preset:    Preset{Name: "gorilla", Prefix: "session_", Root: "@gob", Guesses: commonPaths, ReusesIDs: true, ShortFence: true},
 	idLengths: []int{52}, isKnownByKey: true,
 	signature: func(s Sample) bool { return gorillaKey.MatchString(s.end(52)) && !recordPrefix.MatchString(s.Key) },
 }, { // An application's own UserDetails class keeps the user's name in one of its fields, or in an entity that it wraps.
 	Preset: Preset{Name: "spring", Prefix: "spring:session:sessions:", Shape: "uuid", Root: "@java.authentication",
 		User:    "principal.(username|userName|email|login|(user|account|member).(username|userName|email))|principal",
 		Objects: []string{"principal", "principal.user", "principal.account", "principal.member"},
-		Field:   "sessionAttr:SPRING_SECURITY_CONTEXT", EndedField: "maxInactiveInterval", Fence: FenceAll, Touches: true},
+		Field:   "sessionAttr:SPRING_SECURITY_CONTEXT", EndedField: "maxInactiveInterval", Fence: FenceAll, NeedsNoMark: true},
 	proof: func(s Sample) bool { return s.Fields["maxInactiveInterval"] != nil },
 }}
 

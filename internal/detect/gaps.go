@@ -102,15 +102,39 @@ func (d *decision) withShape(command ...string) Command {
 	return append(command, "SHAPE", shape)
 }
 
+// read returns the entries from which the reading has its users.
+func (r reading) read() []*entry {
+	return filter(r.entries, func(e *entry) bool { return r.accompanies(e) && !e.any(r.spares) })
+}
+
+// firmest returns the first of those entries, or else one that is named after the reading's path.
+func (r reading) firmest(path string) *entry {
+	return append(r.read(), &entry{kind: data, name: cmp.Or(path, "no entry")})[0]
+}
+
+// isAlias reports whether an entry has a second id of the reading's users: all of them have one, and it tells them apart.
+func (r reading) isAlias(e *entry) bool {
+	users, aliases := map[string]string{}, map[string]string{}
+	return !r.ids.any(func(at int, id string) bool {
+		alias := e.column[at]
+		if !r.isPerson(id) {
+			return false
+		}
+		users[alias], aliases[id] = cmp.Or(users[alias], id), cmp.Or(aliases[id], alias)
+		return alias == "" || users[alias] != id || aliases[id] != alias
+	})
+}
+
 // compare checks the reading, which is that of a rule, against the sessions' entries. revoked is as in Answers.
 func (r reading) compare(rule *session.Rule, revoked string) (all []Issue) {
-	read := filter(r.entries, func(e *entry) bool { return r.accompanies(e) && !e.any(r.spares) })
-	firmest := append(read, &entry{kind: data, name: cmp.Or(rule.User, "no entry")})[0]
+	read, firmest := r.read(), r.firmest(rule.User)
 	missed := r.missedLogins("")
 	holders := filter(read, func(e *entry) bool { return e.holds(revoked) })
 	for _, e := range r.entries {
 		gap := Issue{Path: e.name, Other: firmest.name, label: e.label}
 		isLogin := e.kind <= otherLogin || (e.kind <= otherID || len(revoked) >= distinctiveLength) && !r.accompanies(e)
+		isHeld := revoked != "" && e.any(func(at int, id string) bool { return id == revoked && r.spares(at, id) && !r.sessions[at].IsHeir })
+		isUsersID := isHeld && !r.ids.holds(revoked) && (strings.Contains(rule.User, e.name) || r.isAlias(e))
 		switch {
 		case slices.Contains(missed, e):
 			gap.Code = MissedLogin
@@ -120,10 +144,12 @@ func (r reading) compare(rule *session.Rule, revoked string) (all []Issue) {
 			gap.Code = SecondLogin
 		case e.mayContradict(firmest) && r.isShared(e):
 			gap.Code = SharedID
-		case revoked != "" && isLogin && e.any(func(at int, id string) bool { return id == revoked && r.spares(at, id) }):
+		case isHeld && (isLogin || isUsersID):
 			gap.Code = HoldsID
 		case slices.Contains(holders, e) && e.any(func(at int, id string) bool { return id == revoked && holders[0].column[at] != id }):
 			gap.Code, gap.Other = EqualIDs, holders[0].name
+		case isHeld && r.accompanies(e) && r.ids.any(func(at int, id string) bool { return r.isPerson(id) && e.column[at] == "" || len(r.ids) == 1 }):
+			gap.Code = MayHoldID // only some logins have the entry, unlike a counter
 		default:
 			continue
 		}

@@ -18,17 +18,17 @@ type Code struct {
 	fix             string // the beginning of the sentence that gives Issue.Fix
 }
 
-// effect says what an issue does to a plan. From spares on, it blocks ANONYMOUS unread, and from misses on, the session policies.
+// effect says what an issue does to a plan. From misses on, it blocks the command.
 type effect uint8
 
 const (
 	informs   effect = iota
 	fails            // it concerns no application, so there is nothing to block
-	spares           // the sessions are protected, but eviction could take logins
+	weakens          // a revoke ends the right sessions, but may not be final
 	misses           // it is a gap, through which a revoke may not end exactly its user's sessions
 	doubts           // it blocks only a new path, since one in force shows that the operator has settled it
-	withdraws        // the steps would be refused or do harm, so the plan does not show them
-	objects          // it blocks TOUCH too
+	withdraws        // the command would be refused or do harm, so the plan does not show it
+	objects          // the command would override the operator, who may run it
 )
 
 // Issue is something that the operator should know or decide. It contains no session id, and no value of a session.
@@ -38,9 +38,9 @@ type Issue struct {
 	Path, Other string // the entry that it concerns, and a second entry or figure; the code's text says which
 
 	InForce  bool    // the policies in force have this gap, so the status and a revoke warn of it
-	Solved   bool    // the plan's steps end it
+	Solved   bool    // the plan's command ends it
 	Accepted bool    // the operator has accepted it
-	Blocks   Part    // the steps that are not carried out unasked
+	Blocks   bool    // the plan's command is not run unasked
 	Fix      Command // a command that ends it, which is for the operator to decide; or nil
 	Accept   Command // the command by which the operator accepts it; or nil
 
@@ -53,9 +53,9 @@ type Issue struct {
 func (i Issue) is(other Issue) bool { return i.Code == other.Code && i.Path == other.Path }
 func (i Issue) isOpenGap() bool     { return i.effect == misses && !i.Solved && !i.Accepted }
 
-// Fails reports whether sessions stay unprotected because of the issue, even after the steps that it does not block.
+// Fails reports whether sessions stay unprotected because of the issue, even if it lets the plan's command run.
 func (i Issue) Fails() bool {
-	return i.Blocks&SessionPolicies != 0 || i.isOpenGap() || i.effect == fails
+	return i.Blocks || i.isOpenGap() || i.effect == fails
 }
 
 // Problem says what is wrong, as a lower-case clause.
@@ -68,7 +68,7 @@ func (i Issue) Remedy(run func(Command) string) string {
 		text = "Finish the upgrade first. " + text
 	}
 	if i.Fix != nil {
-		text += " " + i.fix + ", " + run(i.Fix)
+		text += " " + i.fill(i.fix) + ", " + run(i.Fix)
 	}
 	if i.Accept != nil {
 		text += " To accept this, " + Inline(i.Accept)
@@ -99,12 +99,13 @@ func (i Issue) fill(text string) string {
 
 // Gap is an issue of the policies in force, as the status and a revoke show it.
 type Gap struct {
-	Prefix  string
-	Problem string // what is wrong, worded to follow "sessions under the prefix ..."
-	Remedy  string // what the operator can do about it, in whole sentences
-	Outside bool   // the affected sessions are under no policy
-	Excess  bool   // the policy misses no session, but takes too much for one user's sessions
-	Code    *Code
+	Prefix     string
+	Problem    string // what is wrong, worded to follow "sessions under the prefix ..."
+	Remedy     string // what the operator can do about it, in whole sentences
+	Outside    bool   // the affected sessions are under no policy
+	IsNote     bool   // the policy is not known to miss a session, but may take too much for one user's, or leaves a doubt
+	NeedsBlock bool   // it concerns only requests that are running during a revoke, which a block stops
+	Code       *Code
 }
 
 // String describes the gap in a lower-case clause: the prefix and the Problem.
@@ -117,7 +118,8 @@ func (p Plan) Gaps() (all []Gap) {
 	for _, a := range p.Applications {
 		for _, i := range filter(a.Issues, func(i Issue) bool { return i.InForce && !i.Accepted }) {
 			problem := strings.TrimPrefix(i.Problem(), some)
-			gap := Gap{i.Prefix, problem, i.Remedy(Inline), i.problem == isOutside, i.Code == Excess || i.Code == EqualIDs, i.Code}
+			gap := Gap{Prefix: i.Prefix, Problem: problem, Remedy: i.Remedy(Inline), Outside: i.problem == isOutside,
+				IsNote: i.Code == Excess || i.effect == informs, NeedsBlock: i.remedy == block, Code: i.Code}
 			if !slices.Contains(all, gap) && len(all) < 4*maxApplications {
 				all = append(all, gap)
 			}
@@ -133,10 +135,10 @@ const (
 	cannot    = "Holdfast cannot read the user in these sessions, which may be encrypted, compressed or in another format"
 	setUser   = "A revoke finds only those for which the application has sent SESSION SETUSER, so send that after each login: " +
 		"see docs/reference/sessions.md#session-setuser."
-	notSet = "ANONYMOUS unread is not set, so a crawler's sessions can fill the memory, because "
+	block = "Revoke with --block, for longer than your slowest request."
 )
 
-// The table of issues, by subject: gaps, the user, the keys, the values, the policies in force, eviction, and the whole store.
+// The table of issues, by subject: gaps, the user, the keys, the values, marks, the policies in force, and the whole store.
 var (
 	Outside = &Code{Name: "outside", effect: misses, problem: isOutside,
 		remedy: "To protect them, log in there and run holdfast sessions detect --apply. To leave them unprotected, set FENCE off on the whole prefix of their keys."}
@@ -148,7 +150,10 @@ var (
 	SecondLogin = &Code{Name: "second-login", effect: misses, isAnswered: true, problem: some + "have a second login at {path}, which the policy does not read",
 		remedy: "To add it, log in only that way and run {ask} with its id."}
 	HoldsID = &Code{Name: "holds-id", effect: misses, problem: some + "hold this id at {path}, which the policy does not take for their user",
-		remedy: "If that is an impersonation, also revoke the impersonated user. If it is a login, add it with {ask} and this id."}
+		remedy: "If it is another id of those sessions' user, revoke by the id at {other}. If it is an impersonation, also revoke the " +
+			"impersonated user. If it is a login, add it with {ask} and this id."}
+	MayHoldID = &Code{Name: "may-hold-id", problem: some + "of other users hold this id at {path}",
+		remedy: "If that is an impersonation, also revoke the impersonated user."}
 	SharedID = &Code{Name: "shared-id", effect: misses, problem: some + "differ at {path} although the policy finds one user in them, so a revoke can log out several people",
 		remedy: logIn}
 	SessionIDs = &Code{Name: "session-ids", effect: misses, problem: some + "have their own session id as their user, by which nobody can revoke", remedy: logIn}
@@ -159,6 +164,10 @@ var (
 		remedy: logIn}
 	AmbiguousID = &Code{Name: "ambiguous-id", effect: withdraws, problem: "the named id lies at {path}, but the user may also be at {other}",
 		remedy: "If the former is right, log in as a second user too, and run {ask} with a --user-id for each of the two."}
+	SecondID = &Code{Name: "second-id", effect: withdraws, problem: "a named id lies at {path} in sessions whose user is at {other}, and a revoke " +
+		"finds a session by one id only", remedy: "Revoke by the id at {other}, and name only that.", fix: "To revoke by the id at {path} instead"}
+	MaybeName = &Code{Name: "maybe-name", effect: doubts, problem: "the entry {path} may hold a name for display, which several people can share",
+		remedy: logIn}
 	RivalPaths = &Code{Name: "rival-paths", effect: doubts, problem: "the user may be at {path} or at {other}", remedy: logIn}
 	EqualIDs   = &Code{Name: "equal-ids", problem: some + "count as one user's if they have the same id at {other} and at {path}, so a revoke can log out two people",
 		remedy: "A cookie and a prefix for each kind of login would keep them apart."}
@@ -188,7 +197,7 @@ var (
 	OtherRecords = &Code{Name: "other-records", effect: doubts, problem: "some values with a user and a session's kind of id look like other data, which a revoke would delete",
 		remedy: "Give the sessions a prefix of their own."}
 	OtherForm  = &Code{Name: "other-form", effect: doubts, problem: "some sessions hold their user in another form or format, as those of a second application would", remedy: logIn}
-	Unreadable = &Code{Name: "unreadable", effect: spares, problem: "some sessions cannot be read, so a revoke can miss them", remedy: "SESSION EXPLAIN says why."}
+	Unreadable = &Code{Name: "unreadable", problem: "some sessions cannot be read, so a revoke can miss them", remedy: "SESSION EXPLAIN says why."}
 
 	Opaque       = &Code{Name: "opaque", effect: withdraws, problem: cannot, remedy: setUser + " They need a policy with a prefix of their own and a SHAPE."}
 	OpaqueReused = &Code{Name: "opaque-reused-ids", effect: withdraws, problem: cannot, fix: "To give them a policy first",
@@ -196,15 +205,21 @@ var (
 	OpaqueUnfenced = &Code{Name: "opaque-unfenced", effect: withdraws, problem: cannot, fix: "To set that fence",
 		remedy: setUser + " A fence can keep a late write from recreating a deleted session. Use it only if all keys with this SHAPE are sessions, " +
 			"and if the application replaces a session id that the store does not know. Otherwise it drops writes or logins for 10 minutes."}
-	UnknownMarks = &Code{Name: "unknown-marks", problem: "Holdfast does not know this framework. MARK login adds the entry holdfast_mark to each login, which the framework must save back",
-		remedy: "If its serializer rejects unknown entries, set MARK off on the prefix before you protect it."}
-	Unmarkable = &Code{Name: "unmarkable", problem: "these values cannot take a mark, so a login on the id of a session that has just ended can be dropped",
-		remedy: "Let the application take a new session id at each login."}
+
+	UnknownMarks = &Code{Name: "unknown-marks", problem: "Holdfast does not know this framework. It adds the entry holdfast_mark to each login, which the framework must save back",
+		remedy: "The status warns if it does not. If its serializer rejects unknown entries, set MARK off on the prefix before you protect it."}
+	SlowRequest = &Code{Name: "slow-request", effect: weakens, problem: some + "do not keep their mark, so a slow request can survive a revoke or a logout",
+		remedy: block, fix: "To protect them better"}
+	UnmarkedNewID = &Code{Name: "unmarked-new-id", problem: some + "may get a new id without their mark, and a slow request that does so can survive a revoke",
+		remedy: block}
+	UnprovenMarks = &Code{Name: "unproven-marks", problem: some + "have not been saved with their mark yet, so a slow request may be able to survive a revoke",
+		remedy: block}
 
 	Exempt          = &Code{Name: "exempt", problem: "FENCE off leaves these sessions unprotected on purpose", remedy: "To protect them, delete that policy first."}
 	Trial           = &Code{Name: "trial", effect: objects, problem: "a trial is running, which drops no late write", remedy: "The preset without OBSERVE ends it."}
 	FenceOff        = &Code{Name: "fence-off", effect: objects, problem: "the policy in force has FENCE off, so a slow request can undo a logout"}
 	DeletesAtLogout = &Code{Name: "deletes-at-logout", problem: "the policy in force deletes what a logout leaves in the session, which marks make unnecessary"}
+	SetByHand       = &Code{Name: "set-by-hand", effect: objects, problem: "the plan would change the option {path}, which you have set"}
 	OldCluster      = &Code{Name: "old-cluster", effect: withdraws, problem: "these policies need cluster version {other}", remedy: "Run this again after holdfast upgrade finish, which ends the possibility of a rollback."}
 	OtherPath       = &Code{Name: "other-path", effect: doubts, isAnswered: true, problem: "the policy in force has found users in another place, whom the new one might miss",
 		remedy: logIn}
@@ -213,12 +228,7 @@ var (
 		fix: "If all its session ids have this form, and each longer prefix has its own preset"}
 	OuterLimits   = &Code{Name: "outer-limits", effect: doubts, problem: "a policy of their own would exempt these sessions from the limits of the prefix {other}"}
 	OtherDatabase = &Code{Name: "other-database", effect: objects, problem: "a policy applies in every database, and keys of this form also lie outside database {other}"}
-	MaybeTouch    = &Code{Name: "maybe-touch", problem: "if this prefix will never have other keys, the touch policy can save writes: see docs/guide/sessions.md#save-writes"}
-
-	EvictionNeedsVersion = &Code{Name: "eviction-version", problem: notSet + "it needs cluster version {other}"}
-	EvictionNeedsKeys    = &Code{Name: "eviction-keys", problem: notSet + "without a key prefix and a SHAPE they cannot be told from other keys"}
-	KeepsAnonymous       = &Code{Name: "keeps-anonymous", problem: "ANONYMOUS keep stays, so a crawler's sessions can fill the memory"}
-	EvictsTooMuch        = &Code{Name: "evicts-too-much", problem: "the policy ANONYMOUS may remove more than a crawler's sessions, because the policy has a gap or no SHAPE", fix: "To stop it"}
+	EvictsTooMuch = &Code{Name: "evicts-too-much", problem: "the policy ANONYMOUS may remove more than a crawler's sessions, because the policy has a gap or no SHAPE", fix: "To stop it"}
 
 	NoSessions = &Code{Name: "no-sessions", effect: fails, problem: "no sessions of a known framework among the samples",
 		remedy: logIn + " If sessions are rare among the keys or their values are encrypted, give --prefix."}
@@ -230,7 +240,7 @@ var (
 	IdlePolicy     = &Code{Name: "idle-policy", problem: "the policy in force for the prefix {prefix} matches no sampled session"}
 	EvictsAll      = &Code{Name: "evicts-all", problem: "the prefix {prefix} has ANONYMOUS evict. When memory is full, that also removes sessions " +
 		"which browsers have come back to, so it empties carts, and logs out people whose login the policy cannot see", fix: "To evict only sessions that were never read",
-		remedy: "Only a crawler that keeps its cookie needs it. If memory is full, change it no earlier than {other} minutes after the " +
+		remedy: "Only a crawler that keeps its cookie needs it. The rise to cluster version 9 narrows it unless it is accepted. If memory is full, change it no earlier than {other} minutes after the " +
 			"cluster version has risen, so that enough of a crawler's sessions are known to be unread."}
 	UnshapedFence = &Code{Name: "unshaped-fence", problem: "the prefix {prefix} has a FENCE with the option all but no SHAPE, so it can drop writes " +
 		"to other records under the prefix, such as an identity provider's logout",

@@ -3,6 +3,7 @@ package detect
 import (
 	"cmp"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -55,7 +56,8 @@ func (d *decision) withDataRoot(path string) string {
 }
 
 // withAnswer returns a path that also finds a named id. An entry that accompanies the path's users goes before it, since
-// it is the operator's name for the same people. Any other entry is a second kind of login, and goes after it.
+// it is the operator's name for the same people, unless somebody may already revoke by the path's ids. Any other entry is a second
+// kind of login, and goes after it.
 func (d *decision) withAnswer(path, id string) string {
 	r := reading{application: d.application, ids: d.read(NewRule(d.Preset, "", "", path))}
 	chosen := r.missedLogins(id)
@@ -63,7 +65,12 @@ func (d *decision) withAnswer(path, id string) string {
 		chosen = d.holderOf(id, r)
 	}
 	for _, e := range chosen {
+		isEstablished := func(at int, user string) bool {
+			return e.column[at] == id && (d.keeps && r.isPerson(user) || slices.Contains(d.evidence.Users, user))
+		}
 		switch {
+		case r.ids.any(isEstablished):
+			d.reportSecondID(e, path, r)
 		case !d.keeps && !r.ids.any(func(at int, _ string) bool { return e.column[at] == "" }):
 			path = e.path
 		case e.any(func(at int, value string) bool { return value == id && r.ids[at] != "" }):
@@ -74,6 +81,17 @@ func (d *decision) withAnswer(path, id string) string {
 		}
 	}
 	return path
+}
+
+// reportSecondID reports an entry with another id of the users whom a path finds. r is that path's reading.
+func (d *decision) reportSecondID(e *entry, path string, r reading) {
+	issue := Issue{Code: SecondID, Path: e.name, Other: r.firmest(path).name}
+	if d.keeps {
+		issue.Fix = Command{"POLICY", "SET", d.inForce.Prefix, "USER", e.path + "|" + strings.Replace(path, "|"+e.path, "", 1)}
+	}
+	if !slices.ContainsFunc(d.issues, issue.is) {
+		d.report(issue)
+	}
 }
 
 // holderOf returns at most one entry that holds a named id, which a reading does not find. If that may be a coincidence, it
@@ -129,8 +147,19 @@ func (d *decision) checkFirmness(firm *entry) {
 			d.report(Issue{Code: RivalPaths, Path: firm.name, Other: e.name})
 		}
 	}
-	spaced := filter(slices.Collect(maps.Values(firm.column)), func(name string) bool { return strings.Contains(name, " ") })
-	if firm.kind == plainName && 2*len(spaced) >= len(firm.column) {
-		d.report(Issue{Code: RivalPaths, Path: firm.name, Other: "another entry, since that one has names for display"})
+	if firm.kind == plainName && !d.has(RivalPaths) && firm.any(func(_ int, value string) bool { return firm.mayBeDisplayName(value) }) {
+		d.report(Issue{Code: MaybeName, Path: firm.name})
 	}
+}
+
+var (
+	uniqueID = regexp.MustCompile(`^(-?\d+|[0-9A-Fa-f-]{16,}|\S+@\S+)$`)
+	handle   = regexp.MustCompile(`^[a-z0-9._|:-]+$`)
+)
+
+// mayBeDisplayName reports whether a value at an entry of the kind plainName could be the same for two people. An entry that is
+// just called user is the application's own word for who is logged in, so there only the look of a name counts.
+func (e *entry) mayBeDisplayName(value string) bool {
+	isCalledUser := strings.HasSuffix(strings.ToLower(e.name), "user")
+	return !isGuest(value) && !uniqueID.MatchString(value) && !(isCalledUser && handle.MatchString(value))
 }

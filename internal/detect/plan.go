@@ -30,9 +30,12 @@ type Store struct {
 	Hidden   bool             // the store does not show its policies, or has none because it is a Redis server
 	HadUser  map[string]bool  // by a rule's prefix, whether it has ever found a user
 
-	Others  []string // the names of the sampled keys that are neither strings nor hashes
-	Partial bool     // the sample lacks some keys
-	DB      *int     // if not nil, only applications with a session in this database are planned for
+	// From cluster version 9 on, by a rule's prefix:
+	Habits    map[string]session.Habits
+	SetByHand map[string][]string // the kinds of policy that the operator has set
+
+	Partial bool // the sample lacks some keys
+	DB      *int // if not nil, only applications with a session in this database are planned for
 }
 
 // Plan says what would protect the sessions in a sample, and what stands in the way.
@@ -46,7 +49,7 @@ type Application struct {
 	Name   string // of the framework, or "unknown"
 	Preset Preset
 	Prefix string // cut short if it may contain part of a session id
-	Rule   string // the prefix whose policies the steps change: Prefix, or a shorter one whose policies work here
+	Rule   string // the prefix whose policies Command changes: Prefix, or a shorter one whose policies work here
 	Path   string // the path to the user, as POLICY PRESET takes it; "" for the preset's own, or if there is none
 	Shape  string // the SHAPE of the ids; "" for the preset's own, or if there is none
 	Counts        // what the planned policies find
@@ -54,29 +57,14 @@ type Application struct {
 	Sessions, Others []Sample // the sampled keys under the prefix
 	Signed           int      // how many of the sessions have the framework's signature
 
-	Issues []Issue
-	Steps  []Step // the commands that change the policies in force, in order; none if those fit
+	Issues  []Issue
+	Command Command  // changes the policies in force; nil if those fit
+	Kinds   []string // the kinds of policy that Command changes, and that the operator has not set
 }
 
-// Part is a set of the policies that a plan may set.
-type Part uint8
-
-const (
-	SessionPolicies Part = 1 << iota // the preset, or its options one by one
-	TouchPolicy
-	EvictionPolicy // ANONYMOUS unread
-)
-
-// Step is one command of a plan.
-type Step struct {
-	Part    Part
-	Command Command
-	Caveat  string // what the operator should know about its effect, in whole sentences; or ""
-}
-
-// Blocks reports whether an issue keeps a part of the plan from being carried out unasked.
-func (a Application) Blocks(part Part) bool {
-	return slices.ContainsFunc(a.Issues, func(i Issue) bool { return i.Blocks&part != 0 })
+// Blocks reports whether an issue keeps the Command from being run unasked.
+func (a Application) Blocks() bool {
+	return slices.ContainsFunc(a.Issues, func(i Issue) bool { return i.Blocks })
 }
 
 // Has reports whether the plan has an issue that it does not solve itself.
@@ -86,14 +74,14 @@ func (a Application) Has(codes ...*Code) bool {
 
 // Fits reports whether the session policies in force protect the sessions, so that the plan leaves them alone.
 func (a Application) Fits() bool {
-	changes := slices.ContainsFunc(a.Steps, func(s Step) bool { return s.Part == SessionPolicies })
-	return !changes && !a.Has(Exempt) && !slices.ContainsFunc(a.Issues, Issue.Fails)
+	isUnfit := func(i Issue) bool { return i.Fails() || i.Code == SlowRequest && !i.Accepted }
+	return a.Command == nil && !a.Has(Exempt) && !slices.ContainsFunc(a.Issues, isUnfit)
 }
 
 // Doubt joins the problems that block the session policies, or is "".
 func (a Application) Doubt() string {
 	var problems []string
-	for _, i := range filter(a.Issues, func(i Issue) bool { return i.Blocks&SessionPolicies != 0 && !i.InForce }) {
+	for _, i := range filter(a.Issues, func(i Issue) bool { return i.Blocks && !i.InForce }) {
 		problems = append(problems, i.Problem())
 	}
 	return strings.Join(problems, ", and ")
@@ -114,7 +102,8 @@ type decision struct {
 	named   []string      // the named ids among them
 	counts  Counts
 	issues  []Issue
-	steps   []Step
+	command Command
+	kinds   []string
 }
 
 // Decide returns the plan for the surveyed sessions in a store.
@@ -148,7 +137,6 @@ func (d *decision) decide() {
 	}
 	d.checkPrefix()
 	d.checkPolicies()
-	d.planTouch()
 	if d.planned.User == "" {
 		d.checkNoUser()
 	} else {
@@ -156,7 +144,7 @@ func (d *decision) decide() {
 		d.planSessions()
 	}
 	d.reportGaps(gaps)
-	d.planEviction()
+	d.checkEviction()
 }
 
 // InForce returns the rule with a prefix, or else a shorter one's that finds users in its sessions, or nil.
@@ -201,10 +189,13 @@ func (d *decision) reportIf(holds bool, code *Code) {
 	}
 }
 
-// result completes the issues, and withdraws the steps that nobody should run.
+// result completes the issues, and withdraws a command that nobody should run.
 func (d *decision) result() Application {
 	a := Application{Name: cmp.Or(d.Name, "unknown"), Preset: d.Preset, Prefix: d.prefix, Rule: d.planned.Prefix, Path: d.presetPath(), Shape: d.planned.Shape.String(),
 		Counts: d.counts, Sessions: d.sessions, Others: d.others, Signed: d.signed}
+	if d.planned.IsGuest([]byte(a.Guest)) {
+		a.Users, a.None = a.Users-a.Guests, a.None+a.Guests
+	}
 	if a.Shape == d.Shape {
 		a.Shape = ""
 	}
@@ -213,29 +204,21 @@ func (d *decision) result() Application {
 	}
 	for _, i := range d.issues {
 		i.Prefix, i.Accepted = a.Prefix, d.isAccepted(i)
-		i.Blocks = d.blockedBy(i)
-		if i.effect == withdraws {
-			d.steps = filter(d.steps, func(s Step) bool { return s.Part&i.Blocks == 0 })
+		i.Blocks = d.isBlockedBy(i)
+		if i.effect == withdraws && i.Blocks {
+			d.command = nil
 		}
-		if isAnswered := i.isAnswered && i.Blocks == 0 && i.effect != misses && strings.Contains(i.remedy, "{ask}"); !isAnswered || len(d.named) == 0 {
+		if isAnswered := i.isAnswered && !i.Blocks && i.effect != misses && strings.Contains(i.remedy, "{ask}"); !isAnswered || len(d.named) == 0 {
 			a.Issues = append(a.Issues, d.withCommands(i))
 		}
 	}
-	a.Steps = slices.SortedStableFunc(slices.Values(d.steps), func(a, b Step) int { return cmp.Compare(a.Part, b.Part) })
+	a.Command, a.Kinds = d.command, d.kinds
 	return a
 }
 
-func (d *decision) blockedBy(i Issue) Part {
-	isAnswered := i.isAnswered && len(d.named) > 0
-	switch {
-	case i.effect < spares || i.Accepted || i.Solved || isAnswered && i.effect != misses || i.effect == doubts && d.planned.User == d.inForce.User:
-		return 0
-	case i.effect == spares || isAnswered:
-		return EvictionPolicy
-	case i.effect == objects:
-		return SessionPolicies | EvictionPolicy | TouchPolicy
-	}
-	return SessionPolicies | EvictionPolicy
+func (d *decision) isBlockedBy(i Issue) bool {
+	isSettled := i.Accepted || i.Solved || i.isAnswered && len(d.named) > 0 || i.effect == doubts && d.planned.User == d.inForce.User
+	return i.effect >= misses && !isSettled
 }
 
 // withCommands adds how the operator can accept an issue. A command for an unclear prefix could concern other applications.
@@ -247,7 +230,7 @@ func (d *decision) withCommands(i Issue) Issue {
 	if quoted := Quote(d.prefix); !strings.ContainsAny(quoted, `'\`) {
 		i.scope = " --prefix " + strings.ReplaceAll(quoted, `"`, "'")
 	}
-	if mayAccept(i) && (i.Blocks != 0 || i.InForce) && !d.store.Hidden && d.store.runs(versionEnvelopes) {
+	if mayAccept(i) && (i.Blocks || i.InForce || i.effect == weakens) && !d.store.Hidden && d.store.runs(versionEnvelopes) {
 		names := strings.TrimPrefix(d.store.valueAt(d.prefix, "accept")+","+cmp.Or(i.label, i.Name), ",")
 		i.Accept = Command{"POLICY", "SET", d.prefix, "ACCEPT", names}
 	}
@@ -255,7 +238,9 @@ func (d *decision) withCommands(i Issue) Issue {
 }
 
 // mayAccept reports whether the policy ACCEPT applies to an issue. Sessions outside all policies are accepted by FENCE off.
-func mayAccept(i Issue) bool { return i.effect == doubts || i.effect == misses && i.Code != Outside }
+func mayAccept(i Issue) bool {
+	return i.effect == doubts || i.effect == weakens || i.effect == misses && i.Code != Outside
+}
 
 // isAccepted reports whether the policy ACCEPT names an issue. So does an alternative of USER that ends in .ignore.NAME.
 func (d *decision) isAccepted(i Issue) bool {

@@ -16,6 +16,7 @@ type Sample struct {
 	Fields  map[string][]byte // at least the fields named by the function Fields, if the key is a hash; nil for a string
 	DB      int
 	Expires bool // the key is known to have a TTL
+	IsHeir  bool // the session has passed from Answers.Revoked to another user, so the revoke ends it
 }
 
 // Fields returns the names of the hash fields that a Sample must include.
@@ -90,7 +91,7 @@ func find(scanner *scan.Scanner, rule *session.Rule, s Sample) scan.Result {
 	if value == nil && rule.Field != "" {
 		return scan.Result{Outcome: scan.None}
 	}
-	return scanner.Find(rule.Path, value)
+	return rule.Find(scanner, value)
 }
 
 // valueOf returns the bytes that a rule's path applies to. It returns nil for a hash whose session has ended.

@@ -14,9 +14,10 @@ import (
 
 // The cluster versions from which the parts of a plan exist. They repeat constants of package fsm, which imports this one.
 const (
-	versionMarks, versionLocalTouches, versionGuests = 4, 4, 5
-	versionJWT, versionPresetShapes                  = 7, 7
-	versionUnread, versionEnvelopes                  = 8, 8 // the latter also has alternatives in a SHAPE, and the policy ACCEPT
+	versionMarks, versionGuests     = 4, 5
+	versionJWT, versionPresetShapes = 7, 7
+	versionUnread, versionEnvelopes = 8, 8 // the latter also has alternatives in a SHAPE, and the policy ACCEPT
+	versionDescent                  = 9
 )
 
 func (s *Store) runs(version int) bool { return s.Version == 0 || s.Version >= version }
@@ -26,12 +27,33 @@ func (s *Store) valueAt(prefix, kind string) string {
 	return append(filter(s.Policies, func(p session.Policy) bool { return p.Prefix == prefix && p.Kind == kind }), session.Policy{})[0].Value
 }
 
-// value returns the policy of a kind that the planned rule already has, or "". A new USER inherits nothing from shorter prefixes.
-func (d *decision) value(kind string) (value string) {
-	for length := len(d.planned.Prefix); value == "" && length >= len(d.planned.App); length-- {
-		value = d.store.valueAt(d.planned.Prefix[:length], kind)
+// ownerOf returns the prefix from which the planned rule has a kind of policy, or would. A new USER inherits nothing from shorter
+// prefixes.
+func (d *decision) ownerOf(kind string) string {
+	for length := len(d.planned.Prefix); length >= len(d.planned.App); length-- {
+		if prefix := d.planned.Prefix[:length]; d.store.valueAt(prefix, kind) != "" {
+			return prefix
+		}
+	}
+	return d.planned.Prefix
+}
+
+// value returns the policy of a kind that the planned rule already has, or "". Only a path keeps its case.
+func (d *decision) value(kind string) string {
+	value := d.store.valueAt(d.ownerOf(kind), kind)
+	if session.IsPlace(value) {
+		return value
 	}
 	return strings.ToLower(value)
+}
+
+// isByHand reports whether the operator has set a kind of policy of the planned rule, so that no plan may change it. If the
+// store cannot tell, that goes for what no detection would be needed to correct.
+func (d *decision) isByHand(kind string) bool {
+	if !d.store.runs(versionDescent) {
+		return d.value(kind) != "" && (kind == "fence" || kind == "mark")
+	}
+	return slices.Contains(d.store.SetByHand[d.ownerOf(kind)], kind)
 }
 
 // chooseShape sets the planned SHAPE. One in force is widened for new ids, and one is added only if that excludes no session.
@@ -59,7 +81,7 @@ func (d *decision) chooseShape() {
 	switch {
 	case len(added) > 0:
 		text = strings.TrimPrefix(text+"|"+d.shapeFor(added), "|")
-	case isTooWide && d.mayNarrow():
+	case isTooWide && d.mayNarrow() && !d.isByHand("shape"):
 		text = own
 	case isTooWide:
 		d.report(Issue{Code: LacksShape, Fix: d.withShape("POLICY", "SET", d.prefix)})
@@ -99,33 +121,44 @@ func (d *decision) chooseGuest() string {
 	return c.Guest
 }
 
-// planSessions adds the step that turns the rule in force into the planned one. It keeps a FENCE and a MARK that the
-// operator has set, unless they cannot work for the framework.
+// planSessions sets the command that turns the rule in force into the planned one.
 func (d *decision) planSessions() {
 	want, has := d.planned, cmp.Or(d.store.Rules.Of(d.planned.Prefix), new(session.Rule))
 	want.Guest = d.chooseGuest()
-	fence, mark := d.value("fence"), d.value("mark")
-	if fence == "" || !d.keeps && has.Fence != 0 && has.FenceAll != (d.Fence == FenceAll) {
+	fence, mark := d.value("fence"), d.chooseMark()
+	isOfOtherFramework := !d.keeps && has.Fence != 0 && has.FenceAll != (d.Fence == FenceAll) && !d.isByHand("fence")
+	if fence == "" || isOfOtherFramework {
 		fence = fences[d.Fence]
 	}
-	if mark == "" || mark == "logout" && d.MarksLogins && d.Name != "" {
-		mark = marks[d.MarksLogins]
-	}
-	step := Step{Part: SessionPolicies, Command: Command{"POLICY", "SET", want.Prefix}.With([][3]string{
+	options := Command{}.With([][3]string{
 		{"USER", has.User, want.User}, {"SHAPE", has.Shape.String(), want.Shape.String()}, {"FIELD", has.Field, want.Field},
-		{"ENDED", has.Ended, want.Ended}, {"FENCE", d.value("fence"), fence}, {"MARK", d.value("mark"), mark}, {"GUEST", has.Guest, want.Guest}})}
-	if len(step.Command) == 3 {
+		{"ENDED", has.Ended, want.Ended}, {"FENCE", d.value("fence"), fence}, {"MARK", d.value("mark"), mark}, {"GUEST", has.Guest, want.Guest}})
+	if len(options) == 0 {
 		return
+	}
+	for pair := range slices.Chunk(options, 2) {
+		kind := strings.ToLower(pair[0])
+		isAsked := kind == "user" && len(d.named) > 0
+		if d.isByHand(kind) && !isAsked {
+			d.report(Issue{Code: SetByHand, Path: pair[0]})
+		}
+		if !d.isByHand(kind) {
+			d.kinds = append(d.kinds, kind)
+		}
 	}
 	if needs := versionOf(want); !d.store.runs(needs) {
 		d.report(Issue{Code: OldCluster, Other: strconv.Itoa(needs)})
 	}
-	if d.Name != "" && !d.keeps && fence == fences[d.Fence] && mark == marks[d.MarksLogins] && d.store.runs(versionPresetShapes) {
-		step.Command = Command{"POLICY", "PRESET", d.Name}.With([][3]string{
+	d.command = append(Command{"POLICY", "SET", want.Prefix}, options...)
+	isPreset := d.Name != "" && !d.keeps && fence == fences[d.Fence] && mark == d.Mark()
+	if isPreset && !slices.ContainsFunc(presetKinds, d.isByHand) && d.store.runs(versionPresetShapes) {
+		d.command = Command{"POLICY", "PRESET", d.Name}.With([][3]string{
 			{"PREFIX", d.Prefix, d.prefix}, {"PATH", "", d.presetPath()}, {"GUEST", "", want.Guest}, {"SHAPE", d.Shape, want.Shape.String()}})
 	}
-	d.steps = append(d.steps, step)
 }
+
+// presetKinds are the kinds of policy that POLICY PRESET overwrites.
+var presetKinds = []string{"user", "shape", "field", "ended", "fence", "mark"}
 
 func versionOf(rule *session.Rule) int {
 	switch {
@@ -150,109 +183,6 @@ func (d *decision) presetPath() string {
 		return relative
 	}
 	return path
-}
-
-// Touch is a proposed value of the policy TOUCH, with the caveat to show the operator. POLICY PRESET never sets TOUCH,
-// because it trades exact expiry for fewer writes.
-type Touch struct{ Value, Caveat string }
-
-const endsLate = "TOUCH covers every key under the prefix, also those that are no sessions. A session may end up to 5 % late"
-
-// The proposed values of TOUCH: SlackTouch before cluster version 4, and LocalTouch from that version on.
-var (
-	SlackTouch = Touch{"5%", endsLate + "."}
-	LocalTouch = Touch{"5%,local", endsLate + ", and a touch may answer 1 for a session that another host has just deleted."}
-)
-
-// ProposeTouch returns the policy TOUCH for a framework's sessions, whose ids have a shape. ok is false if it would save
-// nothing, or if the operator has set one. TOUCH ignores the SHAPE, so the prefix must hold nothing but sessions either.
-func (s *Store) ProposeTouch(p Preset, prefix, shape string, samples []Sample) (_ Touch, ok bool) {
-	rule, scanner := NewRule(p, prefix, shape, ""), new(scan.Scanner)
-	variants := filter(frameworks, func(f *framework) bool { return f.Name == p.Name && f.alwaysWrites != nil })
-	isUnsuited := func(sample Sample) bool {
-		isCounter := sample.Value != nil && find(scanner, rule, sample).Reason == scan.Stray
-		isHash := sample.Fields != nil && p.Field == ""
-		alwaysWrites := slices.ContainsFunc(variants, func(f *framework) bool { return f.alwaysWrites(sample) })
-		return strings.HasPrefix(sample.Key, prefix) && (isCounter || isHash || alwaysWrites || !covers(rule, strings.TrimSuffix(sample.Key, p.LockSuffix)))
-	}
-	isHidden := s.Hidden && s.Version != 0
-	isSet := slices.ContainsFunc(s.Policies, func(p session.Policy) bool { return p.Kind == "touch" && strings.HasPrefix(prefix, p.Prefix) })
-	isShared := slices.ContainsFunc(s.Others, func(key string) bool { return strings.HasPrefix(key, prefix) })
-	switch {
-	case !p.Touches || prefix == "" || isHidden || isSet || isShared || slices.ContainsFunc(samples, isUnsuited):
-		return Touch{}, false
-	case s.Hidden || s.Version >= versionLocalTouches:
-		return LocalTouch, true
-	}
-	return SlackTouch, true
-}
-
-// planTouch adds the policy TOUCH if the prefix is named for sessions. Other keys are likely to appear under any other.
-func (d *decision) planTouch() {
-	touch, ok := d.store.ProposeTouch(d.Preset, d.prefix, d.shapeFor(d.sessions), d.evidence.samples)
-	switch {
-	case !ok || d.planned.Prefix != d.prefix || d.signed == 0 || d.has(UnclearPrefix, TwoFrameworks):
-	case SpeaksOfSessions(d.prefix):
-		d.steps = append(d.steps, Step{Part: TouchPolicy, Command: Command{"POLICY", "SET", d.prefix, "TOUCH", touch.Value}, Caveat: touch.Caveat})
-	default:
-		d.report(Issue{Code: MaybeTouch})
-	}
-}
-
-// Hints holds the prefixes that an operator has chosen, directly or through the rules in force, which may be nil.
-type Hints struct {
-	Prefix string
-	Rules  *session.Rules
-}
-
-// Advise returns one hint for each detected prefix for which the TOUCH value t is suitable, and the total number of touches
-// (TTL extensions) that those policies would keep out of the log. touches holds the number of touches by key.
-func (t Touch) Advise(samples []Sample, touches map[string]int, hints Hints) (advice []string, saved int) {
-	e := Survey(samples, cmp.Or(hints.Rules, new(session.Rules)), Answers{Prefix: &hints.Prefix})
-	const text = "Most writes only extend sessions. POLICY SET %s TOUCH %s saves such writes. %s POLICY SET %[1]s TOUCH 0%% declines."
-	for _, a := range e.applications {
-		d := decision{application: a, evidence: &e}
-		d.checkPrefix()
-		own := 0
-		for _, s := range a.sessions[:a.signed] {
-			own += touches[s.Key]
-		}
-		// A framework that sends no touches by default can be configured to.
-		preset := a.Preset
-		preset.Touches = preset.Touches || SpeaksOfSessions(a.prefix)
-		_, suits := new(Store).ProposeTouch(preset, a.prefix, a.shapeFor(a.sessions), e.samples)
-		isSure := d.issues == nil && (a.signed > 1 || a.isDefault(a.prefix) || a.isHinted)
-		if own > 0 && suits && isSure && !strings.Contains(a.prefix, "*") { // POLICY SET refuses a prefix with a *
-			advice = append(advice, fmt.Sprintf(text, Quote(a.prefix), t.Value, t.Caveat))
-			saved += own
-		}
-	}
-	return advice, saved
-}
-
-const unreadCaveat = "When memory is full, sessions that have no user and were never read are evicted, the oldest first. A crawler leaves those, " +
-	"but so does a login form that is left open, or a login that the policy misses until its next request. " +
-	"Sessions that exist already are kept, because a browser may have come back to them."
-
-// planEviction adds the policy ANONYMOUS unread. It would evict any record that the rule mistakes for a session without a
-// user, so it needs a prefix and a SHAPE. A value that is set stays.
-func (d *decision) planEviction() {
-	rule := d.planned
-	hasGap := slices.ContainsFunc(d.issues, func(i Issue) bool { return i.isOpenGap() && !d.isAccepted(i) })
-	switch value := d.value("anonymous"); {
-	case rule.User == "":
-	case value != "keep" && value != "" && (hasGap || rule.Shape.String() == ""):
-		d.report(Issue{Code: EvictsTooMuch, Fix: Command{"POLICY", "SET", rule.Prefix, "ANONYMOUS", "keep"}})
-	case value == "unread" || value == "evict":
-	case value != "":
-		d.report(Issue{Code: KeepsAnonymous})
-	case !d.store.runs(versionUnread):
-		d.report(Issue{Code: EvictionNeedsVersion, Other: strconv.Itoa(versionUnread)})
-	case rule.Prefix == "" || rule.Shape.String() == "":
-		d.report(Issue{Code: EvictionNeedsKeys})
-	default:
-		d.steps = append(d.steps, Step{Part: EvictionPolicy, Command: Command{"POLICY", "SET", rule.Prefix, "ANONYMOUS", "unread"}, Caveat: unreadCaveat})
-	}
 }
 
 var plainWord, escapedBytes = regexp.MustCompile(`^[\w:.%,-]+$`), regexp.MustCompile(`[^ -~]|["\\]`)

@@ -129,10 +129,9 @@ func (s *surveyor) chooseFramework(a *application) {
 	a.signed = len(a.sessions)
 }
 
-// unknown returns the entry of a framework that is not in the table. It may reuse session ids, and MARK login drops no
-// login even if the framework loses the mark.
+// unknown returns the entry of a framework that is not in the table. It may reuse session ids.
 func unknown(root, field string) *framework {
-	return &framework{Preset: Preset{Root: root, Field: field, MarksLogins: true}, isKnownByKey: true}
+	return &framework{Preset: Preset{Root: root, Field: field, ReusesIDs: true}, isKnownByKey: true}
 }
 
 // group is the keys of one length under one prefix that may be sessions.

@@ -88,6 +88,9 @@ func (c *Checker) describeKeyspace(f *health.Facts, s *status.Status) {
 	for _, issue := range audit.Unsafe {
 		f.Sessions.Unsafe = append(f.Sessions.Unsafe, health.UnsafePolicy(issue))
 	}
+	for _, p := range c.Machine.InheritedPolicies() {
+		f.Sessions.Inherited = append(f.Sessions.Inherited, health.InheritedPolicy{Argument: preset.Quote(p.Prefix), Kind: p.Kind, Value: p.Value})
+	}
 }
 
 // timeOf converts a time of the log's clock, in which 0 means never.
@@ -102,7 +105,7 @@ func describePolicy(s *health.Sessions, audit fsm.PolicyAudit) {
 	rule := audit.Rule
 	s.Policies = append(s.Policies, health.SessionPolicy{
 		Prefix: rule.Prefix, Argument: preset.Quote(rule.Prefix), FoundUsers: audit.HadUser, HasShape: rule.Shape.String() != "",
-		EvictsUnread: rule.Evicts(), EvictsAnonymous: rule.EvictsAnonymous,
+		KeepsAnonymous: rule.KeepsAnonymous, EvictsUnread: rule.Evicts(), EvictsAnonymous: rule.EvictsAnonymous,
 		Fence: time.Duration(rule.Fence) * time.Millisecond, FenceMode: rule.FenceMode(),
 	})
 	if len(audit.Missed) > 0 {

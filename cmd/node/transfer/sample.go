@@ -46,7 +46,6 @@ type SampleOptions struct {
 // Sampled is the result of Sample: the values read, and the server's session policies.
 type Sampled struct {
 	Samples []preset.Sample // the sampled strings and hashes
-	others  []string        // names of the sampled keys that are neither strings nor hashes
 	Keys    int             // number of sampled keys, of all types
 	Total   int             // number of keys in the sampled databases, or Keys if the server does not say
 	Denied  int             // number of keys that the ACL did not allow to be read
@@ -54,7 +53,6 @@ type Sampled struct {
 
 	// Policies lists the session policies in force. It is nil for a Redis server, or if the ACL hides the policies.
 	Policies []policy.Policy
-	Touched  []string    // key prefixes that have a TOUCH policy
 	Version  fsm.Version // cluster version; 0 for a Redis server, or if the ACL hides it
 
 	accepted []policy.Policy
@@ -219,9 +217,6 @@ func (s *sampler) read(keys []string, isFull bool, seen map[string]bool) error {
 		case types[i] == "hash":
 			s.conn.Send("HMGET", redis.Args{key}.AddFlat(s.fields)...)
 		default:
-			if _, exists := types[i].(string); exists && types[i] != "none" && !isFull {
-				s.others = append(s.others, key)
-			}
 			continue
 		}
 		s.conn.Send("TTL", key)

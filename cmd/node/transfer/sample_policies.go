@@ -1,10 +1,10 @@
 package transfer
 
 import (
-	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/gomodule/redigo/redis"
 
@@ -12,7 +12,6 @@ import (
 	"holdfast/cmd/node/internal/policylist"
 	"holdfast/fsm"
 	policy "holdfast/fsm/session"
-	"holdfast/fsm/session/preset"
 	"holdfast/internal/detect"
 )
 
@@ -39,8 +38,6 @@ func (s *sampler) readPolicies() error {
 	s.Policies = []policy.Policy{}
 	for _, p := range policies {
 		switch {
-		case p.Kind == "touch":
-			s.Touched = append(s.Touched, p.Prefix)
 		case policy.IsKind(p.Kind):
 			s.Policies = append(s.Policies, p)
 		case p.Kind == fsm.AcceptPolicy:
@@ -53,12 +50,12 @@ func (s *sampler) readPolicies() error {
 
 func (s Sampled) store() detect.Store {
 	store := detect.Store{Version: int(s.Version), Rules: policy.Compile(s.Policies), Policies: slices.Concat(s.Policies, s.accepted),
-		Hidden: s.Policies == nil, HadUser: map[string]bool{}, Others: s.others, Partial: s.Partial}
-	for _, prefix := range s.Touched {
-		store.Policies = append(store.Policies, policy.Policy{Prefix: prefix, Kind: "touch"})
-	}
+		Hidden: s.Policies == nil, HadUser: map[string]bool{}, Partial: s.Partial,
+		Habits: map[string]policy.Habits{}, SetByHand: map[string][]string{}}
 	for prefix, stats := range s.stats {
 		store.HadUser[prefix] = stats.HadUser()
+		store.Habits[prefix] = stats.Habits()
+		store.SetByHand[prefix] = strings.Split(stats.SetByHand, ",")
 	}
 	return store
 }
@@ -68,9 +65,4 @@ func (s Sampled) Plan(answers detect.Answers, db *int) detect.Plan {
 	store := s.store()
 	store.DB = db
 	return detect.Survey(s.Samples, store.Rules, answers).Decide(store)
-}
-
-// ProposeTouch returns the TOUCH policy to propose for the sessions that f has detected; ok is false if there is none.
-func (s Sampled) ProposeTouch(f preset.Finding) (_ preset.Touch, ok bool) {
-	return new(s.store()).ProposeTouch(f.Preset, f.Prefix, cmp.Or(f.Shape, f.Preset.Shape), s.Samples)
 }

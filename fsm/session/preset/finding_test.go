@@ -43,7 +43,7 @@ func TestReleasedResults(t *testing.T) {
 		{"the finding", []any{f.Preset.Name, f.Prefix, f.Guess, f.Users, f.None, f.Recognized, f.Doubt}, "[express app:sess: userId 2 1 3 ]"},
 		{"Commands", f.Commands(), "[[POLICY PRESET express PREFIX app:sess: PATH userId] [POLICY SET app:sess: SHAPE [A-Za-z0-9_,-]{32}]]"},
 		{"Command", []any{strings.ToLower(strings.Join(command, " ")), err},
-			"[policy set app:sess: shape [a-za-z0-9_,-]{32} preset express user @json.userid field  ended  fence 10m mark logout <nil>]"},
+			"[policy set app:sess: shape [a-za-z0-9_,-]{32} preset express user @json.userid field  ended  fence 10m mark login <nil>]"},
 		{"Databases", f.Databases(), "[0 3]"},
 		{"WithoutUser", len(f.WithoutUser()), 2},
 		{"InForce", []any{rule.Prefix, tried.Users, tried.None}, "[app:sess: 2 1]"},

@@ -17,14 +17,15 @@ type (
 	Fence  = detect.Fence  // which late writes to an ended session are dropped
 	Sample = detect.Sample // a sampled key with its value
 	Gap    = detect.Gap    // a reason why a revoke may not end exactly its user's sessions
-	Touch  = detect.Touch  // a proposed value of the policy TOUCH, with the caveat to show the operator
-	Hints  = detect.Hints  // the prefixes that an operator has chosen
 )
 
-const FenceUser, FenceAll = detect.FenceUser, detect.FenceAll
+// Hints holds the prefixes that an operator has chosen, directly or through the rules in force, which may be nil.
+type Hints struct {
+	Prefix string
+	Rules  *session.Rules
+}
 
-// The proposed values of TOUCH: SlackTouch before cluster version 4, and LocalTouch from that version on.
-var SlackTouch, LocalTouch = detect.SlackTouch, detect.LocalTouch
+const FenceUser, FenceAll = detect.FenceUser, detect.FenceAll
 
 func All() []Preset                                     { return detect.Presets() }
 func Detect(samples []Sample) []Finding                 { return DetectWith(samples, Hints{}) }
@@ -147,12 +148,6 @@ func (f Finding) WithoutUser() (samples []Sample) {
 func (f Finding) HasNeighbours(samples []Sample) bool {
 	wide, narrow := detect.Count(f.rule(f.Preset.Shape), samples), detect.Count(f.rule(f.Shape), samples)
 	return wide.Users+wide.None+wide.Unreadable > narrow.Users+narrow.None+narrow.Unreadable
-}
-
-// SuitsTouch reports whether the framework benefits from the policy TOUCH, and the prefix holds nothing but sessions.
-func (f Finding) SuitsTouch(samples []Sample) bool {
-	_, suits := new(detect.Store).ProposeTouch(f.Preset, f.Prefix, cmp.Or(f.Shape, f.Preset.Shape), samples)
-	return suits
 }
 
 func (f Finding) Gaps(r *session.Rules, user string) []Gap { return Gaps(f.samples, r, user) }

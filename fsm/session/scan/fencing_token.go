@@ -49,11 +49,26 @@ func withRootOf(stages []stage, envelope int, roots []root) []root {
 		return slices.Concat(stages[:first], []stage{{stages[first].format, steps}})
 	}
 	added := root{to(MarkName), to("_permanent")}
-	same := func(a, b stage) bool { return a.format == b.format && slices.Equal(a.steps, b.steps) }
-	if slices.ContainsFunc(roots, func(r root) bool { return slices.EqualFunc(r.tokenPath, added.tokenPath, same) }) {
+	if slices.ContainsFunc(roots, added.is) {
 		return roots
 	}
 	return append(roots, added)
+}
+
+func (r root) is(other root) bool {
+	same := func(a, b stage) bool { return a.format == b.format && slices.Equal(a.steps, b.steps) }
+	return slices.EqualFunc(r.tokenPath, other.tokenPath, same)
+}
+
+// MarksAs reports whether two paths put the fencing token in the same place.
+func (p Path) MarksAs(other Path) bool { return slices.EqualFunc(p.roots, other.roots, root.is) }
+
+// MarkText returns a fencing token as a value has it.
+func MarkText(number uint64) (text [fencingTokenDigits]byte) {
+	var raw [fencingTokenDigits / 2]byte
+	binary.BigEndian.PutUint64(raw[:], number)
+	hex.Encode(text[:], raw[:])
+	return text
 }
 
 // Mark reads the fencing token in a session value. path is the path to the user, which tells the value's format.
@@ -111,7 +126,8 @@ func (s *Scanner) siblings(f format) (n int) {
 // done. The copy is nil if the value cannot take a token: its root is missing or not a map, it is compressed or in
 // Java's format, or the application has its own entry named MarkName.
 func (s *Scanner) WithMark(path Path, value []byte, number uint64) (marked []byte, work int) {
-	text := hex.AppendEncode(nil, binary.BigEndian.AppendUint64(nil, number))
+	digits := MarkText(number)
+	text := digits[:]
 	r, l := s.findFencingToken(path, value)
 	switch {
 	case l.kind == absent:
@@ -140,4 +156,20 @@ func overwritten(value, old, text []byte) []byte {
 			return slices.Concat(value[:at], text, value[at+len(old):])
 		}
 	}
+}
+
+// SearchMark returns the fencing token that follows the last MarkName in a value that cannot be decoded, or 0.
+func SearchMark(value []byte) uint64 {
+	const maxGap = 16 // the bytes that any format puts between a name and its text
+	at := bytes.LastIndex(value, []byte(MarkName))
+	if at < 0 {
+		return 0
+	}
+	rest := value[at+len(MarkName):]
+	for gap := 0; gap <= maxGap && gap+fencingTokenDigits <= len(rest); gap++ {
+		if number := parseFencingToken(rest[gap : gap+fencingTokenDigits]); number != 0 {
+			return number
+		}
+	}
+	return 0
 }

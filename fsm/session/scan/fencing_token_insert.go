@@ -19,7 +19,7 @@ func (s *Scanner) insertFencingToken(stages []stage, value, text []byte) []byte 
 		inner := s.insertFencingToken(stages[1:], s.decode(stages[0], value).text, text)
 		return phpString(nil, inner)
 	}
-	if stages[0].format.hasEnvelopes() && len(stages[0].steps) > 1 {
+	if stages[0].format.nestsTokens() && len(stages[0].steps) > 1 {
 		return s.envelopeWithToken(stages[0], value, text)
 	}
 	s.reset(value)
@@ -43,7 +43,8 @@ func (s *Scanner) insertFencingToken(stages []stage, value, text []byte) []byte 
 }
 
 // envelopeWithToken inserts the fencing token into a nested map, at the path toToken. No byte outside that map changes,
-// because neither JSON nor MessagePack stores the length of a container in bytes.
+// because none of the formats stores the length of a container in bytes. PHP numbers its values, so no back-reference may
+// follow the map.
 func (s *Scanner) envelopeWithToken(toToken stage, value, text []byte) []byte {
 	f, toMap := toToken.format, toToken.steps[:len(toToken.steps)-1]
 	if s.decode(stage{f, toMap}, value).kind != unfit { // a map is not a user id, so it is always unfit
@@ -52,6 +53,9 @@ func (s *Scanner) envelopeWithToken(toToken stage, value, text []byte) []byte {
 	at := s.items[s.reached].pairs
 	if f == formatJSON {
 		at = span{int32(s.jsonReached), int32(jsonSkip(value, s.jsonReached, 0))}
+	}
+	if at.to == 0 || s.phpReferred > int(at.to) {
+		return nil
 	}
 	marked := s.insertFencingToken([]stage{{format: f}}, s.bytes(at), text)
 	if marked == nil {

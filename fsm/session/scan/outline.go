@@ -21,6 +21,8 @@ type outline struct {
 	types   []typeDef // the types that a gob stream defines, or the classes of a Java stream
 	fields  []field   // the fields of all elements of types
 	phpSure uint64    // number of PHP reference slots whose numbering is certain: see phpSerializable
+
+	phpReferred int // offset of the last back-reference in PHP's format, or 0
 }
 
 // ref is an index into outline.items. Index 0 is a shared opaque item that never changes.
@@ -44,7 +46,7 @@ const (
 type item struct {
 	number uint64
 	text   span
-	pairs  span  // the input range with the count and the pairs of a Marshal Hash or MessagePack map; empty for other items
+	pairs  span  // the input range with the count and the pairs of a Marshal Hash, MessagePack map or PHP array; empty for other items
 	last   int32 // index in outline.members of a container's last member; 0 if it has none
 	length int32 // number of a container's members that have a list index rather than a key
 	kind   itemKind
@@ -79,6 +81,7 @@ func (o *outline) reset(in []byte) {
 	o.items, o.members = append(o.items[:0], item{}), append(o.members[:0], member{})
 	o.targets, o.symbols, o.stack, o.marks = o.targets[:0], o.symbols[:0], o.stack[:0], o.marks[:0]
 	o.types, o.fields, o.phpSure = o.types[:0], o.fields[:0], MaxItems
+	o.phpReferred = 0
 }
 
 // room reports whether MaxItems allows another entry in one of the outline's slices that already has n entries. It adds

@@ -167,7 +167,7 @@ func (d Dialect) stagesOf(steps []step) (stages []stage, envelope int, err error
 	return stages, envelope, nil
 }
 
-// hasEnvelopes reports whether a fencing token can be inserted into a nested map of the format.
+// hasEnvelopes reports whether a path in the format may have the step @data.
 func (f format) hasEnvelopes() bool { return f == formatJSON || f == formatMsgpack }
 
 // pathParser is a recursive-descent parser for paths. It expands parenthesized groups while it parses, so each grammar

@@ -41,7 +41,7 @@ func (s *Scanner) php() ref {
 		s.phpQuoted(";")
 		return s.remember(0)
 	case 'a':
-		return s.phpMembers(false)
+		return s.phpArray()
 	case 'O':
 		s.phpQuoted(":")
 		return s.phpMembers(true)
@@ -87,6 +87,16 @@ func (s *Scanner) phpScalar(tag byte) ref {
 	return s.addText(str, text)
 }
 
+// phpArray reads an array whose tag has been consumed.
+func (s *Scanner) phpArray() ref {
+	from := s.at - len("a:")
+	array := s.phpMembers(false)
+	if !s.bad {
+		s.items[array].pairs = span{int32(from), int32(s.at)}
+	}
+	return array
+}
+
 func (s *Scanner) phpMembers(object bool) ref {
 	c := s.remember(s.addKind(container))
 	n := s.phpNumber(':')
@@ -129,6 +139,7 @@ func (s *Scanner) phpSerializable() ref {
 }
 
 func (s *Scanner) phpReference() ref {
+	s.phpReferred = s.at
 	n := s.phpNumber(';')
 	if n > s.phpSure {
 		return 0

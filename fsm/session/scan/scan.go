@@ -53,6 +53,8 @@ type Scanner struct {
 
 	reached     ref // the item at which the most recently followed path has ended
 	jsonReached int // offset of the JSON value at which the most recently followed path has ended
+
+	inner *Scanner // decodes the strings that IDs finds; nil until it is needed
 }
 
 // leaf is the result of following the steps of a path: the kind of value found at their end, and its text if it has

@@ -1,8 +1,12 @@
 package scan
 
-import "strconv"
+import (
+	"slices"
+	"strconv"
+)
 
 // Limits of Scanner.Walk. They bound its time for values with cycles or with many references to one container.
+// Scanner.IDs shares them, so changing the first two needs a new cluster version.
 const (
 	maxWalkDepth    = 10
 	maxWalkMembers  = 2000 // members visited in one value, on all levels together
@@ -16,37 +20,42 @@ type Leaf struct {
 	Empty bool     // it is null, false or ""
 }
 
-// Walk visits the scalars at and below a path in one pass, and reports whether the value can be decoded. It serves only
-// session detection, so the outcome of a log entry never depends on it. visit must not use the same Scanner.
+// Walk visits the scalars at and below a path in one pass, and reports whether the value can be decoded. visit must not use
+// the same Scanner.
 func (s *Scanner) Walk(path Path, value []byte, visit func(Leaf)) bool {
 	if len(value) > MaxValueBytes {
 		return false
 	}
-	for _, stages := range path.alternatives {
-		l := s.follow(stages, value)
-		w := walker{Scanner: s, visit: visit, left: maxWalkMembers, links: len(s.members) + maxWalkMembers}
-		switch {
-		case l.kind == malformed || l.kind == stray:
-			continue
-		case l.kind != unfit:
-			w.scalar(l)
-		case stages[len(stages)-1].format == formatJSON || stages[len(stages)-1].format == formatJWT:
-			w.json(s.jsonReached)
-		default:
-			w.item(s.reached)
-		}
-		return true
+	return slices.ContainsFunc(path.alternatives, func(stages []stage) bool {
+		return s.walkFrom(s.follow(stages, value), stages[len(stages)-1].format, maxWalkElements, visit)
+	})
+}
+
+// walkFrom is Walk from the leaf at which the latest scan has ended, in the format f. It visits at most the given number of
+// elements of each list.
+func (s *Scanner) walkFrom(l leaf, f format, elements int, visit func(Leaf)) bool {
+	w := walker{Scanner: s, visit: visit, elements: elements, left: maxWalkMembers, links: len(s.members) + maxWalkMembers}
+	switch {
+	case l.kind == malformed || l.kind == stray:
+		return false
+	case l.kind != unfit:
+		w.scalar(l)
+	case f == formatJSON || f == formatJWT:
+		w.json(s.jsonReached)
+	default:
+		w.item(s.reached)
 	}
-	return false
+	return true
 }
 
 type walker struct {
 	*Scanner
-	visit func(Leaf)
-	steps [][]byte
-	stack [maxWalkDepth][]byte // the memory of steps
-	left  int                  // how many more members may be visited
-	links int                  // how many more members of the outline may be looked at, including those that are skipped
+	visit    func(Leaf)
+	steps    [][]byte
+	stack    [maxWalkDepth][]byte // the memory of steps
+	elements int                  // how many elements of each list may be visited
+	left     int                  // how many more members may be visited
+	links    int                  // how many more members of the outline may be looked at, including those that are skipped
 }
 
 func (w *walker) scalar(l leaf) {
@@ -55,7 +64,7 @@ func (w *walker) scalar(l leaf) {
 
 // descend adds a step, unless a limit forbids that. The step is the name, or the index if that is not negative.
 func (w *walker) descend(name []byte, index int) bool {
-	if w.left == 0 || len(w.steps) == maxWalkDepth || index >= maxWalkElements || index < 0 && (len(name) == 0 || len(name) > maxNameBytes) {
+	if w.left == 0 || len(w.steps) == maxWalkDepth || index >= w.elements || index < 0 && (len(name) == 0 || len(name) > maxNameBytes) {
 		return false
 	}
 	w.left--

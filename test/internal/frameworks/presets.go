@@ -11,7 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/fsm/session/preset"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
@@ -178,12 +177,12 @@ func (r run) indexes(sessions int64) {
 }
 
 var (
-	touchCommand = regexp.MustCompile(`POLICY SET \S+ TOUCH \S+\n`)
-	shapeOption  = regexp.MustCompile(` SHAPE \S+`)
-	anyCommand   = regexp.MustCompile(`POLICY .*\n`)
+	trade       = regexp.MustCompile(`TOUCH|ANONYMOUS`)
+	shapeOption = regexp.MustCompile(` SHAPE \S+`)
+	anyCommand  = regexp.MustCompile(`POLICY .*\n`)
 )
 
-// detect returns the commands that are proposed for three logins: the preset, and for some frameworks the touch policy.
+// detect returns the commands that are proposed for three logins.
 func (r run) detect() []string {
 	out, err := exec.Command(suite.Binary, "sessions", "detect", "--from", "redis://"+r.store.Addr).CombinedOutput()
 	command := "POLICY PRESET " + r.options + "\n"
@@ -191,16 +190,10 @@ func (r run) detect() []string {
 		strings.Count(text, "POLICY PRESET") != 1 || !strings.Contains(text, command) {
 		r.t.Fatalf("want three users and %sholdfast sessions detect: %v\n%s", command, err, out)
 	}
-	touch := touchCommand.FindAllString(string(out), -1)
-	if (len(touch) == 1) != r.gainsByTouch() {
-		r.t.Fatalf("want a touch policy: %v\n%s", r.gainsByTouch(), out)
+	if trade.Match(out) {
+		r.t.Fatalf("want no policy that deletes or prolongs a session:\n%s", out)
 	}
 	return anyCommand.FindAllString(string(out), -1)
-}
-
-func (a application) gainsByTouch() bool {
-	p, _ := preset.Lookup(strings.Fields(a.options)[0])
-	return p.Touches && !a.noTouch
 }
 
 var (
@@ -229,11 +222,8 @@ func (r run) setUp(prefix string) {
 		fits = strings.Contains(set[0][1], " PREFIX "+prefix) &&
 			prefixOption.ReplaceAllString(set[0][1], "") == prefixOption.ReplaceAllString(r.options, "")
 	}
-	if !fits || (touchCommand.MatchString(out) || strings.Contains(out, "#save-writes")) != r.gainsByTouch() {
-		r.t.Fatalf("want the preset %s for the prefix %q, and a touch policy: %v\n%s", r.options, prefix, r.gainsByTouch(), out)
-	}
-	if prefix == "" && r.gainsByTouch() && !strings.Contains(out, "Set: "+touchCommand.FindString(out)) {
-		r.t.Fatalf("the touch policy was only proposed:\n%s", out)
+	if !fits || trade.MatchString(out) {
+		r.t.Fatalf("want the preset %s for the prefix %q, and nothing else\n%s", r.options, prefix, out)
 	}
 	if again := apply(); strings.Contains(again, "Set:") {
 		r.t.Fatalf("a second run has changed the policies:\n%s", again)

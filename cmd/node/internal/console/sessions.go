@@ -95,15 +95,10 @@ func detectFrameworks(r *request) (any, error) {
 	found := []object{}
 	plan := sampled.Plan(detect.Answers{}, nil)
 	for _, a := range plan.Applications {
-		blocked := a.Blocks(detect.SessionPolicies)
+		blocked := a.Blocks()
 		framework := object{"name": a.Name, "prefix": strings.ToValidUTF8(a.Prefix, "?"), "path": a.Path,
 			"users": a.Users, "anonymous": a.None, "unreadable": a.Unreadable, "guest": a.Guest, "shape": a.Shape, "doubt": a.Doubt(),
 			"ambiguous": blocked && a.Users > 0, "blocked": blocked, "issues": issuesOf(a.Issues)}
-		for _, step := range a.Steps {
-			if step.Part == detect.TouchPolicy && !a.Blocks(step.Part) {
-				framework["touch"] = object{"value": step.Command[len(step.Command)-1], "caveat": step.Caveat}
-			}
-		}
 		found = append(found, framework)
 	}
 	return object{"sampled": sampled.Keys, "keys": sampled.Total, "frameworks": found, "issues": issuesOf(plan.Issues)}, err

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gomodule/redigo/redis"
 
@@ -72,21 +73,28 @@ func (r *request) limitsLists() bool {
 }
 
 // revokeSessions revokes sessions of a user: one session (parameter handle), those under a key prefix (parameter
-// prefix), or all (all=1). Callers send prefix without all=1, so that an earlier release, which does not know prefix,
-// refuses the request instead of revoking too much.
+// prefix) or in a database (parameter db), or all (all=1). Callers send prefix without all=1, so that an earlier release, which
+// does not know prefix, refuses the request instead of revoking too much. With single=1, it revokes nothing if the sessions
+// belong to several applications, in which different people may have this id.
 func revokeSessions(r *request) (any, error) {
 	user, handle := r.Form.Get("user"), r.Form.Get("handle")
-	all := r.Form.Get("all") == "1" || r.Form.Has("prefix") && !r.Form.Has("handle")
+	all := r.Form.Get("all") == "1" || r.Form.Has("prefix") && !r.Form.Has("handle") || r.Form.Has("db") && handle == ""
 	if user == "" || all == (handle != "") {
-		return nil, badRequest("want user, and one of handle, prefix and all=1")
+		return nil, badRequest("want user, and one of handle, prefix, db and all=1")
 	}
 	args, answer := r.inScope("REVOKE", "USER", user), object{"unreadable": 0}
 	if all {
-		// List the user's applications before the revoke deletes the sessions. Several applications are a sign that
-		// different people share this user id.
-		applications := r.applicationsOf(user) // this read also brings a follower's state up to date, which r.coverage then reads locally
+		sessions := r.sessionsByApplication(user) // this read also brings a follower's state up to date, which r.coverage then reads locally
+		applications := applicationsOf(sessions)
+		if len(applications) > 1 && r.Form.Get("single") == "1" {
+			return nil, badRequest("nothing was revoked, because this id has sessions in several applications, where it may be different people (%s)",
+				strings.Join(applications, ", "))
+		}
 		answer = r.coverage()
 		answer["applications"] = applications
+		if notes, ok := answer["notes"].([]string); ok && slices.ContainsFunc(sessions, isNewlyFound) {
+			answer["notes"] = append(notes, newPolicyNote)
+		}
 	} else {
 		args = args.Add("HANDLE", handle)
 	}
@@ -98,31 +106,46 @@ func revokeSessions(r *request) (any, error) {
 	return answer, err
 }
 
-// inScope appends the PREFIX option to the arguments of SESSION if the request has the parameter prefix, even an empty
-// one.
+const newPolicyNote = "The policy has found this user's sessions only in the last 10 minutes. A slow request from before that " +
+	"has no mark, and can survive a revoke without a block."
+
+// isNewlyFound reports whether a listed session may have been read, by a request that is still running, before it had a mark.
+func isNewlyFound(session object) bool {
+	began, _ := session["began"].(int64)
+	return session["predates-policy"] != nil && time.Since(time.UnixMilli(began)) < 10*time.Minute
+}
+
+// inScope appends the options PREFIX and DB to the arguments of SESSION if the request has those parameters. A prefix may be empty.
 func (r *request) inScope(args ...any) redis.Args {
 	if r.Form.Has("prefix") {
-		return append(args, "PREFIX", r.Form.Get("prefix"))
+		args = append(args, "PREFIX", r.Form.Get("prefix"))
+	}
+	if r.Form.Has("db") {
+		args = append(args, "DB", r.Form.Get("db"))
 	}
 	return args
 }
 
-// applicationsOf describes each key prefix and database in which a user has sessions. The list is empty if the ACL
-// forbids SESSION LIST.
-func (r *request) applicationsOf(user string) []string {
-	all := []string{}
+// sessionsByApplication returns a user's latest sessions under each prefix. The list is empty if the ACL forbids SESSION LIST.
+func (r *request) sessionsByApplication(user string) []object {
 	if r.may("session|list") != nil {
-		return all
+		return nil
 	}
 	// an error is ignored, because it would also fail the caller's revoke of the sessions
 	listed, _ := r.latestSessions(r.inScope(user))
 	if len(listed) == maxListedSessions && !r.Form.Has("prefix") { // one application's sessions may have hidden another's
 		for _, p := range r.console.Node.AuditSessions("").Policies {
-			more, _ := r.latestSessions(redis.Args{user, "PREFIX", p.Prefix})
+			more, _ := r.latestSessions(r.inScope(user, "PREFIX", p.Prefix))
 			listed = append(listed, more...)
 		}
 	}
-	for _, s := range objectsOf(listed) {
+	return objectsOf(listed)
+}
+
+// applicationsOf describes each key prefix and database of some listed sessions.
+func applicationsOf(sessions []object) []string {
+	all := []string{}
+	for _, s := range sessions {
 		all = append(all, fmt.Sprintf("prefix %q in database %d", s["prefix"], s["db"]))
 	}
 	slices.Sort(all)
@@ -152,12 +175,17 @@ func (r *request) coverage() object {
 			gaps = append(gaps, fmt.Sprintf("The session policy of the prefix %q %s.", p.Prefix, p.Warning))
 		}
 	}
+	slow := 0 // how many of the gaps a block closes
 	for _, gap := range audit.Gaps {
 		overlaps := strings.HasPrefix(gap.Prefix, scope) || strings.HasPrefix(scope, gap.Prefix)
 		switch text := fmt.Sprintf("Some %s. %s", gap, gap.Remedy); {
-		case overlaps && gap.Excess: // the revoke misses nothing, but may end more
+		case !overlaps || gap.NeedsBlock && r.Form.Get("block") != "":
+		case gap.IsNote:
 			notes = append(notes, text)
-		case overlaps:
+		case gap.NeedsBlock:
+			slow++
+			fallthrough
+		default:
 			gaps = append(gaps, text)
 		}
 	}
@@ -169,8 +197,10 @@ func (r *request) coverage() object {
 	case len(audit.Policies) == 0:
 	case !slices.ContainsFunc(audit.Policies, func(p fsm.PolicyAudit) bool { return p.HadUser }):
 		answer["doubt"] = "no session policy has ever found a user"
-	case len(gaps) > 0:
+	case len(gaps) > slow:
 		answer["doubt"] = "a session policy misses its sessions"
+	case slow > 0:
+		answer["doubt"], answer["needsBlock"] = "a slow request can save a session again", true
 	}
 	return answer
 }

@@ -19,6 +19,7 @@ import (
 	"holdfast/cmd/node/internal/policylist"
 	"holdfast/cmd/node/internal/retry"
 	"holdfast/cmd/node/transfer"
+	"holdfast/fsm"
 	"holdfast/internal/detect"
 )
 
@@ -34,7 +35,7 @@ type detectCommand struct {
 	URL string `arg:"" optional:"" name:"url" help:"Sample this store, instead of the one in --from."`
 	cli.ClusterFlags
 	From    string        `help:"Sample this node, agent or Redis server, instead of one of --nodes. Write rediss:// for TLS. Without DB, all databases are sampled. Default: ${default}." default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
-	Apply   bool          `env:"-" help:"Set the preset, the eviction at maxmemory of sessions that have no user and were never read, and the touch policy where it saves writes. An issue can block each of them."`
+	Apply   bool          `env:"-" help:"Set the policies that make logouts final and sessions findable, unless an issue blocks them. Options that you have set stay."`
 	UserID  []string      `name:"user-id" env:"-" sep:"none" help:"Search all keys for this id of a user who is logged in, and take the path that holds it. Repeat it for several logins. --user ID does the same if ID cannot log in as an ACL user."`
 	Prefix  *string       `env:"-" help:"Sample only the keys under this prefix, and treat it as the session prefix. Give it if sessions are rare among the keys."`
 	Samples int           `env:"-" help:"Sample at most this many keys." default:"2000"`
@@ -91,15 +92,16 @@ func (d *detectCommand) run() error {
 		return errors.New("no keys to sample: log in to the application first, and check --from and --prefix")
 	}
 	from.Timeout = d.Timeout
-	r := planRunner{Writer: os.Stdout, applies: d.Apply, server: from}
+	r := planRunner{Writer: os.Stdout, applies: d.Apply, server: from, version: sampled.Version}
 	return r.run(sampled, sampled.Plan(detect.Answers{Prefix: d.Prefix, Users: d.UserID}, db))
 }
 
-// planRunner prints the plans of holdfast sessions detect, and for --apply runs their steps at a server.
+// planRunner prints the plans of holdfast sessions detect, and for --apply runs their commands at a server.
 type planRunner struct {
 	io.Writer
 	applies bool
 	server  keycopy.Server
+	version fsm.Version
 }
 
 func (r planRunner) run(sampled transfer.Sampled, plan detect.Plan) error {
@@ -127,9 +129,6 @@ func (r planRunner) run(sampled transfer.Sampled, plan detect.Plan) error {
 	return errors.Join(failures...)
 }
 
-var purposes = map[detect.Part]string{detect.SessionPolicies: "To protect them,", detect.TouchPolicy: "To save writes at that price,",
-	detect.EvictionPolicy: "To keep a crawler from filling the memory,"}
-
 func paste(c detect.Command) string { return "paste into redis-cli:\n\n    " + c.String() + "\n" }
 
 // follow handles one application. With --apply, it succeeds only if no issue leaves sessions unprotected, and the cluster then
@@ -144,12 +143,9 @@ func (r planRunner) follow(a detect.Application) error {
 	for _, issue := range a.Issues {
 		fmt.Fprintln(r, issue.Text(paste))
 	}
-	err := r.runSteps(a, detect.SessionPolicies|detect.TouchPolicy)
-	if err == nil && r.applies && !a.Blocks(detect.SessionPolicies) && !a.Has(detect.Exempt) {
+	err := r.runCommand(a)
+	if err == nil && r.applies && !a.Blocks() && !a.Has(detect.Exempt) {
 		err = r.verify(a)
-	}
-	if err == nil { // with a wrong path, eviction would take logins
-		err = r.runSteps(a, detect.EvictionPolicy)
 	}
 	if err == nil && r.applies && slices.ContainsFunc(a.Issues, detect.Issue.Fails) {
 		return errors.New("the issues above need your decision")
@@ -157,22 +153,30 @@ func (r planRunner) follow(a detect.Application) error {
 	return err
 }
 
-func (r planRunner) runSteps(a detect.Application, parts detect.Part) error {
-	for _, step := range a.Steps {
-		switch isBlocked := a.Blocks(step.Part); {
-		case step.Part&parts == 0 || isBlocked && step.Part != detect.SessionPolicies:
-		case isBlocked:
-			fmt.Fprintln(r, "These issues block the session policies. If you have checked them,", paste(step.Command))
-		case !r.applies:
-			fmt.Fprintln(r, strings.TrimSpace(step.Caveat+" "+purposes[step.Part]), paste(step.Command))
-		default:
-			if _, err := r.do(step.Command...); err != nil {
-				return fmt.Errorf("%s: %w", step.Command, err)
-			}
-			fmt.Fprintln(r, strings.TrimSpace("Set: "+step.Command.String()+"\n     "+step.Caveat))
-		}
+func (r planRunner) runCommand(a detect.Application) error {
+	switch {
+	case a.Command == nil:
+	case a.Blocks():
+		fmt.Fprintln(r, "These issues block the session policies. If you have checked them,", paste(a.Command))
+	case !r.applies:
+		fmt.Fprintln(r, "To protect them,", paste(a.Command))
+	default:
+		return r.apply(a)
 	}
 	return nil
+}
+
+// apply runs a plan's command, and then tells the cluster that those options were not set by hand.
+func (r planRunner) apply(a detect.Application) error {
+	if _, err := r.do(a.Command...); err != nil {
+		return fmt.Errorf("%s: %w", a.Command, err)
+	}
+	fmt.Fprintln(r, "Set:", a.Command)
+	if r.version < fsm.VersionDescent {
+		return nil
+	}
+	_, err := r.do("POLICY", "SET", a.Rule, fsm.PlannedOption, strings.Join(a.Kinds, ","))
+	return err
 }
 
 func (r planRunner) do(words ...string) (any, error) {

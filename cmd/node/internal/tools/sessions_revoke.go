@@ -17,14 +17,16 @@ type revokeCommand struct {
 	nodeAPI
 	ID     string  `arg:"" name:"user-id" help:"End the sessions of the user with this id. Write it exactly as the application stores it in the session."`
 	Prefix *string `env:"-" help:"End only the sessions of the application whose policy has exactly this prefix." placeholder:"PREFIX"`
-	Block  string  `env:"-" help:"Also drop the user's new sessions for this long, which stops a running request that changes the id." placeholder:"DURATION"`
+	DB     *uint8  `name:"db" env:"-" help:"End only the sessions in this database." placeholder:"INDEX"`
+	Block  string  `env:"-" help:"Also drop the user's new logins for this long, which stops a running request whose session has lost its mark." placeholder:"DURATION"`
 }
 
 func (revokeCommand) Help() string {
 	return `The node must run with --http. The exit status is 1 if the user may still be logged in: some sessions cannot be read,
-no policy has ever found a user, or a sample of the keys has sessions that the policies miss.
+no policy has ever found a user, a sample of the keys has sessions that the policies miss, or a slow request can survive
+without --block. If the id has sessions in several applications, nothing is revoked until --prefix or --db names one.
 
-    holdfast sessions revoke 4711 --block 30s`
+    holdfast sessions revoke 4711`
 }
 
 // checkUserID refuses a server URL that was given by mistake as a user id, because the node could log it, including any
@@ -52,6 +54,12 @@ func (r *revokeCommand) Run() error {
 	if r.Prefix != nil {
 		form = url.Values{"user": {r.ID}, "prefix": {*r.Prefix}}
 	}
+	form.Set("single", "1")
+	if r.DB != nil {
+		form.Set("db", fmt.Sprint(*r.DB))
+		form.Del("all")
+		form.Set("handle", "") // makes a node that does not know db refuse the request, instead of revoking too much
+	}
 	if r.Block != "" {
 		block, err := flagvalue.Duration(r.Block)
 		if err != nil {
@@ -61,8 +69,14 @@ func (r *revokeCommand) Run() error {
 	}
 	var answer revocation
 	err := r.post(context.Background(), "sessions/revoke", form, &answer)
+	if r.DB != nil && strings.Contains(fmt.Sprint(err), "one of handle, prefix and all=1") {
+		return fmt.Errorf("nothing was revoked: the node at %s is of an earlier release, which does not know --db", r.at.base.Host)
+	}
 	if r.Prefix != nil && strings.Contains(fmt.Sprint(err), "either handle or all=1") {
 		return fmt.Errorf("nothing was revoked: the node at %s is of an earlier release, which does not know --prefix", r.at.base.Host)
+	}
+	if err != nil && strings.Contains(err.Error(), "several applications") {
+		return fmt.Errorf("%s: name one with --prefix or --db", terminalSafe(err.Error()))
 	}
 	if err != nil {
 		return explainMissingPolicy(err)
@@ -73,6 +87,8 @@ func (r *revokeCommand) Run() error {
 		return fmt.Errorf("the node at %s is of an earlier release: it ignores --block, and does not say whether sessions are unreadable", r.at.base.Host)
 	case *answer.Unreadable > 0:
 		return fmt.Errorf("unreadable sessions may have been missed: the cluster has %d, and SESSION STATS shows under which prefix", *answer.Unreadable)
+	case answer.NeedsBlock:
+		return fmt.Errorf("the user may be logged in again, because %s: revoke again with --block", answer.Doubt)
 	case answer.Doubt != "":
 		return fmt.Errorf("the user may still be logged in, because %s: correct the policies with holdfast sessions detect, and revoke again", answer.Doubt)
 	}
@@ -84,6 +100,7 @@ type revocation struct {
 	Revoked        int
 	Unreadable     *int
 	Doubt, Checked string
+	NeedsBlock     bool // a block would settle the doubt
 
 	Applications, Gaps, Notes, Exempt []string
 }

@@ -6,9 +6,8 @@ import { button, choice, code, count, empty, field, form, h, loading, number } f
 /**
  * @typedef {{prefix: string, kind: string, value: string}} Policy
  * @typedef {{code: string, text: string}} Issue
- * @typedef {{value: string, caveat: string}} Touch
  * @typedef {{name: string, prefix: string, path: string, users: number, anonymous: number, unreadable: number,
- *   guest: string, shape: string, blocked: boolean, issues: Issue[], touch?: Touch}} Framework
+ *   guest: string, shape: string, blocked: boolean, issues: Issue[]}} Framework
  */
 
 /** @type {Record<string, string>} what each kind of policy means */
@@ -16,7 +15,7 @@ const meanings = {
   user: 'Where a session\'s value holds the id of the logged-in user.',
   guest: 'This user id stands for visitors who are not logged in.',
   fence: 'For this long after a session has ended, a slow request cannot save it again.',
-  mark: 'Holdfast adds an entry to sessions after a logout, or at each login, to tell a new login from a slow request\'s save.',
+  mark: 'Holdfast adds an entry to each login, to tell a new login from a slow request\'s save.',
   lifetime: 'A session ends this long after its login.',
   idle: 'A session ends after this long without use.',
   cap: 'A user has at most this many sessions, and the least recently used one ends.',
@@ -83,21 +82,13 @@ export function policies(offer) {
     run: () => change('policies/delete', { prefix, kind }),
   })
 
-  /** @type {(f: Framework, touch?: Touch) => void} */
-  const usePreset = (f, touch) => ask({
-    title: `Use the ${f.name} preset${touch ? ' and the touch policy' : ''}?`, verb: 'Set the policies',
-    effect: `Keys under ${f.prefix} are indexed by user, and a late write can no longer undo a logout. No session ends.`
-      + (f.guest ? ` The user ${f.guest} counts as a guest.` : '')
-      + (touch ? ` With TOUCH ${touch.value}, extending a session rarely needs a write. ${touch.caveat}` : ''),
-    async run() {
-      const outcome = await change('policies/preset', { name: f.name, prefix: f.prefix, path: f.path, guest: f.guest, shape: f.shape })
-      return touch ? change('policies', { prefix: f.prefix, kind: 'touch', value: touch.value }) : outcome
-    },
-  })
-
   /** @param {Framework} f */
-  const choices = (f) => [button('Use the preset', () => usePreset(f), 'primary'),
-    f.touch && may('policy|set') && button('Use it with the touch policy', () => usePreset(f, f.touch))]
+  const usePreset = (f) => ask({
+    title: `Use the ${f.name} preset?`, verb: 'Set the policies',
+    effect: `Keys under ${f.prefix} are indexed by user, and a late write can no longer undo a logout. No session ends.`
+      + (f.guest ? ` The user ${f.guest} counts as a guest.` : ''),
+    run: () => change('policies/preset', { name: f.name, prefix: f.prefix, path: f.path, guest: f.guest, shape: f.shape }),
+  })
 
   /** @param {Framework} f */
   const planned = (f) => h('div.health.info', {},
@@ -105,7 +96,7 @@ export function policies(offer) {
       h('p', {}, `${count(f.users + f.anonymous + f.unreadable, 'sampled key')} under `, code(f.prefix), `, ${number(f.users)} with a user. `,
         !f.blocked && (hasPresetRoute(f) ? 'The preset lets you find and revoke them.' : 'holdfast sessions detect --apply sets their preset.')),
       listed(f.issues)),
-    !f.blocked && hasPresetRoute(f) && may('policy|preset') && choices(f))
+    !f.blocked && hasPresetRoute(f) && may('policy|preset') && button('Use the preset', () => usePreset(f), 'primary'))
 
   /** @param {{frameworks: Framework[], issues: Issue[]}} plan */
   const detected = ({ frameworks, issues }) => [...frameworks.map(planned), issues.length > 0 && h('div.health.info', {},

@@ -80,10 +80,11 @@ function timesOf(s) {
 function finder() {
   const found = h('div', { 'aria-live': 'polite' })
 
-  /** @type {(user: string, handle?: string) => void} */
-  const revoke = (user, handle) => ask({
+  /** @type {(user: string, handle?: string, applications?: number) => void} */
+  const revoke = (user, handle, applications = 1) => ask({
     title: handle ? 'Revoke this session?' : 'Revoke all sessions of this user?', verb: 'Revoke', danger: true,
-    effect: `${user} is logged out ${handle ? `of session ${handle}` : 'everywhere'}. A request that is still running cannot undo that.`,
+    effect: `${user} is logged out ${handle ? `of session ${handle}` : 'everywhere'}.`
+      + (applications > 1 ? ` This id has sessions in ${applications} applications, where it may be different people.` : ''),
     async run() {
       const { revoked, unreadable, doubt } = await post('sessions/revoke', handle ? { user, handle } : { user, all: '1' })
       await find(user)
@@ -109,11 +110,12 @@ function finder() {
     if (!total && caveat) return [empty(`No session of ${user} was found`, caveat)]
     if (!total && ended?.some((e) => e.handle)) return [empty(`${user} has no live session`, coverage.checked)]
     if (!total) return [empty(`The cluster knows no session of ${user}`, 'The id must be exactly what a session holds at the path of its policy "user". ' + (coverage.checked ?? ''))]
+    const applications = new Set(sessions.map((s) => `${s.db} ${s.prefix}`)).size
     const revocable = may('session|revoke')
     return [
       caveat !== '' && h('div.health.warning', {}, h('p', {}, caveat)),
       h('div.foot', {}, h('p', {}, h('strong', {}, user), ` has ${count(total, 'session')}`, total > sessions.length && `; the newest ${sessions.length} are shown`),
-        revocable && button('Revoke all', () => revoke(user), 'danger')),
+        revocable && button('Revoke all', () => revoke(user, undefined, applications), 'danger')),
       table('Sessions of the user', [...revocable ? ['Action'] : [], 'Handle', 'Prefix', 'Database', 'Began', 'Last seen', 'Expires'], sessions.map((s) => [
         ...revocable ? [button('Revoke', () => revoke(user, s.handle))] : [], // first, so that a phone shows it
         code(s.handle), code(s.prefix), s.db, ...timesOf(s)])),

@@ -1,0 +1,62 @@
+package fsm
+
+import (
+	"holdfast/fsm/session"
+	"holdfast/fsm/session/scan"
+)
+
+// countHabits counts what an accepted write shows of its application: see session.Habits.
+func (tx *Tx) countHabits(k *sessionKey) {
+	switch {
+	case k.next.User == session.Nobody || k.next.Named || k.rule.Observes:
+	case k.next.User == k.old.User:
+		tx.countSave(k)
+	case k.old.User == session.Nobody && !k.mark.IsLogin():
+		tx.countLogin(k)
+	}
+}
+
+// countSave counts whether a save has kept the session's mark. The request that has logged in does not know the mark, and
+// may save the session twice more.
+func (tx *Tx) countSave(k *sessionKey) {
+	if _, isString := bytesOf(k.now.value()); !isString || k.rule.Marks == session.NoMarks {
+		return
+	}
+	kept := k.mark.IsLogin() && k.found.Outcome == scan.User
+	isYoung := !k.old.Adopted && int64(tx.now)-k.old.Began < session.RequestMillis
+	switch {
+	case kept || !isYoung || k.old.Has(session.SavedTwice):
+		tx.m.sessions.history.SawSave(k.rule.Prefix, kept, tx.m.rollback.add)
+	case k.old.Has(session.SavedOnce):
+		k.next.Set(session.SavedTwice, true)
+	default:
+		k.next.Set(session.SavedOnce, true)
+	}
+}
+
+// countLogin counts whether a login has taken a new id.
+func (tx *Tx) countLogin(k *sessionKey) {
+	m := tx.m
+	isOld := k.indexed && (k.old.Adopted || int64(tx.now)-k.old.Began >= session.RequestMillis)
+	if isOld || m.isFenced(k) {
+		m.sessions.history.SawOldKey(k.rule.Prefix, m.rollback.add)
+	} else {
+		m.sessions.history.SawNewKey(k.rule.Prefix, k.next.User, int64(tx.now), m.rollback.add)
+	}
+}
+
+// countDeletion notes a client's deletion of a key, which may be the first or the second step of a change of id. The
+// deletion of a key whose user has logged out already is neither.
+func (tx *Tx) countDeletion(k *sessionKey) {
+	m := tx.m
+	if k.carried || k.old.User == session.Nobody && m.isFenced(k) {
+		return
+	}
+	next, isSucceeded := m.justLoggedIn(k)
+	switch {
+	case !isSucceeded:
+		m.sessions.history.SawDeletion(k.rule.Prefix, k.old.User, int64(tx.now), m.rollback.add)
+	case !next.Has(session.Continued):
+		m.sessions.history.SawChange(k.rule.Prefix, m.rollback.add)
+	}
+}
