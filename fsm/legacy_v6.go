@@ -17,7 +17,7 @@ func (tx *Tx) revokeAllStepV6(f *sessionFilter, args [][]byte) (Reply, error) {
 		limit = math.MaxInt // an Undo needs one step to cover all sessions: see needsJob
 	}
 	found, next := tx.findNext(f, args, session.Position{Handle: *f.step}, limit)
-	if err := tx.revoke(found, args); err != nil {
+	if err := tx.revoke(found, nil, args); err != nil {
 		return nil, err
 	}
 	handle := "-"

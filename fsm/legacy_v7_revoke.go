@@ -55,7 +55,7 @@ func (tx *Tx) revokeNextV7(j *sessionJob) (done bool, err error) {
 		err, found = tx.checkRevoke(found, j.args), nil
 	}
 	if err == nil {
-		err = tx.revoke(found, j.args)
+		err = tx.revoke(found, nil, j.args)
 	}
 	if err != nil {
 		return false, err

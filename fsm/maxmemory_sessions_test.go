@@ -10,7 +10,7 @@ import (
 // fullStore returns a machine with sessions of several frameworks, whose memory exceeds the limit by the given share.
 func fullStore(v Version, percent int) *versioned {
 	m := newVersioned(v)
-	m.do("POLICY|SET|s:|USER|@json.u|SHAPE|[a-z]{3}|FENCE|1m|MARK|logout")
+	m.do("POLICY|SET|s:|USER|@json.u|SHAPE|[a-z]{3}|FENCE|1m")
 	m.do("POLICY|SET|spring:sessions:|FIELD|user|ENDED|timeout|SHAPE|[a-z]{3}")
 	m.do(`SET|s:ada|{"u":"ada","cart":"12345"};SET|s:any|{"cart":"1234567890"};SET|s:odd|unreadable;SET|s:num|17;SET|s:other|12345`)
 	m.do("HSET|spring:sessions:ada|user|ada|seen|100;SADD|spring:expirations|ada;SET|s:active-sessions-ada|[1,2]")

@@ -43,7 +43,7 @@ func (m *versioned) hintedPrefixes() string {
 }
 
 func TestAuditProposesWhatTheVersionHas(t *testing.T) {
-	for v, want := range map[Version]string{Version3: "TOUCH 5% ", Version4: "TOUCH 5%,local "} {
+	for v, want := range map[Version]string{Version3: "[]", Version4: "TOUCH 5%,local "} {
 		m := newVersioned(v)
 		m.browse(expressLogin, 2000)
 		got := fmt.Sprint(m.AuditTouches())

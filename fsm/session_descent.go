@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"holdfast/fsm/session"
@@ -28,10 +29,10 @@ type descent struct {
 // ancestor is a session from which a written value may stem.
 type ancestor struct {
 	user    session.User
-	began   int64 // the login, or 0 if it is unknown
-	adopted bool  // as in session.Record
-	isLive  bool  // its key still exists, and is not the written one
-	isFinal bool  // the store has ended it
+	began   int64  // the login, or 0 if it is unknown
+	adopted bool   // as in session.Record
+	isLive  bool   // its key still exists, and is not the written one
+	endedAt uint64 // if the store has ended it, the fencing token of that; otherwise 0
 }
 
 // traceDescent fills k.descent for a write, and passes the time of the login on to a session's new id. source is the key
@@ -48,7 +49,7 @@ func (tx *Tx) traceDescent(k, source *sessionKey, use keyUse) {
 	mayAddOrigin := !k.hasStoredMark && int64(tx.now)-k.next.Began < session.RequestMillis
 	switch {
 	case k.next.User == session.Nobody && k.found.Outcome == scan.Unreadable:
-		k.isRevoked = slices.ContainsFunc(tx.markedAncestors(k), func(a ancestor) bool { return a.isFinal })
+		k.isRevoked = slices.ContainsFunc(tx.markedAncestors(k), func(a ancestor) bool { return a.endedAt != 0 })
 	case k.next.User == session.Nobody:
 		k.origins = nil
 	case k.found.Outcome != scan.User || k.carried:
@@ -93,9 +94,14 @@ func (tx *Tx) markedAncestors(k *sessionKey) (all []ancestor) {
 			break
 		}
 		tx.charge(visitWork)
-		if int(f.DB) == k.db && f.Until > m.fenceClock() && mark.Token() < f.Since {
-			all = append(all, ancestor{user: f.User, began: f.Began, isFinal: f.Final && !f.Dormant})
+		if int(f.DB) != k.db || f.Until <= m.fenceClock() || mark.Token() >= f.Since {
+			continue
 		}
+		a := ancestor{user: f.User, began: f.Began}
+		if f.Final && !f.Dormant {
+			a.endedAt = f.Since
+		}
+		all = append(all, a)
 	}
 	for r := range d.sessions.From(mark.FirstHandle()) {
 		if !mark.IsOf(r.Handle) {
@@ -105,10 +111,13 @@ func (tx *Tx) markedAncestors(k *sessionKey) (all []ancestor) {
 		if r.ID == k.id || r.User == session.Nobody {
 			continue
 		}
-		_, _, isRevoked := d.revokedRecord(r)
-		all = append(all, ancestor{r.User, r.Began, r.Adopted, true, isRevoked})
+		a := ancestor{user: r.User, began: r.Began, adopted: r.Adopted, isLive: true}
+		if _, _, isRevoked := d.revokedRecord(r); isRevoked {
+			a.endedAt = math.MaxUint64 // its fence is yet to be set
+		}
+		all = append(all, a)
 		for _, user := range d.sessions.Origins(r.ID) {
-			all = append(all, ancestor{user: user, isFinal: isRevoked})
+			all = append(all, ancestor{user: user, endedAt: a.endedAt})
 		}
 	}
 	return all
@@ -163,28 +172,31 @@ func (tx *Tx) revokes(k *sessionKey, user session.User, ancestors []ancestor) bo
 		return false
 	}
 	m, mark := tx.m, tx.m.trusted(k.mark.Mark)
-	began := int64(mark.Token())
+	latest := ancestor{began: int64(mark.Token())}
 	for _, a := range slices.Backward(ancestors) {
-		if a.user == user && a.isFinal {
-			return true
-		}
-		if a.user == user && a.began != 0 {
-			began = a.began
-		}
-		if a.user == user && a.adopted {
-			began = 0
+		if a.user == user {
+			latest.endedAt = cmp.Or(a.endedAt, latest.endedAt)
+			latest.began, latest.adopted = cmp.Or(a.began, latest.began), a.adopted
 		}
 	}
+	if latest.adopted {
+		latest.began = 0
+	}
+	isEnded := latest.endedAt != 0
 	isUnmarkedImpersonation := k.mark.Mark == 0 && user != k.next.User
 	for _, revoked := range []session.User{user, session.Nobody} {
 		for v := range m.sessions.revocations.Of(revoked, m.fenceClock()) {
 			tx.charge(sessionWork)
-			if (v.Covers(mark, began, k.id.Handle) || isUnmarkedImpersonation && v.LeftNoSession()) && v.AppliesTo(k.db, k.rule) {
+			switch {
+			case !v.AppliesTo(k.db, k.rule):
+			case v.Covers(mark, latest.began, k.id.Handle), isUnmarkedImpersonation && v.LeftNoSession():
 				return true
+			case v.Except == k.id.Handle && v.Since < latest.endedAt:
+				isEnded = false // the revoke has kept the session's new id before it was saved, and has ended the old one
 			}
 		}
 	}
-	return false
+	return isEnded
 }
 
 // addRevocation keeps a revoke of a user, or of all users, in force under a prefix. A negative db stands for all databases.

@@ -104,7 +104,7 @@ func (b *Builder) habits(s *PrefixStats) {
 	b.namedInt("marks-lost", true, int64(s.Lost))
 	b.namedInt("logins-on-new-ids", true, int64(s.Renewed))
 	b.namedInt("logins-on-old-ids", true, int64(s.Reused))
-	b.namedInt("unmarked-new-ids", true, int64(s.Changed))
+	b.namedInt("unmarked-changes", true, int64(s.Changed))
 	b.namedText("set-by-hand", true, strings.Join(s.SetByHand, ","))
 }
 

@@ -19,11 +19,12 @@ func randomLine(dice *rand.Rand, name string, options []string) string {
 	return line
 }
 
-// Whichever command line in the log shows its client the value of a session ends the probation, unless it is a read under NO-TOUCH.
+// Whichever command line in the log shows its client the value of a session ends the probation, unless it is a read under NO-TOUCH,
+// or a tool's.
 func TestShownSessionLeavesProbation(t *testing.T) {
 	t.Parallel()
 	dice, m := rand.New(rand.NewPCG(need.Seed(t), 0)), newVersioned(LatestVersion)
-	shown := map[string]bool{}
+	shown, ofTools := map[string]bool{}, []string{"DUMP", "GETRANGE", "SUBSTR", "HSCAN", "HRANDFIELD", "LCS"}
 	for _, kind := range []struct{ policy, create string }{{"user|@json.u", `SET|s|{"f":"secret"}`}, {"field|u", "HSET|s|f|secret"}} {
 		m.do("POLICY|DEL|s;POLICY|SET|s|probation|1h|" + kind.policy)
 		for _, cmd := range Commands() {
@@ -43,7 +44,7 @@ func TestShownSessionLeavesProbation(t *testing.T) {
 					continue
 				}
 				shown[cmd.Name] = true
-				stays, want := m.do("TTL|s") == ":3600", r.NoTouch && cmd.Flags&ReadOnly != 0
+				stays, want := m.do("TTL|s") == ":3600", r.NoTouch && cmd.Flags&ReadOnly != 0 || slices.Contains(ofTools, cmd.Name) || cmd.lists(r.Calls[0].Args)
 				if stays != want {
 					t.Fatalf("%q with NO-TOUCH %v: on probation %v, want %v", r.Calls[0].Args, r.NoTouch, stays, want)
 				}

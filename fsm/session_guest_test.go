@@ -15,7 +15,7 @@ func TestGuestIsNobody(t *testing.T) {
 	dice := rand.New(rand.NewPCG(cmp.Or(*agreementSeed, 1), 0))
 	for _, marks := range []string{"off", "logout", "login"} {
 		policy := "POLICY SET s: USER @json.u FENCE 20s CAP 2 PROBATION 30s LIFETIME 1m MARK " + marks
-		zero, null := newSessionMachine(t, policy+" GUEST 0"), newSessionMachine(t, policy)
+		zero, null := newSessionMachine(t, policy+" GUEST 0"), newSessionMachine(t, policy+" GUEST off")
 		asNull := strings.NewReplacer(`:0}`, `:null}`, `:"0"}`, `:null}`, " 0", ` ""`)
 		for step := range need.Count(300, 2000) {
 			key, user := fmt.Sprint("s:", dice.IntN(5)), dice.IntN(3)

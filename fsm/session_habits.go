@@ -9,6 +9,8 @@ import (
 func (tx *Tx) countHabits(k *sessionKey) {
 	switch {
 	case k.next.User == session.Nobody || k.next.Named || k.rule.Observes:
+	case k.mark.Mark == 0 && tx.passesUnmarked(k):
+		tx.m.sessions.history.SawChange(k.rule.Prefix, tx.m.rollback.add)
 	case k.next.User == k.old.User:
 		tx.countSave(k)
 	case k.old.User == session.Nobody && !k.mark.IsLogin():
@@ -34,6 +36,21 @@ func (tx *Tx) countSave(k *sessionKey) {
 	}
 }
 
+// passesUnmarked reports whether a write without a mark gives its session an origin, or holds the id of the user whose key has
+// just been deleted. Such an application begins and ends an impersonation as it does a login.
+func (tx *Tx) passesUnmarked(k *sessionKey) bool {
+	if len(k.origins) > 0 {
+		return len(tx.m.dbs[k.db].sessions.Origins(k.id)) == 0
+	}
+	earlier := tx.m.sessions.history.JustDeleted(k.rule.Prefix, int64(tx.now))
+	if k.old.User != session.Nobody || earlier == session.Nobody || earlier == k.next.User {
+		return false
+	}
+	held, work := originsIn(tx.scanner(), k.rule, &k.now, k.next.User, []ancestor{{user: earlier}}, false)
+	tx.charge(work)
+	return len(held) > 0
+}
+
 // countLogin counts whether a login has taken a new id.
 func (tx *Tx) countLogin(k *sessionKey) {
 	m := tx.m
@@ -52,7 +69,11 @@ func (tx *Tx) countDeletion(k *sessionKey) {
 	if k.carried || k.old.User == session.Nobody && m.isFenced(k) {
 		return
 	}
-	next, isSucceeded := m.justLoggedIn(k)
+	var next session.Record
+	isSucceeded := false
+	if k.old.User != session.Nobody {
+		next, isSucceeded = m.justLoggedIn(k)
+	}
 	switch {
 	case !isSucceeded:
 		m.sessions.history.SawDeletion(k.rule.Prefix, k.old.User, int64(tx.now), m.rollback.add)

@@ -70,12 +70,11 @@ func sessionRevokeCommand(tx *Tx, args [][]byte) (Reply, error) {
 	found, err := tx.findSessions(f, args)
 	if err == nil {
 		found = tx.appendHeirs(found, &f, args)
-		err = tx.revoke(found, args)
+		err = tx.revoke(found, &f, args)
 	}
 	if err != nil {
 		return nil, err
 	}
-	tx.recordOrder(&f, args)
 	tx.m.block(&f)
 	return Int(int64(len(found))), nil
 }
@@ -156,10 +155,14 @@ func (tx *Tx) checkRevoke(sessions []liveSession, args [][]byte) error {
 	return nil
 }
 
-// revoke ends all the given sessions. If the client lacks permission to delete one of them, it ends none.
-func (tx *Tx) revoke(sessions []liveSession, args [][]byte) error {
+// revoke ends all the given sessions. If the client lacks permission to delete one of them, it ends none. f has the
+// options of the revoke, or is nil for a step of one that predates orders.
+func (tx *Tx) revoke(sessions []liveSession, f *sessionFilter, args [][]byte) error {
 	if err := tx.checkRevoke(sessions, args); err != nil {
 		return err
+	}
+	if f != nil {
+		tx.recordOrder(f, args)
 	}
 	tx.charge(3 * sessionWork * len(sessions))
 	why := tx.ending(endings.Revoke)
@@ -195,10 +198,9 @@ func sessionRevokeAllCommand(tx *Tx, args [][]byte) (Reply, error) {
 		return tx.startRevoke(&f, args)
 	}
 	found, _ := tx.findNext(&f, args, session.Position{}, math.MaxInt)
-	if err := tx.revoke(found, args); err != nil {
+	if err := tx.revoke(found, &f, args); err != nil {
 		return nil, err
 	}
-	tx.recordOrder(&f, args)
 	return Int(int64(len(found))), nil
 }
 

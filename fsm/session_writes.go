@@ -144,7 +144,11 @@ func (tx *Tx) settleSessions(use keyUse) {
 		switch k := &keys[i]; {
 		case k.dropped:
 			m.dbs[k.db].putBack(k.hash, k.key, k.was, m.epoch)
-			if use.mayLogIn() {
+			switch {
+			case k.isRevoked && k.indexed && k.old.User == k.next.User && k.old.User != session.Nobody:
+				// The request has saved its impersonation in two steps, and only the second has shown whose it is.
+				m.endSession(k.db, k.rule, k.old, k.was, tx.ending(endings.Fence))
+			case use.mayLogIn():
 				tx.releaseIDForLogin(k)
 			}
 		case k.rule == nil:

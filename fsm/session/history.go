@@ -102,7 +102,7 @@ func (h *History) Follow(before, after *Rules, undo Undo) {
 			clear(t.userDatabases[:])
 		}
 		if rule := after.Of(old.Prefix); rule != nil && !rule.marksAs(old) {
-			t.Kept, t.Lost = 0, 0
+			t.Kept, t.Lost, t.Changed = 0, 0, 0
 		}
 		h.set(old.Prefix, t, undo)
 	}

@@ -15,7 +15,7 @@ type Habits struct {
 
 	Renewed uint64 // logins on a new key, right after the deletion of one without a user
 	Reused  uint64 // logins on a key that had a fence, or an anonymous session from an earlier request
-	Changed uint64 // sessions that have continued under a new id without a mark
+	Changed uint64 // sessions that have continued under a new id, or with another user, without a mark
 }
 
 // RequestMillis is the time within which two writes are taken for those of one web request.
@@ -65,6 +65,14 @@ func (h *History) SawDeletion(prefix string, user User, now int64, undo Undo) {
 	h.set(prefix, t, undo)
 }
 
+// JustDeleted returns the user of the key under a prefix that the current request may have deleted, or Nobody.
+func (h *History) JustDeleted(prefix string, now int64) User {
+	if last := h.tallies[prefix].deletion; now-last.at <= RequestMillis {
+		return last.user
+	}
+	return Nobody
+}
+
 // SawNewKey counts a login without a login's mark on a key that its own request has created.
 func (h *History) SawNewKey(prefix string, user User, now int64, undo Undo) {
 	t := h.tallies[prefix]
@@ -89,7 +97,7 @@ func (h *History) SawOldKey(prefix string, undo Undo) {
 	h.set(prefix, t, undo)
 }
 
-// SawChange counts a change of id without a mark in which the new key was written first.
+// SawChange counts a session that has continued without a mark, in a way that SawNewKey cannot see.
 func (h *History) SawChange(prefix string, undo Undo) {
 	t := h.tallies[prefix]
 	t.Changed++

@@ -125,6 +125,16 @@ func (r reading) isAlias(e *entry) bool {
 	})
 }
 
+// mayBeImpersonator reports whether another user's session holds an id at an entry, and the id is either too long for chance, or
+// only some logins have that entry, unlike a counter.
+func (r reading) mayBeImpersonator(e *entry, id string) bool {
+	isHeld := r.ids.any(func(at int, user string) bool {
+		return r.isPerson(user) && user != id && e.column[at] == id && !r.sessions[at].IsHeir
+	})
+	isRare := r.ids.any(func(at int, user string) bool { return r.isPerson(user) && e.column[at] == "" })
+	return isHeld && (isRare || len(id) >= distinctiveLength)
+}
+
 // compare checks the reading, which is that of a rule, against the sessions' entries. revoked is as in Answers.
 func (r reading) compare(rule *session.Rule, revoked string) (all []Issue) {
 	read, firmest := r.read(), r.firmest(rule.User)
@@ -134,7 +144,7 @@ func (r reading) compare(rule *session.Rule, revoked string) (all []Issue) {
 		gap := Issue{Path: e.name, Other: firmest.name, label: e.label}
 		isLogin := e.kind <= otherLogin || (e.kind <= otherID || len(revoked) >= distinctiveLength) && !r.accompanies(e)
 		isHeld := revoked != "" && e.any(func(at int, id string) bool { return id == revoked && r.spares(at, id) && !r.sessions[at].IsHeir })
-		isUsersID := isHeld && !r.ids.holds(revoked) && (strings.Contains(rule.User, e.name) || r.isAlias(e))
+		isUsersID := isHeld && !r.ids.holds(revoked) && (strings.Contains(rule.User, e.name) || len(revoked) >= distinctiveLength && r.isAlias(e))
 		switch {
 		case slices.Contains(missed, e):
 			gap.Code = MissedLogin
@@ -148,8 +158,8 @@ func (r reading) compare(rule *session.Rule, revoked string) (all []Issue) {
 			gap.Code = HoldsID
 		case slices.Contains(holders, e) && e.any(func(at int, id string) bool { return id == revoked && holders[0].column[at] != id }):
 			gap.Code, gap.Other = EqualIDs, holders[0].name
-		case isHeld && r.accompanies(e) && r.ids.any(func(at int, id string) bool { return r.isPerson(id) && e.column[at] == "" || len(r.ids) == 1 }):
-			gap.Code = MayHoldID // only some logins have the entry, unlike a counter
+		case isHeld && r.mayBeImpersonator(e, revoked):
+			gap.Code = MayHoldID
 		default:
 			continue
 		}

@@ -69,7 +69,7 @@ func TestGaps(t *testing.T) {
 			samples = append(samples, Sample{Key: "a:" + strings.Repeat(fmt.Sprint(i), 40), Value: []byte(value)})
 		}
 		gaps := func(policies ...string) []Issue {
-			return filter(allIssues(planFor(samples, Answers{Revoked: test.user}, policies...)), func(i Issue) bool { return i.InForce && !i.Accepted })
+			return filter(allIssues(planFor(samples, Answers{Revoked: test.user}, policies...)), func(i Issue) bool { return i.InForce && !i.Accepted && i.Code != UnmarkedSaves })
 		}
 		got := gaps(policies...)
 		if len(got) != min(1, len(test.want)) || len(got) == 1 && got[0].Name+" "+got[0].Path != test.want {

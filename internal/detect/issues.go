@@ -210,7 +210,7 @@ var (
 		remedy: "The status warns if it does not. If its serializer rejects unknown entries, set MARK off on the prefix before you protect it."}
 	SlowRequest = &Code{Name: "slow-request", effect: weakens, problem: some + "do not keep their mark, so a slow request can survive a revoke or a logout",
 		remedy: block, fix: "To protect them better"}
-	UnmarkedNewID = &Code{Name: "unmarked-new-id", problem: some + "may get a new id without their mark, and a slow request that does so can survive a revoke",
+	UnmarkedSaves = &Code{Name: "unmarked-saves", problem: some + "can be saved without their mark, as at a login, and a slow request that does so can survive a revoke",
 		remedy: block}
 	UnprovenMarks = &Code{Name: "unproven-marks", problem: some + "have not been saved with their mark yet, so a slow request may be able to survive a revoke",
 		remedy: block}

@@ -129,8 +129,8 @@ func (d *decision) checkRevokedMarks() {
 	switch {
 	case rule.Observes || rule.Marks == session.MarkLogin && d.ids.any(isUnmarked):
 		d.report(Issue{Code: SlowRequest, InForce: true})
-	case rule.Marks == session.NoMarks || d.marksFail() || d.habits().Changed > 0 || !d.store.runs(versionDescent):
-		d.report(Issue{Code: UnmarkedNewID, InForce: true})
+	case rule.Marks == session.NoMarks || d.marksFail() || d.habits().Changed+d.habits().Lost > 0 || !d.store.runs(versionDescent):
+		d.report(Issue{Code: UnmarkedSaves, InForce: true})
 	case d.habits().Kept == 0 && !d.keepsMarks():
 		d.report(Issue{Code: UnprovenMarks, InForce: true})
 	}

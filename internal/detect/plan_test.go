@@ -159,7 +159,7 @@ func TestDetectUnderAnyPrefix(t *testing.T) {
 		}
 		var got, doubts []string
 		for _, a := range planFor(samples, Answers{}).Applications {
-			if !a.Blocks(SessionPolicies) {
+			if !a.Blocks() {
 				got = append(got, fmt.Sprint(a.Name, " ", a.Prefix, " ", a.Users))
 			}
 			doubts = append(doubts, a.Doubt())
@@ -186,7 +186,7 @@ func TestPrefixIsExact(t *testing.T) {
 			samples = append(samples, Sample{Key: prefix + d.word(alphabet, length) + suffix, Value: []byte(express(`"userId":7`))})
 		}
 		for _, a := range planFor(samples, Answers{}).Applications {
-			isShort := a.Prefix != prefix && len(samples) == 12 && !a.Blocks(SessionPolicies) && prefix != "a:b-"
+			isShort := a.Prefix != prefix && len(samples) == 12 && !a.Blocks() && prefix != "a:b-"
 			if !strings.HasPrefix(prefix, a.Prefix) || isShort {
 				t.Errorf("round %d: got the prefix %q for %d keys like %s", round, a.Prefix, len(samples), samples[0].Key)
 			}
@@ -219,7 +219,12 @@ func TestIssues(t *testing.T) {
 		{d.under("a:", express(`"user":{"id":7},"account":{"id":1}`)), ""},
 		{d.under("a:", express(`"userId":7,"user":{"id":7,"name":"Ann","accountId":1}`)), ""},
 		{d.under("a:", express(`"user":{"email":"a@b"},"account":{"id":1}`)), "rival-paths"},
-		{d.under("a:", express(`"user":"Ann Lee"`)), "rival-paths"},
+		{d.under("a:", express(`"user":"Ann Lee"`)), "maybe-name"},
+		{d.under("a:", express(`"user":"Ann"`)), "maybe-name"},
+		{d.under("a:", express(`"username":"ann"`)), "maybe-name"},
+		{d.under("a:", express(`"user":"ann"`)), ""},
+		{d.under("a:", express(`"user":"ann","memberNo":7`)), "rival-paths"},
+		{d.under("a:", express(`"username":"ann@example.org"`)), ""},
 		{d.under("a:", express(`"uid":1,"username":"ann"`), express(`"uid":1,"username":"bob"`)), "shared-id"},
 		{d.under("a:", express(`"uid":1,"username":"ann"`), express(`"uid":2,"username":"ann"`)), "rival-paths"},
 		{d.under("a:", express(`"uid":1,"email":"a@b"`), express(`"uid":2,"email":"a@b"`)), "rival-paths"},
@@ -233,8 +238,8 @@ func TestIssues(t *testing.T) {
 		{d.under("session:", `{"user_id":7}`), "unsigned"},
 		{d.under("a:", `{"userId":7,"_session":true}`), ""},
 		{d.under(":1:"+djangoCache, `{"username":"typed"}`), "no-user"},
-		{d.under("a:", express(`"username":"ann","loggedin":true`), express(`"loggedin":false`)), ""},
-		{d.under("a:", express(`"username":"ann","loggedin":false`)), "flag-logout"},
+		{d.under("a:", express(`"user":"ann","loggedin":true`), express(`"loggedin":false`)), ""},
+		{d.under("a:", express(`"user":"ann","loggedin":false`)), "flag-logout"},
 		{d.under("a:", `uid|i:1;logged_in|b:1;`, `uid|i:2;`), "flag-logout"},
 		{d.under("a:12345678", laravel("admin")), ""},
 		{d.under("a:12345678", laravel("web"), laravel("admin")), "missed-login"},
@@ -278,7 +283,8 @@ func TestNamedLogins(t *testing.T) {
 		{"a name with punctuation", d.under("a:", express(`"a.b]":[7]`)), "7", "", `@json.[a.b\]].0`},
 		{"a record in a string", d.under("a:", express(`"who":"{\"key\":7}"`)), "7", "", "@json.who.@json.key"},
 		{"a token", d.under("a:", express(`"id_token":`+entraToken)), "5b1f0c3e", "", "@json.id_token.@jwt.oid"},
-		{"a token under a policy", d.under("a:", express(`"t":`+entraToken)), "5b1f0c3e", "@json.t.@jwt.sub", "@json.(t.@jwt.oid|t.@jwt.sub)"},
+		{"a token under a policy", d.under("a:", express(`"t":`+entraToken)), "5b1f0c3e", "@json.t.@jwt.sub", "second-id"},
+		{"a second id of the same logins", d.under("a:", express(`"uid":1,"username":"ann"`), express(`"uid":2,"username":"bob"`)), "ann bob", "@json.uid", "second-id"},
 		{"an envelope", hono, "4711", "", "@json._data.@data.who.value"},
 		{"a bare id", d.under("session:", "ada7"), "ada7", "", "@text"},
 		{"a field of a hash", spring, "ada7", "", "@text"},
@@ -326,8 +332,8 @@ func TestNamedLogins(t *testing.T) {
 func TestLostMarkIsMoved(t *testing.T) {
 	samples := dice{rand.New(rand.NewPCG(1, 1))}.under("a:", `{"created": 1, "session": {"who": 7}}`)
 	plan := planFor(samples, Answers{}, "a:", "user", "@json.session.who", "a:", "shape", "[0-9a-f]{32}", "a:", "fence", "1h", "a:", "mark", "logout")
-	got := plan.Applications[0].Steps[0].Command.String()
-	if gaps := plan.Gaps(); len(gaps) != 1 || gaps[0].Code != LostMark || got != `POLICY SET a: USER "@json.session.@data.who" MARK login` {
+	got := plan.Applications[0].Command.String()
+	if gaps := plan.Gaps(); len(gaps) != 1 || gaps[0].Code != LostMark || got != `POLICY SET a: USER "@json.session.@data.who"` {
 		t.Errorf("got %s, and the gaps %v", got, gaps)
 	}
 }
@@ -364,12 +370,12 @@ func FuzzPlan(f *testing.F) {
 					t.Errorf("the text %q is not printable", text)
 				}
 			}
-			if a.Blocks(SessionPolicies) {
+			if a.Blocks() {
 				continue
 			}
 			_, err := a.Preset.Path(a.Path)
 			if shape := cmp.Or(a.Shape, a.Preset.Shape); err != nil || shape == "" || session.CheckValue("shape", shape) != nil || a.Users == 0 {
-				t.Errorf("nothing blocks %s, which finds %d users: %v", a.Steps[0].Command, a.Users, err)
+				t.Errorf("nothing blocks %s, which finds %d users: %v", a.Command, a.Users, err)
 			}
 		}
 	})

@@ -14,10 +14,10 @@ import (
 
 // The cluster versions from which the parts of a plan exist. They repeat constants of package fsm, which imports this one.
 const (
-	versionMarks, versionGuests     = 4, 5
-	versionJWT, versionPresetShapes = 7, 7
-	versionUnread, versionEnvelopes = 8, 8 // the latter also has alternatives in a SHAPE, and the policy ACCEPT
-	versionDescent                  = 9
+	versionMarks, versionLocalTouches, versionGuests = 4, 4, 5
+	versionJWT, versionPresetShapes                  = 7, 7
+	versionUnread, versionEnvelopes                  = 8, 8 // the latter also has alternatives in a SHAPE, and the policy ACCEPT
+	versionDescent                                   = 9
 )
 
 func (s *Store) runs(version int) bool { return s.Version == 0 || s.Version >= version }

@@ -16,6 +16,9 @@ const touchAdvice = "Most writes only extend sessions. POLICY SET %s TOUCH 5%%,l
 // AdviseTouch returns a hint for each detected prefix that the policy TOUCH suits, and the total number of touches (TTL
 // extensions) that those policies would keep out of the log. touches holds the number of touches by key.
 func AdviseTouch(samples []Sample, touches map[string]int, store Store) (advice []string, saved int) {
+	if !store.runs(versionLocalTouches) {
+		return nil, 0
+	}
 	e := Survey(samples, store.Rules, Answers{})
 	for _, a := range e.applications {
 		d := decision{application: a, evidence: &e, store: &store}
@@ -34,7 +37,7 @@ func AdviseTouch(samples []Sample, touches map[string]int, store Store) (advice 
 }
 
 // touchesOnlySessions reports whether the policy TOUCH on the application's prefix would spare other keys, because a SHAPE
-// excludes them, or because the prefix is named for sessions and has none.
+// excludes them, or because the prefix has none.
 func (d *decision) touchesOnlySessions() bool {
 	if cmp.Or(d.store.Rules.Of(d.prefix), new(session.Rule)).Shape.String() != "" && d.store.runs(versionDescent) {
 		return true
@@ -44,5 +47,5 @@ func (d *decision) touchesOnlySessions() bool {
 		isStray := find(&d.scanner, rule, s).Reason == scan.Stray
 		return strings.HasPrefix(s.Key, d.prefix) && (isStray || !covers(rule, strings.TrimSuffix(s.Key, d.LockSuffix)))
 	}
-	return (d.isDefault(d.prefix) && d.prefix != "" || SpeaksOfSessions(d.prefix)) && !slices.ContainsFunc(d.evidence.samples, isOther)
+	return d.prefix != "" && !slices.ContainsFunc(d.evidence.samples, isOther)
 }

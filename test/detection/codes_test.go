@@ -30,13 +30,13 @@ func (r *applicationRun) checkCode(code *detect.Code, inForce bool) {
 		isTrue = outside || hasBareIDs
 	case detect.MissedLogin:
 		isTrue = missed || !inForce && hasOtherNames
-	case detect.HoldsID:
+	case detect.HoldsID, detect.MayHoldID:
 		isTrue = missed || hasOtherNames
 	case detect.SecondLogin, detect.EqualIDs:
 		isTrue = r.is("a second kind of user", "a login that moves") || hasBareIDs
 	case detect.SharedID:
 		isTrue = shared || !inForce && hasOtherNames
-	case detect.NoUser, detect.RivalPaths, detect.OtherPath, detect.OtherForm, detect.Unreadable, detect.HasFlag, detect.FlagLogout:
+	case detect.NoUser, detect.RivalPaths, detect.MaybeName, detect.SecondID, detect.OtherPath, detect.OtherForm, detect.Unreadable, detect.HasFlag, detect.FlagLogout:
 		isTrue = hasOtherNames || lacksSignature
 	case detect.AmbiguousID:
 		isTrue = hasOtherNames || lacksSignature && hasLookalikes || hasBareIDs || r.isUnknown && r.userIDs == idForm{}
@@ -48,7 +48,7 @@ func (r *applicationRun) checkCode(code *detect.Code, inForce bool) {
 		isTrue = r.is("an odd prefix", "a prefix that changes") || lacksSignature
 	case detect.NoSessions, detect.Unsigned, detect.NoSignature, detect.MaybeOtherData, detect.UnknownID, detect.UnknownMarks:
 		isTrue = lacksSignature || hasBareIDs
-	case detect.Opaque, detect.OpaqueReused, detect.OpaqueUnfenced, detect.Unmarkable:
+	case detect.Opaque, detect.OpaqueReused, detect.OpaqueUnfenced:
 		isTrue = r.sealed || lacksSignature && hasLookalikes // of records that the plan takes for sessions, perhaps
 	case detect.ShortIDs, detect.NoShape:
 		isTrue = r.is("short or irregular ids", "an odd prefix") || lacksSignature && hasLookalikes
@@ -56,8 +56,8 @@ func (r *applicationRun) checkCode(code *detect.Code, inForce bool) {
 		isTrue = hasOtherIDs || hasBareIDs || lacksSignature && hasLookalikes
 	case detect.OtherDatabase, detect.Elsewhere:
 		isTrue = r.is("a database that changes") || hasLookalikes
-	case detect.MaybeTouch, detect.EvictionNeedsKeys, detect.EvictsTooMuch:
-		isTrue = true // they concern optional policies, and block nothing
+	case detect.SlowRequest, detect.UnprovenMarks, detect.UnmarkedSaves:
+		isTrue = lacksSignature || hasBareIDs || hasOtherNames
 	}
 	if !isTrue {
 		r.violate(untrue, "%s", code.Name)

@@ -26,7 +26,7 @@ const (
 	silent    = "violation: a revoke is wrong without an issue"
 	unhelpful = "violation: a plain application is not simply protected"
 	undone    = "violation: a late write has undone a logout"
-	lockedOut = "violation: a login is dropped unnoticed, or in spite of the fix"
+	lockedOut = "violation: a login is dropped"
 	untrue    = "violation: an issue is not true"
 	refused   = "violation: a step is refused"
 )
@@ -121,10 +121,13 @@ func (r *applicationRun) add(p phase) {
 func (r *applicationRun) warns(user string) bool {
 	audit := r.store.AuditSessions(user)
 	for _, gap := range audit.Gaps {
-		r.note("the audit of %q: %s: %s", user, gap.Code.Name, gap)
+		if !gap.NeedsBlock {
+			r.note("the audit of %q: %s: %s", user, gap.Code.Name, gap)
+		}
 		r.checkCode(gap.Code, true)
 	}
-	return len(audit.Gaps) > 0 || r.store.Counts().Sessions.Unreadable > 0
+	isWarning := func(gap detect.Gap) bool { return !gap.NeedsBlock && gap.Code != detect.MayHoldID }
+	return slices.ContainsFunc(audit.Gaps, isWarning) || r.store.Counts().Sessions.Unreadable > 0
 }
 
 // revokePeople revokes each person in turn, and returns the worst outcome. The first warning makes the operator run --apply again.
@@ -178,28 +181,11 @@ func (r *applicationRun) namesOf(p *person) (names []string) {
 	return slices.Compact(names)
 }
 
-// checkLogins has three users log out and in again. If the application empties its sessions at a login, the audit must notice the
-// dropped logins, and MARK login must end them.
+// checkLogins has three users log out and in again.
 func (r *applicationRun) checkLogins() {
-	for round := range 2 {
-		dropped := 0
-		for range 3 {
-			if r.logsInTwice() {
-				dropped++
-			}
-		}
-		prefix := ""
-		for _, policy := range r.store.AuditPolicies() {
-			if policy.DroppedLogins > 0 {
-				prefix = policy.Prefix + " "
-				r.set("POLICY", "SET", policy.Prefix, "MARK", "login")
-			}
-		}
-		if (dropped > 0) != (prefix != "") || dropped > 0 && round > 0 {
-			r.violate(lockedOut, "%d logins were dropped in round %d", dropped, round)
-		}
-		if dropped == 0 {
-			return
+	for range 3 {
+		if r.logsInTwice() {
+			r.violate(lockedOut, "after a logout")
 		}
 	}
 }

@@ -2,14 +2,11 @@ package detection
 
 import (
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 )
 
 const week, month = "604800", "2592000" // in seconds
-
-var namedForSessions = regexp.MustCompile(`(?i)(^|[^a-z])sess`)
 
 // A neighbour is a key that is no session. Its commands are given without the key.
 type neighbour struct {
@@ -73,7 +70,7 @@ func (n neighbour) resembles(s storedSession) bool {
 func (n neighbour) create() [][]string  { return [][]string{n.write} }
 func (n neighbour) inspect() [][]string { return [][]string{n.read, {"TTL"}} }
 
-// use rewrites the key after deleting it, which a fence would drop, and renews it, which TOUCH would round up.
+// use rewrites the key after deleting it, which a fence would drop, and renews it.
 func (n neighbour) use() [][]string {
 	return [][]string{n.write, n.read, {"DEL"}, n.write, n.read, {"TTL"}, {"EXPIRE", week}, {"EXPIRE", month}, {"TTL"}, {"DEL"}, n.write}
 }
@@ -84,8 +81,7 @@ func (r *applicationRun) compareNeighbours(neighbours []neighbour, script func(n
 		for _, c := range script(n) {
 			command := slices.Concat(c[:1], []string{n.key}, c[1:])
 			got, want := r.store.in(n.db, command...), r.bare.in(n.db, command...)
-			isTouched := c[0] == "TTL" && r.isTouched(n.key) && namedForSessions.MatchString(n.prefix)
-			if !reflect.DeepEqual(got, want) && !isTouched {
+			if !reflect.DeepEqual(got, want) {
 				r.violate(harmed, "%q in database %s returns %v, and without policies %v", command, n.db, got, want)
 				return
 			}

@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 
-	"holdfast/fsm/session"
 	"holdfast/internal/detect"
 )
 
@@ -47,7 +46,7 @@ func (r *applicationRun) protect(warned bool) {
 	}
 }
 
-// apply carries out the steps of a plan that nothing blocks, and returns its issues.
+// apply carries out the commands of a plan that nothing blocks, and returns its issues.
 func (r *applicationRun) apply(answers detect.Answers, db *int) []detect.Issue {
 	plan := r.store.plan(answers, db)
 	r.note("--apply %q, with --prefix: %t", answers.Users, answers.Prefix != nil)
@@ -58,11 +57,15 @@ func (r *applicationRun) apply(answers detect.Answers, db *int) []detect.Issue {
 		r.told[i.Code] = true
 	}
 	for _, a := range plan.Applications {
-		for _, step := range a.Steps {
-			r.note("  %s, blocked: %t", step.Command, a.Blocks(step.Part))
-			if !a.Blocks(step.Part) {
-				r.set(expanded(step.Command)...)
-			}
+		if a.Command == nil {
+			continue
+		}
+		r.note("  %s, blocked: %t", a.Command, a.Blocks())
+		if a.Blocks() {
+			continue
+		}
+		if reply := r.store.apply(a); reply.Text != "OK" {
+			r.violate(refused, "%s: %s", a.Command, reply.Text)
 		}
 	}
 	r.failed = slices.ContainsFunc(issues, detect.Issue.Fails)
@@ -97,10 +100,6 @@ func (r *applicationRun) logInAnew(like storedSession) storedSession {
 	s.db = like.db
 	r.add(phase{sessions: []storedSession{s}})
 	return s
-}
-
-func (r *applicationRun) isTouched(key string) bool {
-	return slices.ContainsFunc(r.store.policies(), func(p session.Policy) bool { return p.Kind == "touch" && strings.HasPrefix(key, p.Prefix) })
 }
 
 func allIssues(p detect.Plan) (all []detect.Issue) {

@@ -3,6 +3,7 @@ package detection
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"holdfast/fsm"
 	"holdfast/fsm/session"
@@ -39,6 +40,13 @@ func (s store) change(command ...string) conversation.Value {
 	return reply
 }
 
+// apply carries out a plan as `holdfast sessions detect --apply` does, and returns the reply to its command.
+func (s store) apply(a detect.Application) conversation.Value {
+	reply := s.change(expanded(a.Command)...)
+	s.in("0", "POLICY", "SET", a.Rule, fsm.PlannedOption, strings.Join(a.Kinds, ","))
+	return reply
+}
+
 func (s store) policies() (all []session.Policy) {
 	for _, row := range s.in("0", "POLICY", "LIST").Items {
 		all = append(all, session.Policy{Prefix: row.Items[0].Text, Kind: row.Items[1].Text, Value: row.Items[2].Text})
@@ -67,10 +75,12 @@ func (s store) prefixesOf(user string) (prefixes []string) {
 
 // plan samples all keys, as `holdfast sessions detect` does in a small store.
 func (s store) plan(answers detect.Answers, db *int) detect.Plan {
-	facts := detect.Store{Version: int(fsm.LatestVersion), Policies: s.policies(), HadUser: map[string]bool{}, DB: db}
+	facts := detect.Store{Version: int(fsm.LatestVersion), Policies: s.policies(), HadUser: map[string]bool{}, DB: db,
+		Habits: map[string]session.Habits{}, SetByHand: map[string][]string{}}
 	facts.Rules = session.Compile(slices.DeleteFunc(s.policies(), func(p session.Policy) bool { return !session.IsKind(p.Kind) }))
 	for _, stats := range s.PrefixStats() {
 		facts.HadUser[stats.Prefix] = stats.HadUser
+		facts.Habits[stats.Prefix], facts.SetByHand[stats.Prefix] = stats.Habits, stats.SetByHand
 	}
 	pattern := "*"
 	if answers.Prefix != nil {
@@ -90,7 +100,6 @@ func (s store) plan(answers detect.Answers, db *int) detect.Plan {
 					sample.Fields[pair[0].Text] = []byte(pair[1].Text)
 				}
 			default:
-				facts.Others = append(facts.Others, key.Text)
 				continue
 			}
 			samples = append(samples, sample)
@@ -111,5 +120,5 @@ func expanded(command []string) []string {
 	}
 	p.Shape = options["SHAPE"]
 	policies, _ := p.MarkedPolicies(options["PATH"])
-	return slices.Concat([]string{"POLICY", "SET", options["PREFIX"]}, policies, []string{"guest", options["GUEST"]})
+	return slices.Concat([]string{"POLICY", "SET", options["PREFIX"], "guest", options["GUEST"], fsm.PresetOption, p.Name}, policies)
 }

@@ -63,8 +63,7 @@ func TestSessionsGuide(t *testing.T) {
 		return " `" + strings.ReplaceAll(text, "|", `\|`) + "` "
 	}
 	for _, p := range preset.All() {
-		mark := map[bool]string{false: "logout", true: "login"}[p.MarksLogins]
-		row := strings.Join([]string{cell(p.Name), cell(p.Prefix), cell(p.Shape), cell(p.Root), cell(p.User), cell(mark)}, "|")
+		row := strings.Join([]string{cell(p.Name), cell(p.Prefix), cell(p.Shape), cell(p.Root), cell(p.User), cell(p.Mark())}, "|")
 		if !strings.Contains(string(page), row) {
 			t.Errorf("the reference lacks the row |%s|", row)
 		}

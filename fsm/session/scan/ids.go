@@ -13,6 +13,9 @@ func (s *Scanner) IDs(path Path, value []byte, visit func(Leaf)) (work int) {
 		return 1
 	}
 	for _, stages := range path.alternatives {
+		if stages[0].format == formatText { // the whole value is its own user's id
+			continue
+		}
 		decoded, more := s.ids(stages[0].format, value, maxNesting, visit)
 		work += more
 		if decoded {

@@ -20,17 +20,17 @@ type Stats struct {
 	Warning    string `redis:"warning"`
 
 	// These are zero before cluster version 9.
-	MarksKept      uint64 `redis:"marks-kept"`
-	MarksLost      uint64 `redis:"marks-lost"`
-	LoginsOnNewIDs uint64 `redis:"logins-on-new-ids"`
-	LoginsOnOldIDs uint64 `redis:"logins-on-old-ids"`
-	UnmarkedNewIDs uint64 `redis:"unmarked-new-ids"`
-	SetByHand      string `redis:"set-by-hand"`
+	MarksKept       uint64 `redis:"marks-kept"`
+	MarksLost       uint64 `redis:"marks-lost"`
+	LoginsOnNewIDs  uint64 `redis:"logins-on-new-ids"`
+	LoginsOnOldIDs  uint64 `redis:"logins-on-old-ids"`
+	UnmarkedChanges uint64 `redis:"unmarked-changes"`
+	SetByHand       string `redis:"set-by-hand"`
 }
 
 // Habits returns the counts of how the application treats marks and session ids.
 func (s Stats) Habits() session.Habits {
-	return session.Habits{Kept: s.MarksKept, Lost: s.MarksLost, Renewed: s.LoginsOnNewIDs, Reused: s.LoginsOnOldIDs, Changed: s.UnmarkedNewIDs}
+	return session.Habits{Kept: s.MarksKept, Lost: s.MarksLost, Renewed: s.LoginsOnNewIDs, Reused: s.LoginsOnOldIDs, Changed: s.UnmarkedChanges}
 }
 
 // HadUser reports whether the prefix's policy has ever found a user, or may yet. Without sessions, it relies on the Warning

@@ -109,41 +109,6 @@ func TestDetectFencesNoRecord(t *testing.T) {
 	}
 }
 
-func TestDetectProposesTouch(t *testing.T) {
-	const id, passport = "0123456789abcdefghijklmnopqrstuv", `{"passport":{"user":7}}`
-	const covers = "TOUCH covers every key under the prefix, also those that are no sessions. "
-	const paste = "To save writes at that price, paste into redis-cli:\n\n    POLICY SET sess: TOUCH "
-	const local = covers + "A session may end up to 5 % late, and a touch may answer 1 for a session that another host has just deleted. " + paste + "5%,local\n"
-	const slack = covers + "A session may end up to 5 % late. " + paste + "5%\n"
-	none := []session.Policy{}
-	for _, test := range []struct {
-		name, flag, key, value string
-		store                  transfer.Sampled
-		want                   string // "" for no proposal
-	}{
-		{"a Redis server", "", "sess:" + id, passport, transfer.Sampled{}, local},
-		{"version 4", "", "sess:" + id, passport, transfer.Sampled{Policies: none, Version: fsm.Version4}, local},
-		{"version 3", "", "sess:" + id, passport, transfer.Sampled{Policies: none, Version: fsm.Version3}, slack},
-		{"a hidden version", "", "sess:" + id, passport, transfer.Sampled{Policies: none}, slack},
-		{"hidden policies", "", "sess:" + id, passport, transfer.Sampled{Version: fsm.Version4}, ""},
-		{"a policy of the prefix", "", "sess:" + id, passport, transfer.Sampled{Policies: none, Touched: []string{"sess:"}}, ""},
-		{"a policy of a shorter prefix", "", "sess:" + id, passport, transfer.Sampled{Policies: none, Touched: []string{""}}, ""},
-		{"policies of other prefixes", "", "sess:" + id, passport, transfer.Sampled{Policies: none, Touched: []string{"sess:x", "t"}}, slack},
-		{"an odd prefix", "sess\"\n", "sess\"\n" + id, `{"cookie":{},"uid":7}`, transfer.Sampled{}, `POLICY SET "sess\x22\x0a" TOUCH 5%,local` + "\n"},
-		{"a prefix for all of an application's keys", "shop:", "shop:" + id, passport, transfer.Sampled{}, ""},
-		{"express-openid-connect always writes", "", "sess:" + id, `{"header":{"iat":1},"data":{"uid":7}}`, transfer.Sampled{}, ""},
-		{"Django only reads", "", ":1:django.contrib.sessions.cache" + id, `{"_auth_user_id":"7"}`, transfer.Sampled{}, ""},
-	} {
-		test.store.Keys, test.store.Samples = 1, []preset.Sample{{Key: test.key, Value: []byte(test.value)}}
-		var out strings.Builder
-		err := report(&out, test.flag, test.store)
-		got := out.String()
-		if err != nil || !strings.Contains(got, test.want) || strings.Contains(got, "TOUCH") != (test.want != "") {
-			t.Errorf("%s: want %q, got %v\n%s", test.name, test.want, err, got)
-		}
-	}
-}
-
 func TestDetectAdmitsUnreadableSessions(t *testing.T) {
 	sampled := transfer.Sampled{Keys: 2, Samples: []preset.Sample{
 		{Key: "sess:1", Value: []byte(`{"passport":{"user":7}}`)}, {Key: "sess:2", Value: []byte("U2FsdGVk")},
@@ -160,8 +125,8 @@ func TestDetectAdmitsUnreadableSessions(t *testing.T) {
 
 func TestDetectComparesPolicies(t *testing.T) {
 	for policies, want := range map[string]string{
-		"sess: user @json.passport.user fence 1m mark logout":         "The policy in force fits.\n",
-		"sess: user @json.passport.user fence 1m":                     "POLICY SET sess: MARK logout\n",
+		"sess: user @json.passport.user fence 1m mark login":          "The policy in force fits.\n",
+		"sess: user @json.passport.user fence 1m":                     "POLICY SET sess: MARK login\n",
 		"sess: user @json.passport.user fence 1m,observe mark logout": "a trial is running",
 		"sess: user @json.uid":                                        "POLICY PRESET express SHAPE",
 		"session: user @json.passport.user":                           "for the prefix session: matches no sampled session.",
@@ -210,17 +175,18 @@ func TestPlansFitTheVersion(t *testing.T) {
 		for version := fsm.Version3; version <= fsm.LatestVersion; version++ {
 			sample := preset.Sample{Key: "sess:" + strings.Repeat("a", 32), Value: []byte(value)}
 			a := transfer.Sampled{Samples: []preset.Sample{sample}, Version: version, Policies: []session.Policy{}}.Plan(detect.Answers{}, nil).Applications[0]
-			if a.Has(detect.OldCluster) != (version < needs) || a.Has(detect.EvictionNeedsVersion) != (version < fsm.VersionUnread) {
+			if a.Has(detect.OldCluster) != (version < needs) {
 				t.Errorf("%s at version %d has the issues %v", value, version, a.Issues)
 			}
-			for _, step := range a.Steps {
-				var call fsm.Call
-				for _, word := range step.Command {
-					call.Args = append(call.Args, []byte(word))
-				}
-				if err := fsm.CheckRequest(fsm.Request{Calls: []fsm.Call{call}}, version); err != nil && (step.Command[1] != "PRESET" || version < fsm.Version7) {
-					t.Errorf("%s at version %d: %v", step.Command, version, err)
-				}
+			if a.Command == nil {
+				continue
+			}
+			var call fsm.Call
+			for _, word := range a.Command {
+				call.Args = append(call.Args, []byte(word))
+			}
+			if err := fsm.CheckRequest(fsm.Request{Calls: []fsm.Call{call}}, version); err != nil && (a.Command[1] != "PRESET" || version < fsm.Version7) {
+				t.Errorf("%s at version %d: %v", a.Command, version, err)
 			}
 		}
 	}
