@@ -9,6 +9,12 @@
 //	POST /note    sets the message to word, or with name=cart appends that to the cart; slow=1 as above: "noted"
 //	GET /page     "user;cart;message", which consumes the message
 //
+// The applications of the presets have three more. Each takes slow=1, and then waits after it has loaded the session:
+//
+//	POST /impersonate  lets user 4711 act as user, in the framework's own or usual way: "switched"
+//	POST /return       ends the impersonation: "switched"
+//	POST /renew        takes a new id and keeps the session's data, if the framework can: "renewed"
+//
 // The parameter way selects another way of logging in or out than the framework's usual one:
 //
 //	keep        a login keeps the id; with Passport, a login or a logout keeps the session's data
@@ -49,7 +55,9 @@ type application struct {
 	index   string // the prefix of the sets in which the framework lists each user's sessions
 
 	logins, logouts string // its other ways; one that begins with / is a route
+	impersonations  string // its other ways at /impersonate and /return
 	noSwitch        bool
+	noRenewal       bool
 	noTouch         bool // it does not gain by the touch policy, although others with its preset do
 }
 
@@ -61,8 +69,8 @@ var applications = []application{
 	{name: "Fastify, session 11.1", options: "fastify", dir: "node", command: node("fastify.js"), logins: "keep", logouts: "unset destroy",
 		env: []string{"FASTIFY_SESSION=fastify-session-11.1"}},
 	{name: "Koa", options: "koa", dir: "node", command: node("koa.js"), logins: "keep clear", logouts: "unset destroy"},
-	{name: "Better Auth", options: "better-auth", dir: "node", command: node("better-auth.js"), logouts: "revoke", noSwitch: true},
-	{name: "Auth.js", options: "authjs", dir: "node", command: node("authjs.js"), noSwitch: true},
+	{name: "Better Auth", options: "better-auth", dir: "node", command: node("better-auth.js"), logouts: "revoke", noSwitch: true, noRenewal: true},
+	{name: "Auth.js", options: "authjs", dir: "node", command: node("authjs.js"), noSwitch: true, noRenewal: true},
 	{name: "PHP", options: "php PATH user_id", dir: "php", command: php("index.php"), logins: "keep clear", logouts: "unset clear cookie"},
 	{name: "PHP, locking", options: "php PATH user_id", dir: "php", locks: true, logins: "keep clear", logouts: "unset clear cookie",
 		command: php("-d redis.session.locking_enabled=1 -d redis.session.lock_retries=-1 -d session.serialize_handler=php_serialize index.php")},
@@ -76,20 +84,24 @@ var applications = []application{
 	{name: "Django, JSON", options: "django PREFIX shop:1:django.contrib.sessions.cache", dir: "django", command: python("django"),
 		env: []string{"JSON=1"}, logins: "keep", logouts: "unset"},
 	{name: "Flask", options: "flask", dir: "flask", command: python("flask"), logins: "clear regenerate", logouts: "clear"},
-	{name: "aiohttp", options: "aiohttp PATH user_id", dir: "aiohttp", command: python("aiohttp"), logins: "keep clear", logouts: "unset"},
+	{name: "aiohttp", options: "aiohttp PATH user_id", dir: "aiohttp", command: python("aiohttp"), logins: "keep clear", logouts: "unset",
+		noRenewal: true},
 	{name: "aiohttp, aiohttp-security", options: "aiohttp", dir: "aiohttp", command: python("aiohttp"),
-		env: []string{"SECURITY=1"}, logins: "keep clear", logouts: "unset"},
-	{name: "Rails, cache_store", options: "rails", dir: "rails", command: rails("cache_store"), logins: "keep", logouts: "unset destroy"},
-	{name: "Rails, redis_store", options: "rails PREFIX 2::", dir: "rails", command: rails("redis_store"), logins: "keep", logouts: "unset destroy"},
+		env: []string{"SECURITY=1"}, logins: "keep clear", logouts: "unset", noRenewal: true},
+	{name: "Rails, cache_store", options: "rails", dir: "rails", command: rails("cache_store"), logins: "keep", logouts: "unset destroy",
+		impersonations: "pretender"},
+	{name: "Rails, redis_store", options: "rails PREFIX 2::", dir: "rails", command: rails("redis_store"), logins: "keep", logouts: "unset destroy",
+		impersonations: "pretender"},
 	{name: "scs", options: "scs PATH userID", dir: "go", command: goRun("scs"), logins: "keep", logouts: "unset regenerate"},
-	{name: "gorilla", options: "gorilla PATH user_id", dir: "go", command: goRun("gorilla"), logins: "clear", logouts: "unset"},
+	{name: "gorilla", options: "gorilla PATH user_id", dir: "go", command: goRun("gorilla"), logins: "clear", logouts: "unset", noRenewal: true},
 	{name: "Spring", options: "spring", dir: "../spring", command: spring, logouts: "/unset"},
 	{name: "Spring, indexed, own principal", options: "spring", dir: "../spring", command: spring, logouts: "/unset", noTouch: true,
 		env:   []string{"CUSTOMERS=1", "SPRING_SESSION_DATA_REDIS_REPOSITORYTYPE=indexed"},
 		index: "spring:session:index:org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME:"},
 }
 
-var express = application{name: "Express", options: "express", dir: "node", command: node("express.js"), logins: "keep", logouts: "keep destroy"}
+var express = application{name: "Express", options: "express", dir: "node", command: node("express.js"), logins: "keep", logouts: "keep destroy",
+	impersonations: "keep"}
 
 var expressOwn = application{name: "Express, own login", options: "express PATH userId", dir: "node", command: node("express-own.js"),
 	logins: "keep", logouts: "unset destroy"}

@@ -94,6 +94,28 @@ async def switch(request: web.Request) -> web.Response:
     return web.Response(text='switched')
 
 
+@routes.post('/impersonate')
+async def impersonate(request: web.Request) -> web.Response:
+    """Neither library has impersonation, so the application replaces the user under the same id."""
+    session, form = await get_session(request), await request.post()
+    if 'slow' in form:
+        await pause()
+    session['original_user_id'] = await current_user(request)
+    await set_user(request, str(form['user']))
+    return web.Response(text='switched')
+
+
+@routes.post('/return')
+async def stop_impersonating(request: web.Request) -> web.Response:
+    session = await get_session(request)
+    if 'original_user_id' not in session:
+        raise web.HTTPForbidden()
+    if 'slow' in await request.post():
+        await pause()
+    await set_user(request, session.pop('original_user_id'))
+    return web.Response(text='switched')
+
+
 @routes.post('/logout')
 async def logout(request: web.Request) -> web.Response:
     session, form = await get_session(request), await request.post()

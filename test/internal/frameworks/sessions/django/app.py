@@ -6,12 +6,13 @@ import django
 from django.conf import settings
 from django.contrib import auth
 from django.core.management import call_command
-from django.http import HttpResponse
+from django.http import HttpResponse, HttpResponseForbidden
 from django.urls import path
+from django.utils.module_loading import import_string
 
 
 def become(request, user):
-    """Logs in without a new id, as impersonation does."""
+    """Logs in without a new id."""
     request.session[auth.SESSION_KEY] = str(user.pk)
     request.session[auth.BACKEND_SESSION_KEY] = settings.AUTHENTICATION_BACKENDS[0]
     request.session[auth.HASH_SESSION_KEY] = user.get_session_auth_hash()
@@ -50,6 +51,28 @@ def switch(request):
     return HttpResponse('switched')
 
 
+def load_and_pause(request):
+    if request.user.is_authenticated and 'slow' in request.POST:
+        urlopen(os.environ['GATE']).close()
+
+
+def hijack(request, view):
+    """Calls a view of django-hijack. Its login empties the session and takes a new id, and hijack_history lists the earlier users."""
+    load_and_pause(request)
+    if not request.user.is_authenticated:
+        return HttpResponseForbidden()
+    request.POST = {'user_pk': request.POST.get('user')}
+    request.csrf_processing_done = True  # the tests post without loading a form
+    import_string('hijack.views.' + view).as_view()(request)  # the module needs the settings
+    return HttpResponse('switched')
+
+
+def renew(request):
+    load_and_pause(request)
+    request.session.cycle_key()
+    return HttpResponse('renewed')
+
+
 def logout(request):
     if request.POST.get('way') == 'unset':
         request.session.pop(auth.SESSION_KEY, None)
@@ -60,7 +83,9 @@ def logout(request):
     return HttpResponse('goodbye')
 
 
-urlpatterns = [path('', home), path('page', page), path('note', note), path('switch', switch), path('logout', logout)]
+urlpatterns = [path('', home), path('page', page), path('note', note), path('switch', switch), path('logout', logout),
+               path('impersonate', hijack, {'view': 'AcquireUserView'}), path('return', hijack, {'view': 'ReleaseUserView'}),
+               path('renew', renew)]
 
 cache = {'BACKEND': 'django.core.cache.backends.redis.RedisCache', 'LOCATION': 'redis://127.0.0.1:' + os.environ['REDIS_PORT']}
 if 'JSON' in os.environ:
@@ -73,7 +98,7 @@ settings.configure(
     SECRET_KEY='of the tests',
     ALLOWED_HOSTS=['127.0.0.1'],
     ROOT_URLCONF=__name__,
-    INSTALLED_APPS=['django.contrib.auth', 'django.contrib.contenttypes'],
+    INSTALLED_APPS=['django.contrib.auth', 'django.contrib.contenttypes', 'hijack'],
     MIDDLEWARE=['django.contrib.sessions.middleware.SessionMiddleware', 'django.contrib.auth.middleware.AuthenticationMiddleware'],
     DATABASES={'default': {'ENGINE': 'django.db.backends.sqlite3', 'NAME': os.environ['TMPDIR'] + '/users.db'}},
     PASSWORD_HASHERS=['django.contrib.auth.hashers.MD5PasswordHasher'],
@@ -83,5 +108,5 @@ settings.configure(
 django.setup()
 call_command('migrate', verbosity=0)
 for pk in 4711, 815:
-    auth.get_user_model().objects.create_user(str(pk), password='secret', pk=pk)
+    auth.get_user_model().objects.create_user(str(pk), password='secret', pk=pk, is_superuser=pk == 4711)
 call_command('runserver', '--noreload', os.environ['PORT'])

@@ -22,6 +22,11 @@ class User(UserMixin):
 LoginManager(app).user_loader(User)
 
 
+def pause():
+    if 'slow' in request.values:
+        urlopen(os.environ['GATE']).close()
+
+
 @app.post('/')
 def login():
     if request.form['password'] != 'secret':
@@ -39,8 +44,7 @@ def login():
 def visit():
     if not current_user.is_authenticated:
         return 'please log in'
-    if 'slow' in request.args:
-        urlopen(os.environ['GATE']).close()
+    pause()
     session['visits'] = session.get('visits', 0) + 1
     return f"{current_user.id} {session['visits']}"
 
@@ -52,8 +56,7 @@ def page():
 
 @app.post('/note')
 def note():
-    if 'slow' in request.form:
-        urlopen(os.environ['GATE']).close()
+    pause()
     if request.form['name'] == 'cart':
         session['cart'] = session.get('cart', '') + request.form['word']
     else:
@@ -65,6 +68,31 @@ def note():
 def switch():
     login_user(User(request.form['user']))
     return 'switched'
+
+
+@app.post('/impersonate')
+def impersonate():
+    """Flask-Login has no impersonation. Its login keeps the session's id and data."""
+    session['original_user_id'] = current_user.id
+    pause()
+    login_user(User(request.form['user']))
+    return 'switched'
+
+
+@app.post('/return')
+def stop_impersonating():
+    if 'original_user_id' not in session:
+        abort(403)
+    pause()
+    login_user(User(session.pop('original_user_id')))
+    return 'switched'
+
+
+@app.post('/renew')
+def renew():
+    pause()
+    app.session_interface.regenerate(session)
+    return 'renewed'
 
 
 @app.post('/logout')

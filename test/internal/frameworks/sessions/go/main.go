@@ -28,6 +28,10 @@ func withSCS(address string) http.Handler {
 	if prefix := os.Getenv("KEY_PREFIX"); prefix != "" {
 		manager.Store = goredisstore.NewWithPrefix(client, prefix)
 	}
+	renew := func(r *http.Request) {
+		pause(r)
+		check(manager.RenewToken(r.Context()))
+	}
 	return manager.LoadAndSave(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch ctx, way := r.Context(), r.FormValue("way"); {
 		case r.URL.Path == "/logout":
@@ -49,6 +53,18 @@ func withSCS(address string) http.Handler {
 		case r.URL.Path == "/switch":
 			manager.Put(ctx, "userID", r.FormValue("user"))
 			fmt.Fprint(w, "switched")
+		case r.URL.Path == "/impersonate":
+			renew(r) // as scs asks at each change of privilege
+			manager.Put(ctx, "impersonatorID", manager.GetString(ctx, "userID"))
+			manager.Put(ctx, "userID", r.FormValue("user"))
+			fmt.Fprint(w, "switched")
+		case r.URL.Path == "/return" && manager.Exists(ctx, "impersonatorID"):
+			renew(r)
+			manager.Put(ctx, "userID", manager.PopString(ctx, "impersonatorID"))
+			fmt.Fprint(w, "switched")
+		case r.URL.Path == "/renew":
+			renew(r)
+			fmt.Fprint(w, "renewed")
 		case r.PostFormValue("password") == "secret":
 			if way != "keep" {
 				check(manager.RenewToken(ctx))
@@ -99,6 +115,14 @@ func withGorilla(address string) http.Handler {
 			session.Values[r.FormValue("name")], page = noted(r, text("cart")), "noted"
 		case r.URL.Path == "/switch":
 			session.Values["user_id"], page = r.FormValue("user"), "switched"
+		case r.URL.Path == "/impersonate":
+			pause(r)
+			session.Values["impersonator_id"] = text("user_id")
+			session.Values["user_id"], page = r.FormValue("user"), "switched"
+		case r.URL.Path == "/return" && text("impersonator_id") != "":
+			pause(r)
+			session.Values["user_id"], page = text("impersonator_id"), "switched"
+			delete(session.Values, "impersonator_id")
 		case r.PostFormValue("password") == "secret":
 			if way == "clear" {
 				clear(session.Values)

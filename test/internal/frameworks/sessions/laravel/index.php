@@ -55,7 +55,8 @@ Auth::shouldUse($isAdmin ? 'admin' : 'web');
 Route::prefix($isAdmin ? 'admin' : '')->middleware([
     Illuminate\Cookie\Middleware\EncryptCookies::class,
     Illuminate\Session\Middleware\StartSession::class,
-])->group(function () {
+])->group(function () use ($request) {
+    $pause = fn () => $request->has('slow') && file_get_contents(getenv('GATE'));
     Route::post('/', function (Request $request) {
         if ($request->input('way') === 'keep') {
             $request->session()->put(Auth::getName(), (int) $request->input('user'));
@@ -65,22 +66,18 @@ Route::prefix($isAdmin ? 'admin' : '')->middleware([
         $request->session()->regenerate();
         return 'welcome';
     });
-    Route::get('/', function (Request $request) {
+    Route::get('/', function (Request $request) use ($pause) {
         if (Auth::guest()) {
             return 'please log in';
         }
-        if ($request->has('slow')) {
-            file_get_contents(getenv('GATE'));
-        }
+        $pause();
         return Auth::id() . ' ' . $request->session()->increment('visits');
     });
     Route::get('/page', function (Request $request) {
         return Auth::id() . ';' . $request->session()->get('cart') . ';' . $request->session()->pull('message');
     });
-    Route::post('/note', function (Request $request) {
-        if ($request->has('slow')) {
-            file_get_contents(getenv('GATE'));
-        }
+    Route::post('/note', function (Request $request) use ($pause) {
+        $pause();
         $name = $request->input('name');
         $before = $name === 'cart' ? $request->session()->get($name) : '';
         $request->session()->put($name, $before . $request->input('word'));
@@ -89,6 +86,26 @@ Route::prefix($isAdmin ? 'admin' : '')->middleware([
     Route::post('/switch', function (Request $request) {
         $request->session()->put(Auth::getName(), (int) $request->input('user'));
         return 'switched';
+    });
+    // The entries are those of lab404/laravel-impersonate. As there, the guard's login takes a new id and keeps the data.
+    Route::post('/impersonate', function (Request $request) use ($pause) {
+        abort_if(Auth::guest(), 403);
+        $pause();
+        session(['impersonated_by' => Auth::id(), 'impersonator_guard' => 'web', 'impersonator_guard_using' => null]);
+        Auth::loginUsingId($request->input('user'));
+        return 'switched';
+    });
+    Route::post('/return', function () use ($pause) {
+        abort_unless(session()->has('impersonated_by'), 403);
+        $pause();
+        Auth::loginUsingId(session('impersonated_by'));
+        session()->forget(['impersonated_by', 'impersonator_guard', 'impersonator_guard_using']);
+        return 'switched';
+    });
+    Route::post('/renew', function () use ($pause) {
+        $pause();
+        session()->migrate(true);
+        return 'renewed';
     });
     Route::post('/logout', function (Request $request) {
         Auth::logout();

@@ -70,6 +70,24 @@ app.post('/note', async (req, res) => {
   await extend(session)
   res.send('noted')
 })
+
+// Auth.js has no impersonation, so the application creates a second session with the adapter, and keeps the first in a cookie.
+const sessionCookie = 'authjs.session-token'
+app.post('/impersonate', async (req, res) => {
+  const { sessionToken, userId, expires } = await sessionOf(req, res)
+  await pause(req.body)
+  const created = await adapter.createSession({ sessionToken: crypto.randomUUID(), userId: req.body.user, impersonatedBy: userId, expires })
+  res.cookie('impersonator', sessionToken).cookie(sessionCookie, created.sessionToken).send('switched')
+})
+app.post('/return', async (req, res) => {
+  const first = req.headers.cookie?.match(/impersonator=([^;]+)/)
+  if (!first) return res.sendStatus(403)
+  const session = await sessionOf(req, res)
+  await pause(req.body)
+  if (session) await adapter.deleteSession(session.sessionToken)
+  res.clearCookie('impersonator').cookie(sessionCookie, first[1]).send('switched')
+})
+
 app.post('/logout', async (req, res) => {
   await auth(req, res, 'signout', {})
   res.send('goodbye')

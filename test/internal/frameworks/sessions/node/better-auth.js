@@ -1,9 +1,11 @@
 // Better Auth, with its sessions in Redis alone.
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { redisStorage } from '@better-auth/redis-storage'
 import { betterAuth } from 'better-auth'
 import { memoryAdapter } from 'better-auth/adapters/memory'
 import { createAuthMiddleware } from 'better-auth/api'
 import { fromNodeHeaders } from 'better-auth/node'
+import { admin } from 'better-auth/plugins'
 import express from 'express'
 import Redis from 'ioredis'
 import { confirmSignOut } from '../../../../../examples/better-auth/confirm-sign-out.mjs'
@@ -26,6 +28,7 @@ const auth = betterAuth({
   secondaryStorage: redisStorage({ client, keyPrefix: prefix }),
   session: { additionalFields: { visits: { type: 'number', defaultValue: 0 }, cart: text, message: text } },
   emailAndPassword: { enabled: true, password: { verify: async ({ hash, password }) => hash === password } },
+  plugins: [admin({ adminUserIds: ['4711'] })],
   ...optional({
     hooks: { after: createAuthMiddleware(confirmSignOut) },
   }),
@@ -59,6 +62,23 @@ app.get('/', async (req, res) => {
   const visits = found.session.visits + 1
   reply(res, await auth.api.updateSession({ headers, body: { visits }, returnHeaders: true }), `${found.user.id} ${visits}`)
 })
+
+// The admin plugin reads the session itself, so a slow request waits at the plugin's first write.
+const form = new AsyncLocalStorage()
+const { internalAdapter } = await auth.$context
+for (const name of ['createSession', 'deleteSession']) {
+  const write = internalAdapter[name]
+  internalAdapter[name] = (...parameters) => pause(form.getStore() ?? {}).then(() => write(...parameters))
+}
+
+// The plugin creates a second session, whose impersonatedBy names the administrator. The first stays, in a cookie of its own.
+async function callPlugin (req, res, endpoint, body) {
+  const options = { headers: fromNodeHeaders(req.headers), body, returnHeaders: true }
+  reply(res, await form.run(req.body, endpoint, options), 'switched')
+}
+app.post('/impersonate', (req, res) => callPlugin(req, res, auth.api.impersonateUser, { userId: req.body.user }))
+app.post('/return', (req, res) => callPlugin(req, res, auth.api.stopImpersonating))
+
 app.post('/logout', async (req, res) => {
   const headers = fromNodeHeaders(req.headers)
   const found = req.body.way === 'revoke' && await auth.api.getSession({ headers })

@@ -4,7 +4,7 @@ import { RedisStore } from 'connect-redis'
 import express from 'express'
 import session from 'express-session'
 import { createClient } from 'redis'
-import { note, prefix, secret, url } from './users.js'
+import { note, pause, prefix, secret, url } from './users.js'
 
 const client = await createClient({ url }).on('error', console.error).connect()
 
@@ -15,6 +15,13 @@ app.post('/note', async (req, res) => {
   const answer = await note(req.session, req.body)
   if (req.body.way === 'save') await call(req, 'save')
   res.send(answer)
+})
+app.post('/renew', async (req, res) => {
+  await pause(req.body)
+  const entries = { ...req.session }
+  await call(req, 'regenerate')
+  Object.assign(req.session, entries)
+  res.send('renewed')
 })
 
 export const call = (req, method) => promisify(req.session[method]).call(req.session)

@@ -2,7 +2,7 @@
 // object.
 import { promisify } from 'node:util'
 import { app, call } from './express-base.js'
-import { goodbye, page, passwords, visit } from './users.js'
+import { goodbye, page, passwords, pause, visit } from './users.js'
 
 const { default: passport } = await import(process.env.PASSPORT ?? 'passport')
 const serialized = (id) => process.env.OBJECT ? { id, username: `user ${id}` } : id
@@ -22,6 +22,24 @@ app.get('/page', (req, res) => res.send(page(req.user?.id, req.session)))
 
 app.post('/switch', (req, res) => {
   req.session.passport.user = serialized(req.body.user)
+  res.send('switched')
+})
+
+// From Passport 0.6 on, req.login takes a new id and empties the session, so the first user is stored after it.
+const become = (req, id) => promisify(req.login).call(req, { id }, { keepSessionInfo: req.body.way === 'keep' })
+app.post('/impersonate', async (req, res) => {
+  const { id } = req.user
+  await pause(req.body)
+  await become(req, req.body.user)
+  req.session.originalUser = id
+  res.send('switched')
+})
+app.post('/return', async (req, res) => {
+  const id = req.session.originalUser
+  if (!id) return res.sendStatus(403)
+  await pause(req.body)
+  delete req.session.originalUser
+  await become(req, id)
   res.send('switched')
 })
 

@@ -6,7 +6,7 @@ import { RedisStore } from 'connect-redis'
 import fastify from 'fastify'
 import { createClient } from 'redis'
 import { withCompareAndSet } from '../../../../../examples/fastify/compare-and-set.mjs'
-import { goodbye, note, page, passwords, prefix, secret, url, visit } from './users.js'
+import { goodbye, note, page, passwords, pause, prefix, secret, url, visit } from './users.js'
 
 const { default: session } = await import(process.env.FASTIFY_SESSION ?? '@fastify/session')
 
@@ -39,6 +39,27 @@ app.post('/cut', async (request) => {
 app.post('/switch', async (request) => {
   request.session.set('passport', request.body.user)
   return 'switched'
+})
+// request.login takes a new id and empties the session, so the first user is stored after it.
+app.post('/impersonate', async (request) => {
+  const { id } = request.user
+  await pause(request.body)
+  await request.login({ id: request.body.user })
+  request.session.set('originalUser', id)
+  return 'switched'
+})
+app.post('/return', async (request, reply) => {
+  const id = request.session.get('originalUser')
+  if (!id) return reply.code(403).send()
+  await pause(request.body)
+  await request.login({ id })
+  return 'switched'
+})
+// From 11.2 on, a new id changes only the generation in the session's metadata, and the key stays.
+app.post('/renew', async (request) => {
+  await pause(request.body)
+  await request.session.regenerate(Object.keys(request.session).filter((name) => name !== '__fastifySessionMetadata'))
+  return 'renewed'
 })
 app.post('/logout', async (request) => {
   if (request.body.way === 'destroy') await request.session.destroy()

@@ -4,7 +4,7 @@ import Koa from 'koa'
 import passport from 'koa-passport'
 import redisStore from 'koa-redis'
 import session from 'koa-session'
-import { goodbye, note, page, passwords, prefix, secret, url, visit } from './users.js'
+import { goodbye, note, page, passwords, pause, prefix, secret, url, visit } from './users.js'
 
 passport.use(passwords)
 passport.serializeUser((user, done) => done(null, user.id))
@@ -30,6 +30,30 @@ const routes = {
   'POST /switch' (ctx, { user }) {
     ctx.session.passport = { user }
     return 'switched'
+  },
+
+  // The recipe for Passport. With koa-session, ctx.login takes a new id and keeps the session's data.
+  async 'POST /impersonate' (ctx, form) {
+    const { id } = ctx.state.user
+    await pause(form)
+    await ctx.login({ id: form.user })
+    ctx.session.originalUser = id
+    return 'switched'
+  },
+
+  async 'POST /return' (ctx, form) {
+    const id = ctx.session.originalUser
+    ctx.assert(id, 403)
+    await pause(form)
+    delete ctx.session.originalUser
+    await ctx.login({ id })
+    return 'switched'
+  },
+
+  async 'POST /renew' (ctx, form) {
+    await pause(form)
+    await ctx.session.regenerate()
+    return 'renewed'
   },
 
   async 'POST /logout' (ctx, form) {

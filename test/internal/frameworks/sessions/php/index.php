@@ -47,6 +47,19 @@ if ($route === '/logout') {
 } elseif ($route === '/switch') {
     $_SESSION['user_id'] = (int) $_POST['user'];
     echo 'switched';
+} elseif ($route === '/impersonate') {
+    session_regenerate_id(true);
+    $_SESSION['impersonator_id'] = $_SESSION['user_id'];
+    $_SESSION['user_id'] = (int) $_POST['user'];
+    echo 'switched';
+} elseif ($route === '/return' && isset($_SESSION['impersonator_id'])) {
+    session_regenerate_id(true);
+    $_SESSION['user_id'] = $_SESSION['impersonator_id'];
+    unset($_SESSION['impersonator_id']);
+    echo 'switched';
+} elseif ($route === '/renew') {
+    session_regenerate_id(true);
+    echo 'renewed';
 } elseif (($_POST['password'] ?? '') === 'secret') {
     if ($way === '') {
         session_regenerate_id(true);

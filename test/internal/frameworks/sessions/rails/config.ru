@@ -54,6 +54,8 @@ end
 App.initialize!
 
 class HomeController < ActionController::Base
+  GUID = 'devise_masquerade_masquerading_resource_guid'.freeze
+
   def login
     user = User.get(params[:user].to_i)
     return head :unauthorized unless user.valid_password?(params[:password])
@@ -65,7 +67,7 @@ class HomeController < ActionController::Base
   def show
     return render plain: 'please log in' unless user_signed_in?
 
-    Net::HTTP.get(URI(ENV.fetch('GATE'))) if params[:slow]
+    pause
     session[:visits] = session[:visits].to_i + 1
     render plain: "#{current_user.id} #{session[:visits]}"
   end
@@ -76,7 +78,7 @@ class HomeController < ActionController::Base
 
   def note
     before = session[:cart]
-    Net::HTTP.get(URI(ENV.fetch('GATE'))) if params[:slow]
+    pause
     session[params[:name]] = "#{before if params[:name] == 'cart'}#{params[:word]}"
     render plain: 'noted'
   end
@@ -84,6 +86,43 @@ class HomeController < ActionController::Base
   def switch
     bypass_sign_in User.get(params[:user].to_i)
     render plain: 'switched'
+  end
+
+  # The usual way is that of devise_masquerade with its session storage: it signs the other user in, and stores the first under a
+  # name with a random part. With pretender, Devise's user stays, and a second entry overrides it.
+  def impersonate
+    owner = current_user
+    other = User.get(params[:user].to_i)
+    pause
+    if params[:way] == 'pretender'
+      session[:impersonated_user_id] = other.id
+    else
+      session[GUID] = SecureRandom.uuid
+      session[owner_entry(other)] = owner.id
+      change_user(other)
+    end
+    render plain: 'switched'
+  end
+
+  def stop_impersonating
+    return head :forbidden unless user_signed_in?
+
+    pause
+    if params[:way] == 'pretender'
+      session.delete(:impersonated_user_id)
+    else
+      change_user(User.get(session.fetch(owner_entry(current_user))))
+      session.delete(GUID) # the gem leaves the owner's entry
+    end
+    render plain: 'switched'
+  end
+
+  def renew
+    return head :forbidden unless user_signed_in?
+
+    pause
+    request.session_options[:renew] = true
+    render plain: 'renewed'
   end
 
   def logout
@@ -94,6 +133,26 @@ class HomeController < ActionController::Base
     end
     session[:message] = params[:word] if params[:word].present?
     render plain: 'goodbye'
+  end
+
+  private
+
+  def current_user
+    user = super
+    user && session[:impersonated_user_id] ? User.get(session[:impersonated_user_id]) : user
+  end
+
+  def owner_entry(other)
+    "devise_masquerade_user_#{other.id}_#{session[GUID]}"
+  end
+
+  def change_user(user)
+    sign_out(:user)
+    sign_in(user)
+  end
+
+  def pause
+    Net::HTTP.get(URI(ENV.fetch('GATE'))) if params[:slow]
   end
 end
 

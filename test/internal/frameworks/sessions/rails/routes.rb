@@ -5,5 +5,8 @@ App.routes.draw do
   get '/page' => 'home#page'
   post '/note' => 'home#note'
   post '/switch' => 'home#switch'
+  post '/impersonate' => 'home#impersonate'
+  post '/return' => 'home#stop_impersonating'
+  post '/renew' => 'home#renew'
   post '/logout' => 'home#logout'
 end

@@ -6,6 +6,8 @@ use Symfony\Bundle\FrameworkBundle\FrameworkBundle;
 use Symfony\Bundle\FrameworkBundle\Kernel\MicroKernelTrait;
 use Symfony\Bundle\SecurityBundle\SecurityBundle;
 use Symfony\Component\DependencyInjection\Loader\Configurator\ContainerConfigurator;
+use Symfony\Component\EventDispatcher\EventSubscriberInterface;
+use Symfony\Component\HttpFoundation\RedirectResponse;
 use Symfony\Component\HttpFoundation\Request;
 use Symfony\Component\HttpFoundation\Response;
 use Symfony\Component\HttpKernel;
@@ -14,11 +16,18 @@ use Symfony\Component\Security\Core\Authentication\Token\Storage\TokenStorageInt
 use Symfony\Component\Security\Core\Authentication\Token\UsernamePasswordToken;
 use Symfony\Component\Security\Core\Security;
 use Symfony\Component\Security\Core\User\InMemoryUser;
+use Symfony\Component\Security\Http\Event\SwitchUserEvent;
+use Symfony\Component\Security\Http\SecurityEvents;
 
 /** Symfony Security's form login and RedisSessionHandler, from Debian's packages. */
-class Kernel extends HttpKernel\Kernel
+class Kernel extends HttpKernel\Kernel implements EventSubscriberInterface
 {
     use MicroKernelTrait;
+
+    public static function getSubscribedEvents(): array
+    {
+        return [SecurityEvents::SWITCH_USER => 'onSwitchUser'];
+    }
 
     public function registerBundles(): iterable
     {
@@ -56,6 +65,7 @@ class Kernel extends HttpKernel\Kernel
                     'default_target_path' => '/say/welcome',
                 ],
                 'logout' => ['target' => '/say/goodbye'],
+                'switch_user' => ['role' => 'ROLE_USER'],
             ]],
         ]);
     }
@@ -65,7 +75,8 @@ class Kernel extends HttpKernel\Kernel
         $routes->add('visit', '/')->controller([$this, 'visit']);
         $routes->add('say', '/say/{word}')->controller([$this, 'say']);
         $routes->add('logout', '/logout');
-        foreach (['page', 'note', 'switch', 'unset'] as $name) {
+        $routes->add('return', '/return')->controller([$this, 'impersonate'])->defaults(['user' => '_exit']);
+        foreach (['page', 'note', 'switch', 'impersonate', 'renew', 'unset'] as $name) {
             $routes->add($name, "/$name")->controller([$this, $name]);
         }
     }
@@ -76,9 +87,7 @@ class Kernel extends HttpKernel\Kernel
         if (!$user) {
             return new Response('please log in');
         }
-        if ($request->query->has('slow')) {
-            file_get_contents(getenv('GATE'));
-        }
+        $this->pause($request);
         $visits = $request->getSession()->get('visits', 0) + 1;
         $request->getSession()->set('visits', $visits);
         return new Response($user->getUserIdentifier() . ' ' . $visits);
@@ -99,9 +108,7 @@ class Kernel extends HttpKernel\Kernel
             $session->save();
         }
         $cart = $session->get('cart', '');
-        if ($request->request->has('slow')) {
-            file_get_contents(getenv('GATE'));
-        }
+        $this->pause($request);
         if ($request->get('name') === 'cart') {
             $session->set('cart', $cart . $request->get('word'));
         } else {
@@ -117,6 +124,25 @@ class Kernel extends HttpKernel\Kernel
         return new Response('switched');
     }
 
+    /** Redirects to the link that a page would show for the firewall's switch_user. */
+    public function impersonate(Request $request): Response
+    {
+        $query = ['_switch_user' => $request->get('user'), 'slow' => $request->get('slow')];
+        return new RedirectResponse('/say/switched?' . http_build_query($query));
+    }
+
+    public function onSwitchUser(SwitchUserEvent $event): void
+    {
+        $this->pause($event->getRequest());
+    }
+
+    public function renew(Request $request): Response
+    {
+        $this->pause($request);
+        $request->getSession()->migrate(true);
+        return new Response('renewed');
+    }
+
     /** A logout as with invalidate_session: false. */
     public function unset(Request $request, TokenStorageInterface $tokens): Response
     {
@@ -128,5 +154,12 @@ class Kernel extends HttpKernel\Kernel
     public function say(string $word): Response
     {
         return new Response($word);
+    }
+
+    private function pause(Request $request): void
+    {
+        if ($request->get('slow')) {
+            file_get_contents(getenv('GATE'));
+        }
     }
 }
