@@ -199,6 +199,16 @@ func (tx *Tx) revokes(k *sessionKey, user session.User, ancestors []ancestor) bo
 	return isEnded
 }
 
+// isSecondStep reports whether a dropped write shows that the session on its key descends from a revoked one too. A request can
+// save a switch of users in two steps, of which only the second names the revoked user.
+func (tx *Tx) isSecondStep(k *sessionKey) bool {
+	if !tx.since(VersionDescent) || k.old.User == session.Nobody || k.carried {
+		return false
+	}
+	isNewKey := !k.old.Adopted && int64(tx.now)-k.old.Began < session.RequestMillis && !tx.m.isFenced(k)
+	return k.isRevoked && k.old.User == k.next.User || k.cause == session.Blocked && isNewKey
+}
+
 // addRevocation keeps a revoke of a user, or of all users, in force under a prefix. A negative db stands for all databases.
 func (m *Machine) addRevocation(f *sessionFilter, prefix string, db int) {
 	v := session.Revocation{User: f.user, Prefix: session.HandleOf([]byte(prefix)), Before: f.before, DB: session.AnyDatabase}

@@ -145,8 +145,7 @@ func (tx *Tx) settleSessions(use keyUse) {
 		case k.dropped:
 			m.dbs[k.db].putBack(k.hash, k.key, k.was, m.epoch)
 			switch {
-			case k.isRevoked && k.indexed && k.old.User == k.next.User && k.old.User != session.Nobody:
-				// The request has saved its impersonation in two steps, and only the second has shown whose it is.
+			case tx.isSecondStep(k):
 				m.endSession(k.db, k.rule, k.old, k.was, tx.ending(endings.Fence))
 			case use.mayLogIn():
 				tx.releaseIDForLogin(k)

@@ -57,17 +57,17 @@ type application struct {
 	logins, logouts string // its other ways; one that begins with / is a route
 	impersonations  string // its other ways at /impersonate and /return
 	noSwitch        bool
+	logsInAt        string // the routes at which its usual way logs the revoked user in with an empty session, which no store can tell from a login
 	noRenewal       bool
-	noTouch         bool // it does not gain by the touch policy, although others with its preset do
 }
 
 const phpServer = "PHP_CLI_SERVER_WORKERS=4 php -d variables_order=EGPCS -S 127.0.0.1:$PORT "
 
 // applications are all but expressApplications.
 var applications = []application{
-	{name: "Fastify", options: "fastify", dir: "node", command: node("fastify.js"), logins: "keep", logouts: "unset destroy", noTouch: true},
+	{name: "Fastify", options: "fastify", dir: "node", command: node("fastify.js"), logins: "keep", logouts: "unset destroy"},
 	{name: "Fastify, session 11.1", options: "fastify", dir: "node", command: node("fastify.js"), logins: "keep", logouts: "unset destroy",
-		env: []string{"FASTIFY_SESSION=fastify-session-11.1"}},
+		env: []string{"FASTIFY_SESSION=fastify-session-11.1"}, logsInAt: "/impersonate /return"},
 	{name: "Koa", options: "koa", dir: "node", command: node("koa.js"), logins: "keep clear", logouts: "unset destroy"},
 	{name: "Better Auth", options: "better-auth", dir: "node", command: node("better-auth.js"), logouts: "revoke", noSwitch: true, noRenewal: true},
 	{name: "Auth.js", options: "authjs", dir: "node", command: node("authjs.js"), noSwitch: true, noRenewal: true},
@@ -80,9 +80,9 @@ var applications = []application{
 		command: php("index.php", "Illuminate"), logins: "keep", logouts: "unset clear"},
 	{name: "Symfony", options: "symfony PATH username", dir: "symfony", logouts: "/unset",
 		command: php("index.php", "Symfony/Bundle/FrameworkBundle", "Symfony/Bundle/SecurityBundle")},
-	{name: "Django", options: "django", dir: "django", command: python("django"), logins: "keep", logouts: "unset"},
+	{name: "Django", options: "django", dir: "django", command: python("django"), logins: "keep", logouts: "unset", logsInAt: "/return"},
 	{name: "Django, JSON", options: "django PREFIX shop:1:django.contrib.sessions.cache", dir: "django", command: python("django"),
-		env: []string{"JSON=1"}, logins: "keep", logouts: "unset"},
+		env: []string{"JSON=1"}, logins: "keep", logouts: "unset", logsInAt: "/return"},
 	{name: "Flask", options: "flask", dir: "flask", command: python("flask"), logins: "clear regenerate", logouts: "clear"},
 	{name: "aiohttp", options: "aiohttp PATH user_id", dir: "aiohttp", command: python("aiohttp"), logins: "keep clear", logouts: "unset",
 		noRenewal: true},
@@ -95,13 +95,13 @@ var applications = []application{
 	{name: "scs", options: "scs PATH userID", dir: "go", command: goRun("scs"), logins: "keep", logouts: "unset regenerate"},
 	{name: "gorilla", options: "gorilla PATH user_id", dir: "go", command: goRun("gorilla"), logins: "clear", logouts: "unset", noRenewal: true},
 	{name: "Spring", options: "spring", dir: "../spring", command: spring, logouts: "/unset"},
-	{name: "Spring, indexed, own principal", options: "spring", dir: "../spring", command: spring, logouts: "/unset", noTouch: true,
+	{name: "Spring, indexed, own principal", options: "spring", dir: "../spring", command: spring, logouts: "/unset",
 		env:   []string{"CUSTOMERS=1", "SPRING_SESSION_DATA_REDIS_REPOSITORYTYPE=indexed"},
 		index: "spring:session:index:org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME:"},
 }
 
 var express = application{name: "Express", options: "express", dir: "node", command: node("express.js"), logins: "keep", logouts: "keep destroy",
-	impersonations: "keep"}
+	impersonations: "keep", logsInAt: "/return"}
 
 var expressOwn = application{name: "Express, own login", options: "express PATH userId", dir: "node", command: node("express-own.js"),
 	logins: "keep", logouts: "unset destroy"}

@@ -81,7 +81,12 @@ func (d descent) revokesImpersonation() {
 }
 
 func (d descent) revokesSlowImpersonation() {
-	d.revokeDuring(d.logInUser(), "/impersonate")
+	b := d.logInUser()
+	if d.needsBlock("/impersonate") { // the store must have seen that once
+		d.impersonate(b)
+		b.post("/return", d.form(), "switched")
+	}
+	d.revokeDuring(b, "/impersonate")
 }
 
 func (d descent) revokesSlowReturn() {
@@ -145,12 +150,24 @@ func (d descent) keepsSession(around func(kept *browser, revoke func())) {
 	}
 }
 
-// revokeDuring revokes user while a request for path holds the browser's session, and checks that the revoke is final.
+func (d descent) needsBlock(path string) bool {
+	return d.way == "" && strings.Contains(d.logsInAt, path)
+}
+
+// revokeDuring revokes user while a request for path holds the browser's session, and checks that the revoke is final. If that
+// request is a login, the revoke must advise a block, with which it is final.
 func (d descent) revokeDuring(b *browser, path string) {
 	before := b.clone()
 	finish := d.beginSlowPost(b, path)
-	d.revoke(user)
+	said := d.revoke(user)
+	if d.needsBlock(path) {
+		if !strings.Contains(said, "can be saved without their mark") {
+			d.t.Errorf("the revoke does not advise a block:\n%s", said)
+		}
+		d.revoke(user, "--block", "10m")
+	}
 	finish()
+	suite.MustDo(d.t, d.store, "SESSION", "UNFENCE", "USER", user)
 	d.isFinal(b, before)
 }
 
@@ -196,12 +213,15 @@ func (d descent) beginSlowPost(b *browser, path string) (finish func()) {
 	return b.beginSlow(func() (*http.Response, error) { return b.send(step{path, form}) })
 }
 
-// revoke runs `holdfast sessions revoke`, which must exit with 0. The case continues if it does not, to release a slow request.
-func (d descent) revoke(id string) {
+// revoke returns the output of `holdfast sessions revoke`, which must exit with 0. The case continues if it does not, to release
+// a slow request.
+func (d descent) revoke(args ...string) string {
 	d.t.Helper()
-	if out, err := exec.Command(suite.Binary, "sessions", "revoke", id, "--http", d.node.HTTP).CombinedOutput(); err != nil {
-		d.t.Errorf("holdfast sessions revoke %s: %v\n%s", id, err, out)
+	out, err := exec.Command(suite.Binary, append([]string{"sessions", "revoke", "--http", d.node.HTTP}, args...)...).CombinedOutput()
+	if err != nil {
+		d.t.Errorf("holdfast sessions revoke %s: %v\n%s", args, err, out)
 	}
+	return string(out)
 }
 
 // onlyHandle returns the handle of user's session. There must be exactly one.

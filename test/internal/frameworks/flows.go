@@ -76,13 +76,15 @@ func (f *flow) play(ours, theirs *site, steps int) {
 	suite.MustDo(f.t, f.store, "SESSION", "CHECK")
 }
 
-// CheckLoginThatClears runs an Express application whose login empties the session, and so discards its fencing token. The preset
-// drops such a login after a logout, but not the next attempt. MARK login drops none.
+// CheckLoginThatClears runs an Express application whose login empties the session, and so discards its mark. MARK logout
+// drops such a login after a logout, but not the next attempt. The preset drops none.
 func CheckLoginThatClears(t *testing.T) {
 	c, a := suite.Start(t), expressOwn
 	a.logins = "clear"
 	f := &flow{application: a, t: t, dice: rand.New(rand.NewPCG(harness.Seed(t), 0)), store: c.Nodes[0]}
-	suite.MustDo(t, f.store, append([]string{"POLICY", "PRESET"}, strings.Fields(a.options)...)...)
+	preset := append([]string{"POLICY", "PRESET"}, strings.Fields(a.options)...)
+	suite.MustDo(t, f.store, preset...)
+	suite.MustDo(t, f.store, "POLICY", "SET", "sess:", "MARK", "logout")
 	ours, theirs := a.start(t, c.Base+4, f.store), a.start(t, c.Base+5, suite.StartRedis(t))
 	b := ours.newBrowser().logIn(user)
 	f.send(b, step{"/logout", url.Values{"way": {"unset"}}})
@@ -92,7 +94,7 @@ func CheckLoginThatClears(t *testing.T) {
 			f.fail("the browser is %q, want %q", got, want)
 		}
 	}
-	suite.MustDo(t, f.store, "POLICY", "SET", "sess:", "MARK", "login")
+	suite.MustDo(t, f.store, preset...)
 	f.compare(ours.newBrowser(), theirs.newBrowser(), 100)
 }
 
