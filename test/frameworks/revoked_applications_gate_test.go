@@ -14,6 +14,9 @@ import (
 	"holdfast/test/kit/wait"
 )
 
+// loggedCommands is how many of an application's commands a failed test logs.
+const loggedCommands = 150
+
 // saveGate is a proxy between an application and its store. It makes a request slow by holding back the save of its session,
 // which needs no hook in the application.
 type saveGate struct {
@@ -56,7 +59,7 @@ func startSaveGate(t *testing.T, store string) *saveGate {
 		if t.Failed() {
 			g.mu.Lock()
 			defer g.mu.Unlock()
-			t.Logf("the application's commands:\n%s", strings.Join(g.history, "\n"))
+			t.Logf("the application's last commands:\n%s", strings.Join(g.history[max(0, len(g.history)-loggedCommands):], "\n"))
 		}
 	})
 	return g
@@ -66,7 +69,7 @@ func startSaveGate(t *testing.T, store string) *saveGate {
 func (g *saveGate) inspect(command []string) (save *heldSave) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	line := fmt.Sprintf("%.1000q", command)
+	line := fmt.Sprintf("%.1500q", command)
 	if g.wanted != nil {
 		switch strings.ToUpper(command[0]) {
 		case "GET":

@@ -3,9 +3,11 @@
 package frameworks
 
 import (
+	"fmt"
 	"html"
 	"net/url"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"testing"
 )
@@ -19,6 +21,17 @@ func setUp(t *testing.T, dir, script string, env ...string) {
 	if out, err := command.CombinedOutput(); err != nil {
 		t.Fatalf("set up the application: %v\n%s", err, out)
 	}
+}
+
+// phpSettingsWithSQLite returns lines of php.ini without time limits, for an application that is unpacked together with PDO's
+// driver for SQLite.
+func phpSettingsWithSQLite(unpacked string) string {
+	ini := "log_errors = On\nmax_execution_time = 0\ndefault_socket_timeout = 120\n"
+	drivers, _ := filepath.Glob(filepath.Join(unpacked, "usr", "lib", "php", "*", "pdo_sqlite.so")) // only if the machine lacks it
+	for _, driver := range drivers {
+		ini += fmt.Sprintf("extension = %q\n", driver)
+	}
+	return ini
 }
 
 // submitForm loads a page, and posts some fields to its path, together with the hidden inputs of its form that posts.

@@ -42,13 +42,8 @@ func startMediaWiki(t *testing.T, store string) string {
 	unpacked := suite.Installed(t, "mediawiki")
 	root := filepath.Join(unpacked, "usr", "share", "mediawiki")
 	dir := t.TempDir()
-	ini := "log_errors = On\nmax_execution_time = 0\n"
-	drivers, _ := filepath.Glob(filepath.Join(unpacked, "usr", "lib", "php", "*", "pdo_sqlite.so"))
-	for _, driver := range drivers {
-		ini += fmt.Sprintf("extension = %q\n", driver)
-	}
 	writeTree(t, dir, map[string]string{
-		"application.ini": ini,
+		"application.ini": phpSettingsWithSQLite(unpacked),
 		"additions.php":   fmt.Sprintf(mediaWikiSettings, store),
 		"fpm.conf":        fmt.Sprintf(applicationPool, dir, "MEDIAWIKI") + "clear_env = no\n",
 		"nginx.conf":      fmt.Sprintf(applicationServer, dir, root),

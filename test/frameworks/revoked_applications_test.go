@@ -41,7 +41,7 @@ type webApplication struct {
 // After `holdfast sessions detect --apply`, a slow request undoes neither a revoke nor a logout in unmodified applications, and
 // the browser then logs in again at the first attempt.
 func TestRevokesInApplications(t *testing.T) {
-	for _, application := range []webApplication{gitea(), mediaWiki()} {
+	for _, application := range []webApplication{gitea(), mediaWiki(), roundcube(), lemonLDAP()} {
 		t.Run(application.name, func(t *testing.T) {
 			s := startWebSite(t, application)
 			early, other := s.newLogin(t, s.user), s.newLogin(t, s.other)
