@@ -18,8 +18,8 @@ func (tx *Tx) countHabits(k *sessionKey) {
 	}
 }
 
-// countSave counts whether a save has kept the session's mark. The request that has logged in does not know the mark, and
-// may save the session twice more.
+// countSave counts whether a save has kept the session's mark. The request that has logged in does not know the mark, and may
+// save the session several times. Saves that could be its own count only from the third on, and only until one has kept a mark.
 func (tx *Tx) countSave(k *sessionKey) {
 	if _, isString := bytesOf(k.now.value()); !isString || k.rule.Marks == session.NoMarks {
 		return
@@ -27,6 +27,7 @@ func (tx *Tx) countSave(k *sessionKey) {
 	kept := k.mark.IsLogin() && k.found.Outcome == scan.User
 	isYoung := !k.old.Adopted && int64(tx.now)-k.old.Began < session.RequestMillis
 	switch {
+	case isYoung && !kept && tx.m.sessions.history.Tally(k.rule.Prefix).Kept > 0:
 	case kept || !isYoung || k.old.Has(session.SavedTwice):
 		tx.m.sessions.history.SawSave(k.rule.Prefix, kept, tx.m.rollback.add)
 	case k.old.Has(session.SavedOnce):

@@ -47,6 +47,8 @@ func (h *History) SawSave(prefix string, kept bool, undo Undo) {
 		own, other = other, own
 	}
 	switch {
+	case kept && t.Kept == 0: // the losses so far may have been those of logins
+		t.Kept, t.Lost = 1, 0
 	case *own < recentSaves:
 		*own++
 	case *other > 0:

@@ -77,7 +77,7 @@ var (
 		{regexp.MustCompile(`^(\D*\.)?[^.]*id$|^(email|login)$`), otherID},
 		{regexp.MustCompile(qualifiers + `(is|user\.?)*(logged|loggedin|signedin|auth|authed|authenticated)$`), flag},
 	}
-	punctuation = strings.NewReplacer("_", "", "-", "", ":", "", "*", "", "[@", "", "[", "", "]", "", ".@json", "", ".@php", "")
+	punctuation = strings.NewReplacer("_", "", "-", "", ":", "", "*", "", "[@", "", "[", "", "]", "", ".@json", "", ".@phpsession", "", ".@php", "")
 )
 
 func (f *framework) kindOf(name string) kind {
@@ -215,6 +215,8 @@ func formatOf(text []byte) string {
 		return "@json"
 	case text[1] == ':' && (text[0] == 'a' || text[0] == 'O'):
 		return "@php"
+	case scan.BeginsPHPSession(text):
+		return "@phpsession"
 	case text[0] == 'e' && bytes.Count(text, []byte(".")) == 2:
 		return "@jwt"
 	}

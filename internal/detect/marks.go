@@ -156,9 +156,15 @@ var envelopeRanks = map[placeRank][]string{
 	possibleEnvelope: {"attrs", "bag", "body", "content", "contents", "entries", "extra", "payload", "sess", "state", "store", "value", "vars"},
 }
 
+// innerSession ends the path to a string that holds a whole session in PHP's encoding.
+const innerSession = ".@phpsession"
+
 func placeAt(path string) place {
+	if strings.HasSuffix(path, innerSession) {
+		return place{likelyEnvelope, path}
+	}
 	name := strings.ToLower(strings.Trim(path[strings.LastIndex(path, ".")+1:], "_"))
-	name = strings.TrimPrefix(strings.TrimPrefix(name, "session_"), "@")
+	name = strings.TrimPrefix(name, "session_")
 	for _, rank := range []placeRank{likelyEnvelope, possibleEnvelope} {
 		if slices.Contains(envelopeRanks[rank], name) {
 			return place{rank, path}
@@ -192,6 +198,9 @@ func (d *decision) places() (all []place) {
 		})
 	}
 	candidates := slices.Collect(maps.Keys(holdsMark))
+	if entry, _, isInside := strings.Cut(d.planned.User, innerSession+"."); isInside {
+		candidates = append(candidates, entry+innerSession)
+	}
 	top, _ := scan.ParsePath(format)
 	for _, member := range d.scanner.Members(top, logins[0].Value) {
 		candidates = append(candidates, string(appendStep([]byte(format+"."), []byte(member.Name))))

@@ -44,15 +44,19 @@ func withRootOf(stages []stage, envelope int, roots []root) []root {
 	case stages[first].format == formatGob && stages[first].steps[0].name == gobValues && len(stages[first].steps) > 1:
 		wrapper = stages[first].steps[:1]
 	}
-	to := func(name string) []stage {
-		steps := slices.Concat(wrapper, []step{{name: name, index: -1}})
-		return slices.Concat(stages[:first], []stage{{stages[first].format, steps}})
-	}
-	added := root{to(MarkName), to("_permanent")}
+	added := rootAt(stages[:first], stages[first].format, wrapper)
 	if slices.ContainsFunc(roots, added.is) {
 		return roots
 	}
 	return append(roots, added)
+}
+
+// rootAt returns the root that some steps lead to in a format, after the stages that yield the text in that format.
+func rootAt(before []stage, f format, steps []step) root {
+	to := func(name string) []stage {
+		return slices.Concat(before, []stage{{f, slices.Concat(steps, []step{{name: name, index: -1}})}})
+	}
+	return root{to(MarkName), to("_permanent")}
 }
 
 func (r root) is(other root) bool {

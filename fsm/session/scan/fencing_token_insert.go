@@ -12,6 +12,9 @@ import (
 // value is the token's text. It returns nil if the format cannot take such an entry. In formats with back-references,
 // the entry goes after the application's entries, so that their numbering is unchanged.
 func (s *Scanner) insertFencingToken(stages []stage, value, text []byte) []byte {
+	if len(stages) > 1 && len(stages[0].steps) > 0 {
+		return s.entryWithToken(stages, value, text)
+	}
 	if len(stages) > 1 {
 		if stages[0].format != formatPHP || !has(value, 0, 's') {
 			return nil
@@ -62,6 +65,20 @@ func (s *Scanner) envelopeWithToken(toToken stage, value, text []byte) []byte {
 		return nil
 	}
 	return slices.Concat(value[:at.from], marked, value[at.to:])
+}
+
+// entryWithToken inserts the fencing token into the record that a string in PHP's format holds, at the end of the first stage.
+func (s *Scanner) entryWithToken(stages []stage, value, text []byte) []byte {
+	if s.decode(stages[0], value).kind != found {
+		return nil
+	}
+	at := s.items[s.reached].text
+	head := fmt.Appendf(nil, `s:%d:"`, at.to-at.from)
+	inner := s.insertFencingToken(stages[1:], value[at.from:at.to], text)
+	if inner == nil || !bytes.HasSuffix(value[:at.from], head) {
+		return nil
+	}
+	return slices.Concat(value[:int(at.from)-len(head)], phpString(nil, inner), value[int(at.to)+len(`";`):])
 }
 
 func jsonWithToken(value, text []byte) []byte {

@@ -52,6 +52,14 @@ func formatInside(text []byte) (f format, isRecord bool) {
 		return formatJSON, true
 	case has(text, 1, ':') && bytes.ContainsAny(text[:1], "aOC"):
 		return formatPHP, true
+	case BeginsPHPSession(text):
+		return formatPHPSession, true
 	}
 	return formatText, false
+}
+
+// BeginsPHPSession reports whether a text begins with an entry in PHP's session encoding, such as user_id|i:7;
+func BeginsPHPSession(text []byte) bool {
+	bar := bytes.IndexByte(text[:min(len(text), maxNameBytes)], '|')
+	return bar > 0 && (has(text, bar+2, ':') || has(text, bar+2, ';'))
 }

@@ -13,18 +13,24 @@ func ParsePlace(text string) (Path, error) {
 		return Path{}, err
 	}
 	stages := path.alternatives[0]
-	switch first := stages[0]; {
-	case len(path.alternatives) > 1 || len(stages) > 1 || path.hasEnvelope:
-		err = errors.New("the place of the mark has one format, and neither alternatives nor @data")
-	case len(first.steps) > 0 && !first.format.nestsTokens():
+	last := stages[len(stages)-1]
+	isInString := len(stages) == 2 && stages[0].format.isPHP() && len(stages[0].steps) > 0
+	switch {
+	case len(path.alternatives) > 1 || path.hasEnvelope:
+		err = errors.New("the place of the mark has neither alternatives nor @data")
+	case len(stages) > 1 && !isInString:
+		err = errors.New("a second format can take the mark only in an entry of @php or @phpsession")
+	case len(last.steps) > 0 && !last.format.nestsTokens():
 		err = errors.New("a nested map can take the mark only under @json, @msgpack, @php and @phpsession")
 	default:
-		return Path{text: text, roots: withRootOf(stages, len(first.steps), nil)}, nil
+		return Path{text: text, roots: []root{rootAt(stages[:len(stages)-1], last.format, last.steps)}}, nil
 	}
 	return Path{}, fmt.Errorf("path %q: %w", text, err)
 }
 
+func (f format) isPHP() bool { return f == formatPHP || f == formatPHPSession }
+
 // nestsTokens reports whether a fencing token can be inserted into a nested map of the format.
 func (f format) nestsTokens() bool {
-	return f.hasEnvelopes() || f == formatPHP || f == formatPHPSession
+	return f.hasEnvelopes() || f.isPHP()
 }
