@@ -48,6 +48,9 @@ func newKeyspace() *keyspace { return &keyspace{directory: []*bucket{{}}} }
 
 func hashOf(key []byte) uint64 { return xxhash.Sum64(key) }
 
+// ScanPosition returns a number that rises with the order in which SCAN and KEYS return keys.
+func ScanPosition(key []byte) uint64 { return hashOf(key) }
+
 func (k *keyspace) index(hash uint64) int { return int(hash >> (64 - k.depth)) }
 
 // find returns the index of a key in the bucket and true, or the index where it belongs and false. Hashes are spread

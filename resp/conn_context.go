@@ -9,7 +9,7 @@ import "holdfast/fsm"
 
 // callOf returns a command line as a call of this connection, with its database and its CLIENT NO-TOUCH.
 func (c *conn) callOf(args [][]byte) fsm.Call {
-	return fsm.Call{DB: c.db, Args: args, NoTouch: c.profile.info.noTouch}
+	return fsm.Call{DB: c.db, Args: args, NoTouch: c.profile.info.noTouch || c.listing.isJob}
 }
 
 // insteadOf returns a command line as a call that is made on behalf of another, in the same context.

@@ -42,6 +42,9 @@ func (c *conn) dispatch(args [][]byte, size int) {
 	if err == nil {
 		err = c.checkACL(row, args)
 	}
+	if err == nil {
+		c.listing.note(&row.Command, args)
+	}
 	if err == nil && row.Group == "scripting" {
 		c.usesScripts = true
 	}

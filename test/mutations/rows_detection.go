@@ -7,12 +7,12 @@ var detectionMutations = []mutation{
 		file: "internal/detect/steps.go", old: `, {"SHAPE", d.Shape, want.Shape.String()}`, new: "",
 		pkg: "test/frameworks", test: "TestApply",
 	}, {
-		name: "detect: set the touch policy under any prefix",
-		file: "internal/detect/steps.go", old: "case SpeaksOfSessions(d.prefix):", new: "case true:",
-		pkg: "test/frameworks", test: "TestApplyToOneDatabase",
+		name: "detect: change a mark that the operator has set",
+		file: "internal/detect/marks.go", old: "if d.isByHand(\"mark\") {", new: "if false {",
+		pkg: "internal/detect", test: "TestOptionsByHandStay",
 	}, {
-		name: "detect: run the steps that an issue blocks",
-		file: "cmd/node/internal/tools/sessions.go", old: "isBlocked := a.Blocks(step.Part)", new: "isBlocked := false",
+		name: "detect: run a command that an issue blocks",
+		file: "cmd/node/internal/tools/sessions.go", old: "case a.Blocks():", new: "case false:",
 		pkg: "test/frameworks", test: "TestApply",
 	}, {
 		name: "detect: put the mark outside an unknown envelope",

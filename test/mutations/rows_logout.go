@@ -8,7 +8,7 @@ var logoutMutations = []mutation{
 		pkg: "fsm", test: "TestSessionModel",
 	}, {
 		name: "session fence: set none when an overwrite logs out",
-		file: "fsm/session_writes.go", old: "m.fence(k.db, k.rule, k.old, k.rule.Fence, false)", new: "",
+		file: "fsm/session_writes.go", old: "m.fence(k.db, k.rule, k.old, 0)", new: "",
 		pkg: "fsm", test: "TestSessionModel",
 	}, {
 		name: "session fence: let a late write change the value in place",
@@ -28,12 +28,40 @@ var logoutMutations = []mutation{
 		pkg: "fsm", test: "TestFlowsWithRaces",
 	}, {
 		name: "fencing tokens: keep an old token after a logout",
-		file: "fsm/session_fencing_tokens.go", old: "token.Number < least && (needed || withToken)", new: "token.Number == 0 && needed",
-		pkg: "fsm", test: "TestFlowsWithoutRace",
+		file: "fsm/session_marks.go", old: "if k.mark.IsLogin() || k.mark.Mark == 0 && loginNeedsIt {", new: "if k.mark.Mark == 0 && loginNeedsIt {",
+		pkg: "test/detection", test: "TestGeneratedBehaviours",
 	}, {
 		name: "fencing tokens: leave a dropped login its id",
 		file: "fsm/session_writes.go", old: "tx.releaseIDForLogin(k)", new: "",
 		pkg: "fsm", test: "TestFlowsWithRaces",
+	}, {
+		name: "descent: let a revoked mark through under a new id",
+		file: "fsm/session_fences.go", old: "k.cause == session.Passes && k.isRevoked {", new: "false {",
+		pkg: "fsm", test: "TestEndedSessionGetsNoNewID",
+	}, {
+		name: "descent: miss a session between two ids",
+		file: "fsm/session_import_guard.go", old: "tx.m.addRevocation(f, prefix, db)", new: "",
+		pkg: "fsm", test: "TestEndedSessionGetsNoNewID",
+	}, {
+		name: "descent: end the later ids of the kept session",
+		file: "fsm/session/revocations.go", old: " || mark.IsOf(v.Except)", new: "",
+		pkg: "fsm", test: "TestEndedSessionGetsNoNewID",
+	}, {
+		name: "descent: spare an impersonation",
+		file: "fsm/session_revoke.go", old: "found = tx.appendHeirs(found, &f, args)", new: "",
+		pkg: "fsm", test: "TestRevokeEndsImpersonation",
+	}, {
+		name: "descent: cross a logout",
+		file: "fsm/session_descent.go", old: "trustsNames := !isAfterLogout && ", new: "trustsNames := (isAfterLogout || true) && ",
+		pkg: "fsm", test: "TestRevokeEndsImpersonation",
+	}, {
+		name: "marks: drop a login without one",
+		file: "fsm/session_fences.go", old: " || k.mark.Mark == 0 && w.MayLogIn && !k.rule.Observes", new: "",
+		pkg: "test/detection", test: "TestGeneratedBehaviours",
+	}, {
+		name: "marks: count no loss",
+		file: "fsm/session/history_habits.go", old: "return h.Lost >= leastCount && ", new: "return false && ",
+		pkg: "test/detection", test: "TestGeneratedBehaviours",
 	}, {
 		name: "session trial: let its fences drop a login afterwards",
 		file: "fsm/session_fences.go", old: "f.Blind = blind", new: "",
