@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"holdfast/fsm/session"
 )
 
 func TestRiseNarrowsEviction(t *testing.T) {
@@ -17,8 +19,8 @@ func TestRiseNarrowsEviction(t *testing.T) {
 	if a, b := m.sessionRules().Of("a:"), m.sessionRules().Of("b:"); a.EvictsAnonymous || !a.EvictsUnread || !b.EvictsAnonymous {
 		t.Errorf("the policies are %s", m.do("POLICY|LIST"))
 	}
-	if got := m.do("GET|a:1"); !strings.Contains(got, "holdfast_mark") {
-		t.Errorf("an existing login has no mark: %s", got)
+	if got := m.do("GET|a:1"); strings.Contains(got, "holdfast_mark") {
+		t.Errorf("the rise has changed a value: %s", got)
 	}
 	stored, err := decodePolicies(m.policies().encode())
 	if err != nil || fmt.Sprint(stored) != fmt.Sprint(m.policies()) {
@@ -38,5 +40,18 @@ func TestSetByHand(t *testing.T) {
 	m.do("POLICY|SET|s:|SHAPE|uuid|GUEST|0|PRESET|express|user|@json.u|mark|login;POLICY|SET|s:|PLANNED|shape,idle;POLICY|SET|s:|MARK|login")
 	if got := fmt.Sprint(m.policies().setByHand("s:")); got != "[guest mark]" {
 		t.Errorf("got %s", got)
+	}
+}
+
+// A mark of version 8 is a bare token, and lasts until its session's next save.
+func TestMarksFromBeforeTheRise(t *testing.T) {
+	m := newVersioned(Version8)
+	m.do(`POLICY|SET|s:|USER|@json.u|FENCE|10m|MARK|login;SET|s:kept|{"u":7};SET|s:stolen|{"u":7}`)
+	kept, stolen := strings.Fields(m.do("GET|s:kept"))[1], strings.Fields(m.do("GET|s:stolen"))[1]
+	m.v = Version9
+	m.do("SESSION|REVOKE|USER|7|EXCEPT|" + session.HandleOf([]byte("s:kept")).String())
+	m.do("DEL|s:kept;SET|s:next|" + kept + ";SET|s:thief|" + stolen + ";SET|s:stolen|" + stolen)
+	if got := m.do("KEYS|*"); got != "*1 $6 s:next" {
+		t.Errorf("got the keys %s", got)
 	}
 }

@@ -21,7 +21,7 @@ func cutLocal(value string) (rest string, local bool) {
 // the policy's prefix is longer than theirs, and so is meant for it.
 func (m *Machine) touchPolicyOf(key []byte) *prefixPolicy {
 	policy := m.policies().find(touchPolicy, key)
-	if policy != nil && m.since(shapedTouches) && m.sessionRules().Excludes(view(key), len(policy.prefix)) {
+	if policy != nil && m.since(shapedTouches) && m.ruleOf(view(key)) == nil && m.sessionRules().HasPrefixOf(view(key), len(policy.prefix)) {
 		return nil
 	}
 	return policy

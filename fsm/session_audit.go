@@ -102,7 +102,7 @@ func (m *Machine) auditSessions(user string, earlier SessionAudit) SessionAudit 
 func verdictsOf(audits []PolicyAudit) string {
 	var verdicts strings.Builder
 	for _, a := range audits {
-		fmt.Fprintln(&verdicts, a.LosesMarks(), a.RenewsIDs(), a.Changed > 0)
+		fmt.Fprintln(&verdicts, a.LosesMarks(), a.RenewsIDs(), a.ChangesIDs())
 	}
 	return verdicts.String()
 }

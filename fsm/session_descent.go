@@ -40,7 +40,7 @@ type ancestor struct {
 func (tx *Tx) traceDescent(k, source *sessionKey, use keyUse) {
 	index := &tx.m.dbs[k.db].sessions
 	k.mark = tx.markOf(k.rule, &k.now)
-	k.hasStoredMark = holdsMark(&k.was, k.mark.Mark)
+	k.hasStoredMark = tx.hadMark(k)
 	k.origins = index.Origins(k.id)
 	if k.carried && source != nil {
 		k.origins = tx.m.dbs[source.db].sessions.Origins(source.id)
@@ -206,7 +206,7 @@ func (tx *Tx) isSecondStep(k *sessionKey) bool {
 		return false
 	}
 	isNewKey := !k.old.Adopted && int64(tx.now)-k.old.Began < session.RequestMillis && !tx.m.isFenced(k)
-	return k.isRevoked && k.old.User == k.next.User || k.cause == session.Blocked && isNewKey
+	return k.isRevoked && k.old.User == k.next.User || k.cause == session.Blocked && isNewKey && k.old.Has(session.Marked)
 }
 
 // addRevocation keeps a revoke of a user, or of all users, in force under a prefix. A negative db stands for all databases.
@@ -216,7 +216,7 @@ func (m *Machine) addRevocation(f *sessionFilter, prefix string, db int) {
 		v.DB = uint16(db)
 	}
 	if f.except != nil {
-		v.Except = *f.except
+		v.Except, v.Kept = *f.except, m.markOfHandle(*f.except)
 	}
 	if v.Before > int64(m.clock) {
 		v.Before = 0
@@ -224,6 +224,20 @@ func (m *Machine) addRevocation(f *sessionFilter, prefix string, db int) {
 	v.Since = m.nextFencingToken()
 	v.Until = m.fenceClock() + cmp.Or(m.sessionRules().LongestFence(), fallbackFenceMillis)
 	m.sessions.revocations.Add(v, m.rollback.add)
+}
+
+// markOfHandle returns the mark of the first session that has a handle, or 0.
+func (m *Machine) markOfHandle(handle session.Handle) session.Mark {
+	for _, d := range m.dbs {
+		for r := range d.sessions.From(handle) {
+			s := d.slotOf(r.ID)
+			if r.Handle == handle && !s.missing() {
+				return m.trusted(findMark(&m.sessions.scanner, cmp.Or(m.ruleOf(s.key()), &noRule), &s).Mark)
+			}
+			break
+		}
+	}
+	return 0
 }
 
 // finalizeFences makes the fences of the key that a revoke names Final, in case a running request has just deleted that key in

@@ -47,7 +47,7 @@ const fewSessions = 4
 
 // lists reports whether a command line reads so many sessions that it must be a job's, which shows no browser's return.
 func (c *Command) lists(args [][]byte) bool {
-	return c.Keys.Last < 0 && len(args)-c.Keys.First > fewSessions && c.onlyReads(args)
+	return c.Keys.Last < 0 && len(args)-c.Keys.First > fewSessions && c.obeysNoTouch(args)
 }
 
 // followSessions wraps a row's handlers so that they maintain the session index, fences and limits for the keys in

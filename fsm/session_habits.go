@@ -64,10 +64,10 @@ func (tx *Tx) countLogin(k *sessionKey) {
 }
 
 // countDeletion notes a client's deletion of a key, which may be the first or the second step of a change of id. The
-// deletion of a key whose user has logged out already is neither.
+// deletion of several keys is neither, nor is that of a key whose user has logged out already.
 func (tx *Tx) countDeletion(k *sessionKey) {
 	m := tx.m
-	if k.carried || k.old.User == session.Nobody && m.isFenced(k) {
+	if len(m.sessions.keys) > 1 || k.old.User == session.Nobody && m.isFenced(k) {
 		return
 	}
 	var next session.Record

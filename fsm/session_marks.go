@@ -29,6 +29,10 @@ func findMark(scanner *scan.Scanner, rule *session.Rule, s *slot) (found foundMa
 	if rule.Marks == session.NoMarks || !isString {
 		return found
 	}
+	found.work = len(value) / searchShare
+	if !rule.Path.MayHaveMark(value) {
+		return found
+	}
 	isReadable := false
 	for _, path := range rule.MarkPaths() {
 		read := scanner.Mark(*path, value)
@@ -41,10 +45,19 @@ func findMark(scanner *scan.Scanner, rule *session.Rule, s *slot) (found foundMa
 		}
 	}
 	if !isReadable {
-		found.Mark = session.Mark(scan.SearchMark(value))
-		found.work += len(value) / searchShare
+		found.Mark = oldestMarkIn(value)
 	}
 	return found
+}
+
+// oldestMarkIn returns the oldest mark of a login in a value that cannot be decoded, or 0. A user's text may imitate others.
+func oldestMarkIn(value []byte) (oldest session.Mark) {
+	for number := range scan.SearchMarks(value) {
+		if mark := session.Mark(number); mark.IsLogin() && (oldest == 0 || mark.Token() < oldest.Token()) {
+			oldest = mark
+		}
+	}
+	return oldest
 }
 
 // searchShare is the number of bytes whose search for a text counts as one instruction.
@@ -76,14 +89,25 @@ func (m *Machine) isMarkOf(mark session.Mark, key session.ID) bool {
 	return mark.IsOf(key.Handle) && m.trusted(mark).Token() != foreignFencingToken
 }
 
-// holdsMark reports whether a key's value has the text of a mark, which is much quicker to tell than what its mark is.
-func holdsMark(s *slot, mark session.Mark) bool {
-	if mark == 0 || s.missing() {
+// mayHaveMark reports whether a key's value may have a mark before a write, which the write's own is then compared with.
+func (tx *Tx) mayHaveMark(k *sessionKey) bool {
+	if k.was.missing() || k.rule.Marks == session.NoMarks || !tx.since(VersionDescent) {
 		return false
 	}
-	value, _ := bytesOf(s.value())
-	text := scan.MarkText(uint64(mark))
-	return bytes.Contains(value, text[:])
+	_, isString := bytesOf(k.was.value())
+	return isString
+}
+
+// hadMark reports whether a key's value had the mark of a write before it. A save of the same user only needs the mark's text,
+// which is much quicker to find.
+func (tx *Tx) hadMark(k *sessionKey) bool {
+	if k.mark.Mark == 0 || !tx.mayHaveMark(k) {
+		return false
+	}
+	value, _ := bytesOf(k.was.value())
+	text := scan.MarkText(uint64(k.mark.Mark))
+	isSave := k.old.User != session.Nobody && k.next.User == k.old.User
+	return bytes.Contains(value, text[:]) && (isSave || tx.markOf(k.rule, &k.was).Mark == k.mark.Mark)
 }
 
 // writeMark stores a mark in a string value, at each of the rule's places that can take one. It reports whether there was
@@ -159,7 +183,7 @@ func (tx *Tx) markLogin(k *sessionKey, use keyUse) {
 	case isSave && k.hasStoredMark:
 		wanted = k.mark.Mark
 	case isSave && use.mayLogIn():
-		wanted = tx.markOf(k.rule, &k.was).Mark
+		wanted = tx.storedMark(k)
 	case !use.mayLogIn() && !m.predatesFence(k): // an import keeps its value
 		wanted = k.mark.Mark
 	}
@@ -173,6 +197,19 @@ func (tx *Tx) markLogin(k *sessionKey, use keyUse) {
 		tx.charge(work)
 	}
 	k.next.Set(session.Marked, written || k.mark.IsLogin())
+}
+
+// storedMark returns the mark that a live session has had before a save, or 0. It decodes nothing, because any mark that the
+// cluster may have given to the key will do.
+func (tx *Tx) storedMark(k *sessionKey) session.Mark {
+	value, _ := bytesOf(k.was.value())
+	tx.charge(len(value) / searchShare)
+	for number := range scan.SearchMarks(value) {
+		if tx.m.isMarkOf(session.Mark(number), k.id) {
+			return session.Mark(number)
+		}
+	}
+	return 0
 }
 
 func (m *Machine) predatesFence(k *sessionKey) bool {

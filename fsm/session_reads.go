@@ -77,7 +77,11 @@ const (
 func (tx *Tx) noteSessionRead(db int, s *slot) {
 	m, d, rules := tx.m, tx.m.dbs[db], tx.m.sessionRules()
 	isDue := s.used+seenSeconds <= tx.useTime()
-	if !isDue && !rules.CountsReads() && !rules.EvictsAnonymous() {
+	if !rules.CountsReads() && !rules.EvictsAnonymous() {
+		// Every session has a time of last use. Few other keys under a prefix do, and SEEN ignores them, so no SHAPE is needed.
+		if isDue && s.used != 0 && rules.HasPrefixOf(s.key(), 0) {
+			tx.noteSeen(db, s)
+		}
 		return
 	}
 	rule := rules.Match(s.key())
@@ -85,9 +89,13 @@ func (tx *Tx) noteSessionRead(db int, s *slot) {
 		return
 	}
 	if isDue || m.isDueForSeen(d, s, m.steady(tx.now)) || rule.CountsReads() && d.needsSeen(rule, s, tx.now) {
-		m.sessions.lastRead.Store(tx.useTime())
-		m.sessions.reads.add(db, s.hash, m.reads.noted)
+		tx.noteSeen(db, s)
 	}
+}
+
+func (tx *Tx) noteSeen(db int, s *slot) {
+	tx.m.sessions.lastRead.Store(tx.useTime())
+	tx.m.sessions.reads.add(db, s.hash, tx.m.reads.noted)
 }
 
 func (d *database) isUnread(rule *session.Rule, s *slot) bool {

@@ -63,6 +63,15 @@ func (m *Machine) startPass(incomplete bool) {
 	}
 }
 
+// reindexAfterRise starts a reindexing pass that changes no value, unless one with more to do is running. Marks for all logins
+// at once could take a full store over its limit, so each session gets its own with its next save.
+func (m *Machine) reindexAfterRise() {
+	for _, d := range m.dbs {
+		running := d.sessions.Pass
+		m.setPass(d, session.Pass{Running: true, Incomplete: running.Incomplete, KeepsValues: !running.Running})
+	}
+}
+
 func (m *Machine) setPass(d *database, pass session.Pass) {
 	old := d.sessions.Pass
 	d.sessions.Pass = pass
@@ -85,7 +94,8 @@ func (m *Machine) stepPass() (work int) {
 			next := session.Pass{}
 			d.keys.walk(pass.Cursor, func(s *slot) bool {
 				if len(slots) > 0 && s.hash != slots[0].hash {
-					next = session.Pass{Running: true, Incomplete: pass.Incomplete, Cursor: s.hash}
+					next = pass
+					next.Cursor = s.hash
 					return false
 				}
 				slots = append(slots, *s)
@@ -97,7 +107,9 @@ func (m *Machine) stepPass() (work int) {
 					continue
 				}
 				work += m.reindexKey(db, s)
-				work += m.backfill(db, d.keys.get(s.hash, s.keyBytes()))
+				if !pass.KeepsValues {
+					work += m.backfill(db, d.keys.get(s.hash, s.keyBytes()))
+				}
 			}
 			m.setPass(d, next)
 		}

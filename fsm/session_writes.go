@@ -86,9 +86,11 @@ func (tx *Tx) trackSession(db int, key []byte, use keyUse) bool {
 		return false
 	}
 	m.sessions.keys = append(m.sessions.keys, sessionKey{db: db, key: key, hash: hash, rule: rule, was: s})
-	if k := &m.sessions.keys[len(m.sessions.keys)-1]; use&importsKey != 0 || use&changesKey != 0 && m.mayDrop(k) {
-		m.sessions.holds = true
-		d.share(s, m.epoch) // make the value copy-on-write, so that k.was keeps the old value in case the write is dropped
+	k := &m.sessions.keys[len(m.sessions.keys)-1]
+	mayDrop := use&importsKey != 0 || use&changesKey != 0 && m.mayDrop(k)
+	m.sessions.holds = m.sessions.holds || mayDrop
+	if mayDrop || use&changesKey != 0 && tx.mayHaveMark(k) {
+		d.share(s, m.epoch) // make the value copy-on-write, so that k.was keeps the old value
 	}
 	return true
 }

@@ -123,9 +123,13 @@ func (m *Machine) raiseVersion(v Version) {
 	if beginsDescent {
 		m.migratePolicies()
 	}
-	if beginsTracking || beginsDescent && !m.sessionRules().Empty() {
+	switch {
+	case beginsDescent && !m.sessionRules().Empty():
 		m.sessions.rules.set(nil, m.compileRules(m.policies()))
-		m.startPass(false) // find the unread sessions and the databases that have users, and give each login its mark
+		m.reindexAfterRise()
+	case beginsTracking:
+		m.sessions.rules.set(nil, m.compileRules(m.policies()))
+		m.startPass(false) // find the unread sessions, and the databases that have users
 	}
 }
 

@@ -50,14 +50,14 @@ func TestPresetAroundTrial(t *testing.T) {
 	const own, trial = "PRESET express PATH id", "PRESET express PATH id OBSERVE"
 	for lines, want := range map[string]string{
 		trial + ";SET sess: MARK login FENCE 1h,observe;" + own:     "fence 1h mark login user @json.id",
-		own + ";SET sess: SHAPE uuid FENCE 1h,all;" + trial:         "fence 1h,all,observe mark logout shape uuid user @json.id",
+		own + ";SET sess: SHAPE uuid FENCE 1h,all;" + trial:         "fence 1h,all,observe mark login shape uuid user @json.id",
 		trial + ";SET sess: MARK off;" + trial + ";" + own:          "fence 10m mark off user @json.id",
-		trial + " GUEST 0;SET sess: USER @json.uid;PRESET express":  "fence 10m guest 0 mark logout user @json.uid",
-		trial + " SHAPE uuid;" + own:                                "fence 10m mark logout shape uuid user @json.id",
+		trial + " GUEST 0;SET sess: USER @json.uid;PRESET express":  "fence 10m guest 0 mark login user @json.uid",
+		trial + " SHAPE uuid;" + own:                                "fence 10m mark login shape uuid user @json.id",
 		"PRESET koa PREFIX sess: PATH id SHAPE [0-9]{9}":            "fence 10m mark login shape [0-9]{9} user @json.id",
-		trial + ";SET sess: USER @json.uid;" + own:                  "fence 10m mark logout user @json.id",
+		trial + ";SET sess: USER @json.uid;" + own:                  "fence 10m mark login user @json.id",
 		"PRESET spring PREFIX sess: OBSERVE;PRESET fastify PATH id": "fence 10m mark login user @json.id",
-		own + ";SET sess: MARK off FENCE 1h GUEST 0;" + own:         "fence 10m guest 0 mark logout user @json.id",
+		own + ";SET sess: MARK off FENCE 1h GUEST 0;" + own:         "fence 10m guest 0 mark login user @json.id",
 	} {
 		c.do("POLICY", "DEL", "sess:")
 		for line := range strings.SplitSeq(lines, ";") {

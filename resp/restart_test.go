@@ -17,7 +17,7 @@ func TestRestartCoversConnection(t *testing.T) {
 		saved    = "socket profile ahead waits in out multi watch db readOnly usesScripts listener"
 		excluded = "login subs redirectTarget replconf" // see isDetachable
 		empty    = "batch inflight executing reached missedBarrier detached"
-		relearnt = "server throttle largeInput traffic databases publishWindow parking"
+		relearnt = "server throttle largeInput traffic databases publishWindow parking listing"
 		ofNodes  = "agent maintenance namedMaster"
 	)
 	known := strings.Fields(strings.Join([]string{saved, excluded, empty, relearnt, ofNodes}, " "))

@@ -44,7 +44,7 @@ func TestMemoryFindings(t *testing.T) {
 		{"the cluster version is held back", func(f *Facts, p *SessionPolicy) {
 			holds(f, anonymousSessions, 60)
 			p.EvictsUnread, f.Sessions.LacksUnread = false, true
-		}, Warning, "Finish the upgrade", offer},
+		}, Warning, "finish the upgrade", offer},
 		{"the policy was changed a moment ago", func(f *Facts, p *SessionPolicy) {
 			f.Sessions.LastAnonymousEvicted, f.Sessions.LastReadEvicted = f.Now, f.Now
 		}, Warning, loggedOut, "only those"},

@@ -11,7 +11,7 @@ import (
 // Hashes take 8 bytes each.
 //
 //	piece   { pass | record | check | revoke | numbers | spared | origin }, or { fence }
-//	pass    'p' | incomplete | cursor
+//	pass    'p', or 'P' if it keeps values | incomplete | cursor
 //	record  'r' | id | user | began | asked | limit | named | unreadable | adopted | unread
 //	        'R' | the same | traits | group
 //	        'E' | the same as 'R' | used
@@ -253,7 +253,7 @@ func (x *Index) Freeze() func(write func(piece []byte)) {
 	return func(write func([]byte)) {
 		e := encoder{write: write}
 		if pass.Running {
-			e.Byte('p')
+			e.Byte(map[bool]byte{false: 'p', true: 'P'}[pass.KeepsValues])
 			e.Bool(pass.Incomplete)
 			e.hashes(pass.Cursor)
 		}
@@ -301,8 +301,8 @@ func (x *Index) decode(piece []byte, put func(Record)) error {
 	d := decoder{wire.Decoder{Buf: piece}}
 	for d.Left() > 0 && d.Err == nil {
 		switch tag := d.Byte(); tag {
-		case 'p':
-			x.Pass = Pass{true, d.Bool(), d.hash()}
+		case 'p', 'P':
+			x.Pass = Pass{true, d.Bool(), d.hash(), tag == 'P'}
 		case 'r', 'R', 'E':
 			put(d.record(tag))
 		case 'c':

@@ -33,6 +33,9 @@ func (h Habits) LosesMarks() bool { return h.Lost >= leastCount && h.Lost > min(
 // RenewsIDs reports whether every login has taken a new id, so that a fence needs no mark to let logins pass.
 func (h Habits) RenewsIDs() bool { return h.Renewed >= leastCount && h.Reused == 0 }
 
+// ChangesIDs reports whether sessions go on without their marks often enough to rule out chance.
+func (h Habits) ChangesIDs() bool { return h.Changed >= leastCount }
+
 // deletion is the latest deletion of a key under a rule.
 type deletion struct {
 	at   int64

@@ -36,9 +36,10 @@ type Index struct {
 // Pass is the progress of the reindexing pass: the incremental scan of all keys that follows a change of the session
 // policies.
 type Pass struct {
-	Running    bool
-	Incomplete bool   // the policy change may affect who owns which session, so lookups can miss sessions until the pass ends
-	Cursor     uint64 // keys whose hashes are lower than this have been reindexed
+	Running     bool
+	Incomplete  bool   // the policy change may affect who owns which session, so lookups can miss sessions until the pass ends
+	Cursor      uint64 // keys whose hashes are lower than this have been reindexed
+	KeepsValues bool   // the pass writes no marks, because it follows a rise of the cluster version and not a policy change
 }
 
 // Pending reports whether a running pass has yet to reach the key with the given hash.

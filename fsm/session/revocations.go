@@ -17,6 +17,7 @@ type Revocation struct {
 	Before int64  // if not 0, logins from this time on are kept
 	DB     uint16 // a database, or AnyDatabase
 
+	Kept     Mark   // the mark of the kept session, which need not lead to its key if it is from an earlier version, or compressed
 	Returned bool   // User has logged in since the revoke
 	Since    uint64 // the revoke's own fencing token
 	Until    int64  // when it ends, on the clock of the fences
@@ -31,7 +32,7 @@ func (v Revocation) AppliesTo(db int, rule *Rule) bool {
 // Covers reports whether the revoke has ended the login that has a mark and began at the given time. key is where that
 // login is being saved.
 func (v Revocation) Covers(mark Mark, began int64, key Handle) bool {
-	isKept := v.Except != 0 && (key == v.Except || mark.IsOf(v.Except)) || v.Before != 0 && began >= v.Before
+	isKept := v.Except != 0 && (key == v.Except || mark == v.Kept || mark.IsOf(v.Except)) || v.Before != 0 && began >= v.Before
 	return mark.IsLogin() && mark.Token() < v.Since && !isKept
 }
 
@@ -61,7 +62,7 @@ type Revocations struct {
 }
 
 const (
-	revocationBytes = 146
+	revocationBytes = 164
 
 	// maxRevocations bounds their memory, because a revoke runs even at maxmemory. The sessions that a displaced one has
 	// found keep their fences.
@@ -130,7 +131,7 @@ func (r *Revocations) Reap(now int64, limit int) {
 
 // Freeze captures the revocations for a snapshot, as Index.Freeze does for an index. A piece is:
 //
-//	{ user | prefix | except | before | database | returned | since | until }
+//	{ user | prefix | except | before | database | kept | returned | since | until }
 func (r *Revocations) Freeze() func(write func(piece []byte)) {
 	all := asSet(&r.byUser).frozen()
 	return func(write func([]byte)) {
@@ -139,6 +140,7 @@ func (r *Revocations) Freeze() func(write func(piece []byte)) {
 			e.hashes(v.User[0], v.User[1], uint64(v.Prefix), uint64(v.Except))
 			e.Uint(uint64(v.Before))
 			e.Uint(uint64(v.DB))
+			e.Uint(uint64(v.Kept))
 			e.Bool(v.Returned)
 			e.Uint(v.Since)
 			e.Uint(uint64(v.Until))
@@ -152,7 +154,7 @@ func (r *Revocations) Freeze() func(write func(piece []byte)) {
 func (r *Revocations) Decode(piece []byte) error {
 	d := decoder{wire.Decoder{Buf: piece}}
 	for d.Left() > 0 && d.Err == nil {
-		v := Revocation{d.user(), Handle(d.hash()), Handle(d.hash()), d.time(), uint16(d.Uint()), d.Bool(), d.Uint(), d.time()}
+		v := Revocation{d.user(), Handle(d.hash()), Handle(d.hash()), d.time(), uint16(d.Uint()), Mark(d.Uint()), d.Bool(), d.Uint(), d.time()}
 		r.Add(v, func(func()) {})
 	}
 	return d.Err

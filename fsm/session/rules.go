@@ -360,13 +360,10 @@ func (r *Rules) Of(prefix string) *Rule {
 // LongestFence returns the longest Fence of all rules.
 func (r *Rules) LongestFence() int64 { return r.longestFence }
 
-// Excludes reports whether a key is no session only because it lacks the SHAPE of a prefix with at least the given length.
-func (r *Rules) Excludes(key string, prefixLength int) bool {
-	if key == "" || r.Match(key) != nil {
-		return false
-	}
+// HasPrefixOf reports whether a key begins with a rule's prefix of at least the given length, whatever its SHAPE.
+func (r *Rules) HasPrefixOf(key string, prefixLength int) bool {
 	hasKey := func(rule *Rule) bool { return len(rule.Prefix) >= prefixLength && strings.HasPrefix(key, rule.Prefix) }
-	return slices.ContainsFunc(r.byFirstByte[key[0]], hasKey)
+	return key != "" && slices.ContainsFunc(r.byFirstByte[key[0]], hasKey)
 }
 
 // CountsReads reports whether Rule.CountsReads holds for any rule.

@@ -98,7 +98,7 @@ func (d *decision) chooseMark() string {
 		return mark
 	}
 	isInForce := d.keeps && d.inForce.User != ""
-	if isInForce && d.isOpen(cmp.Or(current, markOff)) {
+	if isInForce && current != "" && d.isOpen(current) {
 		isSolved := mark != current && (session.IsPlace(mark) || !d.isOpen(mark))
 		d.report(Issue{Code: SlowRequest, InForce: true, Solved: isSolved, Fix: better})
 		return mark
@@ -114,7 +114,7 @@ func (d *decision) chooseMark() string {
 // isOpen reports whether a slow request is known to be able to survive a revoke under a value of the policy MARK.
 func (d *decision) isOpen(mark string) bool {
 	if mark == markOff || mark == markLogout && d.marksFail() {
-		return d.habits().Changed > 0 // the fence stops every late write on the same key
+		return d.habits().ChangesIDs() // the fence stops every late write on the same key
 	}
 	return d.marksFail()
 }
@@ -129,7 +129,7 @@ func (d *decision) checkRevokedMarks() {
 	switch {
 	case rule.Observes || rule.Marks == session.MarkLogin && d.ids.any(isUnmarked):
 		d.report(Issue{Code: SlowRequest, InForce: true})
-	case rule.Marks == session.NoMarks || d.marksFail() || d.habits().Changed+d.habits().Lost > 0 || !d.store.runs(versionDescent):
+	case d.ids.any(isUnmarked) || rule.Marks == session.NoMarks || d.marksFail() || d.habits().Changed+d.habits().Lost > 0 || !d.store.runs(versionDescent):
 		d.report(Issue{Code: UnmarkedSaves, InForce: true})
 	case d.habits().Kept == 0 && !d.keepsMarks():
 		d.report(Issue{Code: UnprovenMarks, InForce: true})

@@ -34,7 +34,7 @@ func TestMarkFollowsCounts(t *testing.T) {
 		{flat, "login", loses, "slow"},
 		{flat, "login", session.Habits{Lost: 9, Renewed: 9}, "logout"},
 		{flat, "login", session.Habits{Lost: 9, Renewed: 9, Reused: 1}, "slow"},
-		{flat, "login", session.Habits{Lost: 9, Renewed: 9, Changed: 1}, "logout slow"},
+		{flat, "login", session.Habits{Lost: 9, Renewed: 9, Changed: 3}, "logout slow"},
 		{flat, "logout", session.Habits{Lost: 9, Renewed: 9}, ""},
 		{nested, "login", loses, "@json.data"},
 		{nested, "@json.data", loses, "@json.vars"},

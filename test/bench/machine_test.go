@@ -27,7 +27,7 @@ func BenchmarkSessions(b *testing.B) {
 		policies []string
 	}{
 		{"none", sessions.Express, []string{"EVICT", "normal"}},
-		{"express", sessions.Express, presetPolicies(b, sessions.Express)},
+		{"express", sessions.Express, append(presetPolicies(b, sessions.Express), "SHAPE", "[A-Za-z0-9_,-]{32}")},
 		{"limits", sessions.Express, append(presetPolicies(b, sessions.Express), "LIFETIME", "12h", "IDLE", "30m")},
 		{"anonymous", sessions.Express, append(presetPolicies(b, sessions.Express), "ANONYMOUS", "unread")},
 		{"laravel", sessions.Laravel, presetPolicies(b, sessions.Laravel)},

@@ -52,10 +52,9 @@ await sees('<b>key</b>')
 
 location.hash = '#sessions'
 await sees('These look like express sessions')
-press('Use it with the touch policy')
-await sees('A session may end up to 5 % late', 'dialog')
+press('Use the preset')
+await sees('No session ends', 'dialog')
 document.querySelector('dialog form').requestSubmit()
-await sees('5%,local', '[aria-label=Policies]')
 await sees('@json.(passport.user|', '[aria-label=Policies]')
 
 location.hash = '#cluster'

@@ -157,7 +157,7 @@ func (f fixture) content(t *testing.T, conn *harness.Conn) (lines []string) {
 		return slices.Sorted(slices.Values(flatten(suite.Do(t, conn, args...))))
 	}
 	if f.format >= 4 {
-		ask("SESSION", "STATS")
+		note("SESSION STATS", f.releasedStats(flatten(suite.Do(t, conn, "SESSION", "STATS"))))
 		ask("SESSION", "DROPPED")
 	}
 	databases, _ := strconv.Atoi(flatten(suite.Do(t, conn, "CONFIG", "GET", "databases"))[1])
@@ -195,10 +195,41 @@ func (f fixture) content(t *testing.T, conn *harness.Conn) (lines []string) {
 	ask("CONFIG", "GET", "maxmemory-policy")
 	ask("SCRIPT", "EXISTS", loadedScript("snapshot"), loadedScript("tail"))
 	if f.format >= 2 {
-		ask("POLICY", "LIST")
+		note("POLICY LIST", f.releasedPolicies(t, conn))
 		ask("FUNCTION", "LIST", "WITHCODE")
 	}
 	return lines
+}
+
+// releasedStats leaves out the fields of SESSION STATS that the fixture's release lacked.
+func (f fixture) releasedStats(stats []string) (released []any) {
+	added := []string{"marks-kept", "marks-lost", "logins-on-new-ids", "logins-on-old-ids", "unmarked-changes", "set-by-hand"}
+	for i := 0; i < len(stats); i++ {
+		if f.format < 9 && slices.Contains(added, stats[i]) {
+			i++
+		} else {
+			released = append(released, stats[i])
+		}
+	}
+	return released
+}
+
+// releasedPolicies returns POLICY LIST as it was before the rise to version 9. That must have narrowed ANONYMOUS evict, which
+// the fixtures have on the prefixes that end in :a:.
+func (f fixture) releasedPolicies(t *testing.T, conn *harness.Conn) []any {
+	all := suite.Do(t, conn, "POLICY", "LIST").([]any)
+	hasRisen := f.format < 9 && strings.Contains(suite.Do(t, conn, "INFO", "raft").(string), "raft_cluster_version:9")
+	for _, row := range all {
+		policy := row.([]any)
+		if !hasRisen || policy[1] != "anonymous" || !strings.HasSuffix(policy[0].(string), ":a:") {
+			continue
+		}
+		if policy[2] != "unread" {
+			t.Errorf("the rise has left %v", policy)
+		}
+		policy[2] = "evict"
+	}
+	return all
 }
 
 func abbreviate(elements []string) string {

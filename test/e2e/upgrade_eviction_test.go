@@ -6,14 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
-	"holdfast/test/kit/need"
 )
 
 const (
@@ -21,11 +19,10 @@ const (
 	crawledRoom   = 1700      // about as many of the crawler's sessions fit into it
 )
 
-// Release 0.5.0 sets ANONYMOUS evict. While a crawler keeps its cluster full, the nodes are upgraded, and the policy is narrowed
-// as `holdfast sessions detect --apply` prints it. Every login works, and nobody is logged out.
+// Release 0.5.0 sets ANONYMOUS evict. While a crawler keeps its cluster full, the nodes are upgraded, which narrows the
+// policy. Every login works, and nobody is logged out.
 func TestUpgradeWhileCrawlerFillsMemory(t *testing.T) {
 	t.Parallel()
-	need.Programs(t, "redis-cli")
 	old := format7.binary(t) // the last release whose --apply sets that policy
 	s := startCrawledSite(t, old)
 	s.check(s.logIn(0))
@@ -45,8 +42,10 @@ func TestUpgradeWhileCrawlerFillsMemory(t *testing.T) {
 	}
 	s.duringLogins(func() { finishUpgrade(t, s.Cluster) })
 	s.addUnseenLogin()
-	s.duringLogins(s.narrowPolicy)
 	s.hasPolicy("anonymous unread")
+	awaitAnswer(t, s.Nodes[0], "upgrade", 0, "POLICY DEL sess: ANONYMOUS", "POLICY DEL sess: TOUCH")
+	s.apply(suite.Binary)
+	s.hasPolicy("mark login")
 
 	// The form outlasts more sessions than were created since the upgrade, so those of the release must be evictable too.
 	s.check(s.logIn(crawledRoom / 2))
@@ -188,21 +187,6 @@ func saveSession(key, entries string) []string {
 func (s *crawledSite) newKey() string {
 	s.ids++
 	return fmt.Sprintf("sess:%032d", s.ids)
-}
-
-// narrowPolicy pastes the command that the new binary prints, without the wait that it suggests.
-func (s *crawledSite) narrowPolicy() {
-	advice := s.apply(suite.Binary)
-	command := regexp.MustCompile(`never read, paste into redis-cli:\s+(.*\n)`).FindStringSubmatch(advice)
-	if command == nil {
-		s.t.Fatalf("there is no command that narrows the policy:\n%s", advice)
-	}
-	s.hasPolicy("anonymous evict")
-	cli := exec.Command("redis-cli", "-u", "redis://"+s.agent.Addr)
-	cli.Stdin = strings.NewReader(command[1])
-	if out, err := cli.CombinedOutput(); err != nil || string(out) != "OK\n" {
-		s.t.Fatalf("%s: %s, %v", command[1], out, err)
-	}
 }
 
 func (s *crawledSite) apply(binary string) string {

@@ -23,39 +23,41 @@ func TestApply(t *testing.T) {
 	t.Parallel()
 	agent := suite.StartAgent(t, suite.Start(t), 1)
 	const users, guests = `"uid":7 "uid":7 "uid":8 "cart":1`, `"uid":7 "uid":0 "uid":0 "uid":0`
-	const preset, touch, path = "POLICY PRESET express PATH ", " touch 5%,local", " user @json.uid"
-	const usual, shape = "fence 10m mark logout", " shape [A-Za-z0-9_,-]{32}"
+	const preset, path = "POLICY PRESET express PATH ", " user @json.uid"
+	const usual, shape = "fence 10m mark login", " shape [A-Za-z0-9_,-]{32}"
 	tests := []struct {
 		name, data, before string
 		succeeds           bool
 		says, policies     string
 	}{
-		{"no policy", users, "PING", true, "knows 3 sessions of 2 users here, and 1 without", usual + shape + touch + path},
+		{"no policy", users, "PING", true, "knows 3 sessions of 2 users here, and 1 without", usual + shape + path},
 		{"a cache", users, `MSET sess:page <p> sess:cart:7 {"uid":7}`, true, "knows 3 sessions", usual + shape + path},
 		{"records under a policy", users, preset + `uid;SET sess:order:1 {"uid":7}`, true, "knows 3 sessions", usual + shape + path},
-		{"other data under default prefixes", users, "MSET session:count abc session_config x", true, "knows 3", usual + shape + touch + path},
+		{"other data under default prefixes", users, "MSET session:count abc session_config x", true, "knows 3", usual + shape + path},
 		{"a counter", users, "INCR sess:rate", true, "knows 3 sessions", usual + shape + path},
 		{"a queue", users, "RPUSH sess:jobs 1", true, "knows 3 sessions", usual + shape + path},
-		{"guests", guests, "PING", true, "knows 1 session of 1 user", "fence 10m guest 0 mark logout" + shape + touch + path},
-		{"guests under a policy", guests, preset + "uid", true, "GUEST 0", "fence 10m guest 0 mark logout" + shape + touch + path},
-		{"a real user 0", guests, preset + "uid GUEST off", true, "knows 4 sessions", "fence 10m guest off mark logout" + shape + touch + path},
-		{"perhaps a guest", `"uid":7 "uid":0`, "PING", false, "PATH uid GUEST 0", touch[1:]},
-		{"two paths", `"uid":7 "userId":8`, "PING", false, "at userId or at uid", touch[1:]},
-		{"nobody", `"cart":1`, "PING", false, "Log in", touch[1:]},
+		{"guests", guests, "PING", true, "knows 1 session of 1 user", "fence 10m guest 0 mark login" + shape + path},
+		{"guests under a policy", guests, preset + "uid", true, "GUEST 0", "fence 10m guest 0 mark login" + shape + path},
+		{"a real user 0", guests, preset + "uid GUEST off", true, "knows 4 sessions", "fence 10m guest off mark login" + shape + path},
+		{"perhaps a guest", `"uid":7 "uid":0`, "PING", false, "PATH uid GUEST 0", ""},
+		{"two paths", `"uid":7 "userId":8`, "PING", false, "at userId or at uid", ""},
+		{"nobody", `"cart":1`, "PING", false, "Log in", ""},
 		{"a wrong path", users, preset + "x;POLICY SET sess: FENCE 1h MARK off TOUCH 0%", true, "knows 3", "fence 1h mark off" + shape + " touch 0%" + path},
-		{"a wrong framework", users, "POLICY PRESET spring PREFIX sess:", true, "knows 3", usual + shape + touch + path},
-		{"anonymous sessions that must stay", users, preset + "uid;POLICY SET sess: ANONYMOUS keep", true, "keep stays", "anonymous keep " + usual + shape + touch + path},
-		{"a path of one's own", `"who":7`, preset + "who", true, "knows 1", usual + shape + touch + " user @json.who"},
-		{"a path that finds others", users, preset + "cart", false, "another place", usual + touch + " user @json.cart"},
-		{"a choice between two paths", `"uid":7,"accountId":1`, preset + "uid", true, "knows 1", usual + shape + touch + path},
-		{"a policy that misses a role", `"uid":7 "adminId":1`, preset + "uid", false, "or at adminId", usual + touch + path},
-		{"a company as the user", `"uid":7,"org":1 "uid":8,"org":1`, preset + "org", false, "PATH uid", usual + touch + " user @json.org"},
-		{"a shape of one's own", users, preset + "uid;POLICY SET sess: SHAPE [0-9]{9,99}", true, "stays", usual + " shape [0-9]{9,99}" + touch + path},
+		{"a wrong framework", users, "POLICY PRESET spring PREFIX sess:", true, "knows 3", usual + shape + path},
+		{"anonymous sessions that must stay", users, preset + "uid;POLICY SET sess: ANONYMOUS keep", true, "knows 3", "anonymous keep " + usual + shape + path},
+		{"a path of one's own", `"who":7`, preset + "who", true, "knows 1", usual + shape + " user @json.who"},
+		{"a path that finds others", users, preset + "cart", false, "another place", usual + " user @json.cart"},
+		{"a choice between two paths", `"uid":7,"accountId":1`, preset + "uid", true, "knows 1", usual + shape + path},
+		{"a policy that misses a role", `"uid":7 "adminId":1`, preset + "uid", false, "or at adminId", usual + path},
+		{"a company as the user", `"uid":7,"org":1 "uid":8,"org":1`, preset + "org", false, "PATH uid", usual + " user @json.org"},
+		{"a shape of one's own", users, preset + "uid;POLICY SET sess: SHAPE [0-9]{9,99}", true, "stays", usual + " shape [0-9]{9,99}" + path},
 		{"no protection on purpose", users, "POLICY SET sess: FENCE off", true, "on purpose", "fence off"},
-		{"a trial", users, preset + "uid OBSERVE", false, "a trial is running", "fence 10m,observe mark logout" + path},
-		{"no fence", users, preset + "uid;POLICY SET sess: FENCE off", false, "FENCE off", "fence off mark logout" + path},
-		{"a damaged session", users, "SET sess:" + strings.Repeat("f", 32) + " {", false, "cannot read 1 key", usual + shape + touch + path},
-		{"Fastify under the mark of 0.2.0", `"__fastifySessionMetadata":{},"uid":7`, preset + "uid", true, "MARK login", "fence 10m mark login" + shape + path},
+		{"a trial", users, preset + "uid OBSERVE", false, "a trial is running", "fence 10m,observe mark login" + path},
+		{"no fence", users, preset + "uid;POLICY SET sess: FENCE off", false, "FENCE off", "fence off mark login" + path},
+		{"a damaged session", users, "SET sess:" + strings.Repeat("f", 32) + " {", false, "cannot read 1 key", usual + shape + path},
+		{"a preset's mark of 0.6.0", users, preset + "uid;POLICY SET sess: PRESET express mark logout", true, "MARK login", usual + shape + path},
+		{"a mark of one's own", users, preset + "uid;POLICY SET sess: MARK logout", true, "knows 3", "fence 10m mark logout" + shape + path},
+		{"a wrong path of one's own", users, "POLICY SET sess: USER @json.x", false, "which you have set", "user @json.x"},
 	}
 	for _, test := range need.Cases(13, tests...) {
 		suite.MustDo(t, agent, "FLUSHALL")
@@ -68,10 +70,6 @@ func TestApply(t *testing.T) {
 			out, err := exec.Command(suite.Binary, "sessions", "detect", "--apply", "--nodes", agent.Addr).CombinedOutput()
 			policies := strings.NewReplacer("[sess: ", "", "] ", " ").Replace(fmt.Sprint(suite.MustDo(t, agent, "POLICY", "LIST")))
 			policies = strings.Trim(policies, "[]")
-			policies, evicts := strings.CutPrefix(policies, "anonymous unread ")
-			if wantsEviction := test.succeeds && strings.Contains(policies, "shape") && !strings.Contains(policies, "keep"); evicts != wantsEviction {
-				t.Errorf("%s: ANONYMOUS unread is set: %v\n%s", test.name, evicts, out)
-			}
 			if (err == nil) != test.succeeds || !strings.Contains(string(out), says) || policies != test.policies {
 				t.Errorf("%s: got the policies %q, want %q and the text %q: %v\n%s", test.name, policies, test.policies, says, err, out)
 			}
@@ -114,8 +112,8 @@ func TestApplyToOneDatabase(t *testing.T) {
 	storeSessions(t, node, "shop:", `"uid":8`)
 	says(t, apply+"/0", false, "keys of this form also lie outside database 0")
 	got := fmt.Sprint(suite.MustDo(t, node, "POLICY", "LIST"))
-	if got != "[[shop: anonymous unread] [shop: fence 10m] [shop: mark logout] [shop: shape [A-Za-z0-9_,-]{32}] [shop: user @json.uid]]" {
-		t.Errorf("got the policies %s, want a preset on shop: alone, without TOUCH", got)
+	if got != "[[shop: fence 10m] [shop: mark login] [shop: shape [A-Za-z0-9_,-]{32}] [shop: user @json.uid]]" {
+		t.Errorf("got the policies %s, want a preset on shop: alone", got)
 	}
 
 	// The operator may paste the command in spite of the other database, and must know of any further doubt.
@@ -154,5 +152,6 @@ func TestApplyKeepsProtection(t *testing.T) {
 	says(t, "status --http "+node.HTTP, true, "share their policy with other records")
 	suite.MustDo(t, node, "POLICY", "PRESET", "express", "PREFIX", "sess:admin:", "PATH", "uid")
 	says(t, apply, true, "Set: POLICY SET sess: SHAPE")
-	says(t, "sessions revoke 7 --http "+node.HTTP, true, "Sessions revoked: 4")
+	says(t, "sessions revoke 7 --prefix sess: --http "+node.HTTP, true, "Sessions revoked: 3")
+	says(t, "sessions revoke 7 --http "+node.HTTP, true, "Sessions revoked: 1")
 }

@@ -17,8 +17,7 @@ func TestAdviceForSessionsFromBeforeThePolicy(t *testing.T) {
 	t.Parallel()
 	s := startSmallStore(t)
 	s.fill("sess:", guestSession)
-	s.status(critical, `anonymous sessions under "sess:"`, "holdfast sessions detect --apply")
-	says(t, "sessions detect --apply --samples 3 --nodes "+s.node.Addr, true, "Set: POLICY SET sess: ANONYMOUS unread") // a sample without the user
+	s.follow(s.status(critical, `anonymous sessions under "sess:"`), `Or run (POLICY SET \S+ ANONYMOUS unread)`)
 	if !s.refuses("sess:", guestSession, 1) {
 		t.Fatal("ANONYMOUS unread has made room among sessions that may have been read")
 	}
@@ -39,7 +38,7 @@ func TestAdviceForSessionsFromBeforeThePolicy(t *testing.T) {
 func TestAdviceForFullCache(t *testing.T) {
 	t.Parallel()
 	s := startSmallStore(t)
-	says(t, "sessions detect --apply --nodes "+s.node.Addr, true, "Set: POLICY SET sess: ANONYMOUS unread")
+	s.paste("POLICY SET sess: ANONYMOUS unread")
 	s.fill("cache:", strings.Repeat("x", 1000))
 	s.follow(s.status(critical, `keys under "cache:"`, "EVICT never"), `run (POLICY SET .*), and then (CONFIG SET [^.]*)\.`)
 	for i := range 10 {

@@ -38,7 +38,7 @@ func startSmallStore(t *testing.T) *smallStore {
 	node := suite.Start(t).Nodes[0]
 	s := &smallStore{t: t, node: node, conn: suite.DialNode(t, node)}
 	s.paste("CONFIG SET maxmemory 500000")
-	s.paste("POLICY SET sess: USER @json.uid FENCE 10m MARK logout SHAPE [0-9]{32}")
+	s.paste("POLICY SET sess: USER @json.uid FENCE 10m MARK login SHAPE [0-9]{32}")
 	s.logIn()
 	return s
 }
@@ -47,7 +47,7 @@ func startSmallStore(t *testing.T) *smallStore {
 func TestAdviceWhileUnreadSessionsMakeRoom(t *testing.T) {
 	t.Parallel()
 	s := startSmallStore(t)
-	says(t, "sessions detect --apply --nodes "+s.node.Addr, true, "Set: POLICY SET sess: ANONYMOUS unread")
+	s.paste("POLICY SET sess: ANONYMOUS unread")
 	var guests []string
 	for range 80 { // enough for the status to name their share
 		key := s.newKey("sess:")
@@ -64,6 +64,16 @@ func TestAdviceWhileUnreadSessionsMakeRoom(t *testing.T) {
 
 	s.paste("CONFIG SET maxmemory 1000000")
 	s.lacks(s.status(working, "only those that no browser had come back to"), youngEvicted, "ANONYMOUS evict", maybeLoggedOut)
+}
+
+// The status offers ANONYMOUS unread while there is room for it to work, and says what it costs.
+func TestUnreadIsOfferedEarly(t *testing.T) {
+	t.Parallel()
+	s := startSmallStore(t)
+	s.crawl(240)
+	s.follow(s.status(working, "take more memory than is free", "the cart or login form"), `Or run (POLICY SET \S+ ANONYMOUS unread)`)
+	s.crawl(1000)
+	s.logIn()
 }
 
 const sessionStart = `{"cookie":{"originalMaxAge":null},`

@@ -11,7 +11,7 @@ import (
 	"holdfast/test/internal/suite"
 )
 
-// useFullStore has the users of all recipes with a preset meet maxmemory after `sessions detect --apply`. Fastify gets a cluster of
+// useFullStore has the users of all recipes with a preset meet maxmemory under ANONYMOUS unread. Fastify gets a cluster of
 // its own, because it has the key prefix of Express.
 func useFullStore(t *testing.T) {
 	var fastify, others []recipe
@@ -35,6 +35,9 @@ func meetLimit(t *testing.T, recipes []recipe) {
 		s = append(s, r.start(t, d.agent.Addr, 2))
 	}
 	d.shell("holdfast sessions detect --apply --config shop/operator/cluster.conf")
+	for _, stats := range suite.MustDo(t, d.operator, "SESSION", "STATS").([]any) {
+		suite.MustDo(t, d.operator, "POLICY", "SET", stats.([]any)[1].(string), "ANONYMOUS", "unread")
+	}
 
 	t.Run("of a crawler's sessions", func(t *testing.T) {
 		suite.MustDo(t, d.operator, "CONFIG", "SET", "maxmemory", "4mb")

@@ -35,7 +35,7 @@ func TestWrongPreset(t *testing.T) {
 	status, revoke, detect := "status --http "+node.HTTP, "sessions revoke 7 --block 10m --http "+node.HTTP, "sessions detect --from redis://"
 	says(t, status, true, `The session policy of the prefix "sess:" cannot read 5 of its 5 sessions.`)
 	says(t, revoke, false, "unreadable sessions may have been missed: the cluster has 5")
-	says(t, detect+agent.Addr, true, `POLICY SET sess: USER "@json.(passport.user|`)
+	says(t, detect+agent.Addr, true, "POLICY PRESET express SHAPE")
 
 	suite.MustDo(t, agent, "POLICY", "PRESET", "express")
 	says(t, status, true, "Healthy")
@@ -99,7 +99,7 @@ func TestCoverage(t *testing.T) {
 		}
 	}
 	logIn("sess:")
-	says(t, apply, true, "covers every key")
+	says(t, apply, true, "knows 1 session")
 	says(t, "sessions revoke 8 --http "+node.HTTP, true, `knows no session of the user "8"`)
 
 	logIn("sess:", "blog:")
@@ -117,7 +117,13 @@ func TestCoverage(t *testing.T) {
 	says(t, apply, true, "Set: POLICY PRESET express PREFIX blog: PATH uid")
 	says(t, revoke+" --prefix blog:", true, "Sessions revoked: 1")
 	logIn("sess:", "blog:")
-	says(t, revoke, true, `different people: prefix "blog:" in database 0, prefix "sess:" in database 0.`)
+	says(t, revoke, false, `different people (prefix "blog:" in database 0, prefix "sess:" in database 0): name one with --prefix or --db`)
+	suite.MustDo(t, node, "SWAPDB", "0", "1")
+	suite.MustDo(t, node, "SET", "sess:"+strings.Repeat("a", 32), `{"cookie":{},"uid":7}`)
+	says(t, revoke+" --prefix sess:", false, `(prefix "sess:" in database 0, prefix "sess:" in database 1)`)
+	says(t, revoke+" --db 0", true, "Sessions revoked: 1")
+	says(t, revoke+" --db 1 --prefix sess:", true, "Sessions revoked: 1")
+	says(t, revoke, true, "Sessions revoked: 1")
 }
 
 // The guide's way to end all sessions also ends those that REVOKEALL spares, and the late writes to them.
@@ -145,4 +151,25 @@ func TestEndAllSessions(t *testing.T) {
 	suite.MustDo(t, node, "POLICY", "DEL", "sess:", "LIFETIME")
 	storeSessions(t, node, "sess:", `"uid":9`)
 	awaitKeys(2)
+}
+
+// If an application saves nothing back that could tell a late write from a login, a revoke succeeds only with a block, or once
+// the operator has accepted that.
+func TestRevokeAdmitsLostMarks(t *testing.T) {
+	t.Parallel()
+	node := suite.Start(t).Nodes[0]
+	status, revoke, apply := "status --http "+node.HTTP, "sessions revoke 7 --http "+node.HTTP, "sessions detect --apply --nodes "+node.Addr
+	const slow = "a slow request can survive a revoke"
+	storeSessions(t, node, "sess:", `"uid":7`, `"uid":8`)
+	says(t, apply, true, "knows 2 sessions")
+	for range 3 {
+		storeSessions(t, node, "sess:", `"uid":7`, `"uid":8`)
+	}
+	says(t, status, true, slow)
+	says(t, apply, true, slow)
+	says(t, revoke, false, "revoke again with --block")
+	says(t, revoke+" --block 1s", true, "Sessions revoked: 0")
+	suite.MustDo(t, node, "POLICY", "SET", "sess:", "ACCEPT", "slow-request")
+	says(t, status, true, "Healthy")
+	says(t, "sessions revoke 8 --http "+node.HTTP, true, "Sessions revoked: 1")
 }

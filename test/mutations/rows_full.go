@@ -36,7 +36,7 @@ var fullStoreMutations = []mutation{
 		pkg: "fsm", test: "TestFencesOfGuestsAreEvicted",
 	}, {
 		name: "full store: a rule of version 8 applies to the entries of version 7",
-		file: "fsm/session_state.go", old: "if s.version < VersionUnread {", new: "if false {",
+		file: "fsm/session_state.go", old: "case s.version < VersionUnread:", new: "case false:",
 		pkg: "fsm", test: "TestReleasedVersionsAreClosed",
 	}, {
 		name: "full store: a refused write is not reverted",

@@ -44,7 +44,7 @@ var logoutMutations = []mutation{
 		pkg: "fsm", test: "TestEndedSessionGetsNoNewID",
 	}, {
 		name: "descent: end the later ids of the kept session",
-		file: "fsm/session/revocations.go", old: " || mark.IsOf(v.Except)", new: "",
+		file: "fsm/session/revocations.go", old: " || mark == v.Kept || mark.IsOf(v.Except)", new: "",
 		pkg: "fsm", test: "TestEndedSessionGetsNoNewID",
 	}, {
 		name: "descent: spare an impersonation",

@@ -258,7 +258,7 @@ func TestLargeReadOutlastsAgentsTimeout(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		inRoomyStreet(t, need.Seed(t), func(s *street) {
 			r := newReadsRun(t, s)
-			read := append([]string{"MGET"}, r.freshSessions("guest:")...)
+			read := append([]string{"TOUCH"}, r.freshSessions("guest:")...)
 			s.timeout = timeout
 			hasty := s.startAgent("10.0.1.2")
 			defer hasty.close()
@@ -301,7 +301,7 @@ func TestFirstReadsFillEntries(t *testing.T) {
 				readers.conns = append(readers.conns, c)
 				readers.running.Go(func() {
 					time.Sleep(time.Until(s.start.Add(time.Minute)))
-					if _, err := c.do(append([]string{"MGET"}, part...)...); err != nil {
+					if _, err := c.do(append([]string{"TOUCH"}, part...)...); err != nil {
 						t.Error(err)
 					}
 				})

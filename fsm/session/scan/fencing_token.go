@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/hex"
+	"iter"
 	"slices"
 )
 
@@ -66,6 +67,12 @@ func (r root) is(other root) bool {
 
 // MarksAs reports whether two paths put the fencing token in the same place.
 func (p Path) MarksAs(other Path) bool { return slices.EqualFunc(p.roots, other.roots, root.is) }
+
+// MayHaveMark reports whether a value in the path's format could have a fencing token. It decodes nothing.
+func (p Path) MayHaveMark(value []byte) bool {
+	mayBeCompressed := func(r root) bool { return r.tokenPath[0].format == formatRails }
+	return bytes.Contains(value, []byte(MarkName)) || slices.ContainsFunc(p.roots, mayBeCompressed)
+}
 
 // MarkText returns a fencing token as a value has it.
 func MarkText(number uint64) (text [fencingTokenDigits]byte) {
@@ -162,18 +169,18 @@ func overwritten(value, old, text []byte) []byte {
 	}
 }
 
-// SearchMark returns the fencing token that follows the last MarkName in a value that cannot be decoded, or 0.
-func SearchMark(value []byte) uint64 {
+// SearchMarks iterates over the fencing tokens that follow MarkName anywhere in a value, which need not be well-formed.
+func SearchMarks(value []byte) iter.Seq[uint64] {
 	const maxGap = 16 // the bytes that any format puts between a name and its text
-	at := bytes.LastIndex(value, []byte(MarkName))
-	if at < 0 {
-		return 0
-	}
-	rest := value[at+len(MarkName):]
-	for gap := 0; gap <= maxGap && gap+fencingTokenDigits <= len(rest); gap++ {
-		if number := parseFencingToken(rest[gap : gap+fencingTokenDigits]); number != 0 {
-			return number
+	return func(yield func(uint64) bool) {
+		for _, rest, found := bytes.Cut(value, []byte(MarkName)); found; _, rest, found = bytes.Cut(rest, []byte(MarkName)) {
+			var number uint64
+			for gap := 0; number == 0 && gap <= maxGap && gap+fencingTokenDigits <= len(rest); gap++ {
+				number = parseFencingToken(rest[gap : gap+fencingTokenDigits])
+			}
+			if number != 0 && !yield(number) {
+				return
+			}
 		}
 	}
-	return 0
 }

@@ -86,7 +86,7 @@ func jsonWithToken(value, text []byte) []byte {
 	if !has(value, first, '{') {
 		return nil
 	}
-	entry := fmt.Appendf(nil, `,"%s":"%s"`, MarkName, text)
+	entry := slices.Concat([]byte(`,"`+MarkName+`":"`), text, []byte(`"`))
 	if _, more := jsonOpen(value, first, 0); !more {
 		entry = entry[1:]
 	}

@@ -40,7 +40,7 @@ func FuzzPlace(f *testing.F) {
 		}
 		whole, _ := ParsePath(place)
 		new(Scanner).IDs(whole, value, func(Leaf) {})
-		SearchMark(value)
+		SearchMarks(value)(func(uint64) bool { return true })
 		marked, _ := new(Scanner).WithMark(path, value, 7)
 		if marked != nil && new(Scanner).Mark(path, marked).Number != 7 {
 			t.Errorf("%q lacks its mark", marked)

@@ -247,8 +247,11 @@ func (r run) paste(command string) {
 
 // set changes the policies of the preset's prefix.
 func (r run) set(policies ...string) {
-	prefix := suite.MustDo(r.t, r.store, "POLICY", "LIST").([]any)[0].([]any)[0].(string)
-	suite.MustDo(r.t, r.store, append([]string{"POLICY", "SET", prefix}, policies...)...)
+	suite.MustDo(r.t, r.store, append([]string{"POLICY", "SET", r.prefix()}, policies...)...)
+}
+
+func (r run) prefix() string {
+	return suite.MustDo(r.t, r.store, "POLICY", "LIST").([]any)[0].([]any)[0].(string)
 }
 
 func (r run) flush() { suite.MustDo(r.t, r.store, "FLUSHALL") }

@@ -3,6 +3,7 @@ package sessions
 import (
 	"bytes"
 	"compress/flate"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -32,7 +33,7 @@ func TestPresetsKnowEachUser(t *testing.T) {
 			if replies[0] != int64(PerUser) || replies[1].(int64) <= 0 {
 				t.Fatalf("%s %d: user %q has %v sessions, and the TTL is %v", k, i, k.User(i), replies[0], replies[1])
 			}
-			if k != Spring && i%2 == 0 && replies[2] != k.Value(i, 1+i) {
+			if k != Spring && i%2 == 0 && mark.ReplaceAllString(replies[2].(string), "") != mark.ReplaceAllString(k.Value(i, 1+i), "") {
 				t.Fatalf("%s %d: got %q, want %q", k, i, replies[2], k.Value(i, 1+i))
 			}
 		}
@@ -104,3 +105,6 @@ func BenchmarkSave(b *testing.B) {
 		})
 	}
 }
+
+// mark matches what the store adds to a session, or changes in it.
+var mark = regexp.MustCompile(`(?s),"holdfast_mark":"\w+"|\(X\r...holdfast_markX\x10...\w{16}u|holdfast_mark\W+s:16:"\w+`)

@@ -17,7 +17,7 @@ type revokeCommand struct {
 	nodeAPI
 	ID     string  `arg:"" name:"user-id" help:"End the sessions of the user with this id. Write it exactly as the application stores it in the session."`
 	Prefix *string `env:"-" help:"End only the sessions of the application whose policy has exactly this prefix." placeholder:"PREFIX"`
-	DB     *uint8  `name:"db" env:"-" help:"End only the sessions in this database." placeholder:"INDEX"`
+	DB     *int    `name:"db" env:"-" help:"End only the sessions in this database." placeholder:"INDEX"`
 	Block  string  `env:"-" help:"Also drop the user's new logins for this long, which stops a running request whose session has lost its mark." placeholder:"DURATION"`
 }
 
