@@ -9,6 +9,7 @@ import (
 func (tx *Tx) countHabits(k *sessionKey) {
 	switch {
 	case k.next.User == session.Nobody || k.next.Named || k.rule.Observes:
+	case tx.isStale(): // during a migration, the application reads its sessions from Redis, where they have no marks
 	case k.mark.Mark == 0 && tx.passesUnmarked(k):
 		tx.m.sessions.history.SawChange(k.rule.Prefix, tx.m.rollback.add)
 	case k.next.User == k.old.User:

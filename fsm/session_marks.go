@@ -110,21 +110,14 @@ func (tx *Tx) hadMark(k *sessionKey) bool {
 	return bytes.Contains(value, text[:]) && (isSave || tx.markOf(k.rule, &k.was).Mark == k.mark.Mark)
 }
 
-// writeMark stores a mark in a string value, at each of the rule's places that can take one. It reports whether there was
-// such a place, and returns the work in instructions.
+// writeMark stores a mark in a string value. It reports whether the value could take it, and returns the work in instructions.
 func (m *Machine) writeMark(db int, rule *session.Rule, s slot, mark session.Mark) (written bool, work int) {
 	value, _ := bytesOf(s.value())
-	for _, path := range rule.MarkPaths() {
-		marked, more := m.sessions.scanner.WithMark(*path, value, uint64(mark))
-		work += more / scanShare
-		if marked != nil {
-			value, written = marked, true
-		}
+	marked, work := rule.WithMark(&m.sessions.scanner, value, mark)
+	if marked != nil {
+		m.replaceString(db, s, marked)
 	}
-	if written {
-		m.replaceString(db, s, value)
-	}
-	return written, work
+	return marked != nil, work / scanShare
 }
 
 // replaceString changes a value on the store's initiative. It invalidates client-side caches itself, because the command that

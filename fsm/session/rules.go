@@ -65,6 +65,19 @@ func (r *Rule) MarkPaths() []*scan.Path {
 	return []*scan.Path{&r.Place, &r.Path}
 }
 
+// WithMark returns a copy of a value that has a mark at each of MarkPaths that can take one, or nil if none can. It also
+// returns the work, as in scan.Result.Work.
+func (r *Rule) WithMark(scanner *scan.Scanner, value []byte, mark Mark) (marked []byte, work int) {
+	for _, path := range r.MarkPaths() {
+		next, more := scanner.WithMark(*path, value, uint64(mark))
+		work += more
+		if next != nil {
+			value, marked = next, next
+		}
+	}
+	return marked, work
+}
+
 // marksAs reports whether the rule puts its marks only where another one does.
 func (r *Rule) marksAs(other *Rule) bool {
 	return (r.Place.String() == "" || r.Place.MarksAs(other.Place)) && r.Path.MarksAs(other.Path)

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,6 +28,8 @@ type fullStore struct {
 func sessionOf(user string, padding int) string {
 	return fmt.Sprintf(`{"u":%q,"data":"%s"}`, user, strings.Repeat("x", padding))
 }
+
+var storedMark = regexp.MustCompile(`,"holdfast_mark":"\w+"`)
 
 // client runs step again and again on a connection of its own, each time under unchanged policies.
 func (f *fullStore) client(pause time.Duration, step func(c *respClient)) {
@@ -64,7 +67,7 @@ func (f *fullStore) user(name string, dice *rand.Rand) func(*respClient) {
 			}
 			return
 		}
-		if got, err := c.do("GET", key); got != value {
+		if got, err := c.do("GET", key); storedMark.ReplaceAllString(got, "") != value {
 			f.fail("a user's session", "%s is %.40q (%v)", key, got, err)
 		}
 		if dice.IntN(8) == 0 {

@@ -1,9 +1,10 @@
 package keycopy
 
 import (
+	"cmp"
 	"context"
-	"strings"
 
+	"holdfast/fsm/session"
 	"holdfast/fsm/session/scan"
 )
 
@@ -17,21 +18,21 @@ func (c *Copier) differByFencingTokens(ctx context.Context, db DB, items []*item
 			suspects = append(suspects, it)
 		}
 	}
-	paths := map[*item]scan.Path{}
+	rules := map[*item]*session.Rule{}
 	err := c.target.try(ctx, db.To, suspects, c.testPolicies, func(it *item, test *call) {
-		values := map[string]string{}
+		var policies []session.Policy
 		for _, policy := range list(test.replies[0]) {
-			values[text(nth(policy, 1))] = text(nth(policy, 2))
+			kind, value := text(nth(policy, 1)), text(nth(policy, 2))
+			if (kind == "user" || kind == "mark") && session.CheckValue(kind, value) == nil {
+				policies = append(policies, session.Policy{Kind: kind, Value: value})
+			}
 		}
-		marks := values["mark"] != "" && !strings.EqualFold(values["mark"], "off")
-		if path, err := scan.ParsePath(values["user"]); err == nil && marks {
-			paths[it] = path
-		}
+		rules[it] = session.Compile(policies).Of("")
 	})
 	if err != nil {
 		return nil, err
 	}
-	suspects = where(suspects, func(it *item) bool { return paths[it].String() != "" })
+	suspects = where(suspects, func(it *item) bool { return rules[it] != nil && rules[it].Marks != session.NoMarks })
 
 	// A value longer than scan.MaxValueBytes never gets a fencing token, so reading only its beginning is enough.
 	read := func(s *side, db int, prefix string) (values map[*item]string, err error) {
@@ -48,9 +49,12 @@ func (c *Copier) differByFencingTokens(ctx context.Context, db DB, items []*item
 	var scanner scan.Scanner
 	marked := map[*item]bool{}
 	for it, copied := range copies {
-		mark := scanner.Mark(paths[it], []byte(copied))
-		expected, _ := scanner.WithMark(paths[it], []byte(originals[it]), mark.Number)
-		marked[it] = mark.Number != 0 && string(expected) == copied
+		mark := uint64(0)
+		for _, path := range rules[it].MarkPaths() {
+			mark = cmp.Or(mark, scanner.Mark(*path, []byte(copied)).Number)
+		}
+		expected, _ := rules[it].WithMark(&scanner, []byte(originals[it]), session.Mark(mark))
+		marked[it] = mark != 0 && string(expected) == copied
 	}
 	return marked, err
 }

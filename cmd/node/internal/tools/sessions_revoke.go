@@ -17,7 +17,7 @@ type revokeCommand struct {
 	nodeAPI
 	ID     string  `arg:"" name:"user-id" help:"End the sessions of the user with this id. Write it exactly as the application stores it in the session."`
 	Prefix *string `env:"-" help:"End only the sessions of the application whose policy has exactly this prefix." placeholder:"PREFIX"`
-	DB     *int    `name:"db" env:"-" help:"End only the sessions in this database." placeholder:"INDEX"`
+	DB     string  `name:"db" env:"-" help:"End only the sessions in this database." placeholder:"INDEX"`
 	Block  string  `env:"-" help:"Also drop the user's new logins for this long, which stops a running request whose session has lost its mark." placeholder:"DURATION"`
 }
 
@@ -55,8 +55,8 @@ func (r *revokeCommand) Run() error {
 		form = url.Values{"user": {r.ID}, "prefix": {*r.Prefix}}
 	}
 	form.Set("single", "1")
-	if r.DB != nil {
-		form.Set("db", fmt.Sprint(*r.DB))
+	if r.DB != "" {
+		form.Set("db", r.DB)
 		form.Del("all")
 		form.Set("handle", "") // makes a node that does not know db refuse the request, instead of revoking too much
 	}
@@ -69,7 +69,7 @@ func (r *revokeCommand) Run() error {
 	}
 	var answer revocation
 	err := r.post(context.Background(), "sessions/revoke", form, &answer)
-	if r.DB != nil && strings.Contains(fmt.Sprint(err), "one of handle, prefix and all=1") {
+	if r.DB != "" && strings.Contains(fmt.Sprint(err), "one of handle, prefix and all=1") {
 		return fmt.Errorf("nothing was revoked: the node at %s is of an earlier release, which does not know --db", r.at.base.Host)
 	}
 	if r.Prefix != nil && strings.Contains(fmt.Sprint(err), "either handle or all=1") {
