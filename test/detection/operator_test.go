@@ -74,12 +74,6 @@ func (r *applicationRun) apply(answers detect.Answers, db *int) []detect.Issue {
 	return issues
 }
 
-func (r *applicationRun) set(command ...string) {
-	if reply := r.store.change(command...); reply.Text != "OK" {
-		r.violate(refused, "%q: %s", command, reply.Text)
-	}
-}
-
 // misreadLogin returns the latest login in which the policies do not find something that only its person has.
 func (r *applicationRun) misreadLogin() (storedSession, bool) {
 	for _, s := range slices.Backward(r.stored) {
