@@ -45,6 +45,11 @@ func TestPHPFPM(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	for _, n := range c.Nodes { // on a slow machine, a restart that replays a million logins outlasts the wait for it
+		if _, err := n.Do("SAVE"); err != nil {
+			t.Fatal(err)
+		}
+	}
 	pools := []fpmPool{
 		recipePool(t, "phpredis-on-redis", "phpredis.php", "phpredis.ini", redis, ""),
 		recipePool(t, "handler-on-redis", "index.php", "php.ini", redis, ""),

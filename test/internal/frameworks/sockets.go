@@ -71,8 +71,7 @@ func CheckReloadingSocket(t *testing.T, transport string) {
 	}{
 		{"unset by socket", false, func(s *socket) { s.emit("logout unset", "goodbye") }},
 		{"unset by HTTP", false, func(s *socket) { s.logOutBy("unset") }},
-		// Holdfast deletes an anonymous session when it drops a write that may have been a login.
-		{"unset and a late write", true, func(s *socket) { s.staysOutAfter(func() { s.emit("logout unset", "goodbye") }) }},
+		{"unset and a late write", false, func(s *socket) { s.staysOutAfter(func() { s.emit("logout unset", "goodbye") }) }},
 		{"destroy by socket", true, func(s *socket) { s.emit("logout destroy", "goodbye") }},
 		{"destroy by HTTP", true, func(s *socket) { s.logOutBy("destroy") }},
 		{"revoke", true, func(*socket) { r.replies(1, "SESSION", "REVOKE", "USER", user) }},
