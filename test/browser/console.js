@@ -53,6 +53,7 @@ const steps = {
     await sees(`${markup} has 3 sessions`)
     await sees('unknown, before', region('Find a user')) // the sessions are older than the preset
     await sees(/^unknown$/, region('Find a user'))
+    const readBySlowRequest = await redis('GET', id(1))
     await press('Revoke')
     await press('Cancel')
     assert.equal(await redis('SESSION', 'COUNT', markup), 3)
@@ -62,7 +63,7 @@ const steps = {
     await check('sessions')
     await press('Revoke all')
     await agree('everywhere', 'Revoke', 'Revoked 2 sessions.')
-    await redis('SET', id(1), session(markup))
+    await redis('SET', id(1), readBySlowRequest)
     await sees(/^Late writes dropped1Saves/)
     await sees(/^Sessions1Stored/)
   },
