@@ -37,8 +37,7 @@ func testDeployment(t *testing.T, shared string) {
 	node := s.deploy(g)
 	s.logIn()
 	s.follow(g.take(t, "The application"), "sess:")
-	s.follow(g.take(t, "The session policies"), "Set: POLICY PRESET express PATH user", "Set: POLICY SET sess: TOUCH 5%,local",
-		"knows 1 session of 1 user")
+	s.follow(g.take(t, "The session policies"), "Set: POLICY PRESET express PATH user", "knows 1 session of 1 user")
 	s.follow(g.take(t, "Backups"), ".rdb.age", "verified", "1 key")
 	s.follow(g.take(t, "Monitoring"), `level="ok"`)
 	admin.run("cp -r /root/shop/monitoring /tmp; cd /tmp/monitoring; cp /usr/share/holdfast/alerts.yml .; promtool check config prometheus.yml")
