@@ -52,7 +52,8 @@ func TestIssuesAreAccepted(t *testing.T) {
 	says(t, "status --http "+r.node.HTTP, true, "seem logged in at adminId")
 }
 
-// Entra ID's claim sub is in no directory, so the operator chooses oid. A thief who impersonates a customer is reported.
+// Entra ID's claim sub is in no directory, so the operator chooses oid. A revoke also ends the session in which
+// a thief impersonates a customer.
 func TestIdentitiesInTokensAndImpersonations(t *testing.T) {
 	t.Parallel()
 	node := suite.Start(t).Nodes[0]
@@ -65,5 +66,5 @@ func TestIdentitiesInTokensAndImpersonations(t *testing.T) {
 
 	storeSessions(t, node, "sess:", `"uid":1`, `"uid":52,"hijack_history":[1]`)
 	says(t, apply, true, "knows 2 sessions")
-	says(t, "sessions revoke 1 --http "+node.HTTP, false, "hold this id at hijack_history.0")
+	says(t, "sessions revoke 1 --http "+node.HTTP, true, "Sessions revoked: 2")
 }

@@ -131,7 +131,8 @@ func (s *shop) create(p *person, entries string) bool {
 }
 
 func (s *shop) load(p *person) bool {
-	found := s.ask("GET", p.key) == expressSession(p.entries)
+	value, _ := s.ask("GET", p.key).(string)
+	found := storedMark.ReplaceAllString(value, "") == expressSession(p.entries)
 	p.loggedOut = p.cameBack && !found
 	p.cameBack = true
 	return found

@@ -23,7 +23,7 @@ var sessionUses = []sessionUse{
 	{line: "TTL #", onlyReads: true},
 	{line: "GET #", uses: true, reads: true, onlyReads: true},
 	{line: "MGET other #", uses: true, reads: true, onlyReads: true},
-	{line: "GETRANGE # 0 1", uses: true, reads: true, onlyReads: true},
+	{line: "GETRANGE # 0 1", onlyReads: true},
 	{line: "TOUCH #", uses: true, reads: true},
 	{line: "GETEX # EX 1000", uses: true, reads: true},
 	{line: "GETSET # {}", uses: true, reads: true},
