@@ -112,11 +112,10 @@ func parsePresetOptions(p preset.Preset, args [][]byte) (presetOptions, error) {
 
 // expand returns the POLICY SET that a preset stands for.
 func (o presetOptions) expand(p preset.Preset, version fsm.Version) ([]string, error) {
-	policiesOf := p.MarkedPolicies
+	policies, err := p.MarkedPolicies(o.path, int(version))
 	if version == fsm.VersionSessionMarks-1 { // cluster version 3 lacks the policy MARK; earlier versions refuse every preset anyway
-		policiesOf = p.Policies
+		policies, err = p.Policies(o.path)
 	}
-	policies, err := policiesOf(o.path)
 	if err != nil {
 		return nil, err
 	}

@@ -43,6 +43,10 @@ type Preset struct {
 	NeedsNoMark bool
 	ReusesIDs   bool // a correct application may log in on a session id whose session it has emptied or ended
 
+	// Envelope is the path to the only map that a login library on top of the framework saves back. The mark goes there too
+	// if the user does.
+	Envelope string
+
 	// LockSuffix follows the session id in the key of a session's lock. Such locks are never extended, so the policy
 	// TOUCH does not affect them.
 	LockSuffix string
@@ -86,24 +90,29 @@ func (p Preset) fullPath(user string) string {
 	return p.Root + "." + user
 }
 
-// Mark returns the preset's value of the policy MARK.
-func (p Preset) Mark() string {
-	if p.NeedsNoMark {
+// Mark returns the preset's value of the policy MARK, for a full path to the user and a cluster version.
+func (p Preset) Mark(path string, version int) string {
+	switch {
+	case p.NeedsNoMark:
 		return markOff
+	case p.Envelope == "" || !strings.Contains(path, p.Envelope+"."):
+		return markLogin
+	case version < versionDescent: // MARK takes no path yet, and such a library gives each login a new id
+		return markLogout
 	}
-	return markLogin
+	return p.Envelope
 }
 
 // MarkedPolicies returns the preset as kind-value pairs for POLICY SET, including the policy MARK (fencing tokens),
 // which needs cluster version 4. user is as for Path. An empty value deletes what an earlier preset has set for the
 // prefix.
-func (p Preset) MarkedPolicies(user string) ([]string, error) {
+func (p Preset) MarkedPolicies(user string, version int) ([]string, error) {
 	p.ShortFence, p.Deletes = false, false
 	policies, err := p.Policies(user)
 	if err != nil {
 		return nil, err
 	}
-	return append(policies, "mark", p.Mark()), nil
+	return append(policies, "mark", p.Mark(p.fullPath(user), version)), nil
 }
 
 // Policies is like MarkedPolicies, but for cluster version 3, which has no policy MARK.
@@ -148,6 +157,7 @@ func (f *framework) isWeak(s Sample) bool { return f.weakSignature != nil && f.w
 const (
 	djangoCache     = "django.contrib.sessions.cache"
 	fastifyMetadata = `"__fastifySessionMetadata"` // every session of @fastify/session has it from version 11.2 on
+	openIDData      = "@json.data"                 // where express-openid-connect keeps a session
 	passport        = "passport.user|passport.user.id|passport.user._id"
 	phpAlphabet     = "[A-Za-z0-9,-]" // has no "_", and so excludes phpredis's lock keys, which end in _LOCK
 	phpID           = phpAlphabet + "{22,256}"
@@ -162,15 +172,15 @@ var commonPaths, passportObjects = []string{"user_id"}, []string{"passport.user"
 
 // frameworks is the table of frameworks. If several fit equally well, the earliest is taken. Neighbours with one Name share the first one's preset.
 var frameworks = []*framework{{
-	Preset:    Preset{Name: "express", Prefix: "sess:", Root: "@json", User: passport, Objects: passportObjects},
+	Preset:    Preset{Name: "express", Prefix: "sess:", Root: "@json", User: passport, Objects: passportObjects, Envelope: openIDData},
 	idLengths: []int{32},
 	signature: func(s Sample) bool {
 		hasLogin := s.begins(`{"passport":{`) && strings.Contains(s.Key, ":") && !s.isKoas()
 		return (s.hasCookie() || hasLogin) && !s.has(fastifyMetadata) && !s.isOpenIDs()
 	},
 }, { // express-openid-connect
-	Preset:    Preset{Name: "express", Prefix: "sess:", Root: "@json"},
-	idLengths: []int{32}, signature: Sample.isOpenIDs, data: "@json.data", logsIn: true,
+	Preset:    Preset{Name: "express", Prefix: "sess:", Root: "@json", Envelope: openIDData},
+	idLengths: []int{32}, signature: Sample.isOpenIDs, data: openIDData, logsIn: true,
 }, { // From @fastify/session 11.2 on, regenerate empties the session and keeps its key, and a script saves the session.
 	Preset: Preset{Name: "fastify", Prefix: "sess:", Root: "@json", User: "passport|passport.id|passport._id",
 		Objects: []string{"passport"}, ReusesIDs: true},

@@ -28,6 +28,11 @@ func (d *decision) keepsMarks() bool {
 
 func (d *decision) needsNoMark() bool { return d.NeedsNoMark || d.planned.Ended != "" }
 
+// presetMark returns the value of the policy MARK that the framework's preset sets for the planned path.
+func (d *decision) presetMark() string {
+	return d.Mark(d.planned.User, cmp.Or(d.store.Version, versionDescent))
+}
+
 // logins returns the sampled sessions in which the planned rule finds a user, in order.
 func (d *decision) logins() (all []Sample) {
 	for _, at := range slices.Sorted(maps.Keys(d.ids)) {
@@ -60,11 +65,11 @@ func (d *decision) bestMark(current string) string {
 		likely := filter(d.places(), func(p place) bool { return p.rank == likelyEnvelope })
 		return append(likely, place{path: markLogin})[0].path
 	case current == "":
-		return markLogin
+		return d.presetMark()
 	case current == markOff || !d.store.runs(versionDescent):
 		return current
 	case !d.marksFail() && current == markLogout:
-		return markLogin
+		return d.presetMark()
 	case !d.marksFail():
 		return current
 	}

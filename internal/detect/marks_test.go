@@ -54,6 +54,27 @@ func TestMarkFollowsCounts(t *testing.T) {
 	}
 }
 
+// express-openid-connect saves back only the map data, so a mark beside it would let every late write pass as a login.
+func TestMarkOfOpenIDConnect(t *testing.T) {
+	const path = "data.id_token.@jwt.sub"
+	login := `{"header":{"iat":1},"data":{"id_token":` + entraToken + `}}`
+	a := planWith(login, "user @json."+path+" shape [0-9a-f]{32} fence 10m mark logout", "", session.Habits{})
+	if got := a.Command.String(); !strings.HasSuffix(got, `MARK "@json.data"`) {
+		t.Errorf("the plan runs %s", got)
+	}
+	p, _ := Lookup("express")
+	for _, test := range []struct {
+		path    string
+		version int
+		want    string
+	}{{path, versionDescent, "@json.data"}, {path, versionDescent - 1, "logout"}, {"", versionDescent, "login"}} {
+		policies, err := p.MarkedPolicies(test.path, test.version)
+		if err != nil || policies[len(policies)-1] != test.want {
+			t.Errorf("%+v: got %q, %v", test, policies, err)
+		}
+	}
+}
+
 func TestOptionsByHandStay(t *testing.T) {
 	const byHand = "user shape fence mark"
 	login := express(`"userId":7`)

@@ -150,7 +150,7 @@ func (d *decision) planSessions() {
 		d.report(Issue{Code: OldCluster, Other: strconv.Itoa(needs)})
 	}
 	d.command = append(Command{"POLICY", "SET", want.Prefix}, options...)
-	isPreset := d.Name != "" && !d.keeps && fence == fences[d.Fence] && mark == d.Mark()
+	isPreset := d.Name != "" && !d.keeps && fence == fences[d.Fence] && mark == d.presetMark()
 	if isPreset && !slices.ContainsFunc(presetKinds, d.isByHand) && d.store.runs(versionPresetShapes) {
 		d.command = Command{"POLICY", "PRESET", d.Name}.With([][3]string{
 			{"PREFIX", d.Prefix, d.prefix}, {"PATH", "", d.presetPath()}, {"GUEST", "", want.Guest}, {"SHAPE", d.Shape, want.Shape.String()}})

@@ -73,7 +73,7 @@ func BenchmarkFlushDuringRevoke(b *testing.B) {
 // presetPolicies returns what POLICY PRESET stands for, which only a connection understands.
 func presetPolicies(b *testing.B, kind sessions.Kind) []string {
 	p, _ := preset.Lookup(kind.String())
-	policies, err := p.MarkedPolicies("")
+	policies, err := p.MarkedPolicies("", int(fsm.LatestVersion))
 	if err != nil {
 		b.Fatal(err)
 	}

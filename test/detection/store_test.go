@@ -119,6 +119,6 @@ func expanded(command []string) []string {
 		options[pair[0]] = pair[1]
 	}
 	p.Shape = options["SHAPE"]
-	policies, _ := p.MarkedPolicies(options["PATH"])
+	policies, _ := p.MarkedPolicies(options["PATH"], int(fsm.LatestVersion))
 	return slices.Concat([]string{"POLICY", "SET", options["PREFIX"], "guest", options["GUEST"], fsm.PresetOption, p.Name}, policies)
 }

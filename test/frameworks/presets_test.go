@@ -63,7 +63,7 @@ func TestSessionsGuide(t *testing.T) {
 		return " `" + strings.ReplaceAll(text, "|", `\|`) + "` "
 	}
 	for _, p := range preset.All() {
-		row := strings.Join([]string{cell(p.Name), cell(p.Prefix), cell(p.Shape), cell(p.Root), cell(p.User), cell(p.Mark())}, "|")
+		row := strings.Join([]string{cell(p.Name), cell(p.Prefix), cell(p.Shape), cell(p.Root), cell(p.User), cell(p.Mark(p.Root, 0))}, "|")
 		if !strings.Contains(string(page), row) {
 			t.Errorf("the reference lacks the row |%s|", row)
 		}

@@ -115,7 +115,7 @@ func (f Finding) Commands() [][]string {
 
 // Command returns a single POLICY SET with the same effect as Commands. It needs a Shape, and cluster version 5.
 func (f Finding) Command() ([]string, error) {
-	policies, err := f.Preset.MarkedPolicies(f.Guess)
+	policies, err := f.Preset.MarkedPolicies(f.Guess, 0)
 	words := detect.Command{"POLICY", "SET", f.Prefix, "shape", f.Shape}.With([][3]string{{"guest", "", f.Guest}, {"PRESET", "", f.Preset.Name}})
 	if at := slices.Index(policies, "shape"); at >= 0 {
 		policies = slices.Delete(policies, at, at+2)
