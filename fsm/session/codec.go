@@ -253,7 +253,11 @@ func (x *Index) Freeze() func(write func(piece []byte)) {
 	return func(write func([]byte)) {
 		e := encoder{write: write}
 		if pass.Running {
-			e.Byte(map[bool]byte{false: 'p', true: 'P'}[pass.KeepsValues])
+			tag := byte('p')
+			if pass.KeepsValues {
+				tag = 'P'
+			}
+			e.Byte(tag)
 			e.Bool(pass.Incomplete)
 			e.hashes(pass.Cursor)
 		}

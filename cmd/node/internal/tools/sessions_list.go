@@ -42,7 +42,7 @@ func (l *listCommand) Run() error {
 	if answer.Sessions == nil {
 		return errForeign
 	}
-	return answer.print(os.Stdout, l.ID)
+	return answer.print(os.Stdout, describeUser(l.ID, l.Prefix, ""))
 }
 
 // sessionList is the response of the API route sessions/list. Times are Unix milliseconds, and 0 means none.
@@ -158,7 +158,7 @@ func (l sessionList) notes(user string) (notes []string) {
 		notes = append(notes, "Only the latest are listed. SESSION HISTORY with a LIMIT lists more.")
 	}
 	if l.Total+len(l.Ended) == 0 {
-		notes = append(notes, fmt.Sprintf("The cluster knows no session of the user %q. "+
+		notes = append(notes, fmt.Sprintf("The cluster knows no session of %s. "+
 			"If you expect one, the policy USER may read another kind of id, which POLICY LIST shows.", user))
 	}
 	if l.Unreadable > 0 {

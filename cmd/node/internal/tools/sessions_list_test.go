@@ -34,7 +34,7 @@ func TestSessionListSaysWhatItCannotTell(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out strings.Builder
-		if err := list.print(&out, "ann"); err != nil || !strings.Contains(out.String(), want) {
+		if err := list.print(&out, describeUser("ann", nil, "")); err != nil || !strings.Contains(out.String(), want) {
 			t.Errorf("%s: got %q, %v; want %q in it", answer, out.String(), err, want)
 		}
 	}

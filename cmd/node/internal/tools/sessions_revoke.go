@@ -38,6 +38,18 @@ func checkUserID(id string) error {
 	return nil
 }
 
+// describeUser names a user for a message, with the prefix and the database to which a command was limited.
+func describeUser(id string, prefix *string, db string) string {
+	text := fmt.Sprintf("the user %q", id)
+	if prefix != nil {
+		text += fmt.Sprintf(" under the prefix %q", *prefix)
+	}
+	if db != "" {
+		text += " in database " + db
+	}
+	return text
+}
+
 // explainMissingPolicy adds the usual fix to the error of a cluster that has no session policy.
 func explainMissingPolicy(err error) error {
 	if strings.Contains(err.Error(), "no session policy is set") {
@@ -81,7 +93,7 @@ func (r *revokeCommand) Run() error {
 	if err != nil {
 		return explainMissingPolicy(err)
 	}
-	answer.print(r.ID)
+	answer.print(describeUser(r.ID, r.Prefix, r.DB))
 	switch {
 	case answer.Unreadable == nil:
 		return fmt.Errorf("the node at %s is of an earlier release: it ignores --block, and does not say whether sessions are unreadable", r.at.base.Host)
@@ -108,7 +120,7 @@ type revocation struct {
 func (r revocation) print(user string) {
 	fmt.Println("Sessions revoked:", r.Revoked)
 	if r.Revoked == 0 {
-		fmt.Printf("The cluster knows no session of the user %q. Either no such user is logged in, "+
+		fmt.Printf("The cluster knows no session of %s. Either no such user is logged in, "+
 			"or the policy USER reads another kind of id, which POLICY LIST shows.\n", user)
 	}
 	if r.Applications == nil {
