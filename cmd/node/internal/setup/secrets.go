@@ -29,7 +29,7 @@ const applicationCommands = "+@all -@dangerous +info +role"
 type user struct{ name, rights string }
 
 var users = []user{
-	{applicationUser, "~* &* " + applicationCommands},
+	{applicationUser, "~* &* " + applicationCommands + " +keys"},
 	{monitoringUser, "+info"},
 	{operatorUser, "~* &* +@all"},
 }

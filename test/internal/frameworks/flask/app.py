@@ -10,7 +10,7 @@ AGENT = 'redis://127.0.0.1:6379?socket_timeout=12'
 app.config.update(SESSION_TYPE='redis', SESSION_REDIS=Redis.from_url(AGENT))
 Session(app)
 
-cache = Cache(app, config={'CACHE_TYPE': 'prefix_cache.PrefixCache', 'CACHE_REDIS_URL': AGENT})
+cache = Cache(app, config={'CACHE_TYPE': 'RedisCache', 'CACHE_REDIS_URL': AGENT})
 
 
 @app.post('/')
