@@ -1,5 +1,8 @@
 """The settings of a login with Django. With $LOCAL_CACHE, its cache stays in its own memory."""
 import os
+from types import SimpleNamespace
+
+from redis import BlockingConnectionPool
 
 SECRET_KEY = 'of the tests'
 ALLOWED_HOSTS = ['127.0.0.1']
@@ -12,14 +15,16 @@ LOGGING = {
 }
 
 AGENT = 'redis://127.0.0.1:6379?socket_timeout=12'
+pool = BlockingConnectionPool.from_url(AGENT)
+STORE = {'LOCATION': AGENT, 'OPTIONS': {'pool_class': SimpleNamespace(from_url=lambda *_, **__: pool)}}
 CACHES = {
     'default': {'BACKEND': 'django.core.cache.backends.locmem.LocMemCache'},
-    'sessions': {'BACKEND': 'django.core.cache.backends.redis.RedisCache', 'LOCATION': AGENT},
+    'sessions': {'BACKEND': 'django.core.cache.backends.redis.RedisCache', **STORE},
 }
 SESSION_ENGINE = 'django.contrib.sessions.backends.cache'
 SESSION_CACHE_ALIAS = 'sessions'
 
 if 'LOCAL_CACHE' not in os.environ:
-    CACHES['default'] = {'BACKEND': 'prefix_cache.PrefixCache', 'LOCATION': AGENT, 'KEY_PREFIX': 'cache'}
+    CACHES['default'] = {'BACKEND': 'prefix_cache.PrefixCache', 'KEY_PREFIX': 'cache', **STORE}
 
 SESSION_ENGINE = 'strict_sessions'

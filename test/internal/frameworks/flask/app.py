@@ -2,15 +2,15 @@
 from flask import Flask, request, session
 from flask_caching import Cache
 from flask_session import Session
-from redis import Redis
+from redis import BlockingConnectionPool, Redis
 
 app = Flask(__name__)
 
-AGENT = 'redis://127.0.0.1:6379?socket_timeout=12'
-app.config.update(SESSION_TYPE='redis', SESSION_REDIS=Redis.from_url(AGENT))
+client = Redis.from_pool(BlockingConnectionPool.from_url('redis://127.0.0.1:6379?socket_timeout=12'))
+app.config.update(SESSION_TYPE='redis', SESSION_REDIS=client)
 Session(app)
 
-cache = Cache(app, config={'CACHE_TYPE': 'RedisCache', 'CACHE_REDIS_URL': AGENT})
+cache = Cache(app, config={'CACHE_TYPE': 'RedisCache', 'CACHE_REDIS_HOST': client})
 
 
 @app.post('/')

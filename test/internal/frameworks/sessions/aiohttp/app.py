@@ -6,7 +6,7 @@ from aiohttp import ClientSession, web
 from aiohttp_security import SessionIdentityPolicy
 from aiohttp_session import get_session, new_session
 from aiohttp_session.redis_storage import RedisStorage
-from redis.asyncio import Redis
+from redis.asyncio import BlockingConnectionPool, Redis
 
 # The policy only wraps one entry of the session, and ignores the response that it is given.
 identity = SessionIdentityPolicy() if 'SECURITY' in os.environ else None
@@ -131,8 +131,9 @@ async def logout(request: web.Request) -> web.Response:
 app = web.Application()
 app.add_routes(routes)
 url = f"redis://127.0.0.1:{os.environ['REDIS_PORT']}"
-storage = RedisStorage(Redis.from_url(url, socket_timeout=12))
+pool = BlockingConnectionPool.from_url(url, socket_timeout=12)
+storage = RedisStorage(Redis.from_pool(pool))
 if 'KEY_PREFIX' in os.environ:
-    storage = PrefixedStorage(Redis.from_url(url, socket_timeout=12))
+    storage = PrefixedStorage(Redis.from_pool(pool))
 aiohttp_session.setup(app, storage)
 web.run_app(app, host='127.0.0.1', port=int(os.environ['PORT']), print=None)

@@ -83,8 +83,12 @@ func withSCS(address string) http.Handler {
 
 func withGorilla(address string) http.Handler {
 	key := []byte("of the tests")
-	store, err := redistore.NewRediStore(10, "tcp", address, "", "", key)
-	check(err)
+	store, err := redistore.NewRediStore(50, "tcp", address, "", "", key)
+	if err != nil {
+		log.Fatal(err)
+	}
+	store.Pool.MaxActive = 50
+	store.Pool.Wait = true
 	if prefix := os.Getenv("KEY_PREFIX"); prefix != "" {
 		store.SetKeyPrefix(prefix)
 	}
