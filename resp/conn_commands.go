@@ -96,6 +96,7 @@ func readWriteCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 func resetCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	c.endTransaction()
 	c.watch.end(c.login.store)
+	c.locks.release()
 	c.subs.endAll()
 	c.out.setVersion(2)
 	c.db = 0

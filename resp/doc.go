@@ -29,7 +29,7 @@
 //
 // A file's name begins with its subject:
 //
-//	conn_         the parts of one connection: socket, input, output, waits, login and subscriptions
+//	conn_         the parts of one connection: socket, input, output, waits, login, locks and subscriptions
 //	overlap_      a connection's in-flight batches, and the traffic statistics that decide whether batches overlap
 //	admission_    an agent's backpressure, and its limit on large commands
 //	server_       the registry of connections, and the redirection of clients before a shutdown

@@ -33,6 +33,7 @@ type connState struct {
 	ReadOnly   bool      `json:",omitzero"`
 	ReplyMode  replyMode `json:",omitzero"`
 	Scripts    bool      `json:",omitzero"` // the client has sent a scripting command: see conn.usesScripts
+	Locks      *lockSet  `json:",omitzero"`
 
 	Watching bool       `json:",omitzero"` // the client has sent WATCH; a restart loses watches, so its next EXEC aborts
 	Multi    bool       `json:",omitzero"`
@@ -68,6 +69,7 @@ func (c *conn) saveState() *connState {
 		Name: info.name, LibName: info.libName, LibVersion: info.libVersion,
 		NoEvict: info.noEvict, NoTouch: info.noTouch, ReadOnly: c.readOnly, ReplyMode: c.out.mode, Scripts: c.usesScripts,
 		Watching: c.watch.id != 0 || c.watch.lost,
+		Locks:    c.locks.held(),
 		Input:    c.in.unread(),
 	}
 	if isUnix(c.nc) {
@@ -91,6 +93,9 @@ func (c *conn) restoreState(state *connState) {
 	c.readOnly = state.ReadOnly
 	c.usesScripts = state.Scripts
 	c.watch.lost = state.Watching
+	if state.Locks != nil {
+		c.locks.hold(state.Locks, 0) // at once, because the time of their last renewal is unknown
+	}
 	c.setName([]byte(state.Name))
 	c.profile.update(func(info *clientInfo) {
 		info.libName, info.libVersion = state.LibName, state.LibVersion

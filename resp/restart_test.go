@@ -14,7 +14,7 @@ import (
 // New state of a connection must not get lost in an agent's restart unnoticed.
 func TestRestartCoversConnection(t *testing.T) {
 	const (
-		saved    = "socket profile ahead waits in out multi watch db readOnly usesScripts listener"
+		saved    = "socket profile ahead waits in out multi watch locks db readOnly usesScripts listener"
 		excluded = "login subs redirectTarget replconf" // see isDetachable
 		empty    = "batch inflight executing reached missedBarrier detached"
 		relearnt = "server throttle largeInput traffic databases publishWindow parking listing"
@@ -32,7 +32,7 @@ func TestRestartCoversConnection(t *testing.T) {
 func TestStateFormat(t *testing.T) {
 	const text = `{"Listener":"l","Sentinel":true,"User":"u","EmulateCluster":true,"ID":7,"Since":"2027-01-01T00:00:00Z","Protocol":3,"DB":2,` +
 		`"Name":"n","LibName":"a","LibVersion":"1","NoEvict":true,"NoTouch":true,"ReadOnly":true,"ReplyMode":2,"Scripts":true,` +
-		`"Watching":true,"Multi":true,"Aborted":true,"Queued":[["UElORw=="]],"Input":"KjE="}`
+		`"Locks":{"DB":1,"Token":"dA==","Seconds":20,"Keys":["aw=="]},"Watching":true,"Multi":true,"Aborted":true,"Queued":[["UElORw=="]],"Input":"KjE="}`
 	state, err := decodeState([]byte(text))
 	if got := string(state.encode()); got != text || err != nil || state.ReplyMode != replySkip {
 		t.Errorf("got %s, %v", got, err)

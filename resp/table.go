@@ -80,7 +80,7 @@ func newTable() *table {
 	t.grant = keyspaceRow(keyspaceCommand(fsm.GrantName, ""))
 	for _, group := range [][]localCommand{
 		aclCommands, agentCommands, clientCommands, clusterCommands, commandCommands, configCommands, connectionCommands,
-		debugCommands, latencyCommands, memoryCommands, migrationCommands, monitorCommands, policyCommands, pubsubCommands, replicationCommands,
+		debugCommands, latencyCommands, lockCommands, memoryCommands, migrationCommands, monitorCommands, policyCommands, pubsubCommands, replicationCommands,
 		scriptCommands, sentinelCommands, serverCommands, shutdownCommands, slowLogCommands, transactionCommands,
 	} {
 		for _, l := range group {

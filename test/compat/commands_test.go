@@ -42,6 +42,7 @@ var different = map[string]string{
 	"fcall_ro":                         "as FCALL",
 	"function|dump":                    "different bytes, which Redis can restore",
 	"function|kill":                    "never finds a function to kill: limits end them",
+	"holdlocks":                        "Holdfast's own: see [locks](limits.md#locks-that-end-with-their-connection)",
 	"function|load":                    "all libraries together take at most 4 MiB; loading one has a limit as well",
 	"function|stats":                   "no function is shown as running: other commands wait for it",
 	"hrandfield":                       "at most 16777216 fields with a negative count",

@@ -36,7 +36,7 @@ var unauditedCommands = map[string]string{
 	"an agent whose ticket is refused goes on to AUTH": `agent|resume`,
 	"it concerns only its own connection": `client|caching client|getname client|getredir client|id client|info
 		client|maint_notifications client|no-evict client|no-touch client|reply client|setinfo client|setname client|tracking
-		client|trackinginfo discard echo multi ping quit readonly readwrite replconf reset select unwatch wait waitaof acl|whoami`,
+		client|trackinginfo discard echo holdlocks multi ping quit readonly readwrite replconf reset select unwatch wait waitaof acl|whoami`,
 	"it is part of pub/sub": `psubscribe publish punsubscribe spublish ssubscribe subscribe sunsubscribe unsubscribe pubsub|channels
 		pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub`,
 	"it changes nothing, and shows no password, key or value": `acl|cat acl|dryrun acl|genpass acl|users client|list cluster|info

@@ -22,4 +22,4 @@ var mutations = slices.Concat(durabilityMutations, consistencyMutations, offerMu
 	onceMutations, accessMutations, revocationMutations, sharingMutations, adviceMutations, logoutMutations, degradationMutations, overloadMutations, restartMutations, setupMutations, detectionMutations,
 	protocolMutations, membershipMutations, revokeMutations, turnMutations, jobMutations, contextMutations, replayMutations, messageMutations, copyMutations, upgradeMutations, checkMutations,
 	envelopeMutations, historyMutations, agentHealthMutations, consoleMutations, debugMutations, slownessMutations, exposureMutations, auditMutations,
-	quickRestartMutations, linkMutations, garbageMutations, memoryMutations, guardMutations)
+	quickRestartMutations, linkMutations, garbageMutations, memoryMutations, guardMutations, lockMutations)
