@@ -14,9 +14,9 @@ use Throwable;
  * Stores PHP's sessions in Holdfast or Redis, with two round trips for a page: one locks and reads the session, and the
  * other saves and unlocks it. While the store works, an application behaves as it does with PHP's file handler.
  *
- * The keys and the lock are those of phpredis's own handler, so both can serve the same users. Any failure of the store
- * is logged, throws a RedisException, and leaves the session's cookie alone. See docs/guide/frameworks.md#php in
- * Holdfast's source.
+ * Holdfast keeps a page's lock for as long as the page's connection lasts. The keys and the lock are those of
+ * phpredis's own handler, so both can serve the same users. Any failure of the store is logged, throws a
+ * RedisException, and leaves the session's cookie alone. See docs/guide/frameworks.md#php in Holdfast's source.
  */
 final class SessionHandler implements
     \SessionHandlerInterface,
@@ -47,7 +47,9 @@ final class SessionHandler implements
     private static bool $isUsed = false;
 
     private ?Redis $redis = null;
-    private string $token;
+
+    /** The value of this page's locks. Each connection has its own, because its end deletes the locks with that value. */
+    private string $token = '';
 
     /** Memory that is freed when the page ends, so that the handler can still run if the page has used up all else. */
     private string $reserve = '';
@@ -61,8 +63,9 @@ final class SessionHandler implements
      * - data: what was read, or null if the session did not exist.
      * - isOpen: whether it is PHP's session, and not one whose id was only validated or that the application has read.
      * - isDeleted: whether it was deleted while the page waited for the lock, so that a save must not bring it back.
+     * - expiresAt: the earliest time at which it may expire, by the clock of seconds().
      *
-     * @var array<string, object{data: ?string, isOpen: bool, isDeleted: bool}>
+     * @var array<string, object{data: ?string, isOpen: bool, isDeleted: bool, expiresAt: float}>
      */
     private array $locked = [];
 
@@ -73,7 +76,7 @@ final class SessionHandler implements
      * @param string $host A host name, an IP address, or the path of a Unix socket.
      * @param string|list<string>|null $auth The password, or the user and the password. An agent needs neither.
      * @param float $timeout The seconds to wait for a connection, and for each reply.
-     * @param int $lockSeconds How long a page may keep other pages from its session.
+     * @param int $lockSeconds How long a lock lasts if nobody renews it, as on Redis or after the death of the agent.
      */
     public function __construct(
         private string $host = '127.0.0.1',
@@ -87,7 +90,6 @@ final class SessionHandler implements
         if ($timeout <= 0 || $lockSeconds <= 0) {
             throw new \InvalidArgumentException('timeout and lockSeconds must be positive.');
         }
-        $this->token = bin2hex(random_bytes(16));
     }
 
     /**
@@ -174,14 +176,19 @@ final class SessionHandler implements
 
     public function write(string $id, string $data): bool
     {
-        return self::orFailPage(fn () => $this->change($this->prefix . $id, ['SETEX', $this->lifetime(), $data]));
+        $key = $this->prefix . $id;
+        return self::orFailPage(function () use ($key, $data): void {
+            // A session that is missing before it could expire has been deleted, and stays so, as a deleted file does.
+            $mustExist = self::seconds() + $this->timeout < $this->lock($key)->expiresAt;
+            $this->change($key, $mustExist ? [...$this->saving($data), 'XX'] : $this->saving($data));
+        });
     }
 
     public function updateTimestamp(string $id, string $data): bool
     {
         $key = $this->prefix . $id;
         return self::orFailPage(function () use ($key): void {
-            $command = $this->lock($key)->data === null ? $this->creation() : ['EXPIRE', $this->lifetime()];
+            $command = $this->lock($key)->data === null ? $this->saving('') : ['EXPIRE', $this->lifetime()];
             $this->unlock($key, $command); // A page without changes loses nothing if its lock has expired.
         });
     }
@@ -251,9 +258,17 @@ final class SessionHandler implements
         $checkAt = $began + $this->lockSeconds;
         $lastData = null;
         while (true) {
-            [$isLocked, $data] = $this->ask(
-                fn (Redis $redis) => $redis->pipeline()->set("{$key}_LOCK", $this->token, $options)->get($key)->exec()
-            );
+            $askedAt = self::seconds();
+            $replies = $this->ask(fn (Redis $redis) => $this->holding(
+                $redis,
+                [...$this->openLocks(), "{$key}_LOCK"],
+                fn () => $redis->set("{$key}_LOCK", $this->token, $options)->get($key)->pttl($key)
+            ));
+            if (count($replies) === 1) {
+                $this->redis = null; // The page cannot tell whether it has got the lock, which ends with the connection.
+                continue;
+            }
+            [$isLocked, $data, $ttl] = $replies;
             $lastData = $data === false ? $lastData : $data;
             if ($isLocked) {
                 break;
@@ -264,10 +279,47 @@ final class SessionHandler implements
             }
             self::backOff(self::seconds() - $began);
         }
-        $isDeleted = $data === false && $lastData !== null;
         $this->lockedAt = self::seconds();
-        $this->locked[$key] = (object) ['data' => $lastData, 'isOpen' => false, 'isDeleted' => $isDeleted];
+        $this->locked[$key] = (object) [
+            'data' => $lastData,
+            'isOpen' => false,
+            'isDeleted' => $data === false && $lastData !== null,
+            'expiresAt' => $askedAt + $ttl / 1000,
+        ];
         return $this->locked[$key];
+    }
+
+    /**
+     * Returns the keys of the locks that this page has on PHP's session.
+     *
+     * @return list<string>
+     */
+    private function openLocks(): array
+    {
+        $open = array_filter($this->locked, fn (object $session): bool => $session->isOpen);
+        return array_map(fn (int|string $key): string => "{$key}_LOCK", array_keys($open));
+    }
+
+    /**
+     * Sends the commands that $queue calls in one round trip, and returns their replies. They follow a HOLDLOCKS, from
+     * which on Holdfast renews these locks and no others, and deletes them if the connection ends. Redis lacks it.
+     * If phpredis 5 has had to reconnect first, it returns only the last reply.
+     *
+     * @param list<string> $locks
+     * @return list<mixed>|false
+     */
+    private function holding(Redis $redis, array $locks, Closure $queue): array|false
+    {
+        $redis->pipeline()->rawCommand('HOLDLOCKS', $this->token, $this->lockSeconds, ...$locks);
+        $queue();
+        $replies = $redis->exec();
+        if (preg_match('/^ERR unknown command .HOLDLOCKS/', $redis->getLastError() ?? '')) {
+            $redis->clearLastError();
+        }
+        if ($replies === false) {
+            return false;
+        }
+        return is_array($replies) ? array_slice($replies, 1) : [$replies];
     }
 
     /** Sleeps for a tenth of the time that the page has waited for a lock, because each attempt is a write. */
@@ -303,7 +355,7 @@ final class SessionHandler implements
             return;
         }
         $this->close();
-        $cause = "its lock expired after $this->lockSeconds s, and it was changed or deleted meanwhile";
+        $cause = 'the page has lost its lock, and the session was changed or deleted meanwhile';
         throw $this->fail(new RedisException("The session was not saved, because $cause."));
     }
 
@@ -315,8 +367,8 @@ final class SessionHandler implements
     private function release(array $sessions): void
     {
         foreach ($sessions as $key => $session) {
-            $isNew = $session->isOpen && $session->data === null;
-            $this->unlock((string) $key, $isNew ? $this->creation() : []);
+            $isNew = $session->isOpen && $session->data === null; // Strict mode would reject its id unless it exists.
+            $this->unlock((string) $key, $isNew ? $this->saving('') : []);
         }
     }
 
@@ -332,9 +384,10 @@ final class SessionHandler implements
         unset($this->locked[$key]);
         $arguments = array_merge(["{$key}_LOCK", $key, $this->token], $isDeleted ? [] : $command);
         $reply = $this->ask(function (Redis $redis) use ($arguments): mixed {
-            $reply = $redis->evalSha(sha1(self::UNLOCK), $arguments, 2);
+            $run = fn () => $redis->evalSha(sha1(self::UNLOCK), $arguments, 2);
+            $replies = $this->holding($redis, $this->openLocks(), $run);
             if (!str_starts_with($redis->getLastError() ?? '', 'NOSCRIPT')) {
-                return $reply;
+                return $replies[0] ?? false;
             }
             $redis->clearLastError();
             return $redis->eval(self::UNLOCK, $arguments, 2);
@@ -343,13 +396,13 @@ final class SessionHandler implements
     }
 
     /**
-     * Returns the command that stores an empty session. A new session has to exist, or strict mode would reject its id.
+     * Returns the command that stores a session.
      *
      * @return list<string>
      */
-    private function creation(): array
+    private function saving(string $data): array
     {
-        return ['SETEX', $this->lifetime(), ''];
+        return ['SET', $data, 'EX', $this->lifetime()];
     }
 
     /** Returns the TTL of a session in seconds. As in phpredis, an invalid setting stands for PHP's default. */
@@ -379,6 +432,7 @@ final class SessionHandler implements
 
     private function connect(): Redis
     {
+        $this->token = bin2hex(random_bytes(16));
         $redis = new Redis();
         $port = str_starts_with($this->host, '/') ? -1 : $this->port;
         self::checked($redis, $redis->connect($this->host, $port, $this->timeout, null, 0, $this->timeout));

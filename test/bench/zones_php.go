@@ -67,14 +67,15 @@ func phpredis(s webSession) []exchange {
 	return []exchange{s.lock(token), s.get(), check, s.set(), unlock}
 }
 
-// phpHandler is a page with examples/php/SessionHandler.php.
+// phpHandler is a page with examples/php/SessionHandler.php, except for HOLDLOCKS, which Redis lacks and an agent answers itself.
 func phpHandler(s webSession) []exchange {
 	token := rand.Text()
 	_, hash := phpHashes()
-	lock := s.lock(token)
-	lock.pipelined = true
-	save := exchange{args: []string{"EVALSHA", hash, "2", s.lockKey(), s.key, token, "SETEX", ttlSeconds, s.value()}, writes: true, valid: isOK}
-	return []exchange{lock, s.get(), save}
+	lock, get := s.lock(token), s.get()
+	lock.pipelined, get.pipelined = true, true
+	ttl := exchange{args: []string{"PTTL", s.key}, valid: func(reply any) bool { return reply != int64(-2) }}
+	save := exchange{args: []string{"EVALSHA", hash, "2", s.lockKey(), s.key, token, "SET", s.value(), "EX", ttlSeconds, "XX"}, writes: true, valid: isOK}
+	return []exchange{lock, get, ttl, save}
 }
 
 // logInAsPHP names a user of its own, so that the other loads need no password.

@@ -87,7 +87,7 @@ func TestPHPHandlerFailsUnsavedPage(t *testing.T) {
 		for failure, replacement := range failures {
 			suite.MustDo(t, store, "FLUSHALL")
 			suite.MustDo(t, store, "SET", knownKey, "n|i:1;")
-			o.begin(replacement, 2, 10)
+			o.begin(replacement, 4, 10) // after the commands that lock and read
 			page := site.get(c.pool, change+c.code)
 			if !strings.Contains(page.log, `Holdfast\SessionHandler: `) || c.mustFail && (page.status != 500 || page.hasCookie) {
 				t.Errorf("%s with %s: %+v", c.name, failure, page)

@@ -5,7 +5,9 @@ package frameworks
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -24,31 +26,38 @@ import (
 // exception, and a status that is not 200.
 type phpPage func(arguments, code string) string
 
+// phpBuilds returns the command of each tested PHP with its version of the extension.
+func phpBuilds(t *testing.T) map[string][]string {
+	return map[string][]string{
+		"phpredis 5":  {"php"},
+		"phpredis 6":  {"php", "-n", "-d", "extension=" + phpredisVersions(t)["6"]},
+		"current PHP": {filepath.Join(suite.Installed(t, "php"), "bin", "php"), "-d", "extension=redis", "-d", "error_reporting=-1"},
+	}
+}
+
 // phpredisVersions returns the file of each version of the extension, which is empty for the one that Debian's PHP loads itself.
 func phpredisVersions(t *testing.T) map[string]string {
 	return map[string]string{"5": "", "6": filepath.Join(suite.Installed(t, "phpredis"), "redis.so")}
 }
 
-// withEachPHPRedis runs a test with each version of the extension, on a cluster and on redis-server.
+// withEachPHPRedis runs a test with each build of PHP, on a cluster and on redis-server.
 func withEachPHPRedis(t *testing.T, test func(t *testing.T, store *harness.Node, pageAt func(addr string) phpPage)) {
 	need.Success(t, "php", "--ri", "redis")
 	stores := map[string]*harness.Node{"Holdfast": suite.StartAgent(t, suite.Start(t), 1), "Redis": suite.StartRedis(t)}
-	for version, extension := range phpredisVersions(t) {
-		var flags []string
-		if extension != "" {
-			flags = []string{"-n", "-d", "extension=" + extension}
-		}
+	for build, program := range phpBuilds(t) {
 		for name, store := range stores {
-			t.Run("phpredis "+version+" on "+name, func(t *testing.T) {
-				test(t, store, func(addr string) phpPage { return pageOf(t, flags, addr) })
+			t.Run(build+" on "+name, func(t *testing.T) {
+				test(t, store, func(addr string) phpPage { return pageOf(t, addr, program...) })
 			})
 		}
 	}
 }
 
-func pageOf(t *testing.T, flags []string, addr string) phpPage {
+// pageOf runs pages with the store at an address. program is a command and its flags.
+func pageOf(t *testing.T, addr string, program ...string) phpPage {
 	_, port, _ := strings.Cut(addr, ":")
-	flags = append([]string{"-d", "session.use_strict_mode=1", "-d", "error_log=" + filepath.Join(t.TempDir(), "log")}, flags...)
+	log := filepath.Join(t.TempDir(), "log")
+	flags := append([]string{"-d", "session.use_strict_mode=1", "-d", "error_log=" + log}, program[1:]...)
 	return func(arguments, code string) string {
 		script := fmt.Sprintf(`require %q;
 			ob_start();
@@ -60,10 +69,11 @@ func pageOf(t *testing.T, flags []string, addr string) phpPage {
 			try { %[4]s; session_write_close(); } catch (RedisException $e) { echo 'failed: ', $e->getMessage(); }
 			if (http_response_code()) { echo ' status ', http_response_code(); }`,
 			filepath.Join(harness.Root(), "examples", "php", "SessionHandler.php"), port, arguments, code)
-		command := exec.CommandContext(t.Context(), "php", slices.Concat(flags, []string{"-r", script})...)
+		command := exec.CommandContext(t.Context(), program[0], slices.Concat(flags, []string{"-r", script})...)
 		out, err := command.CombinedOutput()
 		if err != nil {
-			t.Errorf("%s: %v", code, err)
+			logged, _ := os.ReadFile(log) // There is no file if nothing was logged.
+			t.Errorf("%s: %v\n%s", code, err, logged)
 		}
 		return string(out)
 	}
@@ -75,7 +85,7 @@ const (
 	count     = "session_start(); echo ++$_SESSION['n']"
 
 	expireLock = "$store('DEL', '" + knownLock + "')"
-	overtaken  = "failed: The session was not saved, because its lock expired after 20 s, and it was changed or deleted meanwhile. status 500"
+	overtaken  = "failed: The session was not saved, because the page has lost its lock, and the session was changed or deleted meanwhile. status 500"
 )
 
 func TestPHPHandler(t *testing.T) {
@@ -91,6 +101,9 @@ func TestPHPHandler(t *testing.T) {
 			code: "ini_set('session.gc_maxlifetime', 7200); session_start(); session_write_close(); echo 100 * ceil($store('TTL', '" + knownKey + "') / 100)"},
 		{name: "an invalid lifetime is the default", session: "n|i:2;", want: "2", code: "ini_set('session.gc_maxlifetime', 0); " + count},
 		{name: "an unchanged session stays deleted", code: "session_start(); echo $store('DEL', '" + knownKey + "')", want: "1"},
+		{name: "a changed session stays deleted", code: count + "; $store('DEL', '" + knownKey + "')", want: "2"},
+		{name: "a session that may have expired during its page is saved", before: "EXPIRE " + knownKey + " 60", arguments: "'timeout' => 58",
+			code: count + "; sleep(2); $store('DEL', '" + knownKey + "')", want: "2", session: "n|i:2;"},
 		{name: "an unknown id is replaced", before: "DEL " + knownKey, want: "new",
 			code: "session_start(); echo session_id() === 'known' ? 'same' : 'new'"},
 		{name: "a new empty session keeps its id", before: "DEL " + knownKey, want: "same",
@@ -100,6 +113,8 @@ func TestPHPHandler(t *testing.T) {
 		{name: "a reset does not wait for its own lock", arguments: "'lockSeconds' => 3600",
 			code: count + "; session_reset(); echo $_SESSION['n']", want: "21", session: "n|i:1;"},
 		{name: "a second start sees the first", code: count + "; session_write_close(); " + count, want: "23", session: "n|i:3;"},
+		{name: "a second start reconnects", arguments: "'lockSeconds' => 2", want: "23", session: "n|i:3;",
+			code: count + "; session_write_close(); $store('CLIENT', 'KILL', 'SKIPME', 'YES'); usleep(200000); " + count},
 		{name: "creating an id keeps the lock", code: count + "; session_create_id()", want: "2", session: "n|i:2;"},
 		{name: "a new id keeps the old session", code: count + "; session_regenerate_id(); echo ++$_SESSION['n']", want: "23", session: "n|i:2;"},
 		{name: "a logout outlasts its lock", code: "session_start(); $store('DEL', '" + knownLock + "'); echo session_destroy()", want: "1"},
@@ -129,7 +144,7 @@ func TestPHPHandler(t *testing.T) {
 		{name: "another database and prefix have other sessions", arguments: "'database' => 1, 'prefix' => 'shop:'", session: "n|i:1;", want: "1",
 			code: "session_start(); echo (int) empty($_SESSION)"},
 		{name: "a refused save fails the page and unlocks", arguments: "'auth' => ['reader', 'secret']", code: count, want: "2failed: ", session: "n|i:1;",
-			before: "ACL SETUSER reader on >secret ~* +@all -setex"},
+			before: "ACL SETUSER reader on >secret ~* +@all -set (+set ~*_LOCK)"},
 	}
 	withEachPHPRedis(t, func(t *testing.T, store *harness.Node, pageAt func(string) phpPage) {
 		for _, c := range cases {
@@ -150,24 +165,47 @@ func TestPHPHandler(t *testing.T) {
 	})
 }
 
-// A page takes two round trips, of which the first has two commands. A store that never answers fails it.
+// A page takes two round trips. A store that never answers fails it.
 func TestPHPHandlerRoundTrips(t *testing.T) {
 	withEachPHPRedis(t, func(t *testing.T, store *harness.Node, pageAt func(string) phpPage) {
 		suite.MustDo(t, store, "SET", knownKey, "n|i:1;")
 		pageAt(store.Addr)("", count) // loads the script
 		dial := func() (net.Conn, error) { return net.Dial("tcp", store.Addr) }
 
-		sent := make(chan string, 100)
-		recorder := relay(t, dial, func(command []string) []string {
-			sent <- command[0]
-			return command
+		// The page would wait forever for a reply to any command but the last of each round trip.
+		var pipeline [][]string
+		trips := make(chan string, 100)
+		recorder := listen(t, func(client *net.TCPConn) {
+			defer client.Close()
+			server, err := dial()
+			if err != nil {
+				return
+			}
+			defer server.Close()
+			go io.Copy(client, server)
+			readCommands(client, func(command []string) bool {
+				pipeline = append(pipeline, command)
+				if command[0] != "PTTL" && command[0] != "EVALSHA" {
+					return true
+				}
+				var names []string
+				var request []byte
+				for _, c := range pipeline {
+					names = append(names, c[0])
+					request = harness.AppendCommand(request, c...)
+				}
+				pipeline = nil
+				trips <- strings.Join(names, " ")
+				server.Write(request)
+				return true
+			})
 		})
 		got := pageAt(recorder)("", count)
-		for len(sent) > 0 {
-			got += " " + <-sent
+		for len(trips) > 0 {
+			got += ", " + <-trips
 		}
-		if want := "3 SET GET EVALSHA"; got != want {
-			t.Errorf("the page and its commands are %q, want %q", got, want)
+		if want := "3, HOLDLOCKS SET GET PTTL, HOLDLOCKS EVALSHA"; got != want {
+			t.Errorf("the page and its round trips are %q, want %q", got, want)
 		}
 
 		silent := relay(t, dial, func([]string) []string { return []string{"CLIENT", "REPLY", "OFF"} })
@@ -189,7 +227,7 @@ func TestPHPHandlerBacksOff(t *testing.T) {
 	})
 	suite.MustDo(t, store, "SET", knownKey, "n|i:1;")
 	suite.MustDo(t, store, "SET", knownLock, "other", "EX", "3")
-	if got := pageOf(t, nil, counter)("", count); got != "2" || attempts.Load() > 50 {
+	if got := pageOf(t, counter, "php")("", count); got != "2" || attempts.Load() > 50 {
 		t.Errorf("the page shows %q after %d attempts", got, attempts.Load())
 	}
 }

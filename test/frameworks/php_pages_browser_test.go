@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"holdfast/test/kit/wait"
 )
@@ -31,6 +32,7 @@ type phpHandler struct {
 	name string // of the pool without output buffering; the other adds "-buffered"
 	site *phpSite
 	sessionStore
+	linger time.Duration // how long linger() waits
 }
 
 // phpSite is a PHP-FPM that runs generated pages.
@@ -43,13 +45,14 @@ type phpSite struct {
 
 type pausedPage struct {
 	streams bool // it has sent its headers
+	lingers bool
 	resume  chan struct{}
 }
 
 func newPHPSite(t *testing.T) *phpSite {
 	s := &phpSite{t: t, dir: t.TempDir(), paused: make(chan pausedPage)}
 	gate := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		page := pausedPage{r.FormValue("streams") == "1", make(chan struct{})}
+		page := pausedPage{r.FormValue("streams") == "1", r.FormValue("lingers") == "1", make(chan struct{})}
 		s.paused <- page
 		select {
 		case <-page.resume:
@@ -134,6 +137,9 @@ func (b pageBrowser) take(s step) []observation {
 	second := b.request("parallel", s.parallel)
 	wait.Until(t, "the parallel page to end or wait", func() bool { return isClosed(second.done) || b.hasWaiter() })
 	waited := observation{page: "parallel", kind: "wait", value: fmt.Sprint(!isClosed(second.done))}
+	if paused.lingers {
+		time.Sleep(b.linger)
+	}
 	close(paused.resume)
 	return slices.Concat(b.finish(first), b.finish(second), []observation{waited})
 }
@@ -195,10 +201,13 @@ func (b pageBrowser) accept(r *phpRequest) {
 func (b pageBrowser) finish(r *phpRequest) []observation {
 	t := b.site.t
 	wait.Until(t, "the end of a page", func() bool { return isClosed(r.done) })
-	must(t, r.err)
-	b.accept(r)
 	trace, err := os.ReadFile(r.file + ".trace")
 	must(t, err)
+	if strings.HasSuffix(string(trace), "killed\n") { // how much of its response arrives depends on nginx's timing
+		return []observation{{0, r.name, "trace", string(trace)}}
+	}
+	must(t, r.err)
+	b.accept(r)
 	log, err := os.ReadFile(r.file + ".log")
 	must(t, err)
 	body := strings.ReplaceAll(string(r.body), downloadPiece, "(64 KiB)")

@@ -112,6 +112,25 @@ func newStep(random *rand.Rand, without []string) step {
 	return step{slices.Concat(before, []string{wait}, after), page(once)}
 }
 
+// withMishaps makes the visit's pauses long, and has about a quarter of its pages killed somewhere.
+func (v visit) withMishaps(random *rand.Rand) visit {
+	alter := func(page []string) []string {
+		page = slices.Clone(page)
+		if i := slices.Index(page, "pause()"); i >= 0 {
+			page[i] = "linger()"
+		}
+		if page != nil && random.IntN(4) == 0 {
+			page = slices.Insert(page, len(page)-random.IntN(len(page)/2+1), "kill()")
+		}
+		return page
+	}
+	v.steps = slices.Clone(v.steps)
+	for i, s := range v.steps {
+		v.steps[i] = step{alter(s.page), alter(s.parallel)}
+	}
+	return v
+}
+
 func randomStatements(random *rand.Rand, count int, without []string) (chosen []string) {
 	var weighted []string
 	for _, s := range phpStatements {

@@ -15,6 +15,7 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 // sessionStore shows where a handler keeps the sessions of generated pages.
@@ -136,4 +137,17 @@ func (s nonEmpty) takeStock() map[string]string {
 	sessions := s.sessionStore.takeStock()
 	maps.DeleteFunc(sessions, func(_, data string) bool { return data == "" })
 	return sessions
+}
+
+// awaitingLocks gives the store time to delete the locks of killed pages.
+func awaitingLocks(h phpHandler) phpHandler {
+	h.sessionStore = unlockedKeys{h.sessionStore.(*sessionKeys)}
+	return h
+}
+
+type unlockedKeys struct{ *sessionKeys }
+
+func (s unlockedKeys) takeStock() map[string]string {
+	wait.Until(s.t, "the end of all locks", func() bool { return len(suite.MustDo(s.t, s.store, "KEYS", "*_LOCK").([]any)) == 0 })
+	return s.sessionKeys.takeStock()
 }

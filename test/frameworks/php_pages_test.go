@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
@@ -47,6 +48,32 @@ func TestPHPPages(t *testing.T) {
 				// The guide lists how phpredis's own handler differs.
 				v = newVisit(random, []string{strictMode, resetSession, deletionDuringWait})
 				compare(t, v, storingNoEmpty(control), storingNoEmpty(handlers[2]))
+			}
+		})
+	}
+}
+
+// So do pages that take longer than a lock lasts without renewal, and pages that are killed. One handler's locks expire soon, and
+// the other's too late for the test, so that only the store can free them. HOLDFAST_PHP_MISHAPS says how many visits each gets. Default: 40.
+func TestPHPPagesSlowOrKilled(t *testing.T) {
+	const lockSeconds = 6
+	visits := harness.Setting(t, "HOLDFAST_PHP_MISHAPS", 40, strconv.Atoi)
+	withLocksOf := func(name string, seconds int) phpRecipe {
+		arguments := fmt.Sprintf("%s, lockSeconds: %d", suite.AgentPort, seconds)
+		return phpRecipe{name: name, code: strings.ReplaceAll(suite.FrameworkFiles(t, "PHP")["prepend.php"], suite.AgentPort, arguments)}
+	}
+	for version, extension := range phpredisVersions(t) {
+		t.Run("phpredis "+version, func(t *testing.T) {
+			t.Parallel()
+			control, handlers := startPHPHandlers(t, extension, withLocksOf("in-code", lockSeconds), withLocksOf("prepended", 3600))
+			handlers[0].linger = (lockSeconds + 1) * time.Second
+			random := rand.New(rand.NewPCG(need.Seed(t), 0))
+			for i := 0; i < visits && !t.Failed(); i++ {
+				// A killed page leaves a new session's empty file behind, and no key. Only strict mode can tell.
+				v := newVisit(random, []string{strictMode}).withMishaps(random)
+				for _, h := range handlers {
+					compare(t, v, storingNoEmpty(control), storingNoEmpty(awaitingLocks(h)))
+				}
 			}
 		})
 	}
@@ -140,11 +167,11 @@ func compare(t *testing.T, v visit, control, h phpHandler) {
 func startPHPHandlers(t *testing.T, extension string, recipes ...phpRecipe) (control phpHandler, handlers []phpHandler) {
 	site := newPHPSite(t)
 	files := sessionFiles{t, t.TempDir()}
-	control = phpHandler{"files", site, files}
+	control = phpHandler{name: "files", site: site, sessionStore: files}
 	pools := phpRecipe{name: control.name, ini: "session.save_path = " + files.dir + "\n"}.pools(site, "")
 	keys := newSessionKeys(t, suite.StartAgent(t, suite.Start(t), 1))
 	for _, r := range recipes {
-		handlers = append(handlers, phpHandler{r.name, site, keys})
+		handlers = append(handlers, phpHandler{name: r.name, site: site, sessionStore: keys})
 		pools = append(pools, r.pools(site, keys.port)...)
 	}
 	site.url = startFPM(t, site.dir, pools, extension)

@@ -48,6 +48,19 @@ func passOn(client *net.TCPConn, dial func() (net.Conn, error), edit func([]stri
 		io.Copy(server, client)
 		return
 	}
+	readCommands(client, func(command []string) bool {
+		command = edit(command)
+		if command == nil {
+			client.SetLinger(0)
+			return false
+		}
+		server.Write(harness.AppendCommand(nil, command...)) // After an error, the copy above closes the client.
+		return true
+	})
+}
+
+// readCommands calls handle with each command of a client, until the connection ends or handle returns false.
+func readCommands(client net.Conn, handle func(command []string) bool) {
 	requests := harness.NewConn(client)
 	for {
 		request, err := requests.Receive()
@@ -58,11 +71,8 @@ func passOn(client *net.TCPConn, dial func() (net.Conn, error), edit func([]stri
 		for _, argument := range request.([]any) {
 			command = append(command, argument.(string))
 		}
-		command = edit(command)
-		if command == nil {
-			client.SetLinger(0)
+		if !handle(command) {
 			return
 		}
-		server.Write(harness.AppendCommand(nil, command...)) // After an error, the copy above closes the client.
 	}
 }

@@ -5,5 +5,5 @@
 require_once __DIR__ . '/SessionHandler.php';
 
 $holdfast = new \Holdfast\SessionHandler('127.0.0.1', 6379);
-$holdfast->register(); // This calls session_set_save_handler(), and starts no session.
+$holdfast->register();
 header_register_callback([$holdfast, 'beforeHeaders']);

@@ -58,3 +58,16 @@ function stream(): void
     flush();
     file_get_contents($_GET['gate'] . '?streams=' . (int) headers_sent());
 }
+
+/** Waits like pause(), and for longer than a lock lasts without renewal. */
+function linger(): void
+{
+    file_get_contents($_GET['gate'] . '?lingers=1');
+}
+
+/** Ends the page's process, as PHP-FPM's request_terminate_timeout or a lack of memory does. */
+function kill(): void
+{
+    note('killed');
+    exec('kill -9 ' . getmypid());
+}
